@@ -11,10 +11,10 @@
 struct rewrite {
     RE2 pattern;
     std::string replacement;
-    bool folds_case;
-    rewrite(const std::string &text, struct view with, bool folds)
-        : pattern(text, RE2::Quiet), replacement(with.data, with.data + with.size),
-          folds_case(folds)
+    bool folds_case = false;
+    bool has_word_boundary = false;
+    rewrite(const std::string &text, struct view with)
+        : pattern(text, RE2::Quiet), replacement(with.data, with.data + with.size)
     {
     }
 };
@@ -24,12 +24,29 @@ struct translation {
     std::string text;
     size_t at = 0;
     bool folds_case = false;
-    bool beyond_ascii = false;
+    bool has_word_boundary = false;
+    bool beyond_ascii = false; /* In a class, an escape or a quotation. */
     const char *unsupported = nullptr;
     int captures = 0;                           /* Capturing groups so far. */
     std::vector<std::pair<size_t, int>> open;   /* Unclosed groups: position, earlier captures. */
     std::vector<std::pair<int, int>> ambiguous; /* First and last captures of empty loops. */
 };
+
+static bool is_beyond_ascii(char byte)
+{
+    return (byte & 0x80) != 0;
+}
+
+/* Java's flag i folds only ASCII, and RE2's all of Unicode. */
+static void read_literal_beyond_ascii(struct translation *t)
+{
+    size_t end = t->at + 1;
+    while ((t->text[end] & 0xc0) == 0x80)
+        end++;
+    std::string exact = "(?-i:" + t->text.substr(t->at, end - t->at) + ")";
+    t->text.replace(t->at, end - t->at, exact);
+    t->at += exact.size() - 1;
+}
 
 static void read_escape(struct translation *t)
 {
@@ -37,7 +54,8 @@ static void read_escape(struct translation *t)
     if (letter == 'Q') t->at = std::min(t->text.find("\\E", t->at), t->text.size() - 1) + 1;
     if (letter == 'p' || letter == 'P' || letter == 'x') t->beyond_ascii = true;
     if (letter >= '0' && letter <= '9') t->unsupported = "a backreference or octal escape";
-    if (letter == 'b' || letter == 'B') t->unsupported = "a word boundary";
+    if (letter == 'b' || letter == 'B') t->has_word_boundary = true;
+    if (t->text.compare(t->at, 3, "b{g") == 0) t->unsupported = "a grapheme boundary";
     if (letter == 'v') t->unsupported = "\\v";
 }
 
@@ -87,9 +105,12 @@ static struct translation translate(struct view pattern)
 {
     struct translation t;
     t.text.assign(pattern.data, pattern.data + pattern.size);
-    t.beyond_ascii =
-        std::any_of(t.text.begin(), t.text.end(), [](char c) { return (c & 0x80) != 0; });
     for (; t.at < t.text.size(); t.at++) {
+        size_t start = t.at;
+        if (is_beyond_ascii(t.text[t.at])) {
+            read_literal_beyond_ascii(&t);
+            continue;
+        }
         if (t.text[t.at] == '\\')
             read_escape(&t);
         else if (t.text[t.at] == '[')
@@ -98,9 +119,11 @@ static struct translation translate(struct view pattern)
             open_group(&t);
         else if (t.text[t.at] == ')')
             close_group(&t);
+        std::string read = t.text.substr(start, t.at + 1 - start);
+        if (std::any_of(read.begin(), read.end(), is_beyond_ascii)) t.beyond_ascii = true;
     }
-    /* Java folds only ASCII, and RE2 all of Unicode. */
-    if (t.folds_case && t.beyond_ascii) t.unsupported = "the flag i with letters beyond ASCII";
+    if (t.folds_case && t.beyond_ascii)
+        t.unsupported = "the flag i with a class or escape beyond ASCII";
     return t;
 }
 
@@ -157,7 +180,11 @@ struct rewrite *rewrite_new(struct view pattern,
         (void)snprintf(error, size, "%s is not supported", t.unsupported);
         return nullptr;
     }
-    struct rewrite *made = new (std::nothrow) rewrite(t.text, replacement, t.folds_case);
+    struct rewrite *made = new (std::nothrow) rewrite(t.text, replacement);
+    if (made != nullptr) {
+        made->folds_case = t.folds_case;
+        made->has_word_boundary = t.has_word_boundary;
+    }
     const char *problem = problem_of(made, t, lenient);
     if (problem == nullptr) return made;
     (void)snprintf(error, size, "%s", problem);
@@ -175,6 +202,9 @@ bool rewrite_supports(const struct rewrite *rewrite, struct view text)
     std::string name(text.data, text.data + text.size);
     for (const char *line_break : {"\n", "\v", "\r", "\xc2\x85", "\u2028", "\u2029"})
         if (name.find(line_break) != std::string::npos) return false;
+    /* To RE2, only ASCII letters and digits form words. */
+    if (rewrite->has_word_boundary && std::any_of(name.begin(), name.end(), is_beyond_ascii))
+        return false;
     /* RE2 folds the Kelvin sign to k and the long s to s. */
     return !rewrite->folds_case ||
            (name.find("\u212a") == std::string::npos && name.find("\u017f") == std::string::npos);

@@ -1,6 +1,7 @@
 /* describe_log_dirs.c - DescribeLogDirs for this shard's replicas, in slices.
  *
  * Only an open log knows its size, so the request opens the others, one at a time. */
+#include "base/latin1.h"
 #include "broker/broker.h"
 #include "broker/disks.h"
 #include "broker/replica/replica.h"
@@ -190,6 +191,7 @@ static void list_gone(struct request *request)
 }
 
 static void dir_describe(struct node *node,
+                         struct arena *arena,
                          uint32_t index,
                          struct describe_log_dirs_response_describe_log_dirs_result *out)
 {
@@ -197,7 +199,7 @@ static void dir_describe(struct node *node,
     wire_struct_defaults(&wire_describe_log_dirs_response_describe_log_dirs_result_shape, out);
     logs_dir_info(node->logs, index, &info);
     out->error_code = info.error == 0 ? KAFKA_NONE : KAFKA_KAFKA_STORAGE_ERROR;
-    out->log_dir = view_of_string(info.path);
+    out->log_dir = latin1_unless_utf8(arena, view_of_string(info.path));
     out->is_cordoned =
         info.cordoned && image_metadata_version(node->image) >= FEATURE_METADATA_CORDON;
     struct io_space space;
@@ -261,7 +263,7 @@ void handle_describe_log_dirs(struct shard *shard, struct request *request)
     }
     out->results.count = (int32_t)count;
     for (uint32_t i = 0; i < count; i++)
-        dir_describe(node, i, &out->results.items[i]);
+        dir_describe(node, &request->arena, i, &out->results.items[i]);
     list->request = request;
     list->out = out;
     list->with_remote = remote_report_requested(in->tags);

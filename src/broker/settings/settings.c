@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/utf8.h"
+#include "base/latin1.h"
 #include "core/config.h"
 #include "security/java_options.h"
 #include "security/providers.h"
@@ -105,8 +105,10 @@ static void parse_property(struct settings *settings, struct property *property,
         return;
     }
     if (def->type != CONFIG_PASSWORD && !utf8_is_valid(property->value)) {
-        settings_report(settings, SAY_ERROR, property, "must be UTF-8");
-        return;
+        settings_report(settings, SAY_WARN, property, "is not UTF-8; clients see it as ISO 8859-1");
+        /* Other values keep their bytes, because they may name files. */
+        if (view_is(property->name, "broker.rack"))
+            property->value = latin1_unless_utf8(settings->config, property->value);
     }
     bool allows_auto = view_is(property->name, "dohle.shards");
     if (allows_auto && view_is(config_trim(property->value), "auto")) {
@@ -228,8 +230,6 @@ const char *settings_absolute_path(struct settings *settings, const char *name, 
     if (text == NULL) return "";
     (void)snprintf(text, room, "%s%s%.*s", folder, relative ? "/" : "", (int)path.size,
                    (const char *)path.data);
-    if (!utf8_is_valid(view_of_string(text))) /* DescribeLogDirs sends it as a string. */
-        settings_fault(settings, name, "the path must be UTF-8; use a symbolic link to it");
     return text;
 }
 

@@ -85,6 +85,11 @@ void settings_check_unsupported(struct settings *settings);
  * the log directories. With `strict`, an unknown property of a plugin is an error. */
 void settings_tier(struct settings *settings, bool strict);
 
+/* If Kafka's plugin settings name a bucket that cannot be opened on this host, for lack of S3's
+ * libraries or because of the AWS environment, warn and turn tiered storage off. Makes no request.
+ * Call it before other threads read the settings. */
+void settings_tier_check_store(struct settings *settings, struct io *io);
+
 /* Whether the name has the prefix of a tiered storage plugin's properties. */
 bool settings_is_tier_property(const struct settings *settings, struct view name);
 

@@ -2,6 +2,7 @@
  *
  * As in Kafka, plugin properties are not in the table of settings, so their values never appear in
  * DescribeConfigs or in messages. */
+#include <errno.h>
 #include <stdio.h>
 
 #include "broker/settings/settings.h"
@@ -544,6 +545,20 @@ void settings_tier(struct settings *settings, bool strict)
         read_options(settings, url, strict);
     else
         report_unused(settings, NULL, strict);
+}
+
+void settings_tier_check_store(struct settings *settings, struct io *io)
+{
+    if (settings->tier == NULL || settings->tier->store.backend == IO_OBJECT_FOLDER ||
+        settings_value(settings, URL).size > 0)
+        return;
+    char error[IO_OBJECT_ERROR_BYTES] = "";
+    struct io_object_store *store = NULL;
+    int result = io_object_open(io, &settings->tier->store, &store, error);
+    if (result == 0) io_object_close(store);
+    if (result != -ENOTSUP && result != -EINVAL) return;
+    disable(settings, error);
+    settings->tier = NULL;
 }
 
 void settings_close(struct settings *settings)

@@ -10,20 +10,32 @@
 
 /* ---- options --------------------------------------------------------------------------------- */
 
+/* Release 168ffa5 read --to-datetime as local time. */
+static void warn_about_zone(struct cli *cli, const char *text, int64_t now_ms, int64_t utc_ms)
+{
+    int64_t local_ms;
+    if (timestamp_parse(text, now_ms, &local_ms) && local_ms != utc_ms)
+        cli_warn(cli,
+                 "--to-datetime %s has no zone and is read as UTC, as in Kafka; for local time, "
+                 "use --to-time",
+                 text);
+}
+
 static enum cli_exit read_time(struct cli *cli, const char *option, struct group_reset *out)
 {
     const char *text = cli_value(cli, option);
     int64_t now_ms = clock_wall_ms();
     bool duration = strcmp(option, "by-duration") == 0;
+    bool utc = strcmp(option, "to-datetime") == 0;
     bool valid = duration ? timestamp_parse_iso_duration(text, &out->number)
-                 : strcmp(option, "to-datetime") == 0
-                     ? timestamp_parse_utc(text, now_ms, &out->number)
-                     : timestamp_parse(text, now_ms, &out->number);
+                 : utc    ? timestamp_parse_utc(text, now_ms, &out->number)
+                          : timestamp_parse(text, now_ms, &out->number);
     if (!valid) {
         cli_fail(cli, CLI_USAGE, "invalid --%s \"%s\"", option, text);
         cli_hint(cli, "%s", duration ? "PT30M, P1DT12H" : TIMESTAMP_EXAMPLES);
         return CLI_USAGE;
     }
+    if (utc) warn_about_zone(cli, text, now_ms, out->number);
     if (duration) out->number = MAX(now_ms - out->number, 0);
     if (out->number == TIMESTAMP_EARLIEST) out->kind = GROUP_RESET_EARLIEST;
     if (out->number == TIMESTAMP_LATEST) out->kind = GROUP_RESET_LATEST;

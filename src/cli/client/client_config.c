@@ -273,14 +273,42 @@ enum cli_exit client_config_read_properties(struct cli *cli,
     return translate_all(&r, &given);
 }
 
+/* Rewrites two forms that librdkafka accepts: an empty host is localhost, and a path after
+ * PROTOCOL://HOST:PORT is dropped. NULL: out of memory. */
+static const char *normalize_bootstrap(struct arena *arena, const char *list)
+{
+    struct out out;
+    out_init(&out, arena->mem);
+    for (const char *at = list; *at != '\0';) {
+        size_t size = strcspn(at, ", ");
+        const char *end = at + size, *scheme = memmem(at, size, "://", 3);
+        const char *host = scheme != NULL ? scheme + 3 : at;
+        const char *path = scheme != NULL ? memchr(host, '/', (size_t)(end - host)) : NULL;
+        int host_size = (int)((path != NULL ? path : end) - host);
+        bool port_only = host[0] == ':' && host_size > 1 &&
+                         strspn(host + 1, "0123456789") == (size_t)host_size - 1;
+        int separators = (int)strspn(end, ", ");
+        out_format(&out, "%.*s%s%.*s%.*s", (int)(host - at), at, port_only ? "localhost" : "",
+                   host_size, host, separators, end);
+        at = end + separators;
+    }
+    const char *result = out.failed ? NULL : copy_trimmed(arena, out_so_far(&out));
+    out_free(&out);
+    return result;
+}
+
 enum cli_exit client_config_read(struct cli *cli, struct arena *arena, struct client_config *out)
 {
     enum cli_exit code = client_config_read_properties(cli, arena, out);
     if (cli_has(cli, "bootstrap")) out->bootstrap = cli_value(cli, "bootstrap");
+    if (code != CLI_OK) return code;
+    const char *servers = normalize_bootstrap(arena, out->bootstrap);
+    if (servers == NULL) return (enum cli_exit)cli_fail(cli, CLI_FAILED, "out of memory");
+    out->bootstrap = servers;
     /* -b "$UNSET" must not fall back to some other cluster. */
-    if (code == CLI_OK && *out->bootstrap == '\0')
+    if (*out->bootstrap == '\0')
         return (enum cli_exit)cli_fail(cli, CLI_USAGE, "the list of bootstrap servers is empty");
-    return code;
+    return CLI_OK;
 }
 
 enum cli_exit client_config_check(struct cli *cli, const struct client_config *config, bool strict)

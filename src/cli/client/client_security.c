@@ -135,6 +135,8 @@ enum cli_exit client_security_open_login(struct cli *cli,
     struct properties given = config->given;
     struct sasl_settings settings = {.lookup = look_up, .context = &given, .arena = arena};
     out->login = sasl_login_open(&settings, view_of_string(client_security_mechanism(config)));
+    if (settings.jaas.shadowed_line > 0)
+        cli_warn(cli, JAAS_SHADOWED_FORMAT, settings.jaas.shadowed_line);
     return out->login != NULL ? CLI_OK
                               : (enum cli_exit)cli_fail(cli, CLI_USAGE, "%s", settings.error);
 }

@@ -194,6 +194,7 @@ static enum cli_exit open_node(struct start *start)
 {
     static const struct node_format first_start = {.new_cluster = true};
     struct node_options options;
+    settings_tier_check_store(&start->settings, start->ios[0]);
     enum cli_exit code = start_options(start->cli, &start->settings, start->ios[0], &options);
     if (code == CLI_OK) code = read_initial_voters(start, options.node_id);
     if (code != CLI_OK) return code;

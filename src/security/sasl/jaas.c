@@ -175,6 +175,19 @@ static void parse_flag(struct parser *p)
 }
 
 /* `module` is 0 in a section that is skipped. */
+/* Whether an earlier module decides this option, with another value. */
+static bool is_shadowed(const struct parser *p, const struct jaas_option *option)
+{
+    unsigned passwords = JAAS_PLAIN | JAAS_SCRAM;
+    bool login = view_is(option->name, "username") || view_is(option->name, "password");
+    unsigned modules = login && (option->module & passwords) != 0 ? passwords : option->module;
+    for (const struct jaas_option *earlier = p->out.options; earlier != *p->module_start;
+         earlier = earlier->next)
+        if ((earlier->module & modules) != 0 && view_equal(earlier->name, option->name))
+            return !view_equal(earlier->value, option->value);
+    return false;
+}
+
 static void parse_option(struct parser *p, unsigned module)
 {
     struct view name = word(p, "expected an option or ';'");
@@ -188,6 +201,7 @@ static void parse_option(struct parser *p, unsigned module)
     if (!out_is_utf8(name) || !out_is_utf8(value))
         differ(p, "an option is not UTF-8, and Java replaces such bytes; save the file as UTF-8");
     *option = (struct jaas_option){*p->module_start, (enum jaas_module)module, name, value};
+    if (p->out.shadowed_line == 0 && is_shadowed(p, option)) p->out.shadowed_line = p->out.line;
     *p->module_start = option;
     if (p->module_end == NULL) p->module_end = option;
 }

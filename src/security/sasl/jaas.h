@@ -21,7 +21,12 @@ struct jaas {
     const char *error;      /* Never quotes an option. NULL: the text is valid. */
     const char *difference; /* How Java reads a valid text differently, or NULL. */
     uint32_t line;          /* Of the error or the difference, from 1. */
+    uint32_t shadowed_line; /* Of the first option that an earlier module overrides; 0: none. */
 };
+
+/* A warning, for its `shadowed_line`. */
+#define JAAS_SHADOWED_FORMAT                                                                       \
+    "line %u of the JAAS file has no effect: an earlier module gives that option another value, and as in Kafka the first module counts"
 
 const char *jaas_module_class(enum jaas_module module); /* With its package; constant. */
 

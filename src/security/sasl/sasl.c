@@ -99,8 +99,14 @@ struct sasl_profile *sasl_profile_open(struct sasl_settings *settings)
             "listener %s: sasl.jaas.config is ignored without the prefix listener.name.NAME.MECHANISM.",
             settings->listener);
     struct view rest = config_list(sasl_setting(settings, "sasl.enabled.mechanisms")), name;
-    while (config_list_next(&rest, &name) && select_mechanism(settings, name))
+    uint32_t shadowed_line = 0;
+    while (config_list_next(&rest, &name) && select_mechanism(settings, name)) {
         enable(profile, settings);
+        shadowed_line = MAX(shadowed_line, settings->jaas.shadowed_line);
+    }
+    if (shadowed_line > 0)
+        say(settings->say, SAY_WARN, SAY_IN_CONFIG, "listener %s: " JAAS_SHADOWED_FORMAT,
+            settings->listener, shadowed_line);
     if (profile->count == 0) (void)sasl_settings_fail(settings, "sasl.enabled.mechanisms is empty");
     if (sasl_settings_valid(settings)) return profile;
     sasl_profile_close(profile);

@@ -31,6 +31,10 @@ static void the_first_matching_rule_applies(void **state)
     expect_mapping("RULE:^CN=(.*)$/$1/U", "CN=\ufb01le", NULL);
     expect_mapping("RULE:^CN=(.*)$/$1/,DEFAULT", "CN=a\rb", NULL);
     expect_mapping("RULE:(?i)^CN=kafka$/kafka/", "CN=\u212aafka", NULL);
+    expect_mapping("RULE:(?i)^cn=(.*),o=Mü+ller$/$1/", "CN=é,O=MüüLLER", "é");
+    expect_mapping("RULE:(?i)^cn=(.*),o=Müller$/$1/", "CN=a,O=MÜLLER", NULL);
+    expect_mapping("RULE:^.*\\bCN=(\\w+)\\b.*$/$1/", "O=x,CN=app,XCN=b", "app");
+    expect_mapping("RULE:^CN=(admin)\\b.*$/$1/,DEFAULT", "CN=adminé", NULL);
     expect_mapping("", "CN=a", NULL);
 }
 
@@ -48,7 +52,7 @@ static void invalid_rules_are_rejected(void **state)
                                  "RULE:a/b",       "RULE:a/b\\",       "RULE:a/b/L/U",
                                  "RULE:(/b/",      "RULE:(?!a).*/b/",  "RULE:[a-z&&[^b]]/b/",
                                  "RULE:[a&&b]/b/", "RULE:[a[0-9]]/b/", "RULE:[[:alpha:]]/b/",
-                                 "RULE:(?U)a+/b/", "RULE:\\101/b/",    "RULE:(?i)ü/b/",
+                                 "RULE:(?U)a+/b/", "RULE:\\101/b/",    "RULE:(?i)[ü]/b/",
                                  "RULE:a/$1/",     "RULE:(a)/$/",      "RULE:(a)/$2$3/",
                                  "RULE:(a)/${b}/"};
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
