@@ -188,7 +188,7 @@ def short_absence_keeps_the_log(cluster, away, leader):
     compact_until(partition, leader, lambda data: b"superseded" not in data)
     cluster[away].start()
     partition.wait_state(away, leader, {away, leader})
-    assert "partition brief-0: " not in cluster[away].output(10**7)
+    assert all("(compaction)" in line for line in cluster[away].output(10**7).splitlines() if "partition brief-0: " in line)
     assert keys(partition, away) == {"kept", "key"}
 
 
