@@ -14,7 +14,7 @@
 #include "sim/cluster/counts.h"
 #include "sim/cluster/features.h"
 #include "sim/cluster/keyed.h"
-#include "sim/cluster/mistakes.h"
+#include "sim/cluster/operator/mistakes.h"
 #include "sim/cluster/reload.h"
 #include "sim/cluster/tiered.h"
 #include "sim/harness/cluster.h"

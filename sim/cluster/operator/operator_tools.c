@@ -1,5 +1,5 @@
 /* operator_tools.c - see operator_tools.h. */
-#include "sim/cluster/operator_tools.h"
+#include "sim/cluster/operator/operator_tools.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* mistakes.c - see mistakes.h. Each mistake is a script, during which the world runs. */
-#include "sim/cluster/mistakes.h"
+#include "sim/cluster/operator/mistakes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,8 +11,8 @@
 #include "log/journal/journal_format.h"
 #include "sim/clients/actor.h"
 #include "sim/cluster/faults.h"
-#include "sim/cluster/operator_tools.h"
-#include "sim/cluster/repairs.h"
+#include "sim/cluster/operator/operator_tools.h"
+#include "sim/cluster/operator/repairs.h"
 
 #define CHANCE_STREAM 0x0be7
 #define ATTEMPTS_US   3000000 /* An operator gives up on a change after so long. */
@@ -442,7 +442,7 @@ static void follow_partition(struct world *world,
     bool went_back =
         mistakes->metadata_destroyed && state->partition_epoch <= mistakes->partition_epochs[topic];
     if (went_back && unassigned != *known) copies_allow_aside(world);
-    if (went_back && (eligible & ~mistakes->eligible[topic]) != 0)
+    if (went_back && eligible != 0 && eligible != mistakes->eligible[topic])
         copies_excuse_stale_replica(world, mistakes_log(topic));
     *known = unassigned;
     mistakes->partition_epochs[topic] = state->partition_epoch;
@@ -456,7 +456,7 @@ static void follow_watermarks(struct world *world, uint32_t topic)
         const struct replica *replica =
             operator_replica(server, world->history.topics[mistakes_topic(topic)].id, 0);
         int64_t *watermark = &world->copies.watermarks[server->id][mistakes_log(topic)];
-        if (server->base.node == NULL) *watermark = 0;
+
         if (replica != NULL && replica->log != NULL && log_is_ready(replica->log))
             *watermark = MAX(*watermark, log_high_watermark(replica->log));
     }
@@ -464,8 +464,15 @@ static void follow_watermarks(struct world *world, uint32_t topic)
 
 void mistakes_tick(struct world *world)
 {
-    const struct image *image = world->features[FEATURE_MISTAKES] ? operator_image(world) : NULL;
-    for (uint32_t i = 0; world->features[FEATURE_MISTAKES] && i < MISTAKES_TOPICS; i++) {
+    if (!world->features[FEATURE_MISTAKES]) return;
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        const struct server *server = &world->servers[i];
+        if (world->mistakes.starts[i] != server->base.starts)
+            memset(world->copies.watermarks[server->id], 0, sizeof(world->copies.watermarks[0]));
+        world->mistakes.starts[i] = server->base.starts;
+    }
+    const struct image *image = operator_image(world);
+    for (uint32_t i = 0; i < MISTAKES_TOPICS; i++) {
         follow_partition(world, i, operator_partition(image, topic_name(world, i)));
         follow_watermarks(world, i);
     }

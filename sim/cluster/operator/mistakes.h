@@ -5,7 +5,7 @@
 #pragma once
 
 #include "log/format/disk.h"
-#include "sim/checkers/history.h"
+#include "sim/cluster/copies.h"
 #include "sim/harness/chance.h"
 
 /* Their topics have one partition each. The second is created late. */
@@ -22,12 +22,13 @@ struct mistakes {
     int64_t written_us[MISTAKES_TOPICS]; /* When the last acknowledged batch was sent. */
     uint32_t eligible[MISTAKES_TOPICS];  /* Bit i: node i was last seen in the ISR or the ELR. */
     int32_t partition_epochs[MISTAKES_TOPICS];
-    struct actor *client;        /* The operator's. */
-    bool begun;                  /* From now on a node may exit with an error. */
-    bool metadata_destroyed;     /* A controller has been restored or wiped. */
-    bool tiering_off;            /* The latest metadata says so. */
-    bool forces_replay;          /* With a refused journal, --force is tried first. */
-    bool prefers_older_metadata; /* If a node refuses the leader, the leader is right. */
+    uint32_t starts[COPIES_NODES_MAX]; /* Of each server, when it was last looked at. */
+    struct actor *client;              /* The operator's. */
+    bool begun;                        /* From now on a node may exit with an error. */
+    bool metadata_destroyed;           /* A controller has been restored or wiped. */
+    bool tiering_off;                  /* The latest metadata says so. */
+    bool forces_replay;                /* With a refused journal, --force is tried first. */
+    bool prefers_older_metadata;       /* If a node refuses the leader, the leader is right. */
     struct mistakes_move {
         struct server *server;
         struct disk_path from, to;

@@ -1,5 +1,5 @@
 /* repairs.c - see repairs.h. */
-#include "sim/cluster/repairs.h"
+#include "sim/cluster/operator/repairs.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +12,7 @@
 #include "io/sim/sim_files.h"
 #include "log/format/loss_marker.h"
 #include "sim/clients/actor.h"
-#include "sim/cluster/operator_tools.h"
+#include "sim/cluster/operator/operator_tools.h"
 
 #define LOOK_US      100000
 #define PATIENCE_US  2500000 /* Longer than a restart, an election and a session together. */
@@ -93,28 +93,59 @@ static struct server *find_refusing(struct world *world)
 }
 
 /* "A leader lacks committed metadata": every node gets the metadata log of one side. */
-static bool repair_metadata(struct world *world)
+static void spread_metadata(struct world *world, const struct server *source, bool is_older)
 {
-    struct server *source = find_refusing(world);
-    if (source == NULL) return false;
-    if (world->mistakes.prefers_older_metadata) source = refused_by(world, source);
     world_trace(world, "operator: the metadata of %s is to count", source->name);
     for (uint32_t i = 0; i < world->server_count; i++)
         operator_stop(world, &world->servers[i], OPERATOR_KILL);
     if (world->features[FEATURE_REASSIGNMENTS]) copies_allow_aside(world);
-    for (uint32_t i = 0; world->mistakes.prefers_older_metadata && i < MISTAKES_TOPICS; i++)
+    for (uint32_t i = 0; is_older && i < MISTAKES_TOPICS; i++)
         copies_excuse_stale_replica(world, mistakes_log(i));
     struct backup metadata = {0};
     backup_add(&metadata, source, METADATA_DIR);
     for (uint32_t i = 0; i < world->server_count; i++) {
         struct server *server = &world->servers[i];
+        memset(server->base.said, 0, sizeof(server->base.said));
         if (server != source) (void)sim_files_remove(server->base.machine, METADATA_DIR);
         if (server != source && server->base.shape.controller)
             backup_restore(&metadata, server, OPERATOR_ALL);
         operator_start(world, server);
     }
     backup_free(&metadata);
-    return true;
+}
+
+static bool repair_metadata(struct world *world)
+{
+    struct server *refusing = find_refusing(world);
+    bool older = world->mistakes.prefers_older_metadata;
+    if (refusing != NULL)
+        spread_metadata(world, older ? refused_by(world, refusing) : refusing, older);
+    return refusing != NULL;
+}
+
+/* Not every older copy is refused (docs/quorum.md). A node then has a mixture of two histories. */
+static bool repair_mixed_metadata(struct world *world)
+{
+    const struct image *image = operator_image(world);
+    const struct server *leader = NULL;
+    bool mixed = false;
+    if (!world->mistakes.metadata_destroyed || image == NULL) return false;
+    for (uint32_t i = 0; i < world->controller_count; i++)
+        if (operator_raft(&world->servers[i]) != NULL &&
+            world->servers[i].base.node->peers[0]->image == image)
+            leader = &world->servers[i];
+    assert(leader != NULL);
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        const struct cluster *base = &world->servers[i].base;
+        for (uint32_t k = 0; k < CLUSTER_SAID_MAX; k++)
+            mixed |= strstr(base->said[k], "cannot apply") != NULL ||
+                     strstr(base->said[k], "sent corrupt data") != NULL;
+        if (operator_image_of(&world->servers[i]) != NULL &&
+            base->node->peers[0]->image_offset == leader->base.node->peers[0]->image_offset)
+            mixed |= !image_equal(base->node->peers[0]->image, image);
+    }
+    if (mixed) spread_metadata(world, leader, true);
+    return mixed;
 }
 
 /* "The only replica is missing": put the directory back, unless the node has fetched it again. */
@@ -370,6 +401,16 @@ static bool find_partition_problem(const struct world *world, int64_t since_us, 
     return false;
 }
 
+/* False: the manual has nothing to do yet. */
+static bool repair_next(struct world *world, bool waited, bool nodes_ready)
+{
+    if (repair_metadata(world) || repair_mixed_metadata(world) || repair_journals(world))
+        return true;
+    if (!waited) return false;
+    return return_moved_directories(world) ||
+           (nodes_ready && (repair_partition(world) || follow_advice(world)));
+}
+
 void repairs_await(struct world *world)
 {
     world_trace(world, "phase: repairs");
@@ -381,9 +422,7 @@ void repairs_await(struct world *world)
         bool waited = sim_now_us(world->sim) >= acted_us + PATIENCE_US;
         if (sim_now_us(world->sim) >= began_us + RECOVERY_US) {
             history_violation(&world->history, "I23: the manual does not help: %s", problem.text);
-        } else if (repair_journals(world) || repair_metadata(world) ||
-                   (waited && return_moved_directories(world)) ||
-                   (waited && nodes_ready && (repair_partition(world) || follow_advice(world)))) {
+        } else if (repair_next(world, waited, nodes_ready)) {
             world->counts[COUNT_REPAIRS]++;
             acted_us = sim_now_us(world->sim);
         }

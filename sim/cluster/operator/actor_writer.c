@@ -7,7 +7,7 @@
 #include "gen/delete_records_request.h"
 #include "gen/produce_response.h"
 #include "sim/clients/calls.h"
-#include "sim/cluster/operator_tools.h"
+#include "sim/cluster/operator/operator_tools.h"
 
 #define PRODUCE_VERSION 13 /* It names the topic by its id. */
 

@@ -7,7 +7,7 @@
 #include "broker/tier/tier_inside.h"
 #include "core/tier/remote_orphan.h"
 #include "io/sim/sim_object.h"
-#include "sim/cluster/operator_tools.h"
+#include "sim/cluster/operator/operator_tools.h"
 
 #define COPIES_MAX 256U
 

@@ -5,7 +5,7 @@
  */
 #include "core/raft/formation.h"
 #include "io/sim/sim_files.h"
-#include "sim/cluster/operator_tools.h"
+#include "sim/cluster/operator/operator_tools.h"
 
 static bool is_formatted(const struct server *server, uint32_t directory)
 {
