@@ -1,6 +1,6 @@
 /* describe_configs.c - DescribeConfigs: every setting with its value, where it comes from, and why.
  * The table of settings is schema/configs.json; values are core/cluster's. */
-#include "base/latin1.h"
+#include "base/utf8_repair.h"
 #include "base/view_sort.h"
 #include "broker/config/loggers.h"
 #include "broker/security/auth.h"
@@ -44,12 +44,12 @@ static struct view describe_static(void *context, struct view name)
         struct view all = view_of_string(options->log_dirs[0]);
         for (uint32_t i = 1; i < options->log_dir_count; i++)
             all = JOIN(&request->arena, all, VIEW(","), view_of_string(options->log_dirs[i]));
-        return latin1_unless_utf8(&request->arena, all);
+        return utf8_repair(&request->arena, all, INT16_MAX);
     }
     struct view given = options->setting(options->setting_context, name);
     if (given.null && view_is(name, "process.roles"))
         return options->controller_only ? VIEW("controller") : VIEW("broker,controller");
-    return latin1_unless_utf8(&request->arena, given);
+    return utf8_repair(&request->arena, given, INT16_MAX);
 }
 
 static bool wanted(const struct describing *d, struct view name)

@@ -1,7 +1,7 @@
 /* describe_log_dirs.c - DescribeLogDirs for this shard's replicas, in slices.
  *
  * Only an open log knows its size, so the request opens the others, one at a time. */
-#include "base/latin1.h"
+#include "base/utf8_repair.h"
 #include "broker/broker.h"
 #include "broker/disks.h"
 #include "broker/replica/replica.h"
@@ -199,7 +199,7 @@ static void dir_describe(struct node *node,
     wire_struct_defaults(&wire_describe_log_dirs_response_describe_log_dirs_result_shape, out);
     logs_dir_info(node->logs, index, &info);
     out->error_code = info.error == 0 ? KAFKA_NONE : KAFKA_KAFKA_STORAGE_ERROR;
-    out->log_dir = latin1_unless_utf8(arena, view_of_string(info.path));
+    out->log_dir = utf8_repair(arena, view_of_string(info.path), INT16_MAX);
     out->is_cordoned =
         info.cordoned && image_metadata_version(node->image) >= FEATURE_METADATA_CORDON;
     struct io_space space;

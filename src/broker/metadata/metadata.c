@@ -86,7 +86,8 @@ static int32_t metadata_brokers(struct request *request, struct metadata_respons
         item->node_id = broker->id;
         item->host = arena_copy(&request->arena, place.host);
         item->port = place.port;
-        item->rack = arena_copy(&request->arena, broker->rack);
+        item->rack =
+            arena_copy(&request->arena, utf8_repair(&request->arena, broker->rack, INT16_MAX));
         any = choose_controller(node, any, broker);
     }
     return any;
@@ -401,7 +402,7 @@ static void cluster_nodes(struct request *request,
         item->broker_id = broker->id;
         item->host = place.host;
         item->port = place.port;
-        item->rack = broker->rack;
+        item->rack = utf8_repair(&request->arena, broker->rack, INT16_MAX);
         item->is_fenced = broker->fenced;
         if (!broker->fenced && kind == IMAGE_BROKER)
             out->controller_id = choose_controller(node, out->controller_id, broker);

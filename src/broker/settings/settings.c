@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/latin1.h"
+#include "base/utf8.h"
 #include "core/config.h"
 #include "security/java_options.h"
 #include "security/providers.h"
@@ -104,12 +104,8 @@ static void parse_property(struct settings *settings, struct property *property,
             report_unknown(settings, property, strict);
         return;
     }
-    if (def->type != CONFIG_PASSWORD && !utf8_is_valid(property->value)) {
-        settings_report(settings, SAY_WARN, property, "is not UTF-8; clients see it as ISO 8859-1");
-        /* Other values keep their bytes, because they may name files. */
-        if (view_is(property->name, "broker.rack"))
-            property->value = latin1_unless_utf8(settings->config, property->value);
-    }
+    if (def->type != CONFIG_PASSWORD && !utf8_is_valid(property->value))
+        settings_report(settings, SAY_WARN, property, "is not UTF-8; clients see U+FFFD in it");
     bool allows_auto = view_is(property->name, "dohle.shards");
     if (allows_auto && view_is(config_trim(property->value), "auto")) {
         property->value = VIEW("auto");
