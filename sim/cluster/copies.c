@@ -1,12 +1,14 @@
 /* copies.c - see copies.h. */
 #include "sim/cluster/copies.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/bytes.h"
 #include "core/metadata/image.h"
 #include "io/sim/sim_files.h"
 #include "io/sim/sim_object.h"
+#include "log/format/loss_marker.h"
 #include "log/journal/journal_format.h"
 #include "sim/cluster/world.h"
 
@@ -175,6 +177,15 @@ static bool is_served(const char *path)
     return strcmp(dot, ".log") == 0;
 }
 
+/* Its replica will be set aside if there is another one. */
+static bool is_marked_lost(const struct search *search, const char *path)
+{
+    char marker[DISK_PATH_MAX];
+    (void)snprintf(marker, sizeof(marker), "%.*s/" LOSS_MARKER_NAME,
+                   (int)(strrchr(path, '/') - path), path);
+    return sim_files_exist(search->world->servers[search->node_id - 1].base.machine, marker);
+}
+
 static void read_entry(void *context, const struct sim_entry *entry)
 {
     struct search *search = context;
@@ -182,6 +193,8 @@ static void read_entry(void *context, const struct sim_entry *entry)
     if (!is_journal(entry->path) && !is_data_segment(entry->path)) return;
     if (search->level == COPIES_SERVE && !is_served(entry->path)) return;
     if (search->durable && strstr(entry->path, "delete") != NULL) return;
+    if (search->durable && search->level == COPIES_SERVE && is_marked_lost(search, entry->path))
+        return;
     struct view bytes = search->durable ? entry->synced : entry->content;
     if (is_journal(entry->path))
         read_journal(search, bytes);
@@ -199,13 +212,27 @@ static void read_server(struct search *search, const struct server *server)
         sim_files_walk(server->base.machine, COPIES_MOVED_DIR, read_entry, search);
 }
 
+/* Whether a node's last lines say that it has begun to delete a segment with this key's offset. */
+static bool is_being_deleted(const struct world *world, const char *key)
+{
+    char words[96];
+    (void)snprintf(words, sizeof(words),
+                   " %.*s-0: deleting the remote segment with offsets %lld to ",
+                   (int)strcspn(key, "-"), key, strtoll(strrchr(key, '/') + 1, NULL, 10));
+    for (uint32_t i = 0; i < world->server_count; i++)
+        for (uint32_t k = 0; k < CLUSTER_SAID_MAX; k++)
+            if (strstr(world->servers[i].base.said[k], words) != NULL) return true;
+    return false;
+}
+
 static void read_store(struct search *search)
 {
     struct world *world = search->world;
     search->node_id = 0;
     for (uint32_t i = 0; i < sim_object_count(world->sim) && world->copies.wanted_count > 0; i++) {
         const char *key = sim_object_key(world->sim, i);
-        if (is_data_segment(key)) read_batches(search, sim_object_peek(world->sim, key));
+        if (is_data_segment(key) && !(search->durable && is_being_deleted(world, key)))
+            read_batches(search, sim_object_peek(world->sim, key));
     }
 }
 

@@ -90,7 +90,7 @@ void copies_excuse_unnoticed(struct world *world,
                              int64_t known_end);
 
 /* The operator has changed them. Excuse what has no durable copy now,
- * apart from replicas that are to be deleted. */
+ * apart from replicas and objects that are to be deleted. */
 void copies_changed_by_hand(struct world *world);
 
 /* An operator has given up the log's batches that are served neither from the disk of `keeper` nor

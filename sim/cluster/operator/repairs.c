@@ -401,13 +401,28 @@ static bool find_partition_problem(const struct world *world, int64_t since_us, 
     return false;
 }
 
+/* Its log asks for that if the metadata has lost its registration. */
+static bool restart_unready(struct world *world)
+{
+    for (uint32_t i = world->first_broker; i < world->server_count; i++) {
+        struct server *server = &world->servers[i];
+        if (!world->mistakes.metadata_destroyed ||
+            (operator_image_of(server) != NULL && node_not_ready(server->base.node) == NULL))
+            continue;
+        operator_stop(world, server, OPERATOR_KILL);
+        operator_start(world, server);
+        return true;
+    }
+    return false;
+}
+
 /* False: the manual has nothing to do yet. */
 static bool repair_next(struct world *world, bool waited, bool nodes_ready)
 {
     if (repair_metadata(world) || repair_mixed_metadata(world) || repair_journals(world))
         return true;
     if (!waited) return false;
-    return return_moved_directories(world) ||
+    return return_moved_directories(world) || restart_unready(world) ||
            (nodes_ready && (repair_partition(world) || follow_advice(world)));
 }
 
