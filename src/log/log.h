@@ -295,6 +295,9 @@ struct log_task {
     struct list link;                    /* Private to the log, as are the last three. */
     void (*done)(struct log_task *task); /* Called once, from io_turn() or logs_turn(). */
     int result;                          /* LOG_OK or a failure; set before `done`. */
+    /* Set by the caller of log_truncate(): records above the high watermark may be committed too,
+     * so they are set aside like those below it. */
+    bool maybe_committed;
     int64_t offset;
     const struct log_remote_state *remote;
     uint8_t kind;

@@ -26,7 +26,7 @@ enum log_removal_reason {
     LOG_REMOVAL_TORN_WRITE,
     /* Kept. */
     LOG_REMOVAL_OUTDATED, /* Until the log has been fetched again. */
-    LOG_REMOVAL_DIVERGED, /* Committed records that the leader lacks. */
+    LOG_REMOVAL_DIVERGED, /* Records that the leader lacks, and that may be committed. */
     LOG_REMOVAL_DAMAGED,
     LOG_REMOVAL_UNASSIGNED,
     LOG_REMOVAL_OTHER_TOPIC,

@@ -285,6 +285,16 @@ static void truncation_begin(struct follower *follower, struct truncation *trunc
     enter(follower, FOLLOWER_LOADING);
 }
 
+/* Whether an unclean election may have happened since the record at `offset` was written. The high
+ * watermark is only a lower bound of what was committed: a follower learns it late, and its
+ * checkpoint is seconds old after a crash. Only clean elections prove that a record which the
+ * leader lacks was never acknowledged. */
+static bool precedes_unclean_election(const struct replica *replica, int64_t offset)
+{
+    const struct image_partition *partition = replica_metadata(replica);
+    return partition != NULL && log_epoch_at(replica->log, offset) < partition->unclean_epoch_max;
+}
+
 /* `change` is log_truncate or log_restart. */
 static void change_log(struct follower *follower,
                        void (*change)(struct log *log, int64_t offset, struct log_task *task),
@@ -298,14 +308,18 @@ static void change_log(struct follower *follower,
         return;
     }
     bool loses = change == log_truncate && offset < log_high_watermark(replica->log);
+    bool may_lose = change == log_truncate && precedes_unclean_election(replica, offset);
     struct view topic = log_topic(replica->log);
-    say(node->say, loses ? SAY_WARN : SAY_INFO, SAY_IN_BROKER,
+    say(node->say, loses || may_lose ? SAY_WARN : SAY_INFO, SAY_IN_BROKER,
         "partition %.*s-%d: %s offset %lld to match broker %d; the log ended at %lld%s",
         (int)topic.size, (const char *)topic.data, replica->partition,
         change == log_truncate ? "truncating to" : "restarting at", (long long)offset,
         follower->fetcher->leader, (long long)log_end_assigned(replica->log),
-        loses ? ", and committed records are lost, as after an unclean leader election" : "");
+        loses      ? ", and committed records are lost, as after an unclean leader election"
+        : may_lose ? ", and an unclean leader election may have lost committed records"
+                   : "");
     *truncation = (struct truncation){.mem = node->mem, .restarts = change == log_restart};
+    truncation->task.maybe_committed = may_lose;
     truncation_begin(follower, truncation);
     change(replica->log, offset, &truncation->task);
 }

@@ -231,6 +231,7 @@ struct image_partition_parts {
     int32_t leader;
     int32_t leader_epoch;
     int32_t partition_epoch;
+    int32_t unclean_epoch_max;
     int8_t recovery;
 };
 
@@ -250,6 +251,7 @@ static struct image_partition *image_partition_make(struct image *image,
     partition->leader = parts->leader;
     partition->leader_epoch = parts->leader_epoch;
     partition->partition_epoch = parts->partition_epoch;
+    partition->unclean_epoch_max = parts->unclean_epoch_max;
     partition->recovery = parts->recovery;
     uint32_t at = 0;
     for (uint32_t i = 0; i < IMAGE_LISTS; i++) {
@@ -294,6 +296,7 @@ struct image_partition *image_partition_new(struct image *image,
         .leader = record->leader,
         .leader_epoch = record->leader_epoch,
         .partition_epoch = record->partition_epoch,
+        .unclean_epoch_max = record->leader_epoch,
         .recovery = record->leader_recovery_state,
     };
     return image_partition_make(image, &parts);
@@ -306,6 +309,7 @@ static struct image_partition_parts image_partition_parts(const struct image_par
         .leader = partition->leader,
         .leader_epoch = partition->leader_epoch,
         .partition_epoch = partition->partition_epoch,
+        .unclean_epoch_max = partition->unclean_epoch_max,
         .recovery = partition->recovery,
     };
     for (uint32_t i = 0; i < IMAGE_LISTS; i++)
@@ -340,6 +344,7 @@ struct image_partition *image_partition_changed(struct image *image,
         parts.leader = record->leader;
         parts.leader_epoch++; /* Also when the same leader is named again. */
     }
+    if (parts.recovery == IMAGE_RECOVERING) parts.unclean_epoch_max = parts.leader_epoch;
     parts.partition_epoch++;
     return image_partition_make(image, &parts);
 }

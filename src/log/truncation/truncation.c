@@ -403,7 +403,8 @@ static bool truncation_checkpointed(struct log *log)
 
 static enum log_removal_reason truncation_reason(const struct log *log, const struct log_task *task)
 {
-    bool has_committed = MAX(task->offset, log->local_start) < log->watermark;
+    bool has_committed =
+        task->maybe_committed || MAX(task->offset, log->local_start) < log->watermark;
     if (task->remote != NULL) return LOG_REMOVAL_TIERED;
     if (task->kind == LOG_TRUNCATE_TO)
         return has_committed ? LOG_REMOVAL_DIVERGED : LOG_REMOVAL_UNCOMMITTED;
