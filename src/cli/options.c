@@ -133,12 +133,12 @@ enum cli_exit cli_confirm(struct cli *cli, const char *question)
     if (cli_has(cli, "yes")) return CLI_OK;
     if (cli_flush(cli) != CLI_OK) return CLI_FAILED;
     if (isatty(STDIN_FILENO) != 1)
-        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "nothing was deleted; add --yes to confirm");
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "nothing was changed; add --yes to confirm");
     fprintf(cli->errors, "%s [y/N] ", question);
     if (fgets(answer, sizeof(answer), stdin) != NULL &&
         (strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0))
         return CLI_OK;
-    return (enum cli_exit)cli_fail(cli, CLI_FAILED, "nothing was deleted");
+    return (enum cli_exit)cli_fail(cli, CLI_FAILED, "nothing was changed");
 }
 
 /* The words of a usage line that are neither in brackets nor options: "MESSAGE", "V1". The one at

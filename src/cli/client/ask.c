@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #define ASK_DATA_DIR "dohle-data"
-#define ASK_LIMIT_S  5
 #define ASK_READ     16384
 #define ASK_BODY_MAX (64u * 1024u * 1024u)
 
@@ -75,7 +74,7 @@ static int talk(const struct ask_target *target, const char *path, struct out *r
         send(fd, piece, (size_t)size, MSG_NOSIGNAL) == size)
         while (reply->size_bytes < ASK_BODY_MAX && (got = recv(fd, piece, sizeof(piece), 0)) > 0)
             out_bytes(reply, piece, (size_t)got);
-    int result = got < 0 ? -errno : 0;
+    int result = got >= 0 ? 0 : errno == EAGAIN ? -ETIMEDOUT : -errno;
     close(fd);
     return result;
 }

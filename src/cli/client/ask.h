@@ -23,6 +23,7 @@ struct ask_target {
 MUST_USE enum cli_exit ask_where(struct cli *cli, struct ask_target *out);
 
 /* GET the path (no longer than ASK_PATH_BYTES); the body is appended. The HTTP status; -errno:
- * nobody answers; -EPROTO: what answers is no HTTP. */
+ * nobody answers; -ETIMEDOUT: not within ASK_LIMIT_S; -EPROTO: what answers is no HTTP. */
+#define ASK_LIMIT_S    5
 #define ASK_PATH_BYTES 1500
 MUST_USE int ask_get(const struct ask_target *target, const char *path, struct out *body);

@@ -2,6 +2,7 @@
 #include "cli/client/ask.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <stdio.h>
 
 /* Append `text` percent-encoded. False: the path is full. */
@@ -32,10 +33,18 @@ static int ask(struct cli *cli, const char *what, uint32_t words)
             return cli_fail(cli, CLI_USAGE, "the ids are too long");
     }
     int status = ask_get(&target, path, &cli->out);
+    if (status == -ETIMEDOUT) {
+        (void)cli_fail(cli, CLI_FAILED, "the node at %s did not respond in %d s", target.text,
+                       ASK_LIMIT_S);
+        cli_hint(
+            cli,
+            "its process may be paused or blocked; `dohle explain broker ID` on the active controller shows its last heartbeats");
+        return CLI_FAILED;
+    }
     if (status < 0) {
         (void)cli_fail(cli, CLI_FAILED, "could not connect to a node at %s: %s", target.text,
                        strerror(-status));
-        cli_hint(cli, "specify a local node's data directory with --data, or its "
+        cli_hint(cli, "specify the first of a running node's log.dirs with --data, or its "
                       "dohle.http.listener with --http");
         return CLI_FAILED;
     }

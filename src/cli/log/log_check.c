@@ -385,6 +385,7 @@ static bool check_all(struct dump *dump, const char *path)
         return false;
     }
     struct check_directory directory = open_directory(dump, path);
+    struct dump_file root = {.path = path};
     uint32_t before = dump->partitions;
     for (int i = 0; i < count; i++) {
         char whole[CHECK_PATH_BYTES];
@@ -393,12 +394,16 @@ static bool check_all(struct dump *dump, const char *path)
         if (used > 0 && used < CHECK_PATH_BYTES && !deleted && is_partition(whole)) {
             check_partition(dump, whole, &directory);
             dump->partitions++;
+        } else if (used > 0 && used < CHECK_PATH_BYTES && !directory.known &&
+                   has_file(whole, "meta.properties")) {
+            dump_problem(dump, &root, -1,
+                         "this is not a log directory, so nothing was checked; \"%s\" is one",
+                         whole);
         }
         free(entries[i]);
     }
     free(entries);
     check_lost(dump, path, &directory);
-    struct dump_file root = {.path = path};
     if (!directory.known && dump->partitions > before)
         dump_problem(dump, &root, -1, "the log directory has partitions but no meta.properties");
     else if (!directory.known)

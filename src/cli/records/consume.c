@@ -53,7 +53,7 @@ static void hint_at_tiered_storage(struct consume *consume)
     for (uint32_t i = 0; i < consume->rows.count; i++) {
         int16_t error = consume->rows.items[i].error;
         if (error != KAFKA_KAFKA_STORAGE_ERROR && error != KAFKA_CORRUPT_MESSAGE &&
-            error != KAFKA_REQUEST_TIMED_OUT)
+            error != KAFKA_REQUEST_TIMED_OUT && !consume->parts[i].server_failed)
             continue;
         cli_hint(consume->client.cli,
                  "if the topic is tiered, the cause may be its store; see the leader's log, "

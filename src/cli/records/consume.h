@@ -79,6 +79,7 @@ struct consume_part {
     int64_t stop;            /* The first offset that is not printed. */
     bool done;
     bool behind_transaction; /* `stop` is where an open transaction begins. */
+    bool server_failed;      /* Its leader returned UNKNOWN_SERVER_ERROR. */
 };
 
 struct consume {

@@ -101,6 +101,7 @@ static void take_error(struct reading *reading,
     bool corrupt = message->err == RD_KAFKA_RESP_ERR_INVALID_MSG;
     row->error = corrupt ? KAFKA_CORRUPT_MESSAGE : KAFKA_UNKNOWN_SERVER_ERROR;
     row->reported = true;
+    part->server_failed = message->err == RD_KAFKA_RESP_ERR_UNKNOWN;
     part->behind_transaction = false;
     if (consume->follow) reading->code = CLI_FAILED;
 }

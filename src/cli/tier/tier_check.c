@@ -31,6 +31,7 @@ struct check {
     bool json;
     struct extra *extras, **last_extra;
     uint64_t segments, objects, object_bytes, deleted;
+    uint64_t absent_segments; /* Those of `segments` without any object. */
     uint64_t counts[FINDINGS];
     /* The intact segments of the partition that was judged last. */
     const struct catalog_partition *judged;
@@ -352,6 +353,7 @@ static void report_segment(struct check *c, const struct catalog_segment *s)
                    name->partition, s->damage == NULL ? "" : ": ",
                    s->damage == NULL ? "" : s->damage);
     c->segments++;
+    if (s->found == 0) c->absent_segments++;
     enum tier_object damaged = TIER_OBJECT_LOG;
     for (uint32_t object = 0; object < TIER_OBJECT_COUNT; object++) {
         if (!tier_format_has(c->session.store.format, object)) continue;
@@ -407,6 +409,10 @@ static enum cli_exit report_all(struct check *c)
     if (c->catalog.invalid_records > 0)
         cli_warn(c->cli, "skipped %llu invalid records of " REMOTE_METADATA_TOPIC,
                  (unsigned long long)c->catalog.invalid_records);
+    if (c->segments > 0 && c->absent_segments == c->segments && cli_flush(c->cli) == CLI_OK)
+        cli_warn(
+            c->cli,
+            "the store has none of these segments; before you give up any offsets, check that its volume is mounted and that the bucket and prefix are right");
     enum cli_exit code = delete_orphans(c);
     print_summary(c);
     if (c->catalog.position_count == 0 && c->objects > 0 && cli_flush(c->cli) == CLI_OK)
