@@ -161,13 +161,23 @@ static bool stays(const struct node *node,
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
+/* Some clients try only the first address of localhost, which may be ::1. */
+static bool is_test_localhost(const struct node *node, const struct node_listener *in)
+{
+    return node->options.faults != NULL && in->port != 0 && strcmp(in->host, "127.0.0.1") == 0 &&
+           strcmp(in->advertised_host, "localhost") == 0;
+}
+
 static void say_failed(const struct node *node,
                        const struct node_listener *in,
                        const char *host,
                        int error)
 {
     const char *hint = "";
-    if (error == -EADDRINUSE)
+    if (error == -EADDRINUSE && is_test_localhost(node, in))
+        hint = "; stop the process that uses the port on 127.0.0.1 or ::1, or choose another port "
+               "(0 picks a free one)";
+    else if (error == -EADDRINUSE)
         hint = "; stop the process that uses the port, or set another port in `listeners` (0 "
                "picks a free one)";
     else if (error == -EADDRNOTAVAIL)
@@ -199,13 +209,6 @@ static uint32_t addresses_of(const struct node_listener *in,
         out[count++].port = in->port;
     }
     return count;
-}
-
-/* Some clients try only the first address of localhost, which may be ::1. */
-static bool is_test_localhost(const struct node *node, const struct node_listener *in)
-{
-    return node->options.faults != NULL && in->port != 0 && strcmp(in->host, "127.0.0.1") == 0 &&
-           strcmp(in->advertised_host, "localhost") == 0;
 }
 
 static int open_one(struct node *first, uint32_t place)

@@ -253,15 +253,17 @@ enum cli_exit client_config_read_properties(struct cli *cli,
     struct properties given = {.items = items, .room = CLI_GIVEN_MAX};
     const char *text = getenv("DOHLE_BOOTSTRAP");
     const char *file = getenv("DOHLE_CLIENT_CONFIG");
+    bool named = text != NULL && *text != '\0';
+    bool implied = r.source == NULL && file != NULL && *file != '\0' && !cli_has(cli, "bootstrap");
 
-    /* The file's credentials are for its own cluster, not for one that is named elsewhere. */
-    if (r.source == NULL && file != NULL && *file != '\0' && !cli_has(cli, "bootstrap") &&
-        (text == NULL || *text == '\0'))
-        r.source = file;
-    *out = (struct client_config){.bootstrap =
-                                      text == NULL || *text == '\0' ? "localhost:9092" : text};
+    if (implied) r.source = file;
+    *out = (struct client_config){0};
     enum cli_exit code = r.source == NULL ? CLI_OK : read_file(&r);
     if (code != CLI_OK) return code;
+    /* The file's credentials are for its own cluster, not for one that is named elsewhere. */
+    if (implied && named && (out->bootstrap == NULL || strcmp(out->bootstrap, text) != 0))
+        *out = (struct client_config){0};
+    if (out->bootstrap == NULL) out->bootstrap = named ? text : "localhost:9092";
     r.target = &out->overrides;
     r.source = "--set";
     for (int at = 0; (text = cli_next(cli, "set", &at)) != NULL;) {

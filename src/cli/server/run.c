@@ -110,6 +110,9 @@ static bool export_ready_line(int fd)
     ready = ready && setenv("DOHLE_READY", line, 1) == 0 &&
             export_key(line, "\"bootstrap\":\"", "DOHLE_BOOTSTRAP") &&
             export_key(line, "\"control\":\"", "DOHLE_CONTROL");
+    /* Only a secure server has this file. Otherwise, an inherited one is for another cluster. */
+    if (ready && !export_key(line, "\"client_config\":\"", "DOHLE_CLIENT_CONFIG"))
+        (void)unsetenv("DOHLE_CLIENT_CONFIG");
     free(line);
     (void)fclose(input);
     return ready;
@@ -213,7 +216,7 @@ static const struct cli_option options[] = {
     CLI_OPTION("node-id", 0, "ID,...", "the nodes' ids (1, 2 and so on)"),
     CLI_OPTION("topic", 0, "NAME:PARTITIONS", "create this topic; may be repeated"),
     CLI_OPTION("set", 's', "NAME=VALUE", "a broker setting; may be repeated"),
-    CLI_FLAG("secure", 0, "SASL_SSL and ACLs; DOHLE_READY has a new CA and user"),
+    CLI_FLAG("secure", 0, "SASL_SSL and ACLs; DOHLE_CLIENT_CONFIG has a new CA and user"),
     CLI_CHOICE("log-level", 0, "LEVEL", "debug|info|warn|error", "minimum level to log (warn)"),
     CLI_OPTIONS_END,
 };

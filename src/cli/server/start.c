@@ -349,12 +349,16 @@ static enum cli_exit put_ready_json(struct start *start)
     struct io_address address;
     node_address(start->node, &address);
     char bootstrap[sizeof(address.host) + 8];
-    (void)snprintf(bootstrap, sizeof(bootstrap), "%s:%u", address.host, address.port);
+    /* A listener without a host accepts IPv4 too. */
+    const char *host = strcmp(address.host, "::") == 0 ? "127.0.0.1" : address.host;
+    bool six = strchr(host, ':') != NULL;
+    (void)snprintf(bootstrap, sizeof(bootstrap), "%s%s%s:%u", six ? "[" : "", host, six ? "]" : "",
+                   address.port);
     if (start->secure != NULL &&
         start_secure_write(start->cli, start->secure, start->test.directory, bootstrap) != CLI_OK)
         return CLI_FAILED;
-    out_format(out, "{\"ready\":true,\"bootstrap\":\"%s:%u\",\"port\":%u,\"pid\":%d,\"node\":%d",
-               address.host, address.port, address.port, (int)getpid(), start->settings.node_id);
+    out_format(out, "{\"ready\":true,\"bootstrap\":\"%s\",\"port\":%u,\"pid\":%d,\"node\":%d",
+               bootstrap, address.port, (int)getpid(), start->settings.node_id);
     out_text(out, ",\"cluster\":");
     out_quoted(out, view_of_string(start->node->cluster_id));
     if (start->secure != NULL) start_secure_put_ready(start->secure, out);

@@ -299,8 +299,10 @@ const char *start_cluster_change(struct start_cluster *cluster, const char *name
         /* A test may start the node that it has killed after a reset, which has done so already. */
         if (running && restored && command->signal == 0)
             nodes &= ~(1u << i);
-        else if (running != (command->signal != 0))
-            return running ? "the node is already running" : "the node is not running";
+        else if (running && command->signal == 0)
+            return "the node is already running";
+        else if (!running && command->signal != 0)
+            return "the node is not running; use `start` for a killed or stopped node";
     }
     return run_command(cluster, command, nodes);
 }
