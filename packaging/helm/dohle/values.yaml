@@ -67,7 +67,7 @@ imagePullSecrets: []
 # An existing service account for the nodes.
 serviceAccountName: ""
 
-# With scram or an authorizer, the metrics name topics and groups only if settings has `dohle.http.trusted: true`. The lag alert needs them.
+# With tls or an authorizer, the metrics name topics and groups only if settings has `dohle.http.trusted: true`. The lag alert needs them.
 serviceMonitor:
   enabled: false
   # Or /metrics/kafka, for alerts that use Kafka's names.
