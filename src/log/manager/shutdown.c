@@ -15,6 +15,7 @@
 #include "log/directory/shards.h"
 #include "log/format/clean_shutdown.h"
 #include "log/format/names.h"
+#include "log/format/shutdown_checksum.h"
 #include "log/format/sync_marker.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/update.h"
@@ -240,6 +241,8 @@ static void close_directory(struct log_directory *directory, int64_t broker_epoc
     bool clean = !closing.broken && directory->error == 0 &&
                  directory->shards->closed_cleanly == logs_other_shards(logs) &&
                  directory->index < logs_dir_count(logs);
+    if (error == 0 && clean)
+        error = shutdown_checksum_write(logs->io, directory->path, broker_epoch);
     if (error == 0 && clean) error = sync_marker_remove(logs->io, directory->path);
     if (error == 0) error = io_disk_sync_dir(logs->io, directory->path);
     if (error == 0 && clean) error = log_mark_write(logs->io, directory->path, broker_epoch);

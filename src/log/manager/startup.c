@@ -9,6 +9,7 @@
 #include "log/format/clean_shutdown.h"
 #include "log/format/meta_properties.h"
 #include "log/format/names.h"
+#include "log/format/shutdown_checksum.h"
 #include "log/format/sync_marker.h"
 #include "log/journal/journal_directory.h"
 #include "log/journal/journal_messages.h"
@@ -386,6 +387,15 @@ static int open_markers(struct log_directory *directory)
     int error =
         log_mark_take(logs->io, directory->path, &directory->clean, &directory->previous_epoch);
     if (error < 0) return open_failed(directory, error, "remove", LOG_MARK_NAME);
+    int restored = shutdown_checksum_differs(logs->io, directory->path, directory->previous_epoch);
+    if (restored < 0) return open_failed(directory, restored, "verify", SHUTDOWN_CHECKSUM_NAME);
+    if (restored > 0) {
+        logs_say(logs,
+                 "\"%s\" has changed since the clean shutdown, as after restoring a backup; the "
+                 "broker registers as after a crash",
+                 disk_join(directory->path, CHECKPOINT_RECOVERY).text);
+        directory->previous_epoch = -1;
+    }
     bool was_sync = false;
     error =
         sync_marker_take(logs->io, directory->path, logs->options.ack == LOG_ACK_SYNC, &was_sync);

@@ -1,6 +1,7 @@
 """All replicas of a partition stop, and one returns with an older copy of its disk. Broker 4 has no replica of it and stays up."""
 import itertools
 import json
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -149,6 +150,25 @@ def clean_stop_is_trusted_only_if_it_was_the_last(cluster):
     assert cluster[1].stop() == 0  # Nor does this clean stop count.
     cluster[1].start()
     assert_waits(partition, 1)
+    cluster[2].start()
+    assert end(partition) == 5
+    cluster.wait_in_sync()
+
+
+def backup_is_restored_beside_a_later_clean_shutdown_file(cluster):
+    """`rm -rf DIR/*` leaves the hidden files. Broker 5 has a separate metadata.log.dir, which stays current."""
+    partition = Partition(cluster, "hidden", [5, 2], {"min.insync.replicas": 2})
+    write(partition, 5, 2)
+    assert cluster[5].stop() == 0
+    copy = copy_disk(cluster[5])
+    cluster[5].start()
+    partition.wait_state(OBSERVER, 2, {2, 5})
+    write(partition, 2, 3)
+    assert cluster[2].stop() == 0 and cluster[5].stop() == 0
+    subprocess.run(["sh", "-c", 'rm -rf "$1"/* && cp -a "$2"/* "$1"/', "sh", cluster[5].directory, copy], check=True)
+    shutil.rmtree(copy)
+    cluster[5].start()
+    await_metadata(cluster)
     cluster[2].start()
     assert end(partition) == 5
     cluster.wait_in_sync()

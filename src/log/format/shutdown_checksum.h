@@ -1,0 +1,20 @@
+/* shutdown_checksum.h - ties the clean shutdown file to the other files of its log directory.
+ *
+ * The clean shutdown file is hidden, so emptying the directory with a shell pattern leaves it
+ * beside a restored backup. This file is hidden too. It holds "EPOCH CRC" and a newline: the broker
+ * epoch of a clean shutdown, and the CRC-32C of the recovery point checkpoint, which then has the
+ * end of every log. Other servers ignore it, and write another epoch when they stop. Calls block.
+ */
+#pragma once
+
+#include "log/format/disk.h"
+
+#define SHUTDOWN_CHECKSUM_NAME ".dohle-shutdown-checksum"
+
+/* At a clean shutdown, after the checkpoints. It is not synced, and is left out if space or memory
+ * is short: without it the clean shutdown file is trusted, as Kafka's is. 0 or -errno. */
+MUST_USE int shutdown_checksum_write(struct io *io, const char *path, int64_t broker_epoch);
+
+/* Whether the shutdown in this broker epoch is known to have left another checkpoint than the
+ * directory has now. 1, 0 or -errno. */
+MUST_USE int shutdown_checksum_differs(struct io *io, const char *path, int64_t broker_epoch);
