@@ -71,9 +71,12 @@ void isr_note_recovered(struct replica *replica)
 static bool is_ahead_of_metadata(const struct replica *replica)
 {
     const struct image_partition *state = replica_metadata(replica);
-    return state != NULL && state->leader != IMAGE_NO_LEADER && replica->log != NULL &&
-           log_is_ready(replica->log) && log_epoch_latest(replica->log) > state->leader_epoch &&
-           log_epoch_latest(replica->log) < INT32_MAX && !replica->node->replicas->isr.epochs_stay;
+    if (state == NULL || state->leader == IMAGE_NO_LEADER || replica->log == NULL ||
+        !log_is_ready(replica->log) || replica->node->replicas->isr.epochs_stay)
+        return false;
+    int32_t latest = log_epoch_latest(replica->log);
+    int64_t gap = (int64_t)latest - state->leader_epoch;
+    return gap > 0 && gap <= LEAST_EPOCH_GAP_MAX && latest < INT32_MAX;
 }
 
 bool isr_await_epoch(struct replica *replica)

@@ -14,6 +14,10 @@
 
 #define LEAST_EPOCH_TAGS_BYTES 7U
 
+/* A log that is further ahead of the metadata is taken for corrupt, because no CRC covers a batch's
+ * epoch, and each epoch costs a metadata record. The replica then takes its role as in Kafka. */
+#define LEAST_EPOCH_GAP_MAX 10000
+
 /* Returns a view of `out`, for a struct's `tags`. */
 struct view least_epoch_write(int32_t epoch, uint8_t out[LEAST_EPOCH_TAGS_BYTES]);
 
