@@ -390,8 +390,10 @@ static bool check_all(struct dump *dump, const char *path)
     for (int i = 0; i < count; i++) {
         char whole[CHECK_PATH_BYTES];
         int used = snprintf(whole, sizeof(whole), "%s/%s", path, entries[i]->d_name);
-        bool deleted = ends_with(entries[i]->d_name, "-delete"); /* No start will open it. */
-        if (used > 0 && used < CHECK_PATH_BYTES && !deleted && is_partition(whole)) {
+        /* No start will open these. */
+        bool unused =
+            ends_with(entries[i]->d_name, "-delete") || ends_with(entries[i]->d_name, "-stray");
+        if (used > 0 && used < CHECK_PATH_BYTES && !unused && is_partition(whole)) {
             check_partition(dump, whole, &directory);
             dump->partitions++;
         } else if (used > 0 && used < CHECK_PATH_BYTES && !directory.known &&

@@ -1,7 +1,7 @@
 /* strays.h - the -stray directories that the node may need again.
  *
  * They are named TOPIC-PARTITION.UUID-stray, and the first six bytes of the UUID give their kind,
- * so that the next start recognizes them. Kafka ignores them.
+ * so that the next start recognizes them. Kafka serves nothing from them.
  *
  * - "oldlog": the previous copy of a replica that is being fetched again from the start, in case
  * the leader is lost first. The UUID ends with the copy's high watermark, big-endian.
