@@ -68,13 +68,22 @@ static bool apply(struct catalog *catalog, struct view value)
     }
     struct catalog_segment *known = catalog_segment(catalog, record.segment.id);
     uint8_t state = record.segment.state;
+    struct catalog_partition *partition = catalog_partition(catalog, &record.partition);
+    if (partition != NULL) {
+        if (!remote_fence_admits(&partition->fence, &record.stamp, state,
+                                 known == NULL ? NULL : &known->segment))
+            return true;
+        remote_fence_apply(&partition->fence, &record.stamp);
+    }
     if (known != NULL && state > known->segment.state &&
         (state != REMOTE_DELETE_FINISHED || known->segment.state == REMOTE_DELETE_STARTED)) {
         known->segment.state = state;
+        if (state == REMOTE_DELETE_STARTED) known->deletion_stamped = record.stamp.flags != 0;
         known->segment.custom_metadata = record.segment.custom_metadata;
     }
     if (known != NULL || state != REMOTE_COPY_STARTED) return true;
-    struct catalog_partition *partition = add_partition(catalog, &record.partition);
+    if (partition == NULL && (partition = add_partition(catalog, &record.partition)) != NULL)
+        remote_fence_apply(&partition->fence, &record.stamp);
     struct catalog_segment *added =
         partition == NULL ? NULL : arena_get(catalog->arena, sizeof(*added));
     if (added == NULL) return false;

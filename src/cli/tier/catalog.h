@@ -11,6 +11,7 @@ struct catalog_segment {
     struct catalog_partition *partition;
     struct catalog_segment *next; /* Of the partition, in the order of their records. */
     struct remote_segment segment;
+    bool deletion_stamped; /* Its deletion began with a stamp, so it had a proof. */
     /* The caller's: */
     bool expected;       /* Its copy was finished before the store was listed. */
     bool deleted_before; /* Its deletion was. */
@@ -28,7 +29,8 @@ struct catalog_partition {
     struct remote_partition name;
     struct catalog_segment *first, **last;
     struct catalog_partition *next;
-    int64_t log_start; /* The caller's. 0: unknown. INT64_MAX: the topic does not exist. */
+    struct remote_fence fence;
+    int64_t log_start; /* The caller's. 0: unknown. INT64_MAX: the topic was deleted. */
 };
 
 struct catalog {

@@ -206,7 +206,9 @@ static bool survey_absent_topics(struct survey *s, const char *chosen)
             if (!catalog_topic_error(s->talk, p->name.topic, &error)) return false;
             asked = p;
         }
-        if (error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) p->log_start = INT64_MAX;
+        /* A restored controller lacks topics that nobody deleted. */
+        if (error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && p->fence.topic_deleted)
+            p->log_start = INT64_MAX;
         if (error != KAFKA_NONE && has_finished_segment(p))
             cli_warn(
                 s->talk->cli, "%.*s-%d: %s", (int)p->name.topic.size,

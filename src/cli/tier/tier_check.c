@@ -285,6 +285,8 @@ static void judge(struct check *c, struct extra *extra)
     } else if (s->deleted_before) {
         struct remote_orphan_query query =
             query_for(c, partition, &s->segment, REMOTE_ORPHAN_DELETED);
+        /* The log start offset follows a wrong deletion too. */
+        if (!s->deletion_stamped && !partition->fence.topic_deleted) query.log_start = 0;
         conclude(c, extra, "its segment was deleted", remote_orphan_needed_offset(&query));
     } else if (temporary && s->expected && s->segment.state == REMOTE_COPY_FINISHED) {
         conclude(c, extra, "its upload was interrupted",
