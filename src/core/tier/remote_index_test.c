@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "core/tier/remote_fence.h"
 #include "core/tier/remote_removal.h"
+#include "core/tier/remote_survey.h"
 #include "test/rig/core.h"
 
 #define EPOCHS(...)                                                                                \
@@ -475,6 +476,40 @@ static void test_lookups_find_segments_that_overlap_in_any_order(void **state)
     }
 }
 
+/* Brokers 0 and 1 take turns. */
+static void survey_segment(struct remote_survey *survey, int32_t number, enum remote_state last)
+{
+    struct remote_record record = {.partition.topic = VIEW("t"),
+                                   .segment.id = id_of(number),
+                                   .segment.custom_metadata = VIEW("custom"),
+                                   .broker_id = number % 2};
+    for (; record.segment.state <= last; record.segment.state++)
+        assert_true(remote_survey_apply(survey, &record));
+}
+
+static void test_a_survey_keeps_only_recent_copies(void **state)
+{
+    struct rig *rig = *state;
+    struct remote_survey survey;
+    remote_survey_init(&survey, &rig->mem.mem, 1);
+    for (int32_t number = 0; number < 10000; number++)
+        survey_segment(&survey, number,
+                       number < 10 ? REMOTE_COPY_FINISHED : REMOTE_DELETE_FINISHED);
+    assert_true(mem_used(&rig->mem.mem) < 10000);
+    remote_survey_prune(&survey, 2);
+    const struct remote_sample *last = NULL;
+    for (int32_t broker = 0; broker < 2; broker++) {
+        last = remote_survey_next_broker(&survey, last);
+        const struct remote_sample *earlier = remote_survey_earlier(&survey, last);
+        assert_int_equal(number_of(&last->segment), 8 + broker);
+        assert_int_equal(number_of(&earlier->segment), 6 + broker);
+        assert_true(view_is(earlier->segment.custom_metadata, "custom"));
+        assert_null(remote_survey_earlier(&survey, earlier));
+    }
+    assert_null(remote_survey_next_broker(&survey, last));
+    remote_survey_free(&survey);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -499,6 +534,7 @@ int main(void)
         TEST(test_100000_segments_take_under_20_mib),
         TEST(test_a_walk_after_a_segment_with_many_offsets),
         TEST(test_lookups_find_segments_that_overlap_in_any_order),
+        TEST(test_a_survey_keeps_only_recent_copies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
