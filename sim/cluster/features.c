@@ -208,9 +208,7 @@ static void draw_mistakes(bool features[FEATURES], uint64_t seed)
     struct chance chance = chance_of(seed, MISTAKES_STREAM);
     if (chance_percent(&chance, 30)) features[FEATURE_TIERED_STORAGE] = true;
     for (uint32_t count = named ? 0 : 1 + chance_percent(&chance, 40); count > 0; count--) {
-        enum feature mistake = FEATURE_TIERING_OFF_AND_ON; /* It fails: see sim/README.md. */
-        while (mistake == FEATURE_TIERING_OFF_AND_ON)
-            mistake = FEATURE_FIRST_MISTAKE + chance_below(&chance, FEATURE_MISTAKE_KINDS);
+        enum feature mistake = FEATURE_FIRST_MISTAKE + chance_below(&chance, FEATURE_MISTAKE_KINDS);
         features[mistake] = true;
     }
 }

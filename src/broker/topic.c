@@ -199,8 +199,7 @@ static bool protects_remote(const struct node *node, const struct image_configs 
 {
     return node->options.tier != NULL &&
            image_topic(node->image, VIEW("__remote_log_metadata")) != NULL &&
-           !is_true(own, VIEW("remote.storage.enable")) &&
-           !is_true(own, VIEW("remote.log.delete.on.disable"));
+           !is_true(own, VIEW("remote.storage.enable"));
 }
 
 void topic_log_config(const struct node *node, struct view topic, struct log_config *out)

@@ -49,7 +49,7 @@ struct log_config {
     bool preallocate;                    /* preallocate: blocks are reserved, the size is not */
     bool remote_storage;                 /* remote.storage.enable, and the topic may be tiered */
     bool remote_copy_disabled;           /* remote.log.copy.disable */
-    bool remote_protected;               /* Not tiered, but nobody gave up remote records. */
+    bool remote_protected;               /* Not tiered, but remote offsets stay if it has any. */
     bool remote_held;                    /* Set by the log; see log_holds_remote(). */
 };
 

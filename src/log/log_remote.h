@@ -14,8 +14,8 @@
 /* log_config.remote_storage. The log need not be open. */
 bool log_is_tiered(const struct log *log);
 
-/* The log has remote offsets, and a config with remote_protected: the cluster's metadata may have
- * lost the change that enabled tiering. So it stays tiered, without copying or retention, until it
+/* The log has remote offsets, and a config with remote_protected: the node's metadata may lack
+ * a change that enabled tiering. So it stays tiered, without copying or retention, until it
  * is configured again without one of the two. The log need not be open. */
 bool log_holds_remote(const struct log *log);
 

@@ -1,7 +1,7 @@
 /* marker.h - the object that tells which cluster's copies a store holds.
  *
- * Only its key counts. Each cluster has its own, so that clusters can share a store. Kafka's
- * plugins ignore it.
+ * Its key identifies the cluster. Each has its own, so that clusters can share a store. When its
+ * text changes, brokers look for their copies again. Kafka's plugins ignore it.
  *
  * Pure. Thread: any. */
 #pragma once

@@ -402,7 +402,8 @@ static void link_controllers(struct world *world, struct server *server, bool up
 static void switch_tiering(struct world *world)
 {
     set_tiering(world, NULL, "false");
-    pass_ms(world, 0, 800);
+    /* Brokers give up remote offsets only after several fetch timeouts. */
+    pass_ms(world, 0, happens(world, 50) ? 800 : 8000);
     struct server *stalled = happens(world, 70) ? choose_broker(world) : NULL;
     if (stalled == NULL) {
         set_tiering(world, NULL, "true");

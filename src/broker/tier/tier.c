@@ -125,7 +125,9 @@ static void note_retention_change(struct tier *tier, const struct image_change *
     int64_t offset = event->offset;
     if (configs->type != IMAGE_RESOURCE_TOPIC || offset < 0 ||
         (!config_differs(event, VIEW("retention.ms")) &&
-         !config_differs(event, VIEW("retention.bytes"))))
+         !config_differs(event, VIEW("retention.bytes")) &&
+         !config_differs(event, VIEW("remote.storage.enable")) &&
+         !config_differs(event, VIEW("remote.log.delete.on.disable"))))
         return;
     const struct image_topic *topic = image_topic(tier->node->image, configs->resource);
     if (topic == NULL) return;
@@ -182,15 +184,15 @@ struct tier_contact tier_last_contact(const struct tier *tier)
 }
 
 /* First shard only. */
-static void note_contact(struct tier *tier)
+static void note_contact(struct shard *shard, struct shard_timer *timer)
 {
+    struct tier *tier = container_of(timer, struct tier, contact_timer);
     struct process *process = tier->node->process;
     struct raft_status status = raft_status(process->raft);
     int64_t timeout_ms = broker_setting_number(tier->node, "controller.quorum.fetch.timeout.ms");
-    struct tier_contact next = {tier->contact.count + 1, tier_now_ms(tier), status.high_watermark};
-    if (!status.has_leader || status.high_watermark < 0 ||
-        next.at_ms - tier->contact.at_ms < timeout_ms)
-        return;
+    struct tier_contact next = {tier->contact.count + 1, status.high_watermark};
+    shard_timer_set(shard, timer, tier_now_ms(tier) + MAX(timeout_ms, 1));
+    if (!status.has_leader || status.high_watermark < 0) return;
     (void)pthread_mutex_lock(&process->quota_lock);
     tier->contact = next;
     (void)pthread_mutex_unlock(&process->quota_lock);
@@ -285,7 +287,6 @@ static void run_round(struct shard *shard, struct shard_timer *timer)
     }
     if (topic != NULL) track_held_logs(tier);
     shard_timer_set(shard, timer, tier_now_ms(tier) + pause_ms);
-    if (node->index == 0) note_contact(tier);
     if (topic == NULL && tier->topic_wanted && node->index == 0) create_metadata_topic(tier);
     if (topic == NULL || topic->partition_count != tier->metadata_count) return;
     for (int32_t i = 0; i < tier->metadata_count; i++) {
@@ -324,6 +325,7 @@ void tier_start(struct node *node)
     tier->rescan = true;
     follow_metadata_topic(tier);
     request_round(tier);
+    if (node->index == 0) shard_timer_set(node->shard, &tier->contact_timer, tier_now_ms(tier));
 }
 
 static bool note_metadata_replica(void *context, const char *name)
@@ -358,6 +360,7 @@ int tier_open(struct node *node)
     map_init(&tier->retention_changes, node->mem, tier->partitions.seed);
     arena_init(&tier->scratch, node->mem, 0);
     shard_timer_init(&tier->timer, run_round);
+    shard_timer_init(&tier->contact_timer, note_contact);
     for (uint32_t kind = 0; kind < TIER_TASK_KINDS; kind++)
         list_init(&tier->slots[kind].waiting);
     int32_t count =
@@ -381,6 +384,7 @@ void tier_stop(struct node *node)
     if (tier == NULL || tier->stopped) return;
     tier->stopped = true;
     shard_timer_cancel(&tier->timer);
+    shard_timer_cancel(&tier->contact_timer);
     for (int32_t i = 0; i < tier->metadata_count; i++) {
         if (tier->metadata[i] == NULL) continue;
         shard_timer_cancel(&tier->metadata[i]->timer);

@@ -10,7 +10,8 @@
 #include "core/tier/remote_survey.h"
 #include "tier/marker.h"
 
-#define SAMPLES_PER_BROKER 3U   /* One may be deleted meanwhile, or be lost. */
+#define SAMPLES_PER_BROKER 3U /* One may be deleted meanwhile, or be lost. */
+#define MARKER_BYTES       256U
 #define SURVEY_PAUSE_MS    1000 /* At least, between refreshes that read all metadata. */
 
 #define ADVICE                                                                                     \
@@ -29,7 +30,9 @@ struct tier_identity {
     struct list waits;
     struct shard_timer timer;
     struct io_object_op op;
-    uint8_t byte;
+    uint8_t bytes[MARKER_BYTES];
+    uint8_t marker[MARKER_BYTES]; /* As last seen or written. */
+    uint32_t marker_size;
     char key[IO_OBJECT_KEY_BYTES];
     char problem[TIER_FAILURE_BYTES]; /* Of the last check that had one. */
     char refusal[TIER_FAILURE_BYTES]; /* Of the last verdict TIER_STORE_FOREIGN. */
@@ -99,8 +102,8 @@ static void use_marker_key(struct tier_identity *identity)
 static void get(struct tier_identity *identity, enum check_step step)
 {
     identity->step = step;
-    io_object_get(identity->tier->store.objects, &identity->op, identity->key, 0, &identity->byte,
-                  1);
+    io_object_get(identity->tier->store.objects, &identity->op, identity->key, 0, identity->bytes,
+                  step == GET_MARKER ? MARKER_BYTES : 1);
 }
 
 static void put_marker(struct tier_identity *identity, enum check_step step)
@@ -177,6 +180,7 @@ static void read_partition(struct tier_identity *identity, int32_t index);
 static void partition_read(struct tier_metadata *reader)
 {
     struct tier_identity *identity = container_of(reader, struct tier_identity, reader);
+    remote_survey_prune(&identity->survey, SAMPLES_PER_BROKER);
     if (reader->index + 1 < identity->tier->metadata_count)
         read_partition(identity, reader->index + 1);
     else
@@ -203,10 +207,30 @@ static void marker_missing(struct tier_identity *identity)
 
 /* ---- checks ---------------------------------------------------------------------------------- */
 
+/* A marker that has gone or changed may be that of a replaced volume or bucket, which the operator
+ * has adopted. What was found in the store before then proves nothing. */
+static void note_marker(struct tier_identity *identity, struct view text)
+{
+    if (identity->marker_size > 0 &&
+        !view_equal(text, view_of(identity->marker, identity->marker_size))) {
+        map_foreach (node, &identity->tier->partitions) {
+            struct tier_partition *p = container_of(node, struct tier_partition, by_key);
+            remote_index_forget_presence(&p->index);
+            tier_partition_wake(p);
+        }
+    }
+    memcpy(identity->marker, text.data, text.size);
+    identity->marker_size = text.size;
+}
+
 static void op_done(struct io_object_op *op)
 {
     struct tier_identity *identity = container_of(op, struct tier_identity, op);
     enum check_step step = identity->step;
+    if (step == GET_MARKER && (op->result >= 0 || op->result == -ENOENT))
+        note_marker(identity, view_of(identity->bytes, (uint32_t)MAX(op->result, 0)));
+    else if (step == PUT_MARKER || step == FIRST_MARKER)
+        note_marker(identity, VIEW(TIER_MARKER_TEXT));
     if (identity->tier->stopped) {
         end_check(identity, TIER_STORE_UNKNOWN);
     } else if (step == FIRST_MARKER) {

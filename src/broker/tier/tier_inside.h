@@ -26,7 +26,6 @@ struct tier_quota {
 /* The last time that this node was seen to be in contact with the active controller. */
 struct tier_contact {
     uint64_t count; /* Of such times, from 1; they are a quorum fetch timeout apart or more. */
-    int64_t at_ms;
     int64_t high_watermark; /* Of the controller's metadata log. */
 };
 
@@ -41,7 +40,7 @@ struct tier {
     struct tier_quota copy_quota; /* The first shard's serves all, under process.quota_lock. */
     struct setting_number interval_ms;
     struct say_limit failure_log, invalid_log;
-    struct shard_timer timer;
+    struct shard_timer timer, contact_timer;
     struct arena scratch; /* Reset by whoever uses it, before returning to the event loop. */
 
     struct tier_metadata **metadata; /* By partition of the metadata topic; NULL until needed. */
@@ -99,6 +98,8 @@ struct tier_partition {
     uint32_t lag_segments;
     uint8_t last_kind;  /* enum tier_task_kind: the other one goes first next time. */
     bool tiered;        /* The log was tiered at the last run. */
+    bool held;          /* And only by log_holds_remote(). */
+    bool undecided;     /* Segments were kept because the topic's configs asked for nothing. */
     bool lost_snapshot; /* The copy failure is about log_lost_snapshot(). */
     bool prepaid;       /* The quota was charged for a copy that has to start again. */
     bool saw_deletion;  /* The record that deletes the topic was applied. */
@@ -124,7 +125,8 @@ struct tier_partition *tier_partition_find(const struct tier *tier, struct uuid 
 /* Whether the topic is tiered, or its remote segments are to be deleted because it no longer is. */
 bool tier_topic_tracked(const struct node *node, struct view topic);
 
-/* The last offset of __cluster_metadata at which a topic's own retention may have changed. */
+/* The last offset of __cluster_metadata at which a topic's own retention or tiering may have
+ * changed. */
 int64_t tier_retention_offset(const struct tier *tier, struct uuid topic_id);
 
 /* Whether this shard has lately applied the record that deletes the topic. */
@@ -198,7 +200,8 @@ void tier_removal_next(struct tier_partition *p,
                        struct replica *replica,
                        const struct remote_log *state);
 
-/* For a replica with log_holds_remote(): report that, or end it if nothing is left to keep. */
+/* For a replica with log_holds_remote(): give up its remote offsets, or report why they are kept.
+ * `state` is NULL while the metadata is being read. */
 void tier_removal_held(struct tier_partition *p, struct log *log, const struct remote_log *state);
 
 /* For a partition whose topic the image lacks. */

@@ -310,8 +310,12 @@ static void note_role(struct tier_partition *p, const struct replica *replica)
 {
     int32_t epoch = leading_epoch(replica);
     bool tiered = log_is_tiered(replica->log);
-    if (epoch == p->leader_epoch && tiered == p->tiered) return;
-    if (epoch >= 0 || tiered != p->tiered) p->fresh_sync = tier_metadata_sync(p->metadata);
+    bool held = log_holds_remote(replica->log);
+    if (epoch == p->leader_epoch && tiered == p->tiered && held == p->held) return;
+    if (epoch >= 0 || tiered != p->tiered || held != p->held)
+        p->fresh_sync = tier_metadata_sync(p->metadata);
+    p->undecided &= !tiered || held;
+    p->held = held;
     p->leader_epoch = epoch;
     p->tiered = tiered;
     p->contact_wanted = 0;
@@ -360,11 +364,12 @@ static void review_replica(struct tier_partition *p, struct replica *replica)
     struct backlog backlog;
     if (!tier_partition_fresh(p) || !tier_lineage(p->tier, log, &state.lineage)) {
         if (p->tiered && p->leader_epoch >= 0) (void)measure(p, log, log_remote_end(log), &backlog);
+        if (p->held) tier_removal_held(p, log, NULL);
         return;
     }
     state.copied_end =
         remote_index_covered_end(&p->index, &state.lineage, state.local_start, REMOTE_UNCHECKED);
-    if (log_holds_remote(log)) {
+    if (p->held) {
         tier_removal_held(p, log, &state);
         return;
     }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/uuid.h"
+#include "broker/controller/channel.h"
 #include "broker/tier/tier_identity.h"
 #include "broker/tier/tier_metadata.h"
 #include "core/config.h"
@@ -25,15 +26,29 @@ static int64_t own_limit(const struct tier_partition *p, struct view name)
     return MAX(limit, -1);
 }
 
+static bool topic_has(const struct tier_partition *p, struct view config)
+{
+    return view_is(topic_setting(p->tier->node, p->name.topic, config), "true");
+}
+
+/* Whether tiering is off, and the remote segments are to be deleted. */
+static bool deletion_is_asked(const struct tier_partition *p)
+{
+    return !topic_has(p, VIEW("remote.storage.enable")) &&
+           topic_has(p, VIEW("remote.log.delete.on.disable"));
+}
+
 static struct remote_limits own_retention(const struct tier_partition *p)
 {
+    if (deletion_is_asked(p)) return (struct remote_limits){0, 0};
     return (struct remote_limits){own_limit(p, VIEW("retention.ms")),
                                   own_limit(p, VIEW("retention.bytes"))};
 }
 
 static bool retention_is_lost(const struct tier_partition *p)
 {
-    return p->tiered &&
+    /* A deletion that is asked for while the segments are kept is a new decision. */
+    return (deletion_is_asked(p) ? !p->undecided : p->tiered) &&
            remote_fence_retention_lost(&p->fence, own_retention(p),
                                        tier_retention_offset(p->tier, p->key.topic_id));
 }
@@ -105,39 +120,88 @@ static const char NOT_TIERED[] =
     "remote.log.delete.on.disable; with \"dohle topic alter\", set the first to true to keep them, "
     "or the second to delete them";
 
-/* Whether the cluster's metadata may be older than the segments. */
-static bool is_in_doubt(struct tier_partition *p, const struct remote_log *state)
+static void keep_for_lost_retention(struct tier_partition *p)
 {
     char reason[TIER_FAILURE_BYTES];
     const struct remote_limits *before = &p->fence.latest.retention;
-    if (state->fence_epoch > state->leader_epoch)
+    if (deletion_is_asked(p))
         (void)snprintf(reason, sizeof(reason),
-                       "leader epoch %d has used them, and this broker leads in epoch %d; if the "
-                       "controller was restored, check the topic's configs and run "
-                       "\"dohle tier confirm %s\"",
-                       state->fence_epoch, state->leader_epoch, p->topic);
-    else if (retention_is_lost(p))
+                       "the cluster's metadata has lost the topic's remote.storage.enable=true; "
+                       "set it again, or delete them with \"dohle tier confirm %s\"",
+                       p->topic);
+    else
         (void)snprintf(reason, sizeof(reason),
                        "the cluster's metadata has lost the topic's retention.ms=%lld and "
                        "retention.bytes=%lld (-2: not set); set them again, or accept the present "
                        "ones with \"dohle tier confirm %s\"",
                        (long long)before->ms, (long long)before->bytes, p->topic);
-    else
-        return false;
     keep(p, reason);
-    return true;
 }
 
-/* Without a segment, the log start offset comes from a checkpoint that a crash left behind. */
+/* Whether the cluster's metadata may be older than the segments. */
+static bool is_in_doubt(struct tier_partition *p, const struct remote_log *state)
+{
+    char reason[TIER_FAILURE_BYTES];
+    if (state->fence_epoch > state->leader_epoch) {
+        (void)snprintf(reason, sizeof(reason),
+                       "leader epoch %d has used them, and this broker leads in epoch %d; if the "
+                       "controller was restored, check the topic's configs and run "
+                       "\"dohle tier confirm %s\"",
+                       state->fence_epoch, state->leader_epoch, p->topic);
+        keep(p, reason);
+        return true;
+    }
+    bool lost = retention_is_lost(p);
+    if (lost) keep_for_lost_retention(p);
+    return lost;
+}
+
+/* Whether the image has all that was committed before the last copy or change of role: it has
+ * reached a later high watermark of the active controller. A deposed controller passes for the
+ * active one for up to 2.5 fetch timeouts, so the first contacts do not count. */
+static bool image_is_confirmed(struct tier_partition *p)
+{
+    struct tier_contact contact = tier_last_contact(p->tier);
+    if (p->contact_wanted == 0) p->contact_wanted = contact.count + CONTACTS;
+    return contact.count >= p->contact_wanted &&
+           p->tier->node->image_offset >= contact.high_watermark;
+}
+
+static void release_log(struct tier_partition *p, struct log *log, const char *reason)
+{
+    int64_t start = log_start(log);
+    tier_partition_review_in(p, POLL_MS);
+    if (log_delete_records(log, log_local_start(log)) != LOG_OK) return;
+    if (log_start(log) > start)
+        say(p->tier->node->say, SAY_INFO, SAY_IN_LOG,
+            "%s-%d: raised the log start offset from %lld to %lld, because %s", p->topic,
+            p->name.partition, (long long)start, (long long)log_start(log), reason);
+    replicas_configure_topic(p->tier->node, p->name.topic);
+    if (!log_holds_remote(log)) tier_partition_wake(p);
+}
+
+/* A broker whose metadata lags applies the switch late, and may have tiered records since tiering
+ * was enabled again. So the switch counts only if it still stands after the log has stopped
+ * dropping segments. */
 void tier_removal_held(struct tier_partition *p, struct log *log, const struct remote_log *state)
 {
-    if (remote_policy_first_offset(state) < state->local_start) {
+    log_set_remote_end(log, 0);
+    if (state == NULL && log_start(log) < log_local_start(log)) return;
+    /* Without a segment, the log start offset comes from a checkpoint that a crash left behind. */
+    if (state == NULL || remote_policy_first_offset(state) == state->local_start) {
+        release_log(p, log, "remote storage has no segment for those offsets");
+    } else if (!deletion_is_asked(p)) {
+        p->undecided = true;
         keep(p, NOT_TIERED);
-        return;
+    } else if (retention_is_lost(p)) {
+        keep_for_lost_retention(p);
+        (void)update_fence(p);
+    } else if (channel_standalone(p->tier->node) || image_is_confirmed(p)) {
+        release_log(p, log, remote_reason_text(REMOTE_REASON_TIERING_OFF));
+    } else {
+        tier_partition_clear(p, TIER_DELETE);
+        tier_partition_review_in(p, POLL_MS);
     }
-    if (log_delete_records(log, state->local_start) != LOG_OK) return;
-    replicas_configure_topic(p->tier->node, p->name.topic);
-    tier_partition_review_in(p, POLL_MS);
 }
 
 /* ---- remote segments ------------------------------------------------------------------------- */
@@ -168,17 +232,6 @@ static int64_t common_start(const struct replica *replica)
         if (member->in_isr && member->id != replica->node->options.node_id)
             start = MIN(start, member->log_start);
     return start;
-}
-
-/* Whether the image has all that was committed before the newest copy was recorded: it has reached
- * a later high watermark of the active controller. A deposed controller passes for the active one
- * for up to 2.5 fetch timeouts, so the first contacts do not count. */
-static bool image_is_confirmed(struct tier_partition *p)
-{
-    struct tier_contact contact = tier_last_contact(p->tier);
-    if (p->contact_wanted == 0) p->contact_wanted = contact.count + CONTACTS;
-    return contact.count >= p->contact_wanted &&
-           p->tier->node->image_offset >= contact.high_watermark;
 }
 
 /* `kept`: a reason to keep segments has just been reported. */
@@ -218,11 +271,10 @@ void tier_removal_next(struct tier_partition *p,
         start_removal(p, (struct remote_removal){0}, false);
         return;
     }
-    struct view asked =
-        topic_setting(p->tier->node, p->name.topic, VIEW("remote.log.delete.on.disable"));
     struct remote_authority authority = {.common_start = common_start(replica)};
     bool kept = true;
-    if (!p->tiered && !view_is(asked, "true")) {
+    if (!p->tiered && !deletion_is_asked(p)) {
+        p->undecided = true;
         keep(p, NOT_TIERED);
     } else if (!is_in_doubt(p, state)) {
         authority.mandate = p->tiered ? REMOTE_MANDATE_TIERED : REMOTE_MANDATE_TIERING_OFF;

@@ -1,6 +1,9 @@
 /* tier_adopt.c - `dohle tier adopt`: writes a cluster's marker to a store. */
+#include <stdio.h>
+
 #include "cli/client/talk.h"
 #include "cli/tier/session.h"
+#include "sys/clock.h"
 #include "tier/marker.h"
 
 static enum cli_exit adopt(struct cli *cli, struct session *session, struct view cluster_id)
@@ -12,8 +15,10 @@ static enum cli_exit adopt(struct cli *cli, struct session *session, struct view
         cli, "Let the cluster use this store? Records whose copies it lacks stay unreadable.");
     if (code != CLI_OK) return code;
     tier_marker_key(session->store.format, cluster_id, key);
-    io_object_put(session->store.objects, &session->op, key, TIER_MARKER_TEXT,
-                  strlen(TIER_MARKER_TEXT));
+    char text[sizeof(TIER_MARKER_TEXT) + 64];
+    (void)snprintf(text, sizeof(text), TIER_MARKER_TEXT "Adopted at %lld ms since 1970.\n",
+                   (long long)clock_wall_ms());
+    io_object_put(session->store.objects, &session->op, key, text, (uint32_t)strlen(text));
     if (session_wait(session, 0) < 0)
         return (enum cli_exit)cli_fail(cli, CLI_FAILED, "could not write the marker: %s",
                                        session->op.error);

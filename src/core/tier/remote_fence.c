@@ -33,7 +33,8 @@ void remote_fence_apply(struct remote_fence *fence, const struct remote_stamp *s
 /* The broker's default, which applies to an unset config, may have any value. */
 static bool may_be_shorter(int64_t limit, int64_t before)
 {
-    return limit != before && limit != -1 && (limit < 0 || before < 0 || limit < before);
+    return limit != before && before != 0 && limit != -1 &&
+           (limit < 0 || before < 0 || limit < before);
 }
 
 bool remote_fence_retention_lost(const struct remote_fence *fence,

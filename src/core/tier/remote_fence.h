@@ -26,7 +26,9 @@ struct remote_stamp {
     uint8_t flags;           /* A set of enum remote_stamp_flag; 0: the record has no stamp. */
     int32_t leader_epoch;    /* Of the writer; -1: it does not lead the partition. */
     int64_t metadata_offset; /* The writer had applied __cluster_metadata below this offset. */
-    struct remote_limits retention; /* The topic's own configs at that offset. */
+    /* The topic's own configs at that offset. Both are 0 while tiering is off and
+     * remote.log.delete.on.disable is true. */
+    struct remote_limits retention;
 };
 
 /* The stamps of one partition so far. All zero: none. */

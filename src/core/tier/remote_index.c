@@ -215,6 +215,12 @@ void remote_index_set_presence(struct remote_index *index,
     if (entry != NULL) entry->presence = (uint8_t)presence;
 }
 
+void remote_index_forget_presence(struct remote_index *index)
+{
+    for (uint32_t i = 0; i < remote_index_count(index); i++)
+        index->slots[index->first + i]->presence = REMOTE_UNCHECKED;
+}
+
 /* ---- lookups --------------------------------------------------------------------------------- */
 
 enum remote_presence remote_index_presence(const struct remote_segment *segment)

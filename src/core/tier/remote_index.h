@@ -45,6 +45,7 @@ void remote_index_acquit_all(struct remote_index *index);
 void remote_index_set_presence(struct remote_index *index,
                                struct uuid id,
                                enum remote_presence presence);
+void remote_index_forget_presence(struct remote_index *index); /* Of all segments. O(n). */
 enum remote_presence remote_index_presence(const struct remote_segment *segment);
 
 /* Whether the copy of a segment of an index is finished, and the segment is not condemned. */

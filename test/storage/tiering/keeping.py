@@ -1,8 +1,11 @@
 """Cases in which records must stay: a store that is not the cluster's, and a controller that has lost metadata."""
 import contextlib
+import json
 import shutil
+import socket
 import subprocess
 import tempfile
+import threading
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,6 +20,7 @@ from tiering import EARLIEST, HIGHEST_REMOTE, LOCAL_START, METADATA, TIERED, Bro
 SEVERAL_REVIEWS = 0.4  # Seconds in which something must not happen.
 KAFKA_STORAGE_ERROR = 56
 FOREIGN = "dohle tier adopt"
+SWITCHED_OFF = {"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"}
 ONE_REPLICA = {"rlmm.config.remote.log.metadata.topic.replication.factor": 1, "controller.quorum.fetch.timeout.ms": 500}
 
 
@@ -70,6 +74,24 @@ def an_unmounted_store_is_not_used_until_it_is_adopted() -> None:
             assert wait_for("an error", lambda: t.fetch(0)["ErrorCode"]) == KAFKA_STORAGE_ERROR
             assert tier(cluster, "adopt", "--tier", f"file://{other.path}").returncode == 0
             t.await_offset(LOCAL_START, 12)
+
+
+def an_adopted_store_gets_the_local_segments_again() -> None:
+    """The broker has verified their copies in the old store, and may not even notice the change."""
+    with folder_store() as store, folder_store() as new, Cluster(combined=["dohle"], settings=settings(store)) as cluster:
+        cluster.start().create_topic("t", replicas=1, configs=TIERED | {"local.retention.bytes": -2})
+        t = partition_on(cluster, 1)
+        t.produce(9)
+        wait_for("verified copies", lambda: t.status().get("copiedEndOffset") == 8)
+        assert tier(cluster, "adopt", "--tier", f"file://{new.path}").returncode == 0
+        cluster[1].pause()
+        shutil.rmtree(store.path)
+        shutil.copytree(new.path, store.path)
+        cluster[1].resume()
+        wait_for("new copies", lambda: store.segments("t") == [0, 4], 30)
+        t.broker.configure("t", {"local.retention.bytes": 1})
+        t.await_offset(LOCAL_START, 8)
+        t.verify(0, 9)
 
 
 def a_store_without_the_marker_is_recognized_by_its_segments() -> None:
@@ -156,25 +178,32 @@ def controller_backup(cluster: Cluster) -> Iterator[None]:
 
 
 def a_restored_controller_deletes_nothing() -> None:
-    """It lacks a topic, the change that enabled tiering for another, and a longer retention of two more."""
+    """It lacks a topic, the change that enabled tiering for three others, and a longer retention of two more."""
     untiered = {"internal.segment.bytes": TIERED["internal.segment.bytes"]}
     fast = ONE_REPLICA | {"broker.session.timeout.ms": 2000, "broker.heartbeat.interval.ms": 200}
     with folder_store() as store, Cluster(controllers=["dohle"], brokers=["dohle"], settings=settings(store) | fast) as cluster:
         cluster.start().create_topic("enabled", replicas=1, configs=untiered)
+        for name in ("again", "dropped"):
+            cluster.create_topic(name, replicas=1, configs=untiered | SWITCHED_OFF)
         for name in ("longer", "accepted"):
             cluster.create_topic(name, replicas=1, configs=TIERED | {"retention.bytes": 1})
         wait_for("the metadata topic", lambda: cluster.partitions(METADATA))
-        topics = new, enabled, longer, accepted = [partition_on(cluster, 1, name) for name in ("new", "enabled", "longer", "accepted")]
+        topics = [partition_on(cluster, 1, name) for name in ("new", "enabled", "again", "dropped", "longer", "accepted")]
+        new, enabled, again, dropped, longer, accepted = topics
         with controller_backup(cluster):
             wait_for("the controller", lambda: cluster.quorum())
             cluster.create_topic("new", replicas=1, configs=TIERED)
-            new.broker.configure("enabled", TIERED)
+            for name in ("enabled", "again", "dropped"):
+                new.broker.configure(name, TIERED)
             for name in ("longer", "accepted"):
                 new.broker.configure(name, {"retention.bytes": -1})
             for partition in topics:
                 partition.produce(9)
                 partition.await_offset(LOCAL_START, 8)
         enabled.await_problem("neither remote.storage.enable nor", "deleteProblem")
+        for partition in (again, dropped):
+            partition.await_problem("has lost the topic's remote.storage.enable=true", "deleteProblem")
+            partition.verify(0, 9)
         for partition in (longer, accepted):
             partition.await_problem("has lost the topic's retention.ms=-2 and retention.bytes=-1", "deleteProblem")
         topic_id = store.objects("new")[0][4:26]
@@ -182,9 +211,10 @@ def a_restored_controller_deletes_nothing() -> None:
         assert all(store.segments(partition.topic) == [0, 4] for partition in topics)
         enabled.verify(0, 9)
 
-        new.broker.configure("enabled", TIERED)
+        for name in ("enabled", "again"):
+            new.broker.configure(name, TIERED)
         new.broker.configure("longer", {"retention.bytes": -1})
-        for partition in (enabled, longer):
+        for partition in (enabled, again, longer):
             partition.produce(4)
             partition.await_offset(LOCAL_START, 12)
             wait_for("the end of the problem", lambda: not partition.status()["failing"])  # noqa: B023
@@ -194,11 +224,64 @@ def a_restored_controller_deletes_nothing() -> None:
         assert tier(cluster, "confirm", "accepted").returncode == 0
         wait_for("the deletions", lambda: not store.segments("new") and not store.segments("accepted"))
         assert new.broker.metric('remote_removals_total{reason="log_start"}') == 2
+        assert tier(cluster, "confirm", "dropped").returncode == 0
+        new.broker.configure("enabled", SWITCHED_OFF)
+        wait_for("the end of tiering", lambda: not store.segments("dropped") and not store.segments("enabled"))
+        dropped.verify(8, 9)
+
+
+@contextlib.contextmanager
+def gated_link(port: int) -> Iterator[tuple[int, threading.Event]]:
+    """A port that leads to `port`. Responses pass only while the event is set."""
+    gate = threading.Event()
+    gate.set()
+
+    def pump(source: socket.socket, target: socket.socket, gated: bool) -> None:
+        with contextlib.suppress(OSError), target:
+            while data := source.recv(1 << 16):
+                if gated:
+                    gate.wait()
+                target.sendall(data)
+
+    def relay() -> None:
+        while listener.fileno() >= 0:
+            with contextlib.suppress(OSError):
+                client = listener.accept()[0]
+                server = socket.create_connection(("127.0.0.1", port))
+                for ends in ((client, server, False), (server, client, True)):
+                    threading.Thread(target=pump, args=ends, daemon=True).start()
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        threading.Thread(target=relay, daemon=True).start()
+        yield listener.getsockname()[1], gate
+
+
+def a_late_switch_gives_up_nothing() -> None:
+    """The leader learns that tiering was off only after it has tiered records that came later."""
+    lasting = {"broker.session.timeout.ms": 600000, "rlmm.config.remote.log.metadata.topic.replication.factor": 1}
+    with folder_store() as store, Cluster(controllers=["dohle"], brokers=["dohle"], settings=settings(store) | lasting) as cluster, \
+            gated_link(cluster[101].controller_port) as (port, gate):
+        cluster.settings["controller.quorum.voters"] = f"101@127.0.0.1:{port}"
+        cluster[101].settings["advertised.listeners"] = f"CONTROLLER://127.0.0.1:{port}"
+        cluster.start().create_topic("t", replicas=1, configs=TIERED)
+        t, controller = partition_on(cluster, 1), Broker(cluster[101].controller_port, cluster[101].http)
+        t.produce(5)
+        t.await_offset(LOCAL_START, 4)
+        gate.clear()
+        controller.configure("t", SWITCHED_OFF)
+        controller.configure("t", {"remote.storage.enable": "true"})
+        t.produce(8)
+        t.await_offset(LOCAL_START, 12)
+        gate.set()
+        cluster.create_topic("later", replicas=1)
+        t.produce(4)
+        t.await_offset(LOCAL_START, 16)
+        t.verify(0, 17)
 
 
 def a_later_leader_epoch_fences_deletions() -> None:
     """To a deposed leader, that is how its successor looks, even if that has copied nothing."""
-    with new_store() as store, Cluster(combined=["dohle"], settings=settings(store)) as cluster:
+    with folder_store() as store, Cluster(combined=["dohle"], settings=settings(store)) as cluster:
         cluster.start().create_topic("t", replicas=1, configs=TIERED | {"local.retention.bytes": -2})
         t = partition_on(cluster, 1)
         t.produce(5)
@@ -210,10 +293,12 @@ def a_later_leader_epoch_fences_deletions() -> None:
         def stamped(state: int, epoch: int) -> bytes:
             return finished[:flags - 5] + bytes([state]) + finished[flags - 4:flags + 1] + bytes([2 * epoch]) + finished[flags + 2:]
         metadata.send(batches.batch(values=[stamped(1, 5), stamped(2, 4)], first_ms=now_ms()))
-        t.broker.configure("t", {"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"})
+        t.broker.configure("t", SWITCHED_OFF)
         t.await_problem("leader epoch 5 has used them", "deleteProblem")
         time.sleep(SEVERAL_REVIEWS)
         assert store.segments("t") == [0] and t.status()["remoteSegments"] == 1
+        command = [DOHLE, "tier", "check", "--json", "--tier", f"file://{store.path}", "--timeout", "100", "-b", cluster.bootstrap]
+        assert json.loads(subprocess.run(command, capture_output=True, timeout=120, check=True).stdout)["segments"] == 1
 
 
 def tiering_can_be_enabled_on_a_full_disk() -> None:
@@ -228,4 +313,5 @@ def tiering_can_be_enabled_on_a_full_disk() -> None:
 
 FOR_EVERY_STORE = (a_store_without_the_marker_is_recognized_by_its_segments, a_lost_copy_is_made_again_before_the_local_segment_goes)
 OTHERS = (an_unmounted_store_is_not_used_until_it_is_adopted, a_broker_with_another_directory_copies_nothing, the_store_is_identified_before_the_first_copy,
-          a_restored_controller_deletes_nothing, a_later_leader_epoch_fences_deletions, tiering_can_be_enabled_on_a_full_disk)
+          a_restored_controller_deletes_nothing, a_later_leader_epoch_fences_deletions, tiering_can_be_enabled_on_a_full_disk,
+          an_adopted_store_gets_the_local_segments_again, a_late_switch_gives_up_nothing)
