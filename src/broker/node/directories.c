@@ -408,7 +408,7 @@ static int directories_format_at_start(struct node *node, uint32_t i, bool optio
     int result = directories_format(node, i, directories_new_id(node, i));
     if (optional && result == 0)
         say(node->say, SAY_WARN, SAY_IN_NODE,
-            "formatted \"%s\" as a new log directory; if its disk is missing, the partitions on that disk are offline until it is restored",
+            "formatted \"%s\" as a new log directory; if its disk is just not mounted, stop the node and mount it: partitions that had their only replica there start empty, and new records reuse their offsets",
             node->options.log_dirs[i]);
     if (optional && !io_is_shortage(result)) result = 0;
     if (result != 0)
