@@ -207,6 +207,21 @@ static void a_future_replica_without_its_source_is_kept(void **state)
     disk_free(&rig->mem, &first);
 }
 
+/* A partition without records has no directory, but the destination of its move has. */
+static void an_empty_future_replica_is_not_kept(void **state)
+{
+    struct rig *rig = *state;
+    rig_stop(rig);
+    struct disk_path future = disk_join(rig->dir, "t-0.00000000000000000000000000000001-future");
+    assert_int_equal(io_disk_mkdir(rig->io, future.text), 0);
+    rig_start(rig);
+    assert_int_equal(log_end_assigned(rig_log(rig)), 0);
+    rig_settle(rig);
+    assert_string_equal(find(rig, "t-0.*-future").text, "");
+    assert_string_equal(find(rig, "t-0.*-stray").text, "");
+    assert_int_equal(logs_removal_count(rig->logs, LOG_REMOVAL_UNVERIFIED), 0);
+}
+
 static void a_second_future_replica_is_kept(void **state)
 {
     struct rig *rig = *state;
@@ -266,6 +281,7 @@ int main(void)
         TEST(deleted_segments_are_counted_by_reason),
         TEST(an_unassigned_partition_does_not_return_empty),
         TEST(a_future_replica_without_its_source_is_kept),
+        TEST(an_empty_future_replica_is_not_kept),
         TEST(a_second_future_replica_is_kept),
         TEST(a_previous_copy_stays_if_its_topic_is_unknown),
         TEST(a_previous_copy_is_deleted_with_its_topic),

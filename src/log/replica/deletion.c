@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "log/compaction/cleaner.h"
+#include "log/format/loss_marker.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
 #include "log/partition/journaling.h"
@@ -26,11 +27,20 @@ struct rename_job {
     bool started; /* A repeated job keeps the name that it chose. */
 };
 
+/* Whether a directory that was to be kept is deleted after all. Blocks. */
+static bool is_not_worth_keeping(struct io *io, const struct rename_job *job)
+{
+    enum log_removal_reason reason = log_replica_of(job->work.log)->deletion.reason;
+    if (reason == LOG_REMOVAL_OUTDATED) return log_strays_lack_room(io, job->work.log);
+    struct log_tail tail; /* A future replica that was not loaded may have no records. */
+    return reason == LOG_REMOVAL_UNVERIFIED &&
+           log_tail_find(io, job->paths.from.text, &tail) == 0 && tail.size_bytes == 0;
+}
+
 static int64_t deletion_run(struct io *io, void *argument)
 {
     struct rename_job *job = argument;
-    bool outdated = log_replica_of(job->work.log)->deletion.reason == LOG_REMOVAL_OUTDATED;
-    if (job->rename && !job->started && outdated && log_strays_lack_room(io, job->work.log))
+    if (job->rename && !job->started && is_not_worth_keeping(io, job))
         log_dir_rename_init(&job->paths, job->work.log, false);
     job->started = true;
     return job->rename ? log_dir_rename_run(io, &job->paths) : 0;
@@ -63,6 +73,8 @@ static void deletion_renamed(struct log *log, const struct log_dir_rename *paths
         (void)!log_strays_add(log->directory, strrchr(paths->to.text, '/') + 1, log->topic_id);
     else if (reason == LOG_REMOVAL_OUTDATED)
         reason = LOG_REMOVAL_FETCHED_AGAIN;
+    else if (reason == LOG_REMOVAL_UNVERIFIED && !stray)
+        reason = LOG_REMOVAL_MOVE_ENDED;
     log_report_removal(log, reason, replica->deletion.offset_first, replica->deletion.offset_end,
                        stray ? paths->to.text : NULL);
     if (!log_dir_rename_finish(log, paths)) log->logs->retry = true;
