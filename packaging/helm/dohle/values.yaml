@@ -41,8 +41,9 @@ scram:
 external:
   hosts: []
   annotations: {}
-  # Admit clients without a certificate or password there. Required for hosts without tls.
-  allowAnonymous: false
+  # true admits clients without a certificate or password there; false refuses values that would admit them.
+  # Unset, hosts without tls admit anybody, with a warning.
+  allowAnonymous: null
 
 # Tiered storage, for topics with remote.storage.enable=true.
 tier:

@@ -48,7 +48,7 @@ start: | {{- include "dohle.start" . | nindent 2 }}
 {{- else if .Values.tls.secretName }}
 {{- $_ := set $all "ssl.client.auth" "required" }}
 {{- if .Values.external.hosts }}
-{{- $_ := set $all "listener.name.external.ssl.client.auth" (ternary "requested" "required" (eq .Values.external.allowAnonymous true)) }}
+{{- $_ := set $all "listener.name.external.ssl.client.auth" (ternary "requested" "required" (not (empty .Values.external.allowAnonymous))) }}
 {{- end }}
 {{- end }}
 {{- if .Values.tier.url }}

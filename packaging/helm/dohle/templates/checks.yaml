@@ -12,7 +12,7 @@
 {{- if gt (int .Values.controllers.combined) (int .Values.brokers.replicas) }}{{ fail "controllers.combined is above brokers.replicas" }}{{ end }}
 {{- if and .Values.external.allowAnonymous .Values.scram.secretName }}{{ fail "external.allowAnonymous has no effect with scram.secretName; remove one of them" }}{{ end }}
 {{- if and .Values.external.hosts (not .Values.external.allowAnonymous) (not .Values.scram.secretName) }}
-{{- if not .Values.tls.secretName }}{{ fail "external.hosts without tls.secretName gives full access to anybody who reaches the load balancers; set tls.secretName, or external.allowAnonymous=true" }}{{ end }}
+{{- if and (not .Values.tls.secretName) (kindIs "bool" .Values.external.allowAnonymous) }}{{ fail "external.hosts without tls.secretName gives full access to anybody who reaches the load balancers; set tls.secretName, or external.allowAnonymous=true" }}{{ end }}
 {{- if ne (get .Values.settings "listener.name.external.ssl.client.auth" | default "required" | toString | lower) "required" }}{{ fail "settings: that listener.name.external.ssl.client.auth admits anybody from outside; it needs external.allowAnonymous=true" }}{{ end }}
 {{- end }}
 {{- include "dohle.checkUpgrade" . }}
