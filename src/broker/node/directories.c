@@ -405,10 +405,14 @@ void directories_undo_format(struct node *node, uint32_t were_empty)
 
 static int directories_format_at_start(struct node *node, uint32_t i, bool optional)
 {
-    int result = directories_format(node, i, directories_new_id(node, i));
+    const char *path = node->options.log_dirs[i];
+    int result = optional ? directories_make_directory(node, path) : 0;
+    if (optional && result == 0)
+        result = disk_replace(node->io, path, LOG_AUTO_FORMAT_NAME, VIEW_EMPTY);
+    if (result == 0) result = directories_format(node, i, directories_new_id(node, i));
     if (optional && result == 0)
         say(node->say, SAY_WARN, SAY_IN_NODE,
-            "formatted \"%s\" as a new log directory; if its disk is just not mounted, stop the node and mount it: partitions that had their only replica there start empty, and new records reuse their offsets",
+            "formatted \"%s\" as a new log directory; if its disk is missing, partitions that had their only replica there are offline until it is restored",
             node->options.log_dirs[i]);
     if (optional && !io_is_shortage(result)) result = 0;
     if (result != 0)

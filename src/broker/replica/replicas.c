@@ -94,6 +94,7 @@ static void replica_attach(struct replica *replica, const struct image_topic *to
         .directory = moves_wish(node, topic->name, replica->partition),
         .assigned = directory_recorded(node, topic, replica->partition),
         .is_new = is_new,
+        .sole = image_partition(topic, replica->partition)->counts[IMAGE_REPLICAS] == 1,
     };
     replica->log_error = logs_replica(node->logs, &want, &replica->log);
     if (replica->log_error != LOG_OK) {

@@ -287,6 +287,7 @@ static bool list_name(void *context, const char *name)
     struct log_directory *directory = listing->directory;
     struct logs *logs = directory->logs;
     if (journal_set_add(&listing->journals, name)) return true;
+    directory->auto_formatted |= strcmp(name, LOG_AUTO_FORMAT_NAME) == 0;
     struct io_stat stat;
     int error = io_disk_stat(logs->io, disk_join(directory->path, name).text, &stat);
     if (error == 0 && !stat.is_directory)

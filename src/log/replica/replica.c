@@ -167,6 +167,24 @@ static int replica_promote(struct logs *logs, const struct logs_replica *in, str
     return LOG_OK;
 }
 
+/* For a sole replica whose assigned log directory is not here: whether an empty one was formatted
+ * in its place. Kafka's reserved directory IDs, such as UNASSIGNED, begin with eight zero bytes. */
+static bool replica_report_unmounted(struct logs *logs, const struct logs_replica *in)
+{
+    for (uint32_t i = 0; i < logs_dir_count(logs) && load_be64(in->assigned.bytes) != 0; i++) {
+        const char *path = logs->directories[i].path;
+        if (!logs->directories[i].auto_formatted) continue;
+        logs_say(
+            logs,
+            "partition %.*s-%d is offline: its log directory is missing, and \"%s\" was empty "
+            "at a start; stop the node and mount the disk, or remove \"%s/" LOG_AUTO_FORMAT_NAME
+            "\" to start such partitions empty",
+            (int)in->topic.size, (const char *)in->topic.data, in->partition, path, path);
+        return true;
+    }
+    return false;
+}
+
 static int replica_new(struct logs *logs, const struct logs_replica *in, struct log **out)
 {
     int error = -EIO;
@@ -176,6 +194,7 @@ static int replica_new(struct logs *logs, const struct logs_replica *in, struct 
     if (directory == NULL && !in->is_new) { /* It may be in an offline directory. */
         error = replica_offline(logs);
         if (error != 0) return error;
+        if (in->sole && replica_report_unmounted(logs, in)) return LOG_E_DAMAGED;
     }
     if (directory == NULL) directory = replica_place(logs, &error);
     if (directory == NULL) return error;
