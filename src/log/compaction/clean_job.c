@@ -333,6 +333,11 @@ static int clean_replace(struct clean_walk *walk)
         int error = disk_unlink_if_there(walk->io, clean_path(clean, source, ".snapshot").text);
         if (error < 0) return error;
     }
+    /* Without its suffix, the output would overlap the sources that a power failure brings back. */
+    if (clean->group_to - clean->group_from > 1) {
+        int error = io_disk_sync_dir(walk->io, log_dir_path(clean->log).text);
+        if (error < 0) return error;
+    }
     for (size_t k = 0; k < ARRAY_SIZE(clean_suffixes); k++) {
         int error = clean_rename(walk, clean_file_path(clean, base, k, ".swap"),
                                  clean_file_path(clean, base, k, ""));

@@ -242,7 +242,9 @@ int load_settle_swaps(struct load *load)
                                                     settle_replace, settle_rename};
     for (size_t i = 0; i < ARRAY_SIZE(passes); i++) {
         if (i == 2 && settle.swap_min == INT64_MAX) return 0;
-        int error = io_disk_list(load->io, dir.text, passes[i], &settle);
+        /* The replaced segments must be gone for good before the .swap files lose their suffix. */
+        int error = passes[i] == settle_rename ? io_disk_sync_dir(load->io, dir.text) : 0;
+        if (error == 0) error = io_disk_list(load->io, dir.text, passes[i], &settle);
         if (error == 0) error = settle.error;
         if (error < 0) return error;
     }
