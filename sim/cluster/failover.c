@@ -6,6 +6,7 @@
 #include "broker/raft/raft.h"
 #include "gen/incremental_alter_configs_response.h"
 #include "log/partition/partition_dir.h"
+#include "sim/clients/actor.h"
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
 
@@ -27,6 +28,7 @@ struct phase {
     struct server *server;                /* Whom a condition is about. */
     int64_t epoch;                        /* Of its registration when the fault began. */
     int64_t ends[HISTORY_PARTITIONS_MAX]; /* Of the data partitions. */
+    bool exposed[WORLD_PARTITIONS_MAX];   /* The faults hit every member of its ISR. */
     int32_t paused_id;                    /* The former active controller. */
     struct controller_call call;
     bool calling;
@@ -122,12 +124,44 @@ static bool all_commit(struct phase *phase)
     return find_stuck(phase) == NULL;
 }
 
+static bool only_transactions_write(const struct world *world)
+{
+    uint32_t writers = 0, transactors = 0;
+    for (uint32_t i = 0; i < world->producer_count; i++)
+        writers += world->history.idempotent[i];
+    for (uint32_t i = 0; i < world->actor_count; i++)
+        transactors += strcmp(world->actors[i]->kind->name, "transactor") == 0;
+    return writers == transactors;
+}
+
+/* Whether all writers need a coordinator that only the broker with the blocked shard may become. */
+static bool writers_need_blocked_broker(const struct phase *phase)
+{
+    const struct world *world = phase->world;
+    if (phase->blocked == NULL || !only_transactions_write(world)) return false;
+    for (uint32_t i = 0; i < world->partition_count; i++) {
+        const struct world_partition *partition = &world->partitions[i];
+        const char *name = partition->ledger.name;
+        struct view topic = {.data = (const uint8_t *)name, .size = strcspn(name, "-")};
+        if (phase->exposed[i] && topic_is_internal(topic) && partition->leader < 0 &&
+            partition->elr == 1U << phase->server->id)
+            return true;
+    }
+    return false;
+}
+
 static void require_progress(struct phase *phase)
 {
     struct world *world = phase->world;
     for (uint32_t i = 0; i < world_data_partitions(world); i++)
         phase->ends[i] = inspect_ledger(world, i)->end;
-    if (!run_until(phase, all_commit, PROGRESS_US) && find_stuck(phase) != NULL)
+    if (!run_until(phase, all_commit, PROGRESS_US) && writers_need_blocked_broker(phase)) {
+        world_trace(world, "a coordinator has no other eligible leader, so the shard runs again");
+        phase->name = "after a blocked shard runs again";
+        phase->blocked = NULL;
+        (void)run_until(phase, all_commit, PROGRESS_US);
+    }
+    if (find_stuck(phase) != NULL)
         history_violation(&world->history, "I23: %s commits nothing %s", find_stuck(phase)->name,
                           phase->name);
     world->counts[COUNT_FAILOVERS_SURVIVED]++;
@@ -165,7 +199,11 @@ static void block_shard(struct phase *phase)
     struct server *victim = any_broker(phase);
     bool quorum_survives =
         !victim->base.shape.controller || (world->controller_count >= 3 && !world->dynamic_quorum);
-    if (victim != server && quorum_survives && victim->id != world->metadata.leader) {
+    bool kills = victim != server && quorum_survives && victim->id != world->metadata.leader;
+    uint32_t faulty = 1U << server->id | (kills ? 1U << victim->id : 0);
+    for (uint32_t i = 0; i < world->partition_count; i++)
+        phase->exposed[i] = (world->partitions[i].isr & ~faulty) == 0;
+    if (kills) {
         int64_t victim_epoch = broker_epoch(victim);
         stop_for_long(phase, victim, false);
         require_fenced(phase, victim, victim_epoch);
