@@ -154,6 +154,10 @@ void tiered_verify(struct world *world,
     if (*verified >= end) return;
     if (ledger->log >= 0) /* The leader may have deleted those, although this replica lags. */
         *verified = MAX(*verified, MIN(world->history.logs[ledger->log].deletable, end));
+    /* The keyed topic is never tiered. After a crash, its log start offset may come from an old
+     * checkpoint, until the broker has found that there are no remote segments. */
+    if (partition->keyed && log_holds_remote(log))
+        *verified = MAX(*verified, MIN(partition->start, end));
     /* Keys sort by base offset, and a segment begins at or below the end of its predecessor. */
     for (uint32_t i = 0; i < sim_object_count(world->sim) && *verified < end; i++) {
         struct batch_scan scan = batch_scan_of(complete_segment(world, partition, i));
