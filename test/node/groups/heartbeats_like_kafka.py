@@ -191,7 +191,7 @@ def members(group, full):
     for who, epoch, instance in (("x", 2, None), ("x", -1, None), ("m1", 2, "i9"), ("x", -1, "i9")):
         say(who, epoch, instance=instance)
     say("m2", 0, names=["foo", "bar"], owned={}, rebalance=12000, instance="i1", rack="r1")
-    for who, epoch in (("m3", 0), ("m2", 0), ("m3", 3), ("m3", -1), ("m3", -2)):
+    for who, epoch in (("m3", 0), ("m3", 3), ("m3", -1), ("m3", -2)):
         say(who, epoch, instance="i1", **(full if epoch == 0 else {}))
     group.let_interval_pass()
     kept = say("m1")[5]
@@ -214,7 +214,6 @@ def members(group, full):
     group.let_interval_pass()
     say("m1")
     say("m1", owned={"foo": [0, 1, 2], "foobar": [0, 1]})
-    say("m4", 0, instance="i1", **full)
     say("m4", instance="i1")
     say("m4", owned={"foo": [3, 4, 5]}, instance="i1")
 
@@ -230,7 +229,14 @@ def patterns(group):
     say("m5")
     say("m1")
     say("m1", owned={})
-    for more in ({}, {"regex": "bar"}, {"regex": ""}, {"names": []}, {"owned": {}}):
+    say("m5")
+    # The new name starts an epoch in both. For the pattern alone, only Dohle does (docs/compatibility.md).
+    epoch = group.describe()["GroupEpoch"]
+    say("m5", regex="bar", names=["foobar"])
+    say("m5")
+    group.told.pop()  # It starts Kafka's match; Dohle's may have ended.
+    wait_for("the second match", lambda: group.describe()["GroupEpoch"] > epoch + 1)
+    for more in ({"regex": ""}, {"names": []}, {"owned": {}}):
         say("m5", **more)
     say("m5", -1)
     say("m1", -1)
@@ -249,6 +255,9 @@ def play(port):
     group.say("n", 0, **full)
     group.say("v0", 0, group="g0", version=0, **full)
     group.say("", 0, group="g1", version=0, **full)
+    group.say("s", 0, group="g2", instance="i", **full)
+    group.repeated_join = group.say("s", 0, group="g2", instance="i", **full)[0]
+    group.told.pop()
     return group
 
 
@@ -303,6 +312,7 @@ def test_answers_and_records_are_kafkas():
         broker.stop()
         their_records = records(broker.directory, theirs)
     assert len(theirs.told) > 60 and len(their_records) > 60
+    assert (ours.repeated_join, theirs.repeated_join) == (0, 111)  # Listed in docs/compatibility.md.
     assert ours.told == theirs.told, "answers differ:\n" + different(theirs.told, ours.told)
     assert our_records == their_records, "records differ:\n" + different(their_records, our_records)
 
