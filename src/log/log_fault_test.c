@@ -81,11 +81,11 @@ static bool judge_healed(struct crash_run *run, struct verdict *verdict)
     if (!opened) opened = open_log(run, run->model->durable == 0);
     if (!opened) return wrong(verdict, "does not open: %s", run->rig->said);
     int64_t until_ms = io_now_ms(run->rig->io) + 10000;
-    while (info.full && io_now_ms(run->rig->io) < until_ms) {
-        rig_turn(run->rig);
-        logs_dir_info(run->rig->logs, 0, &info);
+    for (uint32_t i = 0; i < logs_dir_count(run->rig->logs); i++) {
+        while (logs_dir_full(run->rig->logs, i) && io_now_ms(run->rig->io) < until_ms)
+            rig_turn(run->rig);
+        if (logs_dir_full(run->rig->logs, i)) return wrong(verdict, "still full");
     }
-    if (info.full) return wrong(verdict, "still full");
     run->model->end = log_end_assigned(run->log);
     if (!append(run, &(struct rig_batch){.count = 1, .value_bytes = 50}))
         return wrong(verdict, "an append is refused");
