@@ -174,8 +174,11 @@ def static_members(cluster):
     a, b = (Member(cluster, "static", name, InstanceId="i", ProcessId="p") for name in "ab")
     epoch = a.beat().epoch
     assert b.send() == 111
-    a = Member(cluster, "static", "a", InstanceId="i", ProcessId="p")  # As if the response to its join was lost.
-    assert (a.beat().epoch, len(a.active)) == (epoch, 4)
+    again = Member(cluster, "static", "a", InstanceId="i", ProcessId="p")  # As if the response to its join was lost.
+    if cluster[1].kind == "kafka":  # Listed in docs/compatibility.md.
+        assert again.send() == 111
+    else:
+        assert (again.beat().epoch, len(again.active)) == (epoch, 4)
     a.beat(MemberEpoch=-2, InstanceId="i")
     assert (b.beat().epoch, len(b.active)) == (epoch, 4)
     assert a.send(MemberEpoch=epoch, InstanceId="i") == 82
