@@ -1,0 +1,151 @@
+/* json_writer.c - see json_writer.h. */
+#include "text/json_writer.h"
+
+#include <math.h>
+
+static bool in_array(const struct json_writer *writer)
+{
+    return writer->depth > 0 && (writer->arrays >> (writer->depth - 1) & 1) != 0;
+}
+
+/* Most values are integers, and printf costs several times as much. */
+static void put_unsigned(struct out *out, uint64_t value)
+{
+    char text[20];
+    size_t at = sizeof(text);
+    do {
+        text[--at] = (char)('0' + value % 10);
+        value /= 10;
+    } while (value > 0);
+    out_bytes(out, text + at, sizeof(text) - at);
+}
+
+static void put_signed(struct out *out, int64_t value)
+{
+    if (value < 0) out_char(out, '-');
+    put_unsigned(out, value < 0 ? 0 - (uint64_t)value : (uint64_t)value);
+}
+
+static void put_integers(struct out *out, const int32_t *integers, int32_t count)
+{
+    out_char(out, '[');
+    for (int32_t i = 0; i < count; i++) {
+        if (i > 0) out_char(out, ',');
+        put_signed(out, integers[i]);
+    }
+    out_char(out, ']');
+}
+
+static void put_encoded(struct out *out, const struct json_item *item)
+{
+    out_char(out, '"');
+    if (item->kind == JSON_ITEM_BASE64) out_base64(out, item->bytes);
+    if (item->kind == JSON_ITEM_HEX) out_hex(out, item->bytes);
+    if (item->kind == JSON_ITEM_UUID) out_uuid(out, item->uuid);
+    out_char(out, '"');
+}
+
+static void put_fixed(struct out *out, double value, int32_t places)
+{
+    if (isfinite(value)) {
+        out_format(out, "%.*f", places, value);
+    } else {
+        out_double(out, value);
+    }
+}
+
+static void put_key(struct json_writer *writer, struct view key)
+{
+    assert(writer->depth > 0 && !in_array(writer) && writer->position != JSON_AFTER_KEY);
+    if (writer->position == JSON_AFTER_VALUE) out_char(writer->out, ',');
+    out_quoted(writer->out, key);
+    out_char(writer->out, ':');
+    writer->position = JSON_AFTER_KEY;
+}
+
+static void open_container(struct json_writer *writer, bool array)
+{
+    assert(writer->depth < JSON_WRITER_DEPTH_MAX);
+    uint64_t bit = (uint64_t)1 << writer->depth++;
+    writer->arrays = array ? writer->arrays | bit : writer->arrays & ~bit;
+    writer->position = JSON_AT_START;
+    out_char(writer->out, array ? '[' : '{');
+}
+
+static void close_container(struct json_writer *writer)
+{
+    assert(writer->depth > 0 && writer->position != JSON_AFTER_KEY);
+    out_char(writer->out, in_array(writer) ? ']' : '}');
+    writer->depth--;
+    writer->position = JSON_AFTER_VALUE;
+}
+
+static bool is_null(const struct json_item *item)
+{
+    return item->kind == JSON_ITEM_NULL || (item->kind == JSON_ITEM_NULLABLE && item->bytes.null) ||
+           (item->kind == JSON_ITEM_INT_OR_NULL && item->integer < 0);
+}
+
+static void put_value(struct json_writer *writer, const struct json_item *item)
+{
+    struct out *out = writer->out;
+
+    if (item->key != NULL) put_key(writer, view_of_string(item->key));
+    assert(writer->depth == 0 || in_array(writer) || writer->position == JSON_AFTER_KEY);
+    if (writer->depth > 0 && writer->position == JSON_AFTER_VALUE) out_char(out, ',');
+    writer->position = JSON_AFTER_VALUE;
+
+    switch (is_null(item) ? JSON_ITEM_NULL : item->kind) {
+    case JSON_ITEM_OBJECT: open_container(writer, false); break;
+    case JSON_ITEM_ARRAY: open_container(writer, true); break;
+    case JSON_ITEM_NULL: out_text(out, "null"); break;
+    case JSON_ITEM_BOOL: out_text(out, item->flag ? "true" : "false"); break;
+    case JSON_ITEM_INT:
+    case JSON_ITEM_INT_OR_NULL: put_signed(out, item->integer); break;
+    case JSON_ITEM_UINT: put_unsigned(out, item->natural); break;
+    case JSON_ITEM_INTS: put_integers(out, item->integers, item->count); break;
+    case JSON_ITEM_DOUBLE: out_double(out, item->real); break;
+    case JSON_ITEM_FIXED: put_fixed(out, item->real, item->count); break;
+    case JSON_ITEM_STRING:
+    case JSON_ITEM_NULLABLE: out_quoted(out, item->bytes); break;
+    case JSON_ITEM_BASE64:
+    case JSON_ITEM_HEX:
+    case JSON_ITEM_UUID: put_encoded(out, item); break;
+    case JSON_ITEM_RAW: out_view(out, item->bytes); break;
+    case JSON_ITEM_NOTHING:
+    case JSON_ITEM_END:
+    case JSON_ITEM_KEY: assert(false);
+    }
+}
+
+void json_writer_put(struct json_writer *writer, const struct json_item *items, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (items[i].kind == JSON_ITEM_END) {
+            close_container(writer);
+        } else if (items[i].kind == JSON_ITEM_KEY) {
+            put_key(writer, items[i].bytes);
+        } else if (items[i].kind != JSON_ITEM_NOTHING) {
+            put_value(writer, &items[i]);
+        }
+    }
+}
+
+void json_writer_line(struct out *out, const struct json_item *items, size_t count)
+{
+    struct json_writer writer = {.out = out};
+    json_writer_put(&writer, items, count);
+    json_writer_end_line(&writer);
+}
+
+void json_writer_end(struct json_writer *writer)
+{
+    while (writer->depth > 0)
+        close_container(writer);
+}
+
+void json_writer_end_line(struct json_writer *writer)
+{
+    json_writer_end(writer);
+    out_char(writer->out, '\n');
+}
