@@ -14,6 +14,9 @@
 #include "broker/api.h"
 #include "log/format/meta_properties.h"
 
+/* As in Kafka, the fetch session cache has this many parts, whatever dohle.shards is. */
+#define FETCH_SESSION_SHARDS 8u
+
 enum process_state {
     PROCESS_LOADING,       /* The metadata log is replayed into every shard's image. */
     PROCESS_ELECTING,      /* The metadata has not caught up with the quorum yet. */
@@ -60,6 +63,9 @@ struct process {
     _Atomic bool stop_requested;        /* The controlled shutdown is to begin, in SERVING. */
     _Atomic bool handed_over;           /* It has ended: the shards' threads return. */
     _Atomic int error;                  /* Negative errno once the node has failed. */
+    /* The shards that divide the throttle of compaction, and of moves between log directories. */
+    _Atomic uint32_t cleaning_shards, moving_shards;
+    _Atomic uint32_t pooled_fetch_sessions[FETCH_SESSION_SHARDS]; /* See fetch/fetch_session.h. */
 };
 
 /* The metadata log or the controller has new work: run both at the end of this iteration, or in the

@@ -104,6 +104,9 @@ void logs_clean_every(struct logs *logs, int64_t backoff_ms);
  * at most `bytes_per_second` on average (0: no limit). */
 void logs_clean_limit(struct logs *logs, uint32_t map_bytes, uint64_t bytes_per_second);
 
+/* Whether a compaction is running. */
+bool logs_cleaning(const struct logs *logs);
+
 /* Nothing is in flight and all records are durable. After logs_stop(), they are also flushed. */
 bool logs_idle(const struct logs *logs);
 
@@ -254,6 +257,9 @@ struct logs_moves {
 /* Set the listener, borrowed for the life of the logs. Without one, moves are not throttled and
  * complete by themselves. */
 void logs_moves_follow(struct logs *logs, const struct logs_moves *moves);
+
+/* Whether a replica is being moved to another directory. */
+bool logs_moving(const struct logs *logs);
 
 /* Move the replica to this directory. A running move to another one is cancelled, or completed
  * first if it is already being recorded.

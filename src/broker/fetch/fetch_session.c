@@ -3,11 +3,16 @@
 
 void fetch_sessions_init(struct fetch_sessions *sessions,
                          struct mem *mem,
-                         uint32_t slots,
+                         struct fetch_session_owners owners,
                          uint64_t seed)
 {
     *sessions = (struct fetch_sessions){
-        .mem = mem, .seed = seed, .shard_max = slots / FETCH_SESSION_SHARDS, .owners = 1};
+        .mem = mem, .seed = seed, .owner = owners.index, .owners = owners.count};
+    /* An owner can evict only its own sessions, so a follower needs some slots on each. */
+    uint32_t slots = owners.slots / FETCH_SESSION_SHARDS;
+    sessions->reserved = slots / 2 / owners.count;
+    sessions->pooled = slots - sessions->reserved * owners.count;
+    sessions->pool_used = owners.pool_used;
     map_init(&sessions->by_id, mem, seed);
     for (uint32_t i = 0; i < FETCH_SESSION_SHARDS; i++)
         list_init(&sessions->shards[i]);
@@ -68,6 +73,22 @@ static void partition_drop(struct fetch_sessions *sessions,
     mem_put(sessions->mem, p, p->size_bytes);
 }
 
+static bool slot_take(struct fetch_sessions *sessions, uint32_t shard)
+{
+    if (sessions->counts[shard] >= sessions->reserved &&
+        sessions->pool_used[shard]++ >= sessions->pooled) {
+        sessions->pool_used[shard]--;
+        return false;
+    }
+    sessions->counts[shard]++;
+    return true;
+}
+
+static void slot_return(struct fetch_sessions *sessions, uint32_t shard)
+{
+    if (--sessions->counts[shard] >= sessions->reserved) sessions->pool_used[shard]--;
+}
+
 void fetch_session_drop(struct fetch_sessions *sessions, struct fetch_session *session)
 {
     fetch_session_activate_all(session);
@@ -76,7 +97,7 @@ void fetch_session_drop(struct fetch_sessions *sessions, struct fetch_session *s
     map_free(&session->by_key);
     map_remove(&sessions->by_id, &session->node);
     list_remove(&session->link);
-    sessions->counts[session->shard]--;
+    slot_return(sessions, session->shard);
     mem_put(sessions->mem, session, sizeof(*session));
 }
 
@@ -115,14 +136,14 @@ static struct fetch_session *evictable(struct fetch_sessions *sessions,
     return best;
 }
 
-/* Room for one more in the shard? */
+/* Takes a slot in the shard, if necessary from another session. */
 static bool make_room(struct fetch_sessions *sessions,
                       uint32_t shard,
                       int64_t now_ms,
                       uint32_t count,
                       bool privileged)
 {
-    if (sessions->counts[shard] < sessions->shard_max) return true;
+    if (slot_take(sessions, shard)) return true;
     struct fetch_session *victim = evictable(sessions, shard, now_ms, privileged);
     if (victim == NULL) return false;
     bool idle = now_ms - victim->used_ms > FETCH_SESSION_EVICT_MS;
@@ -130,7 +151,7 @@ static bool make_room(struct fetch_sessions *sessions,
     if (!idle && !loses) return false;
     fetch_session_drop(sessions, victim);
     sessions->evictions++;
-    return true;
+    return slot_take(sessions, shard);
 }
 
 /* A follower abandons its session at every restart, and such sessions are large. */
@@ -149,13 +170,16 @@ struct fetch_session *fetch_session_new(struct fetch_sessions *sessions,
                                         uint32_t partition_count,
                                         bool privileged)
 {
-    if (sessions->shard_max == 0) return NULL;
+    if (sessions->pooled == 0) return NULL;
     uint32_t shard = sessions->next_shard;
     sessions->next_shard = (shard + 1) % FETCH_SESSION_SHARDS;
     drop_abandoned(sessions, shard, now_ms);
     if (!make_room(sessions, shard, now_ms, partition_count, privileged)) return NULL;
     struct fetch_session *session = mem_get(sessions->mem, sizeof(*session));
-    if (session == NULL) return NULL;
+    if (session == NULL) {
+        slot_return(sessions, shard);
+        return NULL;
+    }
     *session = (struct fetch_session){.epoch = 1,
                                       .privileged = privileged,
                                       .created_ms = now_ms,
@@ -171,10 +195,11 @@ struct fetch_session *fetch_session_new(struct fetch_sessions *sessions,
     list_init(&session->partitions);
     list_init(&session->idle);
     session->node.key = id_key(&session->id);
-    if (!map_insert(&sessions->by_id, &session->node))
+    if (!map_insert(&sessions->by_id, &session->node)) {
+        slot_return(sessions, shard);
         return mem_put(sessions->mem, session, sizeof(*session));
+    }
     list_append(&sessions->shards[shard], &session->link);
-    sessions->counts[shard]++;
     return session;
 }
 

@@ -9,9 +9,9 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "base/view.h"
+#include "broker/process.h"
 #include "broker/replica/replica.h"
 
-#define FETCH_SESSION_SHARDS    8u
 #define FETCH_SESSION_SHARD_IDS 268435455
 #define FETCH_SESSION_EVICT_MS  120000
 
@@ -65,17 +65,26 @@ struct fetch_sessions {
     struct map by_id;
     struct list shards[FETCH_SESSION_SHARDS];
     uint32_t counts[FETCH_SESSION_SHARDS];
-    uint32_t shard_max; /* Sessions of one shard. */
+    /* The slots of each of those shards: this owner has `reserved`, and all owners share `pooled`.
+     */
+    uint32_t reserved, pooled;
+    _Atomic uint32_t *pool_used;
     uint32_t next_shard;
     uint32_t owner;  /* Ids leave this remainder... */
     uint32_t owners; /* ...when they are divided by so many: they name the node's shard. */
     uint64_t evictions;
 };
 
-/* `slots` sessions at most. One owner of one: set `owner` and `owners` if it is otherwise. */
+/* The event loops of a node, each with a cache of its own. */
+struct fetch_session_owners {
+    uint32_t index, count;
+    uint32_t slots;              /* Sessions of all caches together. */
+    _Atomic uint32_t *pool_used; /* FETCH_SESSION_SHARDS counters that they share. Borrowed. */
+};
+
 void fetch_sessions_init(struct fetch_sessions *sessions,
                          struct mem *mem,
-                         uint32_t slots,
+                         struct fetch_session_owners owners,
                          uint64_t seed);
 void fetch_sessions_free(struct fetch_sessions *sessions);
 

@@ -8,7 +8,8 @@
  *
  * The limits of the whole are kept here: items are taken in their order as long as they fit, the
  * first with data always. Copied records are cut to fit, as one shard would have read them. A file
- * range that does not fit is left out, and the client asks for it again. */
+ * range that does not fit is left out, and the client asks for it again. If that would leave most
+ * of the response unused, the shards read once more, with limits that fit together. */
 #include "broker/fetch/fetch.h"
 #include "broker/fetch/fetch_old.h"
 #include "broker/fetch/fetch_session.h"
@@ -33,6 +34,7 @@ struct fetch_spread {
     int64_t until_ms;
     struct errand *first_home; /* Of this round: the one that nobody has hurried. */
     bool gone;
+    bool narrowed; /* The limits of the partitions have been lowered to fit together. */
 };
 
 static uint32_t item_owner(const struct fetch *fetch, const struct fetch_item *item)
@@ -248,6 +250,38 @@ static void items_limit(struct fetch *fetch)
     }
 }
 
+/* Whether items_limit() has left a file range out of a response that is less than half full. A busy
+ * partition behind one with a trickle of records would otherwise never be served. */
+static bool items_starved(const struct fetch *fetch)
+{
+    uint64_t kept = 0;
+    bool left_out = false;
+    for (uint32_t i = 0; i < fetch->item_count; i++) {
+        const struct fetch_item *item = &fetch->items[i];
+        kept += item->range.size_bytes;
+        left_out |= item->told->records.external && item->range.size_bytes == 0;
+    }
+    return left_out && kept < fetch->max_bytes / 2;
+}
+
+/* Limit each partition to what the ones before it leave, for a last round that does not wait. */
+static void spread_narrow(struct fetch_spread *spread)
+{
+    const struct fetch *fetch = spread->fetch;
+    int32_t next[NET_SHARDS_MAX] = {0};
+    uint32_t left = fetch->max_bytes;
+    for (uint32_t i = 0; i < fetch->item_count; i++) {
+        uint32_t owner = spread->owners[i];
+        struct fetch_request_fetch_partition *part =
+            spread->messages[owner]->topics.items[next[owner]++].partitions.items;
+        uint32_t bytes = MIN(fetch->items[i].told->records.size, left);
+        part->partition_max_bytes = MIN(part->partition_max_bytes, (int32_t)bytes);
+        left -= bytes;
+    }
+    spread->narrowed = true;
+    spread->until_ms = 0;
+}
+
 static void spread_fail(struct fetch_spread *spread, const char *why)
 {
     struct fetch *fetch = spread->fetch;
@@ -269,7 +303,6 @@ static void spread_answer(struct fetch_spread *spread)
     struct errand *errands[NET_SHARDS_MAX];
     uint32_t count = spread->fetch->node->count;
     memcpy(errands, spread->errands, count * sizeof(errands[0]));
-    items_limit(spread->fetch);
     fetch_answer(spread->fetch); /* The spread is gone with it. */
     for (uint32_t i = 0; i < count; i++)
         errand_end(errands[i]);
@@ -290,8 +323,12 @@ static void spread_done(struct fetch_spread *spread)
         return;
     }
     if (spread_enough(spread)) {
-        spread_answer(spread);
-        return;
+        items_limit(spread->fetch);
+        if (spread->narrowed || !items_starved(spread->fetch)) {
+            spread_answer(spread);
+            return;
+        }
+        spread_narrow(spread);
     }
     errands_end(spread, spread->errands);
     if (!spread_round(spread)) spread_fail(spread, "not enough memory for a Fetch request");

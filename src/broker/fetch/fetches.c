@@ -8,10 +8,9 @@ struct fetches *fetches_new(struct node *node)
     struct fetches *fetches = mem_get(node->mem, sizeof(*fetches));
     if (fetches == NULL) return NULL;
     int64_t slots = broker_setting_number(node, "max.incremental.fetch.session.cache.slots");
-    fetch_sessions_init(&fetches->sessions, node->mem, (uint32_t)slots / node->count,
-                        io_random(node->io, IO_RANDOM_HASH));
-    fetches->sessions.owner = node->index;
-    fetches->sessions.owners = node->count;
+    struct fetch_session_owners owners = {node->index, node->count, (uint32_t)slots,
+                                          node->process->pooled_fetch_sessions};
+    fetch_sessions_init(&fetches->sessions, node->mem, owners, io_random(node->io, IO_RANDOM_HASH));
     fetches->max_bytes.name = "fetch.max.bytes";
     fetches->rack_aware =
         view_is(broker_setting(node, VIEW("replica.selector.class")), FETCHES_RACK_SELECTOR);

@@ -165,7 +165,6 @@ static void apply_hosts(struct node *node, struct shard_limits *limits)
     limits->hosts = hosts;
 }
 
-/* Directories that get no new replicas (KIP-1066); the controller hears it by heartbeat. */
 static void apply_cleaner(struct node *node)
 {
     int64_t map_bytes = broker_setting_number(node, "log.cleaner.dedupe.buffer.size");
@@ -174,11 +173,29 @@ static void apply_cleaner(struct node *node)
     double rate = 0;
     struct view text = broker_setting(node, VIEW("log.cleaner.io.max.bytes.per.second"));
     bool limited = config_parse_double(text, &rate) && rate > 0 && rate < (double)INT64_MAX;
+    uint32_t shards = MAX(private_of(node)->cleaning_shards, 1U);
     logs_clean_limit(node->logs, (uint32_t)MIN(MAX(map_bytes, 0), INT32_MAX),
-                     limited ? MAX((uint64_t)rate / node->count, 1U) : 0);
+                     limited ? MAX((uint64_t)rate / shards, 1U) : 0);
     logs_clean_every(node->logs, broker_setting_number(node, "log.cleaner.backoff.ms"));
 }
 
+static void count_shard(_Atomic uint32_t *count, bool *counted, bool active)
+{
+    if (active != *counted) *count += active ? 1 : -1;
+    *counted = active;
+}
+
+void dynamic_share_throttles(struct node *node)
+{
+    struct node_private *own = private_of(node);
+    count_shard(&node->process->moving_shards, &own->moving, logs_moving(node->logs));
+    count_shard(&node->process->cleaning_shards, &own->cleaning, logs_cleaning(node->logs));
+    if (!own->cleaning || own->cleaning_shards == node->process->cleaning_shards) return;
+    own->cleaning_shards = node->process->cleaning_shards;
+    apply_cleaner(node);
+}
+
+/* Directories that get no new replicas (KIP-1066); the controller hears it by heartbeat. */
 static void apply_cordons(struct node *node)
 {
     struct view names = broker_setting(node, VIEW("cordoned.log.dirs"));

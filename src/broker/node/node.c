@@ -227,6 +227,7 @@ static void node_turn_end(struct shard *shard)
     shard_hold(shard, node_logs_busy(node));
     int64_t logs_next;
     bool moved = node_logs_turn(node, &logs_next);
+    if (node->count > 1) dynamic_share_throttles(node);
     int64_t next = subscribers_turn(node);
     next = sooner_ms(next, disks_turn(node));
     next = sooner_ms(next, replicas_turn(node));

@@ -75,7 +75,8 @@ static void moves_told(void *context,
 static int64_t moves_rate(void *context)
 {
     struct node *node = context;
-    return broker_setting_kept(node, &node->moves->rate) / node->count;
+    uint32_t shards = node->process->moving_shards;
+    return broker_setting_kept(node, &node->moves->rate) / MAX(shards, 1U);
 }
 
 /* ---- life ------------------------------------------------------------------------------------ */

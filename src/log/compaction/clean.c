@@ -433,6 +433,11 @@ void logs_clean_limit(struct logs *logs, uint32_t map_bytes, uint64_t bytes_per_
     logs->cleaner->rate = bytes_per_second;
 }
 
+bool logs_cleaning(const struct logs *logs)
+{
+    return logs->cleaner->pass != NULL;
+}
+
 int64_t logs_clean_turn(struct logs *logs, int64_t now_ms)
 {
     if (logs->cleaner->pass != NULL && logs->cleaner->pass->active_sweep.active) {

@@ -148,6 +148,11 @@ void logs_moves_follow(struct logs *logs, const struct logs_moves *moves)
     logs->replicas->listener = moves;
 }
 
+bool logs_moving(const struct logs *logs)
+{
+    return !list_empty(&logs->replicas->moves);
+}
+
 static bool move_decided(const struct log_move *move)
 {
     return move->state >= MOVE_RECORDING;
