@@ -1,5 +1,5 @@
 /* seeds.c - `seeds FIRST COUNT [--world=controller|cluster] [--trace] [--twice] [--lax]
- * [--shards=1|3] [--voters=1|3|5] [--with=FEATURE,...] [--without=FEATURE,...] [--jobs=N]
+ * [--shards=1..8] [--voters=1|3|5] [--with=FEATURE,...] [--without=FEATURE,...] [--jobs=N]
  * [--stop]`: run seeds and tell what they found. Without
  * --world: a broker and its clients.
  *
@@ -290,7 +290,8 @@ static bool seeds_flag(struct seeds *seeds, const char *flag)
         seeds->options.voters = (uint32_t)(flag[9] - '0');
     else if (strcmp(flag, "--twice") == 0)
         seeds->twice = true;
-    else if (strcmp(flag, "--shards=1") == 0 || strcmp(flag, "--shards=3") == 0)
+    else if (strncmp(flag, "--shards=", 9) == 0 && strlen(flag) == 10 &&
+             strchr("12345678", flag[9]))
         seeds->options.shards = (uint32_t)(flag[9] - '0');
     else if (strncmp(flag, "--with=", 7) == 0 && features_valid(flag + 7, false))
         seeds->options.with = flag + 7;
@@ -305,10 +306,11 @@ static bool seeds_flag(struct seeds *seeds, const char *flag)
 
 static void print_usage(void)
 {
-    fputs("usage: seeds FIRST COUNT [--world=controller|cluster] [--trace] [--twice] [--lax] "
-          "[--shards=1|3] [--voters=1|3|5] [--with=FEATURE,...] [--without=FEATURE,...] [--jobs=N] "
-          "[--stop]\nfeatures:",
-          stderr);
+    fputs(
+        "usage: seeds FIRST COUNT [--world=controller|cluster] [--trace] [--twice] [--lax] "
+        "[--shards=1..8] [--voters=1|3|5] [--with=FEATURE,...] [--without=FEATURE,...] [--jobs=N] "
+        "[--stop]\nfeatures:",
+        stderr);
     for (uint32_t i = 0; i < FEATURES; i++)
         fprintf(stderr, " %s", features_name(i));
     fputs("\n", stderr);

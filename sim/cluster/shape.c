@@ -249,8 +249,8 @@ void shape_world(struct world *world, const struct run_options *options)
     choose_transaction_version(world);
     bool sharded = world->features[FEATURE_SHARDS];
     for (uint32_t i = 0; i < world->server_count; i++) {
-        uint32_t shards = sharded ? 1 + chance_below(&chance, CLUSTER_SHARDS_MAX) : 1;
-        if (world_is_single(world)) shards = world->seed % 2 == 0 ? CLUSTER_SHARDS_MAX : 1;
+        uint32_t shards = sharded ? 1 + chance_below(&chance, CLUSTER_SHARDS_DRAWN) : 1;
+        if (world_is_single(world)) shards = world->seed % 2 == 0 ? CLUSTER_SHARDS_DRAWN : 1;
         add_server(world, i, options->shards != 0 ? options->shards : shards, options->lax);
     }
     if (world->dynamic_quorum) choose_initial_voters(world, &chance);

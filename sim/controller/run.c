@@ -448,7 +448,7 @@ void run_seed(const struct run_options *options, struct run_result *result)
     run->trace = run->cluster.print = run->history.print = options->trace;
     run->cluster.shape.lax = options->lax;
     run->cluster.shape.shards = options->shards != 0     ? options->shards
-                                : options->seed % 2 == 0 ? CLUSTER_SHARDS_MAX
+                                : options->seed % 2 == 0 ? CLUSTER_SHARDS_DRAWN
                                                          : 1;
     assert(run->cluster.shape.shards <= CLUSTER_SHARDS_MAX);
     run->result = result;

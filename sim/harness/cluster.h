@@ -12,7 +12,8 @@
 #include "sim/checkers/history.h"
 
 #define CLUSTER_SAID_MAX     16u
-#define CLUSTER_SHARDS_MAX   3u
+#define CLUSTER_SHARDS_MAX   8u
+#define CLUSTER_SHARDS_DRAWN 3u /* The most that a seed has unless --shards says more. */
 #define CLUSTER_SETTINGS_MAX 128u
 #define CLUSTER_LOG_DIRS_MAX 3u
 #define CLUSTER_VALUE_BYTES  96u

@@ -22,6 +22,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 DOHLE = os.environ.get("DOHLE", str(ROOT / "build/dohle"))
+# Tests run with one shard on every machine, unless they or DOHLE_SHARDS ask for more. Below four CPUs that is the default.
+SHARDS = os.environ.get("DOHLE_SHARDS") or ("1" if len(os.sched_getaffinity(0)) >= 4 else None)
 SEED = int(os.environ.get("DOHLE_SEED", "1"))  # For all random test input. ./dev soak sets it to the date.
 KCAT = ("kcat", "-m", "60")  # By default, kcat waits only 5 s for metadata and for each step of a transaction.
 
@@ -95,8 +97,8 @@ class Node:
             settings = {"log.dirs": ",".join(map(str, self.dirs)), **(settings or {})}
         self.settings = {"listeners": f"PLAINTEXT://127.0.0.1:{self.port}", "dohle.http.listener": "", **(settings or {})}
         self.options = options
-        if "DOHLE_SHARDS" in os.environ:  # The same tests against several shards.
-            self.settings.setdefault("dohle.shards", os.environ["DOHLE_SHARDS"])
+        if SHARDS:
+            self.settings.setdefault("dohle.shards", SHARDS)
         self.process = None
         self.log = open(os.path.join(tempfile.gettempdir(), f"dohle-test-{os.getpid()}-{self.port}.log"), "w+b")
 

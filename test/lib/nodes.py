@@ -21,7 +21,7 @@ from pathlib import Path
 
 import kafka
 import kmsg
-from dohle import DOHLE, KCAT, free_port
+from dohle import DOHLE, KCAT, SHARDS, free_port
 
 # Small internal topics and buffers, so that several JVMs fit beside each other.
 SMALL = {
@@ -194,7 +194,7 @@ class Cluster:
         self.settings = {
             **SMALL, "offsets.topic.replication.factor": factor, "transaction.state.log.replication.factor": factor,
             "transaction.state.log.min.isr": max(1, factor - 1), "share.coordinator.state.topic.replication.factor": factor,
-            "share.coordinator.state.topic.min.isr": max(1, factor - 1), "dohle.shards": os.environ.get("DOHLE_SHARDS"),
+            "share.coordinator.state.topic.min.isr": max(1, factor - 1), "dohle.shards": SHARDS,
             "initial.broker.registration.timeout.ms": READY_SECONDS * 1000}
         if dynamic:
             self.settings["controller.quorum.bootstrap.servers"] = ",".join(n.controller_address for n in self.controllers)

@@ -21,6 +21,7 @@ struct settings_source {
     uint32_t set_count;
     bool skip_java_options; /* Do not warn about them: the caller reports them. */
     bool strict;            /* An unknown setting is an error instead of a warning. */
+    bool size_shards; /* Without dohle.shards, size them for the machine instead of using 1. */
 };
 
 struct settings {
@@ -96,11 +97,9 @@ bool settings_is_tier_property(const struct settings *settings, struct view name
 /* `path` made absolute, in the settings' arena. `name` is the setting to blame for an error. */
 const char *settings_absolute_path(struct settings *settings, const char *name, struct view path);
 
-/* Replace dohle.shards=auto with a number, and log it. Needs the roles. */
-void settings_resolve_shards(struct settings *settings);
-
-/* If dohle.shards is not set and `auto` would start more shards, log that. */
-void settings_note_unused_cpus(const struct settings *settings);
+/* Replace dohle.shards=auto with a number, and log it; with `size_default`, also a missing value.
+ * Needs the roles. */
+void settings_resolve_shards(struct settings *settings, bool size_default);
 
 /* Validate authorizer.class.name, super.users and early.start.listeners, after the listeners. */
 void settings_check_authorizer(struct settings *settings);

@@ -206,8 +206,9 @@ static int check(struct migration *m, const char *file)
 {
     struct settings *settings = &m->settings;
     enum cli_exit loaded = start_load_settings(
-        m->cli, (struct settings_source){.file = file, .skip_java_options = true}, settings,
-        &m->config, &m->say);
+        m->cli,
+        (struct settings_source){.file = file, .skip_java_options = true, .size_shards = true},
+        settings, &m->config, &m->say);
     if (loaded != CLI_OK && settings->log_dir_count == 0) return CLI_FAILED;
     migration_sources_check_lines(settings);
     m->node.options.node_id = settings->node_id;
@@ -234,7 +235,6 @@ static int check(struct migration *m, const char *file)
            "there is no JMX: scrape /metrics/kafka of dohle.http.listener, which has the names of "
            "the JMX exporter. Alerts on the JVM and on the sizes of request queues will stay "
            "silent, and Cruise Control gets no samples; see docs/monitoring.md");
-    settings_note_unused_cpus(settings);
     bool migrating = false;
     struct view zookeeper = settings_given(settings, VIEW("zookeeper.metadata.migration.enable"));
     if (!zookeeper.null && config_parse_bool(zookeeper, &migrating) && migrating)

@@ -123,7 +123,8 @@ static enum cli_exit load_settings(struct start *start)
                                      .data = cli_value(cli, "data"),
                                      .set = start->set,
                                      .set_count = start->set_count,
-                                     .strict = cli_has(cli, "strict")};
+                                     .strict = cli_has(cli, "strict"),
+                                     .size_shards = !start->test.on};
     if (start->test.on) source.data = start->test.directory;
     return start_load_settings(cli, source, &start->settings, &start->config, &start->say);
 }
@@ -467,8 +468,6 @@ static enum cli_exit run_node(struct start *start)
 {
     limit_memory(start);
     start->shard_count = (uint32_t)settings_number(&start->settings, "dohle.shards");
-    if (start->settings.file != NULL && !start->test.on)
-        settings_note_unused_cpus(&start->settings);
     struct posix_buffers buffers = {
         .accepted_send = socket_buffer(start, "socket.send.buffer.bytes", true),
         .accepted_receive = socket_buffer(start, "socket.receive.buffer.bytes", false),
