@@ -1,7 +1,7 @@
 """What single requests cost, in figures that repeat: instructions, system calls, allocations, private memory.
 
 bench/cost.c makes the requests; callgrind and strace count. The record in bench/results/cost.json names the compiler and the
-class of CPU it was made with; elsewhere the figures are printed and not judged.
+class of CPU it was made with, and is compared only there. test/project/cost has ceilings that hold everywhere.
 """
 import json
 import re
@@ -91,7 +91,7 @@ def private_kib():
     for _ in range(3):
         with Directory() as place:
             server = subprocess.Popen([str(ROOT / "build/dohle"), "start", "--data", str(place / "data"), "--set",
-                                       "listeners=PLAINTEXT://127.0.0.1:0", "--set", "dohle.http.listener="],
+                                       "listeners=PLAINTEXT://127.0.0.1:0", "--set", "dohle.http.listener=", "--set", "dohle.shards=1"],
                                       stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
             try:
                 server.stdout.readline()
