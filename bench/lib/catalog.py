@@ -6,7 +6,7 @@ import bystander
 import java_workloads
 import lifecycle
 from servers import Setup
-from workloads import MEMBERS, Load, cold, fetch, heartbeat, produce, shards
+from workloads import MEMBERS, Load, below_floor, cold, fetch, heartbeat, produce, shards
 
 DOHLE = ("default", "replicated")
 BROKERS = ("kafka", *DOHLE)  # Kafka goes first: its long warm-up also warms the Java client.
@@ -39,10 +39,9 @@ class Workload:
     java: bool = False
     alternate: bool = False  # The servers take turns round by round. Not for loads that must keep the disk busy.
     floor_syncs: bool = False
-    rounds: int = 5
+    rounds: int = 3
     round_s: float = 2
-    warmup_s: float = 20  # What Kafka is expected to need after the workloads before it; 0: no warm-up for any server.
-    overhead_s: float = 1  # Expected time outside the rounds, per server.
+    warmup_s: float = 12  # Kafka's shortest warm-up, after the workloads before it; 0: no warm-up for any server.
 
 
 def both(limit: float, reference: str | None = None) -> tuple[Target, ...]:
@@ -60,42 +59,45 @@ def near_floor(server: str, share: float) -> dict[str, Row]:
 def replication(name: str, title: str, tls: bool) -> dict[str, Workload]:
     load = partial(java_workloads.load, mode="stream", partitions=100)
     fixed = Workload(title, partial(load, amount=10_000), {
-        "cpu_us": Row("CPU per record", "µs", (Target("default", 1 / 3 if tls else 1 / 2, "kafka"), Target("replicated", 1 / 3, "kafka"))),
-        "p99_ms": Row("end-to-end p99", "ms", both(1, "kafka")), "peak_rss_mib": Row("peak RSS of a node", "MiB"),
-    }, setup=Setup(3, tls), java=True, warmup_s=270 if tls else 210, overhead_s=10)
-    return {name: fixed, f"{name}-max": replace(fixed, load=partial(load, amount=0), warmup_s=40, overhead_s=8, rows={
-        "mb_per_s": Row("highest throughput", "MB/s", both(1.5, "kafka"), higher_is_better=True),
-        "cpu_us": Row("CPU per record at that throughput", "µs")})}
+        "cpu_us": Row("CPU per record at 10,000/s", "µs", (Target("default", 1 / 3 if tls else 1 / 2, "kafka"), Target("replicated", 1 / 3, "kafka"))),
+        "peak_rss_mib": Row("peak RSS of a node", "MiB"),
+    }, setup=Setup(3, tls), java=True, warmup_s=90)
+    light = replace(fixed, load=partial(load, amount=500), warmup_s=12, round_s=4, rows={
+        "p50_ms": Row("end-to-end median at 500/s", "ms"), "p99_ms": Row("end-to-end p99 at 500/s", "ms", both(1, "kafka"))})
+    return {name: fixed, **({f"{name}-light": light} if tls else {}), f"{name}-max": replace(fixed, load=partial(load, amount=0), warmup_s=12, rows={
+        "mb_per_s": Row("highest throughput", "MB/s", both(1.5, "kafka"), higher_is_better=True)})}
 
 
 single_records = partial(produce, records=1, size=100, connections=64)
+large_batches = partial(produce, records=950, size=1024, partitions=2, connections=2, depth=5, prefill=True)
 transactions = partial(java_workloads.load, mode="transact", partitions=3)
 WORKLOADS = {
-    **replication("replication-tls", "Three nodes, RF 3, TLS", tls=True),
-    **replication("replication", "Three nodes, RF 3, plaintext", tls=False),
+    **replication("replication-tls", "Three nodes, TLS", tls=True),
+    **replication("replication", "Three nodes, plaintext", tls=False),
     "single": Workload("Produce, single records", single_records, {
         "per_s": throughput(unit="records/s"), "cpu_us": Row("CPU per record", "µs", (Target("default", 1.2, "replicated"),)),
-        "p99_ms": Row("p99", "ms")}, WITH_FLOOR, alternate=True, round_s=1, warmup_s=75, overhead_s=4),
+        "p99_ms": Row("p99", "ms")}, WITH_FLOOR, alternate=True, round_s=1, warmup_s=25),
     "batches": Workload("Produce, 16 KiB batches", partial(produce, records=150, size=100, partitions=2, connections=4, depth=5, prefill=True), {
-        "mb_per_s": throughput(), "cpu_s_per_gb": Row("CPU per GB", "s")}, round_s=1, overhead_s=5),
-    "produce-1m": Workload("Produce, 1 MB batches", partial(produce, records=950, size=1024, partitions=2, connections=2, depth=5, prefill=True),
-                           near_floor("replicated", 0.85), WITH_FLOOR, overhead_s=4),
-    "fetch-64k": Workload("Fetch by 64 KiB", partial(fetch, max_bytes=64 << 10), near_floor("default", 0.75), WITH_FLOOR, alternate=True, round_s=1),
+        "mb_per_s": throughput(), "cpu_s_per_gb": Row("CPU per GB", "s")}, round_s=1),
+    "produce-1m": Workload("Produce, 1 MB batches", large_batches, near_floor("default", 0.85), WITH_FLOOR, floor_syncs=True),
+    "produce-1m-paced": Workload("1 MB batches at 80% of the floor", partial(below_floor, load=large_batches, share=0.8), {
+        "p99_ms": Row("p99", "ms", (Target("default", 2, "floor"),))}, WITH_FLOOR, floor_syncs=True),
+    "fetch-64k": Workload("Fetch by 64 KiB", partial(fetch, max_bytes=64 << 10), near_floor("default", 0.85), WITH_FLOOR, alternate=True, round_s=1),
     "fetch-1m": Workload("Fetch by 1 MiB", partial(fetch, max_bytes=1 << 20), near_floor("default", 0.85), WITH_FLOOR, alternate=True, round_s=1),
     "latency": Workload("1,000 records/s", partial(produce, records=1, size=1000, rate=1000, flags=("--follow",)), {
         "p50_ms": Row("end-to-end median", "ms"), "p99_ms": Row("end-to-end p99", "ms", (Target("default", 2, "floor"),)),
-        "cpu_us": Row("CPU per record", "µs")}, WITH_FLOOR, alternate=True, floor_syncs=True, warmup_s=40),
+        "cpu_us": Row("CPU per record", "µs")}, WITH_FLOOR, alternate=True, floor_syncs=True),
     "cold": Workload("Cold read", cold, {
         "mb_per_s": throughput(), "p99_ms": Row("p99 of a producer beside it", "ms"),
-        "p99_ratio": Row("that p99 over the producer's alone", "", both(2))}, overhead_s=4),
+        "p99_ratio": Row("that p99 over the producer's alone", "", both(2))}),
     "heartbeat": Workload(f"Heartbeat, {MEMBERS:,} members", heartbeat, {"cpu_us": Row("CPU per request", "µs")}, alternate=True, round_s=1),
     # In this order: a single producer would need minutes to reach the JIT compiler's thresholds.
     "transactions-32": Workload("Transactions, 32 producers", partial(transactions, amount=32), {
-        "cpu_us": Row("CPU each", "µs")}, java=True, round_s=1, warmup_s=60, overhead_s=3),
+        "cpu_us": Row("CPU each", "µs")}, java=True, round_s=1, warmup_s=20),
     "transactions": Workload("Transactions, 1 producer", partial(transactions, amount=1), {
         "mean_ms": Row("mean commit latency", "ms")}, java=True, round_s=1),
     "share": Workload("100 share consumers", partial(java_workloads.load, mode="share", amount=10_000, partitions=1), {
-        "cpu_us": Row("CPU per record", "µs")}, java=True, round_s=1, warmup_s=60, overhead_s=12),
+        "cpu_us": Row("CPU per record", "µs")}, java=True, round_s=1, warmup_s=20),
     "shards-small": Workload("Two shards over one, single records", partial(shards, load=partial(single_records, partitions=8)), {
         "cost_ratio": Row("CPU per record", "", both(1.15))}, DOHLE, OWN_NODES, round_s=1),
     "shards-zstd": Workload("Two shards over one, zstd", partial(shards, load=partial(
@@ -103,13 +105,13 @@ WORKLOADS = {
         "gain": throughput(unit=""), "adjusted_gain": Row("the same, adjusted for the client's CPU", "", both(1.6), higher_is_better=True),
     }, DOHLE, OWN_NODES),
     "start": Workload("Start", lifecycle.start, {"start_ms": Row("first acknowledged record", "ms"), "private_mib": Row("idle private memory", "MiB")},
-                      setup=OWN_NODES, round_s=0.5, warmup_s=0, overhead_s=7),
+                      setup=OWN_NODES, round_s=0.5, warmup_s=0),
     "partitions": Workload("10,000 written partitions", lifecycle.partitions, {
         "stop_s": Row("clean stop", "s", both(1 / 5, "kafka")), "recover_s": Row("all writable after kill -9", "s", both(1 / 5, "kafka")),
-    }, setup=OWN_NODES, rounds=1, warmup_s=0, overhead_s=70),
+    }, setup=OWN_NODES, rounds=1, warmup_s=0),
     "waits": Workload("Expensive requests", lifecycle.waits, {
         "longest_ms": Row("longest wait of another client", "ms", (Target("default", bystander.TARGET_MS),)),
-    }, ("default",), OWN_NODES, rounds=1, warmup_s=0, overhead_s=60),
+    }, ("default",), OWN_NODES, rounds=1, warmup_s=0),
     "tls": Workload("One node, TLS", partial(java_workloads.load, mode="stream", amount=50_000, partitions=2, batch_bytes=256 << 10), {},
                     setup=Setup(tls=True), java=True),
 }

@@ -1,4 +1,4 @@
-"""The published run: shares its time among the workloads, and saves after each measurement."""
+"""The published run. It saves after each measurement, so workloads can be run separately and merged."""
 import argparse
 import contextlib
 import hashlib
@@ -10,6 +10,7 @@ import subprocess
 import tempfile
 import time
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 import guard
@@ -23,46 +24,23 @@ from catalog import PUBLISHED, SHORT, WORKLOADS
 from dohle import ROOT
 from warmup import Plan, RetryBudget
 
-BUDGET_S, SHORT_BUDGET_S = 29 * 60, 14 * 60
-RETRY_MINUTES = 15
+RETRY_MINUTES, WARMUP_MINUTES = 15, 15
 SOURCES = ("src", "schema", "Makefile")
-SHARED_JVM_WARMUP_S, NEW_JVM_WARMUP_S, MAX_WARMUP_S = 12, 40, 300
+NEW_JVM_WARMUP_S = 40
 DOHLE_WARMUP_S, JAVA_CLIENT_WARMUP_S = (1, 1), (3, 6)  # Least and most.
-JOURNAL_WARMUP_S = 6  # A new node creates its journal under load.
 
 
-class Schedule:
-    """Reserves the expected time of every pending measurement, and shares the rest of the budget as warm-up for Kafka."""
-
-    def __init__(self, names: list[str], budget_s: float, retry_s: float = 0) -> None:
-        self.started, self.budget_s, self.retries = time.monotonic(), budget_s, RetryBudget(retry_s)
-        self.pending = [(name, server) for name in names for server in WORKLOADS[name].servers]
-
-    def elapsed_s(self) -> float:
-        """Without discarded rounds, which must not shorten Kafka's warm-up."""
-        return time.monotonic() - self.started - self.retries.spent_s
-
-    @staticmethod
-    def fixed_warmup_s(name: str, server: str) -> tuple[float, float]:
-        if server == "kafka" or not WORKLOADS[name].warmup_s:
-            return 0, 0
-        return JAVA_CLIENT_WARMUP_S if WORKLOADS[name].java else DOHLE_WARMUP_S
-
-    def reserved_s(self) -> float:
-        return sum(WORKLOADS[name].overhead_s + WORKLOADS[name].rounds * WORKLOADS[name].round_s + self.fixed_warmup_s(name, server)[1]
-                   for name, server in self.pending)
-
-    def plan(self, name: str, server: servers.Server) -> Plan:
-        workload = WORKLOADS[name]
-        least_s, most_s = self.fixed_warmup_s(name, server.name)
-        if server.name == "kafka" and workload.warmup_s:
-            share = workload.warmup_s / sum(WORKLOADS[other].warmup_s for other, on in self.pending if on == "kafka")
-            least_s = max(workload.warmup_s / 3, SHARED_JVM_WARMUP_S if server.nodes else NEW_JVM_WARMUP_S)  # A JIT compiler has plateaus.
-            most_s = max(min(share * (self.budget_s - self.elapsed_s() - self.reserved_s()), MAX_WARMUP_S), least_s)
-        if server.name == "default" and workload.warmup_s and not server.nodes:
-            least_s, most_s = max(least_s, JOURNAL_WARMUP_S), max(most_s, JOURNAL_WARMUP_S)
-        self.pending.remove((name, server.name))
-        return Plan(least_s, most_s, workload.round_s, workload.rounds, sync=True, retries=self.retries)
+def plan(name: str, server: servers.Server, *, max_warmup_s: float, retries: RetryBudget) -> Plan:
+    """Kafka warms up until it is warm, or for `max_warmup_s`."""
+    workload = WORKLOADS[name]
+    if not workload.warmup_s:
+        least_s = most_s = 0.0
+    elif server.name == "kafka":
+        least_s = workload.warmup_s if server.nodes else max(workload.warmup_s, NEW_JVM_WARMUP_S)  # A JIT compiler has plateaus.
+        most_s = max(max_warmup_s, least_s)
+    else:
+        least_s, most_s = JAVA_CLIENT_WARMUP_S if workload.java else DOHLE_WARMUP_S
+    return Plan(least_s, most_s, workload.round_s, workload.rounds, sync=True, retries=retries)
 
 
 def output(*command: str) -> str:
@@ -86,13 +64,13 @@ def environment(loop_file_system: str | None = None) -> dict[str, str]:
             "kafka": f"Apache Kafka {kafka_version} on Java {java_version}"}
 
 
-def run_and_publish(names: list[str], results: measure.Json, budget_s: float, retry_s: float = 0) -> int:
+def run_and_publish(names: list[str], results: measure.Json, max_warmup_s: float, retry_s: float = 0) -> int:
     """Adds the workloads to `results`, in place of earlier measurements."""
-    schedule = Schedule(names, budget_s, retry_s)
-    for name, server, result in measure.run(names, {name: servers.Server(name) for name in servers.NAMES}, schedule.plan):
+    started, planner = time.monotonic(), partial(plan, max_warmup_s=max_warmup_s, retries=RetryBudget(retry_s))
+    for name, server, result in measure.run(names, {name: servers.Server(name) for name in servers.NAMES}, planner):
         results["workloads"].setdefault(name, {})[server] = result
         tables.save(results)
-        print(f"{schedule.elapsed_s():4.0f} s  {name} {server}: warm-up {result.get('warmup_s', 0)} s; discarded rounds: {result.get('discarded', 0)};",
+        print(f"{time.monotonic() - started:4.0f} s  {name} {server}: warm-up {result.get('warmup_s', 0)} s; discarded rounds: {result.get('discarded', 0)};",
               *(f"{key}={tables.cell(results, name, key, server)}" for key in WORKLOADS[name].rows), *tables.problems(result), flush=True)
     print("\n" + tables.comparison(results), tables.targets(results), sep="\n\n")
     tables.write(results)
@@ -103,16 +81,17 @@ def run_and_publish(names: list[str], results: measure.Json, budget_s: float, re
 
 def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="./dev bench")
-    parser.add_argument("names", nargs="*", metavar="WORKLOAD", help="repeat these and keep the other results: " + " ".join(PUBLISHED))
+    parser.add_argument("names", nargs="*", metavar="WORKLOAD", help="run these and keep the other results: " + " ".join(PUBLISHED))
     parser.add_argument("--short", action="store_true", help="only " + " ".join(SHORT))
-    parser.add_argument("--minutes", type=float, help="another time budget; more of it lets Kafka warm up for longer")
+    parser.add_argument("--minutes", type=float, default=WARMUP_MINUTES, help=f"the longest warm-up of Kafka for one workload (default: {WARMUP_MINUTES})")
+    parser.add_argument("--new", action="store_true", help="drop the results of the workloads that are not named")
     parser.add_argument("--retry-minutes", type=float, default=RETRY_MINUTES, metavar="MINUTES",
                         help=f"extra time to repeat rounds that other processes or the hypervisor disturbed (default: {RETRY_MINUTES})")
     parser.add_argument("--file-system", choices=list(loop_devices.MKFS), help="measure on a loop device in TMPDIR with this file system; needs root")
     options = parser.parse_intermixed_args(words)
     if options.file_system and (reason := loop_devices.unavailable([options.file_system])):
         parser.error(reason)
-    if not (0 <= options.retry_minutes < math.inf and (options.minutes is None or 0 < options.minutes < math.inf)):
+    if not (0 <= options.retry_minutes < math.inf and 0 < options.minutes < math.inf):
         parser.error("--minutes must be a positive number, and --retry-minutes a positive number or 0")
     if unknown := set(options.names) - set(PUBLISHED):
         parser.error(f"unknown workload {min(unknown)}; choose from {', '.join(PUBLISHED)}")
@@ -123,16 +102,15 @@ def main(words: list[str]) -> int:
     if shutil.disk_usage(tempfile.gettempdir()).free < workloads.DISK_LIMIT_BYTES:
         parser.error(f"{tempfile.gettempdir()} has less than {workloads.DISK_LIMIT_BYTES >> 30} GiB free; set TMPDIR to another disk")
     names = [name for name in PUBLISHED if name in options.names] or (SHORT if options.short else PUBLISHED)
-    results: measure.Json = {**environment(options.file_system), "repeated": [], "workloads": {}}
-    if options.names and (earlier := tables.load()):
+    results: measure.Json = {**environment(options.file_system), "workloads": {}}
+    if options.names and not options.new and (earlier := tables.load()):
         if differing := [key for key in ("sources", "machine", "kafka") if earlier[key] != results[key]]:
-            parser.error(f"the recorded run of {earlier['revision']} differs in: {', '.join(differing)}; run all workloads, or use ./dev bench try")
-        results = {**earlier, "repeated": sorted({*earlier["repeated"], *names})}
+            parser.error(f"the recorded run of {earlier['revision']} differs in: {', '.join(differing)}; add --new, or use ./dev bench try")
+        results = earlier
     print("Building and installing the plotting library.", flush=True)
     subprocess.run(["make", "-s", f"-j{os.cpu_count()}", "build", *workloads.PROGRAMS], cwd=ROOT, check=True)
     tables.install_matplotlib()
     with guard.Guard() as directory, contextlib.ExitStack() as mounts:
         if options.file_system:
             mounts.enter_context(loop_devices.as_temporary_directory(directory, options.file_system, workloads.DISK_LIMIT_BYTES))
-        budget_s = options.minutes * 60 if options.minutes else SHORT_BUDGET_S if options.short else BUDGET_S
-        return run_and_publish(names, results, budget_s, options.retry_minutes * 60)
+        return run_and_publish(names, results, options.minutes * 60, options.retry_minutes * 60)

@@ -100,11 +100,19 @@ static void fill(struct drive_link *link)
     if (link->out.size_bytes > 0) flush(link);
 }
 
+/* Open loop: the next request waits for its socket. It keeps its scheduled time, and copying a long
+ * backlog into memory would take the server's CPU. */
+static bool backed_up(const struct drive *drive)
+{
+    const struct drive_link *link = &drive->links[drive->next_link % drive->options->connections];
+    return link->wants_out && link->out.size_bytes > DRIVE_BURST_BYTES;
+}
+
 /* Open loop: what is due. */
 static void send_due(struct drive *drive)
 {
     int64_t now_ns = drive_now_ns();
-    while (drive->due_ns <= now_ns && may_send(drive)) {
+    while (drive->due_ns <= now_ns && may_send(drive) && !backed_up(drive)) {
         struct drive_link *link = &drive->links[drive->next_link++ % drive->options->connections];
         queue(link, drive->due_ns);
         drive->due_ns += drive->interval_ns;
@@ -176,7 +184,7 @@ static void turn(struct drive *drive, int64_t until_ns)
     bool open = drive->interval_ns > 0;
     if (open) {
         send_due(drive);
-        if (may_send(drive)) until_ns = MIN(until_ns, drive->due_ns);
+        if (may_send(drive) && !backed_up(drive)) until_ns = MIN(until_ns, drive->due_ns);
     }
     int64_t wait_ns = MAX(until_ns - drive_now_ns(), 0);
     struct timespec wait = {wait_ns / 1000000000, wait_ns % 1000000000};

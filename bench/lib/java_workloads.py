@@ -65,6 +65,7 @@ def load(server: Server, *, mode: str, amount: int, partitions: int, batch_bytes
         result = CLIENT.run(mode, seconds, amount)
         count, elapsed_s = result.pop("count"), result.pop("seconds")
         return {**rates(count, count * RECORD_BYTES, elapsed_s, cpu.process_s(server.pids) - before_s), **result,
+                "offered_per_s": 0 if mode == "transact" else amount,
                 "peak_rss_mib": max(memory_mib(pid, "VmHWM") for pid in server.pids)}
 
     cluster, replicas = server.cluster, len(server.nodes)

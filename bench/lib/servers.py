@@ -22,7 +22,7 @@ SETTINGS: Settings = {
     "group.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 1,
 }
 OWN_SETTINGS: dict[str, Settings] = {
-    "default": {}, "replicated": {"dohle.ack.durability": "replicated"},
+    "default": {"dohle.shards": None}, "replicated": {"dohle.shards": None, "dohle.ack.durability": "replicated"},
     # By default Kafka applies no retention in its first 30 s, and a burst of over 50 connections has to repeat SYNs.
     "kafka": {"log.initial.task.delay.ms": 0, "socket.listen.backlog.size": 1024},
 }

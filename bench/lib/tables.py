@@ -23,8 +23,10 @@ NOISY = 1.25  # The range is shown if the largest round exceeds the smallest by 
 SERVER_TITLES = {"default": "Dohle default", "replicated": "Dohle `replicated`", "kafka": "Kafka", "floor": "Floor"}
 SHORT_TITLES = {"default": "default", "replicated": "`replicated`", "kafka": "Kafka", "floor": "floor"}
 NO_RESULTS = "No figures are recorded. `./dev bench` measures them."
-HEADLINES = [("replication-tls", "cpu_us"), ("replication-tls", "p99_ms"), ("replication-tls-max", "mb_per_s"),
-             ("replication-tls", "peak_rss_mib"), ("single", "cpu_us"), ("fetch-1m", "mb_per_s"), ("start", "start_ms")]
+HEADLINES = [("replication-tls", "cpu_us"), ("replication-tls-light", "p99_ms"), ("replication-tls", "peak_rss_mib"),
+             ("single", "cpu_us"), ("produce-1m", "mb_per_s"), ("fetch-1m", "mb_per_s"), ("start", "start_ms")]
+MIN_SERVED_SHARE = 0.95  # Of a fixed rate.
+MAX_BUSY_SHARE = 0.9  # Of the machine's cores, at a fixed rate.
 
 
 def load() -> Json:
@@ -59,6 +61,11 @@ def problems(result: Json) -> list[str]:
         found.append(f"other processes or the hypervisor took {medians['foreign_cores']:.2f} cores")
     if not result["warm"] and "jit_share" in medians:
         found.append(f"not warm after {result['warmup_s']} s (compilers: {medians['jit_share']:.0%} of its CPU), so the ratios may overstate Dohle's lead")
+    if offered := medians.get("offered_per_s"):
+        if medians["per_s"] < MIN_SERVED_SHARE * offered:
+            found.append(f"saturated: served {medians['per_s'] / offered:.0%} of the rate")
+        elif medians.get("busy_share", 0) > MAX_BUSY_SHARE:
+            found.append(f"saturated: the cores were {medians['busy_share']:.0%} busy")
     return found
 
 
@@ -94,7 +101,7 @@ def cell(results: Json, name: str, key: str, server: str) -> str:
     if (value := median(results, name, key, server)) is None:
         return "failed" if "error" in result else "not run"
     low, high = min(result["rounds"][key]), max(result["rounds"][key])
-    return number(value) + (f" ({number(low)} to {number(high)})" if high > low * NOISY else "") + (" †" if problems(result) else "")
+    return number(value) + (f" ({number(low)}–{number(high)})" if high > low * NOISY else "") + (" †" if problems(result) else "")
 
 
 def verdict(results: Json, name: str, key: str, target: Target) -> str:
@@ -128,9 +135,8 @@ def notes(results: Json) -> str:
         lines.append(f"Kafka's JIT compilers took {min(shares):.1%} to {max(shares):.1%} of its CPU while it was measured; that time is not counted.")
     if counts := discarded_rounds(results):
         lines.append(f"Rounds that were dropped and repeated because other processes or the hypervisor took over {MAX_FOREIGN_CORES} cores: {counts}.")
-    for label, names in (("Measured separately", results["repeated"]), ("Not run", [n for n in PUBLISHED if not measurements(results, n)])):
-        if names:
-            lines.append(f"{label}: {', '.join(f'`{name}`' for name in names)}.")
+    if missing := [name for name in PUBLISHED if not measurements(results, name)]:
+        lines.append(f"Not run: {', '.join(f'`{name}`' for name in missing)}.")
     remarks = [f"- † `{name}`, {SERVER_TITLES[server]}: {problem}."
                for name in PUBLISHED for server, result in measurements(results, name).items() for problem in problems(result)]
     return "\n".join([*lines, "", *remarks]).rstrip()
@@ -140,10 +146,10 @@ def comparison(results: Json) -> str:
     if not results:
         return NO_RESULTS
     lines = [[title(name, key), *(cell(results, name, key, server) for server in SERVER_TITLES),
-              *(number(ratio, 2) if (ratio := advantage(results, name, key, server)) else "" for server in DOHLE)]
+              number(ratio, 2) if (ratio := advantage(results, name, key, "default")) else ""]
              for name, key in rows(results)]
     return "\n\n".join([f"![The ratios of the table below]({PLOT.name})",
-                        table(["Figure", *SERVER_TITLES.values(), "Ratio, default", "Ratio, `replicated`"], lines), notes(results)])
+                        table(["Figure", *SERVER_TITLES.values(), "Ratio"], lines), notes(results)])
 
 
 def targets(results: Json) -> str:
@@ -154,14 +160,16 @@ def targets(results: Json) -> str:
 
 
 def headlines(results: Json) -> str:
+    """Leaves out every row that needs a remark."""
     servers = (*DOHLE, "kafka")
+    sound = [(name, key) for name, key in HEADLINES
+             if (name, key) in rows(results) and not any(map(problems, measurements(results, name).values()))]
     text = table(["Figure", *(SERVER_TITLES[server] for server in servers)],
-                 ([title(*row), *(cell(results, *row, server) for server in servers)] for row in HEADLINES if row in rows(results)))
+                 ([title(*row), *(cell(results, *row, server) for server in servers)] for row in sound))
     return (f"{text}\n\nOnly Dohle's default mode syncs to disk before it acknowledges; `dohle.ack.durability=replicated` is the like-for-like column.\n"
-            "The CPU of three nodes is their sum, at 10,000 records/s. RSS excludes the page cache, and Kafka's mostly reflects its heap.\n"
+            "The CPU of three nodes is their sum, with replication factor 3. RSS excludes the page cache, and Kafka's mostly reflects its heap.\n"
             f"{results['kafka']}, untuned, with a 1 GiB heap; nodes and clients share {results['machine']}.\n"
-            "Medians, with the range where rounds differ by over 25%. [Method and all figures](docs/performance.md)"
-            + (", with the caveats marked †." if "†" in text else "."))
+            "Medians, with the range where rounds differ by over 25%. [Method and all figures](docs/performance.md).")
 
 
 def plot_input(results: Json) -> tuple[str, str]:

@@ -1,4 +1,5 @@
 """Rounds of load, and the rule that decides when a JVM is warm."""
+import os
 import statistics
 import time
 from collections.abc import Callable
@@ -39,6 +40,8 @@ def metered(run_round: Round, meter: cpu.Meter, seconds: float) -> Figures:
     figures = run_round(seconds)
     elapsed_s = time.monotonic() - started
     usage = {f"{name}_cores": max(value - before[name], 0) / elapsed_s for name, value in meter.read().items()}
+    if "machine_cores" in usage:
+        usage["busy_share"] = (usage["machine_cores"] + usage.get("client_cores", 0)) / len(os.sched_getaffinity(0))
     if "jit_cores" in usage:
         usage["jit_share"] = usage.pop("jit_cores") / usage["server_cores"]
     return {key: value * (1 - usage.get("jit_share", 0)) if key.startswith("cpu_") else value for key, value in figures.items()} | usage

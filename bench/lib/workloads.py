@@ -3,9 +3,11 @@
 A load is a context manager: it prepares a server, yields a function that runs one round, and on exit verifies what the server
 stored. It raises RuntimeError if the server rejected or lost anything.
 """
+import functools
 import json
 import os
 import select
+import statistics
 import subprocess
 import time
 from collections.abc import Callable, Iterator
@@ -65,12 +67,13 @@ def produce(server: Server, *, flags: tuple[str, ...] = (), prefill: bool = Fals
 
     def run_round(seconds: float, requests: int = 0) -> Figures:
         nonlocal acknowledged
-        result = replay("produce", server.node, *flags, topic=topic, seconds=seconds, offset=acknowledged, requests=requests, **options)
+        result = replay("produce", server.node, *flags, topic=topic, seconds=seconds, offset=acknowledged, requests=requests,
+                        **(options | {"rate": 0} if requests else options))
         acknowledged += int(result["all"]) * records
         if prefill and server.disk_bytes() > DISK_LIMIT_BYTES:
             raise RuntimeError(f"retention does not keep up: the log is larger than {DISK_LIMIT_BYTES >> 30} GiB")
         count, prefix = result["requests"] * records, "delivered_" if "--follow" in flags else ""
-        return {**rates(count, count * size, result["seconds"], result["server_cpu_s"]),
+        return {**rates(count, count * size, result["seconds"], result["server_cpu_s"]), "offered_per_s": options.get("rate", 0) * records,
                 **{f"{name}_ms": result[f"{prefix}{name}_us"] / 1e3 or seconds * 1e3 for name in ("p50", "p99")},
                 "driver_cores": result["client_cpu_s"] / result["seconds"], "peak_rss_mib": memory_mib(server.pids[0], "VmHWM")}
 
@@ -80,6 +83,20 @@ def produce(server: Server, *, flags: tuple[str, ...] = (), prefill: bool = Fals
         yield run_round
         retained_batches = RETENTION_BYTES // (BATCH_OVERHEAD_BYTES + records * (size + RECORD_OVERHEAD_BYTES))
         verify(server, acknowledged, topic=topic, requests=retained_batches, **options)
+
+
+@functools.cache
+def floor_requests_per_s(load: functools.partial[AbstractContextManager[Round]], small: bool) -> float:
+    """Measured once, so that all servers get the same rate."""
+    with closing(Server("floor", small=small)) as floor:
+        floor.start(Setup(), floor_syncs=True)
+        with load(floor) as run_round:
+            return statistics.median(run_round(0.1 if small else 2)["per_s"] for _ in range(3)) / int(load.keywords["records"])
+
+
+def below_floor(server: Server, *, load: functools.partial[AbstractContextManager[Round]], share: float) -> AbstractContextManager[Round]:
+    """A `produce` load at this share of the highest rate of the floor that syncs."""
+    return load(server, rate=max(round(share * floor_requests_per_s(load, server.small)), 1))
 
 
 @contextmanager
