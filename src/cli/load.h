@@ -2,16 +2,12 @@
 #pragma once
 
 #include "cli/cli.h"
+#include "sys/library.h"
 
-struct load_symbol {
-    const char *name;
-    void *place; /* Address of the function pointer to set. */
-};
-
-/* Load the library by one of its names (NULL-terminated) and set all symbols. CLI_OK; CLI_FAILED:
- * said, with the package that has it. What is loaded stays loaded. */
+/* library_load_any() for a command. A failure is printed with the package to install. */
 MUST_USE enum cli_exit load_library(struct cli *cli,
                                     const char *const *names,
                                     const char *package,
-                                    const struct load_symbol *symbols,
-                                    size_t count);
+                                    const struct library_symbol *symbols,
+                                    size_t count,
+                                    void *functions);

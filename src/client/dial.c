@@ -19,6 +19,7 @@
 #include "gen/api_versions_request.h"
 #include "gen/api_versions_response.h"
 #include "gen/errors.h"
+#include "sys/host_port.h"
 #include "text/frame.h"
 
 #define API_VERSIONS_KEY 18
@@ -31,32 +32,14 @@ bool dial_host_parse(const char *text, struct dial_host *out)
                                           "SASL_SSL://"};
     for (size_t i = 0; i < ARRAY_SIZE(schemes); i++)
         if (strncasecmp(text, schemes[i], strlen(schemes[i])) == 0) text += strlen(schemes[i]);
-    const char *colon = strrchr(text, ':');
-    const char *end = text + strlen(text);
-    bool brackets = text[0] == '[';
-
-    memset(out, 0, sizeof(*out));
-    out->port = DIAL_PORT;
-    if (brackets) {
-        const char *close = strchr(text, ']');
-        if (close == NULL || (close[1] != '\0' && close[1] != ':')) return false;
-        colon = close[1] == ':' ? close + 1 : NULL;
-        text++;
-        end = close;
-    } else if (colon != NULL && strchr(text, ':') != colon) {
-        colon = NULL; /* A bare IPv6 address. */
-    } else if (colon != NULL) {
-        end = colon;
-    }
-    if (colon != NULL) {
-        char *stop = NULL;
-        long port = strtol(colon + 1, &stop, 10);
-        if (colon[1] == '\0' || *stop != '\0' || port < 1 || port > UINT16_MAX) return false;
-        out->port = (uint16_t)port;
-    }
-    size_t size = (size_t)(end - text);
-    if (size == 0 || size >= sizeof(out->name)) return false;
-    memcpy(out->name, text, size);
+    struct host_port parts = host_port_split(view_of_string(text));
+    if (text[0] == '[' && !parts.bracketed) return false;
+    if (!parts.bracketed && strchr(text, ':') != strrchr(text, ':')) /* A bare IPv6 address. */
+        parts = (struct host_port){.host = view_of_string(text), .port = VIEW_NULL};
+    int32_t port = parts.port.null ? DIAL_PORT : host_port_number(parts.port);
+    *out = (struct dial_host){.port = (uint16_t)port};
+    if (port < 1 || parts.host.size == 0 || parts.host.size >= sizeof(out->name)) return false;
+    memcpy(out->name, parts.host.data, parts.host.size);
     return true;
 }
 

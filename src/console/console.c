@@ -11,40 +11,13 @@
 #include <unistd.h>
 
 #include "console/inside.h"
+#include "sys/host_port.h"
 
 #define CONSOLE_BACKLOG     64
 #define CONSOLE_RETRY_MS    100
 #define CONSOLE_STACK_BYTES (256u * 1024u)
 
 /* ---- listening ------------------------------------------------------------------------------- */
-
-/* "HOST:PORT" with a numeric host, "[::1]:PORT". 0, -EINVAL. */
-static int parse_address(const char *text, struct sockaddr_storage *out, socklen_t *size)
-{
-    struct sockaddr_in *four = (struct sockaddr_in *)out;
-    struct sockaddr_in6 *six = (struct sockaddr_in6 *)out;
-    const char *colon = strrchr(text, ':');
-    char host[64], *end;
-    memset(out, 0, sizeof(*out));
-    if (colon == NULL || colon[1] == '\0') return -EINVAL;
-    long port = strtol(colon + 1, &end, 10);
-    bool brackets = text[0] == '[' && colon > text && colon[-1] == ']';
-    int length = (int)(colon - text) - (brackets ? 2 : 0);
-    if (*end != '\0' || port < 0 || port > 65535 || length >= (int)sizeof(host)) return -EINVAL;
-    (void)snprintf(host, sizeof(host), "%.*s", length, text + (brackets ? 1 : 0));
-    if (strcmp(host, "localhost") == 0) memcpy(host, "127.0.0.1", sizeof("127.0.0.1"));
-    if (inet_pton(AF_INET, host, &four->sin_addr) == 1) {
-        four->sin_family = AF_INET;
-        four->sin_port = htons((uint16_t)port);
-        *size = sizeof(*four);
-        return 0;
-    }
-    if (inet_pton(AF_INET6, host, &six->sin6_addr) != 1) return -EINVAL;
-    six->sin6_family = AF_INET6;
-    six->sin6_port = htons((uint16_t)port);
-    *size = sizeof(*six);
-    return 0;
-}
 
 static void name_address(struct console *console, int fd)
 {
@@ -85,7 +58,7 @@ static int listen_tcp(struct console *console)
     struct sockaddr_storage address;
     socklen_t size;
     if (options->address == NULL || options->address[0] == '\0') return 0;
-    int fd = parse_address(options->address, &address, &size);
+    int fd = host_port_address(options->address, &address, &size) < 0 ? -EINVAL : 0;
     if (fd == 0) fd = listen_on((const struct sockaddr *)&address, size);
     if (fd >= 0) {
         console->fds[0] = fd;
@@ -105,7 +78,7 @@ static int serve_tls(struct console *console)
     const struct console_options *options = &console->options;
     struct sockaddr_storage address;
     socklen_t size;
-    int fd = parse_address(options->tls_address, &address, &size);
+    int fd = host_port_address(options->tls_address, &address, &size) < 0 ? -EINVAL : 0;
     if (fd == 0) fd = listen_on((const struct sockaddr *)&address, size);
     if (fd >= 0) {
         console->fds[CONSOLE_TLS] = fd;

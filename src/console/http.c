@@ -2,10 +2,10 @@
  *
  * It and what it needs take several MiB and milliseconds to map; most nodes of a test suite are
  * never asked (decision 6). One daemon per listening descriptor, each a thread with epoll. */
-#include <dlfcn.h>
 #include <stdlib.h>
 
 #include "console/http.h"
+#include "sys/library.h"
 #include "sys/memory.h"
 
 #include "sys/descriptors.h"
@@ -89,35 +89,20 @@ static enum MHD_Result asked(void *context,
 
 static bool load(struct console_http *http)
 {
-#ifdef DOHLE_STATIC
-    return false; /* A shared library would bring a second libc into a program that has its own. */
-#endif
-    static const char *const names[] = {"libmicrohttpd.so.12", "libmicrohttpd.so"};
-    for (size_t i = 0; i < ARRAY_SIZE(names) && http->library == NULL; i++)
-        http->library = dlopen(names[i], RTLD_NOW | RTLD_LOCAL);
-    if (http->library == NULL) return false;
-    struct {
-        const char *name;
-        void *place;
-    } const symbols[] = {
-        {"MHD_start_daemon",                &http->start        },
-        {"MHD_stop_daemon",                 &http->stop         },
-        {"MHD_create_response_from_buffer", &http->response_new },
-        {"MHD_add_response_header",         &http->header       },
-        {"MHD_queue_response",              &http->queue        },
-        {"MHD_destroy_response",            &http->response_free},
-        {"MHD_lookup_connection_value",     &http->lookup       },
-        {"MHD_get_connection_info",         &http->info         },
-        {"MHD_suspend_connection",          &http->suspend      },
-        {"MHD_resume_connection",           &http->resume       },
+    static const char *const files[] = {"libmicrohttpd.so.12", "libmicrohttpd.so", NULL};
+    static const struct library_symbol symbols[] = {
+        {"MHD_start_daemon",                offsetof(struct console_http, start)        },
+        {"MHD_stop_daemon",                 offsetof(struct console_http, stop)         },
+        {"MHD_create_response_from_buffer", offsetof(struct console_http, response_new) },
+        {"MHD_add_response_header",         offsetof(struct console_http, header)       },
+        {"MHD_queue_response",              offsetof(struct console_http, queue)        },
+        {"MHD_destroy_response",            offsetof(struct console_http, response_free)},
+        {"MHD_lookup_connection_value",     offsetof(struct console_http, lookup)       },
+        {"MHD_get_connection_info",         offsetof(struct console_http, info)         },
+        {"MHD_suspend_connection",          offsetof(struct console_http, suspend)      },
+        {"MHD_resume_connection",           offsetof(struct console_http, resume)       },
     };
-    for (size_t i = 0; i < ARRAY_SIZE(symbols); i++) {
-        void *found = dlsym(http->library, symbols[i].name);
-        if (found == NULL) return false;
-        memcpy(symbols[i].place, &found,
-               sizeof(found)); /* C has no cast from object to function. */
-    }
-    return true;
+    return library_load_any(files, symbols, ARRAY_SIZE(symbols), http) == NULL;
 }
 
 static struct MHD_Daemon *daemon_start(struct console_http *http,

@@ -16,7 +16,6 @@ struct console_endpoint {
 
 struct console_http {
     struct console *console;
-    void *library;
     struct MHD_Daemon *daemons[CONSOLE_SOCKETS];
     struct console_endpoint endpoints[CONSOLE_SOCKETS];
     __typeof__(&MHD_start_daemon) start;

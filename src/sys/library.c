@@ -8,7 +8,7 @@ const char *library_load(const char *file,
                          size_t count,
                          void *functions)
 {
-#ifdef DOHLE_STATIC
+#ifdef DOHLE_STATIC /* A shared library would bring a second libc into the program. */
     return "the static build cannot load libraries";
 #else
     void *library = dlopen(file, RTLD_NOW | RTLD_LOCAL);
@@ -20,4 +20,15 @@ const char *library_load(const char *file,
     }
     return NULL;
 #endif
+}
+
+const char *library_load_any(const char *const *files,
+                             const struct library_symbol *symbols,
+                             size_t count,
+                             void *functions)
+{
+    const char *error = library_load(*files, symbols, count, functions);
+    while (error != NULL && *++files != NULL)
+        error = library_load(*files, symbols, count, functions);
+    return error;
 }

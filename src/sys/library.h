@@ -18,3 +18,9 @@ MUST_USE const char *library_load(const char *file,
                                   const struct library_symbol *symbols,
                                   size_t count,
                                   void *functions);
+
+/* The same for the first of `files` (NULL-terminated) that works. The error is that of the last. */
+MUST_USE const char *library_load_any(const char *const *files,
+                                      const struct library_symbol *symbols,
+                                      size_t count,
+                                      void *functions);

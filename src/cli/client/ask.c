@@ -1,7 +1,7 @@
 /* ask.c - see ask.h. */
 #include "cli/client/ask.h"
+#include "sys/host_port.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/un.h>
@@ -10,28 +10,6 @@
 #define ASK_DATA_DIR "dohle-data"
 #define ASK_READ     16384
 #define ASK_BODY_MAX (64u * 1024u * 1024u)
-
-/* "127.0.0.1:9644" or "[::1]:9644". */
-static bool target_http(const char *text, struct ask_target *out)
-{
-    const char *colon = strrchr(text, ':');
-    char host[64];
-    char *end = NULL;
-    if (colon == NULL) return false;
-    bool brackets = text[0] == '[' && colon > text && colon[-1] == ']';
-    long port = strtol(colon + 1, &end, 10);
-    if (colon[1] == '\0' || *end != '\0' || port < 1 || port > 65535) return false;
-    (void)snprintf(host, sizeof(host), "%.*s", (int)(colon - text) - (brackets ? 2 : 0),
-                   text + (brackets ? 1 : 0));
-    if (strcmp(host, "localhost") == 0) (void)snprintf(host, sizeof(host), "127.0.0.1");
-    struct sockaddr_in four = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
-    struct sockaddr_in6 six = {.sin6_family = AF_INET6, .sin6_port = htons((uint16_t)port)};
-    bool is_four = inet_pton(AF_INET, host, &four.sin_addr) == 1;
-    if (!is_four && inet_pton(AF_INET6, host, &six.sin6_addr) != 1) return false;
-    out->size = is_four ? sizeof(four) : sizeof(six);
-    memcpy(&out->address, is_four ? (const void *)&four : (const void *)&six, out->size);
-    return true;
-}
 
 static bool target_socket(const char *data, struct ask_target *out)
 {
@@ -48,7 +26,7 @@ enum cli_exit ask_where(struct cli *cli, struct ask_target *out)
     const char *usual = getenv("DOHLE_SOCKET_DIR");
     if (data == NULL && usual != NULL && *usual != '\0') data = usual;
     *out = (struct ask_target){.size = 0};
-    if (http != NULL && !target_http(http, out))
+    if (http != NULL && host_port_address(http, &out->address, &out->size) < 1)
         return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--http takes ADDRESS:PORT, not \"%s\"",
                                        http);
     if (http == NULL && !target_socket(data != NULL ? data : ASK_DATA_DIR, out))

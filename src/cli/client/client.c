@@ -17,12 +17,13 @@
 static enum cli_exit load(struct client *client)
 {
     static const char *const names[] = {"librdkafka.so.1", NULL};
-    const struct load_symbol symbols[] = {
-#define CLIENT_SYMBOL(name) {"rd_kafka_" #name, &client->rd.name},
+    const struct library_symbol symbols[] = {
+#define CLIENT_SYMBOL(name) {"rd_kafka_" #name, offsetof(struct client_library, name)},
         CLIENT_SYMBOLS(CLIENT_SYMBOL)
 #undef CLIENT_SYMBOL
     };
-    return load_library(client->cli, names, "librdkafka1", symbols, ARRAY_SIZE(symbols));
+    return load_library(client->cli, names, "librdkafka1", symbols, ARRAY_SIZE(symbols),
+                        &client->rd);
 }
 
 /* Called on the library's threads: the last reason is read when they have nothing to say any more,

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "sys/clock.h"
+#include "sys/host_port.h"
 
 #define SEND_BYTES    TLS_RECORD_BYTES
 #define RECEIVE_BYTES (256u * 1024u)
@@ -121,8 +122,9 @@ int tunnels_connect(struct tunnels *tunnels,
                     const char *name)
 {
     const struct talk *talk = tunnels->talk;
-    const char *port = strrchr(name, ':'); /* An IPv6 address may come without brackets. */
-    if (port == NULL || port == name || address_size > sizeof(struct sockaddr_storage))
+    /* An IPv6 address may come without brackets. */
+    struct host_port parts = host_port_split(view_of_string(name));
+    if (parts.port.null || parts.host.size == 0 || address_size > sizeof(struct sockaddr_storage))
         return EINVAL;
     struct tunnel *tunnel = mem_get(talk->cli->mem, sizeof(*tunnel));
     if (tunnel == NULL) return ENOMEM;
@@ -130,9 +132,8 @@ int tunnels_connect(struct tunnels *tunnels,
     tunnel->keepalive = client_config_is(&talk->config, "socket.keepalive.enable", "true");
     tunnel->address = (struct dial_address){.size = address_size};
     memcpy(&tunnel->address.at, address, address_size);
-    int bracket = name[0] == '[';
-    (void)snprintf(tunnel->address.host, sizeof(tunnel->address.host), "%.*s",
-                   (int)(port - name) - 2 * bracket, name + bracket);
+    (void)snprintf(tunnel->address.host, sizeof(tunnel->address.host), "%.*s", (int)parts.host.size,
+                   (const char *)parts.host.data);
     tunnel->dial = (struct dial){.fd = -1,
                                  .mem = talk->cli->mem,
                                  .security = &talk->security,

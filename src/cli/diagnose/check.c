@@ -5,20 +5,19 @@
 
 #include "check/peer.h"
 #include "cli/client/client_security.h"
+#include "sys/host_port.h"
 
 #define HOST_BYTES 256
 
 /* "host:port", "[::1]:port"; CLI_USAGE: it is neither. `host` holds HOST_BYTES. */
 static enum cli_exit split(struct cli *cli, const char *text, char *host, const char **port)
 {
-    const char *colon = strrchr(text, ':');
-    if (colon == NULL || colon == text || colon[1] == '\0' || colon - text >= HOST_BYTES)
+    struct host_port parts = host_port_split(view_of_string(text));
+    if (parts.host.size == 0 || parts.host.size >= HOST_BYTES || parts.port.size == 0)
         return (enum cli_exit)cli_fail(cli, CLI_USAGE, "invalid address \"%s\": expected HOST:PORT",
                                        text);
-    bool brackets = text[0] == '[' && colon[-1] == ']';
-    (void)snprintf(host, HOST_BYTES, "%.*s", (int)(colon - text) - (brackets ? 2 : 0),
-                   text + (brackets ? 1 : 0));
-    *port = colon + 1;
+    (void)snprintf(host, HOST_BYTES, "%.*s", (int)parts.host.size, (const char *)parts.host.data);
+    *port = (const char *)parts.port.data;
     return CLI_OK;
 }
 
