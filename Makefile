@@ -41,7 +41,7 @@ CPPFLAGS += -D_GNU_SOURCE -Isrc -I$(B)
 $(B)/sim/%.o $(patsubst %,$(B)/src/%/%_test.o,broker core log net record text): CPPFLAGS += -I.
 PACKAGES = isa-l libzstd liblz4 snappy re2 zlib libxxhash openssl json-c libmicrohttpd rdkafka libpcap
 # What the server needs is linked in, but libc and isa-l; what only a command or the HTTP listener
-# needs (librdkafka, libpcap, libmicrohttpd) is loaded by it: docs/decisions.md, 6.
+# needs (librdkafka, libpcap, libmicrohttpd) is loaded by it: src/decisions.md, 6.
 # snappy is C++ inside. Where there are no static libraries: make LIBS='-lisal -lzstd ...'.
 # SHARED_OPENSSL=1 uses the system's OpenSSL at run time, as the packages do, for its security updates.
 LIBS    ?= -Wl,-Bstatic -lzstd -llz4 -lsnappy -lre2 -lstdc++ -lz -lxxhash -ljson-c $(if $(SHARED_OPENSSL),-Xlinker -Bdynamic) -lssl -lcrypto -Wl,-Bdynamic -lisal -lpthread -ldl

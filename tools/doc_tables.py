@@ -31,88 +31,70 @@ def name_list(names: Iterable[str]) -> str:
     return textwrap.fill(", ".join(f"`{name}`" for name in names), 130, break_on_hyphens=False)
 
 
-def versions(text: str, drop_latest: bool = False) -> str:
-    """Format "N" or "N-M", writing a range of one version as that version."""
-    first, _, last = text.partition("-")
-    low, high = int(first), int(last or first) - drop_latest
-    return str(low) if low == high else f"{low}-{high}"
+def first_version(versions: str) -> int:
+    return int(versions.partition("-")[0])
 
 
 def apis() -> str:
-    served = {api["name"]: api for api in load(SCHEMA / "apis.json")}
-    rows, missing = [], []
+    """The versions that Dohle serves and Kafka does not."""
+    served = {api["name"]: first_version(api["versions"]) for api in load(SCHEMA / "apis.json")}
+    entries = []
     for request in sorted(map(load, SCHEMA.glob("messages/*Request.json")), key=lambda message: message["apiKey"]):
         name = request["name"].removesuffix("Request")
-        in_kafka = request.get("servedVersions", request["validVersions"])
-        if name == "ApiVersions":  # Has no row: src/net serves it on every listener.
-            served[name] = {"versions": in_kafka, "listeners": request["listeners"]}
-        if name in served:
-            unstable, ours = request.get("latestVersionUnstable", False), served[name]["versions"]
-            rows.append([str(request["apiKey"]), name, versions(ours, unstable and ours == in_kafka),
-                         versions(in_kafka, unstable), ", ".join(served[name]["listeners"])])
-        elif in_kafka != "none":
-            missing.append(name)
-    footer = f"\n\nNot implemented and not advertised:\n{name_list(missing)}." if missing else ""
-    return table(["Key", "API", "Dohle", "Kafka 4.4", "Listeners"], rows) + footer
-
-
-def by_scope(configs: list[Entry]) -> str:
-    """One collapsed list of names for each resource type."""
-    scopes: dict[str, list[str]] = {}
-    for config in configs:
-        scopes.setdefault(config["scope"], []).append(config["name"])
-    return "\n\n".join(f"<details><summary>{scope} ({len(names)})</summary>\n\n{name_list(names)}\n\n</details>"
-                       for scope, names in scopes.items())
-
-
-def described(configs: list[Entry]) -> str:
-    return table(["Setting", "Scope", "Description"], ([f"`{c['name']}`", c["scope"], c["meaning"]] for c in configs))
+        if name not in served:
+            continue
+        first, last = served[name], first_version(request.get("servedVersions", request["validVersions"])) - 1
+        if first <= last:
+            entries.append(f"{name} v{first}" + (f"-{last}" if last > first else ""))
+    return textwrap.fill(", ".join(entries) + ".", 130, break_on_hyphens=False)
 
 
 def settings() -> str:
+    """Kafka's settings that are not fully implemented; `dohle config list` has the rest."""
     configs = [c for c in load(SCHEMA / "configs.json") if not c.get("own")]
     ignored = [c for c in configs if c["honoured"] == "no" and not c.get("refused")]
     sections = {
-        "Implemented": by_scope([c for c in configs if c["honoured"] == "yes"]),
-        "Partly implemented": described([c for c in configs if c["honoured"] == "partly"]),
-        "Refused": described([c for c in configs if c.get("refused")]),
-        "Ignored with a warning": by_scope([c for c in ignored if "needs" in c]),
-        "Ignored with an info message": by_scope([c for c in ignored if "needs" not in c]),
+        "Partly implemented": [c for c in configs if c["honoured"] == "partly"],
+        "Refused": [c for c in configs if c.get("refused")],
+        "Ignored with a warning": [c for c in ignored if "needs" in c],
+        "Ignored with an info message": [c for c in ignored if "needs" not in c],
     }
-    return "\n\n".join(f"### {title}\n\n{body}" for title, body in sections.items())
+    return "\n\n".join(f"**{title}:**\n{name_list(c['name'] for c in section)}" for title, section in sections.items())
 
 
 def own_settings() -> str:
     return table(["Setting", "Default", "Description"],
-                 ([f"`{c['name']}`", f"`{c['default']}`", c["meaning"]] for c in load(SCHEMA / "configs.json") if c.get("own")))
+                 ([f"`{c['name']}`", f"`{c['default']}`" if c["default"] else "", c["meaning"]]
+                  for c in load(SCHEMA / "configs.json") if c.get("own")))
 
 
-def metric_row(metric: dict[str, Any]) -> list[str]:
+def metric_entry(metric: Entry) -> str:
     suffix = "_total" if metric["kind"] == "counter" else ""
     labels = "{" + ",".join(metric["labels"]) + "}" if "labels" in metric else ""
-    jmx = " ".join(f"`{part}`" for part in metric.get("jmx", "").split())
-    return [f"`dohle_{metric['name']}{suffix}{labels}`", metric["kind"], metric["about"], jmx or "none"]
+    kind = " (histogram)" if metric["kind"] == "histogram" else ""
+    jmx = f" JMX: `{metric['jmx']}`" if "jmx" in metric else ""
+    return f"- `dohle_{metric['name']}{suffix}{labels}`{kind}: {metric['about']}{jmx}"
 
 
 def metrics() -> str:
     schema = load(SCHEMA / "metrics.json")
-    return table(["Metric", "Type", "Description", "Closest JMX metric"], map(metric_row, schema["collected"] + schema["metrics"]))
+    return "\n".join(map(metric_entry, schema["collected"] + schema["metrics"]))
 
 
 def exported_metrics() -> str:
-    rows = []
+    names: list[str] = []
     for metric in load(SCHEMA / "metrics.json")["collected"]:
         series = metric.get("exporter", [])
-        rows += [[f"`{name}`", metric_row(metric)[0]] for name in ([series] if isinstance(series, str) else series)]
-    return table(["Series", "From"], sorted(rows))
+        names += [series] if isinstance(series, str) else series
+    return name_list(sorted(names))
 
 
 BLOCKS = [
     ("docs/compatibility.md", "apis", apis),
-    ("docs/compatibility.md", "settings", settings),
+    ("docs/settings.md", "settings", settings),
     ("docs/settings.md", "own settings", own_settings),
-    ("docs/monitoring.md", "metrics", metrics),
-    ("docs/monitoring.md", "exported metrics", exported_metrics),
+    ("docs/metrics.md", "metrics", metrics),
+    ("docs/metrics.md", "exported metrics", exported_metrics),
 ]
 
 

@@ -1,5 +1,5 @@
 """Tiered storage: reads from a folder beside Apache Kafka, reads from a store with latency beside plain range requests, a producer's
-latency beside uploads and remote reads, and the memory of 100,000 remote segments. docs/tiered-storage.md has the method."""
+latency beside uploads and remote reads, and the memory of 100,000 remote segments. bench/tiered.md has the method."""
 import argparse
 import contextlib
 import multiprocessing

@@ -22,7 +22,7 @@ static uint32_t random_ms(struct member *member, uint32_t percent)
 }
 
 /* A waiting request postpones the member's timeout if the connection is known to be the member's,
- * or if it is a heartbeat that no throttle holds (docs/liveness.md). */
+ * or if it is a heartbeat that no throttle holds (src/net/mechanics.md). */
 static int64_t possible_delay_us(const struct member *member, int16_t api)
 {
     if (member->identified) return 0;

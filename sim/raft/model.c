@@ -208,7 +208,8 @@ void model_run_faults(struct model *model)
     pick_node(model)->old = old;
     int voters_min = wipes ? 3 : 1;
     /* Without pre-vote, a former voter that knows none of the current ones raises the epoch of the
-     * observers and never that of the leader (docs/quorum.md). So any two sets overlap here. */
+     * observers and never that of the leader (src/broker/raft/README.md). So any two sets overlap
+     * here. */
     if (old) voters_min = MAX(3, model->options.voters - 1);
     for (uint32_t step = 0; step < FAULT_STEPS && model->violation == NULL; step++) {
         model_run(model, chance_below(chance, 10));

@@ -352,7 +352,7 @@ static void duplicate_unfenced(struct check_run *run)
 }
 
 /* Apache Kafka keeps the session of a broker that it told to stop; a controller may also end it, as
- * Dohle's does (docs/decisions.md, 14): then the next incarnation registers at once. */
+ * Dohle's does (decisions.md, 14): then the next incarnation registers at once. */
 static void duplicate_fenced(struct check_run *run)
 {
     struct registrant r;

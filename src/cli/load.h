@@ -1,4 +1,4 @@
-/* load.h - libraries that only one command needs, loaded when it runs (docs/decisions.md, 6). */
+/* load.h - libraries that only one command needs, loaded when it runs (decisions.md, 6). */
 #pragma once
 
 #include "cli/cli.h"

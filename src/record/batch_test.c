@@ -1,5 +1,5 @@
 /* batch_test.c - headers, changes in place, building and reading, against byte vectors of the log
- * format (docs/records.md). */
+ * format (README.md). */
 #include "record/batch.h"
 
 #include <setjmp.h>

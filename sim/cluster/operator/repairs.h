@@ -1,5 +1,4 @@
-/* repairs.h - the operator who recovers from a mistake, by docs/troubleshooting.md and
- * docs/journal.md. */
+/* repairs.h - the operator who recovers from a mistake, by docs/troubleshooting.md. */
 #pragma once
 
 struct world;

@@ -1,5 +1,5 @@
 /* audit.h - the audit log: the logger "authorizer", with the fields of Kafka's
- * kafka.authorizer.logger. docs/acls.md describes levels and limits. Thread: the shard's. */
+ * kafka.authorizer.logger. README.md describes levels and limits. Thread: the shard's. */
 #pragma once
 
 #include "broker/security/authorizer.h"

@@ -3,7 +3,7 @@
  * Metadata and offsets come from the admin client, `talk`; TLS and SASL from tunnel.h.
  *
  * The library is loaded when the first of these commands runs, so that a server and the tools pay
- * nothing for it (docs/decisions.md, 6). Its functions are called through `rd`:
+ * nothing for it (decisions.md, 6). Its functions are called through `rd`:
  * `client->rd.produceva(...)` is rd_kafka_produceva(...). To use another one: add it to
  * CLIENT_SYMBOLS. */
 #pragma once

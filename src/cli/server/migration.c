@@ -234,7 +234,7 @@ static int check(struct migration *m, const char *file)
     REPORT(m, INFO,
            "there is no JMX: scrape /metrics/kafka of dohle.http.listener, which has the names of "
            "the JMX exporter. Alerts on the JVM and on the sizes of request queues will stay "
-           "silent, and Cruise Control gets no samples; see docs/monitoring.md");
+           "silent, and Cruise Control gets no samples; see docs/metrics.md");
     bool migrating = false;
     struct view zookeeper = settings_given(settings, VIEW("zookeeper.metadata.migration.enable"));
     if (!zookeeper.null && config_parse_bool(zookeeper, &migrating) && migrating)

@@ -618,7 +618,7 @@ const struct cli_command command_tier_restore = {
         "cluster's store.\n\n"
         "Records that were never copied to the store are not restored. A transaction whose "
         "marker is among them is aborted. Of several histories of a partition, the one with the highest leader epoch is restored, and the others are named. "
-        "After a failure, the same command resumes. See docs/tiered-storage.md.",
+        "After a failure, the same command resumes. See docs/troubleshooting.md.",
     .options = options,
     .words_min = 1,
     .words_max = 1,

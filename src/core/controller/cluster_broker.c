@@ -481,7 +481,7 @@ static bool beat_open_session(struct cluster *cluster,
 }
 
 /* A broker that may stop has said all that there is to say: its next incarnation need not wait for
- * a session to run out (docs/decisions.md, 14). One that beats on has a session again. */
+ * a session to run out (decisions.md, 14). One that beats on has a session again. */
 static void beat_end_session(struct cluster *cluster, const struct image_node *broker)
 {
     cluster->ending = cluster_contact_find(cluster, broker->id, broker->epoch);

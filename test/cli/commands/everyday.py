@@ -1,4 +1,4 @@
-"""Runs the rows of "Everyday tasks" in docs/guide.md in order, on an empty single-node cluster."""
+"""Runs the rows of "Everyday tasks" in docs/commands.md in order, on an empty single-node cluster."""
 import json
 import re
 import subprocess
@@ -71,7 +71,7 @@ OUTPUTS = {
 
 
 def table() -> list[tuple[str, str, str]]:
-    section = (ROOT / "docs/guide.md").read_text().partition("\n## Everyday tasks\n")[2].partition("\n## ")[0]
+    section = (ROOT / "docs/commands.md").read_text().partition("\n## Everyday tasks\n")[2].partition("\n## ")[0]
     rows = re.findall(r"^\| (.+) \| `(kafka-.+)` \| `dohle (.+)` \|$", section, re.M)
     assert len(rows) == section.count("\n| ") - 2 and {task for task, _, _ in rows} == {*EFFECTS, *OUTPUTS}
     return rows

@@ -3,6 +3,7 @@ import contextlib
 import os
 import re
 import subprocess
+import textwrap
 from pathlib import Path
 
 from dohle import DOHLE
@@ -14,9 +15,12 @@ MASKS = [(r" +\([\d.]+ ms\)", ""), (r"[\d.]+ ms", "N ms"), (r"in \d+\.\d s", "in
          (r"cluster [\w-]{22}", "cluster ID"), (r"dohle-doctor[-\w]+", "TOPIC"), (r"\d+ APIs", "N APIs")]
 
 
-def blocks(page, language):
-    """The page's code blocks in that language; `page` is relative to the repository."""
-    found = re.findall(rf"^ *```{language}\n(.*?)^ *```", (ROOT / page).read_text(), re.S | re.M)
+def blocks(page, language, heading=None):
+    """The code blocks in that language of the page, or of one of its sections; `page` is relative to the repository."""
+    text = (ROOT / page).read_text()
+    if heading:
+        text = text.partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
+    found = [textwrap.dedent(block) for block in re.findall(rf"^ *```{language}\n(.*?)^ *```", text, re.S | re.M)]
     assert found, f"{page} has no {language} block"
     return found
 

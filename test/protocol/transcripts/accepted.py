@@ -1,4 +1,4 @@
-"""Differences from Apache Kafka 4.4 that are meant (docs/decisions.md, 15): (script, request, path of the field, why), three
+"""Differences from Apache Kafka 4.4 that are meant (src/decisions.md, 15): (script, request, path of the field, why), three
 regular expressions and a reason. One that is not seen any more fails the run."""
 ACCIDENT = "Kafka's answer is UNKNOWN_SERVER_ERROR from an exception that it did not foresee; ours is the error of that case, or none"
 TWICE = "a partition named twice: Kafka's maps keep one of them, each API another; ours answers twice"

@@ -1,4 +1,4 @@
-"""What docs/smallbox.md tells, as it happens: two scenarios whose commands and outputs are written down as they run.
+"""What test/storage/smallbox/transcripts.md tells, as it happens: two scenarios whose commands and outputs are written down as they run.
 
 Numbers, times and ids are blanked to compare (masked()); the page shows one real run (`test/storage/smallbox/run-test --tell` makes it anew).
 """
@@ -167,7 +167,7 @@ def memory_cap():
 
 def quoted(page, name):
     found = re.search(rf"<!-- told: {name} -->\n```console\n(.*?)```\n", page, re.S)
-    assert found, f"docs/smallbox.md tells no {name}"
+    assert found, f"test/storage/smallbox/transcripts.md tells no {name}"
     return found.group(1).splitlines()
 
 
