@@ -1,5 +1,6 @@
 /* report.c - what came of a suite, as text and as JSON. */
 #include "check/check.h"
+#include "text/json_writer.h"
 
 #include <stdio.h>
 
@@ -59,39 +60,27 @@ void check_report_text(struct out *out, const struct check_report *report)
                (long long)report->took_ms / 1000, (long long)report->took_ms % 1000 / 100);
 }
 
-static void json_text(struct out *out, const char *name, const char *value)
+static void json_row(struct json_writer *w, const struct check_result *result)
 {
-    out_format(out, ",\"%s\":", name);
-    out_quoted(out, view_of_string(value));
-}
-
-static void json_row(struct out *out, const struct check_result *result)
-{
-    out_text(out, "{\"row\":");
-    out_quoted(out, view_of_string(result->row->id));
-    if (result->version >= 0) out_format(out, ",\"version\":%d", result->version);
-    json_text(out, "what", result->row->what);
-    json_text(out, "outcome", json_words[result->outcome]);
-    if (result->outcome == CHECK_SKIPPED) {
-        json_text(out, "reason", result->expected);
-    } else {
-        json_text(out, "expected", result->expected);
-        json_text(out, "got", result->got);
-    }
-    out_format(out, ",\"ms\":%d}", result->took_ms);
+    bool skipped = result->outcome == CHECK_SKIPPED;
+    JSON_ELEMENT(w, JSON_TEXT("row", result->row->id),
+                 JSON_IF(result->version >= 0, JSON_INT("version", result->version)),
+                 JSON_TEXT("what", result->row->what),
+                 JSON_TEXT("outcome", json_words[result->outcome]),
+                 JSON_TEXT(skipped ? "reason" : "expected", result->expected),
+                 JSON_IF(!skipped, JSON_TEXT("got", result->got)), JSON_INT("ms", result->took_ms));
 }
 
 void check_report_json(struct out *out, const struct check_report *report)
 {
-    out_format(out, "{\"suite\":\"%s\",\"target\":", report->suite->name);
+    struct json_writer w = {.out = out};
     char target[300];
     (void)snprintf(target, sizeof(target), "%s:%s", report->target.host, report->target.port);
-    out_quoted(out, view_of_string(target));
-    out_text(out, ",\"rows\":[");
-    for (uint32_t i = 0; i < report->count; i++) {
-        if (i > 0) out_char(out, ',');
-        json_row(out, &report->results[i]);
-    }
-    out_format(out, "],\"passed\":%u,\"failed\":%u,\"skipped\":%u,\"ms\":%lld}\n", report->passed,
-               report->failed, report->skipped, (long long)report->took_ms);
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_TEXT("suite", report->suite->name),
+             JSON_TEXT("target", target), JSON_ARRAY("rows"));
+    for (uint32_t i = 0; i < report->count; i++)
+        json_row(&w, &report->results[i]);
+    JSON_PUT(&w, JSON_END, JSON_UINT("passed", report->passed), JSON_UINT("failed", report->failed),
+             JSON_UINT("skipped", report->skipped), JSON_INT("ms", report->took_ms));
+    json_writer_end_line(&w);
 }

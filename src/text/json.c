@@ -3,8 +3,9 @@
 
 #include "gen/request_header.h"
 #include "gen/response_header.h"
+#include "text/json_writer.h"
 
-enum { OPEN_MAX = 64, PRETTY_COLUMNS = 80 };
+enum { PRETTY_COLUMNS = 80 };
 
 /* An unknown tagged field, kept until its section ends. */
 struct unknown {
@@ -14,125 +15,79 @@ struct unknown {
 };
 
 struct writer {
-    struct out *out;
+    struct json_writer json;
     struct arena arena; /* Of the unknown tagged fields. */
-    bool any[OPEN_MAX]; /* By level: has the open object or array a member yet? */
-    uint32_t level;
-    struct unknown *unknown[OPEN_MAX]; /* By level of the open struct: the last one; a ring. */
+    /* By depth of the open struct: the last one; a ring. */
+    struct unknown *unknown[JSON_WRITER_DEPTH_MAX + 1];
     bool damaged;
 };
 
-/* What stands before a member: a comma, and its name if it is a field. */
+/* The key of a field. An element of an array has none. */
 static void put_name(struct writer *w, const struct wire_event *event)
 {
-    if (w->any[w->level]) out_char(w->out, ',');
-    w->any[w->level] = true;
+    char key[128];
     if (event->field == NULL || event->index >= 0) return;
-    const char *name = wire_text(event->field->name);
-    bool upper = name[0] >= 'A' && name[0] <= 'Z';
-    out_char(w->out, '"');
-    out_char(w->out, upper ? (char)(name[0] - 'A' + 'a') : name[0]);
-    out_text(w->out, name + 1);
-    out_text(w->out, "\":");
+    struct view name = view_of_string(wire_text(event->field->name));
+    assert(name.size > 0 && name.size <= sizeof(key));
+    memcpy(key, name.data, name.size);
+    if (key[0] >= 'A' && key[0] <= 'Z') key[0] = (char)(key[0] - 'A' + 'a');
+    JSON_PUT(&w->json, JSON_KEY(view_of(key, name.size)));
 }
 
-/* Most values are integers, and printf costs several times as much. */
-static void put_integer(struct out *out, int64_t value)
+static struct json_item value_of(const struct wire_event *event)
 {
-    char text[20];
-    size_t at = sizeof(text);
-    uint64_t rest = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
-    do {
-        text[--at] = (char)('0' + rest % 10);
-        rest /= 10;
-    } while (rest > 0);
-    if (value < 0) text[--at] = '-';
-    out_bytes(out, text + at, sizeof(text) - at);
-}
-
-static void put_value(struct out *out, const struct wire_event *event)
-{
-    if (event->null) {
-        out_text(out, "null");
-        return;
-    }
+    if (event->null) return JSON_NULL(NULL);
     switch ((enum wire_type)event->type) {
-    case WIRE_BOOL: out_text(out, event->integer ? "true" : "false"); break;
-    case WIRE_INT8:
-    case WIRE_INT16:
-    case WIRE_UINT16:
-    case WIRE_INT32:
-    case WIRE_UINT32:
-    case WIRE_INT64: put_integer(out, event->integer); break;
-    case WIRE_FLOAT64: out_double(out, event->real); break;
-    case WIRE_UUID:
-        out_char(out, '"');
-        out_uuid(out, event->uuid);
-        out_char(out, '"');
-        break;
-    case WIRE_STRING: out_quoted(out, event->bytes); break;
+    case WIRE_BOOL: return JSON_BOOL(NULL, event->integer != 0);
+    case WIRE_FLOAT64: return JSON_DOUBLE(NULL, event->real);
+    case WIRE_UUID: return JSON_UUID(NULL, event->uuid);
+    case WIRE_STRING: return JSON_STRING(NULL, event->bytes);
     case WIRE_BYTES:
-    case WIRE_RECORDS:
-        out_char(out, '"');
-        out_base64(out, event->bytes);
-        out_char(out, '"');
-        break;
-    case WIRE_STRUCT: break;
+    case WIRE_RECORDS: return JSON_BASE64(NULL, event->bytes);
+    default: return JSON_INT(NULL, event->integer);
     }
 }
 
 static void enter(struct writer *w, const struct wire_event *event)
 {
     if (event->depth > 0) put_name(w, event);
-    w->level++;
-    assert(w->level < OPEN_MAX);
-    w->any[w->level] = false;
-    w->unknown[w->level] = NULL;
-    if (!event->null) out_char(w->out, event->is_array ? '[' : '{');
+    JSON_PUT(&w->json, event->null       ? JSON_NULL(NULL)
+                       : event->is_array ? JSON_ARRAY(NULL)
+                                         : JSON_OBJECT(NULL));
+    if (!event->null) w->unknown[w->json.depth] = NULL;
 }
 
 /* "_unknownTaggedFields" of the open struct, in the order of the wire. */
 static void put_unknown(struct writer *w)
 {
-    struct unknown *last = w->unknown[w->level];
+    struct unknown *last = w->unknown[w->json.depth], *one = last;
     if (last == NULL) return;
-    out_text(w->out,
-             w->any[w->level] ? ",\"_unknownTaggedFields\":[" : "\"_unknownTaggedFields\":[");
-    w->any[w->level] = true;
-    struct unknown *first = last->next;
-    for (struct unknown *one = first;; one = one->next) {
-        out_format(w->out, "%s{\"tag\":%u,\"data\":\"", one == first ? "" : ",", one->tag);
-        out_base64(w->out, one->bytes);
-        out_text(w->out, "\"}");
-        if (one == last) break;
-    }
-    out_char(w->out, ']');
+    JSON_PUT(&w->json, JSON_ARRAY("_unknownTaggedFields"));
+    do {
+        one = one->next;
+        JSON_ELEMENT(&w->json, JSON_UINT("tag", one->tag), JSON_BASE64("data", one->bytes));
+    } while (one != last);
+    JSON_PUT(&w->json, JSON_END);
 }
 
 static void leave(struct writer *w, const struct wire_event *event)
 {
-    if (event->null) {
-        out_text(w->out, "null");
-    } else if (event->is_array) {
-        out_char(w->out, ']');
-    } else {
-        put_unknown(w);
-        out_char(w->out, '}');
-    }
-    w->level--;
+    if (event->null) return;
+    if (!event->is_array) put_unknown(w);
+    JSON_PUT(&w->json, JSON_END);
 }
 
 static void keep_unknown(struct writer *w, const struct wire_event *event)
 {
     struct unknown *one = arena_get(&w->arena, sizeof(*one));
     if (one == NULL) {
-        w->out->failed = true;
+        w->json.out->failed = true;
         return;
     }
-    struct unknown *last = w->unknown[w->level];
+    struct unknown *last = w->unknown[w->json.depth];
     *one = (struct unknown){last == NULL ? one : last->next, event->tag, event->bytes};
     if (last != NULL) last->next = one;
-    w->unknown[w->level] = one;
+    w->unknown[w->json.depth] = one;
 }
 
 static void visit(void *context, const struct wire_event *event)
@@ -141,7 +96,7 @@ static void visit(void *context, const struct wire_event *event)
     switch (event->kind) {
     case WIRE_EVENT_VALUE:
         put_name(w, event);
-        put_value(w->out, event);
+        JSON_PUT(&w->json, value_of(event));
         break;
     case WIRE_EVENT_ENTER: enter(w, event); break;
     case WIRE_EVENT_LEAVE:
@@ -159,7 +114,7 @@ static void visit(void *context, const struct wire_event *event)
 
 struct json_written json_write(struct out *out, const struct wire_form *form, struct view bytes)
 {
-    struct writer w = {.out = out};
+    struct writer w = {.json.out = out};
     struct reader in = reader_of(bytes);
 
     arena_init(&w.arena, out->mem, 0);
@@ -168,26 +123,36 @@ struct json_written json_write(struct out *out, const struct wire_form *form, st
     return (struct json_written){(uint32_t)(in.at - in.start), w.damaged};
 }
 
-bool json_frame(struct out *out, const struct frame_kind *kind, struct view frame)
+bool json_frame_members(struct json_writer *w, const struct frame_kind *kind, struct view frame)
 {
     bool request = kind->message->kind == WIRE_REQUEST;
     const struct wire_message *header = request ? &wire_request_header : &wire_response_header;
     uint32_t at = MIN(frame.size, 4u);
+    struct out *out = w->out;
 
     assert(kind->header_version >= 0);
-    out_format(out, "{\"api\":\"%s\",\"apiKey\":%d,\"type\":\"%s\",\"version\":%d,\"header\":",
-               kind->api->name, kind->api->key, request ? "request" : "response", kind->version);
+    JSON_PUT(w, JSON_TEXT("api", kind->api->name), JSON_INT("apiKey", kind->api->key),
+             JSON_TEXT("type", request ? "request" : "response"),
+             JSON_INT("version", kind->version), JSON_RAW("header", VIEW_EMPTY));
     struct view rest = view_of(frame.data + at, frame.size - at);
     struct json_written head = json_write(out, wire_form(header, kind->header_version), rest);
     bool whole = !head.damaged && frame.size >= 4 && load_be32(frame.data) == frame.size - 4;
     if (!head.damaged) {
         at += head.size_bytes;
-        out_text(out, ",\"body\":");
+        JSON_PUT(w, JSON_RAW("body", VIEW_EMPTY));
         rest = view_of(frame.data + at, frame.size - at);
         struct json_written body = json_write(out, wire_form(kind->message, kind->version), rest);
         whole = whole && !body.damaged && body.size_bytes == rest.size;
     }
-    out_char(out, '}');
+    return whole;
+}
+
+bool json_frame(struct out *out, const struct frame_kind *kind, struct view frame)
+{
+    struct json_writer w = {.out = out};
+    JSON_PUT(&w, JSON_OBJECT(NULL));
+    bool whole = json_frame_members(&w, kind, frame);
+    json_writer_end(&w);
     return whole;
 }
 

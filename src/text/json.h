@@ -30,6 +30,10 @@ struct json_written json_write(struct out *out, const struct wire_form *form, st
  * "body": {...}}. False: it is damaged or has bytes left over. */
 bool json_frame(struct out *out, const struct frame_kind *kind, struct view frame);
 
+/* The same members, added to an open object. */
+struct json_writer;
+bool json_frame_members(struct json_writer *w, const struct frame_kind *kind, struct view frame);
+
 /* Lay one line of JSON out over many, two blanks a level; short arrays and objects stay on theirs.
  */
 void json_pretty(struct out *out, struct view json);

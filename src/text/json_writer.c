@@ -2,6 +2,7 @@
 #include "text/json_writer.h"
 
 #include <math.h>
+#include <stdio.h>
 
 static bool in_array(const struct json_writer *writer)
 {
@@ -136,6 +137,29 @@ void json_writer_line(struct out *out, const struct json_item *items, size_t cou
     struct json_writer writer = {.out = out};
     json_writer_put(&writer, items, count);
     json_writer_end_line(&writer);
+}
+
+void json_writer_bytes(struct json_writer *writer, const char *key, struct view bytes)
+{
+    char encoded_key[64];
+    if (bytes.null || out_is_utf8(bytes)) {
+        JSON_PUT(writer, JSON_NULLABLE(key, bytes));
+        return;
+    }
+    (void)snprintf(encoded_key, sizeof(encoded_key), "%sBase64", key);
+    JSON_PUT(writer, JSON_BASE64(encoded_key, bytes));
+}
+
+void json_writer_quote(struct json_writer *writer, const char *key, size_t start)
+{
+    struct out *out = writer->out, text;
+    assert(start <= out->size_bytes);
+    out_init(&text, out->mem);
+    if (start < out->size_bytes) out_bytes(&text, out->text + start, out->size_bytes - start);
+    out->size_bytes = start;
+    out->failed |= text.failed;
+    JSON_PUT(writer, JSON_STRING(key, out_so_far(&text)));
+    out_free(&text);
 }
 
 void json_writer_end(struct json_writer *writer)

@@ -117,6 +117,12 @@ void json_writer_put(struct json_writer *writer, const struct json_item *items, 
 #define JSON_LINE(out, ...) json_writer_line(out, JSON_ITEMS(JSON_OBJECT(NULL), __VA_ARGS__))
 void json_writer_line(struct out *out, const struct json_item *items, size_t count);
 
+/* Write `key` with a string or null, or "keyBase64" if the bytes are not UTF-8. */
+void json_writer_bytes(struct json_writer *writer, const char *key, struct view bytes);
+
+/* Turn the text that was appended to the buffer from offset `start` on into a string item. */
+void json_writer_quote(struct json_writer *writer, const char *key, size_t start);
+
 /* Close all open objects and arrays, without or with a newline. Another document may follow. */
 void json_writer_end(struct json_writer *writer);
 void json_writer_end_line(struct json_writer *writer);

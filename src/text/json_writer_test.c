@@ -43,6 +43,19 @@ static void strings_are_escaped_and_valid_utf8(void **state)
     expect("{\"a\":\"YWI=\",\"b\":\"6162\",\"c\":\"AAAAAAAAAAAAAAAAAAAAAA\"}\n");
 }
 
+static void appended_text_and_binary_values_become_strings(void **state)
+{
+    struct json_writer w = {.out = &out};
+    JSON_PUT(&w, JSON_OBJECT(NULL));
+    json_writer_bytes(&w, "a", VIEW("\xff"));
+    json_writer_bytes(&w, "b", VIEW_NULL);
+    size_t start = out.size_bytes;
+    out_text(&out, "\"x");
+    json_writer_quote(&w, "c", start);
+    json_writer_end(&w);
+    expect("{\"aBase64\":\"/w==\",\"b\":null,\"c\":\"\\\"x\"}");
+}
+
 static void numbers_keep_their_whole_range(void **state)
 {
     const int32_t ids[] = {1, -2};
@@ -59,6 +72,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(commas_separate_values_at_every_depth),
         cmocka_unit_test(strings_are_escaped_and_valid_utf8),
+        cmocka_unit_test(appended_text_and_binary_values_become_strings),
         cmocka_unit_test(numbers_keep_their_whole_range),
     };
     memory_init(&mem, 0);

@@ -228,13 +228,26 @@ static void wide_char(struct out *out, const uint8_t *at, uint32_t size)
     }
 }
 
+/* The length of the run of ASCII at the start that needs no escape. */
+static uint32_t plain_size(const uint8_t *at, uint32_t left)
+{
+    uint32_t size = 0;
+    while (size < left && at[size] >= 0x20 && at[size] < 0x7f && at[size] != '"' &&
+           at[size] != '\\')
+        size++;
+    return size;
+}
+
 /* Invalid UTF-8 is replaced by `invalid`, or by \xNN where that is NULL. */
 static void escape(struct out *out, struct view text, const char *invalid, bool quotes)
 {
     if (quotes) out_char(out, '"');
     for (uint32_t i = 0; i < text.size;) {
-        uint32_t size = utf8_size(text.data + i, text.size - i);
-        if (!quotes && (text.data[i] == '"' || text.data[i] == '\\')) {
+        uint32_t plain = plain_size(text.data + i, text.size - i);
+        uint32_t size = plain > 0 ? plain : utf8_size(text.data + i, text.size - i);
+        if (plain > 0) {
+            out_bytes(out, text.data + i, plain);
+        } else if (!quotes && (text.data[i] == '"' || text.data[i] == '\\')) {
             out_char(out, (char)text.data[i]);
         } else if (size == 1) {
             quoted_char(out, text.data[i]);

@@ -8,6 +8,7 @@
 #include "sys/memory.h"
 #include "text/nearest.h"
 #include "text/out.h"
+#include "text/table.h"
 
 static struct mem mem;
 static struct out out;
@@ -116,6 +117,16 @@ static void test_nearest(void **state)
     assert_string_equal(nearest.best, "Heartbeat");
 }
 
+static void table_cells_are_aligned_escaped_and_never_cut(void **state)
+{
+    static const struct table_column columns[] = {TABLE_LEFT("name", 0), TABLE_RIGHT("n", 9),
+                                                  TABLE_LEFT("note", 11)};
+    TABLE_HEADINGS(&out, columns);
+    TABLE_ROW(&out, columns, VIEW("\xc3\xa9\n"), TABLE_CELL("%d", 42));
+    TABLE_ROW(&out, columns, TABLE_PARTITION(VIEW("long-name"), 1), VIEW("7"), VIEW("x"));
+    expect("name    n  note\n\xc3\xa9\\n    42\nlong-name-1 7 x\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -123,6 +134,7 @@ int main(void)
         cmocka_unit_test(test_uuid),
         cmocka_unit_test(test_quoted),
         cmocka_unit_test(test_columns_count_characters),
+        cmocka_unit_test(table_cells_are_aligned_escaped_and_never_cut),
         cmocka_unit_test(test_wrapped),
         cmocka_unit_test(test_double),
         cmocka_unit_test(test_inert_at_the_limit),

@@ -15,6 +15,7 @@
 #include "base/reader.h"
 #include "base/uuid.h"
 #include "text/json.h"
+#include "text/json_writer.h"
 
 #define NESTING_MAX     16
 #define SIZES_BYTES_MAX (13U + 4U * TIER_CHUNKS_MAX)
@@ -339,92 +340,90 @@ static uint32_t encode_sizes(const struct tier_manifest *m, uint8_t *out)
     return at + 4;
 }
 
-static bool write_variable_chunks(const struct tier_manifest *m, struct out *out)
+static bool write_variable_chunks(const struct tier_manifest *m, struct json_writer *w)
 {
+    struct out *out = w->out;
     struct tier_chunk_codec codec = {.mem = out->mem, .compressed = true};
     uint32_t room = 13 + 4 * m->chunk_count, total = room + tier_chunk_bound(&codec, room);
     uint8_t *sizes = mem_take(out->mem, total);
     if (sizes == NULL) return false;
     uint32_t size = tier_chunk_encode(&codec, view_of(sizes, encode_sizes(m, sizes)), sizes + room);
-    out_text(out, "\"transformedChunks\":\"");
-    out_base64(out, view_of(sizes + room, size));
-    out_char(out, '"');
+    JSON_PUT(w, JSON_BASE64("transformedChunks", view_of(sizes + room, size)));
     tier_chunk_codec_free(&codec);
     mem_put(out->mem, sizes, total);
     return size > 0;
 }
 
-static bool write_chunks(const struct tier_manifest *m, struct out *out)
+static bool write_chunks(const struct tier_manifest *m, struct json_writer *w)
 {
-    out_format(out, "\"chunkIndex\":{\"type\":\"%s\",\"originalChunkSize\":%u,",
-               m->compressed ? "variable" : "fixed", m->chunk_bytes);
-    out_format(out, "\"originalFileSize\":%u,", m->size_bytes);
-    if (m->compressed && !write_variable_chunks(m, out)) return false;
+    JSON_PUT(w, JSON_OBJECT("chunkIndex"), JSON_TEXT("type", m->compressed ? "variable" : "fixed"),
+             JSON_UINT("originalChunkSize", m->chunk_bytes),
+             JSON_UINT("originalFileSize", m->size_bytes));
+    if (m->compressed && !write_variable_chunks(m, w)) return false;
     if (!m->compressed)
-        out_format(out, "\"transformedChunkSize\":%u,\"finalTransformedChunkSize\":%u",
-                   m->chunk_bytes + (m->encrypted ? TIER_ENCRYPTION_BYTES : 0),
-                   m->chunk_count == 0 ? 0 : stored_chunk_bytes(m, m->chunk_count - 1));
-    out_char(out, '}');
+        JSON_PUT(w,
+                 JSON_UINT("transformedChunkSize",
+                           m->chunk_bytes + (m->encrypted ? TIER_ENCRYPTION_BYTES : 0)),
+                 JSON_UINT("finalTransformedChunkSize",
+                           m->chunk_count == 0 ? 0 : stored_chunk_bytes(m, m->chunk_count - 1)));
+    JSON_PUT(w, JSON_END);
     return true;
 }
 
-static void write_indexes(const struct tier_manifest *m, struct out *out)
+static void write_indexes(const struct tier_manifest *m, struct json_writer *w)
 {
-    out_text(out, ",\"segmentIndexes\":");
+    JSON_PUT(w, JSON_OBJECT("segmentIndexes"));
     for (uint32_t i = 0; i < TIER_INDEX_COUNT; i++) {
-        out_format(out, "%c\"%s\":", i == 0 ? '{' : ',', index_names[i]);
         if (i == TIER_INDEX_TXN && m->indexes[i].size_bytes == 0)
-            out_text(out, "null");
+            JSON_PUT(w, JSON_NULL(index_names[i]));
         else
-            out_format(out, "{\"position\":%u,\"size\":%u}", m->indexes[i].position,
-                       m->indexes[i].size_bytes);
+            JSON_PUT(w, JSON_OBJECT(index_names[i]), JSON_UINT("position", m->indexes[i].position),
+                     JSON_UINT("size", m->indexes[i].size_bytes), JSON_END);
     }
-    out_char(out, '}');
+    JSON_PUT(w, JSON_END);
 }
 
 static bool write_secret(const struct tier_manifest *m,
                          const struct tier_format *format,
-                         struct out *out)
+                         struct json_writer *w)
 {
     uint8_t wrapped[TIER_WRAPPED_KEY_MAX];
     struct view id = view_of_string(format->encrypt_key_id);
     uint32_t size = tier_keyring_wrap(format->keyring, id, m->secret.key, wrapped);
-    out_text(out, ",\"encryption\":{\"dataKey\":");
-    out_quoted(out, id);
-    if (!out->failed) out->size_bytes--; /* The string continues. */
-    out_char(out, ':');
-    out_base64(out, view_of(wrapped, size));
-    out_text(out, "\",\"aad\":\"");
-    out_base64(out, view_of(m->secret.aad, TIER_AAD_BYTES));
-    out_text(out, "\"}");
+    JSON_PUT(w, JSON_OBJECT("encryption"));
+    size_t start = w->out->size_bytes;
+    out_view(w->out, id);
+    out_char(w->out, ':');
+    out_base64(w->out, view_of(wrapped, size));
+    json_writer_quote(w, "dataKey", start);
+    JSON_PUT(w, JSON_BASE64("aad", view_of(m->secret.aad, TIER_AAD_BYTES)), JSON_END);
     return size > 0;
 }
 
 static void write_description(const struct tier_manifest *m,
                               const struct tier_manifest_origin *origin,
-                              struct out *out)
+                              struct json_writer *w)
 {
     const struct remote_segment *d = &m->description;
-    out_text(out, ",\"remoteLogSegmentMetadata\":{\"remoteLogSegmentId\":{\"topicIdPartition\":"
-                  "{\"topicId\":\"");
-    out_uuid(out, origin->partition->topic_id);
-    out_text(out, "\",\"topicPartition\":{\"topic\":");
-    out_quoted(out, origin->partition->topic);
-    out_format(out, ",\"partition\":%d}},\"id\":\"", origin->partition->partition);
-    out_uuid(out, d->id);
-    out_format(out, "\"},\"startOffset\":%" PRId64 ",\"endOffset\":%" PRId64, d->offset_first,
-               d->offset_end - 1);
-    out_format(out, ",\"maxTimestampMs\":%" PRId64 ",\"brokerId\":%d,\"eventTimestampMs\":%" PRId64,
-               d->max_timestamp_ms, origin->broker_id, origin->wall_ms);
-    out_text(out, ",\"segmentLeaderEpochs\":{");
-    for (uint32_t i = 0; i < d->epoch_count; i++)
-        out_format(out, "%s\"%d\":%" PRId64, i == 0 ? "" : ",", d->epochs[i].epoch,
-                   d->epochs[i].start);
-    out_format(out, "},\"txnIdxEmpty\":%s,\"indexCrc32c\":",
-               m->indexes[TIER_INDEX_TXN].size_bytes == 0 ? "true" : "false");
+    char epoch[16];
+    JSON_PUT(w, JSON_OBJECT("remoteLogSegmentMetadata"), JSON_OBJECT("remoteLogSegmentId"),
+             JSON_OBJECT("topicIdPartition"), JSON_UUID("topicId", origin->partition->topic_id),
+             JSON_OBJECT("topicPartition"), JSON_STRING("topic", origin->partition->topic),
+             JSON_INT("partition", origin->partition->partition), JSON_END, JSON_END,
+             JSON_UUID("id", d->id), JSON_END);
+    JSON_PUT(w, JSON_INT("startOffset", d->offset_first), JSON_INT("endOffset", d->offset_end - 1),
+             JSON_INT("maxTimestampMs", d->max_timestamp_ms),
+             JSON_INT("brokerId", origin->broker_id), JSON_INT("eventTimestampMs", origin->wall_ms),
+             JSON_OBJECT("segmentLeaderEpochs"));
+    for (uint32_t i = 0; i < d->epoch_count; i++) {
+        (void)snprintf(epoch, sizeof(epoch), "%d", d->epochs[i].epoch);
+        JSON_PUT(w, JSON_INT(epoch, d->epochs[i].start));
+    }
+    JSON_PUT(w, JSON_END, JSON_BOOL("txnIdxEmpty", m->indexes[TIER_INDEX_TXN].size_bytes == 0),
+             JSON_ARRAY("indexCrc32c"));
     for (uint32_t i = 0; i < TIER_INDEX_COUNT; i++)
-        out_format(out, "%c%u", i == 0 ? '[' : ',', m->checksums[i]);
-    out_text(out, "]}");
+        JSON_PUT(w, JSON_UINT(NULL, m->checksums[i]));
+    JSON_PUT(w, JSON_END, JSON_END);
 }
 
 bool tier_manifest_write(const struct tier_manifest *manifest,
@@ -432,14 +431,15 @@ bool tier_manifest_write(const struct tier_manifest *manifest,
                          const struct tier_manifest_origin *origin,
                          struct out *out)
 {
+    struct json_writer w = {.out = out};
     assert(manifest->described);
     assert(manifest->has_checksums);
-    out_text(out, "{\"version\":\"1\",");
-    if (!write_chunks(manifest, out)) return false;
-    write_indexes(manifest, out);
-    out_format(out, ",\"compression\":%s", manifest->compressed ? "true" : "false");
-    if (manifest->encrypted && !write_secret(manifest, format, out)) return false;
-    write_description(manifest, origin, out);
-    out_char(out, '}');
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_TEXT("version", "1"));
+    if (!write_chunks(manifest, &w)) return false;
+    write_indexes(manifest, &w);
+    JSON_PUT(&w, JSON_BOOL("compression", manifest->compressed));
+    if (manifest->encrypted && !write_secret(manifest, format, &w)) return false;
+    write_description(manifest, origin, &w);
+    json_writer_end(&w);
     return !out->failed;
 }

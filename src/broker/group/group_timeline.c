@@ -4,22 +4,23 @@
 #include "broker/broker.h"
 #include "broker/group/group_events.h"
 #include "core/tagged_field.h"
+#include "text/json_writer.h"
 
 struct view group_timeline_tags(struct arena *arena, struct view value)
 {
     return tagged_field_encode(arena, GROUP_TIMELINE_TAG, value);
 }
 
-static void put_event(struct out *out, const struct group_event *event)
+static void put_event(struct json_writer *w, const struct group_event *event)
 {
     bool removal = event->kind >= GROUP_EVENT_SILENT && event->kind <= GROUP_EVENT_REPLACED;
-    out_format(out, "{\"time\":%lld,\"contact\":%lld,\"removal\":%s,\"member\":",
-               (long long)event->wall_ms, (long long)event->contact_wall_ms,
-               removal ? "true" : "false");
-    out_quoted(out, view_of(event->member, event->member_size));
-    out_text(out, ",\"what\":\"");
-    group_events_describe(out, event); /* Contains no client's text. */
-    out_text(out, "\"}");
+    JSON_PUT(w, JSON_OBJECT(NULL), JSON_INT("time", event->wall_ms),
+             JSON_INT("contact", event->contact_wall_ms), JSON_BOOL("removal", removal),
+             JSON_STRING("member", view_of(event->member, event->member_size)));
+    size_t start = w->out->size_bytes;
+    group_events_describe(w->out, event);
+    json_writer_quote(w, "what", start);
+    JSON_PUT(w, JSON_END);
 }
 
 struct view group_timeline_describe(struct request *request,
@@ -30,25 +31,22 @@ struct view group_timeline_describe(struct request *request,
     const struct node *node = node_of(request->shard);
     struct group_now now = {io_now_ms(node->io), io_wall_ms(node->io)};
     struct group_explained of;
-    struct out out;
-    out_init(&out, request->shard->mem);
+    struct out out = {.mem = request->shard->mem};
+    struct json_writer w = {.out = &out};
     group_explain(groups, id, VIEW(""), now, &of);
-    out_format(&out, "{\"now\":%lld,\"events\":[", (long long)now.wall_ms);
-    for (uint32_t i = 0; i < of.event_count; i++) {
-        if (i > 0) out_char(&out, ',');
-        put_event(&out, group_event_at(groups, id, i));
-    }
-    out_text(&out, "],\"contacts\":[");
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_INT("now", now.wall_ms), JSON_ARRAY("events"));
+    for (uint32_t i = 0; i < of.event_count; i++)
+        put_event(&w, group_event_at(groups, id, i));
+    JSON_PUT(&w, JSON_END, JSON_ARRAY("contacts"));
     for (uint32_t i = 0; i < GROUP_TIMELINE_MEMBERS_MAX && reader_left(&members) > 0; i++) {
         uint16_t size = reader_be16(&members);
         const uint8_t *member = reader_take(&members, size);
         if (members.fault != READER_OK) break;
         group_explain(groups, id, view_of(member, size), now, &of);
         slice_spend(request->shard, 1 + size / 256u);
-        out_format(&out, "%s%lld", i > 0 ? "," : "",
-                   of.standing == GROUP_MEMBER ? (long long)of.contact_wall_ms : -1);
+        JSON_PUT(&w, JSON_INT(NULL, of.standing == GROUP_MEMBER ? of.contact_wall_ms : -1));
     }
-    out_text(&out, "]}");
+    json_writer_end(&w);
     struct view tags =
         out.failed ? VIEW_NULL : group_timeline_tags(&request->arena, out_so_far(&out));
     out_free(&out);

@@ -3,6 +3,7 @@
  * Both forms are made from one struct explained; times are UTC. */
 #include "broker/monitoring/explain.h"
 
+#include <stdio.h>
 #include <time.h>
 
 #include "broker/broker.h"
@@ -10,6 +11,7 @@
 #include "broker/group/group_events.h"
 #include "core/group/group_story.h"
 #include "core/group/offsets.h"
+#include "text/json_writer.h"
 
 #define EXPLAIN_ELSEWHERE 421 /* The console asks the next shard. */
 
@@ -98,14 +100,24 @@ static const char *const event_names[] = {
     [GROUP_EVENT_EMPTY] = "empty",           [GROUP_EVENT_EPOCH] = "epoch",
 };
 
-void explain_put_time(struct out *out, int64_t wall_ms)
+static const char *format_time(int64_t wall_ms, char text[EXPLAIN_TIME_BYTES])
 {
     time_t seconds = (time_t)(wall_ms / 1000);
     struct tm tm;
-    char text[32];
     gmtime_r(&seconds, &tm);
-    (void)strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &tm);
-    out_format(out, "%s.%03dZ", text, (int)(wall_ms % 1000));
+    size_t size = strftime(text, EXPLAIN_TIME_BYTES, "%Y-%m-%dT%H:%M:%S", &tm);
+    (void)snprintf(text + size, EXPLAIN_TIME_BYTES - size, ".%03dZ", (int)(wall_ms % 1000));
+    return text;
+}
+
+const char *explain_time(int64_t wall_ms, char text[EXPLAIN_TIME_BYTES])
+{
+    return wall_ms < 0 ? NULL : format_time(wall_ms, text);
+}
+
+void explain_put_time(struct out *out, int64_t wall_ms)
+{
+    out_text(out, format_time(wall_ms, (char[EXPLAIN_TIME_BYTES]){0}));
 }
 
 static bool removes(const struct group_event *event)
@@ -253,63 +265,39 @@ int explain_member_text(struct shard *shard, struct view rest, struct out *out)
 /* ---- JSON -------------------------------------------------------------------------------------
  */
 
-void explain_json_text(struct out *out, const char *name, struct view value)
-{
-    out_format(out, ",\"%s\":", name);
-    if (value.null)
-        out_text(out, "null");
-    else
-        out_quoted(out, value);
-}
-
-void explain_json_time(struct out *out, const char *name, int64_t wall_ms)
-{
-    out_format(out, ",\"%s\":", name);
-    if (wall_ms < 0) {
-        out_text(out, "null");
-        return;
-    }
-    out_char(out, '"');
-    explain_put_time(out, wall_ms);
-    out_char(out, '"');
-}
-
-static void json_member(struct out *out, const struct group_explained *of)
+static void json_member(struct json_writer *w, const struct group_explained *of)
 {
     if (of->standing != GROUP_MEMBER) return;
-    explain_json_text(out, "instanceId", of->instance);
-    explain_json_text(out, "clientId", of->client_id);
-    explain_json_text(out, "clientHost", of->client_host);
-    out_format(out,
-               ",\"leads\":%s,\"joining\":%s,\"syncing\":%s,\"memberEpoch\":%d,"
-               "\"sessionTimeoutMs\":%d,\"rebalanceTimeoutMs\":%d",
-               of->leads ? "true" : "false", of->joining ? "true" : "false",
-               of->syncing ? "true" : "false", of->member_epoch, of->session_ms, of->rebalance_ms);
-    explain_json_time(out, "lastContact", of->contact_wall_ms);
-    explain_json_time(out, "sessionEnds", of->deadline_wall_ms);
+    JSON_PUT(w, JSON_NULLABLE("instanceId", of->instance), JSON_NULLABLE("clientId", of->client_id),
+             JSON_NULLABLE("clientHost", of->client_host), JSON_BOOL("leads", of->leads),
+             JSON_BOOL("joining", of->joining), JSON_BOOL("syncing", of->syncing),
+             JSON_INT("memberEpoch", of->member_epoch),
+             JSON_INT("sessionTimeoutMs", of->session_ms),
+             JSON_INT("rebalanceTimeoutMs", of->rebalance_ms),
+             EXPLAIN_JSON_TIME("lastContact", of->contact_wall_ms),
+             EXPLAIN_JSON_TIME("sessionEnds", of->deadline_wall_ms));
 }
 
-static void json_open(struct out *out, const struct explained *e)
+static void json_open(struct json_writer *w, const struct explained *e)
 {
     struct offsets_open open = offsets_open(e->groups, e->asked.group);
-    out_format(out, ",\"openTransactions\":{\"offsets\":%u", open.count);
-    if (open.count > 0)
-        out_format(out, ",\"producerId\":%lld,\"offset\":%lld", (long long)open.producer_id,
-                   (long long)open.record_offset);
-    out_char(out, '}');
+    JSON_PUT(w, JSON_OBJECT("openTransactions"), JSON_UINT("offsets", open.count),
+             JSON_IF(open.count > 0, JSON_INT("producerId", open.producer_id)),
+             JSON_IF(open.count > 0, JSON_INT("offset", open.record_offset)), JSON_END);
 }
 
-static void json_event(struct out *out, const struct group_event *event)
+static void json_event(struct json_writer *w, const struct group_event *event)
 {
-    out_format(out, "{\"event\":\"%s\"", event_names[event->kind]);
-    explain_json_time(out, "time", event->wall_ms);
-    if (event->member_size > 0)
-        explain_json_text(out, "member", view_of(event->member, event->member_size));
-    if (removes(event)) explain_json_time(out, "lastContact", event->contact_wall_ms);
-    out_format(out, ",\"generation\":%d,\"number\":%d,\"what\":\"", event->generation,
-               event->number);
-    group_events_describe(out, event); /* Plain words. */
-    out_text(out, "\"}");
+    struct view member = view_of(event->member, event->member_size);
+    JSON_PUT(w, JSON_OBJECT(NULL), JSON_TEXT("event", event_names[event->kind]),
+             EXPLAIN_JSON_TIME("time", event->wall_ms),
+             JSON_IF(member.size > 0, JSON_STRING("member", member)),
+             JSON_IF(removes(event), EXPLAIN_JSON_TIME("lastContact", event->contact_wall_ms)),
+             JSON_INT("generation", event->generation), JSON_INT("number", event->number));
+    size_t start = w->out->size_bytes;
+    group_events_describe(w->out, event);
+    json_writer_quote(w, "what", start);
+    JSON_PUT(w, JSON_END);
 }
 
 int explain_member_json(struct shard *shard, struct view rest, struct out *out)
@@ -317,25 +305,21 @@ int explain_member_json(struct shard *shard, struct view rest, struct out *out)
     struct explained e;
     int status = explain(shard, rest, out, &e);
     if (status != 200 && status != 404) return status;
-    out_text(out, "{\"group\":");
-    out_quoted(out, e.asked.group);
-    explain_json_text(out, "member", e.asked.member);
     if (status == 404) {
-        out_text(out, ",\"known\":false}\n");
+        JSON_LINE(out, JSON_STRING("group", e.asked.group), JSON_NULLABLE("member", e.asked.member),
+                  JSON_BOOL("known", false));
         return status;
     }
-    explain_json_text(out, "type", e.of.type);
-    explain_json_text(out, "state", e.of.state);
-    out_format(out, ",\"generation\":%d,\"members\":%u,\"standing\":\"%s\"", e.of.generation,
-               e.of.member_count, standing(&e));
-    json_member(out, &e.of);
-    json_open(out, &e);
-    explain_json_time(out, "rememberedSince", e.of.loaded_wall_ms);
-    out_text(out, ",\"events\":[");
-    for (uint32_t i = 0; i < e.of.event_count; i++) {
-        if (i > 0) out_char(out, ',');
-        json_event(out, group_event_at(e.groups, e.asked.group, i));
-    }
-    out_text(out, "]}\n");
+    struct json_writer w = {.out = out};
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_STRING("group", e.asked.group),
+             JSON_NULLABLE("member", e.asked.member), JSON_NULLABLE("type", e.of.type),
+             JSON_NULLABLE("state", e.of.state), JSON_INT("generation", e.of.generation),
+             JSON_UINT("members", e.of.member_count), JSON_TEXT("standing", standing(&e)));
+    json_member(&w, &e.of);
+    json_open(&w, &e);
+    JSON_PUT(&w, EXPLAIN_JSON_TIME("rememberedSince", e.of.loaded_wall_ms), JSON_ARRAY("events"));
+    for (uint32_t i = 0; i < e.of.event_count; i++)
+        json_event(&w, group_event_at(e.groups, e.asked.group, i));
+    json_writer_end_line(&w);
     return status;
 }

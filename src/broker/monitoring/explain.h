@@ -28,8 +28,9 @@ uint32_t explain_percent_decode(struct view in, uint8_t *out);
 int explain_quorum_json(struct shard *shard, struct view rest, struct out *out);
 int explain_quorum_text(struct shard *shard, struct view rest, struct out *out);
 
-/* For the pages here: a time in UTC; a member of a JSON object, with the comma before it, null for
- * the null view and for a negative time. */
+/* A time in UTC. explain_time() writes it to `text`, and returns NULL for a negative time. */
+#define EXPLAIN_TIME_BYTES 40
+const char *explain_time(int64_t wall_ms, char text[EXPLAIN_TIME_BYTES]);
 void explain_put_time(struct out *out, int64_t wall_ms);
-void explain_json_text(struct out *out, const char *name, struct view value);
-void explain_json_time(struct out *out, const char *name, int64_t wall_ms);
+#define EXPLAIN_JSON_TIME(key, wall_ms)                                                            \
+    JSON_TEXT(key, explain_time(wall_ms, (char[EXPLAIN_TIME_BYTES]){0}))

@@ -3,6 +3,7 @@
 
 #include "broker/monitoring/explain.h"
 #include "broker/security/audit.h"
+#include "text/json_writer.h"
 
 enum word { PRINCIPAL, OPERATION, RESOURCE, HOST, WORDS };
 
@@ -161,21 +162,19 @@ int explain_access_text(struct shard *shard, struct view rest, struct out *out)
 int explain_access_json(struct shard *shard, struct view rest, struct out *out)
 {
     struct access access;
-    struct out text;
+    struct out acl = {.mem = out->mem}, fix = {.mem = out->mem};
     int status = explain(shard, rest, out, &access);
     if (status != 200) return status;
     bool by_acl = access.decision.rule == AUTHORIZER_MATCHING_ACL;
-    out_format(out, "{\"allowed\":%s,\"rule\":\"%s\",\"reason\":\"%s\"",
-               access.decision.allowed ? "true" : "false", audit_rule_name(&access.decision),
-               reason(&access.decision));
-    explain_json_text(out, "host", access.words[HOST]);
-    out_init(&text, out->mem);
-    if (by_acl) put_acl(&text, &access.decision.acl);
-    explain_json_text(out, "acl", by_acl ? out_so_far(&text) : VIEW_NULL);
-    out_reset(&text);
-    if (has_fix(&access)) put_fix(&text, &access);
-    explain_json_text(out, "fix", has_fix(&access) ? out_so_far(&text) : VIEW_NULL);
-    out_free(&text);
-    out_text(out, "}\n");
+    if (by_acl) put_acl(&acl, &access.decision.acl);
+    if (has_fix(&access)) put_fix(&fix, &access);
+    JSON_LINE(out, JSON_BOOL("allowed", access.decision.allowed),
+              JSON_TEXT("rule", audit_rule_name(&access.decision)),
+              JSON_TEXT("reason", reason(&access.decision)),
+              JSON_NULLABLE("host", access.words[HOST]),
+              JSON_NULLABLE("acl", by_acl ? out_so_far(&acl) : VIEW_NULL),
+              JSON_NULLABLE("fix", has_fix(&access) ? out_so_far(&fix) : VIEW_NULL));
+    out_free(&acl);
+    out_free(&fix);
     return status;
 }

@@ -6,6 +6,7 @@
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
 #include "broker/monitoring/explain.h"
+#include "text/json_writer.h"
 
 struct told {
     int32_t id;
@@ -173,35 +174,28 @@ static const char *const json_reasons[] = {
     [CLUSTER_REASON_SHUTDOWN] = "its shutdown was granted",
 };
 
-static const char *truth(bool value)
+static void json_beat(struct json_writer *w,
+                      const struct told *told,
+                      const struct cluster_beat *beat)
 {
-    return value ? "true" : "false";
+    JSON_ELEMENT(w, JSON_INT("offset", beat->metadata_offset),
+                 EXPLAIN_JSON_TIME("time", wall_of(told, beat->at_ms)),
+                 JSON_BOOL("wantFence", beat->want_fence),
+                 JSON_BOOL("wantShutDown", beat->want_shut_down),
+                 JSON_BOOL("isCaughtUp", beat->caught_up), JSON_BOOL("isFenced", beat->fenced),
+                 JSON_BOOL("shouldShutDown", beat->should_shut_down));
 }
 
-static void json_beat(struct out *out, const struct told *told, const struct cluster_beat *beat)
-{
-    out_format(out, "{\"offset\":%lld", (long long)beat->metadata_offset);
-    explain_json_time(out, "time", wall_of(told, beat->at_ms));
-    out_format(out,
-               ",\"wantFence\":%s,\"wantShutDown\":%s,\"isCaughtUp\":%s,\"isFenced\":%s,"
-               "\"shouldShutDown\":%s}",
-               truth(beat->want_fence), truth(beat->want_shut_down), truth(beat->caught_up),
-               truth(beat->fenced), truth(beat->should_shut_down));
-}
-
-static void json_registration(struct out *out, const struct told *told)
+static void json_registration(struct json_writer *w, const struct told *told)
 {
     const struct image_node *broker = told->broker;
-    char incarnation[23];
-    log_uuid_print(broker->incarnation, incarnation);
-    out_format(out, ",\"epoch\":%lld,\"registerOffset\":%lld", (long long)broker->epoch,
-               (long long)broker->register_offset);
-    explain_json_text(out, "incarnation", view_of_string(incarnation));
-    explain_json_text(out, "rack", broker->rack);
-    out_format(out, ",\"logDirs\":%u,\"cordonedLogDirs\":%u", broker->directory_count,
-               broker->cordoned_known ? broker->cordoned_count : 0);
-    out_format(out, ",\"leads\":%u,\"inSync\":%u,\"eligible\":%u", told->load.leader,
-               told->load.isr, told->load.elr);
+    JSON_PUT(w, JSON_INT("epoch", broker->epoch),
+             JSON_INT("registerOffset", broker->register_offset),
+             JSON_UUID("incarnation", broker->incarnation), JSON_NULLABLE("rack", broker->rack),
+             JSON_UINT("logDirs", broker->directory_count),
+             JSON_UINT("cordonedLogDirs", broker->cordoned_known ? broker->cordoned_count : 0),
+             JSON_UINT("leads", told->load.leader), JSON_UINT("inSync", told->load.isr),
+             JSON_UINT("eligible", told->load.elr));
 }
 
 int explain_broker_json(struct shard *shard, struct view rest, struct out *out)
@@ -209,28 +203,24 @@ int explain_broker_json(struct shard *shard, struct view rest, struct out *out)
     struct told told;
     int status = look(shard, rest, out, &told);
     if (status == 400) return status;
-    out_format(out, "{\"broker\":%d,\"registered\":%s", told.id, truth(status == 200));
     if (status == 404) {
-        out_text(out, "}\n");
+        JSON_LINE(out, JSON_INT("broker", told.id), JSON_BOOL("registered", false));
         return status;
     }
-    const char *missing = missing_of(&told);
-    explain_json_text(out, "state", view_of_string(state_of(&told)));
-    explain_json_time(out, "since",
-                      wall_of(&told, told.view.since_ms > 0 ? told.view.since_ms : -1));
-    explain_json_text(out, "reason", view_of_string(json_reasons[told.view.reason]));
-    explain_json_text(out, "missing", missing == NULL ? VIEW_NULL : view_of_string(missing));
-    out_format(out, ",\"partitionsChanged\":%u,\"metadataOffset\":%lld", told.view.moved,
-               (long long)told.view.metadata_offset);
-    json_registration(out, &told);
-    bool session = told.view.session_end_ms >= 0;
-    explain_json_time(out, "lastContact", wall_of(&told, told.view.contact_ms));
-    explain_json_time(out, "sessionEnds", session ? wall_of(&told, told.view.session_end_ms) : -1);
-    out_text(out, ",\"heartbeats\":[");
-    for (uint32_t i = 0; i < told.view.beat_count; i++) {
-        if (i > 0) out_char(out, ',');
-        json_beat(out, &told, &told.view.beats[i]);
-    }
-    out_text(out, "]}\n");
+    struct json_writer w = {.out = out};
+    int64_t since_ms = wall_of(&told, told.view.since_ms > 0 ? told.view.since_ms : -1);
+    int64_t end_ms = told.view.session_end_ms >= 0 ? wall_of(&told, told.view.session_end_ms) : -1;
+    JSON_PUT(
+        &w, JSON_OBJECT(NULL), JSON_INT("broker", told.id), JSON_BOOL("registered", status == 200),
+        JSON_TEXT("state", state_of(&told)), EXPLAIN_JSON_TIME("since", since_ms),
+        JSON_TEXT("reason", json_reasons[told.view.reason]),
+        JSON_TEXT("missing", missing_of(&told)), JSON_UINT("partitionsChanged", told.view.moved),
+        JSON_INT("metadataOffset", told.view.metadata_offset));
+    json_registration(&w, &told);
+    JSON_PUT(&w, EXPLAIN_JSON_TIME("lastContact", wall_of(&told, told.view.contact_ms)),
+             EXPLAIN_JSON_TIME("sessionEnds", end_ms), JSON_ARRAY("heartbeats"));
+    for (uint32_t i = 0; i < told.view.beat_count; i++)
+        json_beat(&w, &told, &told.view.beats[i]);
+    json_writer_end_line(&w);
     return status;
 }

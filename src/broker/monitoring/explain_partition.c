@@ -13,6 +13,7 @@
 #include "broker/tier/tier.h"
 #include "core/disk/step_aside.h"
 #include "log/log_remote.h"
+#include "text/json_writer.h"
 
 enum { HTTP_OK = 200, HTTP_BAD_REQUEST = 400, HTTP_NOT_FOUND = 404, HTTP_MISDIRECTED = 421 };
 
@@ -303,70 +304,58 @@ int explain_partition_text(struct shard *shard, struct view rest, struct out *ou
 
 /* ---- JSON ------------------------------------------------------------------------------------ */
 
-static void json_finding(struct out *out, struct finding finding)
+static void json_finding(struct json_writer *w, struct finding finding)
 {
-    explain_json_text(out, "state", view_of_string(finding.code));
-    explain_json_text(out, "reason", view_of_string(finding.text));
+    JSON_PUT(w, JSON_TEXT("state", finding.code), JSON_TEXT("reason", finding.text));
 }
 
-static void json_replica(struct out *out, const struct subject *subject, int32_t id)
+static void json_replica(struct json_writer *w, const struct subject *subject, int32_t id)
 {
     const struct partition_member *member = position_of(subject, id);
-    out_format(out, "{\"broker\":%d", id);
-    json_finding(out, replica_finding(subject, id));
+    JSON_PUT(w, JSON_OBJECT(NULL), JSON_INT("broker", id));
+    json_finding(w, replica_finding(subject, id));
     for (enum image_list list = IMAGE_ISR; list < IMAGE_LISTS; list++)
-        out_format(out, ",\"%s\":%s", list_names[list].json,
-                   is_in(subject, list, id) ? "true" : "false");
-    if (blocks_election(subject, id, LOG_CHOICE_AWAIT)) out_text(out, ",\"awaited\":true");
-    if (blocks_election(subject, id, LOG_CHOICE_DIVERGED)) out_text(out, ",\"diverged\":true");
-    if (member != NULL && member->end >= 0)
-        out_format(out, ",\"logEndOffset\":%lld", (long long)member->end);
-    out_char(out, '}');
+        JSON_PUT(w, JSON_BOOL(list_names[list].json, is_in(subject, list, id)));
+    if (blocks_election(subject, id, LOG_CHOICE_AWAIT)) JSON_PUT(w, JSON_BOOL("awaited", true));
+    if (blocks_election(subject, id, LOG_CHOICE_DIVERGED)) JSON_PUT(w, JSON_BOOL("diverged", true));
+    if (member != NULL && member->end >= 0) JSON_PUT(w, JSON_INT("logEndOffset", member->end));
+    JSON_PUT(w, JSON_END);
 }
 
-static void json_disk(struct out *out, const struct subject *subject)
-{
-    struct disk_report disk;
-    if (!local_disk(subject, &disk)) return;
-    explain_json_text(out, "logDir", disk.path);
-    explain_json_text(out, "logDirCondition", view_of_string(disk_condition_name(disk.condition)));
-}
-
-static void json_local(struct out *out, const struct subject *subject)
+static void json_local(struct json_writer *w, const struct subject *subject)
 {
     const struct log *log = subject->log;
     struct follower_status status;
+    struct disk_report disk;
     if (log != NULL)
-        out_format(out,
-                   ",\"logStartOffset\":%lld,\"lastStableOffset\":%lld,\"highWatermark\":%lld,"
-                   "\"syncedOffset\":%lld,\"logEndOffset\":%lld",
-                   (long long)log_start(log), (long long)log_last_stable(log),
-                   (long long)log_high_watermark(log), (long long)log_end_durable(log),
-                   (long long)log_end_assigned(log));
-    if (subject->replica == NULL || !follower_status(subject->replica, &status)) return;
-    out_format(out, ",\"follower\":{\"lag\":%lld", (long long)status.lag);
-    explain_json_text(out, "activity", view_of_string(status.activity));
-    explain_json_text(out, "problem",
-                      status.problem == NULL ? VIEW_NULL : view_of_string(status.problem));
-    out_char(out, '}');
+        JSON_PUT(w, JSON_INT("logStartOffset", log_start(log)),
+                 JSON_INT("lastStableOffset", log_last_stable(log)),
+                 JSON_INT("highWatermark", log_high_watermark(log)),
+                 JSON_INT("syncedOffset", log_end_durable(log)),
+                 JSON_INT("logEndOffset", log_end_assigned(log)));
+    if (subject->replica != NULL && follower_status(subject->replica, &status))
+        JSON_PUT(w, JSON_OBJECT("follower"), JSON_INT("lag", status.lag),
+                 JSON_TEXT("activity", status.activity), JSON_TEXT("problem", status.problem),
+                 JSON_END);
+    if (local_disk(subject, &disk))
+        JSON_PUT(w, JSON_NULLABLE("logDir", disk.path),
+                 JSON_TEXT("logDirCondition", disk_condition_name(disk.condition)));
 }
 
-static void json_tier(struct out *out, const struct subject *subject)
+static void json_tier(struct json_writer *w, const struct subject *subject)
 {
     struct tier_status status;
     if (!tiered(subject, &status)) return;
-    out_format(out,
-               ",\"tieredStorage\":{\"localStartOffset\":%lld,\"localBytes\":%llu,"
-               "\"copiedEndOffset\":%lld,\"remoteBytes\":%llu,\"remoteSegments\":%u,"
-               "\"copyLagBytes\":%llu,\"copyLagSegments\":%u,\"failing\":%s",
-               (long long)log_local_start(subject->log),
-               (unsigned long long)log_size_bytes(subject->log), (long long)status.copied_end,
-               (unsigned long long)status.remote_bytes, status.remote_segments,
-               (unsigned long long)status.lag_bytes, status.lag_segments,
-               status.failing ? "true" : "false");
-    explain_json_text(out, "copyProblem", view_of_string(status.blocked));
-    explain_json_text(out, "deleteProblem", view_of_string(status.delete_failure));
-    out_char(out, '}');
+    JSON_PUT(w, JSON_OBJECT("tieredStorage"),
+             JSON_INT("localStartOffset", log_local_start(subject->log)),
+             JSON_UINT("localBytes", log_size_bytes(subject->log)),
+             JSON_INT("copiedEndOffset", status.copied_end),
+             JSON_UINT("remoteBytes", status.remote_bytes),
+             JSON_UINT("remoteSegments", status.remote_segments),
+             JSON_UINT("copyLagBytes", status.lag_bytes),
+             JSON_UINT("copyLagSegments", status.lag_segments),
+             JSON_BOOL("failing", status.failing), JSON_TEXT("copyProblem", status.blocked),
+             JSON_TEXT("deleteProblem", status.delete_failure), JSON_END);
 }
 
 int explain_partition_json(struct shard *shard, struct view rest, struct out *out)
@@ -374,29 +363,25 @@ int explain_partition_json(struct shard *shard, struct view rest, struct out *ou
     struct subject subject;
     int status = find(shard, rest, out, &subject);
     if (status != HTTP_OK && status != HTTP_NOT_FOUND) return status;
-    out_format(out, "{\"exists\":%s,\"partition\":%d", status == HTTP_OK ? "true" : "false",
-               subject.index);
-    explain_json_text(out, "topic", subject.topic);
+    struct json_writer w = {.out = out};
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_BOOL("exists", status == HTTP_OK),
+             JSON_INT("partition", subject.index), JSON_NULLABLE("topic", subject.topic));
     if (status == HTTP_OK) {
         const struct image_partition *state = subject.state;
         struct image_ids replicas = image_list(state, IMAGE_REPLICAS);
-        json_finding(out, partition_finding(&subject));
-        out_format(
-            out,
-            ",\"leader\":%d,\"leaderEpoch\":%d,\"partitionEpoch\":%d,\"minInsyncReplicas\":%d,"
-            "\"recovering\":%s,\"replicas\":[",
-            state->leader, state->leader_epoch, state->partition_epoch, subject.min_insync,
-            state->recovery == IMAGE_RECOVERING ? "true" : "false");
-        for (uint32_t i = 0; i < replicas.count; i++) {
-            if (i > 0) out_char(out, ',');
-            json_replica(out, &subject, replicas.items[i]);
-        }
-        out_char(out, ']');
-        json_local(out, &subject);
-        json_disk(out, &subject);
-        json_tier(out, &subject);
-        if (subject.log != NULL) explain_transaction_json(out, subject.replica);
+        json_finding(&w, partition_finding(&subject));
+        JSON_PUT(
+            &w, JSON_INT("leader", state->leader), JSON_INT("leaderEpoch", state->leader_epoch),
+            JSON_INT("partitionEpoch", state->partition_epoch),
+            JSON_INT("minInsyncReplicas", subject.min_insync),
+            JSON_BOOL("recovering", state->recovery == IMAGE_RECOVERING), JSON_ARRAY("replicas"));
+        for (uint32_t i = 0; i < replicas.count; i++)
+            json_replica(&w, &subject, replicas.items[i]);
+        JSON_PUT(&w, JSON_END);
+        json_local(&w, &subject);
+        json_tier(&w, &subject);
+        if (subject.log != NULL) explain_transaction_json(&w, subject.replica);
     }
-    out_text(out, "}\n");
+    json_writer_end_line(&w);
     return status;
 }

@@ -3,6 +3,7 @@
 
 #include "broker/raft/raft.h"
 #include "log/format/meta_properties.h"
+#include "text/json_writer.h"
 
 #define EXPLAIN_ELSEWHERE 421 /* The console asks the next shard. */
 #define CONTACTS_MAX      (2 * QUORUM_VOTERS_MAX)
@@ -111,18 +112,12 @@ static struct view take_line(struct view *lines)
     return line;
 }
 
-static void put_sick_directories(struct out *out, const struct node *node, bool json)
+static void put_sick_directories(struct out *out, const struct node *node)
 {
-    struct view lines = raft_sick_directories(node->process->raft);
-    for (uint32_t i = 0; lines.size > 0; i++) {
-        if (json) {
-            if (i > 0) out_char(out, ',');
-            out_quoted(out, take_line(&lines));
-        } else {
-            out_text(out, "  ");
-            out_escaped(out, take_line(&lines));
-            out_char(out, '\n');
-        }
+    for (struct view lines = raft_sick_directories(node->process->raft); lines.size > 0;) {
+        out_text(out, "  ");
+        out_escaped(out, take_line(&lines));
+        out_char(out, '\n');
     }
 }
 
@@ -150,7 +145,7 @@ int explain_quorum_text(struct shard *shard, struct view rest, struct out *out)
     out_format(out, "  log end offset %lld, applied up to %lld, last record in epoch %d\n",
                (long long)status->log_end, (long long)status->applied, e.last_epoch);
     out_format(out, "  cluster %s, directory %s\n", e.node->process->cluster_id, e.directory_id);
-    put_sick_directories(out, e.node, false);
+    put_sick_directories(out, e.node);
     for (uint32_t i = 0; i < status->voter_count; i++)
         text_voter(out, &e, &e.voters[i]);
     for (uint32_t i = 0; i < e.contact_count; i++) {
@@ -165,21 +160,20 @@ int explain_quorum_text(struct shard *shard, struct view rest, struct out *out)
     return status->has_leader ? 200 : 503;
 }
 
-static void json_voter(struct out *out, const struct explained *e, const struct quorum_voter *voter)
+static void json_voter(struct json_writer *w,
+                       const struct explained *e,
+                       const struct quorum_voter *voter)
 {
     struct quorum_progress progress = progress_of(e, voter);
-    char directory_id[23];
-    log_uuid_print(voter->directory, directory_id);
-    out_format(out, "{\"id\":%d", voter->id);
-    if (!uuid_is_zero(voter->directory)) out_format(out, ",\"directoryId\":\"%s\"", directory_id);
-    if (voter->endpoint_count > 0) {
-        explain_json_text(out, "host", voter->endpoints[0].host);
-        out_format(out, ",\"port\":%u", voter->endpoints[0].port);
-    }
+    JSON_PUT(w, JSON_OBJECT(NULL), JSON_INT("id", voter->id));
+    if (!uuid_is_zero(voter->directory)) JSON_PUT(w, JSON_UUID("directoryId", voter->directory));
+    if (voter->endpoint_count > 0)
+        JSON_PUT(w, JSON_NULLABLE("host", voter->endpoints[0].host),
+                 JSON_UINT("port", voter->endpoints[0].port));
     if (progress.end >= 0)
-        out_format(out, ",\"logEndOffset\":%lld,\"fetchedAgoMs\":%lld", (long long)progress.end,
-                   (long long)(e->now_ms - progress.fetched_ms));
-    out_char(out, '}');
+        JSON_PUT(w, JSON_INT("logEndOffset", progress.end),
+                 JSON_INT("fetchedAgoMs", e->now_ms - progress.fetched_ms));
+    JSON_PUT(w, JSON_END);
 }
 
 int explain_quorum_json(struct shard *shard, struct view rest, struct out *out)
@@ -188,30 +182,31 @@ int explain_quorum_json(struct shard *shard, struct view rest, struct out *out)
     int code = gather(shard, rest, out, &e);
     if (code != 200) return code;
     const struct raft_status *status = &e.status;
-    out_format(out, "{\"node\":%d,\"role\":\"%s\",\"epoch\":%d,\"kraftVersion\":%d,\"leader\":%d,",
-               e.node->options.node_id, status->role, status->epoch, e.node->kraft_version,
-               status->has_leader ? status->leader_id : -1);
-    out_format(
-        out, "\"highWatermark\":%lld,\"logEndOffset\":%lld,\"appliedOffset\":%lld,\"voters\":[",
-        (long long)status->high_watermark, (long long)status->log_end, (long long)status->applied);
-    for (uint32_t i = 0; i < status->voter_count; i++) {
-        if (i > 0) out_char(out, ',');
-        json_voter(out, &e, &e.voters[i]);
-    }
-    out_text(out, "],\"unreachable\":[");
+    struct json_writer w = {.out = out};
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_INT("node", e.node->options.node_id),
+             JSON_TEXT("role", status->role), JSON_INT("epoch", status->epoch),
+             JSON_INT("kraftVersion", e.node->kraft_version),
+             JSON_INT("leader", status->has_leader ? status->leader_id : -1),
+             JSON_INT("highWatermark", status->high_watermark),
+             JSON_INT("logEndOffset", status->log_end), JSON_INT("appliedOffset", status->applied),
+             JSON_ARRAY("voters"));
+    for (uint32_t i = 0; i < status->voter_count; i++)
+        json_voter(&w, &e, &e.voters[i]);
+    JSON_PUT(&w, JSON_END, JSON_ARRAY("unreachable"));
     for (uint32_t i = 0; i < e.contact_count; i++) {
         const struct quorum_voter *voter = voter_at(&e, &e.contacts[i]);
-        out_format(out, "%s{\"id\":%d", i > 0 ? "," : "", voter != NULL ? voter->id : -1);
-        explain_json_text(out, "host", e.contacts[i].host);
-        out_format(out, ",\"port\":%u", e.contacts[i].port);
-        explain_json_text(out, "error", view_of_string(e.contacts[i].error));
-        out_format(out, ",\"agoMs\":%lld}", (long long)(e.now_ms - e.contacts[i].at_ms));
+        JSON_ELEMENT(&w, JSON_INT("id", voter != NULL ? voter->id : -1),
+                     JSON_NULLABLE("host", e.contacts[i].host),
+                     JSON_UINT("port", e.contacts[i].port), JSON_TEXT("error", e.contacts[i].error),
+                     JSON_INT("agoMs", e.now_ms - e.contacts[i].at_ms));
     }
-    out_text(out, "],\"sickDirectories\":[");
-    put_sick_directories(out, e.node, true);
-    out_format(out, "],\"lastEpoch\":%d,\"refusedLeader\":%d,\"directoryId\":\"%s\"", e.last_epoch,
-               e.refusal.leader_id, e.directory_id);
-    explain_json_text(out, "clusterId", view_of_string(e.node->process->cluster_id));
-    out_text(out, "}\n");
+    JSON_PUT(&w, JSON_END, JSON_ARRAY("sickDirectories"));
+    for (struct view lines = raft_sick_directories(e.node->process->raft); lines.size > 0;)
+        JSON_PUT(&w, JSON_STRING(NULL, take_line(&lines)));
+    JSON_PUT(&w, JSON_END, JSON_INT("lastEpoch", e.last_epoch),
+             JSON_INT("refusedLeader", e.refusal.leader_id),
+             JSON_TEXT("directoryId", e.directory_id),
+             JSON_TEXT("clusterId", e.node->process->cluster_id));
+    json_writer_end_line(&w);
     return status->has_leader ? 200 : 503;
 }

@@ -8,6 +8,7 @@
 #include "broker/produce/verification.h"
 #include "broker/transaction/transaction_coordinator.h"
 #include "log/partition/producers_query.h"
+#include "text/json_writer.h"
 
 struct open_transaction {
     struct log_producer producer;
@@ -49,15 +50,13 @@ void explain_transaction_text(struct out *out, struct replica *replica)
     out_format(out, ", open for %lld ms; see `dohle txn describe`\n", (long long)open.age_ms);
 }
 
-void explain_transaction_json(struct out *out, struct replica *replica)
+void explain_transaction_json(struct json_writer *w, struct replica *replica)
 {
     struct open_transaction open;
     if (!find(replica, &open)) return;
-    out_format(
-        out,
-        ",\"openTransaction\":{\"startOffset\":%lld,\"producerId\":%lld,\"producerEpoch\":%d,\"ageMs\":%lld",
-        (long long)open.producer.txn_offset_first, (long long)open.producer.producer_id,
-        open.producer.epoch, (long long)open.age_ms);
-    explain_json_text(out, "transactionalId", open.id);
-    out_char(out, '}');
+    JSON_PUT(w, JSON_OBJECT("openTransaction"),
+             JSON_INT("startOffset", open.producer.txn_offset_first),
+             JSON_INT("producerId", open.producer.producer_id),
+             JSON_INT("producerEpoch", open.producer.epoch), JSON_INT("ageMs", open.age_ms),
+             JSON_NULLABLE("transactionalId", open.id), JSON_END);
 }

@@ -11,6 +11,8 @@
 #include "gen/delete_acls_response.h"
 #include "gen/describe_acls_request.h"
 #include "gen/describe_acls_response.h"
+#include "text/json_writer.h"
+#include "text/table.h"
 
 #define API_VERSION 3
 
@@ -18,13 +20,6 @@ struct acls {
     struct access_control_entry_record items[CLI_WORDS_MAX * ACL_OPERATION_END];
     int32_t count;
 };
-
-static void put_cell(struct out *out, struct view text, size_t end)
-{
-    out_escaped(out, text);
-    out_column(out, end);
-    out_char(out, ' ');
-}
 
 /* `done`: "added", "removed", or NULL in a listing. */
 static void print(struct cli *cli, const struct access_control_entry_record *acl, const char *done)
@@ -34,24 +29,20 @@ static void print(struct cli *cli, const struct access_control_entry_record *acl
     const char *operation = acl_name(ACL_OPERATIONS, acl->operation);
     const char *type = acl_name(ACL_TYPES, acl->resource_type);
     if (cli_has(cli, "json")) {
-        out_text(out, "{\"principal\":");
-        out_quoted(out, acl->principal);
-        out_format(
-            out,
-            ",\"permission\":\"%s\",\"operation\":\"%s\",\"resourceType\":\"%s\",\"patternType\":\"%s\",\"resourceName\":",
-            permission, operation, type, acl_name(ACL_PATTERNS, acl->pattern_type));
-        out_quoted(out, acl->resource_name);
-        out_text(out, ",\"host\":");
-        out_quoted(out, acl->host);
-        if (done != NULL) out_format(out, ",\"done\":\"%s\"", done);
-        out_text(out, "}\n");
+        JSON_LINE(out, JSON_STRING("principal", acl->principal),
+                  JSON_TEXT("permission", permission), JSON_TEXT("operation", operation),
+                  JSON_TEXT("resourceType", type),
+                  JSON_TEXT("patternType", acl_name(ACL_PATTERNS, acl->pattern_type)),
+                  JSON_STRING("resourceName", acl->resource_name), JSON_STRING("host", acl->host),
+                  JSON_IF(done != NULL, JSON_TEXT("done", done)));
         return;
     }
+    const struct table_column columns[] = {TABLE_LEFT("", 0), TABLE_LEFT("", 6),
+                                           TABLE_LEFT("", done == NULL ? 31 : 0),
+                                           TABLE_LEFT("", done == NULL ? 48 : 0)};
     if (done != NULL) out_format(out, "%s ", done);
-    put_cell(out, view_of_string(permission), 5);
-    put_cell(out, acl->principal, done == NULL ? 30 : 0);
-    put_cell(out, view_of_string(operation), done == NULL ? 47 : 0);
-    out_format(out, "%s:", type);
+    TABLE_CELLS(out, columns, view_of_string(permission), acl->principal, view_of_string(operation),
+                TABLE_CELL("%s:", type));
     out_escaped(out, acl->resource_name);
     if (acl->pattern_type == ACL_PREFIXED) out_text(out, " (prefixed)");
     if (!view_is(acl->host, "*")) {

@@ -2,6 +2,7 @@
 #include "cli/admin/cluster_state.h"
 #include "cli/tasks/replication.h"
 #include "gen/describe_quorum_response.h"
+#include "text/json_writer.h"
 
 struct summary {
     const struct metadata_response *metadata;
@@ -57,21 +58,21 @@ static void as_text(struct talk *talk, const struct summary *summary)
 static void as_json(struct talk *talk, const struct summary *summary)
 {
     const struct metadata_response *metadata = summary->metadata;
-    struct out *out = &talk->cli->out;
-    out_text(out, "{\"cluster\":");
-    out_quoted(out, metadata->cluster_id.null ? VIEW_EMPTY : metadata->cluster_id);
-    out_format(out, ",\"controller\":%d,\"brokers\":[", summary->controller);
+    struct json_writer w = {.out = &talk->cli->out};
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_STRING("cluster", metadata->cluster_id),
+             JSON_INT("controller", summary->controller), JSON_ARRAY("brokers"));
     for (int32_t i = 0; i < metadata->brokers.count; i++) {
         const struct metadata_response_metadata_response_broker *broker =
             &metadata->brokers.items[i];
-        out_format(out, "%s{\"id\":%d,\"host\":", i == 0 ? "" : ",", broker->node_id);
-        out_quoted(out, broker->host);
-        out_format(out, ",\"port\":%d,\"leads\":%d}", broker->port,
-                   count_led(metadata, broker->node_id));
+        JSON_ELEMENT(&w, JSON_INT("id", broker->node_id), JSON_STRING("host", broker->host),
+                     JSON_INT("port", broker->port),
+                     JSON_INT("leads", count_led(metadata, broker->node_id)));
     }
-    out_format(out, "],\"topics\":%d,\"partitions\":%d,\"notInSync\":%d,\"withoutLeader\":%d}\n",
-               metadata->topics.count, summary->counts.partitions, summary->counts.under_replicated,
-               summary->counts.offline);
+    JSON_PUT(&w, JSON_END, JSON_INT("topics", metadata->topics.count),
+             JSON_INT("partitions", summary->counts.partitions),
+             JSON_INT("notInSync", summary->counts.under_replicated),
+             JSON_INT("withoutLeader", summary->counts.offline));
+    json_writer_end_line(&w);
 }
 
 /* With KRaft, Metadata names any broker as the controller; the quorum's leader is the real one.

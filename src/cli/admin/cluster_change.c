@@ -24,6 +24,7 @@
 #include "gen/update_features_request.h"
 #include "gen/update_features_response.h"
 #include "sys/clock.h"
+#include "text/json_writer.h"
 
 #define RETRY_US         200000
 #define OPERATION_DELETE 1 /* Of IncrementalAlterConfigs. */
@@ -279,20 +280,23 @@ static int list_features(struct change *change)
         return cli_fail(talk->cli, CLI_FAILED, "ApiVersions: %s",
                         dial_result_text(&talk->boot, result));
     bool json = cli_has(talk->cli, "json");
-    if (json) out_char(out, '{');
+    struct json_writer w = {.out = out};
+    if (json) JSON_PUT(&w, JSON_OBJECT(NULL));
     for (int32_t i = 0; i < versions.supported_features.count; i++) {
         const struct api_versions_response_supported_feature_key *feature =
             &versions.supported_features.items[i];
-        if (json && i > 0) out_char(out, ',');
-        if (json)
-            out_quoted(out, feature->name);
-        else
-            out_escaped(out, feature->name);
-        out_format(
-            out, json ? ":{\"level\":%d,\"min\":%d,\"max\":%d}" : "=%d (supported: %d to %d)\n",
-            finalized_level(&versions, feature->name), feature->min_version, feature->max_version);
+        int level = finalized_level(&versions, feature->name);
+        if (json) {
+            JSON_PUT(&w, JSON_KEY(feature->name), JSON_OBJECT(NULL), JSON_INT("level", level),
+                     JSON_INT("min", feature->min_version), JSON_INT("max", feature->max_version),
+                     JSON_END);
+            continue;
+        }
+        out_escaped(out, feature->name);
+        out_format(out, "=%d (supported: %d to %d)\n", level, feature->min_version,
+                   feature->max_version);
     }
-    if (json) out_text(out, "}\n");
+    if (json) json_writer_end_line(&w);
     return CLI_OK;
 }
 

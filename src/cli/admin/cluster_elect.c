@@ -14,6 +14,8 @@
 #include "gen/metadata_response.h"
 #include "gen/offset_for_leader_epoch_request.h"
 #include "gen/offset_for_leader_epoch_response.h"
+#include "text/json_writer.h"
+#include "text/table.h"
 
 enum { PREFERRED = 0, UNCLEAN = 1 };
 enum { DEBUGGING_REPLICA_ID = -2, LATEST = -1, LIST_OFFSETS_VERSION_MAX = 7 };
@@ -143,43 +145,36 @@ static bool examine_all(struct election *election)
 
 static void print_table(const struct election *election)
 {
+    static const struct table_column columns[] = {TABLE_LEFT("BROKER", 0),
+                                                  TABLE_LEFT("LAST EPOCH", 8),
+                                                  TABLE_LEFT("END OFFSET", 20), TABLE_LEFT("", 32)};
     struct out *out = &election->talk.cli->out;
-    out_text(out, "BROKER  LAST EPOCH  END OFFSET\n");
+    const char *chosen =
+        election->wanted >= 0 ? "chosen with --broker" : "the most complete available replica";
+    TABLE_HEADINGS(out, columns);
     for (int32_t i = 0; i < election->candidate_count; i++) {
-        const struct candidate *candidate = &election->candidates[i];
-        out_format(out, "%-8d", candidate->id);
-        if (candidate->known && candidate->position.last_epoch >= 0)
-            out_format(out, "%-12d", candidate->position.last_epoch);
-        else
-            out_format(out, "%-12s", "-");
-        if (candidate->known)
-            out_format(out, "%-12lld", (long long)candidate->position.end);
-        else
-            out_format(out, "%-12s", "-");
-        if (candidate == election->best)
-            out_text(out, election->wanted >= 0 ? "chosen with --broker"
-                                                : "the most complete available replica");
-        if (candidate->problem != NULL) out_text(out, candidate->problem);
-        out_trim(out);
-        out_char(out, '\n');
+        const struct candidate *one = &election->candidates[i];
+        bool has_epoch = one->known && one->position.last_epoch >= 0;
+        TABLE_ROW(out, columns, TABLE_CELL("%d", one->id),
+                  has_epoch ? TABLE_CELL("%d", one->position.last_epoch) : VIEW("-"),
+                  one->known ? TABLE_CELL("%lld", (long long)one->position.end) : VIEW("-"),
+                  view_of_string(one == election->best ? chosen : one->problem));
     }
 }
 
 static void print_json(const struct election *election)
 {
-    struct out *out = &election->talk.cli->out;
-    out_text(out, "{\"ok\":true");
-    if (election->best != NULL) out_format(out, ",\"leader\":%d", election->best->id);
+    struct json_writer w = {.out = &election->talk.cli->out};
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_BOOL("ok", true),
+             JSON_IF(election->best != NULL, JSON_INT("leader", election->best->id)),
+             JSON_IF(election->candidate_count > 0, JSON_ARRAY("replicas")));
     for (int32_t i = 0; i < election->candidate_count; i++) {
-        const struct candidate *candidate = &election->candidates[i];
-        out_format(out, "%s{\"broker\":%d,\"available\":%s", i == 0 ? ",\"replicas\":[" : ",",
-                   candidate->id, candidate->problem == NULL ? "true" : "false");
-        if (candidate->known)
-            out_format(out, ",\"lastEpoch\":%d,\"endOffset\":%lld", candidate->position.last_epoch,
-                       (long long)candidate->position.end);
-        out_char(out, '}');
+        const struct candidate *one = &election->candidates[i];
+        JSON_ELEMENT(&w, JSON_INT("broker", one->id), JSON_BOOL("available", one->problem == NULL),
+                     JSON_IF(one->known, JSON_INT("lastEpoch", one->position.last_epoch)),
+                     JSON_IF(one->known, JSON_INT("endOffset", one->position.end)));
     }
-    out_text(out, election->candidate_count > 0 ? "]}\n" : "}\n");
+    json_writer_end_line(&w);
 }
 
 /* ---- elections ------------------------------------------------------------------------------- */

@@ -10,6 +10,7 @@
 #include "gen/describe_configs_response.h"
 #include "gen/metadata_response.h"
 #include "sys/clock.h"
+#include "text/json_writer.h"
 
 #define PROBLEMS_SHOWN 50
 #define OBSERVE_MS     3000 /* An idle voter fetches twice a second. */
@@ -33,8 +34,7 @@ void cluster_health_problem(struct health *health, const char *format, ...)
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     if (health->json) {
-        if (health->problems > 1) out_char(out, ',');
-        out_quoted(out, view_of_string(text));
+        JSON_PUT(&health->writer, JSON_TEXT(NULL, text));
     } else {
         out_escaped(out, view_of_string(text));
         out_char(out, '\n');
@@ -192,15 +192,16 @@ static void report_topic(struct health *health,
 
 /* ---- the command ----------------------------------------------------------------------------- */
 
-static void put_summary(const struct health *health, struct out *out)
+static void put_summary(struct health *health, struct out *out)
 {
     int32_t brokers = health->talk.metadata->brokers.count;
     if (health->json) {
-        out_format(
-            out,
-            "],\"healthy\":%s,\"brokers\":%d,\"partitions\":%d,\"underReplicated\":%d,\"offline\":%d,\"underMinIsr\":%d}\n",
-            health->problems == 0 ? "true" : "false", brokers, health->partitions,
-            health->under_replicated, health->offline, health->under_min_isr);
+        JSON_PUT(&health->writer, JSON_END, JSON_BOOL("healthy", health->problems == 0),
+                 JSON_INT("brokers", brokers), JSON_INT("partitions", health->partitions),
+                 JSON_INT("underReplicated", health->under_replicated),
+                 JSON_INT("offline", health->offline),
+                 JSON_INT("underMinIsr", health->under_min_isr));
+        json_writer_end_line(&health->writer);
         return;
     }
     if (health->problems > PROBLEMS_SHOWN)
@@ -246,12 +247,12 @@ static void examine(struct health *health)
 /* It ends within --timeout, and by `latest_ms`. */
 static int check(struct cli *cli, int64_t latest_ms)
 {
-    struct health health = {.json = cli_has(cli, "json")};
+    struct health health = {.json = cli_has(cli, "json"), .writer.out = &cli->out};
     out_reset(&cli->out);
     health.replication.talk = &health.talk;
     int code = talk_open_bounded(cli, &health.talk, latest_ms);
     if (code == CLI_OK) {
-        if (health.json) out_text(&cli->out, "{\"problems\":[");
+        if (health.json) JSON_PUT(&health.writer, JSON_OBJECT(NULL), JSON_ARRAY("problems"));
         examine(&health);
         put_summary(&health, &cli->out);
     }

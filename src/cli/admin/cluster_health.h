@@ -8,12 +8,14 @@
 
 #include "cli/admin/cluster_state.h"
 #include "cli/tasks/replication.h"
+#include "text/json_writer.h"
 
 struct health_broker;
 
 struct health {
     struct talk talk;
     bool json;
+    struct json_writer writer; /* With `json`. */
     struct replication replication;
     int problems, partitions, offline, under_replicated, under_min_isr;
     struct health_broker *brokers; /* The registered ones. */

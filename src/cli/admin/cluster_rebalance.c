@@ -3,6 +3,8 @@
 #include "cli/admin/rebalance_run.h"
 #include "gen/describe_cluster_response.h"
 #include "gen/metadata_response.h"
+#include "text/json_writer.h"
+#include "text/table.h"
 
 #define MIB (1024LL * 1024)
 
@@ -129,20 +131,20 @@ static void put_ids(struct out *out, const int32_t *ids, int32_t count)
 /* The file format of kafka-reassign-partitions. */
 static void put_json(struct out *out, const struct rebalance_plan *plan)
 {
-    out_text(out, "{\"version\":1,\"partitions\":[");
+    struct json_writer w = {.out = out};
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_INT("version", 1), JSON_ARRAY("partitions"));
     for (int32_t i = 0; i < plan->partition_count; i++) {
         const struct rebalance_partition *p = &plan->partitions[i];
-        out_text(out, i > 0 ? ",{\"topic\":" : "{\"topic\":");
-        out_quoted(out, p->topic);
-        out_format(out, ",\"partition\":%d,\"replicas\":[", p->index);
-        put_ids(out, p->target, p->target_count);
-        out_text(out, "]}");
+        JSON_ELEMENT(&w, JSON_STRING("topic", p->topic), JSON_INT("partition", p->index),
+                     JSON_INTS("replicas", p->target, p->target_count));
     }
-    out_text(out, "]}\n");
+    json_writer_end_line(&w);
 }
 
 static void put_text(struct out *out, const struct rebalance_plan *plan)
 {
+    static const struct table_column columns[] = {
+        TABLE_LEFT("BROKER", 0), TABLE_LEFT("REPLICAS", 8), TABLE_LEFT("LEADERS", 18)};
     for (int32_t i = 0; i < plan->partition_count; i++) {
         const struct rebalance_partition *p = &plan->partitions[i];
         out_escaped(out, p->topic);
@@ -152,11 +154,12 @@ static void put_text(struct out *out, const struct rebalance_plan *plan)
         put_ids(out, p->target, p->target_count);
         out_char(out, '\n');
     }
-    out_format(out, "partitions to reassign: %d\n\nBROKER  REPLICAS  LEADERS\n",
-               plan->partition_count);
+    out_format(out, "partitions to reassign: %d\n\n", plan->partition_count);
+    TABLE_HEADINGS(out, columns);
     for (int32_t i = 0; i < plan->broker_count; i++)
-        out_format(out, "%-7d %-9d %d\n", plan->brokers[i].id, plan->brokers[i].replicas.total,
-                   plan->brokers[i].leaders.total);
+        TABLE_ROW(out, columns, TABLE_CELL("%d", plan->brokers[i].id),
+                  TABLE_CELL("%d", plan->brokers[i].replicas.total),
+                  TABLE_CELL("%d", plan->brokers[i].leaders.total));
 }
 
 static void warn_about_fenced(struct talk *talk)

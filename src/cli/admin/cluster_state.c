@@ -6,6 +6,7 @@
 #include "gen/describe_quorum_request.h"
 #include "gen/describe_quorum_response.h"
 #include "sys/clock.h"
+#include "text/json_writer.h"
 
 /* Milliseconds since 1970 as "1.2 s ago"; -1 is "never told". */
 static void put_age(struct out *out, int64_t wall_ms)
@@ -36,25 +37,17 @@ static void put_broker(struct talk *talk,
 
 static void put_brokers_json(struct talk *talk, const struct describe_cluster_response *answer)
 {
-    struct out *out = &talk->cli->out;
-    out_text(out, "{\"cluster\":");
-    out_quoted(out, answer->cluster_id);
-    out_text(out, ",\"brokers\":[");
+    struct json_writer w = {.out = &talk->cli->out};
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_STRING("cluster", answer->cluster_id),
+             JSON_ARRAY("brokers"));
     for (int32_t i = 0; i < answer->brokers.count; i++) {
         const struct describe_cluster_response_describe_cluster_broker *broker =
             &answer->brokers.items[i];
-        out_format(out, "%s{\"id\":%d,\"host\":", i == 0 ? "" : ",", broker->broker_id);
-        out_quoted(out, broker->host);
-        out_format(out, ",\"port\":%d,\"fenced\":%s,\"rack\":", broker->port,
-                   broker->is_fenced ? "true" : "false");
-        if (broker->rack.null) {
-            out_text(out, "null}");
-        } else {
-            out_quoted(out, broker->rack);
-            out_char(out, '}');
-        }
+        JSON_ELEMENT(&w, JSON_INT("id", broker->broker_id), JSON_STRING("host", broker->host),
+                     JSON_INT("port", broker->port), JSON_BOOL("fenced", broker->is_fenced),
+                     JSON_NULLABLE("rack", broker->rack));
     }
-    out_text(out, "]}\n");
+    json_writer_end_line(&w);
 }
 
 const struct describe_cluster_response *cluster_state_brokers(struct talk *talk)
@@ -113,17 +106,17 @@ static void put_replicas(struct talk *talk,
     }
 }
 
-static void put_replicas_json(struct talk *talk, const struct quorum_list *list)
+static void put_replicas_json(struct json_writer *w,
+                              const char *key,
+                              const struct quorum_list *list)
 {
-    struct out *out = &talk->cli->out;
-    out_format(out, ",\"%ss\":[", list->role);
+    JSON_PUT(w, JSON_ARRAY(key));
     for (int32_t i = 0; i < list->count; i++)
-        out_format(
-            out, "%s{\"id\":%d,\"logEndOffset\":%lld,\"lastFetchMs\":%lld,\"lastCaughtUpMs\":%lld}",
-            i == 0 ? "" : ",", list->items[i].replica_id, (long long)list->items[i].log_end_offset,
-            (long long)list->items[i].last_fetch_timestamp,
-            (long long)list->items[i].last_caught_up_timestamp);
-    out_char(out, ']');
+        JSON_ELEMENT(w, JSON_INT("id", list->items[i].replica_id),
+                     JSON_INT("logEndOffset", list->items[i].log_end_offset),
+                     JSON_INT("lastFetchMs", list->items[i].last_fetch_timestamp),
+                     JSON_INT("lastCaughtUpMs", list->items[i].last_caught_up_timestamp));
+    JSON_PUT(w, JSON_END);
 }
 
 static void put_quorum(struct talk *talk,
@@ -134,19 +127,20 @@ static void put_quorum(struct talk *talk,
         {"voter",    quorum->current_voters.items, quorum->current_voters.count},
         {"observer", quorum->observers.items,      quorum->observers.count     },
     };
-    bool json = cli_has(talk->cli, "json");
-    out_format(out,
-               json ? "{\"leader\":%d,\"epoch\":%d,\"highWatermark\":%lld"
-                    : "leader %d in epoch %d, high watermark %lld\n",
-               quorum->leader_id, quorum->leader_epoch, (long long)quorum->high_watermark);
-    for (size_t i = 0; i < ARRAY_SIZE(lists); i++) {
-        if (json) {
-            put_replicas_json(talk, &lists[i]);
-        } else {
-            put_replicas(talk, quorum, &lists[i]);
-        }
+    if (cli_has(talk->cli, "json")) {
+        struct json_writer w = {.out = out};
+        JSON_PUT(&w, JSON_OBJECT(NULL), JSON_INT("leader", quorum->leader_id),
+                 JSON_INT("epoch", quorum->leader_epoch),
+                 JSON_INT("highWatermark", quorum->high_watermark));
+        put_replicas_json(&w, "voters", &lists[0]);
+        put_replicas_json(&w, "observers", &lists[1]);
+        json_writer_end_line(&w);
+        return;
     }
-    if (json) out_text(out, "}\n");
+    out_format(out, "leader %d in epoch %d, high watermark %lld\n", quorum->leader_id,
+               quorum->leader_epoch, (long long)quorum->high_watermark);
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+        put_replicas(talk, quorum, &lists[i]);
 }
 
 static const struct describe_quorum_response_partition_data *ask_quorum(struct talk *talk,

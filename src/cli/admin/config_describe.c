@@ -1,5 +1,6 @@
 /* config_describe.c - `dohle config describe` and `dohle group alter`. */
 #include "cli/admin/config_options.h"
+#include "text/json_writer.h"
 
 #define SOURCE_COLUMN 64
 
@@ -7,16 +8,10 @@ static void put_entry(struct cli *cli, const configs_entry *entry)
 {
     struct out *out = &cli->out;
     if (cli_has(cli, "json")) {
-        out_text(out, "{\"name\":");
-        out_quoted(out, entry->name);
-        out_text(out, ",\"value\":");
-        if (entry->value.null)
-            out_text(out, "null");
-        else
-            out_quoted(out, entry->value);
-        out_format(out, ",\"source\":\"%s\",\"readOnly\":%s,\"sensitive\":%s}\n",
-                   configs_source_name(entry), entry->read_only ? "true" : "false",
-                   entry->is_sensitive ? "true" : "false");
+        JSON_LINE(out, JSON_STRING("name", entry->name), JSON_NULLABLE("value", entry->value),
+                  JSON_TEXT("source", configs_source_name(entry)),
+                  JSON_BOOL("readOnly", entry->read_only),
+                  JSON_BOOL("sensitive", entry->is_sensitive));
         return;
     }
     out_escaped(out, entry->name);

@@ -2,6 +2,8 @@
 #include "cli/tasks/group.h"
 #include "gen/delete_groups_request.h"
 #include "gen/delete_groups_response.h"
+#include "text/json_writer.h"
+#include "text/table.h"
 
 /* ---- list ------------------------------------------------------------------------------------ */
 
@@ -10,34 +12,18 @@ static void list_print(struct cli *cli,
                        const struct list_groups_response_listed_group *group,
                        int64_t lag)
 {
-    struct out *out = &cli->out;
-    if (cli_has(cli, "json")) {
-        out_text(out, "{\"group\":");
-        out_quoted(out, group->group_id);
-        out_text(out, ",\"type\":");
-        out_quoted(out, group->group_type);
-        out_text(out, ",\"protocolType\":");
-        out_quoted(out, group->protocol_type);
-        out_text(out, ",\"state\":");
-        out_quoted(out, group->group_state);
-        if (lag >= 0) out_format(out, ",\"totalLag\":%lld", (long long)lag);
-        out_text(out, "}\n");
-        return;
-    }
-    out_escaped(out, group->group_id);
-    out_column(out, 40);
-    out_char(out, ' ');
-    out_escaped(out, group->group_type);
-    out_column(out, 52);
-    out_escaped(out, group->group_state);
-    if (cli_has(cli, "lag")) {
-        out_column(out, 72);
-        if (lag < 0)
-            out_text(out, " lag unknown");
-        else
-            out_format(out, " lag %lld", (long long)lag);
-    }
-    out_char(out, '\n');
+    static const struct table_column columns[] = {TABLE_LEFT("", 0), TABLE_LEFT("", 41),
+                                                  TABLE_LEFT("", 52), TABLE_LEFT("", 73)};
+    struct view lag_cell = lag < 0 ? VIEW("lag unknown") : TABLE_CELL("lag %lld", (long long)lag);
+    if (cli_has(cli, "json"))
+        JSON_LINE(&cli->out, JSON_STRING("group", group->group_id),
+                  JSON_STRING("type", group->group_type),
+                  JSON_STRING("protocolType", group->protocol_type),
+                  JSON_STRING("state", group->group_state),
+                  JSON_IF(lag >= 0, JSON_INT("totalLag", lag)));
+    else
+        TABLE_ROW(&cli->out, columns, group->group_id, group->group_type, group->group_state,
+                  cli_has(cli, "lag") ? lag_cell : VIEW_EMPTY);
 }
 
 /* -1: an error was printed. */
@@ -102,9 +88,7 @@ static int delete_one(struct talk *talk, const char *name)
     if (answer->results.items[0].error_code != KAFKA_NONE)
         return talk_fail(talk, what, answer->results.items[0].error_code);
     if (cli_has(talk->cli, "json")) {
-        out_text(&talk->cli->out, "{\"group\":");
-        out_quoted(&talk->cli->out, names);
-        out_text(&talk->cli->out, ",\"done\":\"deleted\"}\n");
+        JSON_LINE(&talk->cli->out, JSON_STRING("group", names), JSON_TEXT("done", "deleted"));
     } else {
         out_text(&talk->cli->out, "deleted group ");
         out_literal(&talk->cli->out, names);

@@ -2,52 +2,60 @@
 #include "cli/tasks/group.h"
 #include "core/join.h"
 #include "gen/streams_group_describe_response.h"
+#include "text/json_writer.h"
 
 struct listing {
     struct out *out;
-    bool json, any;
+    bool any;
 };
 
 static void put_held(void *context, struct view topic, int32_t partition)
 {
     struct listing *listing = context;
-    if (listing->json) {
-        out_text(listing->out, listing->any ? ",{\"topic\":" : "{\"topic\":");
-        out_quoted(listing->out, topic);
-        out_format(listing->out, ",\"partition\":%d}", partition);
-    } else {
-        out_text(listing->out, listing->any ? " " : "  holds ");
-        out_escaped(listing->out, topic);
-        out_format(listing->out, "-%d", partition);
-    }
+    out_text(listing->out, listing->any ? " " : "  holds ");
+    out_escaped(listing->out, topic);
+    out_format(listing->out, "-%d", partition);
     listing->any = true;
 }
 
+static void json_held(void *w, struct view topic, int32_t partition)
+{
+    JSON_ELEMENT(w, JSON_STRING("topic", topic), JSON_INT("partition", partition));
+}
+
+/* `w` is NULL for text. */
 static void put_task_list(struct talk *talk,
-                          const char *role,
+                          struct json_writer *w,
+                          const char *name,
                           const struct streams_group_describe_response_task_ids *items,
                           int32_t count)
 {
     struct out *out = &talk->cli->out;
-    bool json = cli_has(talk->cli, "json"), first = true;
-    const char *separator = json ? "," : " ";
-    if (json || count > 0) out_format(out, json ? ",\"%sTasks\":[" : "  %s tasks ", role);
+    if (w != NULL) JSON_PUT(w, JSON_ARRAY(name));
+    if (w == NULL && count > 0) out_format(out, "  %s", name);
     for (int32_t i = 0; i < count; i++)
-        for (int32_t p = 0; p < items[i].partitions.count; p++, first = false) {
+        for (int32_t p = 0; p < items[i].partitions.count; p++) {
             struct view task = JOIN(&talk->arena, items[i].subtopology_id, VIEW("_"),
                                     join_number(&talk->arena, items[i].partitions.items[p]));
-            if (!first) out_text(out, separator);
-            (json ? out_quoted : out_escaped)(out, task);
+            if (w != NULL) {
+                JSON_PUT(w, JSON_STRING(NULL, task));
+            } else {
+                out_char(out, ' ');
+                out_escaped(out, task);
+            }
         }
-    if (json) out_char(out, ']');
+    if (w != NULL) JSON_PUT(w, JSON_END);
 }
 
 static void put_tasks(struct talk *talk,
+                      struct json_writer *w,
                       const struct streams_group_describe_response_assignment *of)
 {
     if (of == NULL) return;
-    put_task_list(talk, "active", of->active_tasks.items, of->active_tasks.count);
-    put_task_list(talk, "standby", of->standby_tasks.items, of->standby_tasks.count);
+    put_task_list(talk, w, w != NULL ? "activeTasks" : "active tasks", of->active_tasks.items,
+                  of->active_tasks.count);
+    put_task_list(talk, w, w != NULL ? "standbyTasks" : "standby tasks", of->standby_tasks.items,
+                  of->standby_tasks.count);
 }
 
 static void put_offset(struct out *out, const char *space, int64_t offset)
@@ -117,72 +125,41 @@ static void text(struct talk *talk, const char *group, const struct group_descri
         out_char(out, ' ');
         out_escaped(out, member->host);
         group_each_partition(talk, member, put_held, &listing);
-        put_tasks(talk, member->tasks);
+        put_tasks(talk, NULL, member->tasks);
         out_char(out, '\n');
     }
     text_offsets(talk, d);
 }
 
-static void json_view(struct out *out, const char *name, struct view value)
-{
-    out_format(out, "\"%s\":", name);
-    if (value.null)
-        out_text(out, "null");
-    else
-        out_quoted(out, value);
-}
-
-static void json_members(struct talk *talk, const struct group_description *d)
-{
-    struct out *out = &talk->cli->out;
-    for (uint32_t i = 0; i < d->count; i++) {
-        const struct group_member *member = &d->members[i];
-        struct listing listing = {.out = out, .json = true};
-        out_text(out, i > 0 ? ",{" : "{");
-        json_view(out, "member", member->id);
-        out_char(out, ',');
-        json_view(out, "instance", member->instance);
-        out_char(out, ',');
-        json_view(out, "client", member->client_id);
-        out_char(out, ',');
-        json_view(out, "host", member->host);
-        out_text(out, ",\"partitions\":[");
-        group_each_partition(talk, member, put_held, &listing);
-        out_char(out, ']');
-        put_tasks(talk, member->tasks);
-        out_char(out, '}');
-    }
-}
-
 static void json(struct talk *talk, const char *group, const struct group_description *d)
 {
-    struct out *out = &talk->cli->out;
-    out_char(out, '{');
-    json_view(out, "group", view_of_string(group));
-    out_char(out, ',');
-    json_view(out, "type", d->type);
-    out_char(out, ',');
-    json_view(out, "state", d->state);
-    out_char(out, ',');
-    json_view(out, "assignor", d->protocol);
-    if (d->epoch >= 0) out_format(out, ",\"epoch\":%d", d->epoch);
-    out_format(out, ",\"coordinator\":%d,\"members\":[", d->coordinator);
-    json_members(talk, d);
-    out_text(out, "],\"offsets\":[");
-    for (uint32_t i = 0; i < d->offsets.count; i++) {
-        const struct offset_row *offset = &d->offsets.items[i];
-        out_text(out, i > 0 ? ",{" : "{");
-        json_view(out, "topic", offset->topic);
-        out_format(out, ",\"partition\":%d,\"committed\":%lld", offset->partition,
-                   (long long)offset->committed);
-        if (offset->end >= 0) out_format(out, ",\"end\":%lld", (long long)offset->end);
-        if (offset->lag >= 0) out_format(out, ",\"lag\":%lld", (long long)offset->lag);
-        out_char(out, '}');
-    }
+    struct json_writer w = {.out = &talk->cli->out};
     struct group_lag total = group_total_lag(&d->offsets);
-    out_char(out, ']');
-    if (total.unknown == 0) out_format(out, ",\"totalLag\":%lld", (long long)total.records);
-    out_text(out, "}\n");
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_TEXT("group", group), JSON_NULLABLE("type", d->type),
+             JSON_NULLABLE("state", d->state), JSON_NULLABLE("assignor", d->protocol),
+             JSON_IF(d->epoch >= 0, JSON_INT("epoch", d->epoch)),
+             JSON_INT("coordinator", d->coordinator), JSON_ARRAY("members"));
+    for (uint32_t i = 0; i < d->count; i++) {
+        const struct group_member *member = &d->members[i];
+        JSON_PUT(&w, JSON_OBJECT(NULL), JSON_NULLABLE("member", member->id),
+                 JSON_NULLABLE("instance", member->instance),
+                 JSON_NULLABLE("client", member->client_id), JSON_NULLABLE("host", member->host),
+                 JSON_ARRAY("partitions"));
+        group_each_partition(talk, member, json_held, &w);
+        JSON_PUT(&w, JSON_END);
+        put_tasks(talk, &w, member->tasks);
+        JSON_PUT(&w, JSON_END);
+    }
+    JSON_PUT(&w, JSON_END, JSON_ARRAY("offsets"));
+    for (uint32_t i = 0; i < d->offsets.count; i++) {
+        const struct offset_row *row = &d->offsets.items[i];
+        JSON_ELEMENT(&w, JSON_NULLABLE("topic", row->topic), JSON_INT("partition", row->partition),
+                     JSON_INT("committed", row->committed),
+                     JSON_IF(row->end >= 0, JSON_INT("end", row->end)),
+                     JSON_IF(row->lag >= 0, JSON_INT("lag", row->lag)));
+    }
+    JSON_PUT(&w, JSON_END, JSON_IF(total.unknown == 0, JSON_INT("totalLag", total.records)));
+    json_writer_end_line(&w);
 }
 
 static bool describe(struct talk *talk, const char *group)

@@ -5,6 +5,8 @@
 #include "cli/timestamp.h"
 #include "core/config.h"
 #include "sys/clock.h"
+#include "text/json_writer.h"
+#include "text/table.h"
 
 #define PLAN_FILE_BYTES ((size_t)16 * 1024 * 1024)
 
@@ -163,18 +165,7 @@ static enum cli_exit choose(struct talk *talk,
 
 /* ---- reset ----------------------------------------------------------------------------------- */
 
-static void put_partition(struct cli *cli, const struct offset_row *row)
-{
-    if (cli_has(cli, "json")) {
-        out_text(&cli->out, "{\"topic\":");
-        out_quoted(&cli->out, row->topic);
-        out_format(&cli->out, ",\"partition\":%d", row->partition);
-    } else {
-        out_escaped(&cli->out, row->topic);
-        out_format(&cli->out, "-%d", row->partition);
-        out_column(&cli->out, 40);
-    }
-}
+static const struct table_column columns[] = {TABLE_LEFT("", 0), TABLE_LEFT("", 41)};
 
 static void put_reset(struct cli *cli, const struct offset_row *row, bool executed)
 {
@@ -184,13 +175,13 @@ static void put_reset(struct cli *cli, const struct offset_row *row, bool execut
         out_format(out, ",%d,%lld\n", row->partition, (long long)row->target);
         return;
     }
-    put_partition(cli, row);
     if (cli_has(cli, "json")) {
-        out_format(out, ",\"offset\":%lld,\"executed\":%s}\n", (long long)row->target,
-                   executed ? "true" : "false");
+        JSON_LINE(out, JSON_STRING("topic", row->topic), JSON_INT("partition", row->partition),
+                  JSON_INT("offset", row->target), JSON_BOOL("executed", executed));
         return;
     }
-    out_format(out, " %lld", (long long)row->target);
+    TABLE_CELLS(out, columns, TABLE_PARTITION(row->topic, row->partition),
+                TABLE_CELL("%lld", (long long)row->target));
     if (row->committed >= 0) out_format(out, " (was %lld)", (long long)row->committed);
     out_text(out, executed ? "\n" : " (dry run)\n");
 }
@@ -279,13 +270,14 @@ static void put_deleted(struct cli *cli, const struct offset_rows *rows, bool ex
 {
     for (const struct offset_row *row = rows->items; row < rows->items + rows->count; row++) {
         if (row->error != KAFKA_NONE) continue;
-        put_partition(cli, row);
         if (cli_has(cli, "json"))
-            out_format(&cli->out, ",\"committed\":%lld,\"executed\":%s}\n",
-                       (long long)row->committed, executed ? "true" : "false");
+            JSON_LINE(&cli->out, JSON_STRING("topic", row->topic),
+                      JSON_INT("partition", row->partition), JSON_INT("committed", row->committed),
+                      JSON_BOOL("executed", executed));
         else
-            out_format(&cli->out, " %s offset %lld\n", executed ? "deleted" : "would delete",
-                       (long long)row->committed);
+            TABLE_ROW(&cli->out, columns, TABLE_PARTITION(row->topic, row->partition),
+                      TABLE_CELL("%s offset %lld", executed ? "deleted" : "would delete",
+                                 (long long)row->committed));
     }
 }
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cli/tasks/quotas.h"
+#include "text/json_writer.h"
 
 #define EXACT_INTEGER_MAX 9007199254740992.0
 
@@ -48,22 +49,17 @@ static void put_number(struct out *out, double value)
 
 static void put_entry_json(struct out *out, const quotas_entry *entry)
 {
-    out_text(out, "{\"entity\":{");
-    for (int32_t i = 0; i < entry->entity.count; i++) {
-        out_text(out, i > 0 ? "," : "");
-        out_quoted(out, entry->entity.items[i].entity_type);
-        out_text(out, entry->entity.items[i].entity_name.null ? ":null" : ":");
-        if (!entry->entity.items[i].entity_name.null)
-            out_quoted(out, entry->entity.items[i].entity_name);
-    }
-    out_text(out, "},\"quotas\":{");
+    struct json_writer w = {.out = out};
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_OBJECT("entity"));
+    for (int32_t i = 0; i < entry->entity.count; i++)
+        JSON_PUT(&w, JSON_KEY(entry->entity.items[i].entity_type),
+                 JSON_NULLABLE(NULL, entry->entity.items[i].entity_name));
+    JSON_PUT(&w, JSON_END, JSON_OBJECT("quotas"));
     for (int32_t i = 0; i < entry->values.count; i++) {
-        out_text(out, i > 0 ? "," : "");
-        out_quoted(out, entry->values.items[i].key);
-        out_char(out, ':');
+        JSON_PUT(&w, JSON_KEY(entry->values.items[i].key), JSON_RAW(NULL, VIEW_EMPTY));
         put_number(out, entry->values.items[i].value);
     }
-    out_text(out, "}}\n");
+    json_writer_end_line(&w);
 }
 
 static void put_entry_text(struct out *out, const quotas_entry *entry)
@@ -124,12 +120,16 @@ static int alter(struct talk *talk, void *context)
     if ((options->count == 0 && !remove_all(talk, options)) ||
         !quotas_alter(talk, options->entity, options->changes, options->count))
         return CLI_FAILED;
-    bool json = cli_has(cli, "json");
     for (int32_t i = 0; i < options->count; i++) {
         const char *done = options->changes[i].remove ? "deleted" : "set";
-        out_format(&cli->out, json ? "{\"done\":\"%s\",\"quota\":" : "%s ", done);
-        (json ? out_quoted : out_escaped)(&cli->out, options->changes[i].key);
-        out_text(&cli->out, json ? "}\n" : "\n");
+        if (cli_has(cli, "json")) {
+            JSON_LINE(&cli->out, JSON_TEXT("done", done),
+                      JSON_STRING("quota", options->changes[i].key));
+            continue;
+        }
+        out_format(&cli->out, "%s ", done);
+        out_escaped(&cli->out, options->changes[i].key);
+        out_char(&cli->out, '\n');
     }
     return CLI_OK;
 }

@@ -6,6 +6,7 @@
 #include "gen/create_topics_response.h"
 #include "gen/delete_topics_request.h"
 #include "gen/delete_topics_response.h"
+#include "text/json_writer.h"
 
 /* In later versions a controller mutation quota fails the request instead of delaying it. */
 #define CREATE_TOPICS_VERSION     5
@@ -37,9 +38,7 @@ static bool report(struct talk *talk,
         if (error == KAFKA_REQUEST_TIMED_OUT && message.size == 0)
             cli_hint(talk->cli, "the change may still be applied; see `dohle cluster quorum`");
     } else if (cli_has(talk->cli, "json")) {
-        out_text(out, "{\"topic\":");
-        out_quoted(out, name);
-        out_format(out, ",\"done\":\"%s\"}\n", done);
+        JSON_LINE(out, JSON_STRING("topic", name), JSON_TEXT("done", done));
     } else {
         out_format(out, "%s %s\n", done, what);
     }

@@ -2,6 +2,8 @@
 #include "cli/client/offsets.h"
 #include "cli/timestamp.h"
 #include "sys/clock.h"
+#include "text/json_writer.h"
+#include "text/table.h"
 
 struct deletion {
     long long offset; /* -1: see `time_ms`. */
@@ -31,25 +33,20 @@ static void print_rows(struct cli *cli,
                        const int64_t *starts,
                        bool executed)
 {
-    struct out *out = &cli->out;
+    static const struct table_column columns[] = {TABLE_LEFT("", 0), TABLE_LEFT("", 41)};
     for (uint32_t i = 0; i < rows->count; i++) {
         const struct offset_row *row = &rows->items[i];
-        long long first = executed ? row->start : row->target, was = starts[i];
+        long long first = executed ? row->start : row->target, count = first - starts[i];
         if (row->error != KAFKA_NONE) continue;
-        if (cli_has(cli, "json")) {
-            out_text(out, "{\"topic\":");
-            out_quoted(out, row->topic);
-            out_format(out,
-                       ",\"partition\":%d,\"firstOffset\":%lld,\"deleted\":%lld,\"executed\":%s}\n",
-                       row->partition, first, first - was, executed ? "true" : "false");
-            continue;
-        }
-        out_escaped(out, row->topic);
-        out_format(out, "-%d", row->partition);
-        out_column(out, 40);
-        out_format(out, " %s %lld offset%s; first offset %lld\n",
-                   executed ? "deleted" : "would delete", first - was, first - was == 1 ? "" : "s",
-                   first);
+        if (cli_has(cli, "json"))
+            JSON_LINE(&cli->out, JSON_STRING("topic", row->topic),
+                      JSON_INT("partition", row->partition), JSON_INT("firstOffset", first),
+                      JSON_INT("deleted", count), JSON_BOOL("executed", executed));
+        else
+            TABLE_ROW(&cli->out, columns, TABLE_PARTITION(row->topic, row->partition),
+                      TABLE_CELL("%s %lld offset%s; first offset %lld",
+                                 executed ? "deleted" : "would delete", count,
+                                 count == 1 ? "" : "s", first));
     }
 }
 

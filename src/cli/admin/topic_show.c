@@ -6,6 +6,8 @@
 #include "cli/tasks/configs.h"
 #include "cli/tasks/replication.h"
 #include "cli/tasks/topic_usage.h"
+#include "text/json_writer.h"
+#include "text/table.h"
 
 static int32_t replica_count(const topic_metadata *topic)
 {
@@ -20,24 +22,23 @@ static bool is_listed(struct cli *cli, const topic_metadata *topic)
            memcmp(topic->name.data, "__", 2) != 0;
 }
 
-static void list_one(struct replication *replication, const topic_metadata *topic, size_t width)
+static void list_one(struct replication *replication,
+                     const topic_metadata *topic,
+                     const struct table_column (*columns)[3])
 {
     struct cli *cli = replication->talk->cli;
     struct out *out = &cli->out;
     struct replication_counts counts = {0};
     replication_count(replication, topic, &counts);
     if (cli_has(cli, "json")) {
-        out_text(out, "{\"topic\":");
-        out_quoted(out, topic->name);
-        out_format(out, ",\"partitions\":%d,\"replicas\":%d,\"underReplicated\":%d",
-                   counts.partitions, replica_count(topic), counts.under_replicated);
-        if (counts.offline > 0) out_format(out, ",\"offline\":%d", counts.offline);
-        out_text(out, "}\n");
+        JSON_LINE(out, JSON_STRING("topic", topic->name), JSON_INT("partitions", counts.partitions),
+                  JSON_INT("replicas", replica_count(topic)),
+                  JSON_INT("underReplicated", counts.under_replicated),
+                  JSON_IF(counts.offline > 0, JSON_INT("offline", counts.offline)));
         return;
     }
-    out_escaped(out, topic->name);
-    out_column(out, width + 2);
-    out_format(out, "%10d  %8d", counts.partitions, replica_count(topic));
+    TABLE_CELLS(out, *columns, topic->name, TABLE_CELL("%d", counts.partitions),
+                TABLE_CELL("%d", replica_count(topic)));
     if (counts.under_replicated > 0)
         out_format(out, "  %d under-replicated", counts.under_replicated);
     if (counts.offline > 0) out_format(out, "  %d offline", counts.offline);
@@ -56,13 +57,12 @@ static int list_all(struct talk *talk, void *unused)
         count++;
         width = MAX(width, topics[i].name.size);
     }
-    if (!cli_has(cli, "json") && count > 0) {
-        out_text(&cli->out, "topic");
-        out_column(&cli->out, width + 2);
-        out_text(&cli->out, "partitions  replicas\n");
-    }
+    const struct table_column columns[] = {TABLE_LEFT("topic", 0),
+                                           TABLE_RIGHT("partitions", width + 12),
+                                           TABLE_RIGHT("replicas", width + 22)};
+    if (!cli_has(cli, "json") && count > 0) TABLE_HEADINGS(&cli->out, columns);
     for (int32_t i = 0; i < total; i++)
-        if (is_listed(cli, &topics[i])) list_one(&replication, &topics[i], width);
+        if (is_listed(cli, &topics[i])) list_one(&replication, &topics[i], &columns);
     if (count == 0 && !cli_has(cli, "json"))
         (void)fputs("no topics; create one with `dohle topic create NAME`\n", cli->errors);
     return CLI_OK;
@@ -75,25 +75,34 @@ static int run_list(struct cli *cli)
 
 /* ---- describe -------------------------------------------------------------------------------- */
 
-static void put_ids(struct out *out, const int32_t *ids, int count)
+static const struct table_column partition_columns[] = {TABLE_RIGHT("", 11), TABLE_RIGHT("", 19),
+                                                        TABLE_LEFT("", 21),  TABLE_LEFT("", 31),
+                                                        TABLE_RIGHT("", 53), TABLE_RIGHT("", 67)};
+
+static const struct table_column tier_columns[] = {
+    TABLE_RIGHT("partition", 11),          TABLE_RIGHT("local size", 23),
+    TABLE_RIGHT("remote size", 36),        TABLE_RIGHT("copy lag", 48),
+    TABLE_RIGHT("first local offset", 68), TABLE_RIGHT("last remote offset", 88),
+    TABLE_RIGHT("not copied", 100)};
+
+/* "1,2,3" or "-", in `text`. */
+static struct view ids_cell(struct out *text, const int32_t *ids, int count)
 {
     for (int i = 0; i < count; i++)
-        out_format(out, "%s%d", i == 0 ? "" : ",", ids[i]);
+        out_format(text, "%s%d", i == 0 ? "" : ",", ids[i]);
+    return count > 0 ? out_so_far(text) : VIEW("-");
 }
 
-static void partition_json(struct out *out,
-                           const partition_metadata *partition,
+static void partition_json(struct json_writer *w,
+                           const partition_metadata *p,
                            const struct offset_row *row)
 {
-    out_format(out, "{\"partition\":%d,\"leader\":%d,\"replicas\":[", partition->partition_index,
-               partition->leader_id);
-    put_ids(out, partition->replica_nodes.items, partition->replica_nodes.count);
-    out_text(out, "],\"isr\":[");
-    put_ids(out, partition->isr_nodes.items, partition->isr_nodes.count);
-    out_format(out, "],\"firstOffset\":%" PRId64 ",\"nextOffset\":%" PRId64, row->start, row->end);
-    if (row->error != KAFKA_NONE)
-        out_format(out, ",\"error\":\"%s\"", kafka_error_name(row->error));
-    out_char(out, '}');
+    JSON_ELEMENT(
+        w, JSON_INT("partition", p->partition_index), JSON_INT("leader", p->leader_id),
+        JSON_INTS("replicas", p->replica_nodes.items, p->replica_nodes.count),
+        JSON_INTS("isr", p->isr_nodes.items, p->isr_nodes.count),
+        JSON_INT("firstOffset", row->start), JSON_INT("nextOffset", row->end),
+        JSON_IF(row->error != KAFKA_NONE, JSON_TEXT("error", kafka_error_name(row->error))));
 }
 
 static void partition_text(struct out *out,
@@ -101,18 +110,14 @@ static void partition_text(struct out *out,
                            const struct offset_row *row,
                            enum replication_state state)
 {
-    out_format(out, "%11d  ", partition->partition_index);
-    if (partition->leader_id < 0)
-        out_format(out, "%6s  ", "none");
-    else
-        out_format(out, "%6d  ", partition->leader_id);
-    put_ids(out, partition->replica_nodes.items, partition->replica_nodes.count);
-    out_text(out, partition->replica_nodes.count > 0 ? " " : "- ");
-    out_column(out, 31);
-    put_ids(out, partition->isr_nodes.items, partition->isr_nodes.count);
-    out_text(out, partition->isr_nodes.count > 0 ? " " : "- ");
-    out_column(out, 41);
-    out_format(out, "%12" PRId64 "  %12" PRId64, row->start, row->end);
+    struct out replicas = {.mem = out->mem}, isr = {.mem = out->mem};
+    TABLE_CELLS(out, partition_columns, TABLE_CELL("%d", partition->partition_index),
+                partition->leader_id < 0 ? VIEW("none") : TABLE_CELL("%d", partition->leader_id),
+                ids_cell(&replicas, partition->replica_nodes.items, partition->replica_nodes.count),
+                ids_cell(&isr, partition->isr_nodes.items, partition->isr_nodes.count),
+                TABLE_CELL("%" PRId64, row->start), TABLE_CELL("%" PRId64, row->end));
+    out_free(&replicas);
+    out_free(&isr);
     if (state == REPLICATION_OFFLINE) {
         out_text(out, "  offline: no leader");
     } else if (row->error == KAFKA_KAFKA_STORAGE_ERROR) {
@@ -128,25 +133,22 @@ static void partition_text(struct out *out,
 /* Returns the retained offsets. */
 static uint64_t describe_partitions(struct replication *replication,
                                     const topic_metadata *topic,
-                                    const struct offset_rows *rows)
+                                    const struct offset_rows *rows,
+                                    struct json_writer *w)
 {
     struct cli *cli = replication->talk->cli;
     uint64_t retained = 0;
-    bool first = true;
     for (int32_t i = 0; i < topic->partitions.count; i++) {
         const partition_metadata *partition = &topic->partitions.items[i];
         const struct offset_row *row =
             offsets_row_of(rows, topic->name, partition->partition_index);
         if (row == NULL) continue; /* Added a moment ago. */
         if (row->error == KAFKA_NONE) retained += (uint64_t)MAX(row->end - row->start, 0);
-        if (cli_has(cli, "json")) {
-            out_text(&cli->out, first ? "" : ",");
-            partition_json(&cli->out, partition, row);
-        } else {
+        if (cli_has(cli, "json"))
+            partition_json(w, partition, row);
+        else
             partition_text(&cli->out, partition, row,
                            replication_state(replication, topic, partition));
-        }
-        first = false;
     }
     return retained;
 }
@@ -156,35 +158,26 @@ static int64_t uncopied_offsets(const struct offset_row *row)
     return MAX(row->end - MAX(row->last_tiered + 1, row->local_start), 0);
 }
 
-static void problem_json(struct out *out, const char *name, struct view problem)
-{
-    if (problem.size == 0) return;
-    out_format(out, ",\"%s\":", name);
-    out_quoted(out, problem);
-}
-
-static void tiered_json(struct out *out,
+static void tiered_json(struct json_writer *w,
                         const struct offset_row *row,
                         const struct topic_partition_size *size)
 {
-    out_format(out, "{\"partition\":%d", row->partition);
+    struct view copy = size->remote.copy_problem, deletion = size->remote.delete_problem;
+    JSON_PUT(w, JSON_OBJECT(NULL), JSON_INT("partition", row->partition));
     if (row->error != KAFKA_NONE)
-        out_format(out, ",\"error\":\"%s\"", kafka_error_name(row->error));
+        JSON_PUT(w, JSON_TEXT("error", kafka_error_name(row->error)));
     else
-        out_format(out,
-                   ",\"firstLocalOffset\":%" PRId64 ",\"lastRemoteOffset\":%" PRId64
-                   ",\"uncopiedOffsets\":%" PRId64,
-                   row->local_start, row->last_tiered, uncopied_offsets(row));
-    if (size->tiered) {
-        out_format(out, ",\"localBytes\":%" PRId64, size->leader_bytes);
-        if (size->remote.loaded)
-            out_format(out, ",\"remoteBytes\":%" PRIu64 ",\"copyLagBytes\":%" PRIu64,
-                       size->remote.remote_bytes, size->remote.lag_bytes);
-        out_format(out, ",\"failing\":%s", size->remote.failing ? "true" : "false");
-        problem_json(out, "copyProblem", size->remote.copy_problem);
-        problem_json(out, "deleteProblem", size->remote.delete_problem);
-    }
-    out_char(out, '}');
+        JSON_PUT(w, JSON_INT("firstLocalOffset", row->local_start),
+                 JSON_INT("lastRemoteOffset", row->last_tiered),
+                 JSON_INT("uncopiedOffsets", uncopied_offsets(row)));
+    if (size->tiered)
+        JSON_PUT(w, JSON_INT("localBytes", size->leader_bytes),
+                 JSON_IF(size->remote.loaded, JSON_UINT("remoteBytes", size->remote.remote_bytes)),
+                 JSON_IF(size->remote.loaded, JSON_UINT("copyLagBytes", size->remote.lag_bytes)),
+                 JSON_BOOL("failing", size->remote.failing),
+                 JSON_IF(copy.size > 0, JSON_STRING("copyProblem", copy)),
+                 JSON_IF(deletion.size > 0, JSON_STRING("deleteProblem", deletion)));
+    JSON_PUT(w, JSON_END);
 }
 
 static void problem_text(struct out *out, const char *lead, struct view problem)
@@ -201,23 +194,26 @@ static void tiered_text(struct out *out,
 {
     char local[CLIENT_NUMBER_BYTES], remote[CLIENT_NUMBER_BYTES], lag[CLIENT_NUMBER_BYTES];
     bool loaded = size->tiered && size->remote.loaded;
-    out_format(out, "%11d  %10s  %11s  %10s  ", row->partition,
-               size->leader_bytes < 0 ? "-"
-                                      : client_bytes_text((uint64_t)size->leader_bytes, local),
-               loaded ? client_bytes_text(size->remote.remote_bytes, remote) : "-",
-               loaded ? client_bytes_text(size->remote.lag_bytes, lag) : "-");
+    struct view cells[] = {
+        TABLE_CELL("%d", row->partition),
+        view_of_string(
+            size->leader_bytes < 0 ? "-" : client_bytes_text((uint64_t)size->leader_bytes, local)),
+        view_of_string(loaded ? client_bytes_text(size->remote.remote_bytes, remote) : "-"),
+        view_of_string(loaded ? client_bytes_text(size->remote.lag_bytes, lag) : "-"),
+        TABLE_CELL("%" PRId64, row->local_start),
+        TABLE_CELL("%" PRId64, row->last_tiered),
+        TABLE_CELL("%" PRId64, uncopied_offsets(row))};
+    table_cells(out, tier_columns, cells, ARRAY_SIZE(cells) - (row->error != KAFKA_NONE ? 3 : 0));
     if (row->error != KAFKA_NONE)
-        out_format(out, "offsets unavailable: %s\n", kafka_error_name(row->error));
-    else
-        out_format(out, "%18" PRId64 "  %18" PRId64 "  %10" PRId64 "\n", row->local_start,
-                   row->last_tiered, uncopied_offsets(row));
+        out_format(out, "  offsets unavailable: %s", kafka_error_name(row->error));
+    out_char(out, '\n');
     if (!size->tiered) return;
     problem_text(out, "copying is held up", size->remote.copy_problem);
     problem_text(out, "deletion is failing", size->remote.delete_problem);
 }
 
 /* False: out of memory, or some offsets are unavailable. */
-static bool describe_tiers(struct talk *talk, const char *topic)
+static bool describe_tiers(struct talk *talk, const char *topic, struct json_writer *w)
 {
     struct out *out = &talk->cli->out;
     struct offset_rows rows = {0};
@@ -229,46 +225,47 @@ static bool describe_tiers(struct talk *talk, const char *topic)
         return false;
     struct topic_usage usage = {.topic = talk_topic(talk, topic)};
     if (usage.topic == NULL || !topic_usage_leader_sizes(talk, &usage)) return false;
-    out_text(out, json ? ",\"tieredStorage\":["
-                       : "  tiered storage:\n"
-                         "  partition  local size  remote size    copy lag"
-                         "  first local offset  last remote offset  not copied\n");
+    if (json) {
+        JSON_PUT(w, JSON_ARRAY("tieredStorage"));
+    } else {
+        out_text(out, "  tiered storage:\n");
+        TABLE_HEADINGS(out, tier_columns);
+    }
     for (uint32_t i = 0; i < rows.count; i++) {
         const struct offset_row *row = &rows.items[i];
         struct topic_partition_size size = {.leader_bytes = -1};
         if (row->partition >= 0 && row->partition < usage.topic->partitions.count)
             size = usage.sizes[row->partition];
-        if (json && i > 0) out_char(out, ',');
-        (json ? tiered_json : tiered_text)(out, row, &size);
+        if (json)
+            tiered_json(w, row, &size);
+        else
+            tiered_text(out, row, &size);
         complete = complete && row->error == KAFKA_NONE;
         reported = reported && size.tiered;
     }
     if (json)
-        out_char(out, ']');
+        JSON_PUT(w, JSON_END);
     else if (!reported)
         out_text(out, "  sizes and problems need a Dohle leader and Describe on the cluster\n");
     return complete;
 }
 
 /* Reading a topic does not need the permission for its configs, so a denial is no failure. */
-static bool describe_overrides(struct talk *talk, const char *topic)
+static bool describe_overrides(struct talk *talk, const char *topic, struct json_writer *w)
 {
     struct out *out = &talk->cli->out;
     struct configs_resource resource = {CONFIGS_TOPIC, topic};
     struct configs configs;
     bool json = cli_has(talk->cli, "json"), first = true, tiered = false;
     bool described = configs_describe(talk, resource, &configs);
-    if (json) out_text(out, ",\"settings\":{");
+    if (json) JSON_PUT(w, JSON_OBJECT("settings"));
     for (const configs_entry *entry = configs.items;
          described && entry < configs.items + configs.count; entry++) {
         if (!configs_is_override(resource, entry)) continue;
         struct view value = entry->value.null ? VIEW_EMPTY : entry->value;
         tiered |= view_is(entry->name, "remote.storage.enable") && view_is(value, "true");
         if (json) {
-            out_text(out, first ? "" : ",");
-            out_quoted(out, entry->name);
-            out_char(out, ':');
-            out_quoted(out, value);
+            JSON_PUT(w, JSON_KEY(entry->name), JSON_STRING(NULL, value));
         } else {
             out_text(out, first ? "  config overrides:\n  " : "  ");
             out_escaped(out, entry->name);
@@ -278,8 +275,8 @@ static bool describe_overrides(struct talk *talk, const char *topic)
         }
         first = false;
     }
-    if (json) out_char(out, '}');
-    return tiered ? describe_tiers(talk, topic) : described || configs.denied;
+    if (json) JSON_PUT(w, JSON_END);
+    return tiered ? describe_tiers(talk, topic, w) : described || configs.denied;
 }
 
 static bool describe(struct replication *replication,
@@ -290,26 +287,26 @@ static bool describe(struct replication *replication,
     struct out *out = &talk->cli->out;
     const topic_metadata *topic = talk_topic(talk, name);
     bool json = cli_has(talk->cli, "json");
+    struct json_writer w = {.out = out};
     char number[CLIENT_NUMBER_BYTES];
     if (topic == NULL) return false;
     if (json) {
-        out_text(out, "{\"topic\":");
-        out_quoted(out, topic->name);
-        out_text(out, ",\"partitions\":[");
+        JSON_PUT(&w, JSON_OBJECT(NULL), JSON_STRING("topic", topic->name),
+                 JSON_ARRAY("partitions"));
     } else {
         out_format(out, "%s: %d partition%s, %d replica%s\n", name, topic->partitions.count,
                    topic->partitions.count == 1 ? "" : "s", replica_count(topic),
                    replica_count(topic) == 1 ? "" : "s");
         out_text(out, "  partition  leader  replicas  in sync    first offset   next offset\n");
     }
-    uint64_t retained = describe_partitions(replication, topic, rows);
+    uint64_t retained = describe_partitions(replication, topic, rows, &w);
     if (json)
-        out_format(out, "],\"offsets\":%" PRIu64, retained);
+        JSON_PUT(&w, JSON_END, JSON_UINT("offsets", retained));
     else
         out_format(out, "  retained offsets (next - first): %s\n",
                    client_count_text(retained, number));
-    bool complete = describe_overrides(talk, name);
-    if (json) out_text(out, "}\n");
+    bool complete = describe_overrides(talk, name, &w);
+    if (json) json_writer_end_line(&w);
     return complete;
 }
 

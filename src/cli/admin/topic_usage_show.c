@@ -1,6 +1,7 @@
 /* topic_usage_show.c - `dohle topic usage`: the size of topics and the groups that read them. */
 #include "cli/client/progress.h"
 #include "cli/tasks/topic_usage.h"
+#include "text/json_writer.h"
 
 static struct topic_partition_size add_up(const struct topic_usage *usage)
 {
@@ -19,33 +20,21 @@ static struct topic_partition_size add_up(const struct topic_usage *usage)
 static void put_json(struct out *out, const struct topic_usage *usage, bool complete)
 {
     struct topic_partition_size sum = add_up(usage);
-    out_text(out, "{\"topic\":");
-    out_quoted(out, usage->topic->name);
-    out_format(out, ",\"complete\":%s,\"bytes\":%lld,\"bytesWithReplicas\":%lld,\"partitions\":[",
-               complete ? "true" : "false", (long long)sum.leader_bytes,
-               (long long)sum.total_bytes);
+    struct json_writer w = {.out = out};
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_STRING("topic", usage->topic->name),
+             JSON_BOOL("complete", complete), JSON_INT("bytes", sum.leader_bytes),
+             JSON_INT("bytesWithReplicas", sum.total_bytes), JSON_ARRAY("partitions"));
     for (int32_t i = 0; usage->sizes != NULL && i < usage->topic->partitions.count; i++)
-        out_format(out, "%s{\"partition\":%d,\"bytes\":%lld,\"bytesWithReplicas\":%lld}",
-                   i > 0 ? "," : "", i, (long long)usage->sizes[i].leader_bytes,
-                   (long long)usage->sizes[i].total_bytes);
-    out_char(out, ']');
-    if (sum.remote.loaded)
-        out_format(out, ",\"remoteBytes\":%llu", (unsigned long long)sum.remote.remote_bytes);
-    out_text(out, ",\"groups\":[");
-    for (const struct topic_consumer *group = usage->consumers; group != NULL;
-         group = group->next) {
-        out_text(out, group == usage->consumers ? "{\"group\":" : ",{\"group\":");
-        out_quoted(out, group->group);
-        out_text(out, ",\"type\":");
-        out_quoted(out, group->type);
-        out_text(out, ",\"state\":");
-        out_quoted(out, group->state);
-        out_format(out, ",\"members\":%u", group->members);
-        if (group->lag.unknown == 0)
-            out_format(out, ",\"lag\":%lld", (long long)group->lag.records);
-        out_char(out, '}');
-    }
-    out_text(out, "]}\n");
+        JSON_ELEMENT(&w, JSON_INT("partition", i), JSON_INT("bytes", usage->sizes[i].leader_bytes),
+                     JSON_INT("bytesWithReplicas", usage->sizes[i].total_bytes));
+    JSON_PUT(&w, JSON_END,
+             JSON_IF(sum.remote.loaded, JSON_UINT("remoteBytes", sum.remote.remote_bytes)),
+             JSON_ARRAY("groups"));
+    for (const struct topic_consumer *group = usage->consumers; group != NULL; group = group->next)
+        JSON_ELEMENT(&w, JSON_STRING("group", group->group), JSON_STRING("type", group->type),
+                     JSON_STRING("state", group->state), JSON_UINT("members", group->members),
+                     JSON_IF(group->lag.unknown == 0, JSON_INT("lag", group->lag.records)));
+    json_writer_end_line(&w);
 }
 
 static void put_text(struct out *out, const struct topic_usage *usage, bool complete)

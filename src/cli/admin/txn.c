@@ -16,6 +16,8 @@
 #include "gen/write_txn_markers_request.h"
 #include "gen/write_txn_markers_response.h"
 #include "sys/clock.h"
+#include "text/json_writer.h"
+#include "text/table.h"
 
 #define KEY_TYPE_TRANSACTION 1
 
@@ -40,15 +42,6 @@ static int run_connected(struct cli *cli,
     if (code == CLI_OK && !run(&talk, argument)) code = CLI_FAILED;
     talk_close(&talk);
     return code;
-}
-
-static void json_begin(struct out *out, struct view id, struct view state, int64_t producer_id)
-{
-    out_text(out, "{\"transactionalId\":");
-    out_quoted(out, id);
-    out_text(out, ",\"state\":");
-    out_quoted(out, state);
-    out_format(out, ",\"producerId\":%lld", (long long)producer_id);
 }
 
 /* ---- list ------------------------------------------------------------------------------------ */
@@ -102,6 +95,8 @@ static listed_transaction *list_all(struct talk *talk,
 
 static bool list(struct talk *talk, void *producer_id)
 {
+    static const struct table_column columns[] = {TABLE_LEFT("", 0), TABLE_LEFT("", 41),
+                                                  TABLE_LEFT("", 57)};
     struct out *out = &talk->cli->out;
     bool json = cli_has(talk->cli, "json");
     bool complete = talk_coordinators_online(talk, "__transaction_state", "transactions");
@@ -110,17 +105,13 @@ static bool list(struct talk *talk, void *producer_id)
                                              *(long long *)producer_id, &count, &complete);
     if (all == NULL) return false;
     for (size_t i = 0; i < count; i++) {
-        if (json) {
-            json_begin(out, all[i].transactional_id, all[i].transaction_state, all[i].producer_id);
-            out_text(out, "}\n");
-            continue;
-        }
-        out_escaped(out, all[i].transactional_id);
-        out_column(out, 40);
-        out_char(out, ' ');
-        out_escaped(out, all[i].transaction_state);
-        out_column(out, 56);
-        out_format(out, " producer %lld\n", (long long)all[i].producer_id);
+        if (json)
+            JSON_LINE(out, JSON_STRING("transactionalId", all[i].transactional_id),
+                      JSON_STRING("state", all[i].transaction_state),
+                      JSON_INT("producerId", all[i].producer_id));
+        else
+            TABLE_ROW(out, columns, all[i].transactional_id, all[i].transaction_state,
+                      TABLE_CELL("producer %lld", (long long)all[i].producer_id));
     }
     if (complete && count == 0 && !json) (void)fputs("no transactional ids\n", talk->cli->errors);
     return complete;
@@ -172,21 +163,17 @@ static const described_transaction *describe_one(struct talk *talk,
 
 static void describe_json(struct out *out, const described_transaction *in, int32_t coordinator)
 {
-    const char *separator = "";
-    json_begin(out, in->transactional_id, in->transaction_state, in->producer_id);
-    out_format(
-        out,
-        ",\"producerEpoch\":%d,\"coordinator\":%d,\"timeoutMs\":%d,\"startTimeMs\":%lld,\"partitions\":[",
-        in->producer_epoch, coordinator, in->transaction_timeout_ms,
-        (long long)in->transaction_start_time_ms);
-    for (int32_t t = 0; t < in->topics.count; t++) {
-        for (int32_t p = 0; p < in->topics.items[t].partitions.count; p++, separator = ",") {
-            out_format(out, "%s{\"topic\":", separator);
-            out_quoted(out, in->topics.items[t].topic);
-            out_format(out, ",\"partition\":%d}", in->topics.items[t].partitions.items[p]);
-        }
-    }
-    out_text(out, "]}\n");
+    struct json_writer w = {.out = out};
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_STRING("transactionalId", in->transactional_id),
+             JSON_STRING("state", in->transaction_state), JSON_INT("producerId", in->producer_id),
+             JSON_INT("producerEpoch", in->producer_epoch), JSON_INT("coordinator", coordinator),
+             JSON_INT("timeoutMs", in->transaction_timeout_ms),
+             JSON_INT("startTimeMs", in->transaction_start_time_ms), JSON_ARRAY("partitions"));
+    for (int32_t t = 0; t < in->topics.count; t++)
+        for (int32_t p = 0; p < in->topics.items[t].partitions.count; p++)
+            JSON_ELEMENT(&w, JSON_STRING("topic", in->topics.items[t].topic),
+                         JSON_INT("partition", in->topics.items[t].partitions.items[p]));
+    json_writer_end_line(&w);
 }
 
 static void describe_text(struct out *out, const described_transaction *in, int32_t coordinator)
@@ -230,10 +217,10 @@ static int run_describe(struct cli *cli)
 
 static void print_aborted(struct cli *cli, int64_t producer_id)
 {
-    out_format(&cli->out,
-               cli_has(cli, "json") ? "{\"producerId\":%lld,\"done\":\"aborted\"}\n"
-                                    : "aborted the transaction of producer %lld\n",
-               (long long)producer_id);
+    if (cli_has(cli, "json"))
+        JSON_LINE(&cli->out, JSON_INT("producerId", producer_id), JSON_TEXT("done", "aborted"));
+    else
+        out_format(&cli->out, "aborted the transaction of producer %lld\n", (long long)producer_id);
 }
 
 static int16_t init_error(const void *response)

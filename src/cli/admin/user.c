@@ -9,6 +9,8 @@
 #include "gen/describe_user_scram_credentials_response.h"
 #include "security/sasl/crypto.h"
 #include "security/sasl/text.h"
+#include "text/json_writer.h"
+#include "text/table.h"
 
 #define PASSWORD_MAX_BYTES 4096u
 
@@ -39,10 +41,8 @@ static void print_change(struct cli *cli,
 {
     struct out *out = &cli->out;
     if (cli_has(cli, "json")) {
-        out_text(out, "{\"user\":");
-        out_quoted(out, user);
-        out_format(out, ",\"mechanism\":\"%s\",\"done\":\"%s\"}\n", sasl_mechanism_name(mechanism),
-                   verb);
+        JSON_LINE(out, JSON_STRING("user", user),
+                  JSON_TEXT("mechanism", sasl_mechanism_name(mechanism)), JSON_TEXT("done", verb));
     } else {
         out_format(out, "%s the %s credential of ", verb, sasl_mechanism_name(mechanism));
         out_literal(out, user);
@@ -173,6 +173,7 @@ static int run_delete(struct cli *cli)
 
 static void print_user(struct cli *cli, const user_result *user)
 {
+    static const struct table_column columns[] = {TABLE_LEFT("", 0), TABLE_LEFT("", 31)};
     struct out *out = &cli->out;
     for (int32_t i = 0; i < user->credential_infos.count; i++) {
         int8_t id = user->credential_infos.items[i].mechanism;
@@ -180,15 +181,12 @@ static void print_user(struct cli *cli, const user_result *user)
         const char *mechanism = id == SASL_SCRAM_SHA_256 || id == SASL_SCRAM_SHA_512
                                     ? sasl_mechanism_name((enum sasl_mechanism)id)
                                     : "UNKNOWN";
-        if (cli_has(cli, "json")) {
-            out_text(out, "{\"user\":");
-            out_quoted(out, user->user);
-            out_format(out, ",\"mechanism\":\"%s\",\"iterations\":%d}\n", mechanism, iterations);
-        } else {
-            out_escaped(out, user->user);
-            out_column(out, 30);
-            out_format(out, " %s  %d iterations\n", mechanism, iterations);
-        }
+        if (cli_has(cli, "json"))
+            JSON_LINE(out, JSON_STRING("user", user->user), JSON_TEXT("mechanism", mechanism),
+                      JSON_INT("iterations", iterations));
+        else
+            TABLE_ROW(out, columns, user->user,
+                      TABLE_CELL("%s  %d iterations", mechanism, iterations));
     }
 }
 

@@ -23,6 +23,7 @@
 #include "gen/sasl_handshake_request.h"
 #include "gen/sasl_handshake_response.h"
 #include "security/sasl/sasl.h"
+#include "text/json_writer.h"
 
 #define METADATA_KEY       3
 #define SASL_HANDSHAKE_KEY 17
@@ -420,38 +421,26 @@ static void print_end(struct doctor *doctor)
     }
 }
 
-static void json_step(struct out *out, const struct doctor_step *step)
-{
-    static const char *const states[] = {"ok", "warn", "fail"};
-    out_format(out, "{\"hop\":\"%s\",\"state\":\"%s\",\"text\":", step->hop, states[step->state]);
-    out_quoted(out, view_of_string(step->text));
-    out_format(out, ",\"ms\":%.2f}", step->ms);
-}
-
 static void json_end(struct doctor *doctor)
 {
-    struct out *out = &doctor->cli->out;
+    static const char *const states[] = {"ok", "warn", "fail"};
+    struct json_writer w = {.out = &doctor->cli->out};
     const struct doctor_diagnosis *found = &doctor->diagnosis;
 
-    out_text(out, "{\"target\":");
-    out_quoted(out, view_of_string(doctor->target_text));
-    out_format(out, ",\"ok\":%s,\"steps\":[", any_failed(doctor) ? "false" : "true");
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_STRING("target", view_of_string(doctor->target_text)),
+             JSON_BOOL("ok", !any_failed(doctor)), JSON_ARRAY("steps"));
     for (uint32_t i = 0; i < doctor->step_count; i++) {
-        if (i > 0) out_char(out, ',');
-        json_step(out, &doctor->steps[i]);
+        const struct doctor_step *step = &doctor->steps[i];
+        JSON_ELEMENT(&w, JSON_TEXT("hop", step->hop), JSON_TEXT("state", states[step->state]),
+                     JSON_TEXT("text", step->text), JSON_FIXED("ms", step->ms, 2));
     }
-    out_char(out, ']');
     if (found->cause != NULL) {
-        out_format(out, ",\"hop\":\"%s\",\"kind\":\"%s\",\"cause\":", found->hop, found->kind);
-        out_quoted(out, view_of_string(found->cause));
-        out_text(out, ",\"changes\":[");
-        for (uint32_t i = 0; i < found->change_count; i++) {
-            if (i > 0) out_char(out, ',');
-            out_quoted(out, view_of_string(found->changes[i]));
-        }
-        out_char(out, ']');
+        JSON_PUT(&w, JSON_END, JSON_TEXT("hop", found->hop), JSON_TEXT("kind", found->kind),
+                 JSON_TEXT("cause", found->cause), JSON_ARRAY("changes"));
+        for (uint32_t i = 0; i < found->change_count; i++)
+            JSON_PUT(&w, JSON_TEXT(NULL, found->changes[i]));
     }
-    out_text(out, "}\n");
+    json_writer_end_line(&w);
 }
 
 /* Of the store if there is a `session`, else of the broker. */

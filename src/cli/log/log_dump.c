@@ -1,5 +1,6 @@
 /* log_dump.c - `dohle log dump`: what is in the files of a log, and what is wrong with them. */
 #include "cli/log/log_dump.h"
+#include "text/json_writer.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -70,8 +71,8 @@ void dump_summary(struct dump *dump)
 {
     struct out *out = dump->out;
     if (dump->json) {
-        out_format(out, "{\"type\":\"summary\",\"partitions\":%u,\"files\":%u,\"problems\":%u}\n",
-                   dump->partitions, dump->files, dump->problems);
+        JSON_LINE(out, JSON_TEXT("type", "summary"), JSON_UINT("partitions", dump->partitions),
+                  JSON_UINT("files", dump->files), JSON_UINT("problems", dump->problems));
         return;
     }
     if (dump->partitions > 0)

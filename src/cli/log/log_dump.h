@@ -8,6 +8,7 @@
 
 #include "cli/cli.h"
 #include "record/batch.h"
+#include "text/json_writer.h"
 
 /* The whole run. */
 struct dump {
@@ -15,8 +16,9 @@ struct dump {
     struct out *out; /* cli->out */
     struct compress_work work;
     bool json;
-    bool batches_only; /* No records. */
-    bool quiet;        /* Only problems: --verify and `log check`. */
+    struct json_writer line; /* With `json`: the line being printed. */
+    bool batches_only;       /* No records. */
+    bool quiet;              /* Only problems: --verify and `log check`. */
     int64_t offset_min, offset_max;
     uint32_t value_limit; /* Bytes of a key or value that are shown as text; 0: all. */
     uint32_t partitions;  /* Of `log check`. */

@@ -1,5 +1,6 @@
 /* log_dump_line.c - lines of named values as text or JSON; mapped files. See log_dump.h. */
 #include "cli/log/log_dump.h"
+#include "text/json_writer.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -111,7 +112,8 @@ void dump_line(struct dump *dump, const char *type, const char *mark)
     dump->first = true;
     if (silent(dump)) return;
     if (dump->json) {
-        out_format(dump->out, "{\"type\":\"%s\"", type);
+        dump->line = (struct json_writer){.out = dump->out};
+        JSON_PUT(&dump->line, JSON_OBJECT(NULL), JSON_TEXT("type", type));
     } else if (mark[0] != '\0') {
         out_text(dump->out, mark);
         dump->first = false;
@@ -122,7 +124,7 @@ void dump_name(struct dump *dump, const char *name)
 {
     if (silent(dump)) return;
     if (dump->json) {
-        out_format(dump->out, ",\"%s\":", name);
+        JSON_PUT(&dump->line, JSON_RAW(name, VIEW_EMPTY));
         return;
     }
     out_format(dump->out, "%s%s: ", dump->first ? "" : " ", name);
@@ -156,17 +158,13 @@ void dump_bool(struct dump *dump, const char *name, bool value)
 void dump_bytes(struct dump *dump, const char *name, struct view value)
 {
     if (silent(dump)) return;
-    if (dump->json && !value.null && !out_is_utf8(value)) {
-        out_format(dump->out, ",\"%sBase64\":\"", name);
-        out_base64(dump->out, value);
-        out_char(dump->out, '"');
+    if (dump->json) {
+        json_writer_bytes(&dump->line, name, value);
         return;
     }
     dump_name(dump, name);
     if (value.null) {
         out_text(dump->out, "null");
-    } else if (dump->json) {
-        out_quoted(dump->out, value);
     } else {
         bool cut = dump->value_limit > 0 && value.size > dump->value_limit;
         out_literal(dump->out, cut ? view_of(value.data, dump->value_limit) : value);
@@ -177,7 +175,7 @@ void dump_bytes(struct dump *dump, const char *name, struct view value)
 void dump_end(struct dump *dump)
 {
     if (silent(dump)) return;
-    if (dump->json) out_char(dump->out, '}');
+    if (dump->json) json_writer_end(&dump->line);
     out_char(dump->out, '\n');
 }
 

@@ -11,6 +11,7 @@
 #include "record/control.h"
 #include "serde/internal_topics.h"
 #include "text/json.h"
+#include "text/json_writer.h"
 
 /* "name: Message v1 {...}", or the bytes if they are not such. */
 static void print_message(struct dump *dump,
@@ -24,14 +25,15 @@ static void print_message(struct dump *dump,
         dump_bytes(dump, name, body);
         return;
     }
-    dump_name(dump, name);
-    if (dump->json)
-        out_format(dump->out, "{\"message\":\"%s\",\"version\":%d,\"data\":", message->name,
-                   version);
-    else
+    if (dump->json) {
+        JSON_PUT(&dump->line, JSON_OBJECT(name), JSON_TEXT("message", message->name),
+                 JSON_INT("version", version), JSON_RAW("data", VIEW_EMPTY));
+    } else {
+        dump_name(dump, name);
         out_format(dump->out, "%s v%d ", message->name, version);
+    }
     struct json_written written = json_write(dump->out, form, body);
-    if (dump->json) out_char(dump->out, '}');
+    if (dump->json) JSON_PUT(&dump->line, JSON_END);
     if (written.damaged)
         dump_text(dump, "damage", "the message is truncated or corrupt");
     else if (written.size_bytes < body.size)

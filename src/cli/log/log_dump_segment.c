@@ -3,6 +3,7 @@
 #include "cli/log/log_dump.h"
 #include "record/control.h"
 #include "record/legacy.h"
+#include "text/json_writer.h"
 
 #include <stdlib.h>
 
@@ -74,26 +75,27 @@ static void print_headers(struct dump *dump, const struct record *record)
 {
     struct record_header header;
     uint32_t at = 0;
-    bool first = true;
-    dump_name(dump, "headers");
     if (dump->quiet) return;
-    out_char(dump->out, '[');
-    while (record_header_next(record, &at, &header)) {
-        if (!first) out_char(dump->out, ',');
-        first = false;
-        if (dump->json) {
-            out_text(dump->out, "{\"key\":");
-            out_quoted(dump->out, header.key);
-            dump_bytes(dump, "value", header.value);
-            out_char(dump->out, '}');
-        } else {
-            out_escaped(dump->out, header.key);
-            out_char(dump->out, '=');
-            if (header.value.null)
-                out_text(dump->out, "null");
-            else
-                out_literal(dump->out, header.value);
+    if (dump->json) {
+        JSON_PUT(&dump->line, JSON_ARRAY("headers"));
+        while (record_header_next(record, &at, &header)) {
+            JSON_PUT(&dump->line, JSON_OBJECT(NULL), JSON_STRING("key", header.key));
+            json_writer_bytes(&dump->line, "value", header.value);
+            JSON_PUT(&dump->line, JSON_END);
         }
+        JSON_PUT(&dump->line, JSON_END);
+        return;
+    }
+    dump_name(dump, "headers");
+    out_char(dump->out, '[');
+    for (bool first = true; record_header_next(record, &at, &header); first = false) {
+        if (!first) out_char(dump->out, ',');
+        out_escaped(dump->out, header.key);
+        out_char(dump->out, '=');
+        if (header.value.null)
+            out_text(dump->out, "null");
+        else
+            out_literal(dump->out, header.value);
     }
     out_char(dump->out, ']');
 }

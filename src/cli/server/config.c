@@ -3,6 +3,7 @@
 #include "core/config.h"
 #include "cli/cli.h"
 #include "text/nearest.h"
+#include "text/table.h"
 
 #include <float.h>
 
@@ -31,17 +32,14 @@ static bool wanted(const struct cli *cli, const struct config_def *def)
     return cli->word_count == 0 || strstr(def->name, cli->words[0]) != NULL;
 }
 
+static const struct table_column columns[] = {TABLE_LEFT("NAME", 0), TABLE_LEFT("TYPE", 52),
+                                              TABLE_LEFT("USED", 61), TABLE_LEFT("DEFAULT", 68)};
+
 static void put_row(struct out *out, const struct config_def *def)
 {
-    out_text(out, def->name);
-    out_char(out, ' ');
-    out_column(out, 52);
-    out_format(out, "%s ", type_names[def->type]);
-    out_column(out, 61);
-    out_format(out, "%s ", honoured_names[def->honoured]);
-    out_column(out, 68);
-    out_text(out, def->default_text == NULL ? "-" : def->default_text);
-    out_char(out, '\n');
+    TABLE_ROW(out, columns, view_of_string(def->name), view_of_string(type_names[def->type]),
+              view_of_string(honoured_names[def->honoured]),
+              view_of_string(def->default_text == NULL ? "-" : def->default_text));
 }
 
 static int run_list(struct cli *cli)
@@ -50,9 +48,7 @@ static int run_list(struct cli *cli)
     int scope = scope_text == NULL ? CONFIG_BROKER : scope_of(scope_text);
     uint32_t count, shown = 0;
     const struct config_def *defs = config_all((enum config_scope)scope, &count);
-    out_text(&cli->out, "NAME");
-    out_column(&cli->out, 52);
-    out_text(&cli->out, "TYPE     USED   DEFAULT\n");
+    TABLE_HEADINGS(&cli->out, columns);
     for (uint32_t i = 0; i < count; i++) {
         if (!wanted(cli, &defs[i])) continue;
         put_row(&cli->out, &defs[i]);

@@ -30,6 +30,7 @@
 #include "console/web/web.h"
 #include "io/posix/posix.h"
 #include "sys/memory.h"
+#include "text/json_writer.h"
 
 /* ---- signals --------------------------------------------------------------------------------- */
 
@@ -310,43 +311,30 @@ void start_put_ready_lines(struct cli *cli)
         out_format(&cli->out, "%s\n", text);
 }
 
-static void put_ends(struct out *out, const struct start_test *test)
-{
-    out_text(out, ",\"ends\":[\"SIGTERM\"");
-    if (test->watches_input) out_text(out, ",\"end of standard input\"");
-    if (test->parent_fd >= 0) out_format(out, ",\"end of process %d\"", test->parent);
-    out_text(out, "]");
-}
-
-void start_test_finish_ready(struct cli *cli,
+void start_test_finish_ready(struct json_writer *w,
                              const struct start_test *test,
                              const struct settings *settings,
                              int64_t exec_us)
 {
-    struct out *out = &cli->out;
-    out_text(out, ",\"control\":");
-    out_quoted(out, view_of_string(test->control_path));
-    out_text(out, ",\"data\":");
-    out_quoted(out, view_of_string(settings->log_dirs[0]));
-    out_text(out, ",\"data_removed_at_exit\":true,\"durability\":");
-    out_quoted(out, view_is(settings_value(settings, "dohle.ack.durability"), "replicated")
-                        ? VIEW("page cache")
-                        : VIEW("sync"));
-    out_text(out, ",\"topics\":{");
-    for (uint32_t i = 0; i < test->topic_count; i++) {
-        const struct start_topic *topic = &test->topics[i];
-        if (i > 0) out_char(out, ',');
-        out_quoted(out, view_of(topic->name, topic->name_size));
-        out_format(out, ":%d", topic->partitions);
-    }
-    out_char(out, '}');
-    put_ends(out, test);
-    out_format(out, ",\"ms\":%.1f}\n", ready_ms(exec_us));
+    bool cached = view_is(settings_value(settings, "dohle.ack.durability"), "replicated");
+    char parent[32];
+    (void)snprintf(parent, sizeof(parent), "end of process %d", test->parent);
+    JSON_PUT(w, JSON_STRING("control", view_of_string(test->control_path)),
+             JSON_TEXT("data", settings->log_dirs[0]), JSON_BOOL("data_removed_at_exit", true),
+             JSON_TEXT("durability", cached ? "page cache" : "sync"), JSON_OBJECT("topics"));
+    for (uint32_t i = 0; i < test->topic_count; i++)
+        JSON_PUT(w, JSON_KEY(view_of(test->topics[i].name, test->topics[i].name_size)),
+                 JSON_INT(NULL, test->topics[i].partitions));
+    JSON_PUT(w, JSON_END, JSON_ARRAY("ends"), JSON_TEXT(NULL, "SIGTERM"),
+             JSON_IF(test->watches_input, JSON_TEXT(NULL, "end of standard input")),
+             JSON_IF(test->parent_fd >= 0, JSON_TEXT(NULL, parent)), JSON_END,
+             JSON_FIXED("ms", ready_ms(exec_us), 1));
+    json_writer_end_line(w);
 }
 
 static enum cli_exit put_ready_json(struct start *start)
 {
-    struct out *out = &start->cli->out;
+    struct json_writer w = {.out = &start->cli->out};
     struct io_address address;
     node_address(start->node, &address);
     char bootstrap[sizeof(address.host) + 8];
@@ -358,12 +346,12 @@ static enum cli_exit put_ready_json(struct start *start)
     if (start->secure != NULL &&
         start_secure_write(start->cli, start->secure, start->test.directory, bootstrap) != CLI_OK)
         return CLI_FAILED;
-    out_format(out, "{\"ready\":true,\"bootstrap\":\"%s\",\"port\":%u,\"pid\":%d,\"node\":%d",
-               bootstrap, address.port, (int)getpid(), start->settings.node_id);
-    out_text(out, ",\"cluster\":");
-    out_quoted(out, view_of_string(start->node->cluster_id));
-    if (start->secure != NULL) start_secure_put_ready(start->secure, out);
-    start_test_finish_ready(start->cli, &start->test, &start->settings, start->exec_us);
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_BOOL("ready", true), JSON_TEXT("bootstrap", bootstrap),
+             JSON_UINT("port", address.port), JSON_INT("pid", getpid()),
+             JSON_INT("node", start->settings.node_id),
+             JSON_TEXT("cluster", start->node->cluster_id));
+    if (start->secure != NULL) start_secure_put_ready(start->secure, &w);
+    start_test_finish_ready(&w, &start->test, &start->settings, start->exec_us);
     return CLI_OK;
 }
 

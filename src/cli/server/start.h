@@ -6,6 +6,7 @@
 #include "cli/cli.h"
 #include "cli/server/start_directory.h"
 #include "cli/server/start_ports.h"
+#include "text/json_writer.h"
 
 /* With TLS, SASL or ACLs: removes the permissions of other users from all files that the process
  * creates, and warns if they can enter an existing metadata log. Call it before any thread starts.
@@ -76,7 +77,8 @@ MUST_USE bool start_test_created(const struct create_topics_response *response,
                                  const struct say *say_to);
 
 /* End the JSON ready line with the fields that a node and a cluster share. */
-void start_test_finish_ready(struct cli *cli,
+struct json_writer;
+void start_test_finish_ready(struct json_writer *w,
                              const struct start_test *test,
                              const struct settings *settings,
                              int64_t exec_us);

@@ -13,6 +13,7 @@
 
 #include "cli/server/control/control.h"
 #include "sys/clock.h"
+#include "text/json_writer.h"
 
 #define RETRY_MS            5
 #define MEMBER_SETTINGS_MAX 24
@@ -371,7 +372,7 @@ static bool prepare(struct start_cluster *cluster)
 
 static enum cli_exit put_ready(const struct start_cluster *cluster)
 {
-    struct out *out = &cluster->cli->out;
+    struct json_writer w = {.out = &cluster->cli->out};
     char bootstrap[START_NODES_MAX * 20] = "";
     for (int i = 0; i < cluster->count; i++)
         (void)snprintf(bootstrap + strlen(bootstrap), sizeof(bootstrap) - strlen(bootstrap),
@@ -380,25 +381,20 @@ static enum cli_exit put_ready(const struct start_cluster *cluster)
         start_secure_write(cluster->cli, cluster->secure, cluster->test->directory, bootstrap) !=
             CLI_OK)
         return CLI_FAILED;
-    out_format(out, "{\"ready\":true,\"bootstrap\":\"%s", bootstrap);
-    out_format(out, "\",\"pid\":%d,\"cluster\":\"%s\",\"nodes\":[", (int)getpid(), cluster->id);
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_BOOL("ready", true), JSON_TEXT("bootstrap", bootstrap),
+             JSON_INT("pid", getpid()), JSON_TEXT("cluster", cluster->id), JSON_ARRAY("nodes"));
     for (int i = 0; i < cluster->count; i++) {
         const struct start_member *member = &cluster->members[i];
-        out_format(out, "%s{\"node\":%d,\"port\":%u,\"controller_port\":%u,\"pid\":%d,\"data\":",
-                   i > 0 ? "," : "", member->id, member->ports[0], member->ports[1],
-                   (int)member->pid);
-        out_quoted(out, view_of_string(member->directory));
         char text[32];
         struct view http = http_address(cluster, member, text);
-        if (http.size > 0) {
-            out_text(out, ",\"http\":");
-            out_quoted(out, http);
-        }
-        out_char(out, '}');
+        JSON_ELEMENT(&w, JSON_INT("node", member->id), JSON_UINT("port", member->ports[0]),
+                     JSON_UINT("controller_port", member->ports[1]), JSON_INT("pid", member->pid),
+                     JSON_TEXT("data", member->directory),
+                     JSON_IF(http.size > 0, JSON_STRING("http", http)));
     }
-    out_char(out, ']');
-    if (cluster->secure != NULL) start_secure_put_ready(cluster->secure, out);
-    start_test_finish_ready(cluster->cli, cluster->test, cluster->settings, cluster->exec_us);
+    JSON_PUT(&w, JSON_END);
+    if (cluster->secure != NULL) start_secure_put_ready(cluster->secure, &w);
+    start_test_finish_ready(&w, cluster->test, cluster->settings, cluster->exec_us);
     start_put_ready_lines(cluster->cli);
     return CLI_OK;
 }

@@ -8,6 +8,7 @@
 #include "security/sasl/crypto.h"
 #include "security/sasl/scram_argument.h"
 #include "security/sasl/text.h"
+#include "text/json_writer.h"
 
 #define USER       "test"
 #define MECHANISM  "SCRAM-SHA-256"
@@ -170,14 +171,10 @@ enum cli_exit start_secure_client(struct cli *cli,
     return client_security_open(cli, &config, secure->arena, out);
 }
 
-void start_secure_put_ready(const struct start_secure *secure, struct out *out)
+void start_secure_put_ready(const struct start_secure *secure, struct json_writer *w)
 {
-    out_format(out,
-               ",\"security\":{\"protocol\":\"SASL_SSL\",\"mechanism\":\"" MECHANISM
-               "\",\"username\":\"" USER "\",\"password\":\"%s\",\"ca\":",
-               secure->password);
-    out_quoted(out, secure->ca_path);
-    out_text(out, ",\"client_config\":");
-    out_quoted(out, secure->config_path);
-    out_char(out, '}');
+    JSON_PUT(w, JSON_OBJECT("security"), JSON_TEXT("protocol", "SASL_SSL"),
+             JSON_TEXT("mechanism", MECHANISM), JSON_TEXT("username", USER),
+             JSON_TEXT("password", secure->password), JSON_STRING("ca", secure->ca_path),
+             JSON_STRING("client_config", secure->config_path), JSON_END);
 }

@@ -5,6 +5,7 @@
 #include "broker/raft/raft_format.h"
 #include "cli/client/client_security.h"
 #include "gen/user_scram_credential_record.h"
+#include "text/json_writer.h"
 
 #define START_SECURE_SETTINGS 11u
 
@@ -33,4 +34,5 @@ MUST_USE enum cli_exit start_secure_client(struct cli *cli,
                                            struct client_security *out);
 
 /* Appends the member "security" to the ready line. */
-void start_secure_put_ready(const struct start_secure *secure, struct out *out);
+struct json_writer;
+void start_secure_put_ready(const struct start_secure *secure, struct json_writer *w);

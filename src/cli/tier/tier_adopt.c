@@ -4,6 +4,7 @@
 #include "cli/client/talk.h"
 #include "cli/tier/session.h"
 #include "sys/clock.h"
+#include "text/json_writer.h"
 #include "tier/marker.h"
 
 static enum cli_exit adopt(struct cli *cli, struct session *session, struct view cluster_id)
@@ -22,9 +23,13 @@ static enum cli_exit adopt(struct cli *cli, struct session *session, struct view
     if (session_wait(session, 0) < 0)
         return (enum cli_exit)cli_fail(cli, CLI_FAILED, "could not write the marker: %s",
                                        session->op.error);
-    out_text(&cli->out, cli_has(cli, "json") ? "{\"marker\":" : "wrote the marker ");
+    if (cli_has(cli, "json")) {
+        JSON_LINE(&cli->out, JSON_TEXT("marker", key));
+        return CLI_OK;
+    }
+    out_text(&cli->out, "wrote the marker ");
     out_quoted(&cli->out, view_of_string(key));
-    out_text(&cli->out, cli_has(cli, "json") ? "}\n" : "\n");
+    out_char(&cli->out, '\n');
     return CLI_OK;
 }
 

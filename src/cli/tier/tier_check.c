@@ -6,6 +6,7 @@
 #include "cli/tier/check_compare.h"
 #include "cli/tier/check_coverage.h"
 #include "security/sasl/text.h"
+#include "text/json_writer.h"
 #include "tier/marker.h"
 
 enum finding { MISSING, DAMAGED, ORPHANED, UNKNOWN, FINDINGS };
@@ -29,6 +30,7 @@ struct check {
     struct check_coverage coverage;
     const char *topic; /* NULL: all. */
     bool json;
+    struct json_writer writer; /* With `json`. */
     struct extra *extras, **last_extra;
     uint64_t segments, objects, object_bytes, deleted;
     uint64_t absent_segments; /* Those of `segments` without any object. */
@@ -327,15 +329,10 @@ static enum cli_exit delete_orphans(struct check *c)
 static void report(struct check *c, enum finding kind, const char *subject, const char *detail)
 {
     struct out *out = &c->cli->out;
-    bool first =
-        c->counts[MISSING] + c->counts[DAMAGED] + c->counts[ORPHANED] + c->counts[UNKNOWN] == 0;
     c->counts[kind]++;
     if (c->json) {
-        out_format(out, "%s{\"kind\":\"%s\",\"key\":", first ? "" : ",", finding_names[kind]);
-        out_quoted(out, view_of_string(subject));
-        out_text(out, ",\"detail\":");
-        out_quoted(out, view_of_string(detail));
-        out_char(out, '}');
+        JSON_ELEMENT(&c->writer, JSON_TEXT("kind", finding_names[kind]), JSON_TEXT("key", subject),
+                     JSON_TEXT("detail", detail));
         return;
     }
     out_format(out, "%-9s ", finding_names[kind]);
@@ -381,17 +378,20 @@ static void report_gap(struct check *c, const struct check_gap *gap)
 static void print_summary(struct check *c)
 {
     struct out *out = &c->cli->out;
-    out_format(out, c->json ? "],\"segments\":%llu" : "segments: %llu",
-               (unsigned long long)c->segments);
-    const char *const names[] = {"objects",  "bytes",   "missing", "damaged",
-                                 "orphaned", "unknown", "deleted"};
-    const uint64_t values[] = {c->objects,         c->object_bytes,     c->counts[MISSING],
-                               c->counts[DAMAGED], c->counts[ORPHANED], c->counts[UNKNOWN],
-                               c->deleted};
-    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-        out_format(out, c->json ? ",\"%s\":%llu" : ", %s: %llu", names[i],
-                   (unsigned long long)values[i]);
-    out_text(out, c->json ? "}\n" : "\n");
+    const char *const names[] = {"segments", "objects",  "bytes",   "missing",
+                                 "damaged",  "orphaned", "unknown", "deleted"};
+    const uint64_t values[] = {c->segments,        c->objects,         c->object_bytes,
+                               c->counts[MISSING], c->counts[DAMAGED], c->counts[ORPHANED],
+                               c->counts[UNKNOWN], c->deleted};
+    if (c->json) JSON_PUT(&c->writer, JSON_END);
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        if (c->json)
+            JSON_PUT(&c->writer, JSON_UINT(names[i], values[i]));
+        else
+            out_format(out, "%s%s: %llu", i > 0 ? ", " : "", names[i],
+                       (unsigned long long)values[i]);
+    }
+    json_writer_end_line(&c->writer);
 }
 
 static enum cli_exit report_all(struct check *c)
@@ -400,7 +400,8 @@ static enum cli_exit report_all(struct check *c)
         judge(c, extra);
     if (c->session.arena.failed)
         return (enum cli_exit)cli_fail(c->cli, CLI_FAILED, "out of memory");
-    if (c->json) out_text(&c->cli->out, "{\"findings\":[");
+    c->writer = (struct json_writer){.out = &c->cli->out};
+    if (c->json) JSON_PUT(&c->writer, JSON_OBJECT(NULL), JSON_ARRAY("findings"));
     for (const struct check_gap *gap = c->coverage.gaps; gap != NULL; gap = gap->next)
         report_gap(c, gap);
     for (const struct catalog_partition *p = c->catalog.first; p != NULL; p = p->next)

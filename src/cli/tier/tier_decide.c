@@ -7,6 +7,7 @@
 #include "record/batch_build.h"
 #include "record/murmur.h"
 #include "sys/clock.h"
+#include "text/json_writer.h"
 
 #define PRODUCE_VERSION_MAX 11 /* Topic names are valid up to 12. */
 
@@ -121,7 +122,7 @@ static int decide(struct talk *talk,
         return cli_fail(cli, CLI_FAILED,
                         REMOTE_METADATA_TOPIC " has no remote segment of that topic");
     if (cli_has(cli, "json"))
-        out_format(&cli->out, "{\"partitions\":%d}\n", count);
+        JSON_LINE(&cli->out, JSON_INT("partitions", count));
     else
         out_format(&cli->out, "%s of %d partition%s\n", result, count, count == 1 ? "" : "s");
     return CLI_OK;

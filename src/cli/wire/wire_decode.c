@@ -134,7 +134,7 @@ static enum cli_exit decode_record(struct wire_printer *printer,
         }
         return CLI_OK;
     }
-    struct wire_printed printed = {&kind, bytes, "", "", "record"};
+    struct wire_printed printed = {.kind = &kind, .frame = bytes, .prefix = "", .name = "record"};
     printer->style = printer->style == WIRE_PRINT_LINE ? WIRE_PRINT_TREE : printer->style;
     return wire_print(printer, &printed);
 }
@@ -156,7 +156,8 @@ static enum cli_exit decode_frames(struct wire_printer *printer,
         char name[64];
         snprintf(name, sizeof(name), "frame %llu", (unsigned long long)printer->frame_count + 1);
         bool known = kind_of(printer, wanted, frame, name, &kind);
-        struct wire_printed printed = {known ? &kind : NULL, frame, "", "", name};
+        struct wire_printed printed = {
+            .kind = known ? &kind : NULL, .frame = frame, .prefix = "", .name = name};
         code = wire_print(printer, &printed);
         at += whole;
     }

@@ -1,5 +1,6 @@
 /* wire_list.c - `dohle wire list`: every API of the protocol, one a line. */
 #include "cli/wire/wire.h"
+#include "text/table.h"
 
 #include <string.h>
 
@@ -100,22 +101,21 @@ static void json_row(struct out *out, const struct row *row, const struct wire_a
 
 static void table(struct out *out, const struct row *rows, uint32_t count)
 {
-    size_t widths[COLUMNS];
-    for (int column = 0; column < COLUMNS; column++) {
-        widths[column] = strlen(headings[column]);
+    struct table_column columns[COLUMNS];
+    struct view cells[COLUMNS];
+    for (size_t column = 0, start = 0; column < COLUMNS; column++) {
+        size_t width = strlen(headings[column]);
         for (uint32_t i = 0; i < count; i++)
-            widths[column] = MAX(widths[column], strlen(rows[i].cells[column]));
+            width = MAX(width, strlen(rows[i].cells[column]));
+        columns[column] =
+            (struct table_column){headings[column], column == 0 ? width : start, column == 0};
+        start += width + 2;
     }
-    for (uint32_t i = 0; i <= count; i++) {
-        size_t at = 0;
-        for (int column = 0; column < COLUMNS; column++) {
-            const char *text = i == 0 ? headings[column] : rows[i - 1].cells[column];
-            if (column == 0) out_repeat(out, ' ', widths[0] - strlen(text));
-            out_column(out, at);
-            out_text(out, text);
-            at += widths[column] + 2;
-        }
-        out_trim(out);
+    TABLE_HEADINGS(out, columns);
+    for (uint32_t i = 0; i < count; i++) {
+        for (size_t column = 0; column < COLUMNS; column++)
+            cells[column] = view_of_string(rows[i].cells[column]);
+        table_cells(out, columns, cells, COLUMNS);
         out_char(out, '\n');
     }
 }

@@ -1,6 +1,7 @@
 /* wire_print.c - see wire_print.h. */
 #include "cli/wire/wire_print.h"
 #include "text/json.h"
+#include "text/json_writer.h"
 #include "text/tree.h"
 
 #include <stdarg.h>
@@ -109,65 +110,41 @@ static void put_tree(struct wire_printer *printer,
     tree_print(&printer->cli->out, list, &style);
 }
 
-/* What standard error says of the frame, as a last member of its object, which ends in '}'. */
-static void put_json_problems(struct out *out, const struct node_list *list)
-{
-    if (list->problem_count == 0 || out->size_bytes == 0) return;
-    out->size_bytes--;
-    out_text(out, ",\"problems\":[");
-    for (uint32_t i = 0; i < list->problem_count; i++) {
-        const struct node_problem *problem = &list->problems[i];
-        out_format(out,
-                   "%s{\"damage\":%s,\"offset\":%u,\"inflated\":%s,\"field\":", i > 0 ? "," : "",
-                   problem->fault ? "true" : "false", problem->offset,
-                   problem->inflated ? "true" : "false");
-        out_quoted(out, view_of_string(problem->path));
-        out_text(out, ",\"what\":");
-        out_quoted(out, view_of_string(problem->text));
-        out_char(out, '}');
-    }
-    out_text(out, "]}");
-}
-
 /* A record has neither frame nor header: its name says what it is. */
-static void put_json_record(struct out *out,
+static void put_json_record(struct json_writer *w,
                             const struct wire_printed *in,
                             const struct node_list *list)
 {
     const struct frame_kind *kind = in->kind;
     uint32_t at;
-    out_format(out, "{\"record\":\"%s\",\"version\":%d", kind->message->name, kind->version);
-    if (frame_body_at(list, kind, &at)) {
-        out_text(out, ",\"body\":");
-        (void)json_write(out, wire_form(kind->message, kind->version),
-                         view_of(in->frame.data + at, in->frame.size - at));
-    }
-    out_char(out, '}');
+    JSON_PUT(w, JSON_TEXT("record", kind->message->name), JSON_INT("version", kind->version));
+    if (!frame_body_at(list, kind, &at)) return;
+    JSON_PUT(w, JSON_RAW("body", VIEW_EMPTY));
+    (void)json_write(w->out, wire_form(kind->message, kind->version),
+                     view_of(in->frame.data + at, in->frame.size - at));
 }
 
 static void put_json(struct wire_printer *printer,
                      const struct wire_printed *in,
                      const struct node_list *list)
 {
-    struct out *out = &printer->cli->out;
-    struct out json;
-
-    out_init(&json, printer->cli->mem);
-    if (in->kind != NULL && in->kind->header_version >= 0) {
-        (void)json_frame(&json, in->kind, in->frame);
-    } else if (in->kind != NULL) {
-        put_json_record(&json, in, list);
-    } else {
-        out_text(&json, "{\"type\":\"unknown\",\"data\":\"");
-        out_base64(&json, in->frame);
-        out_text(&json, "\"}");
+    struct json_writer w = {.out = &printer->cli->out};
+    JSON_PUT(&w, JSON_OBJECT(NULL));
+    json_writer_put(&w, in->json_items, in->json_item_count);
+    if (in->kind != NULL && in->kind->header_version >= 0)
+        (void)json_frame_members(&w, in->kind, in->frame);
+    else if (in->kind != NULL)
+        put_json_record(&w, in, list);
+    else
+        JSON_PUT(&w, JSON_TEXT("type", "unknown"), JSON_BASE64("data", in->frame));
+    if (list->problem_count > 0) JSON_PUT(&w, JSON_ARRAY("problems"));
+    for (uint32_t i = 0; i < list->problem_count; i++) {
+        const struct node_problem *problem = &list->problems[i];
+        JSON_ELEMENT(&w, JSON_BOOL("damage", problem->fault), JSON_UINT("offset", problem->offset),
+                     JSON_BOOL("inflated", problem->inflated), JSON_TEXT("field", problem->path),
+                     JSON_TEXT("what", problem->text));
     }
-    put_json_problems(&json, list);
-    out_format(out, "{%s", in->json_prefix);
-    if (json.size_bytes > 0) out_bytes(out, json.text + 1, json.size_bytes - 1);
-    out_char(out, '\n');
-    if (json.failed) out->failed = true;
-    out_free(&json);
+    json_writer_end_line(&w);
 }
 
 enum cli_exit wire_print(struct wire_printer *printer, const struct wire_printed *in)

@@ -4,6 +4,7 @@
 
 #include "cli/wire/wire.h"
 #include "text/frame.h"
+#include "text/json_writer.h"
 
 enum wire_print_style { WIRE_PRINT_LINE, WIRE_PRINT_TREE, WIRE_PRINT_JSON };
 
@@ -20,9 +21,10 @@ struct wire_printer {
 struct wire_printed {
     const struct frame_kind *kind; /* NULL: a request that is not known. */
     struct view frame;
-    const char *prefix;      /* Before the line or tree; "" for none. */
-    const char *json_prefix; /* Members that come first in the JSON object; "" for none. */
-    const char *name;        /* What messages about it begin with: "frame 3". */
+    const char *prefix;                 /* Before the line or tree; "" for none. */
+    const char *name;                   /* What messages about it begin with: "frame 3". */
+    const struct json_item *json_items; /* Members that come first in the JSON object. */
+    size_t json_item_count;
 };
 
 /* Print one frame; what is wrong with it goes to standard error and is counted. What is printed is

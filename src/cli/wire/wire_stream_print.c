@@ -34,7 +34,7 @@ static bool print_frame(struct wire_stream_printer *shown,
                         const struct stream_event *event,
                         const struct labels *labels)
 {
-    char prefix[PREFIX_BYTES], json[400], name[NAME_BYTES], took[40] = "";
+    char prefix[PREFIX_BYTES], time[32], name[NAME_BYTES], took[40] = "";
 
     if (event->request_us >= 0)
         snprintf(took, sizeof(took), "+%.3fms ",
@@ -42,9 +42,12 @@ static bool print_frame(struct wire_stream_printer *shown,
     snprintf(prefix, sizeof(prefix), "%s %s > %s  %s", labels->time, labels->from, labels->to,
              took);
     snprintf(name, sizeof(name), "%s %s > %s", labels->time, labels->from, labels->to);
-    snprintf(json, sizeof(json), "\"time\":%" PRId64 ".%06d,\"from\":\"%s\",\"to\":\"%s\",",
-             event->time_us / 1000000, (int)(event->time_us % 1000000), labels->from, labels->to);
-    struct wire_printed printed = {event->frame_kind, event->frame, prefix, json, name};
+    snprintf(time, sizeof(time), "%" PRId64 ".%06d", event->time_us / 1000000,
+             (int)(event->time_us % 1000000));
+    struct wire_printed printed = {event->frame_kind, event->frame, prefix, name,
+                                   JSON_ITEMS(JSON_RAW("time", view_of_string(time)),
+                                              JSON_TEXT("from", labels->from),
+                                              JSON_TEXT("to", labels->to))};
     if (event->kind == STREAM_RESPONSE && event->frame_kind == NULL) {
         wire_print_damage(
             shown->printer, name,

@@ -1,40 +1,32 @@
 /* web_decode.c - pasted bytes as the nodes of an object tree. */
-#include "broker/monitoring/explain.h"
 #include "console/web/web_call.h"
 #include "text/frame.h"
+#include "text/json_writer.h"
 #include "text/wire_paste.h"
 
 #define DECODE_BYTES (32u * 1024u)
 #define NODES_MAX    20000u
 
-static void put_text(struct out *out, const char *name, const char *text)
-{
-    explain_json_text(out, name, view_of_string(text == NULL ? "" : text));
-}
-
 static void put_nodes(struct out *out, const struct node_list *list, struct view bytes)
 {
-    out_text(out, "{\"bytes\":\"");
-    out_base64(out, bytes);
-    out_text(out, "\",\"nodes\":[");
+    struct json_writer w = {.out = out};
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_BASE64("bytes", bytes), JSON_ARRAY("nodes"));
     for (uint32_t i = 0; i < list->count; i++) {
         const struct node *node = &list->nodes[i];
-        out_format(out, "%s{\"offset\":%u,\"length\":%u,\"depth\":%u,\"part\":%u", i > 0 ? "," : "",
-                   node->offset, node->inflated ? 0 : node->length, node->depth, node->part);
-        put_text(out, "name", node->name);
-        put_text(out, "type", node->type);
-        put_text(out, "value", node->value);
-        put_text(out, "about", node->about);
-        out_char(out, '}');
+        JSON_ELEMENT(&w, JSON_UINT("offset", node->offset),
+                     JSON_UINT("length", node->inflated ? 0 : node->length),
+                     JSON_UINT("depth", node->depth), JSON_UINT("part", node->part),
+                     JSON_STRING("name", view_of_string(node->name)),
+                     JSON_STRING("type", view_of_string(node->type)),
+                     JSON_STRING("value", view_of_string(node->value)),
+                     JSON_STRING("about", view_of_string(node->about)));
     }
-    out_text(out, "],\"problems\":[");
-    for (uint32_t i = 0; i < list->problem_count; i++) {
-        out_format(out, "%s{\"offset\":%u", i > 0 ? "," : "", list->problems[i].offset);
-        put_text(out, "path", list->problems[i].path);
-        put_text(out, "text", list->problems[i].text);
-        out_char(out, '}');
-    }
-    out_text(out, "]}");
+    JSON_PUT(&w, JSON_END, JSON_ARRAY("problems"));
+    for (uint32_t i = 0; i < list->problem_count; i++)
+        JSON_ELEMENT(&w, JSON_UINT("offset", list->problems[i].offset),
+                     JSON_TEXT("path", list->problems[i].path),
+                     JSON_TEXT("text", list->problems[i].text));
+    json_writer_end(&w);
 }
 
 static bool decode(struct web_call *call, struct view bytes)

@@ -2,6 +2,7 @@
 #include "console/web/web_call.h"
 #include "gen/errors.h"
 #include "text/embed.h"
+#include "text/json_writer.h"
 #include "text/page_html.h"
 
 /* clang-format off */
@@ -41,10 +42,14 @@ static const struct {
 
 static void put_error_names(struct out *out)
 {
-    out_text(out, "{\"-1\":\"UNKNOWN_SERVER_ERROR\"");
-    for (int16_t code = 0; code < 256; code++)
-        out_format(out, ",\"%d\":\"%s\"", code, kafka_error_name(code));
-    out_char(out, '}');
+    struct json_writer w = {.out = out};
+    char key[8];
+    JSON_PUT(&w, JSON_OBJECT(NULL));
+    for (int16_t code = -1; code < 256; code++) {
+        (void)snprintf(key, sizeof(key), "%d", code);
+        JSON_PUT(&w, JSON_TEXT(key, kafka_error_name(code)));
+    }
+    json_writer_end(&w);
 }
 
 static const struct {

@@ -13,12 +13,14 @@
 #include "gen/find_coordinator_request.h"
 #include "gen/find_coordinator_response.h"
 #include "sys/clock.h"
+#include "text/json_writer.h"
 
 /* Members or brokers in one timeline. Bounds the work on a shard. */
 #define LANES_MAX GROUP_TIMELINE_MEMBERS_MAX
 
 struct reading {
     struct web_call *call;
+    struct json_writer json; /* The response; read_shards() opens its object. */
     struct json_object *ids;
     size_t id_count;
     bool found;
@@ -50,7 +52,8 @@ static bool read_shards(struct reading *reading, void (*fill)(struct shard *, vo
 {
     struct web_call *call = reading->call;
     read_ids(reading);
-    out_format(call->out, "{\"now\":%lld", (long long)(clock_us(CLOCK_REALTIME) / 1000));
+    reading->json.out = call->out;
+    JSON_PUT(&reading->json, JSON_OBJECT(NULL), JSON_INT("now", clock_wall_ms()));
     for (uint32_t i = 0; i < call->route.shard_count && !reading->found; i++)
         if (!console_on_shard(call->http, i, fill, reading))
             return console_fail(call->http, 503, "shard %u is not responding", i);
@@ -69,8 +72,8 @@ bool web_traffic(struct web_call *call)
 {
     struct reading reading = {.call = call};
     if (!may_describe_cluster(call) || !read_shards(&reading, fill_traffic)) return false;
-    out_format(call->out, ",\"received\":%llu,\"sent\":%llu}",
-               (unsigned long long)reading.received_bytes, (unsigned long long)reading.sent_bytes);
+    JSON_PUT(&reading.json, JSON_UINT("received", reading.received_bytes),
+             JSON_UINT("sent", reading.sent_bytes), JSON_END);
     return true;
 }
 
@@ -144,7 +147,7 @@ bool web_group_timeline(struct web_call *call)
         size_t size = reader_left(&timeline);
         out_bytes(call->out, reader_take(&timeline, size), size);
     } else {
-        out_format(call->out, "{\"now\":%lld}", (long long)clock_wall_ms());
+        JSON_ELEMENT(&(struct json_writer){.out = call->out}, JSON_INT("now", clock_wall_ms()));
     }
     return true;
 }
@@ -152,19 +155,15 @@ bool web_group_timeline(struct web_call *call)
 static void fill_brokers(struct shard *shard, void *argument)
 {
     struct reading *reading = argument;
-    struct out *out = reading->call->out, one;
-    const char *separator = "";
+    struct out one = {.mem = reading->call->out->mem};
     reading->found = true; /* The controller runs on the first shard. */
-    out_init(&one, out->mem);
-    out_text(out, ",\"brokers\":[");
+    JSON_PUT(&reading->json, JSON_ARRAY("brokers"));
     for (size_t i = 0; i < reading->id_count; i++) {
         out_reset(&one);
-        if (explain_broker_json(shard, id_at(reading, i), &one) != 200 || one.failed) continue;
-        out_text(out, separator);
-        out_view(out, out_so_far(&one));
-        separator = ",";
+        if (explain_broker_json(shard, id_at(reading, i), &one) == 200 && !one.failed)
+            JSON_PUT(&reading->json, JSON_RAW(NULL, out_so_far(&one)));
     }
-    out_text(out, "]}");
+    json_writer_end(&reading->json);
     out_free(&one);
 }
 

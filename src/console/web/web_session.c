@@ -6,6 +6,7 @@
 #include "console/web/web_call.h"
 #include "security/sasl/text.h"
 #include "sys/clock.h"
+#include "text/json_writer.h"
 
 #define SESSION_MS        (8 * 3600 * 1000)
 #define SESSIONS_PER_USER 16
@@ -61,12 +62,10 @@ bool web_status(struct web_call *call)
 {
     struct view mechanisms =
         web_setting(call->web->settings, call->route.listener, "sasl.enabled.mechanisms");
-    out_format(call->out, "{\"node\":%d,\"login\":%s,\"user\":", call->route.node_id,
-               call->route.sasl ? "true" : "false");
-    out_quoted(call->out, load_login(call) ? call->login.username : VIEW(""));
-    out_text(call->out, ",\"mechanisms\":");
-    out_quoted(call->out, mechanisms.null ? VIEW("") : mechanisms);
-    out_char(call->out, '}');
+    struct view user = load_login(call) ? call->login.username : VIEW_EMPTY;
+    JSON_ELEMENT(&(struct json_writer){.out = call->out}, JSON_INT("node", call->route.node_id),
+                 JSON_BOOL("login", call->route.sasl), JSON_STRING("user", user),
+                 JSON_STRING("mechanisms", mechanisms));
     return true;
 }
 
@@ -140,7 +139,8 @@ bool web_login(struct web_call *call)
         call->http->peer, say_bytes(login->username, name, sizeof(name)));
     if (!store(call->web, &session))
         return console_fail(call->http, 500, "could not create a session");
-    out_format(call->out, "{\"authorization\":\"%s\"}", session.header);
+    JSON_ELEMENT(&(struct json_writer){.out = call->out},
+                 JSON_TEXT("authorization", session.header));
     return true;
 }
 

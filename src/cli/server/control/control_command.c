@@ -3,6 +3,7 @@
 
 #include "cli/server/control/control.h"
 #include "sys/clock.h"
+#include "text/json_writer.h"
 #include "text/nearest.h"
 
 static void change_nodes(struct control_command *command)
@@ -19,18 +20,18 @@ static void change_nodes(struct control_command *command)
 static void status(struct control_command *command)
 {
     struct start_cluster *cluster = command->cluster;
-    out_text(command->reply, ",\"nodes\":[");
+    JSON_PUT(&command->reply, JSON_ARRAY("nodes"));
     for (int i = 0; i < cluster->count; i++) {
         struct start_member *member = &cluster->members[i];
         (void)start_cluster_responds(cluster, member);
-        out_format(command->reply, "%s{\"node\":%d,\"pid\":%d,\"state\":\"%s\"}", i > 0 ? "," : "",
-                   member->id, (int)member->pid,
-                   member->pid == 0   ? "stopped"
-                   : member->paused   ? "paused"
-                   : member->starting ? "starting"
-                                      : "running");
+        const char *state = member->pid == 0   ? "stopped"
+                            : member->paused   ? "paused"
+                            : member->starting ? "starting"
+                                               : "running";
+        JSON_ELEMENT(&command->reply, JSON_INT("node", member->id), JSON_INT("pid", member->pid),
+                     JSON_TEXT("state", state));
     }
-    out_char(command->reply, ']');
+    JSON_PUT(&command->reply, JSON_END);
 }
 
 static void reset(struct control_command *command)
@@ -111,18 +112,16 @@ static void run_line(struct control_command *command, char *line)
 void control_execute(struct start_cluster *cluster, char *line, struct out *reply)
 {
     struct control_command command = {
-        .cluster = cluster, .faults = cluster->test->faults, .reply = reply};
-    out_text(reply, "{\"ok\":true");
+        .cluster = cluster, .faults = cluster->test->faults, .reply.out = reply};
+    JSON_PUT(&command.reply, JSON_OBJECT(NULL), JSON_BOOL("ok", true));
     if (line != NULL)
         run_line(&command, line);
     else
         control_fail(&command, "unknown command: the line has more than %u bytes, or a NUL",
                      CONTROL_LINE_BYTES);
+    json_writer_end_line(&command.reply);
     if (reply->failed) control_fail(&command, "not enough memory for the reply");
-    if (control_failed(&command)) {
-        out_free(reply);
-        out_text(reply, "{\"ok\":false,\"error\":");
-        out_quoted(reply, view_of_string(command.error));
-    }
-    out_text(reply, "}\n");
+    if (!control_failed(&command)) return;
+    out_free(reply);
+    JSON_LINE(reply, JSON_BOOL("ok", false), JSON_TEXT("error", command.error));
 }

@@ -6,6 +6,7 @@
 
 #include "broker/fault/fault_event.h"
 #include "cli/server/start_cluster.h"
+#include "text/json_writer.h"
 
 #define CONTROL_WORDS_MAX 32u
 
@@ -20,8 +21,8 @@ struct control_command {
     const char *name;
     struct control_word words[CONTROL_WORDS_MAX]; /* After the name. They point into the line. */
     uint32_t word_count;
-    struct out *reply; /* A handler appends its members, each with a leading comma. */
-    char error[640];   /* Empty: none. */
+    struct json_writer reply; /* A handler adds its members to the open object. */
+    char error[640];          /* Empty: none. */
 };
 
 /* ---- control_command.c */

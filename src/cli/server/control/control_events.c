@@ -4,6 +4,7 @@
 #include "cli/server/control/control_link.h"
 #include "core/transaction/transaction.h"
 #include "io/posix/posix.h"
+#include "text/json_writer.h"
 
 /* BROKER_NOT_AVAILABLE: the node is stopped, paused or starting. */
 static struct fault_outcome ask(struct control_command *command,
@@ -92,7 +93,7 @@ void control_expire_member(struct control_command *command)
     };
     struct fault_outcome outcome = ask_any(command, &event);
     explain(command, &event, outcome.error);
-    out_format(command->reply, ",\"members\":%u", outcome.count);
+    JSON_PUT(&command->reply, JSON_UINT("members", outcome.count));
 }
 
 void control_rebalance(struct control_command *command)
@@ -149,7 +150,7 @@ void control_leader(struct control_command *command)
     if (to != NULL)
         move_leader(command, words[0].value, event.number, to);
     else
-        out_format(command->reply, ",\"node\":%d", found.leader);
+        JSON_PUT(&command->reply, JSON_INT("node", found.leader));
 }
 
 void control_move_coordinator(struct control_command *command)
@@ -184,7 +185,7 @@ void control_move_coordinator(struct control_command *command)
     while (!control_failed(command) &&
            !is_final(ask(command, (int)(to - command->cluster->members), &event).error) &&
            retry(command, "the coordinator to load"));
-    out_format(command->reply, ",\"node\":%d", to->id);
+    JSON_PUT(&command->reply, JSON_INT("node", to->id));
 }
 
 /* ---- fencing and disks ----------------------------------------------------------------------- */

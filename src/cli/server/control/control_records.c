@@ -3,53 +3,39 @@
 #include "cli/server/control/control_command.h"
 #include "gen/produce_request.h"
 #include "record/legacy.h"
+#include "text/json_writer.h"
 
 #define RECORDS_JSON_MAX (4u << 20) /* Of one request: compressed records can be of any size. */
 
 struct listing {
-    struct out json;
+    struct out text;
+    struct json_writer json; /* Writes to `text`. */
     struct compress_work work;
     struct view topic;
     int32_t partition;
 };
 
-static void put_bytes(struct out *out, const char *name, struct view bytes)
-{
-    if (bytes.null) {
-        out_format(out, ",\"%s\":null", name);
-    } else if (out_is_utf8(bytes)) {
-        out_format(out, ",\"%s\":", name);
-        out_quoted(out, bytes);
-    } else {
-        out_format(out, ",\"%sBase64\":\"", name);
-        out_base64(out, bytes);
-        out_char(out, '"');
-    }
-}
-
 /* False: the listing is too large. */
 static bool put_record(struct listing *listing, const struct record *record)
 {
-    struct out *out = &listing->json;
-    if (out->size_bytes + record->key.size + record->value.size + record->header_bytes.size >
+    struct json_writer *w = &listing->json;
+    if (w->out->size_bytes + record->key.size + record->value.size + record->header_bytes.size >
         RECORDS_JSON_MAX)
         return false;
-    out_text(out, out->size_bytes > 0 ? ",{\"topic\":" : "{\"topic\":");
-    out_quoted(out, listing->topic);
-    out_format(out, ",\"partition\":%d,\"timestamp\":%lld", listing->partition,
-               (long long)record->timestamp_ms);
-    put_bytes(out, "key", record->key);
-    put_bytes(out, "value", record->value);
-    out_text(out, ",\"headers\":[");
+    JSON_PUT(w, JSON_OBJECT(NULL), JSON_STRING("topic", listing->topic),
+             JSON_INT("partition", listing->partition),
+             JSON_INT("timestamp", record->timestamp_ms));
+    json_writer_bytes(w, "key", record->key);
+    json_writer_bytes(w, "value", record->value);
+    JSON_PUT(w, JSON_ARRAY("headers"));
     struct record_header header;
     uint32_t at = 0;
     for (int32_t i = 0; i < record->header_count && record_header_next(record, &at, &header); i++) {
-        out_text(out, i > 0 ? ",{\"name\":" : "{\"name\":");
-        out_quoted(out, header.key);
-        put_bytes(out, "value", header.value);
-        out_char(out, '}');
+        JSON_PUT(w, JSON_OBJECT(NULL), JSON_STRING("name", header.key));
+        json_writer_bytes(w, "value", header.value);
+        JSON_PUT(w, JSON_END);
     }
-    out_text(out, "]}");
+    JSON_PUT(w, JSON_END, JSON_END);
     return true;
 }
 
@@ -94,9 +80,10 @@ static bool next_partition(struct listing *listing, struct view *names)
 
 void control_put_records(struct out *out, const struct produce_request *request, struct view names)
 {
-    struct listing listing = {.topic = VIEW_EMPTY};
+    struct listing listing = {.topic = VIEW_EMPTY, .json.out = &listing.text};
     bool whole = request != NULL;
-    out_init(&listing.json, out->mem);
+    out_init(&listing.text, out->mem);
+    JSON_PUT(&listing.json, JSON_ARRAY(NULL));
     compress_work_init(&listing.work, out->mem);
     for (int32_t t = 0; whole && t < request->topic_data.count; t++) {
         const struct produce_request_topic_produce_data *topic = &request->topic_data.items[t];
@@ -106,13 +93,8 @@ void control_put_records(struct out *out, const struct produce_request *request,
                     put_batches(&listing, topic->partition_data.items[p].records);
         }
     }
-    if (whole && !listing.json.failed) {
-        out_char(out, '[');
-        out_view(out, out_so_far(&listing.json));
-        out_char(out, ']');
-    } else {
-        out_text(out, "null");
-    }
+    json_writer_end(&listing.json);
+    out_view(out, whole && !listing.text.failed ? out_so_far(&listing.text) : VIEW("null"));
     compress_work_free(&listing.work);
-    out_free(&listing.json);
+    out_free(&listing.text);
 }

@@ -2,8 +2,10 @@
 #include "cli/server/control/control_command.h"
 #include "core/config.h"
 #include "core/config_login.h"
+#include "core/join.h"
 #include "sys/clock.h"
 #include "text/json.h"
+#include "text/json_writer.h"
 #include "wire/form.h"
 
 #define DEFAULT_LIMIT 1000
@@ -81,52 +83,31 @@ static const void *put_body(struct out *out,
     return message;
 }
 
-static void put_topics(struct out *out, struct view names)
-{
-    const char *separator = "";
-    for (struct fault_name next; fault_name_next(&names, &next);) {
-        if (next.kind != FAULT_TOPIC || next.name.size == 0) continue;
-        out_text(out, separator);
-        out_quoted(out, next.name);
-        separator = ",";
-    }
-}
-
-static void put_principal(struct out *out, const struct fault_request *request)
-{
-    struct out text;
-    out_init(&text, out->mem);
-    out_view(&text, request->principal_type);
-    out_char(&text, ':');
-    out_view(&text, request->principal_name);
-    out_quoted(out, out_so_far(&text));
-    out_free(&text);
-}
-
-static void put_request(struct out *out,
+static void put_request(struct json_writer *w,
                         uint64_t sequence,
                         const struct fault_request *request,
                         struct arena *arena)
 {
-    out_format(out, "{\"sequence\":%llu,\"time\":%lld,\"node\":%d,\"api\":\"%s\",\"version\":%d",
-               (unsigned long long)sequence, (long long)request->wall_ms, request->node_id,
-               wire_api(request->api_key)->name, request->version);
-    out_text(out, ",\"client\":");
-    out_quoted(out, request->client_id.null ? VIEW_EMPTY : request->client_id);
-    out_format(out, ",\"correlation_id\":%d,\"principal\":", request->correlation_id);
-    put_principal(out, request);
-    out_text(out, ",\"topics\":[");
-    put_topics(out, request->names);
-    if (request->rule == 0)
-        out_text(out, "],\"rule\":null,\"body\":");
-    else
-        out_format(out, "],\"rule\":%llu,\"body\":", (unsigned long long)request->rule);
-    const void *message = put_body(out, request, arena);
+    JSON_PUT(w, JSON_OBJECT(NULL), JSON_UINT("sequence", sequence),
+             JSON_INT("time", request->wall_ms), JSON_INT("node", request->node_id),
+             JSON_TEXT("api", wire_api(request->api_key)->name),
+             JSON_INT("version", request->version), JSON_STRING("client", request->client_id),
+             JSON_INT("correlation_id", request->correlation_id),
+             JSON_STRING("principal",
+                         JOIN(arena, request->principal_type, VIEW(":"), request->principal_name)),
+             JSON_ARRAY("topics"));
+    struct view names = request->names;
+    for (struct fault_name next; fault_name_next(&names, &next);)
+        if (next.kind == FAULT_TOPIC && next.name.size > 0)
+            JSON_PUT(w, JSON_STRING(NULL, next.name));
+    JSON_PUT(w, JSON_END, request->rule == 0 ? JSON_NULL("rule") : JSON_UINT("rule", request->rule),
+             JSON_RAW("body", VIEW_EMPTY));
+    const void *message = put_body(w->out, request, arena);
     if (request->api_key == API_PRODUCE) {
-        out_text(out, ",\"records\":");
-        control_put_records(out, message, request->names);
+        JSON_PUT(w, JSON_RAW("records", VIEW_EMPTY));
+        control_put_records(w->out, message, request->names);
     }
-    out_char(out, '}');
+    JSON_PUT(w, JSON_END);
     arena_reset(arena);
 }
 
@@ -152,7 +133,7 @@ void control_requests(struct control_command *command)
                                    (struct cli_range){0, INT64_MAX});
     int64_t limit = control_number(command, "limit", control_value(command, "limit"),
                                    (struct cli_range){1, FAULT_REQUESTS_MAX});
-    struct out *out = command->reply;
+    struct out *out = command->reply.out;
     uint8_t *buffer = mem_get(out->mem, (size_t)FAULT_ENTRY_MAX);
     if (buffer == NULL) control_fail(command, "not enough memory for the reply");
     uint64_t end = command->faults->last_sequence;
@@ -161,19 +142,19 @@ void control_requests(struct control_command *command)
              dropped = last - first;
     struct arena arena;
     arena_init(&arena, out->mem, 0);
-    out_text(out, ",\"requests\":[");
+    JSON_PUT(&command->reply, JSON_ARRAY("requests"));
     if (limit < 0) limit = DEFAULT_LIMIT;
     for (int64_t count = 0; !control_failed(command) && count < limit && last < end;) {
         struct fault_request request;
         if (!read_request(command, ++last, buffer, &request)) {
             dropped++;
         } else if (fault_matches(&match, &request)) {
-            if (count++ > 0) out_char(out, ',');
-            put_request(out, last, &request, &arena);
+            count++;
+            put_request(&command->reply, last, &request, &arena);
         }
     }
-    out_format(out, "],\"last\":%llu,\"more\":%s,\"dropped\":%llu", (unsigned long long)last,
-               last < end ? "true" : "false", (unsigned long long)dropped);
+    JSON_PUT(&command->reply, JSON_END, JSON_UINT("last", last), JSON_BOOL("more", last < end),
+             JSON_UINT("dropped", dropped));
     arena_free(&arena);
     if (buffer != NULL) mem_put(out->mem, buffer, (size_t)FAULT_ENTRY_MAX);
 }

@@ -6,6 +6,7 @@
 #include "broker/fault/fault_message.h"
 #include "cli/server/control/control_command.h"
 #include "core/config.h"
+#include "text/json_writer.h"
 #include "text/nearest.h"
 
 #define TIME_MAX_MS 3600000
@@ -197,7 +198,7 @@ void control_add_rule(struct control_command *command)
     uint64_t id = fault_rule_add(command->faults, &rule);
     if (id == 0)
         control_fail(command, "there are %u rules already; use remove or reset", FAULT_RULES_MAX);
-    out_format(command->reply, ",\"id\":%llu", (unsigned long long)id);
+    JSON_PUT(&command->reply, JSON_UINT("id", id));
 }
 
 /* ---- showing rules --------------------------------------------------------------------------- */
@@ -242,18 +243,15 @@ static void put_words(struct out *out, const struct fault_rule *rule)
     out_format(out, " seed=%llu", (unsigned long long)rule->seed);
 }
 
-static void put_rule(struct out *reply, uint64_t id, const struct fault_slot *slot)
+static void put_rule(struct json_writer *w, uint64_t id, const struct fault_slot *slot)
 {
-    struct out words;
-    out_init(&words, reply->mem);
-    put_words(&words, &slot->rule);
+    JSON_PUT(w, JSON_UINT("id", id));
+    size_t start = w->out->size_bytes;
+    put_words(w->out, &slot->rule);
+    json_writer_quote(w, "rule", start);
     uint64_t fired = slot->fired; /* First, so that it is never above `matched`. */
-    out_format(reply, "\"id\":%llu,\"rule\":", (unsigned long long)id);
-    out_quoted(reply, out_so_far(&words));
-    out_format(reply, ",\"matched\":%llu,\"fired\":%llu,\"active\":%s",
-               (unsigned long long)slot->matched, (unsigned long long)fired,
-               slot->id == id && fired < slot->rule.times ? "true" : "false");
-    out_free(&words);
+    JSON_PUT(w, JSON_UINT("matched", slot->matched), JSON_UINT("fired", fired),
+             JSON_BOOL("active", slot->id == id && fired < slot->rule.times));
 }
 
 static void show_rule(struct control_command *command, bool remove)
@@ -270,8 +268,7 @@ static void show_rule(struct control_command *command, bool remove)
         return;
     }
     if (remove) fault_rule_remove(command->faults, slot);
-    out_char(command->reply, ',');
-    put_rule(command->reply, (uint64_t)id, slot);
+    put_rule(&command->reply, (uint64_t)id, slot);
 }
 
 void control_rule(struct control_command *command)
@@ -287,13 +284,11 @@ void control_remove(struct control_command *command)
 void control_rules(struct control_command *command)
 {
     uint64_t id = 0;
-    const char *separator = "{";
-    out_text(command->reply, ",\"rules\":[");
+    JSON_PUT(&command->reply, JSON_ARRAY("rules"));
     for (const struct fault_slot *slot; (slot = fault_rule_next(command->faults, &id)) != NULL;) {
-        out_text(command->reply, separator);
-        put_rule(command->reply, id, slot);
-        out_char(command->reply, '}');
-        separator = ",{";
+        JSON_PUT(&command->reply, JSON_OBJECT(NULL));
+        put_rule(&command->reply, id, slot);
+        JSON_PUT(&command->reply, JSON_END);
     }
-    out_char(command->reply, ']');
+    JSON_PUT(&command->reply, JSON_END);
 }
