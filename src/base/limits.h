@@ -180,7 +180,7 @@
  * Java client's max.in.flight.requests.per.connection. */
 #define NET_PIPELINE_MIN 25u
 
-/* Further Produce requests start within these limits (net/connection/pipeline.c). They cover a
+/* Further Produce requests start within these limits (net/request/pipeline.c). They cover a
  * commit of a second with one request for each of some thousand partitions. With quotas, the
  * requests in flight are no larger together than one request of a client with default settings. */
 #define NET_PIPELINE_MAX         4096u
@@ -202,8 +202,8 @@
 /* A frame that comes slower than this, after connections.max.idle.ms, is given up. */
 #define NET_SLOWEST_BYTES_PER_S 1024u
 
-/* How long unread input can hold the horizon: the usual session of a consumer. */
-#define NET_HORIZON_HOLD_MAX_MS 45000
+/* How long unread input can hold the watermark: the usual session of a consumer. */
+#define NET_WATERMARK_HOLD_MAX_MS 45000
 
 /* A listener that is taken away while the node runs: so long may its connections still be answered.
  */
@@ -212,9 +212,9 @@
 /* Listeners that a node shuts in its life, each of which leaves a struct behind. */
 #define NODE_LISTENER_CHANGES_MAX 1000u
 
-/* What a mute keeps waiting no longer than this holds the horizon too: five requests in flight, as
- * clients have them, that each wait the second that is the most of a request_percentage quota. What
- * waits for longer holds up nobody's removal. */
+/* What a mute keeps waiting no longer than this holds the watermark too: five requests in flight,
+ * as clients have them, that each wait the second that is the most of a request_percentage quota.
+ * What waits for longer holds up nobody's removal. */
 #define NET_MUTE_HOLD_MAX_MS 5000
 
 /* Places for pieces of one vectored send. */
@@ -229,7 +229,7 @@
 
 /* Connections above the rate of their address that are held unread until they are closed; more are
  * closed at once. */
-#define NET_TURNED_AWAY_MAX 1000u
+#define NET_REJECTED_MAX 1000u
 
 /* A client's name and version of its software, as shown; longer ones are cut. */
 #define NET_SOFTWARE_BYTES 64u

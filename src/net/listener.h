@@ -1,4 +1,4 @@
-/* listener.h - a named listener: where connections come from and what is true for all of them. */
+/* listener.h - a named listener, and what all of its connections have in common. */
 #pragma once
 
 #include "base/view.h"
@@ -21,8 +21,8 @@ enum listener_protocol {
 struct listener {
     char name[LISTENER_NAME_BYTES]; /* Upper case: "PLAINTEXT". */
     enum listener_protocol protocol;
-    enum wire_listener kind;  /* Which APIs answer here: broker's or controller's. */
-    bool inter_broker;        /* Keeps a place when max.connections is reached. */
+    enum wire_listener kind;  /* Whether it serves broker or controller APIs. */
+    bool inter_broker;        /* Admitted even when max.connections is reached. */
     uint32_t connections_max; /* Of this listener alone. */
     uint32_t connections;     /* Open now. */
     struct io_address bound[LISTENER_SOCKETS_MAX]; /* Where it listens, with the real port. */

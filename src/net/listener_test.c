@@ -21,7 +21,7 @@ static struct listener *other_listener(struct rig *rig)
                                        .connections_max = UINT32_MAX,
                                        .addresses = &address,
                                        .address_count = 1};
-    rig->shard->state->hooks.admit = NULL; /* It knows one listener. */
+    rig->shard->runtime->hooks.admit = NULL; /* It knows one listener. */
     assert_int_equal(shard_listen(rig->shard, &options, &other), 0);
     return other;
 }

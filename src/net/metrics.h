@@ -1,6 +1,6 @@
-/* metrics.h - what the server counts. The list, with meanings, is schema/metrics.json.
+/* metrics.h - the counters and gauges of schema/metrics.json.
  *
- * Each shard counts for itself, without locks; a snapshot adds up all shards. Requests are counted
+ * Each shard counts separately, without locks; a snapshot adds up all shards. Requests are counted
  * by API, version and error in a small table of their own, bounded by NET_REQUEST_COUNTS_MAX: what
  * does not fit is counted as "other" of its API. */
 #pragma once

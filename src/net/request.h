@@ -1,20 +1,18 @@
-/* request.h - one request of a client: what came, and the ways to end it.
+/* request.h - a decoded request, and the ways to end it.
  *
- * A handler gets a decoded request and ends it exactly once, at once or later:
+ * A handler ends its request exactly once, immediately or later:
  *
- *   request_reply   the response goes to the client, in the order of the connection
- *   request_finish  there is nothing to answer (Produce with acks=0)
+ *   request_reply   the response is sent, in the order of the connection's requests
+ *   request_finish  there is no response (Produce with acks=0)
  *   request_close   the client broke the protocol: the connection is closed
  *
- * A request that is not ended when its handler returns is parked: it stays as it is, with its arena
- * and buffer, until somebody ends it. When its connection goes meanwhile, `gone` (if set) is called
- * once, so that what waits may stop waiting; the request must be ended all the same, and ending it
- * is then harmless: nothing is sent. A client that disconnects causes this only for Fetch,
- * JoinGroup and SyncGroup; other requests run to their end first (hangup.c).
+ * A request that has not ended when its handler returns is parked, and keeps its arena and buffer.
+ * If its connection closes meanwhile, `gone` (if set) is called once, so that the handler can stop
+ * waiting. The request must still be ended; nothing is sent then. A client that disconnects causes
+ * this only for Fetch, JoinGroup and SyncGroup; other requests complete first (hangup.c).
  *
- * Memory: `message` and the views in it lie in `arena` and `buf`. A handler may take more from
- * `arena` (it is charged to the request), and may take a reference on `buf` to keep bytes longer
- * than the request. Thread: the shard that owns the connection. */
+ * Memory: `message` and its views are in `arena` and `buf`. A handler may allocate from `arena`,
+ * and may take a reference to `buf` to keep bytes for longer. Thread: that of `shard`. */
 #pragma once
 
 #include "base/arena.h"
@@ -27,10 +25,11 @@
 #include "wire/wire.h"
 
 struct connection;
-struct errand;
-struct net_range;
 struct listener;
+struct net_range;
+struct request;
 struct shard;
+struct subrequest;
 
 /* Gets the response in place of request_reply, request_reply_owned or request_finish (NULL), and
  * must end the request itself. It is called once; request_close bypasses it. */
@@ -38,8 +37,21 @@ struct request_filter {
     void (*respond)(struct request_filter *filter, void *response);
 };
 
+/* Something that lives until a request is freed, such as the response of a subrequest. */
+struct request_attachment {
+    struct request_attachment *next;
+    size_t size_bytes; /* Of the data that the request's response may point to. */
+    void (*release)(struct request_attachment *attachment);
+};
+
+enum request_state {
+    REQUEST_RUNNING,   /* With its handler, or parked. */
+    REQUEST_COMPLETED, /* Its response waits for those before it. */
+    REQUEST_SENDING,   /* Its response is in the connection's output. */
+};
+
 struct request {
-    /* What came; the handler reads. */
+    /* The request, for the handler to read. */
     const struct wire_api *api;
     int16_t version;
     int32_t correlation_id;
@@ -47,72 +59,66 @@ struct request {
     const void *message;   /* The decoded request: the struct of api->request. */
     struct buf *buf;       /* Holds the frame; a produce request's batches are views into it. */
     struct view body;      /* The encoded body, in `buf`. */
-    struct arena arena;    /* Lives until the request is ended and its answer is sent. */
+    struct arena arena;    /* Lives until the request has ended and its response is sent. */
     uint32_t frame_bytes;  /* Header and body, without the four length bytes. */
     int64_t arrived_ms;    /* When the last byte of the frame was received (io_now_ms). */
     int64_t handled_ms;    /* When the handler was called. */
     int64_t local_ms;      /* Its local time (latency.h). A handler may raise it. */
+    struct shard *shard;
 
     /* Who sent it. */
     struct principal principal; /* Valid until the request has ended. */
     const struct listener *listener;
     struct {
-        const char *host; /* Numeric; NULL once the connection is gone. */
+        const char *host; /* Numeric; NULL once the connection has closed. */
         uint16_t port;
     } peer;
     uint64_t connection_id;        /* Unique in the node, never 0 or reused (watermark.h). */
-    struct connection *connection; /* NULL once it is gone, and of an errand. */
-    struct errand *errand; /* It is done for a request of another shard (errand.h); NULL: none. */
+    struct connection *connection; /* NULL once it has closed, and in a subrequest. */
+    struct subrequest *subrequest; /* The subrequest that this is (subrequest.h), or NULL. */
 
     /* The handler may set. */
-    void (*gone)(struct request *request);  /* The connection went while this was parked. */
-    void (*hurry)(struct request *request); /* End now with what there is; for errands. Or NULL. */
-    void *parked;                           /* The handler's own: what it waits on. */
+    void (*gone)(struct request *request);  /* The connection closed while this was parked. */
+    void (*hurry)(struct request *request); /* A subrequest should respond with what it has. */
+    void *parked;                           /* The handler's own state. */
     int64_t patience_ms; /* How long the client asked to wait: not counted as slow. */
     bool exclusive;      /* No later request of the connection starts until this one has ended. */
+    bool charged;        /* The handler has charged the client's quotas itself. */
+    int64_t cpu_ns;      /* Processor time so far, if the shard charges time. */
     struct request_filter *filter; /* Set only by fault injection. */
 
-    /* The rest is net's. */
-    struct shard *shard;
-    struct buf *principal_buf; /* Holds the views of `principal`, or NULL. */
-    struct list link;          /* In the connection's queue, in order of arrival. */
+    /* Private to net. */
     uint8_t state;             /* enum request_state */
     bool errors_counted;       /* request_error was called. */
-    bool charged;              /* Its handler has charged the client's quotas itself. */
-    int64_t throttle_ms;       /* Mute the connection for so long after the answer. */
-    int64_t cpu_ns;           /* Processor time of its handler so far, if the shard charges time. */
-    int64_t work_ns;          /* When the work at hand began, by the same clock; 0: none is. */
-    int64_t paused_ms;        /* When it last yielded or went to a worker thread. */
-    uint64_t pipelined_bytes; /* The frames before it, since its connection was last idle. */
-    uint32_t deep_parts;      /* Its partitions, if it is beyond NET_PIPELINE_MIN; else 0. */
-    uint8_t deep_slot;        /* Stands for the first of them (pipeline.c). */
-    struct list ranges;       /* of struct net_range, not released yet */
-    struct list answer;       /* Encoded output that waits for its turn. */
-
+    bool yielded;              /* At least once. */
+    bool offloaded;            /* A worker thread is using it. */
+    uint8_t deep_slot;         /* A hash of the first of its `deep_parts` (pipeline.c). */
+    uint32_t deep_parts;       /* Its partitions, if it is beyond NET_PIPELINE_MIN; else 0. */
+    uint64_t pipelined_bytes;  /* The frames before it, since its connection was last idle. */
+    struct buf *principal_buf; /* Holds the views of `principal`, or NULL. */
+    struct list link;          /* In the connection's queue, in order of arrival. */
+    int64_t throttle_ms;       /* Mute the connection for so long after the response. */
+    int64_t work_ns;           /* The thread's processor time when work began; 0: it rests. */
+    int64_t paused_ms;         /* When it last yielded or went to a worker thread. */
+    struct list ranges;        /* of struct net_range, not released yet */
+    struct list output;        /* The encoded response, while it is COMPLETED. */
     struct slice_task slice;
     void (*resume)(struct request *request); /* Set while it has yielded. */
-    bool yielded;                            /* At least once. */
-    bool offloaded;                          /* A worker thread is using it. */
-    struct errand *errands;                  /* Ended with it (errand_keep). */
+    struct request_attachment *attachments;
+    /* If set, gets the result in place of a connection. Both arguments may be NULL. */
+    void (*deliver)(struct request *request, void *response, const char *close_reason);
 };
 
-enum request_state {
-    REQUEST_RUNNING,  /* With its handler, or parked. */
-    REQUEST_ANSWERED, /* Its answer waits for the answers before it. */
-    REQUEST_SENDING,  /* Its answer is in the connection's output. */
-};
-
-/* Answer with this response struct (of request->api->response). Encoded before this returns; ranges
- * are sent later. Ends the request: it must not be touched any more. If there is no memory for the
- * answer, or was none for a part of it (the request's arena has failed), or the connection is gone,
- * ranges are released and the connection is closed.
+/* Respond with this struct of request->api->response, and end the request. The struct is encoded
+ * before this returns; ranges are sent later. If the request's arena has failed or there is no
+ * memory for the response, ranges are released and the connection is closed.
  *
- * The response to a subrequest (errand.h) is read later, on another shard: it must be in the
- * request's arena, never on the stack. */
+ * The response to a subrequest is read later, on another shard: it must be in the request's arena,
+ * never on the stack. */
 void request_reply(struct request *request, void *response);
 
 /* As request_reply, for a response that lies in the request's arena and points only to that arena,
- * the frame, kept subrequests (errand_keep) or constants. A large one is encoded on a worker
+ * the frame, kept subrequests (subrequest_keep) or constants. A large one is encoded on a worker
  * thread. */
 void request_reply_owned(struct request *request, void *response);
 
@@ -125,23 +131,23 @@ void request_offload(struct request *request,
                      void (*run)(struct request *request),
                      void (*resume)(struct request *request));
 
-/* Work for a request that was parked begins, and pauses (or it is ended): its processor time counts
- * as the request's. Not needed inside the handler, nor while no time is charged. */
+/* Start and stop counting processor time for a parked request. Ending it stops the count too. Not
+ * needed inside the handler. */
 void request_work(struct request *request);
 void request_rest(struct request *request);
 
 /* Park the request and call `resume` with a new budget (slice.h) after other clients were served.
  * `resume` is called even if the connection has closed, at the latest inside shard_disconnect(),
  * unless the request is ended first: a read-only handler sets `gone = request_finish` to stop
- * early. Works for subrequests (errand.h) too. Later Produce or Heartbeat requests of the same
- * connection can start meanwhile. Each `resume` must make progress: do not poll with it. */
+ * early. Works for subrequests too. Later Produce or Heartbeat requests of the same connection can
+ * start meanwhile. Each `resume` must make progress: do not poll with it. */
 void request_yield(struct request *request, void (*resume)(struct request *request));
 
 /* request_yield() if the slice is exhausted. True: it has yielded and the caller must return. */
 MUST_USE bool request_yield_if_due(struct request *request,
                                    void (*resume)(struct request *request));
 
-/* End without an answer. */
+/* End without a response. */
 void request_finish(struct request *request);
 
 /* End, and close the connection. `why` is a literal for the log line: "unknown api key". */
@@ -155,23 +161,23 @@ void request_drop(struct request *request);
 void request_encode(struct request *request, void *response);
 void request_send(struct request *request);
 
-/* Count one error code of the answer, for metrics and the request log. Call it once for each item
- * that carries an error; none called: the request counts as NONE. */
+/* Count one error code of the response, for metrics and the request log. Call it once for each item
+ * that has an error. Without any call, the request counts as NONE. */
 void request_error(struct request *request, int16_t error_code);
 
-/* After the answer, read nothing from the connection for `throttle_ms` (the largest call counts).
- * A response that has the field ThrottleTimeMs carries the number. */
+/* After the response, mute the connection for `throttle_ms` (the largest call counts). A response
+ * that has the field ThrottleTimeMs carries the number. */
 void request_throttle(struct request *request, int64_t throttle_ms);
 
-/* A zeroed struct of the response, with the schema's defaults, in the arena; NULL: no memory (then
- * request_close(request, "no memory") is right). */
+/* A response struct with the schema's defaults, in the arena. NULL: no memory; the caller closes
+ * the request. */
 MUST_USE void *request_response(struct request *request);
 
 /* Zeroed state of `size_bytes` for a read-only handler that yields: sets `parked` to it, and `gone`
  * to request_finish. NULL: no memory, and the request has been closed. */
 MUST_USE void *request_cursor(struct request *request, size_t size_bytes);
 
-/* The value of a bytes or records field of this request's response: the bytes of these ranges, from
- * `first` on (NULL: the empty value). From here on the ranges are the request's: each is released
- * once, even if the value is not used. Once per range. */
+/* The value for a bytes or records field of the response, made of the ranges from `first` on (NULL:
+ * the empty value). The request takes the ranges and releases each once, even if the value is not
+ * used. */
 struct view request_ranges(struct request *request, struct net_range *first);

@@ -56,19 +56,19 @@ static void order(void **state)
     client_send(fd, frames, size);
     assert_true(client_silent(rig, fd));
     assert_int_equal(rig->handled, 1);
-    int64_t horizon_ms = shard_horizon_ms(rig->shard);
+    int64_t watermark_ms = watermark_of_shard(rig->shard);
     usleep(20000);
     turns(rig, 2);
-    assert_true(client_watermark_ms(rig) <= horizon_ms + 2); /* Held by the heartbeat. */
+    assert_true(client_watermark_ms(rig) <= watermark_ms + 2); /* Held by the heartbeat. */
     answer(rig->parked[0]);
     assert_int_equal(next_id(rig, fd), 1);
     assert_int_equal(next_id(rig, fd), 2);
     turns(rig, 1);
-    assert_true(shard_horizon_ms(rig->shard) >= horizon_ms + 15);
+    assert_true(watermark_of_shard(rig->shard) >= watermark_ms + 15);
     close(fd);
 }
 
-/* A join may wait for what the horizon judges: a heartbeat behind it does not hold that up. */
+/* A join may wait for what the watermark judges: a heartbeat behind it does not hold that up. */
 static void behind_a_join(void **state)
 {
     struct rig *rig = *state;
@@ -79,10 +79,10 @@ static void behind_a_join(void **state)
     client_send(fd, frames, size);
     assert_true(client_silent(rig, fd));
     assert_int_equal(rig->handled, 1);
-    int64_t horizon_ms = shard_horizon_ms(rig->shard);
+    int64_t watermark_ms = watermark_of_shard(rig->shard);
     usleep(20000);
     turns(rig, 2);
-    assert_true(shard_horizon_ms(rig->shard) >= horizon_ms + 15);
+    assert_true(watermark_of_shard(rig->shard) >= watermark_ms + 15);
     answer(rig->parked[0]);
     assert_int_equal(next_id(rig, fd), 1);
     assert_int_equal(next_id(rig, fd), 2);
@@ -233,7 +233,7 @@ static void heartbeats_that_a_quota_counts(void **state)
 {
     struct rig *rig = *state;
     rig->beats_park = true;
-    rig->shard->state->hooks.charge = charge_nothing;
+    rig->shard->runtime->hooks.charge = charge_nothing;
     shard_charge(rig->shard, SHARD_CHARGE_REQUESTS);
     uint8_t frames[1024];
     size_t size = 0;
@@ -447,7 +447,7 @@ static void api_versions(void **state)
         assert_int_equal(response.api_keys.items[6].max_version, 5);
     }
     struct connection *connection =
-        container_of(rig->shard->state->connections.next, struct connection, link);
+        container_of(rig->shard->connections->open.next, struct connection, link);
     assert_true(view_is(connection_software(connection), "lib-x.y"));
     static const char *const bad[] = {"", "-a", "a-", "a b", "a\nb", "\xc3\xa9"};
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {

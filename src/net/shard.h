@@ -1,16 +1,13 @@
-/* shard.h - a single-threaded server: its connections, its timers, its turn.
+/* shard.h - a single-threaded server: its event loop, timers, listeners and connections.
  *
- * A turn: wait for the world or the next deadline, open the mailbox, read and handle what came,
- * fire what is due, let the node act (turn_end), flush every connection that has output once.
- * Nothing in a turn blocks but the wait, so a simulator calls shard_turn by itself.
+ * One iteration (shard_turn) waits for I/O or the next deadline, handles input and the mailbox,
+ * fires timers, calls hooks.turn_end and flushes every connection that has output. Only the wait
+ * blocks, so the simulator calls shard_turn itself.
  *
- * Time. `io_now_ms` is read once a turn. The *horizon* is the shard's input-time watermark: every
- *   connection that can be read has been read up to that time. It stands still while the whole
- * shard reads nothing, for NET_HORIZON_HOLD_MAX_MS at most. Timers on `clock` fire by the clock
- * (fetch waits, throttles); timers on `sessions` fire when the smallest horizon of all shards has
- * passed them. For input that waits on a single connection, see watermark.h.
+ * `io_now_ms` is read once per iteration. Timers on `clock` fire by that time. Timers on `sessions`
+ * fire when the input watermark of the node (watermark.h) has passed them.
  *
- * Thread: everything here belongs to the shard's own thread, but shard_post, shard_stop. */
+ * Thread: the shard's, except for shard_post and shard_stop. */
 #pragma once
 
 #include "base/buf.h"
@@ -20,6 +17,7 @@
 #include "net/listener.h"
 #include "net/metrics.h"
 #include "net/request.h"
+#include "net/watermark.h"
 #include "sys/mailbox.h"
 #include "sys/say.h"
 
@@ -35,13 +33,12 @@ enum net_api_flag {
     NET_API_BEFORE_AUTHENTICATION = 16,   /* Allowed before SASL authentication has completed. */
 };
 
-/* One API that this program serves. What has no entry is not advertised and closes the connection.
- */
+/* An API that is served. Any other is not advertised, and closes the connection. */
 struct net_handler {
     int16_t api_key;
-    int16_t version_min; /* With the legacy window; without, not below what Kafka 4.4 serves. */
+    int16_t version_min; /* With legacy versions; without them, not below what Kafka 4.4 serves. */
     int16_t version_max;
-    int16_t advertised_min; /* Without the window: Produce says 0 and serves 3. */
+    int16_t advertised_min; /* Without legacy versions. Produce advertises 0 and serves 3. */
     uint8_t listeners;      /* Set of enum wire_listener. */
     void (*handle)(struct shard *shard, struct request *request);
     uint8_t flags; /* Set of enum net_api_flag. */
@@ -64,13 +61,13 @@ struct shard_limits {
     uint32_t host_count;
 };
 
-/* What is to become of a connection that has come. */
+/* The decision about a new connection. */
 struct shard_admission {
     int64_t wait_ms; /* Nothing is read from it for so long; */
     bool close;      /* then it is closed. */
 };
 
-/* What the node tells the shard, once. Times in ms, 0 or negative: off, where it says so. */
+/* Fixed when the shard opens, except for `limits`. */
 struct shard_settings {
     uint32_t request_max_bytes;    /* socket.request.max.bytes */
     struct shard_limits limits;    /* As they are at the start. */
@@ -83,23 +80,22 @@ struct shard_settings {
 };
 
 struct shard_hooks {
-    void *node; /* For the handlers: shard->node. */
-    /* At the end of each turn, before output is flushed: submit what this turn gathered. Or NULL.
-     */
+    void *node; /* For the handlers: shard->node. The functions are optional. */
+    /* Called in each iteration before output is flushed, to submit what it has gathered. */
     void (*turn_end)(struct shard *shard);
-    /* Fill features (tagged fields) and check cluster id of an ApiVersions answer; returns the
-     * error code of the answer: 0, or 129. Or NULL. */
+    /* Check the cluster id of an ApiVersions request and fill in the features of the response.
+     * Returns the response's error code. */
     int16_t (*api_versions)(struct shard *shard, struct request *request, void *response);
-    /* A request ends, and quotas are on (shard_charge): how long its connection is to wait, in ms.
-     * `answered`: the client gets a response; else it asked for none. Or NULL. */
+    /* Charge a request that ends to its quotas (shard_charge). Returns the throttle time in ms.
+     * `answered` is false if the client asked for no response. */
     int64_t (*charge)(struct shard *shard, struct request *request, bool answered);
-    /* A connection from this address has come. Or NULL: each is taken at once. */
+    /* Decide about a new connection. Without this hook, each is read at once. */
     struct shard_admission (*admit)(struct shard *shard,
                                     const struct listener *listener,
                                     const struct io_address *peer);
 };
 
-/* What quotas want to know of requests. */
+/* What quotas need to know about requests. */
 enum shard_charging {
     SHARD_CHARGE_NOTHING,
     SHARD_CHARGE_REQUESTS, /* hooks.charge is called for each that ends, */
@@ -114,10 +110,26 @@ struct shard {
     uint32_t index; /* 0 .. count - 1 */
     uint32_t count;
     struct shard **peers; /* All shards of the node, this one included. */
+
+    /* The state of net's layers, from the lowest up. Each is changed only by its layer. */
+    struct net_runtime *runtime;
+    struct slice_queue *slices;
+    struct watchdog *watchdog;
+    struct buffer_pool *buffers;
+    struct transport_state *transports;
+    struct net_authenticator *authenticator;
+    struct receive_budget *budget;
+    struct connection_counts *counts;
+    struct input_watermark *watermark;
+    struct connections *connections;
+    struct requests *requests;
+    struct subrequests *subrequests;
+    struct listeners *listeners;
+    struct event_loop *loop;
+
     struct wheel clock;
     struct wheel sessions;
-    struct metrics metrics;    /* Counted by this shard; a snapshot adds up all. */
-    struct shard_state *state; /* net's own */
+    struct metrics metrics; /* Counted by this shard; a snapshot adds up all. */
 };
 
 struct shard_options {
@@ -132,24 +144,25 @@ struct shard_options {
     struct shard_hooks hooks;
 };
 
-/* A shard with no listeners yet. 0, -ENOMEM. The handlers' table is borrowed for its life. */
+/* A shard without listeners. 0 or -ENOMEM. The handler table is borrowed for the shard's life. */
 int shard_open(const struct shard_options *options, struct shard **out);
 
-/* Stop listening and close all connections: parked requests are told (request.gone). Those with
- * errands out end in later turns, when these have come home. */
+/* Stop listening and close all connections. Parked requests are told (request.gone); those with
+ * subrequests in flight end in later iterations. */
 void shard_disconnect(struct shard *shard);
 
-/* No request, no background job, no letter, no connection on any shard that came through its
- * listeners: a node with several shards turns all of them until each is quiet before it closes the
- * first. */
+/* Whether it has no request, worker job or message, and no shard has a connection that came through
+ * its listeners. A node runs all its shards until each is quiet before it closes the first. */
 bool shard_quiet(const struct shard *shard);
 
-/* Closes connections and listeners and frees all. Every parked request must have been ended, or is
- * ended by its `gone`. Waits for background jobs, but never runs the event loop if shard_quiet()
- * holds. Returns NULL. */
+/* Close connections and listeners, and free the shard. Every parked request must have ended, or be
+ * ended by its `gone`. Waits for worker jobs, but never runs the event loop if shard_quiet() holds.
+ * Returns NULL. */
 struct shard *shard_close(struct shard *shard);
 
-/* A timer that calls. Embedded in what waits; initialise once, set again at will. */
+/* ---- timers ---------------------------------------------------------------------------------- */
+
+/* Embedded in its owner. Initialise it once; it may be set any number of times. */
 struct shard_timer {
     struct wheel_entry entry;
     struct wheel *wheel; /* The one it is in. */
@@ -159,13 +172,13 @@ struct shard_timer {
 void shard_timer_init(struct shard_timer *timer,
                       void (*fire)(struct shard *shard, struct shard_timer *timer));
 
-/* Fire when the clock has reached `at_ms`: waits of fetches, throttles, periodic work. */
+/* Fire when the clock has reached `at_ms`: fetch waits, throttling, periodic work. */
 void shard_timer_set(struct shard *shard, struct shard_timer *timer, int64_t at_ms);
 
-/* Fire when the horizon of all shards has passed `at_ms`: sessions of members and brokers. */
+/* Fire when the node's watermark has passed `at_ms`: sessions of members and brokers. */
 void shard_session_set(struct shard *shard, struct shard_timer *timer, int64_t at_ms);
 
-/* Later than before, for either kind: one store. Earlier, or not set: as the two above. */
+/* Set a timer again, as the same kind. Moving it to a later time costs one store. */
 static inline void shard_timer_defer(struct shard_timer *timer, int64_t at_ms)
 {
     assert(timer->wheel != NULL);
@@ -174,9 +187,10 @@ static inline void shard_timer_defer(struct shard_timer *timer, int64_t at_ms)
 
 void shard_timer_cancel(struct shard_timer *timer);
 
-/* What a listener is to be. `addresses` are tried in order; those after the first may fail with
- * -EADDRNOTAVAIL or -EAFNOSUPPORT (no IPv6), which is then only said. Port 0 is chosen once and
- * used for the others too. */
+/* ---- listeners ------------------------------------------------------------------------------- */
+
+/* `addresses` are bound in order. For all but the first, -EADDRNOTAVAIL and -EAFNOSUPPORT (no IPv6)
+ * are only logged. Port 0 is chosen once and used for the others too. */
 struct listener_options {
     struct view name;
     enum listener_protocol protocol;
@@ -187,48 +201,45 @@ struct listener_options {
     uint32_t address_count; /* 1 .. LISTENER_SOCKETS_MAX */
 };
 
-/* Listen. 0 and the listener (the shard's; lives until shard_close), or -errno as it came. */
+/* 0 or -errno. The listener belongs to the shard and lives until shard_close(). */
 int shard_listen(struct shard *shard,
                  const struct listener_options *options,
                  struct listener **out);
 
-/* Listen there no more and close the listener's connections on all shards: each when what it asked
- * is answered, NET_LISTENER_DRAIN_MS later at most. The struct stays until shard_close(). */
+/* Stop listening there, and close the listener's connections on all shards: each when its requests
+ * have responded, or after NET_LISTENER_DRAIN_MS. The struct stays until shard_close(). */
 void shard_listener_end(struct shard *shard, struct listener *listener);
 
-/* From now on these are the maxima; connections that are open stay. */
+/* Change the connection limits. Open connections stay. */
 void shard_limit(struct shard *shard, const struct shard_limits *limits);
 
-/* Take no new connections any more; those that are open go on. */
+/* Accept no more connections. Open ones go on. */
 void shard_unlisten(struct shard *shard);
 
-/* One turn; waits at most until `until_ms` (INT64_MAX: for the next deadline). Returns the number
- * of things that happened. */
+/* ---- the event loop -------------------------------------------------------------------------- */
+
+/* One iteration. It waits at most until `until_ms` (INT64_MAX: until the next deadline). Returns
+ * the number of events, messages, timers and tasks that it handled. */
 uint32_t shard_turn(struct shard *shard, int64_t until_ms);
 
-/* Turns until shard_stop. */
+/* Iterate until shard_stop(). */
 void shard_run(struct shard *shard);
 
-/* Make shard_run return after its turn. Any thread, async-signal-safe. */
+/* Make shard_run() return after its iteration. Any thread, async-signal-safe. */
 void shard_stop(struct shard *shard);
 
-/* Have a letter opened on this shard in its next turn; `owner` is the shard. Any thread. */
+/* Have a message handled in the shard's next iteration; its `owner` is the shard. Any thread. */
 void shard_post(struct shard *shard, struct letter *letter);
 
-/* See above: of this shard, and the smallest of all that are not blocked (watchdog.h). */
-int64_t shard_horizon_ms(const struct shard *shard);
-int64_t shard_horizon_all_ms(const struct shard *shard);
-
-/* Begin or end to call hooks.charge. */
+/* Start or stop calling hooks.charge. */
 void shard_charge(struct shard *shard, enum shard_charging charging);
 
 /* Pause reading (unsynced bytes at their cap), or resume. Controller listeners and the requests of
  * followers are exempt. */
 void shard_hold(struct shard *shard, bool held);
 
-/* The shard's metrics, with its gauges brought up to date. Read them through this. */
+/* The shard's metrics, with its gauges brought up to date. */
 const struct metrics *shard_metrics(struct shard *shard);
 
-/* Numbers for draining and tests. */
 uint32_t shard_connection_count(const struct shard *shard);
-uint32_t shard_request_count(const struct shard *shard); /* In process, parked or being sent. */
+uint32_t shard_request_count(const struct shard *shard); /* Running, parked or being sent. */

@@ -123,7 +123,8 @@ static void letters(void **state)
     nodes_close(&node);
 }
 
-/* ---- the smallest horizon -------------------------------------------------------------------- */
+/* ---- the smallest watermark --------------------------------------------------------------------
+ */
 
 struct order {
     struct letter letter;

@@ -2,7 +2,7 @@
 #define RIG_HANDLERS 4
 #include "test/rig/net.h"
 
-#include "net/errand.h"
+#include "net/subrequest.h"
 
 enum { PRODUCE = 0, HEARTBEAT = 12, SLICED = 13, SLICED_REMOTELY = 14, ITEMS = 20 * SLICE_UNITS };
 
@@ -22,18 +22,18 @@ static void handle_sliced(struct shard *shard, struct request *request)
     count_items(request);
 }
 
-static void subrequest_done(struct errand *errand)
+static void subrequest_done(struct subrequest *subrequest)
 {
-    errand_keep(errand);
-    request_reply_owned(errand->requester, errand->response);
+    subrequest_keep(subrequest);
+    request_reply_owned(subrequest->parent, subrequest->response);
 }
 
 static void handle_remotely(struct shard *shard, struct request *request)
 {
-    struct errand *errand = errand_new(request, shard->peers[1]);
-    errand->handle = handle_sliced;
-    errand->done = subrequest_done;
-    errand_send(errand);
+    struct subrequest *subrequest = subrequest_new(request, shard->peers[1]);
+    subrequest->handle = handle_sliced;
+    subrequest->done = subrequest_done;
+    subrequest_send(subrequest);
 }
 
 /* Uses a whole slice; expects correlation ids in order. */
@@ -139,7 +139,7 @@ static uint64_t large_frame_until(uint64_t close_at)
     store_be32(frames, LARGE - 4);
     size_t size = LARGE + frame_make(frames + LARGE, PRODUCE, 9, 1), sent = 0;
     int fd = client_open(&rig);
-    while (rig.handled < 2 && io_counts(rig.io).jobs + rig.shard->state->job_count < close_at) {
+    while (rig.handled < 2 && io_counts(rig.io).jobs + rig.shard->runtime->job_count < close_at) {
         ssize_t put = send(fd, frames + sent, size - sent, MSG_DONTWAIT | MSG_NOSIGNAL);
         if (put > 0) sent += (size_t)put;
         rig_turn(&rig);
@@ -147,7 +147,7 @@ static uint64_t large_frame_until(uint64_t close_at)
     connection_close(newest_connection(rig.shard), NULL);
     while (!shard_quiet(rig.shard))
         rig_turn(&rig);
-    assert_int_equal(rig.shard->state->budget_used_bytes, 0);
+    assert_int_equal(rig.shard->budget->used_bytes, 0);
     uint64_t jobs = io_counts(rig.io).jobs;
     rig_close(&rig);
     close(fd);

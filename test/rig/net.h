@@ -27,8 +27,12 @@
 #include "gen/produce_response.h"
 #include "gen/request_header.h"
 #include "io/posix/posix.h"
-#include "net/connection/watermark.h"
-#include "net/inside.h"
+#include "net/client/client.h"
+#include "net/connection/output.h"
+#include "net/limits/receive_budget.h"
+#include "net/request/requests.h"
+#include "net/runtime/buffer_pool.h"
+#include "net/watchdog.h"
 #include "sys/memory.h"
 
 enum { PARKED_MAX = NET_PIPELINE_MAX + 64, RIG_SHARDS = 3 };
@@ -304,8 +308,8 @@ __attribute__((unused)) static void turns(struct rig *rig, int count)
 
 __attribute__((unused)) static struct connection *newest_connection(struct shard *shard)
 {
-    assert_false(list_empty(&shard->state->connections));
-    return container_of(shard->state->connections.previous, struct connection, link);
+    assert_false(list_empty(&shard->connections->open));
+    return container_of(shard->connections->open.previous, struct connection, link);
 }
 
 /* The watermark of the first shard's newest connection. */

@@ -12,7 +12,7 @@
 #include "gen/create_topics_response.h"
 #include "gen/partition_record.h"
 #include "gen/topic_record.h"
-#include "net/connection/watermark.h"
+#include "net/watermark.h"
 
 #define RECORD_BYTES 1024u /* Of memory that a record takes: a replica and its log, */
 #define IMAGE_BYTES  512u  /* and its place in the image of a shard. */

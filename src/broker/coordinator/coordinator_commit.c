@@ -3,7 +3,7 @@
 
 #include "broker/coordinator/coordinator_inside.h"
 #include "broker/replica/replica.h"
-#include "net/connection/watermark.h"
+#include "net/watermark.h"
 #include "record/batch_build.h"
 
 /* ---- deferred responses ---------------------------------------------------------------------- */
@@ -76,7 +76,7 @@ void coordinator_step(struct coordinator_part *part, struct step *step, struct r
     struct arena *arena = request != NULL ? &request->arena : &part->coordinator->arena;
     if (request == NULL) arena_reset(arena);
     step_begin(step, arena, io_now_ms(node->io), io_wall_ms(node->io));
-    step->horizon_ms = shard_horizon_all_ms(node->shard);
+    step->horizon_ms = watermark_of_node(node->shard);
     step->random[0] = io_random(node->io, IO_RANDOM_IDS) | 1;
     step->random[1] = io_random(node->io, IO_RANDOM_IDS);
     step->offset_next = log_end_assigned(part->wait.replica->log);

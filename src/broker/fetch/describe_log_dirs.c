@@ -176,7 +176,7 @@ static void list_some(struct request *request)
     request->gone = request_finish;
     if (request->arena.failed)
         request_close(request, "not enough memory for the response");
-    else if (request->errand != NULL) /* Grouped when the shards' responses are merged. */
+    else if (request->subrequest != NULL) /* Grouped when the shards' responses are merged. */
         list_reply(request);
     else
         request_offload(request, request->arena.used_bytes > INLINE_BYTES, list_group, list_reply);

@@ -21,7 +21,7 @@
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
 #include "log/format/scan.h"
-#include "net/errand.h"
+#include "net/subrequest.h"
 
 _Static_assert(FETCH_COPY_BYTES >= SCAN_UNVERIFIED_BYTES_MAX, "unverified ranges are copied");
 
@@ -259,7 +259,8 @@ static void fetch_fill_told(const struct fetch *fetch,
 {
     *out = *item->told;
     out->records.size = item->range.size_bytes;
-    out->records = out->records.size > 0 ? errand_value(item->errand, out->records) : VIEW_EMPTY;
+    out->records =
+        out->records.size > 0 ? subrequest_value(item->subrequest, out->records) : VIEW_EMPTY;
     int32_t count = out->aborted_transactions.count;
     if (count <= 0) return;
     /* A copy, because this response may outlive the subrequest. */
@@ -431,7 +432,7 @@ static void fetch_respond(struct request *request)
     response->session_id = fetch->session != NULL ? fetch->session->id : 0;
     if (fetch->replica_id >= 0)
         request->charged = true; /* Brokers are exempt. */
-    else if (request->errand != NULL && fetch->session == NULL)
+    else if (request->subrequest != NULL && fetch->session == NULL)
         ; /* A part of another shard's answer, which is charged as a whole. */
     else if (quotas_fetch(fetch->node, request, response))
         fetch_withhold(fetch, response);

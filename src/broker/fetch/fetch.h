@@ -10,7 +10,7 @@
 #include "broker/tier/tier_read.h"
 
 struct fetch_old;
-struct errand;
+struct subrequest;
 struct fetch_spread;
 struct fetch_response;
 struct fetch_response_partition_data;
@@ -35,7 +35,7 @@ struct fetch_item {
     bool opening; /* The log, or its remote data, is not in memory yet. */
     /* Of a fetch that is spread over shards: what the owner has answered, and its bearer. */
     const struct fetch_response_partition_data *told;
-    struct errand *errand;
+    struct subrequest *subrequest;
 };
 
 enum fetch_phase {

@@ -16,7 +16,7 @@
 #include "broker/shard/shards.h"
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
-#include "net/errand.h"
+#include "net/subrequest.h"
 #include "record/batch.h"
 
 #define FETCH_SESSIONS_SINCE 7
@@ -25,14 +25,14 @@
 struct fetch_spread {
     struct fetch *fetch;
     uint8_t *owners;                 /* By item. */
-    struct errand **errands;         /* By shard; NULL: none of its partitions. */
+    struct subrequest **subrequests; /* By shard; NULL: none of its partitions. */
     struct fetch_request **messages; /* By shard; reused in every round. */
     int64_t *found;                  /* By shard: bytes that it had, of its last answer. */
     uint32_t used;                   /* Shards with items. */
     uint64_t unsplit;                /* One bit for each of them that has no message yet. */
     uint32_t out;
     int64_t until_ms;
-    struct errand *first_home; /* Of this round: the one that nobody has hurried. */
+    struct subrequest *first_home; /* Of this round: the one that nobody has hurried. */
     bool gone;
     bool narrowed; /* The limits of the partitions have been lowered to fit together. */
 };
@@ -107,15 +107,15 @@ static struct fetch_request *message_of(struct fetch_spread *spread, uint32_t sh
     return message;
 }
 
-static void errands_end(struct fetch_spread *spread, struct errand **errands)
+static void subrequests_end(struct fetch_spread *spread, struct subrequest **subrequests)
 {
     for (uint32_t i = 0; i < spread->fetch->node->count; i++) {
-        errand_end(errands[i]);
-        errands[i] = NULL;
+        subrequest_end(subrequests[i]);
+        subrequests[i] = NULL;
     }
 }
 
-static void spread_home(struct errand *errand);
+static void spread_home(struct subrequest *subrequest);
 
 /* Bytes of this shard that make an answer. */
 static int64_t share_of(const struct fetch_spread *spread, uint32_t shard)
@@ -133,23 +133,23 @@ static bool spread_round(struct fetch_spread *spread)
     struct fetch *fetch = spread->fetch;
     struct node *node = fetch->node;
     int64_t wait_ms = MAX(0, spread->until_ms - io_now_ms(node->io));
-    struct errand **errands = spread->errands;
+    struct subrequest **subrequests = spread->subrequests;
     for (uint32_t i = 0; i < node->count; i++) {
         struct fetch_request *message = spread->messages[i];
         if (message == NULL) continue;
-        errands[i] = errand_new(fetch->request, node->process->peers[i]->shard);
-        if (errands[i] == NULL) return false;
+        subrequests[i] = subrequest_new(fetch->request, node->process->peers[i]->shard);
+        if (subrequests[i] == NULL) return false;
         message->min_bytes = (int32_t)share_of(spread, i);
         message->max_wait_ms = (int32_t)wait_ms;
-        errands[i]->request.message = message;
-        errands[i]->handle = handle_fetch;
-        errands[i]->done = spread_home;
-        errands[i]->context = spread;
+        subrequests[i]->request.message = message;
+        subrequests[i]->handle = handle_fetch;
+        subrequests[i]->done = spread_home;
+        subrequests[i]->context = spread;
     }
     for (uint32_t i = 0; i < node->count; i++)
-        if (errands[i] != NULL) spread->out++;
+        if (subrequests[i] != NULL) spread->out++;
     for (uint32_t i = 0; i < node->count; i++)
-        if (errands[i] != NULL) errand_send(errands[i]);
+        if (subrequests[i] != NULL) subrequest_send(subrequests[i]);
     return true;
 }
 
@@ -180,8 +180,8 @@ static bool items_told(struct fetch_spread *spread)
     memset(at, 0, sizeof(at));
     for (uint32_t i = 0; i < fetch->item_count; i++) {
         struct fetch_item *item = &fetch->items[i];
-        item->errand = spread->errands[spread->owners[i]];
-        item->told = told_next(item->errand->response, &at[spread->owners[i]]);
+        item->subrequest = spread->subrequests[spread->owners[i]];
+        item->told = told_next(item->subrequest->response, &at[spread->owners[i]]);
         if (item->told == NULL || item->told->partition_index != item->wanted.partition)
             return false;
         item->error = item->told->error_code;
@@ -211,7 +211,7 @@ static bool spread_enough(struct fetch_spread *spread)
     }
     /* A shard with remote records answers at once, and would do so in every further round. */
     for (uint32_t i = 0; fetch->node->tier != NULL && i < fetch->node->count; i++)
-        if (spread->errands[i] == spread->first_home &&
+        if (spread->subrequests[i] == spread->first_home &&
             spread->found[i] < spread->messages[i]->min_bytes)
             answer = true;
     return answer || total >= (int64_t)fetch->min_bytes ||
@@ -286,33 +286,33 @@ static void spread_fail(struct fetch_spread *spread, const char *why)
 {
     struct fetch *fetch = spread->fetch;
     struct request *request = fetch->request;
-    struct errand *errands[NET_SHARDS_MAX];
+    struct subrequest *subrequests[NET_SHARDS_MAX];
     uint32_t count = fetch->node->count;
-    memcpy(errands, spread->errands, count * sizeof(errands[0]));
+    memcpy(subrequests, spread->subrequests, count * sizeof(subrequests[0]));
     fetch_session_release(&fetch->node->fetches->sessions, fetch->session);
     if (spread->gone)
         request_finish(request);
     else
         request_close(request, why);
     for (uint32_t i = 0; i < count; i++)
-        errand_end(errands[i]);
+        subrequest_end(subrequests[i]);
 }
 
 static void spread_answer(struct fetch_spread *spread)
 {
-    struct errand *errands[NET_SHARDS_MAX];
+    struct subrequest *subrequests[NET_SHARDS_MAX];
     uint32_t count = spread->fetch->node->count;
-    memcpy(errands, spread->errands, count * sizeof(errands[0]));
+    memcpy(subrequests, spread->subrequests, count * sizeof(subrequests[0]));
     fetch_answer(spread->fetch); /* The spread is gone with it. */
     for (uint32_t i = 0; i < count; i++)
-        errand_end(errands[i]);
+        subrequest_end(subrequests[i]);
 }
 
 static void spread_done(struct fetch_spread *spread)
 {
     const char *why = NULL;
     for (uint32_t i = 0; i < spread->fetch->node->count; i++)
-        if (spread->errands[i] != NULL && spread->errands[i]->response == NULL)
+        if (spread->subrequests[i] != NULL && spread->subrequests[i]->response == NULL)
             why = "a cross-shard Fetch failed";
     if (spread->gone || why != NULL) {
         spread_fail(spread, why);
@@ -330,21 +330,21 @@ static void spread_done(struct fetch_spread *spread)
         }
         spread_narrow(spread);
     }
-    errands_end(spread, spread->errands);
+    subrequests_end(spread, spread->subrequests);
     if (!spread_round(spread)) spread_fail(spread, "not enough memory for a Fetch request");
 }
 
-static void spread_home(struct errand *errand)
+static void spread_home(struct subrequest *subrequest)
 {
-    struct fetch_spread *spread = errand->context;
+    struct fetch_spread *spread = subrequest->context;
     assert(spread->out > 0);
-    if (spread->out == spread->used) spread->first_home = errand;
+    if (spread->out == spread->used) spread->first_home = subrequest;
     if (--spread->out == 0) {
         spread_done(spread);
         return;
     }
     for (uint32_t i = 0; i < spread->fetch->node->count; i++)
-        if (spread->errands[i] != NULL) errand_hurry(spread->errands[i]);
+        if (spread->subrequests[i] != NULL) subrequest_hurry(spread->subrequests[i]);
 }
 
 static void spread_gone(struct request *request)
@@ -353,7 +353,7 @@ static void spread_gone(struct request *request)
     struct fetch_spread *spread = fetch->spread;
     spread->gone = true;
     for (uint32_t i = 0; i < fetch->node->count; i++)
-        if (spread->errands[i] != NULL) errand_recall(spread->errands[i]);
+        if (spread->subrequests[i] != NULL) subrequest_cancel(spread->subrequests[i]);
 }
 
 /* Build one shard's message after another, then start the first round. */
@@ -379,11 +379,11 @@ void fetch_spread_start(struct fetch *fetch, int32_t max_wait_ms)
     struct fetch_spread *spread = broker_array(request, 1, sizeof(*spread));
     if (spread != NULL) {
         spread->owners = broker_array(request, fetch->item_count, 1);
-        spread->errands = broker_array(request, count, sizeof(spread->errands[0]));
+        spread->subrequests = broker_array(request, count, sizeof(spread->subrequests[0]));
         spread->messages = broker_array(request, count, sizeof(spread->messages[0]));
         spread->found = broker_array(request, count, sizeof(spread->found[0]));
     }
-    if (spread == NULL || spread->owners == NULL || spread->errands == NULL ||
+    if (spread == NULL || spread->owners == NULL || spread->subrequests == NULL ||
         spread->messages == NULL || spread->found == NULL) {
         fetch_session_release(&fetch->node->fetches->sessions, fetch->session);
         request_close(request, "not enough memory for a Fetch request");

@@ -43,7 +43,7 @@ static inline bool auth_enabled(const struct node *node)
 static inline bool auth_applies(const struct request *request)
 {
     return auth_enabled(node_of(request->shard)) &&
-           (request->connection_id != 0 || request->errand == NULL);
+           (request->connection_id != 0 || request->subrequest == NULL);
 }
 
 /* May the request's principal, from its address, do this? The decision goes to the audit log. */

@@ -4,7 +4,7 @@
 #include "broker/outbound.h"
 #include "broker/shard/shards.h"
 #include "net/client/client.h"
-#include "net/errand.h"
+#include "net/subrequest.h"
 
 /* A peer handles one request of a connection at a time, and most of these wait for replication. */
 #define CONNECTIONS_MAX 4u
@@ -70,21 +70,21 @@ enum kafka_error rpc_find_coordinator(const struct node *node,
 
 /* ---- within the node ------------------------------------------------------------------------- */
 
-static void local_done(struct errand *errand)
+static void local_done(struct subrequest *subrequest)
 {
-    struct rpc_call *call = errand->context;
+    struct rpc_call *call = subrequest->context;
     bool keep = call->keep;
     list_remove(&call->link);
-    call->done(call, errand->response != NULL ? KAFKA_NONE : KAFKA_NETWORK_EXCEPTION,
-               errand->response);
-    if (!keep) errand_end(errand);
+    call->done(call, subrequest->response != NULL ? KAFKA_NONE : KAFKA_NETWORK_EXCEPTION,
+               subrequest->response);
+    if (!keep) subrequest_end(subrequest);
 }
 
 void rpc_release(struct rpc_call *call)
 {
     assert(call->keep);
-    errand_end(call->errand);
-    call->errand = NULL;
+    subrequest_end(call->subrequest);
+    call->subrequest = NULL;
 }
 
 static bool local_send(struct node *node, uint32_t shard, struct rpc_call *call)
@@ -94,17 +94,17 @@ static bool local_send(struct node *node, uint32_t shard, struct rpc_call *call)
     requester->version = call->type->version_max;
     requester->message = call->request;
     requester->arrived_ms = io_now_ms(node->io);
-    call->errand = errand_new(requester, node->process->shards[shard]);
-    if (call->errand == NULL) return false;
-    call->errand->handle = node_api(node, call->type->api_key)->net.handle;
+    call->subrequest = subrequest_new(requester, node->process->shards[shard]);
+    if (call->subrequest == NULL) return false;
+    call->subrequest->handle = node_api(node, call->type->api_key)->net.handle;
     if (call->records != NULL) {
-        buf_release(call->errand->request.buf);
-        call->errand->request.buf = buf_hold(call->records);
+        buf_release(call->subrequest->request.buf);
+        call->subrequest->request.buf = buf_hold(call->records);
     }
-    call->errand->done = local_done;
-    call->errand->context = call;
+    call->subrequest->done = local_done;
+    call->subrequest->context = call;
     list_append(&node->rpc->local_calls, &call->link);
-    errand_send(call->errand);
+    subrequest_send(call->subrequest);
     return true;
 }
 
@@ -315,7 +315,7 @@ void rpc_stop(struct node *node)
     if (node->rpc == NULL) return;
     node->rpc->stopped = true;
     list_foreach (link, &node->rpc->local_calls)
-        errand_recall(container_of(link, struct rpc_call, link)->errand);
+        subrequest_cancel(container_of(link, struct rpc_call, link)->subrequest);
     for (struct list *link; (link = list_pop(&node->rpc->channels)) != NULL;) {
         struct channel *channel = container_of(link, struct channel, link);
         for (uint32_t i = 0; i < CONNECTIONS_MAX; i++) {

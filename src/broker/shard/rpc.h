@@ -52,7 +52,7 @@ struct rpc_call {
 
     /* Private. */
     struct list link;
-    struct errand *errand;
+    struct subrequest *subrequest;
 };
 
 /* True: `done` is called once, never inside this call. False: the node is stopping, memory or the
@@ -65,7 +65,7 @@ void rpc_release(struct rpc_call *call);
 /* Whether this node sent the request to itself. It has no principal and needs no authorization. */
 static inline bool rpc_is_local(const struct request *request)
 {
-    return request->errand != NULL && request->connection_id == 0;
+    return request->subrequest != NULL && request->connection_id == 0;
 }
 
 /* The rest is called by the coordinator runtime. */

@@ -20,7 +20,7 @@ static const struct api *api_of(const struct request *request)
 static void spread_end(struct spread *spread)
 {
     for (uint32_t i = 0; i < spread->node->count; i++)
-        if (spread->errands[i] != NULL) errand_end(spread->errands[i]);
+        if (spread->subrequests[i] != NULL) subrequest_end(spread->subrequests[i]);
 }
 
 /* Any thread, unless the request went to one shard as a whole. */
@@ -47,14 +47,14 @@ static void spread_finish(struct spread *spread)
     bool silent = spread->gone;
     size_t bytes = request->arena.used_bytes;
     for (uint32_t i = 0; i < spread->node->count; i++) {
-        struct errand *errand = spread->errands[i];
-        if (errand == NULL) continue;
-        if (errand->closed != NULL) why = errand->closed;
-        if (errand->response == NULL) silent = true;
-        bytes += errand->request.arena.used_bytes;
-        request->handled_ms = MAX(request->handled_ms, errand->request.handled_ms);
-        request->local_ms = MAX(request->local_ms, errand->request.local_ms);
-        errand_keep(errand);
+        struct subrequest *subrequest = spread->subrequests[i];
+        if (subrequest == NULL) continue;
+        if (subrequest->close_reason != NULL) why = subrequest->close_reason;
+        if (subrequest->response == NULL) silent = true;
+        bytes += subrequest->request.arena.used_bytes;
+        request->handled_ms = MAX(request->handled_ms, subrequest->request.handled_ms);
+        request->local_ms = MAX(request->local_ms, subrequest->request.local_ms);
+        subrequest_keep(subrequest);
     }
     request->gone = request_finish;
     if (why != NULL && !spread->gone)
@@ -66,9 +66,9 @@ static void spread_finish(struct spread *spread)
                         spread_reply);
 }
 
-static void spread_home(struct errand *errand)
+static void spread_home(struct subrequest *subrequest)
 {
-    struct spread *spread = errand->context;
+    struct spread *spread = subrequest->context;
     assert(spread->out > 0);
     if (--spread->out == 0) spread_finish(spread);
 }
@@ -78,7 +78,7 @@ static void spread_gone(struct request *request)
     struct spread *spread = request->parked;
     spread->gone = true;
     for (uint32_t i = 0; i < spread->node->count; i++)
-        if (spread->errands[i] != NULL) errand_recall(spread->errands[i]);
+        if (spread->subrequests[i] != NULL) subrequest_cancel(spread->subrequests[i]);
 }
 
 struct spread *spread_new(struct request *request, const struct spread_rule *rule)
@@ -89,20 +89,21 @@ struct spread *spread_new(struct request *request, const struct spread_rule *rul
     spread->request = request;
     spread->node = node;
     spread->rule = rule;
-    spread->errands = broker_array(request, node->count, sizeof(spread->errands[0]));
-    return spread->errands == NULL ? NULL : spread;
+    spread->subrequests = broker_array(request, node->count, sizeof(spread->subrequests[0]));
+    return spread->subrequests == NULL ? NULL : spread;
 }
 
 bool spread_add(struct spread *spread, uint32_t shard, const void *message)
 {
-    struct errand *errand = errand_new(spread->request, spread->node->process->peers[shard]->shard);
-    if (errand == NULL) return false;
-    assert(spread->errands[shard] == NULL);
-    spread->errands[shard] = errand;
-    errand->request.message = message;
-    errand->handle = api_of(spread->request)->net.handle;
-    errand->done = spread_home;
-    errand->context = spread;
+    struct subrequest *subrequest =
+        subrequest_new(spread->request, spread->node->process->peers[shard]->shard);
+    if (subrequest == NULL) return false;
+    assert(spread->subrequests[shard] == NULL);
+    spread->subrequests[shard] = subrequest;
+    subrequest->request.message = message;
+    subrequest->handle = api_of(spread->request)->net.handle;
+    subrequest->done = spread_home;
+    subrequest->context = spread;
     spread->out++;
     return true;
 }
@@ -115,12 +116,12 @@ void spread_send(struct spread *spread)
     spread->request->gone = spread_gone;
     assert(spread->out > 0);
     for (uint32_t i = 0; i < count; i++)
-        if (spread->errands[i] != NULL) errand_send(spread->errands[i]);
+        if (spread->subrequests[i] != NULL) subrequest_send(spread->subrequests[i]);
 }
 
 void spread_refuse(struct spread *spread, struct request *request)
 {
-    if (spread != NULL && spread->errands != NULL) spread_end(spread);
+    if (spread != NULL && spread->subrequests != NULL) spread_end(spread);
     request_close(request, "not enough memory for a cross-shard request");
 }
 
@@ -129,18 +130,18 @@ void spread_refuse(struct spread *spread, struct request *request)
 /* Values of the answer that lie in files are the client's request's now. */
 static void *join_whole(struct spread *spread)
 {
-    struct errand *errand = NULL;
-    for (uint32_t i = 0; errand == NULL; i++)
-        errand = spread->errands[i];
-    if (spread->request->api->key != API_FETCH) return errand->response;
+    struct subrequest *subrequest = NULL;
+    for (uint32_t i = 0; subrequest == NULL; i++)
+        subrequest = spread->subrequests[i];
+    if (spread->request->api->key != API_FETCH) return subrequest->response;
     struct fetch_response *response = request_response(spread->request);
     if (response == NULL) return NULL;
-    *response = *(const struct fetch_response *)errand->response;
+    *response = *(const struct fetch_response *)subrequest->response;
     for (int32_t t = 0; t < response->responses.count; t++) {
         struct fetch_response_fetchable_topic_response *topic = &response->responses.items[t];
         for (int32_t p = 0; p < topic->partitions.count; p++)
             topic->partitions.items[p].records =
-                errand_value(errand, topic->partitions.items[p].records);
+                subrequest_value(subrequest, topic->partitions.items[p].records);
     }
     quotas_fetch_forwarded(spread->node, spread->request, response);
     return response;
@@ -150,7 +151,8 @@ void spread_whole(struct request *request, uint32_t owner)
 {
     struct shard *shard = request->shard;
     /* A pipelined request must not overtake the local part of an earlier one that was split. */
-    bool must_queue = api_of(request)->net.flags & NET_API_PIPELINED && errand_local_pending(shard);
+    bool must_queue =
+        api_of(request)->net.flags & NET_API_PIPELINED && subrequest_local_pending(shard);
     if (owner == shard->index && !must_queue) {
         api_of(request)->net.handle(shard, request);
         return;

@@ -3,7 +3,8 @@
  * With several shards, every API has a rule that says whose it is. What is all of one shard goes
  * there as it came; what is several shards' is split into a message for each, and their answers are
  * joined in the order of the request. A part for the own shard is done at once. Handlers see either
- * the client's request or an errand's (net/errand.h), with nothing but their own shard's in it.
+ * the client's request or a subrequest's (net/subrequest.h), with nothing but their own shard's in
+ * it.
  *
  * The rules are the `route` column of schema/apis.json. */
 #pragma once

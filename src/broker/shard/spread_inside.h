@@ -3,7 +3,7 @@
 
 #include "broker/broker.h"
 #include "broker/shard/spread.h"
-#include "net/errand.h"
+#include "net/subrequest.h"
 
 /* Above this much decoded data, splitting and joining run on a worker thread. */
 #define SPREAD_INLINE_BYTES (512u * 1024u)
@@ -13,8 +13,8 @@ struct spread {
     struct request *request;
     struct node *node;
     const struct spread_rule *rule;
-    struct errand **errands; /* By shard; NULL: nothing for it. */
-    uint32_t out;            /* Not home yet. */
+    struct subrequest **subrequests; /* By shard; NULL: nothing for it. */
+    uint32_t out;                    /* Not home yet. */
     bool gone;
     uint8_t *owners;                    /* By item of the request, in its order. */
     size_t item_count, item_next;       /* How many there are, and how many have an owner so far. */
@@ -22,7 +22,7 @@ struct spread {
     uint64_t owner_set;                 /* One bit per shard. */
     void **messages;                    /* By shard, after the split. */
     void *response;                     /* After the join. */
-    /* Make the response from those of the errands; NULL: no memory, or they do not fit. */
+    /* Make the response from those of the subrequests; NULL: no memory, or they do not fit. */
     void *(*join)(struct spread *spread);
 };
 

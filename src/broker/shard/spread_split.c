@@ -144,8 +144,8 @@ static uint8_t *response_frame(struct spread *spread)
     uint32_t size_bytes = spread->request->api->response->size_bytes;
     uint8_t *frame = broker_array(spread->request, 1, size_bytes);
     for (uint32_t i = 0; frame != NULL && i < spread->node->count; i++) {
-        if (spread->errands[i] == NULL) continue;
-        memcpy(frame, spread->errands[i]->response, size_bytes);
+        if (spread->subrequests[i] == NULL) continue;
+        memcpy(frame, spread->subrequests[i]->response, size_bytes);
         break;
     }
     return frame;
@@ -164,7 +164,7 @@ static void *join_keys(struct spread *spread)
     if (frame == NULL || taken == NULL || all.items == NULL) return NULL;
     for (int32_t i = 0; i < asked.count; i++) {
         uint8_t owner = spread->owners[i];
-        struct array from = array_get(spread->errands[owner]->response, rule->response.at);
+        struct array from = array_get(spread->subrequests[owner]->response, rule->response.at);
         if (taken[owner] == from.count) continue;
         const void *next = element(&from, &rule->response, taken[owner]);
         if (!view_equal(key_of(next, &rule->response),
@@ -299,12 +299,12 @@ static int32_t part_of(const uint8_t *item, const struct spread_array *what)
  * the partition out. */
 static const uint8_t *taken_next(struct spread *spread,
                                  struct topics_taken *taken,
-                                 const struct errand *errand,
+                                 const struct subrequest *subrequest,
                                  int32_t t,
                                  int32_t part)
 {
     const struct spread_rule *rule = spread->rule;
-    struct array topics = array_get(errand->response, rule->response.at);
+    struct array topics = array_get(subrequest->response, rule->response.at);
     if (taken->topic_index != t) {
         taken->topic += taken->topic_index >= 0;
         taken->topic_index = t;
@@ -323,9 +323,9 @@ static const uint8_t *taken_next(struct spread *spread,
 /* The answered topic that `taken` stands in. */
 static const void *taken_topic(const struct spread *spread,
                                const struct topics_taken *taken,
-                               const struct errand *errand)
+                               const struct subrequest *subrequest)
 {
-    struct array topics = array_get(errand->response, spread->rule->response.at);
+    struct array topics = array_get(subrequest->response, spread->rule->response.at);
     return element(&topics, &spread->rule->response, taken->topic);
 }
 
@@ -343,12 +343,13 @@ static bool join_topic(struct spread *spread,
         broker_array(spread->request, (size_t)MAX(parts.count, 1), rule->answers.size_bytes), 0};
     if (answers.items == NULL) return false;
     for (int32_t p = 0; p < parts.count; p++, ++*owner) {
-        const struct errand *errand = spread->errands[**owner];
+        const struct subrequest *subrequest = spread->subrequests[**owner];
         int32_t part = part_of(element(&parts, &rule->parts, p), &rule->parts);
-        const uint8_t *next = taken_next(spread, &taken[**owner], errand, t, part);
+        const uint8_t *next = taken_next(spread, &taken[**owner], subrequest, t, part);
         if (next == NULL) continue; /* Named twice, and told once. */
         if (answers.count == 0) {
-            memcpy(out, taken_topic(spread, &taken[**owner], errand), rule->response.size_bytes);
+            memcpy(out, taken_topic(spread, &taken[**owner], subrequest),
+                   rule->response.size_bytes);
             all->count++;
         }
         memcpy(element(&answers, &rule->answers, answers.count++), next, rule->answers.size_bytes);
@@ -386,7 +387,7 @@ static bool join_leader_endpoints(struct spread *spread, struct produce_response
 {
     for (uint32_t i = 0; i < spread->node->count; i++) {
         const struct produce_response *part =
-            spread->errands[i] == NULL ? NULL : spread->errands[i]->response;
+            spread->subrequests[i] == NULL ? NULL : spread->subrequests[i]->response;
         for (int32_t e = 0; part != NULL && e < part->node_endpoints.count; e++)
             if (!add_leader_endpoint(spread->request, all, &part->node_endpoints.items[e]))
                 return false;
@@ -453,11 +454,11 @@ static bool concatenate(struct spread *spread, const struct spread_array *what, 
     struct array all = {NULL, 0};
     size_t count = 0;
     for (uint32_t i = 0; i < spread->node->count; i++)
-        count += (size_t)array_get(spread->errands[i]->response, what->at).count;
+        count += (size_t)array_get(spread->subrequests[i]->response, what->at).count;
     all.items = broker_array(spread->request, MAX(count, 1), what->size_bytes);
     if (all.items == NULL) return false;
     for (uint32_t i = 0; i < spread->node->count; i++) {
-        struct array from = array_get(spread->errands[i]->response, what->at);
+        struct array from = array_get(spread->subrequests[i]->response, what->at);
         if (from.count == 0) continue;
         memcpy(element(&all, what, all.count), from.items, (size_t)from.count * what->size_bytes);
         all.count += from.count;
@@ -470,7 +471,7 @@ static bool concatenate(struct spread *spread, const struct spread_array *what, 
 static void *join_listing(struct spread *spread, size_t error_at)
 {
     for (uint32_t i = 0; i < spread->node->count; i++) {
-        uint8_t *one = spread->errands[i]->response;
+        uint8_t *one = spread->subrequests[i]->response;
         int16_t error;
         memcpy(&error, one + error_at, sizeof(error));
         if (error == KAFKA_NONE) continue;
@@ -504,9 +505,9 @@ static void marker_errors_copy(
 /* Every shard reports all partitions in the same order, and errors only for its own. */
 void *spread_join_markers(struct spread *spread)
 {
-    struct write_txn_markers_response *all = spread->errands[0]->response;
+    struct write_txn_markers_response *all = spread->subrequests[0]->response;
     for (uint32_t i = 1; i < spread->node->count; i++) {
-        const struct write_txn_markers_response *one = spread->errands[i]->response;
+        const struct write_txn_markers_response *one = spread->subrequests[i]->response;
         assert(one->markers.count == all->markers.count);
         for (int32_t m = 0; m < one->markers.count; m++)
             marker_errors_copy(&one->markers.items[m], &all->markers.items[m]);
@@ -517,9 +518,9 @@ void *spread_join_markers(struct spread *spread)
 /* Every shard reports all partitions in the same order, and errors only for its own. */
 void *spread_join_moves(struct spread *spread)
 {
-    struct alter_replica_log_dirs_response *all = spread->errands[0]->response;
+    struct alter_replica_log_dirs_response *all = spread->subrequests[0]->response;
     for (uint32_t i = 1; i < spread->node->count; i++) {
-        const struct alter_replica_log_dirs_response *one = spread->errands[i]->response;
+        const struct alter_replica_log_dirs_response *one = spread->subrequests[i]->response;
         assert(one->results.count == all->results.count);
         for (int32_t t = 0; t < one->results.count; t++)
             for (int32_t p = 0; p < one->results.items[t].partitions.count; p++)
@@ -537,7 +538,7 @@ static bool join_dir(struct spread *spread,
 {
     int32_t count = 0;
     for (uint32_t i = 0; i < spread->node->count; i++) {
-        const struct describe_log_dirs_response *one = spread->errands[i]->response;
+        const struct describe_log_dirs_response *one = spread->subrequests[i]->response;
         if (dir < one->results.count) count += MAX(one->results.items[dir].topics.count, 0);
     }
     struct describe_log_dirs_response_describe_log_dirs_topic *topics =
@@ -545,7 +546,7 @@ static bool join_dir(struct spread *spread,
     if (topics == NULL) return false;
     count = 0;
     for (uint32_t i = 0; i < spread->node->count; i++) {
-        const struct describe_log_dirs_response *one = spread->errands[i]->response;
+        const struct describe_log_dirs_response *one = spread->subrequests[i]->response;
         if (dir >= one->results.count) continue;
         const struct describe_log_dirs_response_describe_log_dirs_result *from =
             &one->results.items[dir];

@@ -324,7 +324,7 @@ static void run(struct shard *shard, struct slice_task *task)
     if (window->start < 0) choose_start(p, log);
     if (p->state == SHARE_PARTITION_ACTIVE) {
         share_window_skip_to(window, log_start(log));
-        share_window_expire(window, shard_horizon_all_ms(shard));
+        share_window_expire(window, watermark_of_node(shard));
         share_dead_letters_run(p);
         serve_fetchers(p);
     }

@@ -11,7 +11,7 @@
 #include "broker/shard/shards.h"
 #include "broker/share/share_inside.h"
 #include "gen/share_acknowledge_request.h"
-#include "net/errand.h"
+#include "net/subrequest.h"
 
 #define MEMBER_ID_MAX 36u
 #define NO_OWNER      UINT32_MAX
@@ -25,20 +25,20 @@ _Static_assert(sizeof(struct share_acknowledge_request_acknowledgement_batch) ==
 
 static void subrequest_hurried(struct request *request)
 {
-    share_visit_try(request->errand->context, true);
+    share_visit_try(request->subrequest->context, true);
 }
 
 static void subrequest_received(struct shard *shard, struct request *request)
 {
     request->hurry = subrequest_hurried;
-    share_visit_start(request->errand->context);
+    share_visit_start(request->subrequest->context);
 }
 
-static void subrequest_returned(struct errand *errand)
+static void subrequest_returned(struct subrequest *subrequest)
 {
-    struct share_visit *visit = errand->context;
-    visit->work->failed |= errand->response == NULL || errand->request.arena.failed;
-    errand_keep(errand);
+    struct share_visit *visit = subrequest->context;
+    visit->work->failed |= subrequest->response == NULL || subrequest->request.arena.failed;
+    subrequest_keep(subrequest);
     share_request_visited(visit);
 }
 
@@ -47,24 +47,24 @@ static void visit_shard(struct share_work *work, uint32_t index)
     struct request *request = work->request;
     struct share_visit *visit = broker_array(request, 1, sizeof(*visit));
     bool local = index == request->shard->index;
-    struct errand *errand =
-        local || visit == NULL ? NULL : errand_new(request, request->shard->peers[index]);
-    if (visit == NULL || (!local && errand == NULL)) {
+    struct subrequest *subrequest =
+        local || visit == NULL ? NULL : subrequest_new(request, request->shard->peers[index]);
+    if (visit == NULL || (!local && subrequest == NULL)) {
         work->failed = true;
         return;
     }
     *visit = (struct share_visit){
-        .work = work, .next = work->visits, .request = local ? request : &errand->request};
+        .work = work, .next = work->visits, .request = local ? request : &subrequest->request};
     work->visits = visit;
     work->pending++;
     if (local) {
         share_visit_start(visit);
         return;
     }
-    errand->handle = subrequest_received;
-    errand->done = subrequest_returned;
-    errand->context = visit;
-    errand_send(errand);
+    subrequest->handle = subrequest_received;
+    subrequest->done = subrequest_returned;
+    subrequest->context = visit;
+    subrequest_send(subrequest);
 }
 
 /* The shards that have acknowledgements, or else partitions to fetch. `*first` is the first of them
@@ -122,8 +122,8 @@ static void end_waits(struct share_work *work)
     if (work->phase != SHARE_PHASE_WAIT) return;
     for (struct share_visit *visit = work->visits; visit != NULL; visit = visit->next) {
         if (visit->returned) continue;
-        if (visit->request->errand != NULL)
-            errand_hurry(visit->request->errand);
+        if (visit->request->subrequest != NULL)
+            subrequest_hurry(visit->request->subrequest);
         else
             share_visit_try(visit, true);
     }

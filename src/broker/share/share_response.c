@@ -3,7 +3,7 @@
 #include "broker/replica/replica_request.h"
 #include "broker/share/share_inside.h"
 #include "gen/share_acknowledge_response.h"
-#include "net/errand.h"
+#include "net/subrequest.h"
 
 _Static_assert(sizeof(struct share_acknowledge_response_node_endpoint) ==
                    sizeof(struct share_fetch_response_node_endpoint),
@@ -91,8 +91,8 @@ static void complete_item(struct request *request,
     struct share_fetch_response_partition_data *out = &item->out;
     out->partition_index = item->key.partition;
     out->error_message = out->acknowledge_error_message = VIEW_NULL;
-    if (out->records.size > 0 && item->visit->request->errand != NULL)
-        out->records = errand_value(item->visit->request->errand, out->records);
+    if (out->records.size > 0 && item->visit->request->subrequest != NULL)
+        out->records = subrequest_value(item->visit->request->subrequest, out->records);
     if (out->error_code != KAFKA_NONE) request_error(request, out->error_code);
     if (out->acknowledge_error_code != KAFKA_NONE) {
         request_error(request, out->acknowledge_error_code);

@@ -4,7 +4,7 @@
 #include "broker/shard/shards.h"
 #include "broker/share/share_inside.h"
 #include "gen/write_share_group_state_response.h"
-#include "net/errand.h"
+#include "net/subrequest.h"
 
 struct state_request {
     struct write_share_group_state_response response;
@@ -77,7 +77,7 @@ static void run(struct operation *operation)
     uint32_t owner = request->shard->index;
     enum kafka_error error = KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (!share_shard(node_of(request->shard))->stopped) error = locate(operation, &owner, &part);
-    if (owner != request->shard->index && request->errand == NULL && forward(operation, owner))
+    if (owner != request->shard->index && request->subrequest == NULL && forward(operation, owner))
         return;
     if (error == KAFKA_NONE) {
         struct share_batches *batches = &operation->result.state_batches;
@@ -96,24 +96,25 @@ static void run(struct operation *operation)
 
 static void forwarded(struct shard *shard, struct request *request)
 {
-    run(request->errand->context);
+    run(request->subrequest->context);
 }
 
-static void returned(struct errand *errand)
+static void returned(struct subrequest *subrequest)
 {
-    errand_keep(errand);
-    finish(errand->context);
+    subrequest_keep(subrequest);
+    finish(subrequest->context);
 }
 
 static bool forward(struct operation *operation, uint32_t owner)
 {
-    struct errand *errand = errand_new(operation->client, operation->client->shard->peers[owner]);
-    if (errand == NULL) return false;
-    operation->request = &errand->request;
-    errand->handle = forwarded;
-    errand->done = returned;
-    errand->context = operation;
-    errand_send(errand);
+    struct subrequest *subrequest =
+        subrequest_new(operation->client, operation->client->shard->peers[owner]);
+    if (subrequest == NULL) return false;
+    operation->request = &subrequest->request;
+    subrequest->handle = forwarded;
+    subrequest->done = returned;
+    subrequest->context = operation;
+    subrequest_send(subrequest);
     return true;
 }
 

@@ -17,7 +17,7 @@ static struct share_item *next_item(const struct share_visit *visit, uint32_t *a
 
 static void finish(struct share_visit *visit)
 {
-    if (visit->request->errand == NULL) {
+    if (visit->request->subrequest == NULL) {
         share_request_visited(visit);
         return;
     }

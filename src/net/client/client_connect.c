@@ -40,7 +40,7 @@ void client_drop(struct net_client *client)
     client->first = NULL;
     client_fail_calls(&client->in_flight, NET_CALL_DISCONNECTED);
     assert(client->in_flight_count == 0);
-    const struct net_authenticator *hooks = &client->shard->state->authenticator;
+    const struct net_authenticator *hooks = client->shard->authenticator;
     if (client->session != NULL) hooks->end(hooks->context, client->session);
     client->session = NULL;
 }
@@ -81,7 +81,7 @@ void client_abort(struct net_client *client, enum net_call_status status, const 
 
 void net_client_set_authenticator(struct shard *shard, const struct net_authenticator *hooks)
 {
-    shard->state->authenticator = *hooks;
+    *shard->authenticator = *hooks;
 }
 
 void net_client_authenticated(struct net_client *client,
@@ -100,7 +100,7 @@ void net_client_authenticated(struct net_client *client,
 
 static void authenticate(struct net_client *client)
 {
-    const struct net_authenticator *hooks = &client->shard->state->authenticator;
+    const struct net_authenticator *hooks = client->shard->authenticator;
     client->state = CLIENT_AUTHENTICATING;
     if (hooks->begin == NULL)
         net_client_authenticated(client, NULL, 0);
@@ -116,7 +116,7 @@ int16_t net_client_version(const struct net_client *client,
                            int16_t version_max)
 {
     const struct wire_api *api = wire_api(api_key);
-    if (client->state < CLIENT_AUTHENTICATING || api == NULL || api_key >= SHARD_HANDLERS_MAX)
+    if (client->state < CLIENT_AUTHENTICATING || api == NULL || api_key >= NET_API_KEYS_MAX)
         return -1;
     struct client_versions peer = client->versions[api_key];
     int16_t version = MIN(version_max, peer.max);
@@ -145,11 +145,11 @@ static void api_versions_done(struct net_call *call, struct net_response *result
         client_abort(client, NET_CALL_DISCONNECTED, NULL);
         return;
     }
-    for (uint32_t i = 0; i < SHARD_HANDLERS_MAX; i++)
+    for (uint32_t i = 0; i < NET_API_KEYS_MAX; i++)
         client->versions[i] = (struct client_versions){0, -1};
     for (int32_t i = 0; i < response->api_keys.count; i++) {
         const struct api_versions_response_api_version *api = &response->api_keys.items[i];
-        if (api->api_key >= 0 && api->api_key < SHARD_HANDLERS_MAX)
+        if (api->api_key >= 0 && api->api_key < NET_API_KEYS_MAX)
             client->versions[api->api_key] =
                 (struct client_versions){api->min_version, api->max_version};
     }

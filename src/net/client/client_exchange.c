@@ -5,7 +5,7 @@
 
 #include "gen/request_header.h"
 #include "gen/response_header.h"
-#include "net/inside.h"
+#include "net/runtime/buffer_pool.h"
 
 /* A response up to this size takes one system call. */
 #define CLIENT_FIRST_READ_BYTES 4096u
@@ -196,7 +196,7 @@ static void body_received(struct net_client *client, uint32_t size)
         client_complete(call, &response);
     }
     arena_free(&arena);
-    buffer_pool_release(&client->shard->state->buffers, buf);
+    buffer_pool_release(client->shard->buffers, buf);
 }
 
 static void length_received(struct net_client *client)
@@ -211,7 +211,7 @@ static void length_received(struct net_client *client)
                          client->first != NULL ? "; check the listener's security protocol" : "");
         client_abort(client, NET_CALL_DISCONNECTED, NULL);
     } else {
-        client->in = buffer_pool_take(&client->shard->state->buffers, size);
+        client->in = buffer_pool_take(client->shard->buffers, size);
         client->in_size = size;
         if (client->in == NULL)
             client_abort(client, NET_CALL_NO_MEMORY, "not enough memory for a response");

@@ -4,7 +4,8 @@
 
 #include "io/resolve.h"
 #include "net/client/client.h"
-#include "net/inside.h"
+#include "net/runtime/runtime.h"
+#include "net/transport/transport.h"
 
 #define CLIENT_ERROR_BYTES 640u
 
@@ -53,7 +54,7 @@ struct net_client {
     uint32_t addresses_left;
     struct transport transport;
     void *session; /* The authenticator's. */
-    struct client_versions versions[SHARD_HANDLERS_MAX];
+    struct client_versions versions[NET_API_KEYS_MAX];
 
     int32_t correlation_id;
     struct buf *out; /* The request being written. */

@@ -1,5 +1,5 @@
 /* authentication.c - the identity of an inbound connection, and what it may send without one. */
-#include "net/inside.h"
+#include "net/connection/connection_state.h"
 
 static void timed_out(struct shard *shard, struct shard_timer *timer)
 {
@@ -16,7 +16,7 @@ void authentication_enter(struct authentication *auth, enum authentication_state
         auth->frames = 0;
         auth->frame_max_bytes = UINT32_MAX;
     } else if (auth->state == AUTHENTICATION_READY) {
-        int64_t timeout_ms = shard->state->settings.idle_ms;
+        int64_t timeout_ms = shard->runtime->settings.idle_ms;
         if (timeout_ms <= 0 || timeout_ms > AUTHENTICATION_TIMEOUT_MS)
             timeout_ms = AUTHENTICATION_TIMEOUT_MS;
         shard_timer_set(shard, &auth->timeout, io_now_ms(shard->io) + timeout_ms);
@@ -90,33 +90,6 @@ const char *authentication_admit(struct authentication *auth, const struct net_h
     return expected ? NULL : "unexpected request during SASL authentication";
 }
 
-void authentication_reply_raw(struct request *request, struct view token)
-{
-    assert(request->connection->request_count == 1);
-    if (!token.null) {
-        uint8_t *out = output_reserve(request->connection, 4 + token.size);
-        if (out == NULL) {
-            request_close(request, "not enough memory for the response");
-            return;
-        }
-        store_be32(out, token.size);
-        if (token.size > 0) memcpy(out + 4, token.data, token.size);
-    }
-    request_finish(request);
-}
-
-void authentication_reply_and_close(struct request *request, void *response)
-{
-    struct connection *connection = request->connection;
-    if (response != NULL)
-        request_reply(request, response);
-    else
-        request_finish(request);
-    if (connection == NULL || connection->closed) return;
-    output_flush(connection);
-    connection_close(connection, NULL);
-}
-
 static int64_t job_run(struct io *io, void *argument)
 {
     struct authentication_job *job = argument;
@@ -127,14 +100,12 @@ static int64_t job_run(struct io *io, void *argument)
 static void job_done(struct io_op *op)
 {
     struct authentication_job *job = container_of(op, struct authentication_job, op);
-    assert(job->shard->state->job_count > 0);
-    job->shard->state->job_count--;
+    runtime_job_done(job->shard);
     job->done(job);
 }
 
 void authentication_submit(struct authentication_job *job, enum io_compute_lane lane)
 {
     job->op.done = job_done;
-    job->shard->state->job_count++;
-    io_compute(job->shard->io, &job->op, lane, job_run, job);
+    runtime_job_start(job->shard, &job->op, lane, job_run, job);
 }

@@ -1,4 +1,4 @@
-/* connection_test.c - holds, limits, file ranges, timers, the horizon, failed allocations. */
+/* connection_test.c - holds, limits, file ranges, timers, the watermark, failed allocations. */
 #include <fcntl.h>
 
 #include "test/rig/net.h"
@@ -25,16 +25,16 @@ static void throttled(void **state)
     close(fd);
 }
 
-/* Does the horizon stand still where it is, or before? */
-static bool horizon_stands(struct rig *rig, int64_t at_ms)
+/* Does the watermark stand still where it is, or before? */
+static bool watermark_stands(struct rig *rig, int64_t at_ms)
 {
     for (uint32_t i = 0; i < 100 && client_watermark_ms(rig) <= at_ms; i++)
         shard_turn(rig->shard, io_now_us(rig->io) / 1000 + 1);
     return client_watermark_ms(rig) <= at_ms;
 }
 
-/* What a mute keeps waiting, and when the horizon stands still for it. */
-static void muted_horizon(struct rig *rig, uint32_t throttle_ms, bool holds)
+/* What a mute keeps waiting, and when the watermark stands still for it. */
+static void muted_watermark(struct rig *rig, uint32_t throttle_ms, bool holds)
 {
     uint8_t frames[512], bytes[64];
     uint32_t answer_bytes;
@@ -46,20 +46,20 @@ static void muted_horizon(struct rig *rig, uint32_t throttle_ms, bool holds)
     client_send(fd, frames, size); /* Staged by the next turn, */
     client_send(fd, frames, size); /* and one that nobody can see. */
     shard_turn(rig->shard, INT64_MAX);
-    assert_true(horizon_stands(rig, io_now_ms(rig->io)) == holds);
+    assert_true(watermark_stands(rig, io_now_ms(rig->io)) == holds);
     close(fd);
 }
 
 /* The mute of a quota of requests: whoever beat before it is not removed in it. */
 static void short_mute_holds(void **state)
 {
-    muted_horizon(*state, NET_MUTE_HOLD_MAX_MS - 100, true);
+    muted_watermark(*state, NET_MUTE_HOLD_MAX_MS - 100, true);
 }
 
 /* A longer one is the client's own doing. */
 static void long_mute_holds_nothing(void **state)
 {
-    muted_horizon(*state, NET_MUTE_HOLD_MAX_MS + 60000, false);
+    muted_watermark(*state, NET_MUTE_HOLD_MAX_MS + 60000, false);
 }
 
 /* A beat waits for another request for a while, then for the mute that this one brought: only the
@@ -71,7 +71,7 @@ static void slow_request_is_no_mute(void **state)
     size_t size = frame_make(frames, 13, 4, 1);
     size += frame_make(frames + size, 12, 4, 2);
     int fd = client_open(rig);
-    newest_connection(rig->shard)->has_session = true;
+    newest_connection(rig->shard)->wait.has_session = true;
     client_send(fd, frames, size);
     for (int i = 0; i < 1000 && rig->parked_count == 0; i++)
         turns(rig, 1);
@@ -81,7 +81,7 @@ static void slow_request_is_no_mute(void **state)
     request_throttle(rig->parked[0], NET_MUTE_HOLD_MAX_MS - 100);
     answer(rig->parked[0]);
     assert_int_equal(next_id(rig, fd), 1);
-    assert_true(horizon_stands(rig, staged_ms));
+    assert_true(watermark_stands(rig, staged_ms));
     assert_int_equal(rig->handled, 1);
     close(fd);
 }
@@ -104,7 +104,7 @@ static void earlier_mute_is_over(void **state)
         shard_turn(rig->shard, io_now_us(rig->io) / 1000 + 1);
     client_send(fd, frames, frame_make(frames, 12, 4, 3));
     shard_turn(rig->shard, INT64_MAX);
-    assert_true(horizon_stands(rig, io_now_ms(rig->io)));
+    assert_true(watermark_stands(rig, io_now_ms(rig->io)));
     assert_int_equal(rig->handled, 2);
     close(fd);
 }
@@ -147,13 +147,13 @@ static void turned_away(void **state)
     int fd = client_open(rig);
     client_send(fd, frames, size);
     assert_true(client_silent(rig, fd));
-    assert_int_equal(rig->shard->state->turned_away_count, 1);
+    assert_int_equal(rig->shard->connections->rejected_count, 1);
     while (shard_connection_count(rig->shard) > 0)
         shard_turn(rig->shard, INT64_MAX);
     assert_true(io_now_us(rig->io) / 1000 - start_ms >= 19);
     assert_true(client_closed(rig, fd));
     assert_int_equal(rig->handled, 0);
-    assert_int_equal(rig->shard->state->turned_away_count, 0);
+    assert_int_equal(rig->shard->connections->rejected_count, 0);
     assert_int_equal(rig->shard->metrics.values[METRIC_CONNECTIONS_THROTTLED], 1);
     close(fd);
 }
@@ -212,11 +212,11 @@ static void promises(void **state)
     }
     turns(rig, 3);
     assert_int_equal(shard_connection_count(rig->shard), ARRAY_SIZE(fds));
-    assert_true(rig->shard->state->budget_used_bytes <= ARRAY_SIZE(fds) * 1024);
+    assert_true(rig->shard->budget->used_bytes <= ARRAY_SIZE(fds) * 1024);
     for (size_t i = 0; i < ARRAY_SIZE(fds); i++)
         close(fds[i]);
     turns(rig, 3);
-    assert_int_equal(rig->shard->state->budget_used_bytes, 0);
+    assert_int_equal(rig->shard->budget->used_bytes, 0);
 }
 
 /* A budget that is used up stops new frames, and still lets one after the other end. */
@@ -243,7 +243,7 @@ static void budget(void **state)
             if (put > 0) sent[i] += (size_t)put;
         }
         turns(&rig, 1);
-        assert_true(rig.shard->state->budget_used_bytes <= 100 * 1024 + 2 * (BODY + 64));
+        assert_true(rig.shard->budget->used_bytes <= 100 * 1024 + 2 * (BODY + 64));
     }
     assert_int_equal(rig.handled, COUNT);
     assert_true(rig.shard->metrics.values[METRIC_HELD_BUDGET] > 0);
@@ -372,9 +372,9 @@ static void unread(void **state)
     assert_true(rig->handled < 30);
     assert_int_equal(rig->shard->metrics.values[METRIC_HELD_OUTPUT], 1);
     struct connection *connection =
-        container_of(rig->shard->state->connections.next, struct connection, link);
+        container_of(rig->shard->connections->open.next, struct connection, link);
     assert_true(connection->output_bytes <= NET_OUTPUT_HIGH_BYTES + 2 * rig->file_part + 1024);
-    /* Others are unhurt, and the horizon too. */
+    /* Others are unhurt, and the watermark too. */
     int other = client_open(rig);
     client_send(other, frame, frame_make(frame, 12, 4, 8));
     assert_int_equal(next_id(rig, other), 8);
@@ -507,7 +507,7 @@ static void staged_after_a_stop(void **state)
 }
 
 /* A server that was stopped has a new connection with bytes on it: the turn that accepts it has not
- * read them, so its horizon stays before the stop. */
+ * read them, so its watermark stays before the stop. */
 static void accepted_unread(void **state)
 {
     struct rig *rig = *state;
@@ -517,16 +517,16 @@ static void accepted_unread(void **state)
     usleep(20000);
     turns(rig, 1);
     assert_int_equal(rig->handled, 0);
-    assert_true(shard_horizon_ms(rig->shard) <= stopped_ms);
+    assert_true(watermark_of_shard(rig->shard) <= stopped_ms);
     for (int i = 0; i < 1000 && rig->handled == 0; i++)
         turns(rig, 1);
     assert_int_equal(rig->handled, 1);
     turns(rig, 1);
-    assert_true(shard_horizon_ms(rig->shard) >= stopped_ms + 20);
+    assert_true(watermark_of_shard(rig->shard) >= stopped_ms + 20);
     close(fd);
 }
 
-/* The same of one given to another shard: it holds the giver's horizon until that has read it. */
+/* The same of one given to another shard: it holds the giver's watermark until that has read it. */
 static void given_unread(void **state)
 {
     (void)state;
@@ -539,37 +539,37 @@ static void given_unread(void **state)
     usleep(20000);
     for (int i = 0; i < 3; i++)
         shard_turn(rig.peers[0], INT64_MIN);
-    assert_true(shard_horizon_all_ms(rig.peers[1]) <= stopped_ms);
+    assert_true(watermark_of_node(rig.peers[1]) <= stopped_ms);
     shard_turn(rig.peers[1], INT64_MIN); /* Takes it. */
     for (int i = 0; i < 3; i++)
         shard_turn(rig.peers[0], INT64_MIN);
     assert_int_equal(rig.handled, 0);
-    assert_true(shard_horizon_all_ms(rig.peers[1]) <= stopped_ms);
+    assert_true(watermark_of_node(rig.peers[1]) <= stopped_ms);
     shard_turn(rig.peers[1], INT64_MIN);
     assert_int_equal(rig.handled, 1);
     turns(&rig, 2);
-    assert_true(shard_horizon_all_ms(rig.peers[1]) >= stopped_ms + 20);
+    assert_true(watermark_of_node(rig.peers[1]) >= stopped_ms + 20);
     close(fd);
     close(first);
     rig_close(&rig);
 }
 
-/* While the shard holds, nothing is read and the horizon stands; then all goes on. */
+/* While the shard holds, nothing is read and the watermark stands; then all goes on. */
 static void shard_held(void **state)
 {
     struct rig *rig = *state;
     uint8_t frame[256];
     int fd = client_open(rig);
     shard_hold(rig->shard, true);
-    int64_t horizon_ms = io_now_us(rig->io) / 1000;
+    int64_t watermark_ms = io_now_us(rig->io) / 1000;
     client_send(fd, frame, frame_make(frame, 12, 4, 1));
     usleep(10000);
     assert_true(client_silent(rig, fd));
-    assert_true(shard_horizon_ms(rig->shard) <= horizon_ms);
+    assert_true(watermark_of_shard(rig->shard) <= watermark_ms);
     shard_hold(rig->shard, false);
     assert_int_equal(next_id(rig, fd), 1);
     turns(rig, 2);
-    assert_true(shard_horizon_ms(rig->shard) >= horizon_ms + 9);
+    assert_true(watermark_of_shard(rig->shard) >= watermark_ms + 9);
     close(fd);
 }
 
@@ -599,7 +599,7 @@ static void timers(void **state)
     assert_true(clock.fired_ms >= now_ms + 20);
     assert_int_equal(session.fired_ms, 0);
     shard_turn(rig->shard, now_ms + 60);
-    assert_int_equal(session.fired_ms, 0); /* The clock is past it, the horizon is not. */
+    assert_int_equal(session.fired_ms, 0); /* The clock is past it, the watermark is not. */
     shard_hold(rig->shard, false);
     for (int i = 0; i < 100 && session.fired_ms == 0; i++)
         shard_turn(rig->shard, now_ms + 100);

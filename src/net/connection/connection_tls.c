@@ -1,5 +1,5 @@
 /* connection_tls.c - TLS on an inbound connection. */
-#include "net/inside.h"
+#include "net/connection/connection_inside.h"
 
 static void log_failure(const struct connection *connection,
                         const struct transport_handshake *result)
@@ -8,12 +8,12 @@ static void log_failure(const struct connection *connection,
     uint32_t dropped = 0;
     char note[SAY_DROPPED_NOTE_BYTES];
     if (result->rejected &&
-        !say_allowed(&shard->state->limits[NET_LIMITED_TLS], io_now_ms(shard->io), &dropped))
+        !say_allowed(&shard->connections->tls_log_limit, io_now_ms(shard->io), &dropped))
         return;
     /* Health checks connect and close all day. */
     say(shard->say, result->rejected ? SAY_INFO : SAY_DEBUG, SAY_IN_NET,
         "failed authentication with %s:%u on %s: TLS handshake failed: %s%s",
-        connection->peer->host, connection->port, connection->listener->name, result->error,
+        connection->address->host, connection->port, connection->listener->name, result->error,
         say_dropped_note(dropped, note));
 }
 
@@ -35,14 +35,14 @@ static void established(void *owner, const struct transport_handshake *result)
         connection_close(connection, "not enough memory for authentication");
 }
 
-void connection_start_tls(struct connection *connection, const struct io_stream_events *events)
+void connection_start_tls(struct connection *connection)
 {
     const struct listener *listener = connection->listener;
-    if (connection->closed || !listener_uses_tls(listener->protocol)) return;
+    if (connection->state == CONNECTION_CLOSED || !listener_uses_tls(listener->protocol)) return;
     struct transport_tls_options options = {.want_principal = listener->protocol == LISTENER_SSL,
                                             .start_ms = connection->muted_until_ms,
                                             .established = established,
-                                            .events = events,
+                                            .events = &input_events,
                                             .owner = connection};
     if (!transport_find_tls(connection->shard, view_of_string(listener->name), &options.context) ||
         options.context == NULL)

@@ -4,19 +4,21 @@
  * with acks=0 may close right after its last write. After an end of file the responses are sent
  * too, because the client may have closed only its sending side. Fetch, JoinGroup and SyncGroup are
  * abandoned instead: they can wait for minutes and are useless without their response. */
-#include "net/inside.h"
+#include "net/connection/connection_inside.h"
+#include "net/connection/output.h"
+#include "net/limits/receive_budget.h"
 
 #define HANGUP_READ_BYTES (16u * 1024u)
 #define HANGUP_READS_MAX  2048u /* 32 MiB, the largest default of Linux's tcp_rmem. */
 
 void hangup_continue(struct connection *connection)
 {
-    if (connection->closed || !connection->input_ended) return;
-    if (connection_in_long_poll(connection)) {
-        request_orphan(container_of(connection->requests.next, struct request, link));
+    if (connection->state == CONNECTION_CLOSED || !connection->input_ended) return;
+    if (frames_in_long_poll(connection)) {
+        connection->shard->connections->requests.orphan(connection_first_request(connection));
         connection_resume(connection);
     }
-    if (connection->request_count == 0 && !connection_has_frame(connection) &&
+    if (connection->request_count == 0 && !frames_waiting(connection) &&
         list_empty(&connection->output))
         connection_close(connection, NULL);
 }
@@ -25,25 +27,25 @@ void hangup_end_of_file(struct connection *connection)
 {
     connection->input_ended = true;
     hangup_continue(connection);
-    connection_watch(connection);
+    input_watch(connection);
 }
 
 /* Append to the connection's input. False: no memory, or the receive budget is used up. */
 static bool append_input(struct connection *connection, const uint8_t *bytes, uint32_t size)
 {
-    struct shard_state *state = connection->shard->state;
-    if (connection->in == NULL || connection->in->size_bytes - connection->in_end < size) {
-        uint32_t left = connection->in_end - connection->in_at;
-        uint64_t room = 2 * (uint64_t)left + size, limit = state->settings.receive_budget_bytes;
-        if (room > INT32_MAX || (limit > 0 && state->budget_used_bytes >= limit)) return false;
+    if (connection->input.buf == NULL ||
+        connection->input.buf->size_bytes - connection->input.end < size) {
+        uint32_t left = connection->input.end - connection->input.at;
+        uint64_t room = 2 * (uint64_t)left + size;
+        if (room > INT32_MAX || receive_budget_exhausted(connection->shard)) return false;
         struct buf *buf = buf_new(connection->shard->mem, (uint32_t)room);
         if (buf == NULL) return false;
-        if (connection->in != NULL)
-            memcpy(buf->data, connection->in->data + connection->in_at, left);
-        connection_set_input(connection, buf, left);
+        if (connection->input.buf != NULL)
+            memcpy(buf->data, connection->input.buf->data + connection->input.at, left);
+        input_buffer_set(connection, buf, left);
     }
-    memcpy(connection->in->data + connection->in_end, bytes, size);
-    connection->in_end += size;
+    memcpy(connection->input.buf->data + connection->input.end, bytes, size);
+    connection->input.end += size;
     return true;
 }
 
@@ -53,7 +55,7 @@ void hangup_reset(struct connection *connection)
     struct shard *shard = connection->shard;
     assert(connection->transport.stream != NULL);
     metric_add(&shard->metrics, METRIC_CONNECTIONS_FAILED, 1);
-    if (connection->doomed != NULL || connection->turned_away) {
+    if (connection->state == CONNECTION_DRAINING || connection->state == CONNECTION_REJECTED) {
         connection_close(connection, NULL);
         return;
     }

@@ -1,18 +1,22 @@
-/* output.c - a connection's output: pieces of memory and of files, sent in order.
+/* output.c - see output.h.
  *
- * Small answers share chunks, so that all of a turn leave in one send. A chunk is freed when it is
- * sent: an idle connection has none. File pieces go from the page cache to the stream, when they
- * are proved to be in it; a job brings there what is not (warm.c). */
-#include "net/inside.h"
+ * Small responses share chunks, so that those of one iteration leave in one send. A chunk is freed
+ * when it is sent: an idle connection has none. File pieces go from the page cache to the stream
+ * once they are known to be cached; a job reads those that are not (prefetch.c). */
+#include "net/connection/output.h"
 
 #include <errno.h>
 
-/* What one connection may send in one turn before the others have theirs. */
-#define OUTPUT_FLUSH_BYTES (4u * 1024u * 1024u)
+#include "net/connection/connection_inside.h"
+
+/* What one connection may send in one iteration. */
+#define OUTPUT_FLUSH_BYTES (4U * 1024U * 1024U)
 
 /* File ranges up to this total are read and sent with the memory around them, which costs less than
  * a residency check and a sendfile each. With their framing they fit one send over TLS. */
-#define OUTPUT_COPIES_BYTES (120u * 1024u)
+#define OUTPUT_COPIES_BYTES (120U * 1024U)
+
+/* ---- queueing -------------------------------------------------------------------------------- */
 
 static struct output_piece *last_piece(struct connection *connection)
 {
@@ -31,11 +35,11 @@ static struct output_piece *chunk_new(struct connection *connection, uint32_t si
     struct shard *shard = connection->shard;
     bool small = size_bytes <= NET_CHUNK_SMALL_BYTES && list_empty(&connection->output);
     uint32_t room = small ? NET_CHUNK_SMALL_BYTES : MAX(size_bytes, NET_CHUNK_BYTES);
-    struct list *spare = small ? list_pop(&shard->state->spare_chunks) : NULL;
+    struct list *spare = small ? list_pop(&shard->connections->spare_chunks) : NULL;
     struct output_piece *piece;
     if (spare != NULL) {
         piece = container_of(spare, struct output_piece, link);
-        shard->state->spare_chunk_count--;
+        shard->connections->spare_chunk_count--;
     } else {
         piece = mem_take(shard->mem, sizeof(*piece) + room);
         if (piece == NULL) return NULL;
@@ -48,10 +52,10 @@ static struct output_piece *chunk_new(struct connection *connection, uint32_t si
 
 static void chunk_free(struct shard *shard, struct output_piece *piece)
 {
-    struct shard_state *state = shard->state;
-    if (piece->room_bytes == NET_CHUNK_SMALL_BYTES && state->spare_chunk_count < NET_SPARE_CHUNKS) {
-        list_prepend(&state->spare_chunks, &piece->link); /* The warmest is taken first. */
-        state->spare_chunk_count++;
+    struct connections *all = shard->connections;
+    if (piece->room_bytes == NET_CHUNK_SMALL_BYTES && all->spare_chunk_count < NET_SPARE_CHUNKS) {
+        list_prepend(&all->spare_chunks, &piece->link); /* The warmest is taken first. */
+        all->spare_chunk_count++;
         return;
     }
     mem_put(shard->mem, piece, sizeof(*piece) + piece->room_bytes);
@@ -60,10 +64,10 @@ static void chunk_free(struct shard *shard, struct output_piece *piece)
 void output_free_spares(struct shard *shard)
 {
     struct list *node;
-    while ((node = list_pop(&shard->state->spare_chunks)) != NULL)
+    while ((node = list_pop(&shard->connections->spare_chunks)) != NULL)
         mem_put(shard->mem, container_of(node, struct output_piece, link),
                 sizeof(struct output_piece) + NET_CHUNK_SMALL_BYTES);
-    shard->state->spare_chunk_count = 0;
+    shard->connections->spare_chunk_count = 0;
 }
 
 uint8_t *output_reserve(struct connection *connection, uint32_t size_bytes)
@@ -81,7 +85,7 @@ uint8_t *output_reserve(struct connection *connection, uint32_t size_bytes)
     size_t used = (size_t)(piece->bytes - chunk_start(piece)) + piece->size_bytes;
     piece->size_bytes += size_bytes;
     connection->output_bytes += size_bytes;
-    output_later(connection);
+    output_schedule(connection);
     return chunk_start(piece) + used;
 }
 
@@ -93,23 +97,53 @@ void output_append(struct connection *connection, struct list *pieces)
         connection->output_bytes += piece->size_bytes;
         list_append(&connection->output, node);
     }
-    output_later(connection);
+    output_schedule(connection);
 }
 
-void output_later(struct connection *connection)
+void output_schedule(struct connection *connection)
 {
-    if (connection->closed || connection->write_blocked || connection->warm != NULL) return;
+    if (connection->state == CONNECTION_CLOSED || connection->write_blocked ||
+        connection->prefetch != NULL)
+        return;
     if (list_empty(&connection->flush))
-        list_append(&connection->shard->state->flush, &connection->flush);
+        list_append(&connection->shard->connections->flush, &connection->flush);
 }
 
-/* The piece is off its list: free what belongs to it. A request goes with its last piece, and its
- * arena with all its pieces. */
-void output_release(struct output_piece *piece)
+/* ---- releasing ------------------------------------------------------------------------------- */
+
+void output_range_done(struct net_range *range)
 {
+    list_remove(&range->link);
+    if (range->release != NULL) range->release(range);
+}
+
+/* The piece is off its list. The last piece of a response frees the request, whose arena holds the
+ * pieces. */
+static void release_piece(struct shard *shard, struct output_piece *piece)
+{
+    if (piece->room_bytes > 0) {
+        chunk_free(shard, piece);
+        return;
+    }
     struct request *request = piece->request;
-    if (piece->range != NULL) request_range_done(piece->range);
-    if (request != NULL) request_free(request);
+    if (piece->range != NULL) output_range_done(piece->range);
+    if (request != NULL) shard->connections->requests.release(request);
+}
+
+void output_release_all(struct shard *shard, struct list *pieces)
+{
+    while (!list_empty(pieces))
+        release_piece(shard, container_of(list_pop(pieces), struct output_piece, link));
+}
+
+void output_drop(struct connection *connection)
+{
+    connection->output_bytes = 0;
+    if (connection->prefetch != NULL)
+        prefetch_orphan(connection->prefetch, &connection->output);
+    else
+        output_release_all(connection->shard, &connection->output);
+    connection->prefetch = NULL;
 }
 
 /* `sent` bytes at the head are gone. */
@@ -122,19 +156,18 @@ static void advance(struct connection *connection, uint64_t sent)
             container_of(connection->output.next, struct output_piece, link);
         uint32_t part = (uint32_t)MIN(sent, (uint64_t)piece->size_bytes);
         piece->size_bytes -= part;
-        piece->proved_bytes -= MIN(part, piece->proved_bytes);
+        piece->cached_bytes -= MIN(part, piece->cached_bytes);
         piece->offset += part;
         if (piece->file == NULL && piece->bytes != NULL) piece->bytes += part;
         sent -= part;
         if (piece->size_bytes > 0) break;
         list_remove(&piece->link);
-        if (piece->room_bytes > 0)
-            chunk_free(connection->shard, piece);
-        else
-            output_release(piece);
+        release_piece(connection->shard, piece);
     }
     assert(sent == 0);
 }
+
+/* ---- sending --------------------------------------------------------------------------------- */
 
 /* Neighbouring pieces that leave in one send. */
 struct gather {
@@ -148,11 +181,11 @@ static const uint8_t *copy_range(struct shard *shard,
                                  const struct output_piece *piece,
                                  struct gather *gather)
 {
-    struct shard_state *state = shard->state;
+    struct connections *all = shard->connections;
     if (piece->size_bytes > OUTPUT_COPIES_BYTES - gather->copied) return NULL;
-    if (state->copies == NULL) state->copies = buf_new(shard->mem, OUTPUT_COPIES_BYTES);
-    if (state->copies == NULL) return NULL;
-    uint8_t *room = state->copies->data + gather->copied;
+    if (all->copies == NULL) all->copies = buf_new(shard->mem, OUTPUT_COPIES_BYTES);
+    if (all->copies == NULL) return NULL;
+    uint8_t *room = all->copies->data + gather->copied;
     int64_t got =
         io_disk_read_cached(shard->io, piece->file, room, piece->size_bytes, piece->offset);
     if (got != (int64_t)piece->size_bytes) return NULL;
@@ -201,12 +234,12 @@ static int64_t send_some(struct connection *connection, bool *file)
     *file = !any;
     if (any) return sent;
     assert(piece->file != NULL);
-    if (piece->proved_bytes == 0)
-        piece->proved_bytes =
+    if (piece->cached_bytes == 0)
+        piece->cached_bytes =
             (uint32_t)io_disk_cached(io, piece->file, piece->offset, piece->size_bytes);
-    if (piece->proved_bytes == 0) return warm_start(connection, piece) ? -EAGAIN : -ENOMEM;
+    if (piece->cached_bytes == 0) return prefetch_start(connection, piece) ? -EAGAIN : -ENOMEM;
     sent = transport_send_file(io, &connection->transport, piece->file, piece->offset,
-                               MIN(piece->proved_bytes, piece->size_bytes));
+                               MIN(piece->cached_bytes, piece->size_bytes));
     /* The file is shorter than it was: the bytes that were promised are gone. */
     return sent == 0 && piece->size_bytes > 0 ? -EIO : sent;
 }
@@ -219,7 +252,7 @@ static void flush_all(struct connection *connection)
         bool file;
         int64_t sent = send_some(connection, &file);
         if (sent == -EAGAIN) {
-            connection->write_blocked = connection->warm == NULL;
+            connection->write_blocked = connection->prefetch == NULL;
             break;
         }
         if (sent == -EPIPE || sent == -ECONNRESET || sent == -ETIMEDOUT) {
@@ -237,41 +270,19 @@ static void flush_all(struct connection *connection)
         advance(connection, (uint64_t)sent);
     }
     if (total > 0) connection->active_ms = io_now_ms(connection->shard->io);
-    if (!list_empty(&connection->output) && !connection->write_blocked) output_later(connection);
+    if (!list_empty(&connection->output) && !connection->write_blocked) output_schedule(connection);
 }
 
 void output_flush(struct connection *connection)
 {
     list_remove(&connection->flush);
-    if (connection->closed) return;
+    if (connection->state == CONNECTION_CLOSED) return;
     if (connection->transport.stream == NULL) output_drop(connection);
     flush_all(connection);
-    if (connection->closed) return;
+    if (connection->state == CONNECTION_CLOSED) return;
     if (connection->input_ended && list_empty(&connection->output)) connection_resume(connection);
     if ((connection->holds & CONNECTION_OUTPUT_FULL) &&
         connection->output_bytes < NET_OUTPUT_HIGH_BYTES)
         connection_resume(connection);
-    connection_watch(connection);
-}
-
-void output_release_all(struct shard *shard, struct list *pieces)
-{
-    struct list *node;
-    while ((node = list_pop(pieces)) != NULL) {
-        struct output_piece *piece = container_of(node, struct output_piece, link);
-        if (piece->room_bytes > 0)
-            chunk_free(shard, piece);
-        else
-            output_release(piece);
-    }
-}
-
-void output_drop(struct connection *connection)
-{
-    connection->output_bytes = 0;
-    if (connection->warm != NULL)
-        warm_orphan(connection->warm, &connection->output);
-    else
-        output_release_all(connection->shard, &connection->output);
-    connection->warm = NULL;
+    input_watch(connection);
 }

@@ -31,7 +31,7 @@ static void check_backlog(bool member, int16_t key, bool holds_own, bool holds_o
         send_request(fd, key);
         int64_t sent_ms = io_now_us(rig.io) / 1000;
         pass_time(&rig);
-        assert_true(shard_horizon_all_ms(coordinator) > sent_ms);
+        assert_true(watermark_of_node(coordinator) > sent_ms);
         assert_int_equal(watermark_of_connection(coordinator, id, VIEW_EMPTY) <= sent_ms,
                          holds_own);
         assert_int_equal(watermark_of_connection(coordinator, 0, VIEW_EMPTY) <= sent_ms,

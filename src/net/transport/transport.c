@@ -8,14 +8,26 @@
 
 #define TRANSPORT_READS_MAX 8u /* Per transport_recv(). */
 
+void transport_state_init(struct transport_state *state)
+{
+    *state = (struct transport_state){0};
+    list_init(&state->readable);
+}
+
+void transport_state_free(struct transport_state *state)
+{
+    assert(list_empty(&state->readable));
+    buf_release(state->scratch);
+}
+
 void transport_set_tls_provider(struct shard *shard, transport_tls_provider *provider)
 {
-    shard->state->transports.provider = provider;
+    shard->transports->provider = provider;
 }
 
 bool transport_find_tls(struct shard *shard, struct view listener, struct tls_context **out)
 {
-    transport_tls_provider *provider = shard->state->transports.provider;
+    transport_tls_provider *provider = shard->transports->provider;
     *out = NULL;
     return provider == NULL || provider(shard, listener, out);
 }
@@ -24,7 +36,7 @@ bool transport_find_tls(struct shard *shard, struct view listener, struct tls_co
 
 uint8_t *transport_scratch(const struct transport_tls *tls)
 {
-    return tls->shard->state->transports.scratch->data + TRANSPORT_PLAIN_BYTES;
+    return tls->shard->transports->scratch->data + TRANSPORT_PLAIN_BYTES;
 }
 
 struct view transport_backlog_view(const struct transport_backlog *backlog)
@@ -69,7 +81,7 @@ static void update_readable(struct transport_tls *tls)
 {
     list_remove(&tls->readable);
     if ((tls->want & IO_READABLE) && (tls->input_ended || has_input(tls)))
-        list_append(&tls->shard->state->transports.readable, &tls->readable);
+        list_append(&tls->shard->transports->readable, &tls->readable);
 }
 
 void transport_tls_want(struct transport_tls *tls, int want)
@@ -234,7 +246,7 @@ int64_t transport_tls_send_file(struct transport_tls *tls,
 {
     int64_t result = finish_previous_send(tls);
     if (result != 0) return result;
-    uint8_t *plain = tls->shard->state->transports.scratch->data;
+    uint8_t *plain = tls->shard->transports->scratch->data;
     result = io_disk_read(tls->shard->io, file, plain, MIN(size, TRANSPORT_PLAIN_BYTES), offset);
     if (result <= 0) return result;
     return transport_tls_send(tls, &(struct iovec){plain, (size_t)result}, 1,
@@ -247,7 +259,7 @@ bool transport_start_tls(struct shard *shard,
                          struct transport *transport,
                          const struct transport_tls_options *options)
 {
-    struct transport_state *state = &shard->state->transports;
+    struct transport_state *state = shard->transports;
     assert(transport->stream != NULL && transport->tls == NULL);
     if (state->scratch == NULL)
         state->scratch = buf_new(shard->mem, TRANSPORT_PLAIN_BYTES + TRANSPORT_CIPHER_BYTES);

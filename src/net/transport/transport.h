@@ -2,7 +2,7 @@
  *
  * The calls behave like their io_stream counterparts, with three additions for TLS:
  *   - Input that is buffered here is reported as IO_READABLE in the same phase of the iteration as
- *     input in a socket, so the input-time watermark covers it.
+ *     input in a socket, so the input watermark covers it.
  *   - The last byte of a send is reported as sent only when the socket has taken all ciphertext.
  *     After a short send, the caller must offer the remaining bytes unchanged.
  *   - A TLS failure is -EPROTO, explained by transport_error().
@@ -41,6 +41,9 @@ struct transport_state {
     struct list readable; /* TLS transports with buffered input that is wanted. */
     struct buf *scratch;  /* NULL until the first handshake. */
 };
+
+void transport_state_init(struct transport_state *state);
+void transport_state_free(struct transport_state *state);
 
 void transport_set_tls_provider(struct shard *shard, transport_tls_provider *provider);
 /* Asks the provider; without one, everything is plaintext. */

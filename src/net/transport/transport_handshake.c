@@ -96,8 +96,7 @@ static void submit_step(struct handshake *handshake)
     struct view input = transport_backlog_view(&step->input);
     step->buffers = (struct tls_buffers){input.data, input.size, step->out, 0, sizeof(step->out)};
     io_stream_want(shard->io, handshake->tls->stream, 0);
-    shard->state->job_count++;
-    io_compute(shard->io, &handshake->op, IO_COMPUTE_AUTH, run_step, handshake);
+    runtime_job_start(shard, &handshake->op, IO_COMPUTE_AUTH, run_step, handshake);
 }
 
 static void advance(struct handshake *handshake)
@@ -122,7 +121,7 @@ static void step_done(struct io_op *op)
     struct handshake *handshake = container_of(op, struct handshake, op);
     struct mem *mem = handshake->shard->mem;
     const struct tls_buffers *buffers = &handshake->step->buffers;
-    handshake->shard->state->job_count--;
+    runtime_job_done(handshake->shard);
     handshake->result = (enum tls_result)op->result;
     if (handshake->cancelled)
         transport_handshake_cancel(handshake);

@@ -1,7 +1,8 @@
 /* transport_private.h - shared by transport.c (records) and transport_handshake.c. */
 #pragma once
 
-#include "net/inside.h"
+#include "net/runtime/runtime.h"
+#include "net/transport/transport.h"
 #include "security/tls/tls.h"
 
 /* Bytes per system call. Plaintext and ciphertext together stay in the L2 cache. */

@@ -1,0 +1,94 @@
+/* requests.h - the state of a shard's requests, and what net's layers do with a request.
+ *
+ *   frame -> RUNNING -> COMPLETED -> SENDING -> freed
+ *
+ * Responses leave in the order of arrival. A request that completes behind a running one keeps its
+ * encoded response in its arena. The usual response is first in the queue and has no file ranges:
+ * it is encoded straight into the connection's output, and the request is freed at once.
+ *
+ * Thread: the shard's. */
+#pragma once
+
+#include "net/connection/connection_state.h"
+#include "net/latency.h"
+
+/* Sizes above which work leaves the event loop. Each takes a millisecond or two. */
+#define OFFLOAD_FRAME_BYTES  (2U * 1024U * 1024U) /* A frame to decode. */
+#define OFFLOAD_ARENA_BYTES  (1024U * 1024U)      /* Structs to decode into or to encode from. */
+#define OFFLOAD_MEMORY_BYTES (8U * 1024U * 1024U) /* Memory to free. */
+
+#define BYTES_PER_SLICE_UNIT 512U /* Of decoded structs or of an encoded response. */
+
+struct requests {
+    uint32_t count;          /* Of clients, in any state. */
+    uint32_t yielded_count;  /* Requests and subrequests that wait for their next slice. */
+    struct request *working; /* The one that request_call() is running, unless it was freed. */
+    struct list spares;      /* Freed requests that keep their arena. */
+    uint32_t spare_count;
+    uint64_t deep_parts;                   /* The sum of request.deep_parts. */
+    uint32_t deep_requests[UINT8_MAX + 1]; /* Requests that have some, by request.deep_slot. */
+    struct latency latency;
+    struct say_limit slow_log_limit;
+};
+
+/* ---- request.c ------------------------------------------------------------------------------- */
+
+extern const struct connection_request_ops requests_ops; /* For connections_init(). */
+
+void requests_init(struct shard *shard);
+void requests_free(struct shard *shard);
+
+/* A request for a frame of `frame_bytes` in `buf`, not queued yet. NULL: no memory. */
+MUST_USE struct request *request_new(struct connection *connection,
+                                     struct buf *buf,
+                                     uint32_t frame_bytes);
+void request_free(struct request *request);
+
+/* Take it off the connection's queue, so that later requests may start. */
+void request_dequeue(struct request *request);
+
+/* Detach it from its connection, which will send no response for it. */
+void request_orphan(struct request *request);
+
+/* Release the ranges that were not sent. */
+void request_release_ranges(struct request *request);
+
+/* ---- request_decode.c ------------------------------------------------------------------------ */
+
+/* Decode a whole frame in `buf` and call its handler. */
+void request_begin(struct connection *connection, struct buf *buf, struct view frame);
+
+/* ---- request_accounting.c -------------------------------------------------------------------- */
+
+/* Call a function that may end the request, and count its processor time. */
+void request_call(struct request *request, void (*function)(struct request *request));
+
+/* It ends: charge its quotas, and put the throttle time in `response` unless that is NULL. */
+void request_charge(struct request *request, void *response);
+
+/* It ends: count it, and log it if that is asked for. */
+void request_account(struct request *request);
+
+/* ---- request_yield.c ------------------------------------------------------------------------- */
+
+void request_cancel_yield(struct request *request); /* Harmless if it has not yielded. */
+void requests_finish_yielded(struct shard *shard);  /* Resume requests until none yields. */
+
+/* ---- request_offload.c ----------------------------------------------------------------------- */
+
+/* Release the request's frame and empty its arena. `shard` is the caller's. */
+void request_release_memory(struct shard *shard, struct request *request);
+
+/* ---- pipeline.c ------------------------------------------------------------------------------ */
+
+/* Whether this frame may start now. The connection has requests in flight. */
+bool pipeline_admits(const struct connection *connection, struct view frame);
+void pipeline_append(struct connection *connection, struct request *request);
+/* Count a decoded Produce request beyond NET_PIPELINE_MIN, and release one with `deep_parts`. */
+void pipeline_charge(struct request *request);
+void pipeline_release(struct request *request);
+
+/* ---- api_versions.c -------------------------------------------------------------------------- */
+
+/* Respond to an ApiVersions request of a version that is not served. */
+void net_api_versions_unsupported(struct request *request);

@@ -1,0 +1,57 @@
+/* runtime.h - what every layer of a shard relies on: its settings, the API table, the mailbox and
+ * the count of its worker jobs.
+ *
+ * Thread: the shard's. Other threads only post to the mailbox. */
+#pragma once
+
+#include "base/limits.h"
+#include "net/shard.h"
+
+#define NET_API_KEYS_MAX 128 /* All API keys are smaller. */
+#define API_VERSIONS_KEY 18
+
+enum runtime_state {
+    RUNTIME_SERVING,
+    RUNTIME_DISCONNECTED, /* After shard_disconnect(): a connection that still arrives is closed. */
+};
+
+struct net_runtime {
+    enum runtime_state state;
+    struct shard_settings settings;
+    struct shard_hooks hooks;
+    enum shard_charging charging;
+    const struct net_handler *handlers[NET_API_KEYS_MAX]; /* By API key; NULL: not served. */
+    uint32_t job_count; /* Worker jobs in flight. The shard does not close while there is one. */
+    struct mailbox mailbox;
+    uint32_t messages_handled; /* Since runtime_take_message_count(). */
+};
+
+/* `api_versions` serves ApiVersions unless the options have a handler for it. */
+void runtime_init(struct shard *shard,
+                  const struct shard_options *options,
+                  const struct net_handler *api_versions);
+
+/* Whether the API is served and has the flag. `key` may be any number. */
+static inline bool runtime_api_has(const struct shard *shard, int16_t key, enum net_api_flag flag)
+{
+    if (key < 0 || key >= NET_API_KEYS_MAX) return false;
+    const struct net_handler *handler = shard->runtime->handlers[key];
+    return handler != NULL && (handler->flags & flag) != 0;
+}
+
+/* As io_compute(), counted in `job_count`. The op's `done` must call runtime_job_done(). */
+void runtime_job_start(struct shard *shard,
+                       struct io_op *op,
+                       enum io_compute_lane lane,
+                       int64_t (*run)(struct io *io, void *argument),
+                       void *argument);
+void runtime_job_done(struct shard *shard);
+
+/* Handle the messages that are in the mailbox now. */
+void runtime_handle_messages(struct shard *shard);
+
+/* The number of messages handled since the last call. */
+uint32_t runtime_take_message_count(struct shard *shard);
+
+/* Fire up to NET_TIMERS_PER_TURN timers that are due at `until_ms`. Returns how many. */
+uint32_t runtime_fire_timers(struct shard *shard, struct wheel *wheel, int64_t until_ms);

@@ -1,0 +1,259 @@
+/* subrequest.c - see subrequest.h.
+ *
+ * `transfer` carries a subrequest to its target and back. If the target still has something of it
+ * when it ends (ranges, or a signal that may be in its mailbox), it goes there once more to be
+ * freed. The signal arrives before that, because the origin posts both. */
+#include "net/connection/range.h"
+#include "net/request/requests.h"
+#include "net/runtime/slice_queue.h"
+#include "net/subrequest/subrequests.h"
+
+static void set_state(struct subrequest *subrequest, enum subrequest_state state)
+{
+    static const uint8_t next[] = {
+        [SUBREQUEST_NEW] = 1 << SUBREQUEST_SENT | 1 << SUBREQUEST_ENDED,
+        [SUBREQUEST_SENT] = 1 << SUBREQUEST_RETURNED,
+        [SUBREQUEST_RETURNED] = 1 << SUBREQUEST_ENDED,
+        [SUBREQUEST_ENDED] = 0,
+    };
+    assert(next[subrequest->state] & 1 << state);
+    subrequest->state = state;
+}
+
+/* `shard` is the caller's. */
+static void destroy(struct shard *shard, struct subrequest *subrequest)
+{
+    assert(subrequest->state == SUBREQUEST_ENDED);
+    assert(list_empty(&subrequest->request.ranges));
+    request_release_memory(shard, &subrequest->request);
+    arena_free(&subrequest->request.arena);
+    mem_put(shard->mem, subrequest, sizeof(*subrequest));
+}
+
+/* To the other side, which may be the same shard. */
+static void transfer(struct subrequest *subrequest,
+                     struct shard *to,
+                     void (*receive)(void *owner, struct letter *letter))
+{
+    subrequest->transfer.open = receive;
+    if (subrequest->target == subrequest->origin)
+        mailbox_post_own(&to->runtime->mailbox, &subrequest->transfer);
+    else
+        shard_post(to, &subrequest->transfer);
+}
+
+static void on_response(void *owner, struct letter *letter);
+
+/* ---- on the target --------------------------------------------------------------------------- */
+
+static void on_request(void *owner, struct letter *letter)
+{
+    struct subrequest *subrequest = container_of(letter, struct subrequest, transfer);
+    struct shard *shard = owner;
+    assert(shard == subrequest->target);
+    if (shard == subrequest->origin) shard->subrequests->local_pending--;
+    subrequest->request.handled_ms = io_now_ms(shard->io);
+    slice_begin(shard);
+    subrequest->handle(shard, &subrequest->request);
+}
+
+static void deliver(struct request *request, void *response, const char *close_reason)
+{
+    struct subrequest *subrequest = request->subrequest;
+    subrequest->response = response;
+    subrequest->close_reason = close_reason;
+    request->gone = NULL;
+    request->hurry = NULL;
+    transfer(subrequest, subrequest->origin, on_response);
+}
+
+static void on_signal(void *owner, struct letter *letter)
+{
+    struct subrequest *subrequest = container_of(letter, struct subrequest, signal_transfer);
+    struct request *request = &subrequest->request;
+    assert(owner == subrequest->target);
+    if (request->offloaded) return;
+    void (*act)(struct request *) =
+        subrequest->signal == SUBREQUEST_CANCEL ? request->gone : request->hurry;
+    if (act != NULL) act(request); /* Both are NULL once it has ended. */
+}
+
+static void on_release(void *owner, struct letter *letter)
+{
+    struct subrequest *subrequest = container_of(letter, struct subrequest, transfer);
+    assert(owner == subrequest->target);
+    request_release_ranges(&subrequest->request);
+    destroy(owner, subrequest);
+}
+
+/* ---- sending --------------------------------------------------------------------------------- */
+
+static void inherit(struct request *request, const struct request *parent)
+{
+    request->api = parent->api;
+    request->version = parent->version;
+    request->correlation_id = parent->correlation_id;
+    request->client_id = parent->client_id;
+    request->message = parent->message;
+    request->buf = buf_hold(parent->buf);
+    request->body = parent->body;
+    request->frame_bytes = parent->frame_bytes;
+    request->arrived_ms = parent->arrived_ms;
+    request->principal = parent->principal;
+    request->connection_id = parent->connection_id;
+    request->listener = parent->listener;
+    if (parent->peer.host == NULL) return;
+    request->peer.host = request->principal.host; /* The connection's copy may go first. */
+    request->peer.port = parent->peer.port;
+}
+
+struct subrequest *subrequest_new(struct request *parent, struct shard *target)
+{
+    struct subrequest *subrequest = mem_get(parent->shard->mem, sizeof(*subrequest));
+    if (subrequest == NULL) return NULL;
+    subrequest->parent = parent;
+    subrequest->origin = parent->shard;
+    subrequest->target = target;
+    struct request *request = &subrequest->request;
+    inherit(request, parent);
+    request->shard = target;
+    request->subrequest = subrequest;
+    request->deliver = deliver;
+    arena_init(&request->arena, target->mem, 0);
+    list_init(&request->link);
+    list_init(&request->ranges);
+    list_init(&request->output);
+    return subrequest;
+}
+
+void subrequest_send(struct subrequest *subrequest)
+{
+    set_state(subrequest, SUBREQUEST_SENT);
+    if (subrequest->target == subrequest->origin) subrequest->origin->subrequests->local_pending++;
+    transfer(subrequest, subrequest->target, on_request);
+}
+
+bool subrequest_local_pending(const struct shard *shard)
+{
+    return shard->subrequests->local_pending > 0;
+}
+
+static void send_signal(struct subrequest *subrequest, enum subrequest_signal signal)
+{
+    if (subrequest->state != SUBREQUEST_SENT || subrequest->signal != SUBREQUEST_NO_SIGNAL) return;
+    subrequest->signal = signal;
+    subrequest->signal_transfer.open = on_signal;
+    shard_post(subrequest->target, &subrequest->signal_transfer);
+}
+
+void subrequest_hurry(struct subrequest *subrequest)
+{
+    send_signal(subrequest, SUBREQUEST_HURRY);
+}
+
+void subrequest_cancel(struct subrequest *subrequest)
+{
+    send_signal(subrequest, SUBREQUEST_CANCEL);
+}
+
+/* ---- the response ---------------------------------------------------------------------------- */
+
+static void on_response(void *owner, struct letter *letter)
+{
+    struct subrequest *subrequest = container_of(letter, struct subrequest, transfer);
+    const struct request *request = &subrequest->request;
+    struct request *parent = subrequest->parent;
+    assert(owner == subrequest->origin);
+    set_state(subrequest, SUBREQUEST_RETURNED);
+    parent->errors_counted = parent->errors_counted || request->errors_counted;
+    parent->charged = parent->charged || request->charged;
+    parent->patience_ms = MAX(parent->patience_ms, request->patience_ms);
+    request_throttle(parent, request->throttle_ms);
+    slice_begin(owner);
+    subrequest->done(subrequest);
+}
+
+/* Free it if it has ended and the parent has sent its ranges. */
+static void release_if_unused(struct subrequest *subrequest)
+{
+    if (subrequest->state != SUBREQUEST_ENDED || subrequest->ranges_lent > 0) return;
+    if (list_empty(&subrequest->request.ranges) && subrequest->signal == SUBREQUEST_NO_SIGNAL) {
+        destroy(subrequest->origin, subrequest);
+        return;
+    }
+    subrequest->transfer.open = on_release;
+    shard_post(subrequest->target, &subrequest->transfer);
+}
+
+/* The parent's copy of one of the target's ranges. */
+struct lent_range {
+    struct net_range range;
+    struct subrequest *subrequest;
+};
+
+static void lent_range_done(struct net_range *range)
+{
+    struct subrequest *subrequest = container_of(range, struct lent_range, range)->subrequest;
+    assert(subrequest->ranges_lent > 0);
+    subrequest->ranges_lent--;
+    release_if_unused(subrequest);
+}
+
+static struct view lend_ranges(struct subrequest *subrequest, const struct net_range *range)
+{
+    struct net_range *first = NULL, **place = &first;
+    uint32_t count = 0;
+    for (; range != NULL; range = range->next, count++) {
+        struct lent_range *lent = arena_get(&subrequest->parent->arena, sizeof(*lent));
+        if (lent == NULL) return VIEW_EMPTY; /* The target's ranges go with the subrequest. */
+        lent->subrequest = subrequest;
+        lent->range = (struct net_range){.file = range->file,
+                                         .offset = range->offset,
+                                         .bytes = range->bytes,
+                                         .size_bytes = range->size_bytes,
+                                         .release = lent_range_done};
+        list_init(&lent->range.link);
+        *place = &lent->range;
+        place = &lent->range.next;
+    }
+    subrequest->ranges_lent += count;
+    return request_ranges(subrequest->parent, first);
+}
+
+struct view subrequest_value(struct subrequest *subrequest, struct view value)
+{
+    struct request *parent = subrequest->parent;
+    assert(subrequest->state == SUBREQUEST_RETURNED);
+    if (value.null || value.size == 0) return value;
+    if (value.external)
+        return value.data == NULL ? value : lend_ranges(subrequest, (const void *)value.data);
+    if (parent->subrequest == NULL) return value;
+    uint8_t *copy = arena_take(&parent->arena, value.size);
+    if (copy == NULL) return VIEW_EMPTY;
+    memcpy(copy, value.data, value.size);
+    return view_of(copy, value.size);
+}
+
+void subrequest_end(struct subrequest *subrequest)
+{
+    if (subrequest == NULL) return;
+    set_state(subrequest, SUBREQUEST_ENDED);
+    release_if_unused(subrequest);
+}
+
+static void parent_freed(struct request_attachment *attachment)
+{
+    subrequest_end(container_of(attachment, struct subrequest, attachment));
+}
+
+void subrequest_keep(struct subrequest *subrequest)
+{
+    struct request *parent = subrequest->parent;
+    assert(subrequest->state == SUBREQUEST_RETURNED);
+    assert(parent->subrequest == NULL);
+    subrequest->attachment =
+        (struct request_attachment){.next = parent->attachments,
+                                    .size_bytes = subrequest->request.arena.used_bytes,
+                                    .release = parent_freed};
+    parent->attachments = &subrequest->attachment;
+}
