@@ -2,7 +2,7 @@
 
 /** @typedef {Record<string, any>} Message */
 /** @typedef {{topic: string, partitionIndex: number, leaderId: number, replicaNodes: number[], isrNodes: number[],
- *   offlineReplicas: number[], adding?: number}} Partition */
+ *   state?: string}} Partition `state` is set by replication(). */
 /** @typedef {{name: string, errorCode: number, isInternal: boolean, partitions: Partition[]}} Topic */
 /** @typedef {{clusterId: string, brokers: Message[], topics: Topic[]}} Metadata */
 
@@ -13,11 +13,10 @@ const ANY_BROKER = -1;
 const CHUNK = 2500;
 const VERSIONS = {
   Metadata: 12, DescribeCluster: 1, DescribeQuorum: 2, DescribeLogDirs: 4, DescribeConfigs: 4, IncrementalAlterConfigs: 1,
-  CreateTopics: 7, DeleteTopics: 5, ListOffsets: 7, Produce: 9, FindCoordinator: 3, ListGroups: 5, DescribeGroups: 5,
-  ConsumerGroupDescribe: 0, ShareGroupDescribe: 1, StreamsGroupDescribe: 0, OffsetFetch: 8, DescribeShareGroupOffsets: 1,
+  CreateTopics: 7, DeleteTopics: 5, ListOffsets: 7, Produce: 9, FindCoordinator: 3, ListGroups: 5,
   DeleteGroups: 2, ListTransactions: 0, DescribeTransactions: 0, DescribeAcls: 3, CreateAcls: 3, DeleteAcls: 3,
   DeleteRecords: 2, OffsetCommit: 8, OffsetDelete: 0, AlterShareGroupOffsets: 0, DeleteShareGroupOffsets: 0,
-  DescribeClientQuotas: 1, AlterClientQuotas: 1, ListPartitionReassignments: 0,
+  DescribeClientQuotas: 1, AlterClientQuotas: 1,
 };
 /** @typedef {keyof typeof VERSIONS} Api */
 
@@ -44,13 +43,25 @@ export async function call(name, input = {}) {
   }
 }
 
+/** The message for a text that names an authorization error. @param {string} text */
+function denial(text) {
+  const found = /\b([A-Z_]+)_AUTHORIZATION_FAILED\b/.exec(text);
+  return found && `Not authorized: you lack a permission on the ${found[1].toLowerCase()} (${found[0]}).`;
+}
+
+/** Runs the code of a command on the node. `errors` has what the command would print to standard error. @param {string} name @param {Message} input */
+export async function task(name, input = {}) {
+  /** @param {string} text */
+  const plain = (text) => denial(text) ?? text.replaceAll(/^(dohle console|warning): /gm, "").trim();
+  const { result, errors } = await call("task", { name, ...input }).catch((error) => Promise.reject(new Error(plain(error.message))));
+  return { result, errors: plain(errors) };
+}
+
 /** Throws if the entry has an error code. @template {Message} T @param {T} entry @returns {T} */
 export function check(entry) {
   if (!entry.errorCode) return entry;
   const name = errorNames[entry.errorCode];
-  const denied = /^(.*)_AUTHORIZATION_FAILED$/.exec(name);
-  if (denied) throw new Error(`Not authorized: you lack a permission on the ${denied[1].toLowerCase()} (${name}).`);
-  throw new Error(entry.errorMessage ? `${entry.errorMessage} (${name})` : `The broker returned ${name}.`);
+  throw new Error(denial(name) ?? (entry.errorMessage ? `${entry.errorMessage} (${name})` : `The broker returned ${name}.`));
 }
 
 /** @param {unknown} error */
@@ -75,11 +86,14 @@ export function groupBy(items, keyOf) {
 /** An unknown figure is NaN, and so is any sum that includes one. @param {number[]} numbers */
 export const sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
 
+/** Shows a warning on the page. @param {string} message */
+export const incomplete = (message) => dispatchEvent(new ErrorEvent("incomplete", { message }));
+
 /** Joins the lists of several brokers. A failure becomes a warning on the page. @template T @param {Promise<T[]>[]} lists */
 export async function gather(lists) {
   return (await Promise.allSettled(lists)).flatMap((result) => {
     if (result.status === "fulfilled") return result.value;
-    dispatchEvent(new ErrorEvent("incomplete", { message: result.reason.message }));
+    incomplete(result.reason.message);
     return [];
   });
 }
@@ -99,7 +113,7 @@ export async function metadata(names) {
 export const brokerIds = async () => (await metadata([])).brokers.map((broker) => broker.nodeId);
 
 /** Splits each group to keep requests small. @template K, T @param {[K, T[]][]} groups @returns {[K, T[]][]} */
-export const chunked = (groups) => groups.flatMap(([key, items]) => Array.from({ length: Math.ceil(items.length / CHUNK) },
+const chunked = (groups) => groups.flatMap(([key, items]) => Array.from({ length: Math.ceil(items.length / CHUNK) },
   (_, i) => /** @type {[K, T[]]} */ ([key, items.slice(i * CHUNK, (i + 1) * CHUNK)])));
 
 /** Omits partitions without a leader. @param {Partition[]} partitions */

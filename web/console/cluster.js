@@ -1,17 +1,18 @@
 // The overview, the brokers and the quorum.
 import { configs } from "./admin.js";
-import { LATEST, call, check, flatten, kafka, offsets, sum } from "./api.js";
+import { LATEST, call, check, flatten, isDenied, kafka, offsets, sleep, sum, task } from "./api.js";
 import { ratePlot, timeline } from "./charts.js";
-import { healthOf, replication } from "./figures.js";
-import { healthCheck, loadDisks } from "./health.js";
+import { nameOf, replication } from "./figures.js";
 import { partitionColumns } from "./topics.js";
 import { Table, card, count, h, heading, link, notice, pill, poll, section, size, table, tiles, time } from "./ui.js";
 /** @import {Message, Partition} from "./api.js" */
 /** @import {Page} from "./ui.js" */
 /** @import {Mark} from "./charts.js" */
-/** @import {Problem} from "./health.js" */
 
 const PROBLEMS_SHOWN = 5;
+const QUORUM_WAIT_MS = 3000;
+/** Problems that are shown in red. */
+const SEVERE = /is (offline|hung|full|stalled|unavailable|not reachable)|does not respond|are rejected|could not check/;
 /** @type {Record<string, string>} */
 const REASONS = {
   "nothing was heard of it for a session": "no heartbeat within the session timeout",
@@ -41,59 +42,59 @@ const brokerTable = () => new Table([
   ["Address", (b) => `${b.host}:${b.port}`], ["Rack", (b) => b.rack ?? "–"], ["Leaders", (b) => b.leaders], ["Replicas", (b) => b.replicas],
 ], "No broker is registered.");
 
-/** @param {Awaited<ReturnType<typeof loadCluster>>} cluster @param {Problem[]} problems */
-function verdict(cluster, problems) {
-  if (problems.some((problem) => problem.writesFail) || cluster.partitions.some((p) => p.leaderId < 0)) return pill("Degraded", "bad");
-  const degraded = problems.length || healthOf(cluster.partitions) !== "In sync" || cluster.nodes.some((b) => b.isFenced);
-  return degraded ? pill("Degraded", "warn") : pill("Healthy", "good");
-}
+/** @param {string} problem Of `dohle cluster health`. */
+const toneOf = (problem) => (SEVERE.test(problem) ? "bad" : "warn");
 
 /**
  * The checks take up to a few seconds, so the page does not wait for them. The controller is the quorum's leader; Metadata names any broker.
- * @param {HTMLElement} state @param {HTMLElement} alerts @param {HTMLElement} controller
+ * @param {HTMLElement} state @param {HTMLElement} alerts @param {Record<string, HTMLElement>} figures
  */
-function watchHealth(state, alerts, controller) {
-  let leader = "–";
-  const checkHealth = healthCheck(async () => {
-    const quorum = await loadQuorum();
-    controller.textContent = leader = `Node ${quorum.leaderId}`;
-    return quorum;
-  });
+function watchHealth(state, alerts, figures) {
+  let denied = false; // Each further attempt would add a line to the audit log.
   const list = alerts.appendChild(h("div"));
   state.append(pill("Checking"));
+  /** Without Describe on the cluster, only the metadata is known. */
+  const ofMetadata = async () => {
+    const partitions = (await replication()).topics.flatMap((topic) => topic.partitions).filter((p) => p.state !== "In sync");
+    const offline = partitions.filter((p) => p.state === "Offline").length;
+    return { offline, underReplicated: partitions.length - offline, problems: partitions.map((p) => `${nameOf(p)} is ${p.state?.toLowerCase()}`) };
+  };
   void poll(alerts, 5000, async () => {
-    // The summary shows the error.
-    const cluster = await loadCluster().catch(() => state.replaceChildren());
-    if (!cluster) return;
-    leader = "–";
-    const problems = await checkHealth(cluster.nodes.filter((b) => !b.isFenced).map((b) => b.brokerId), cluster.partitions);
-    controller.textContent = leader;
-    state.replaceChildren(h("span", "muted", `Cluster ${cluster.clusterId}`), verdict(cluster, problems));
-    list.replaceChildren(...problems.slice(0, PROBLEMS_SHOWN).map((problem) => notice(problem.text, problem.writesFail ? "bad" : "warn")));
-    if (problems.length > PROBLEMS_SHOWN) list.append(notice(`And ${count(problems.length - PROBLEMS_SHOWN)} more; run dohle cluster health.`, "warn"));
+    const quorum = denied ? null : await Promise.race([loadQuorum().catch((error) => void (denied = isDenied(error))), sleep(QUORUM_WAIT_MS)]);
+    /** @type {{problems: string[], offline: number, underReplicated: number}} */
+    const { problems, offline, underReplicated } = await (denied ? ofMetadata() : task("health").then(({ result }) => result)).catch((error) => {
+      state.replaceChildren();
+      throw error;
+    });
+    figures.Controller.textContent = quorum ? `Node ${quorum.leaderId}` : "–";
+    figures["Under-replicated"].textContent = count(underReplicated);
+    figures.Offline.textContent = count(offline);
+    state.replaceChildren(problems.length ? pill("Degraded", offline || problems.some((text) => SEVERE.test(text)) ? "bad" : "warn") : pill("Healthy", "good"));
+    list.replaceChildren(...problems.slice(0, PROBLEMS_SHOWN).map((problem) => notice(problem, toneOf(problem))));
+    if (problems.length > PROBLEMS_SHOWN) list.append(notice("There are more problems; run dohle cluster health.", "warn"));
   });
 }
 
 /** @param {Page} page */
 export async function overview(page) {
-  const [state, alerts, summary, plots, nodes] = [h("span", "toolbar"), h("div"), h("div"), h("div", "columns"), brokerTable()];
+  const [state, alerts, summary, plots, nodes] = [h("span"), h("div"), h("div"), h("div", "columns"), brokerTable()];
   /** @type {Table<Partition>} */
   const problems = new Table([["Topic", (p) => p.topic, (p) => link("topic", p.topic)], ...partitionColumns], "");
   const attention = card("Partitions that need attention", problems.element);
   /** @type {Partition[]} */
   let watched = [];
-  heading(page, "Overview", state);
+  const clusterId = h("span", "muted");
+  heading(page, "Overview", h("span", "toolbar", clusterId, state));
   attention.hidden = true;
   page.root.append(alerts, h("div", "", summary), plots, card("Brokers", nodes.element), attention);
-  const controller = h("span", "", "–");
-  watchHealth(state, alerts, controller);
+  const figures = { Controller: h("span", "", "–"), "Under-replicated": h("span", "", "–"), Offline: h("span", "", "–") };
+  watchHealth(state, alerts, figures);
   await poll(summary.parentElement ?? page.root, 5000, async () => {
     const cluster = await loadCluster();
-    const unhealthy = cluster.partitions.filter((p) => healthOf([p]) !== "In sync");
-    const offline = unhealthy.filter((p) => p.leaderId < 0).length;
+    const unhealthy = cluster.partitions.filter((p) => p.state !== "In sync");
+    clusterId.textContent = `Cluster ${cluster.clusterId}`;
     const active = cluster.nodes.filter((b) => !b.isFenced).length;
-    summary.replaceChildren(tiles({ Brokers: `${active} of ${cluster.nodes.length}`, Controller: controller, Topics: cluster.topics.length,
-      Partitions: cluster.partitions.length, "Under-replicated": unhealthy.length - offline, Offline: offline }));
+    summary.replaceChildren(tiles({ Brokers: `${active} of ${cluster.nodes.length}`, Topics: cluster.topics.length, Partitions: cluster.partitions.length, ...figures }));
     nodes.show(cluster.nodes);
     problems.show(unhealthy);
     attention.hidden = !unhealthy.length;
@@ -167,12 +168,18 @@ export async function broker(page) {
   if (!/^\d+$/.test(id)) throw new Error("A broker id is a number.");
   heading(page, `Broker ${id}`);
   await Promise.all([section(page, "Log directories", async () => {
-    const directories = await loadDisks(Number(id), null);
+    /** @type {Message[]} */
+    const directories = (await kafka("DescribeLogDirs", { topics: null }, Number(id))).results;
+    /** @type {string[]} */
+    const problems = (await task("health", { broker: Number(id) })).result.problems;
+    /** @param {Message} directory */
+    const stateOf = (directory) => problems.find((text) => text.includes(`"${directory.logDir}" `))?.replace(/^.*" /, "") ?? "";
+    const others = problems.filter((text) => !directories.some((directory) => text.includes(`"${directory.logDir}" `)));
     /** @param {Message} directory */
     const used = (directory) => sum(flatten(directory.topics ?? []).map((p) => p.partitionSize));
-    return table(directories, [
-      ["Path", (d) => d.path], ["State", (d) => d.state, (d) => pill(d.state[0].toUpperCase() + d.state.slice(1), d.tone)],
+    return h("div", "", ...others.map((text) => notice(text, toneOf(text))), table(directories, [
+      ["Path", (d) => d.logDir], ["State", stateOf, (d) => (stateOf(d) ? pill(stateOf(d).replace(/^is /, ""), toneOf(stateOf(d))) : pill("Online", "good"))],
       ["Logs", used, (d) => size(used(d))], ["Free", (d) => d.usableBytes, (d) => size(d.usableBytes)],
-    ], "The broker reports no directories.");
+    ], "The broker reports no directories."));
   }), configs(page, "Broker", id)]);
 }

@@ -1,12 +1,12 @@
 // Classic, consumer, share and streams groups.
-import { brokerIds, call, check, chunked, gather, groupBy, kafka } from "./api.js";
+import { brokerIds, call, check, gather, groupBy, incomplete, kafka } from "./api.js";
 import { configs } from "./admin.js";
 import { timeline } from "./charts.js";
-import { describeGroups, listGroups, loadPositions, nameOf, totalLag } from "./figures.js";
+import { listGroups, loadGroups, nameOf } from "./figures.js";
 import { deleteOffsetsDialog, resetDialog } from "./offsets.js";
 import { Table, button, card, count, deleteButton, go, h, heading, link, pill, poll, table, tabs, tiles } from "./ui.js";
 /** @import {Message} from "./api.js" */
-/** @import {Group, Position} from "./figures.js" */
+/** @import {Group, Row} from "./figures.js" */
 /** @import {Column, Page} from "./ui.js" */
 /** @import {Mark} from "./charts.js" */
 
@@ -17,41 +17,45 @@ const TONES = { Stable: "good", Empty: "", Dead: "bad" };
 const allGroups = async () => gather((await brokerIds()).map(listGroups));
 
 /** @param {Group} entry */
-function lagText(entry) {
-  const { records, unknown } = totalLag(entry);
-  return `${unknown ? "at least " : ""}${count(records)}`;
+const lagText = ({ lag }) => `${lag?.unknown ? "at least " : ""}${count(lag?.records ?? NaN)}`;
+/** @param {number} offset */
+const known = (offset) => (offset < 0 ? NaN : offset);
+
+/** Shows the first error as a warning. @param {Group[]} list @param {string} [topic] */
+async function loadAll(list, topic) {
+  const errors = await loadGroups(list, topic);
+  if (errors) incomplete(errors.split("\n")[0]);
 }
 
 /** @param {Column<Group>[]} middle @returns {Column<Group>[]} */
 const groupColumns = (...middle) => [
   ["Group", (g) => g.groupId, (g) => link("group", g.groupId)], ["Type", (g) => g.type],
-  ["State", (g) => g.groupState, (g) => pill(g.groupState, TONES[g.groupState] ?? "warn")], ...middle, ["Lag", (g) => totalLag(g).records, lagText],
+  ["State", (g) => g.groupState, (g) => pill(g.groupState, TONES[g.groupState] ?? "warn")], ...middle, ["Lag", (g) => g.lag?.records ?? NaN, lagText],
 ];
 
 /** @param {Page} page */
 export async function groups(page) {
   heading(page, "Groups");
   const list = await allGroups();
-  await loadPositions(list);
+  await loadAll(list);
   page.root.append(card("", table(list, groupColumns(
-    ["Topics", (g) => [...new Set(g.positions?.map((p) => p.topic))].join(", ")], ["Coordinator", (g) => g.coordinator, (g) => link("broker", g.coordinator)],
+    ["Topics", (g) => [...new Set(g.positions.map((p) => p.topic))].join(", ")], ["Coordinator", (g) => g.coordinator, (g) => link("broker", g.coordinator)],
   ), "There are no groups that you may describe. A group appears when a consumer joins it.", page)));
 }
 
 /** The groups with an assignment or a committed offset in the topic, and their lag in it. @param {Page} page @param {string} topic */
 export async function consumers(page, topic) {
   const list = await allGroups();
-  const active = list.filter((g) => g.groupState !== "Empty");
-  await gather(chunked(groupBy(active, (g) => `${g.coordinator} ${g.type}`)).map(([, batch]) => describeGroups(batch)));
-  await loadPositions(list, topic);
-  page.root.append(card("", table(list.filter((g) => g.positions?.length), groupColumns(
-    ["Members", (g) => g.members.length], ["Partitions without a commit", (g) => totalLag(g).uncommitted],
+  for (const entry of list) entry.describe = entry.groupState !== "Empty";
+  await loadAll(list, topic);
+  page.root.append(card("", table(list.filter((g) => g.positions.length), groupColumns(
+    ["Members", (g) => g.members.length], ["Partitions without a commit", (g) => g.lag?.uncommitted ?? NaN],
   ), "No group that you may describe reads this topic.", page)));
 }
 
 /** @param {Message} member */
-const assignmentText = (member) => member.parts
-  .map((/** @type {Message} */ part) => `${part.topicName ?? `subtopology ${part.subtopologyId}`}: ${part.partitions.join(", ")}`).join("; ") || "–";
+const assignmentText = (member) => groupBy(/** @type {Message[]} */ (member.assigned), (p) => p.topic)
+  .map(([topic, list]) => `${topic}: ${list.map((p) => p.partitionIndex).join(", ")}`).join("; ") || "–";
 
 /** @param {Message} reading @param {string[]} ids @returns {Mark[]} */
 function memberMarks(reading, ids) {
@@ -68,9 +72,8 @@ function memberMarks(reading, ids) {
 export async function group(page) {
   const id = page.query.get("id") ?? "";
   const [actions, summary] = [h("div", "toolbar"), h("div")];
-  const findCoordinator = async () => (await kafka("FindCoordinator", { key: id })).nodeId;
   heading(page, id, actions);
-  const entry = (await listGroups(await findCoordinator())).find((g) => g.groupId === id);
+  const entry = (await listGroups((await kafka("FindCoordinator", { key: id })).nodeId)).find((g) => g.groupId === id);
   if (!entry) throw new Error("There is no such group.");
   const tab = page.query.get("tab") ?? "Overview";
   actions.append(button("Reset offsets", () => resetDialog(entry)), button("Delete offsets", () => deleteOffsetsDialog(entry), "danger"),
@@ -81,24 +84,26 @@ export async function group(page) {
   page.root.append(tabs("group", id, ["Overview", "Settings"], tab));
   if (tab === "Settings") return configs(page, "Group", id);
   /** @type {Table<Message>} */
-  const members = new Table([["Member", (m) => m.memberId], ["Instance", (m) => m.instanceId ?? m.groupInstanceId ?? "–"],
-    ["Client", (m) => m.clientId], ["Host", (m) => m.clientHost], ["Assignment", assignmentText]], "The group has no members.");
-  /** @type {Table<Position>} */
+  const members = new Table([["Member", (m) => m.id], ["Instance", (m) => m.instance ?? "–"],
+    ["Client", (m) => m.client], ["Host", (m) => m.host], ["Assignment", assignmentText]], "The group has no members.");
+  /** @type {Table<Row>} */
   const positions = new Table([["Topic", (p) => nameOf(p), (p) => link("topic", p.topic)], ["Partition", (p) => p.partitionIndex],
-    [entry.type === "share" ? "Start offset" : "Committed offset", (p) => p.offset], ["End offset", (p) => p.end], ["Lag", (p) => p.lag]], "The group has no offsets.");
+    [entry.type === "share" ? "Start offset" : "Committed offset", (p) => known(p.committed)], ["End offset", (p) => known(p.end)],
+    ["Lag", (p) => known(p.lag)]], "The group has no offsets.");
   await poll(page.root.appendChild(h("div", "", summary)), 3000, async () => {
-    entry.coordinator = await findCoordinator();
-    (await describeGroups([entry])).forEach(check);
-    await loadPositions([entry]);
-    const { uncommitted } = totalLag(entry);
+    entry.describe = true;
+    const errors = await loadGroups([entry]);
+    if (!entry.lag) throw new Error(errors);
+    if (errors) incomplete(errors.split("\n")[0]);
+    const { uncommitted } = entry.lag;
     const lag = h("span", "", lagText(entry), uncommitted ? h("small", "muted", `not counting ${count(uncommitted)} without a commit`) : "");
     summary.replaceChildren(tiles({ State: entry.groupState, Type: entry.type, Members: entry.members.length, "Total lag": lag, Coordinator: `Broker ${entry.coordinator}` }));
     members.show(entry.members);
-    positions.show(entry.positions ?? []);
+    positions.show(entry.positions);
   });
   page.root.append(card("Members", members.element), card("Offsets", positions.element));
   return timeline(page.root, "Member", async () => {
-    const ids = members.rows.map((m) => m.memberId);
+    const ids = members.rows.map((m) => m.id);
     const reading = await call("group-timeline", { group: id, ids, broker: entry.coordinator });
     if (reading.events) return { now: reading.now, marks: memberMarks(reading, ids) };
     return `The coordinator, broker ${entry.coordinator}, does not report heartbeats. It runs Apache Kafka or an older Dohle.`;

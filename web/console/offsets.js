@@ -1,11 +1,10 @@
-// Resetting and deleting a group's offsets, and deleting records. Each shows a preview first, and follows the rules of its command.
-import { EARLIEST, LATEST, TIMEOUT_MS, byLeader, check, errorNames, flatten, groupBy, kafka, metadata, offsets, sum } from "./api.js";
-import { loadPositions, nameOf } from "./figures.js";
+// Resetting and deleting a group's offsets, and deleting records. The node plans each with the code of its command; exactly that preview is applied.
+import { TIMEOUT_MS, byLeader, check, errorNames, flatten, groupBy, kafka, sum, task } from "./api.js";
+import { nameOf } from "./figures.js";
 import { choice, confirmation, count, field, h, notice, parseInteger, parseTime, previewDialog, refresh, table, time } from "./ui.js";
-/** @import {Message, Partition} from "./api.js" */
-/** @import {Group} from "./figures.js" */
+/** @import {Message} from "./api.js" */
+/** @import {Group, Row} from "./figures.js" */
 /** @import {Column} from "./ui.js" */
-/** @typedef {Partition & {start: number, end: number, target: number, committed: number, note?: string}} Row */
 
 const NAMES_SHOWN = 5;
 const ACTIVE = "The group has active members; stop them first.";
@@ -40,61 +39,41 @@ function checkAll(results) {
   throw new Error(`${reasons.join(" ")} ${failed.length < results.length ? "The others were changed." : ""}`.trim());
 }
 
-/** @param {string} topic @param {string} text Partition numbers; empty for all. */
-async function selectPartitions(topic, text) {
-  const { partitions } = check((await metadata([topic])).topics[0]);
-  if (!text.trim()) return partitions;
-  return [...new Set(text.trim().split(/[\s,]+/).map((word) => parseInteger(word, "a partition number")))].map((index) => {
-    if (!partitions[index]) throw new Error(`The topic ${topic} has no partition ${index}.`);
-    return partitions[index];
-  });
+/**
+ * @param {string} name @param {string} topic @param {string} partitions Numbers; empty for all. @param {Message} input
+ * @returns {Promise<{result: Row[], errors: string}>}
+ */
+function plan(name, topic, partitions, input) {
+  const numbers = partitions.split(/[\s,]+/).filter(Boolean).map((word) => parseInteger(word, "a partition number"));
+  if (!topic && numbers.length) throw new Error("Enter the topic of these partitions.");
+  return task(name, { ...input, selection: numbers.length ? `${topic}:${numbers}` : topic });
 }
 
-/** Sets `start` and `end`, and `target` to the first offset at or after `ms`, or else the end. @param {Row[]} rows @param {number} [ms] */
-async function loadBounds(rows, ms) {
-  const [start, end] = await Promise.all([offsets(rows, EARLIEST), offsets(rows, LATEST)]);
-  // After the end, so that a record which arrives in between is not skipped.
-  const found = ms === undefined ? end : await offsets(rows, ms);
-  for (const row of rows) Object.assign(row, { start: start(row), end: end(row), target: found(row) < 0 ? end(row) : found(row) });
-  const unavailable = rows.filter((row) => Number.isNaN(row.start + row.end + row.target));
-  if (unavailable.length) throw new Error(`Not available: ${names(unavailable)}. Select other partitions, or try again.`);
+/** @param {Row[]} rows */
+function checkAvailable(rows) {
+  const failed = rows.filter((row) => row.errorCode);
+  if (failed.length) throw new Error(`Not available: ${names(failed)} (${errorNames[failed[0].errorCode]}). Select other partitions, or try again.`);
 }
 
 /** Shows how a time was understood. @param {number | undefined} ms */
 const timeNote = (ms) => (ms === undefined ? "" : h("p", "muted", "The first record at or after ", time(ms), ` (${new Date(ms).toJSON()}).`));
 
-/** The chosen partitions, or else those with a committed offset. @param {Group} group @param {Record<string, string>} values @returns {Promise<Row[]>} */
-async function selectOfGroup(group, values) {
-  const [topic, current] = [values.topic.trim(), { ...group }];
-  if (!topic && values.partitions?.trim()) throw new Error("Enter the topic of these partitions.");
-  await loadPositions([current]);
-  if (!current.positions) throw new Error("The group's offsets could not be read. Try again.");
-  checkAll(current.positions.filter((p) => p.errorCode && (!topic || p.topic === topic)));
-  const positions = current.positions.filter((p) => p.offset >= 0);
-  const committed = new Map(positions.map((p) => [nameOf(p), p.offset]));
-  const partitions = topic ? await selectPartitions(topic, values.partitions ?? "")
-    : (await metadata([...new Set(positions.map((p) => p.topic))])).topics.flatMap((t) => t.partitions).filter((p) => committed.has(nameOf(p)));
-  return partitions.map((p) => ({ ...p, start: NaN, end: NaN, target: NaN, committed: committed.get(nameOf(p)) ?? NaN }));
-}
-
 /** @param {Group} group */
 function topicField(group) {
   const element = field("Topic", "topic", { placeholder: "All with a committed offset", autocomplete: "off" });
-  const topics = [...new Set(group.positions?.map((p) => p.topic))];
+  const topics = [...new Set(group.positions.map((p) => p.topic))];
   element.append(h("datalist", { id: "group-topics" }, ...topics.map((value) => h("option", { value }))));
   element.querySelector("input")?.setAttribute("list", "group-topics");
   return element;
 }
 
-/** @param {string} to @param {string} text @returns {{ms?: number, wanted: (row: Row) => number}} */
-function readReset(to, text) {
-  if (to === "Time") return { ms: parseTime(text), wanted: (row) => row.target };
-  if (to === "Earliest" || to === "Latest") {
-    if (text.trim()) throw new Error(`${to} takes no value. Choose Offset, Time or Shift, or clear the value.`);
-    return { wanted: (row) => (to === "Earliest" ? row.start : row.end) };
-  }
-  const number = to === "Shift" ? parseInteger(text, "a shift such as -100", true) : parseInteger(text, "an offset of 0 or more");
-  return { wanted: (row) => (to === "Shift" ? row.committed + number : number) };
+/** @param {string} to @param {string} text */
+function readNumber(to, text) {
+  if (to === "Time") return parseTime(text);
+  if (to === "Shift") return parseInteger(text, "a shift such as -100", true);
+  if (to === "Offset") return parseInteger(text, "an offset of 0 or more");
+  if (text.trim()) throw new Error(`${to} takes no value. Choose Offset, Time or Shift, or clear the value.`);
+  return undefined;
 }
 
 /** @param {string} groupId */
@@ -116,22 +95,15 @@ export function resetDialog(group) {
   previewDialog("Reset offsets", [
     topicField(group), partitionsField(), choice("Reset to", "to", ["Earliest", "Latest", "Offset", "Time", "Shift"]),
     field("Offset, time or shift", "value", { placeholder: "1200, 2026-03-01 14:30 or -100" }),
-  ], async (values) => {
-    const { ms, wanted } = readReset(values.to, values.value);
-    const rows = await selectOfGroup(group, values);
+  ], async ({ topic, partitions, to, value }) => {
+    const number = readNumber(to, value);
+    const { result: rows, errors } = await plan("plan-reset", topic.trim(), partitions, { groupId: group.groupId, to, number });
     if (!rows.length) throw new Error("The group has no committed offsets. Enter a topic.");
-    const uncommitted = rows.filter((row) => Number.isNaN(row.committed));
-    if (values.to === "Shift" && uncommitted.length) throw new Error(`There is no committed offset to shift in ${names(uncommitted)}.`);
-    await loadBounds(rows, ms);
-    for (const row of rows) {
-      const offset = wanted(row);
-      row.end = ms === undefined ? row.end : Math.max(row.end, offset);
-      row.target = Math.min(Math.max(offset, row.start), row.end);
-      if (row.target !== offset) row.note = `${offset} is out of range`;
-    }
-    return [timeNote(ms), table(rows, [["Partition", nameOf], offsetColumn("Current", (p) => p.committed), offsetColumn("New", (p) => p.target),
-      ["New lag", (p) => p.end - p.target], ["Note", (p) => p.note ?? ""]], ""), group.members.length ? notice(ACTIVE, "warn") : "",
-    confirmation("", "Reset", () => commit(group, rows).then(refresh))];
+    checkAvailable(rows);
+    return [timeNote(to === "Time" ? number : undefined),
+      table(rows, [["Partition", nameOf], offsetColumn("Current", (p) => p.committed), offsetColumn("New", (p) => p.target), offsetColumn("End", (p) => p.end)], ""),
+      ...errors.split("\n", NAMES_SHOWN).filter(Boolean).map((line) => notice(line, "warn")), group.members.length ? notice(ACTIVE, "warn") : "",
+      confirmation("", "Reset", () => commit(group, rows).then(refresh))];
   });
 }
 
@@ -149,7 +121,8 @@ async function deleteOffsets({ groupId, type }, rows) {
 /** A share group's offsets are deleted by topic. @param {Group} group */
 export function deleteOffsetsDialog(group) {
   previewDialog("Delete offsets", [topicField(group), group.type === "share" ? "" : partitionsField()], async (values) => {
-    const rows = (await selectOfGroup(group, values)).filter((row) => row.committed >= 0);
+    const { result } = await plan("plan-reset", values.topic.trim(), values.partitions ?? "", { groupId: group.groupId });
+    const rows = result.filter((row) => row.committed >= 0);
     if (!rows.length) throw new Error("The group has no committed offsets in these partitions.");
     return [table(rows, [["Partition", nameOf], offsetColumn("Offset to delete", (p) => p.committed)], ""),
       h("p", "", "Consumers will then start where their auto.offset.reset says. This cannot be undone."),
@@ -176,12 +149,10 @@ export function deleteRecordsDialog(topic) {
     if (to === "All records" && value.trim()) throw new Error("All records takes no offset or time. Clear the value, or change the choice.");
     const ms = to === "Before a time" ? parseTime(value) : undefined;
     const offset = to === "Before an offset" ? parseInteger(value, "an offset of 0 or more") : undefined;
-    const rows = /** @type {Row[]} */ (await selectPartitions(topic, partitions));
-    await loadBounds(rows, ms);
-    for (const row of rows) row.target = Math.max(offset ?? row.target, row.start);
-    // Limiting the offset to the end would turn a typo into the loss of the whole partition.
-    const beyond = rows.filter((row) => row.target > row.end);
+    const { result: rows } = await plan("plan-deletion", topic, partitions, { offset, ms });
+    const beyond = rows.filter((row) => errorNames[row.errorCode] === "OFFSET_OUT_OF_RANGE");
     if (beyond.length) throw new Error(`The offset is beyond the end of ${names(beyond)}. Select other partitions, or All records.`);
+    checkAvailable(rows);
     const affected = rows.filter((row) => row.target > row.start);
     if (!affected.length) return [timeNote(ms), notice("There are no such records to delete.", "warn")];
     return [timeNote(ms), table(affected, [["Partition", nameOf], offsetColumn("Start offset", (p) => p.start), offsetColumn("New start", (p) => p.target),

@@ -11,6 +11,7 @@ import { area, button, card, deleteButton, dialog, field, form, go, h, heading, 
 /** @import {Remote} from "./figures.js" */
 /** @import {Column, Page} from "./ui.js" */
 
+/** @type {Record<string, string>} */
 const TONES = { Offline: "bad", "Under-replicated": "warn", "In sync": "good" };
 
 /** @param {Partition[]} partitions */
@@ -98,7 +99,7 @@ export async function topic(page) {
   const tab = page.query.get("tab") ?? "Records";
   const actions = h("div", "toolbar");
   heading(page, id, actions);
-  const entry = check((await (tab === "Partitions" ? replication : metadata)([id])).topics[0]);
+  const entry = check((await metadata([id])).topics[0]);
   actions.append(button("Produce a record", () => produceDialog(id), "primary"), button("Delete records", () => deleteRecordsDialog(id), "danger"),
     deleteButton("topic", `All records of ${id} will be deleted. This cannot be undone.`, id, async () => {
       check((await kafka("DeleteTopics", { topicNames: [id], timeoutMs: TIMEOUT_MS })).responses[0]);
@@ -108,5 +109,5 @@ export async function topic(page) {
   page.root.append(tabs("topic", id, ["Records", "Partitions", "Consumers", "Settings"], tab));
   if (tab === "Settings") return configs(page, "Topic", id);
   if (tab === "Consumers") return consumers(page, id);
-  return tab === "Partitions" ? partitionsTab(page, entry) : records(page, id, entry.partitions);
+  return tab === "Partitions" ? partitionsTab(page, (await replication(id)).topics[0] ?? entry) : records(page, id, entry.partitions);
 }

@@ -26,7 +26,7 @@ struct quorum_samples {
 
 void cluster_health_problem(struct health *health, const char *format, ...)
 {
-    struct out *out = &health->talk.cli->out;
+    struct out *out = &health->talk->cli->out;
     char text[700];
     if (++health->problems > PROBLEMS_SHOWN) return;
     va_list arguments;
@@ -68,7 +68,7 @@ static bool quorum_in_doubt(const struct quorum_samples *quorum)
 
 static void sample_quorum(struct health *health, struct quorum_samples *quorum)
 {
-    quorum->last = cluster_state_quorum(&health->talk);
+    quorum->last = cluster_state_quorum(health->talk);
     if (quorum->first == NULL ||
         (quorum->last != NULL && quorum->last->leader_epoch != quorum->first->leader_epoch))
         quorum->first = quorum->last;
@@ -194,7 +194,7 @@ static void report_topic(struct health *health,
 
 static void put_summary(struct health *health, struct out *out)
 {
-    int32_t brokers = health->talk.metadata->brokers.count;
+    int32_t brokers = health->talk->metadata->brokers.count;
     if (health->json) {
         JSON_PUT(&health->writer, JSON_END, JSON_BOOL("healthy", health->problems == 0),
                  JSON_INT("brokers", brokers), JSON_INT("partitions", health->partitions),
@@ -219,7 +219,7 @@ static void put_summary(struct health *health, struct out *out)
 static int64_t observe(struct health *health, struct quorum_samples *quorum)
 {
     int64_t began_ms = clock_now_ms();
-    int64_t until_ms = MIN(began_ms + OBSERVE_MS, talk_request_deadline_ms(&health->talk));
+    int64_t until_ms = MIN(began_ms + OBSERVE_MS, talk_request_deadline_ms(health->talk));
     for (int64_t pause_ms = POLL_FIRST_MS;; pause_ms = MIN(2 * pause_ms, POLL_MAX_MS)) {
         bool last = clock_now_ms() >= until_ms;
         bool in_doubt = cluster_health_brokers_poll(health);
@@ -233,31 +233,46 @@ static void examine(struct health *health)
 {
     struct quorum_samples quorum = {0};
     cluster_health_brokers_sample(health);
-    const struct describe_configs_response *configs = ask_min_isr(&health->talk);
+    const struct describe_configs_response *configs = ask_min_isr(health->talk);
     sample_quorum(health, &quorum);
     int64_t observed_ms = observe(health, &quorum);
     cluster_health_brokers_report_disks(health);
     report_quorum(health, &quorum);
     cluster_health_brokers_report_partitions(health, observed_ms);
-    for (int32_t i = 0; i < health->talk.metadata->topics.count; i++)
-        report_topic(health, &health->talk.metadata->topics.items[i], configs);
-    cluster_health_brokers_close(health);
+    for (int32_t i = 0; i < health->talk->metadata->topics.count; i++)
+        report_topic(health, &health->talk->metadata->topics.items[i], configs);
+}
+
+static void examine_disks(struct health *health)
+{
+    cluster_health_brokers_sample(health);
+    (void)observe(health, &(struct quorum_samples){0});
+    cluster_health_brokers_report_disks(health);
+}
+
+bool cluster_health_check(struct talk *talk, bool json, int32_t only_broker)
+{
+    struct health health = {.talk = talk,
+                            .only_broker = only_broker,
+                            .json = json,
+                            .writer.out = &talk->cli->out,
+                            .replication.talk = talk};
+    if (json) JSON_PUT(&health.writer, JSON_OBJECT(NULL), JSON_ARRAY("problems"));
+    (only_broker < 0 ? examine : examine_disks)(&health);
+    cluster_health_brokers_close(&health);
+    put_summary(&health, &talk->cli->out);
+    return health.problems == 0;
 }
 
 /* It ends within --timeout, and by `latest_ms`. */
 static int check(struct cli *cli, int64_t latest_ms)
 {
-    struct health health = {.json = cli_has(cli, "json"), .writer.out = &cli->out};
+    struct talk talk;
     out_reset(&cli->out);
-    health.replication.talk = &health.talk;
-    int code = talk_open_bounded(cli, &health.talk, latest_ms);
-    if (code == CLI_OK) {
-        if (health.json) JSON_PUT(&health.writer, JSON_OBJECT(NULL), JSON_ARRAY("problems"));
-        examine(&health);
-        put_summary(&health, &cli->out);
-    }
-    talk_close(&health.talk);
-    return health.problems > 0 ? CLI_FAILED : code;
+    int code = talk_open_bounded(cli, &talk, latest_ms);
+    if (code == CLI_OK && !cluster_health_check(&talk, cli_has(cli, "json"), -1)) code = CLI_FAILED;
+    talk_close(&talk);
+    return code;
 }
 
 /* Checks until the cluster is healthy, without printing the errors of failed attempts. */

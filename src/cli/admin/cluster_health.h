@@ -13,7 +13,8 @@
 struct health_broker;
 
 struct health {
-    struct talk talk;
+    struct talk *talk;
+    int32_t only_broker; /* See cluster_health_check(). */
     bool json;
     struct json_writer writer; /* With `json`. */
     struct replication replication;
@@ -21,6 +22,10 @@ struct health {
     struct health_broker *brokers; /* The registered ones. */
     int32_t broker_count;
 };
+
+/* Runs the checks on a talk that has a deadline, and appends the report to its command's output.
+ * With `only_broker` >= 0, only that broker's disks are checked. True: there is no problem. */
+bool cluster_health_check(struct talk *talk, bool json, int32_t only_broker);
 
 /* Print a problem, which makes the command fail. */
 PRINTF(2, 3) void cluster_health_problem(struct health *health, const char *format, ...);

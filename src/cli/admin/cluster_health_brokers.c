@@ -36,12 +36,12 @@ static const void *ask(struct health *health,
                        struct health_broker *broker,
                        const struct dial_question *question)
 {
-    struct talk *talk = &health->talk;
+    struct talk *talk = health->talk;
     if (broker->dial.fd < 0) return NULL;
     void *response = talk_new(talk, question->api->response);
     broker->dial.deadline_ms = talk_request_deadline_ms(talk);
     enum dial_result result =
-        response == NULL ? DIAL_DAMAGED : dial_ask(&broker->dial, question, &talk->arena, response);
+        response == NULL ? DIAL_DAMAGED : talk_exchange(talk, &broker->dial, question, response);
     if (result == DIAL_OK) return response;
     cluster_health_problem(health, "broker %d does not respond to %s: it %s", broker->id,
                            question->api->name, dial_result_text(&broker->dial, result));
@@ -289,13 +289,13 @@ static void reach(struct health *health,
                   struct health_broker *broker,
                   const struct describe_cluster_response_describe_cluster_broker *listed)
 {
-    struct talk *talk = &health->talk;
+    struct talk *talk = health->talk;
     struct dial_host host = {.port = (uint16_t)listed->port};
     int64_t deadline_ms = talk->deadline_ms;
     (void)snprintf(host.name, sizeof(host.name), "%.*s", (int)listed->host.size,
                    (const char *)listed->host.data);
     if (listed->is_fenced) talk->deadline_ms = MIN(deadline_ms, clock_now_ms() + FENCED_WAIT_MS);
-    const char *error = talk_reach(talk, &host, &broker->dial);
+    const char *error = talk_reach(talk, listed->broker_id, &host, &broker->dial);
     talk->deadline_ms = deadline_ms;
     broker->id = listed->broker_id;
     broker->fenced = listed->is_fenced;
@@ -310,7 +310,7 @@ static void reach(struct health *health,
 
 void cluster_health_brokers_sample(struct health *health)
 {
-    struct talk *talk = &health->talk;
+    struct talk *talk = health->talk;
     const struct describe_cluster_response *cluster = cluster_state_brokers(talk);
     int32_t count = cluster == NULL ? 0 : MAX(cluster->brokers.count, 0);
     health->brokers = talk_get(talk, (size_t)count * sizeof(*health->brokers));
@@ -318,10 +318,13 @@ void cluster_health_brokers_sample(struct health *health)
         cluster_health_problem(health, "the brokers could not be listed");
         return;
     }
-    for (; health->broker_count < count; health->broker_count++) {
-        struct health_broker *broker = &health->brokers[health->broker_count];
-        reach(health, broker, &cluster->brokers.items[health->broker_count]);
+    for (int32_t i = 0; i < count; i++) {
+        if (health->only_broker >= 0 && health->only_broker != cluster->brokers.items[i].broker_id)
+            continue;
+        struct health_broker *broker = &health->brokers[health->broker_count++];
+        reach(health, broker, &cluster->brokers.items[i]);
         sample_disks(health, broker);
+        if (health->only_broker >= 0) return;
         if (!list_partitions(talk, broker))
             cluster_health_problem(health, "the partitions of broker %d were not checked",
                                    broker->id);

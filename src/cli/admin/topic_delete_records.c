@@ -5,29 +5,6 @@
 #include "text/json_writer.h"
 #include "text/table.h"
 
-struct deletion {
-    long long offset; /* -1: see `time_ms`. */
-    int64_t time_ms;  /* Or TIMESTAMP_LATEST. */
-};
-
-static bool plan(struct talk *talk, const struct deletion *deletion, struct offset_rows *rows)
-{
-    if (!offsets_list(talk, rows, OFFSETS_START) || !offsets_list(talk, rows, OFFSETS_END))
-        return false;
-    if (deletion->time_ms >= 0 && !offsets_list_time(talk, rows, deletion->time_ms)) return false;
-    for (struct offset_row *row = rows->items; row < rows->items + rows->count; row++) {
-        if (row->error != KAFKA_NONE) continue;
-        if (deletion->time_ms < 0)
-            row->target = deletion->offset >= 0 ? deletion->offset : row->end;
-        row->target = MAX(row->target, row->start);
-        /* Limiting it to the end would turn a typo into the loss of the whole partition. */
-        if (row->target > row->end) row->error = KAFKA_OFFSET_OUT_OF_RANGE;
-    }
-    offsets_report_error(talk, rows, KAFKA_OFFSET_OUT_OF_RANGE,
-                         "the offset is beyond the end; --all deletes all records");
-    return true;
-}
-
 static void print_rows(struct cli *cli,
                        const struct offset_rows *rows,
                        const int64_t *starts,
@@ -58,7 +35,10 @@ static int delete_records(struct talk *talk, void *deletion)
     if (code != CLI_OK) return (int)code;
     offsets_sort(&rows);
     int64_t *starts = talk_get(talk, rows.count * sizeof(*starts));
-    if (starts == NULL || !plan(talk, deletion, &rows)) return CLI_FAILED;
+    if (starts == NULL || !offsets_plan_deletion(talk, &rows, *(struct offsets_deletion *)deletion))
+        return CLI_FAILED;
+    offsets_report_error(talk, &rows, KAFKA_OFFSET_OUT_OF_RANGE,
+                         "the offset is beyond the end; --all deletes all records");
     for (uint32_t i = 0; i < rows.count; i++)
         starts[i] = rows.items[i].start;
     if (cli_has(cli, "dry-run") || !cli_has(cli, "yes")) print_rows(cli, &rows, starts, false);
@@ -81,7 +61,7 @@ static int delete_records(struct talk *talk, void *deletion)
 
 static int run(struct cli *cli)
 {
-    struct deletion deletion = {.offset = -1, .time_ms = TIMESTAMP_LATEST};
+    struct offsets_deletion deletion = {.offset = -1, .time_ms = TIMESTAMP_LATEST};
     const char *given, *time = cli_value(cli, "before-time");
     if (cli_only_one(cli, (const char *const[]){"before-offset", "before-time", "all", NULL},
                      &given) != CLI_OK ||

@@ -75,6 +75,16 @@ MUST_USE bool offsets_list(struct talk *talk, struct offset_rows *rows, enum off
 /* Sets `target` to the first offset at or after the time, or else to `end`. */
 MUST_USE bool offsets_list_time(struct talk *talk, struct offset_rows *rows, int64_t time_ms);
 
+/* Sets `start`, `end` and `target`: the first record at or after `time_ms`, or else `offset`, or
+ * else the end. Both are negative if unused. A target beyond the end gets OFFSET_OUT_OF_RANGE. */
+struct offsets_deletion {
+    long long offset;
+    int64_t time_ms;
+};
+MUST_USE bool offsets_plan_deletion(struct talk *talk,
+                                    struct offset_rows *rows,
+                                    struct offsets_deletion deletion);
+
 /* Deletes the records before each row's `target`, and updates `start`. */
 MUST_USE bool offsets_delete_records(struct talk *talk, struct offset_rows *rows);
 

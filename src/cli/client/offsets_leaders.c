@@ -214,6 +214,23 @@ bool offsets_list_time(struct talk *talk, struct offset_rows *rows, int64_t time
     return done;
 }
 
+bool offsets_plan_deletion(struct talk *talk,
+                           struct offset_rows *rows,
+                           struct offsets_deletion deletion)
+{
+    if (!offsets_list(talk, rows, OFFSETS_START) || !offsets_list(talk, rows, OFFSETS_END))
+        return false;
+    if (deletion.time_ms >= 0 && !offsets_list_time(talk, rows, deletion.time_ms)) return false;
+    for (struct offset_row *row = rows->items; row < rows->items + rows->count; row++) {
+        if (row->error != KAFKA_NONE) continue;
+        if (deletion.time_ms < 0) row->target = deletion.offset >= 0 ? deletion.offset : row->end;
+        row->target = MAX(row->target, row->start);
+        /* Limiting it to the end would turn a typo into the loss of the whole partition. */
+        if (row->target > row->end) row->error = KAFKA_OFFSET_OUT_OF_RANGE;
+    }
+    return true;
+}
+
 bool offsets_delete_records(struct talk *talk, struct offset_rows *rows)
 {
     return run_call((struct leader_call){.talk = talk,

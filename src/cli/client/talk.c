@@ -99,12 +99,14 @@ static bool wait_before_retry(struct talk *talk, int pause_ms, int64_t reserve_m
 bool talk_backoff(struct talk *talk, int64_t reserve_ms)
 {
     talk->pause_ms = MIN(MAX(2 * talk->pause_ms, PAUSE_MIN_MS), PAUSE_MAX_MS);
-    return wait_before_retry(talk, talk->pause_ms, reserve_ms) && talk_try_metadata(talk);
+    return talk->transport == NULL && wait_before_retry(talk, talk->pause_ms, reserve_ms) &&
+           talk_try_metadata(talk);
 }
 
 /* ---- connections ----------------------------------------------------------------------------- */
 
 static const char *reach_within(struct talk *talk,
+                                int32_t id,
                                 const struct dial_host *host,
                                 struct dial *dial,
                                 int64_t wait_ms)
@@ -115,7 +117,8 @@ static const char *reach_within(struct talk *talk,
                           .security = &talk->security,
                           .client_id = client_config_get(&talk->config, "client.id"),
                           .deadline_ms = began_ms + wait_ms};
-    const char *error = dial_reach(dial, host, talk->timeout_ms);
+    const char *error = talk->transport != NULL ? talk->transport->connect(talk, id, dial)
+                                                : dial_reach(dial, host, talk->timeout_ms);
     if (error != NULL) talk->budget_ms -= clock_now_ms() - began_ms;
     if (client_config_get(&talk->config, "debug") != NULL)
         (void)fprintf(talk->cli->errors, "debug: connection to %s:%d: %s\n", host->name, host->port,
@@ -123,9 +126,12 @@ static const char *reach_within(struct talk *talk,
     return error;
 }
 
-const char *talk_reach(struct talk *talk, const struct dial_host *host, struct dial *dial)
+const char *talk_reach(struct talk *talk,
+                       int32_t id,
+                       const struct dial_host *host,
+                       struct dial *dial)
 {
-    return reach_within(talk, host, dial, share_ms(talk, NULL));
+    return reach_within(talk, id, host, dial, share_ms(talk, NULL));
 }
 
 /* Copies the next address of a list and advances `*at`. False: the end. */
@@ -150,7 +156,7 @@ static enum round bootstrap_round(struct talk *talk, bool first)
         int64_t wait_ms = share_ms(talk, last ? &talk->boot : NULL);
         if (first && !last) wait_ms = MIN(wait_ms, FIRST_ATTEMPT_MS);
         if (!dial_host_parse(text, &talk->boot_host)) continue;
-        const char *error = reach_within(talk, &talk->boot_host, &talk->boot, wait_ms);
+        const char *error = reach_within(talk, -1, &talk->boot_host, &talk->boot, wait_ms);
         if (error == NULL) return ROUND_CONNECTED;
         enum round result = dial_was_rejected(&talk->boot)      ? ROUND_REJECTED
                             : talk->boot.failure == DIAL_SILENT ? ROUND_TIMED_OUT
@@ -217,6 +223,24 @@ enum cli_exit talk_open_bounded(struct cli *cli, struct talk *out, int64_t lates
     return code == CLI_OK ? talk_connect(out, false) : code;
 }
 
+bool talk_open_transport(struct cli *cli,
+                         struct talk *out,
+                         const struct talk_transport *transport,
+                         int timeout_ms)
+{
+    /* The transport ignores the address of the one bootstrap server. */
+    *out = (struct talk){.cli = cli,
+                         .timeout_ms = timeout_ms,
+                         .budget_ms = timeout_ms,
+                         .transport = transport,
+                         .boot.fd = -1,
+                         .config.bootstrap = "any"};
+    arena_init(&out->arena, cli->mem, 0);
+    if (talk_try_metadata(out)) return true;
+    (void)cli_fail(cli, CLI_FAILED, "%s", out->problem);
+    return false;
+}
+
 enum cli_exit talk_open(struct cli *cli, struct talk *out)
 {
     return talk_open_bounded(cli, out, 0);
@@ -278,7 +302,7 @@ static void connect_peer(struct talk *talk, struct talk_peer *peer)
                        peer->id);
         return;
     }
-    const char *error = talk_reach(talk, &peer->host, &peer->dial);
+    const char *error = talk_reach(talk, peer->id, &peer->host, &peer->dial);
     peer->problem[0] = '\0';
     if (error != NULL)
         (void)snprintf(peer->problem, sizeof(peer->problem), "broker %d at %s:%d: %s", peer->id,
@@ -337,6 +361,17 @@ static void record_failure(struct talk *talk,
     if (result != DIAL_LACKING) dial_close(dial); /* A late response would be misread. */
 }
 
+enum dial_result talk_exchange(struct talk *talk,
+                               struct dial *dial,
+                               const struct dial_question *question,
+                               void *response)
+{
+    if (talk->transport != NULL) talk->transport->watch(talk, dial->fd);
+    enum dial_result result = dial_ask(dial, question, &talk->arena, response);
+    if (talk->transport != NULL) talk->transport->watch(talk, -1);
+    return result;
+}
+
 static const void *try_once(struct talk *talk,
                             struct dial *dial,
                             const struct talk_question *question)
@@ -349,9 +384,8 @@ static const void *try_once(struct talk *talk,
     if (answer == NULL || question->body == NULL || dial->fd < 0) return NULL;
     int64_t began_ms = clock_now_ms(), wait_ms = share_ms(talk, dial);
     dial->deadline_ms = began_ms + wait_ms;
-    enum dial_result result =
-        dial_ask(dial, &(struct dial_question){api, question->body, question->version_max},
-                 &talk->arena, answer);
+    enum dial_result result = talk_exchange(
+        talk, dial, &(struct dial_question){api, question->body, question->version_max}, answer);
     int64_t took_ms = clock_now_ms() - began_ms;
     if (result != DIAL_OK || took_ms > wait_ms / 4 * 3) talk->budget_ms -= took_ms;
     if (client_config_get(&talk->config, "debug") != NULL)

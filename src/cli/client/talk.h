@@ -21,13 +21,24 @@
 typedef struct metadata_response_metadata_response_topic topic_metadata;
 typedef struct metadata_response_metadata_response_partition partition_metadata;
 
+struct talk;
+
+/* Connections for the web console, in place of bootstrap servers and client properties. */
+struct talk_transport {
+    /* To a broker by id, or to any if that is negative. Returns NULL, or the error. */
+    const char *(*connect)(struct talk *talk, int32_t id, struct dial *dial);
+    /* Names the socket that a request waits on, and -1 afterwards. */
+    void (*watch)(struct talk *talk, int fd);
+};
+
 struct talk {
     struct cli *cli;
     struct arena arena; /* Every response, until talk_close. */
     int timeout_ms;
-    int64_t budget_ms;   /* What is left of the timeout. */
-    int64_t deadline_ms; /* Replaces the budget, on clock_now_ms(). 0: none. */
-    int pause_ms;        /* The last pause of talk_backoff(). */
+    int64_t budget_ms;                      /* What is left of the timeout. */
+    int64_t deadline_ms;                    /* Replaces the budget, on clock_now_ms(). 0: none. */
+    int pause_ms;                           /* The last pause of talk_backoff(). */
+    const struct talk_transport *transport; /* Or NULL. */
     struct dial boot;
     struct dial_host boot_host;
     const struct metadata_response *metadata; /* Topics are sorted by name, partitions by index. */
@@ -47,6 +58,12 @@ void talk_close(struct talk *talk);
  * that succeed. Any request may take half of the time that is left. */
 MUST_USE enum cli_exit talk_open_bounded(struct cli *cli, struct talk *out, int64_t latest_ms);
 
+/* Connects through `transport`. A page refreshes itself, so talk_backoff() never retries. */
+MUST_USE bool talk_open_transport(struct cli *cli,
+                                  struct talk *out,
+                                  const struct talk_transport *transport,
+                                  int timeout_ms);
+
 /* The two halves of talk_open. With `wait`, a broker that is still starting is waited for. */
 MUST_USE enum cli_exit talk_configure(struct cli *cli, struct talk *out);
 MUST_USE enum cli_exit talk_connect(struct talk *talk, bool wait);
@@ -55,9 +72,12 @@ MUST_USE enum cli_exit talk_connect(struct talk *talk, bool wait);
  * -X property is a usage error. */
 MUST_USE int talk_run(struct cli *cli, int (*run)(struct talk *talk, void *context), void *context);
 
-/* Connects to any host with the command's security settings; the caller closes `dial`. Returns
- * NULL, or the error, which is not printed. */
-MUST_USE const char *talk_reach(struct talk *talk, const struct dial_host *host, struct dial *dial);
+/* Connects to broker `id` at `host` with the command's security settings; the caller closes `dial`.
+ * Returns NULL, or the error, which is not printed. */
+MUST_USE const char *talk_reach(struct talk *talk,
+                                int32_t id,
+                                const struct dial_host *host,
+                                struct dial *dial);
 
 /* The connection to a broker of the cluster, or NULL. One that timed out is not tried again. */
 MUST_USE struct dial *talk_broker(struct talk *talk, int32_t id);
@@ -101,6 +121,12 @@ MUST_USE const void *talk_ask(struct talk *talk,
 MUST_USE const void *talk_try(struct talk *talk,
                               struct dial *dial,
                               const struct talk_question *question);
+
+/* dial_ask() on a connection of talk_reach(). */
+MUST_USE enum dial_result talk_exchange(struct talk *talk,
+                                        struct dial *dial,
+                                        const struct dial_question *question,
+                                        void *response);
 
 /* talk_try on the bootstrap connection with a short wait, for details that can be left out. */
 MUST_USE const void *talk_try_briefly(struct talk *talk, const struct talk_question *question);

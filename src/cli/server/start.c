@@ -3,6 +3,7 @@
  * SIGTERM and SIGINT drain and stop; a second one ends the process at once. The handler's only
  * state is static, as a signal carries none. */
 #include "cli/server/start.h"
+#include "cli/server/console_tasks.h"
 #include "cli/server/start_notify.h"
 #include "cli/server/start_tap.h"
 #include "sys/clock.h"
@@ -250,7 +251,7 @@ static enum cli_exit open_console(struct start *start)
         .pages = pages,
         .page_count = ARRAY_SIZE(pages),
     };
-    bool configured = web_configure(settings, &options);
+    bool configured = web_configure(settings, console_tasks_run, &options);
     start->web = options.app.context;
     if (!configured) return CLI_FAILED;
     if (console_start(&options, &start->console) != 0) return CLI_FAILED; /* It has said why. */

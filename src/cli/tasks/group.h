@@ -42,6 +42,13 @@ void group_each_partition(struct talk *talk,
  * Errors of single partitions are left in their rows. */
 MUST_USE bool group_load_offsets(struct talk *talk, const char *group, struct group_description *d);
 
+/* Its two halves, so that many groups share one request per leader. The first needs `type` and
+ * `coordinator`; after a failure there are no rows and `owners` is NULL. */
+MUST_USE bool group_fetch_offsets(struct talk *talk,
+                                  const char *group,
+                                  struct group_description *d);
+MUST_USE bool group_load_lag(struct talk *talk, struct group_description *groups, size_t count);
+
 struct group_lag {
     int64_t records;      /* The sum of the known lags. */
     uint32_t uncommitted; /* Partitions without a committed offset, which have no lag. */

@@ -44,7 +44,7 @@ static void forget_deleted_topics(struct offset_rows *rows)
             rows->items[i].error = KAFKA_NONE;
 }
 
-bool group_load_offsets(struct talk *talk, const char *group, struct group_description *d)
+bool group_fetch_offsets(struct talk *talk, const char *group, struct group_description *d)
 {
     struct dial *coordinator = talk_broker(talk, d->coordinator);
     struct offset_rows *rows = &d->offsets;
@@ -54,17 +54,49 @@ bool group_load_offsets(struct talk *talk, const char *group, struct group_descr
                          : offsets_fetch_committed(talk, coordinator, group, rows)) &&
                   walk_assignments(talk, d, add_row);
     offsets_sort(rows);
-    d->owners = talk_get(talk, rows->count * sizeof(const struct group_member *));
-    if (!loaded || d->owners == NULL || !offsets_list(talk, rows, OFFSETS_END)) {
-        rows->count = 0;
-        return false;
-    }
-    forget_deleted_topics(rows);
+    d->owners = loaded ? talk_get(talk, rows->count * sizeof(const struct group_member *)) : NULL;
+    if (d->owners == NULL) rows->count = 0;
+    return d->owners != NULL;
+}
+
+static bool set_lag(struct talk *talk, struct group_description *d, const struct offset_rows *ends)
+{
     /* A share group acknowledges in any order, so its coordinator computes the lag. */
-    if (share) return true;
-    for (struct offset_row *row = rows->items; row < rows->items + rows->count; row++)
-        if (row->committed >= 0 && row->end >= 0) row->lag = MAX(row->end - row->committed, 0);
-    return walk_assignments(talk, d, set_owner);
+    bool share = view_is(d->type, "share");
+    for (uint32_t i = 0; i < d->offsets.count; i++) {
+        struct offset_row *row = &d->offsets.items[i];
+        if (row->error != KAFKA_NONE) continue;
+        const struct offset_row *log = offsets_row_of(ends, row->topic, row->partition);
+        row->end = log->end;
+        row->error = log->error;
+        row->leader = log->leader;
+        if (!share && row->committed >= 0 && row->end >= 0)
+            row->lag = MAX(row->end - row->committed, 0);
+    }
+    forget_deleted_topics(&d->offsets);
+    return share || walk_assignments(talk, d, set_owner);
+}
+
+bool group_load_lag(struct talk *talk, struct group_description *groups, size_t count)
+{
+    struct offset_rows ends = {0};
+    for (const struct group_description *d = groups; d < groups + count; d++)
+        for (uint32_t i = 0; i < d->offsets.count; i++)
+            if (offsets_add(talk, &ends, d->offsets.items[i].topic,
+                            d->offsets.items[i].partition) == NULL)
+                return false;
+    offsets_sort(&ends);
+    bool loaded = offsets_list(talk, &ends, OFFSETS_END);
+    for (size_t i = 0; loaded && i < count; i++)
+        loaded = set_lag(talk, &groups[i], &ends);
+    return loaded;
+}
+
+bool group_load_offsets(struct talk *talk, const char *group, struct group_description *d)
+{
+    if (group_fetch_offsets(talk, group, d) && group_load_lag(talk, d, 1)) return true;
+    d->offsets.count = 0;
+    return false;
 }
 
 struct group_lag group_total_lag(const struct offset_rows *rows)

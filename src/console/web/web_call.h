@@ -16,7 +16,9 @@
 
 struct web {
     struct settings *settings;
-    struct serde *serde;          /* NULL: there is no schema registry. */
+    struct serde *serde; /* NULL: there is no schema registry. */
+    web_task_handler task;
+    _Atomic int task_count;       /* In progress. */
     _Atomic int login_count;      /* In progress. */
     pthread_mutex_t lock;         /* For the rest, which is created on first use. */
     struct web_session *sessions; /* WEB_SESSIONS_MAX of them. */
@@ -64,6 +66,10 @@ MUST_USE bool web_session_resume(struct web_call *call);
 
 /* Connects to the route's broker as the user, and closes the call's previous connection. */
 MUST_USE bool web_connect(struct web_call *call);
+
+/* The same for another `dial`, which is closed and has its `mem` and perhaps a deadline. The caller
+ * closes it in any case. Its socket stays watched. */
+MUST_USE bool web_dial(struct web_call *call, struct dial *dial);
 
 /* Connects and sends one request. The response is in the arena. */
 MUST_USE void *web_exchange(struct web_call *call,

@@ -14,7 +14,6 @@
     X(api, "api.js") \
     X(ui, "ui.js") \
     X(cluster, "cluster.js") \
-    X(health, "health.js") \
     X(topics, "topics.js") \
     X(records, "records.js") \
     X(groups, "groups.js") \

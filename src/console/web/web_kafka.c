@@ -1,4 +1,5 @@
 /* web_kafka.c - sends a browser's request to a broker, on a new connection of that user. */
+#include <errno.h>
 #include <netdb.h>
 
 #include "console/web/web_call.h"
@@ -45,31 +46,38 @@ static bool open_tls(struct web_call *call)
     return call->security.tls != NULL || console_fail(call->http, 500, "%s", error.text);
 }
 
-static bool check(struct web_call *call, enum dial_result result)
+static bool check(struct web_call *call, struct dial *dial, enum dial_result result)
 {
     if (result == DIAL_OK) return true;
-    if (result == DIAL_TLS_FAILED && call->dial.tls_problem == TLS_PROBLEM_CLIENT_CERTIFICATE)
+    dial->failure = result;
+    if (result == DIAL_TLS_FAILED && dial->tls_problem == TLS_PROBLEM_CLIENT_CERTIFICATE)
         return console_fail(
             call->http, 403,
             "listener %s requires a client certificate, which the console cannot present for you; set dohle.console.listener.name to a SASL listener",
             call->route.listener);
     return console_fail(call->http, result == DIAL_SASL_FAILED ? 401 : 502, "broker %d %s",
-                        call->route.broker_id, dial_result_text(&call->dial, result));
+                        call->route.broker_id, dial_result_text(dial, result));
 }
 
 bool web_connect(struct web_call *call)
 {
-    struct dial *dial = &call->dial;
+    console_watch(call->http, -1);
+    dial_close(&call->dial);
+    call->dial = (struct dial){.fd = -1, .mem = call->dial.mem};
+    return web_dial(call, &call->dial);
+}
+
+bool web_dial(struct web_call *call, struct dial *dial)
+{
     struct dial_addresses addresses;
     struct api_versions_response versions;
-    console_watch(call->http, -1);
-    dial_close(dial);
-    *dial = (struct dial){.fd = -1, .mem = dial->mem, .security = dial->security};
+    dial->security = &call->security;
     if (call->route.tls && call->security.tls == NULL && !open_tls(call)) return false;
     if (call->route.sasl) call->security.login = &call->login;
     int resolved = dial_resolve(&call->route.address, &addresses), opened = 0;
     for (uint32_t i = 0; i < addresses.count && dial->fd < 0; i++)
         opened = dial_open(dial, &addresses.items[i], CONNECT_TIMEOUT_MS);
+    if (opened == -ETIMEDOUT) dial->failure = DIAL_SILENT;
     if (dial->fd < 0)
         return console_fail(call->http, 502, "could not connect to broker %d: %s",
                             call->route.broker_id,
@@ -77,8 +85,8 @@ bool web_connect(struct web_call *call)
     console_watch(call->http, dial->fd);
     dial->timeout_ms = REQUEST_TIMEOUT_MS;
     memcpy(dial->host, call->route.name, sizeof(dial->host));
-    return check(call, dial_versions(dial, &call->arena, &versions)) &&
-           check(call, dial_authenticate(dial));
+    return check(call, dial, dial_versions(dial, &call->arena, &versions)) &&
+           check(call, dial, dial_authenticate(dial));
 }
 
 void *web_exchange(struct web_call *call,
@@ -95,7 +103,7 @@ void *web_exchange(struct web_call *call,
         version <= call->dial.apis[message->api_key].max && version <= question.api->stable_max;
     enum dial_result result =
         offered ? dial_ask(&call->dial, &question, &call->arena, response) : DIAL_LACKING;
-    return check(call, result) ? response : NULL;
+    return check(call, &call->dial, result) ? response : NULL;
 }
 
 void *web_read_request(struct web_call *call, const struct wire_message *message, int16_t version)

@@ -49,7 +49,7 @@ class Client:
         finally:
             connection.close()
 
-    def call(self, name: str, status: int = 200, **body: object) -> Any:
+    def call(self, name: str, /, status: int = 200, **body: object) -> Any:
         code, text = self.send(f"/console/api/{name}", json.dumps(body))
         assert code == status, (name, code, text)
         return json.loads(text) if code == 200 else text

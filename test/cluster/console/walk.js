@@ -179,11 +179,11 @@ async function hungDisk() {
   symlinkSync("-1", delay); // See test/lib/sync_delay.c.
   try {
     await open("");
-    await see(`Node ${id}: the log directory "${directory}" is hung`, ".notice");
+    await see(`node ${id}: the log directory "${directory}" is hung`, ".notice");
     await see("Degraded", ".pill");
     await shot("hung-disk");
     await open("broker", { id });
-    await see("Hung", ".pill");
+    await see("hung", ".pill");
   } finally {
     unlinkSync(delay);
   }
