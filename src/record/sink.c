@@ -110,9 +110,3 @@ void sink_put_be64(struct sink *sink, uint64_t value)
     store_be64(bytes, value);
     sink_put(sink, bytes, sizeof(bytes));
 }
-
-void sink_put_varlong(struct sink *sink, int64_t value)
-{
-    uint8_t bytes[SINK_VARLONG_BYTES];
-    sink_put(sink, bytes, (uint32_t)(sink_varlong_store(bytes, value) - bytes));
-}

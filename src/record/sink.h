@@ -51,7 +51,6 @@ void sink_put_u8(struct sink *sink, uint8_t value);
 void sink_put_be16(struct sink *sink, uint16_t value);
 void sink_put_be32(struct sink *sink, uint32_t value);
 void sink_put_be64(struct sink *sink, uint64_t value);
-void sink_put_varlong(struct sink *sink, int64_t value); /* Zigzag, 1 to 10 bytes. */
 
 #define SINK_VARLONG_BYTES 10u /* The longest varlong. */
 

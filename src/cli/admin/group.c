@@ -65,12 +65,6 @@ static int run_list(struct cli *cli)
 /* ---- delete -----------------------------------------------------------------------------------
  */
 
-static int16_t delete_error(const void *answer)
-{
-    const struct delete_groups_response *deleted = answer;
-    return deleted->results.count == 1 ? deleted->results.items[0].error_code : (int16_t)KAFKA_NONE;
-}
-
 static int delete_one(struct talk *talk, const char *name)
 {
     char what[320];
@@ -81,8 +75,8 @@ static int delete_one(struct talk *talk, const char *name)
     if (dial == NULL || ask == NULL) return CLI_FAILED;
     ask->groups_names.items = &names;
     ask->groups_names.count = 1;
-    const struct delete_groups_response *answer = talk_ask(
-        talk, dial, &(struct talk_question){&wire_delete_groups_request, ask, 2, delete_error});
+    const struct delete_groups_response *answer =
+        talk_ask(talk, dial, &(struct talk_question){&wire_delete_groups_request, ask, 2, NULL});
     if (answer == NULL || answer->results.count != 1) return CLI_FAILED;
     (void)snprintf(what, sizeof(what), "group \"%s\"", name);
     if (answer->results.items[0].error_code != KAFKA_NONE)

@@ -25,14 +25,6 @@ typedef struct list_transactions_response_transaction_state listed_transaction;
 typedef struct describe_transactions_response_transaction_state described_transaction;
 
 /* In this file, NULL and false mean that an error was printed. */
-static const void *call(struct talk *talk, struct dial *dial, const struct talk_question *question)
-{
-    const void *response = dial == NULL ? NULL : talk_ask(talk, dial, question);
-    if (response == NULL || question->error(response) == KAFKA_NONE) return response;
-    (void)talk_fail(talk, wire_api(question->request->api_key)->name, question->error(response));
-    return NULL;
-}
-
 static int run_connected(struct cli *cli,
                          bool (*run)(struct talk *talk, void *argument),
                          void *argument)
@@ -45,11 +37,6 @@ static int run_connected(struct cli *cli,
 }
 
 /* ---- list ------------------------------------------------------------------------------------ */
-
-static int16_t list_error(const void *response)
-{
-    return ((const struct list_transactions_response *)response)->error_code;
-}
 
 static int by_id(const void *a, const void *b)
 {
@@ -75,8 +62,8 @@ static listed_transaction *list_all(struct talk *talk,
     *count = 0;
     for (int32_t i = 0; all != NULL && i < talk->metadata->brokers.count; i++) {
         const struct list_transactions_response *response =
-            call(talk, talk_broker(talk, talk->metadata->brokers.items[i].node_id),
-                 &(struct talk_question){&wire_list_transactions_request, &request, 0, list_error});
+            talk_call(talk, talk_broker(talk, talk->metadata->brokers.items[i].node_id), NULL,
+                      &(struct talk_question){&wire_list_transactions_request, &request, 0, NULL});
         if (response == NULL && complete == NULL) return NULL;
         if (response == NULL) {
             *complete = false;
@@ -127,18 +114,6 @@ static int run_list(struct cli *cli)
 
 /* ---- describe -------------------------------------------------------------------------------- */
 
-static int16_t find_error(const void *response)
-{
-    return ((const struct find_coordinator_response *)response)->error_code;
-}
-
-static int16_t describe_error(const void *response)
-{
-    const struct describe_transactions_response *in = response;
-    if (in->transaction_states.count != 1) return KAFKA_UNKNOWN_SERVER_ERROR;
-    return in->transaction_states.items->error_code;
-}
-
 static const described_transaction *describe_one(struct talk *talk,
                                                  struct view id,
                                                  int32_t *coordinator)
@@ -151,13 +126,13 @@ static const described_transaction *describe_one(struct talk *talk,
         return NULL;
     }
     const struct find_coordinator_response *found =
-        call(talk, &talk->boot,
-             &(struct talk_question){&wire_find_coordinator_request, &find, 3, find_error});
+        talk_call(talk, &talk->boot, NULL,
+                  &(struct talk_question){&wire_find_coordinator_request, &find, 3, NULL});
     if (found == NULL) return NULL;
     *coordinator = found->node_id;
-    const struct describe_transactions_response *response = call(
-        talk, talk_broker(talk, *coordinator),
-        &(struct talk_question){&wire_describe_transactions_request, &request, 0, describe_error});
+    const struct describe_transactions_response *response =
+        talk_call(talk, talk_broker(talk, *coordinator), NULL,
+                  &(struct talk_question){&wire_describe_transactions_request, &request, 0, NULL});
     return response == NULL ? NULL : response->transaction_states.items;
 }
 
@@ -247,9 +222,9 @@ static bool abort_by_id(struct talk *talk, void *unused)
                                                .transaction_timeout_ms = 1,
                                                .producer_id = -1,
                                                .producer_epoch = -1};
-    if (call(talk, talk_broker(talk, coordinator),
-             &(struct talk_question){&wire_init_producer_id_request, &request, 4, init_error}) ==
-        NULL)
+    if (talk_call(talk, talk_broker(talk, coordinator), NULL,
+                  &(struct talk_question){&wire_init_producer_id_request, &request, 4,
+                                          init_error}) == NULL)
         return false;
     print_aborted(talk->cli, found->producer_id);
     return true;
@@ -277,14 +252,6 @@ static struct dial *leader_of(struct talk *talk, const struct hanging *where)
     return NULL;
 }
 
-static int16_t producers_error(const void *response)
-{
-    const struct describe_producers_response *in = response;
-    if (in->topics.count != 1 || in->topics.items->partitions.count != 1)
-        return KAFKA_UNKNOWN_SERVER_ERROR;
-    return in->topics.items->partitions.items->error_code;
-}
-
 static const struct describe_producers_response_producer_state *producer_at(struct talk *talk,
                                                                             struct dial *leader,
                                                                             struct hanging *where)
@@ -294,9 +261,9 @@ static const struct describe_producers_response_producer_state *producer_at(stru
                                                                  &where->partition,
                                                              .partition_indexes.count = 1};
     struct describe_producers_request request = {.topics.items = &topic, .topics.count = 1};
-    const struct describe_producers_response *response = call(
-        talk, leader,
-        &(struct talk_question){&wire_describe_producers_request, &request, 0, producers_error});
+    const struct describe_producers_response *response =
+        talk_call(talk, leader, NULL,
+                  &(struct talk_question){&wire_describe_producers_request, &request, 0, NULL});
     if (response == NULL) return NULL;
     const struct describe_producers_response_partition_response *in =
         response->topics.items->partitions.items;
@@ -334,15 +301,6 @@ static bool is_hanging(struct talk *talk, const struct hanging *where, int64_t p
     return found != NULL;
 }
 
-static int16_t marker_error(const void *response)
-{
-    const struct write_txn_markers_response *in = response;
-    if (in->markers.count != 1 || in->markers.items->topics.count != 1 ||
-        in->markers.items->topics.items->partitions.count != 1)
-        return KAFKA_UNKNOWN_SERVER_ERROR;
-    return in->markers.items->topics.items->partitions.items->error_code;
-}
-
 static bool abort_hanging(struct talk *talk, void *argument)
 {
     struct hanging *where = argument;
@@ -365,8 +323,8 @@ static bool abort_hanging(struct talk *talk, void *argument)
         .topics.count = 1,
     };
     struct write_txn_markers_request request = {.markers.items = &marker, .markers.count = 1};
-    if (call(talk, leader,
-             &(struct talk_question){&wire_write_txn_markers_request, &request, 1, marker_error}) ==
+    if (talk_call(talk, leader, NULL,
+                  &(struct talk_question){&wire_write_txn_markers_request, &request, 1, NULL}) ==
         NULL)
         return false;
     print_aborted(talk->cli, producer->producer_id);

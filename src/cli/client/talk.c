@@ -6,6 +6,7 @@
 #include "gen/find_coordinator_request.h"
 #include "gen/find_coordinator_response.h"
 #include "sys/clock.h"
+#include "wire/form.h"
 
 #define TIMEOUT_DEFAULT_S 10
 #define PAUSE_MIN_MS      50
@@ -397,13 +398,34 @@ static const void *try_once(struct talk *talk,
     return NULL;
 }
 
+static int16_t first_error(const struct wire_struct *shape, const uint8_t *value)
+{
+    const struct wire_field *list = NULL;
+    for (uint32_t i = 0; i < shape->field_count; i++) {
+        const struct wire_field *field = wire_struct_field(shape, i);
+        if (strcmp(wire_text(field->name), "ErrorCode") == 0)
+            return *(const int16_t *)(const void *)(value + field->offset);
+        if (list == NULL && (field->flags & WIRE_FIELD_ARRAY) && field->type == WIRE_STRUCT)
+            list = field;
+    }
+    const struct wire_array *array = list == NULL ? NULL : (const void *)(value + list->offset);
+    if (array == NULL || array->count <= 0) return KAFKA_UNKNOWN_SERVER_ERROR;
+    return first_error(wire_field_shape(list), array->items);
+}
+
+int16_t talk_error(const struct talk_question *question, const void *response)
+{
+    if (question->error != NULL) return question->error(response);
+    return first_error(wire_api(question->request->api_key)->response->shape, response);
+}
+
 const void *talk_try(struct talk *talk, struct dial *dial, const struct talk_question *question)
 {
     for (;;) {
         int64_t began_ms = clock_now_ms(), budget_ms = talk->budget_ms;
         const void *answer = try_once(talk, dial, question);
-        if (answer == NULL || question->error == NULL) return answer;
-        int16_t error = question->error(answer);
+        if (answer == NULL) return NULL;
+        int16_t error = talk_error(question, answer);
         if (error != KAFKA_COORDINATOR_LOAD_IN_PROGRESS && error != KAFKA_COORDINATOR_NOT_AVAILABLE)
             return answer;
         talk->budget_ms = budget_ms - (clock_now_ms() - began_ms);
@@ -421,6 +443,18 @@ const void *talk_ask(struct talk *talk, struct dial *dial, const struct talk_que
     return NULL;
 }
 
+const void *talk_call(struct talk *talk,
+                      struct dial *dial,
+                      const char *what,
+                      const struct talk_question *question)
+{
+    const void *response = dial == NULL ? NULL : talk_ask(talk, dial, question);
+    if (response == NULL || talk_error(question, response) == KAFKA_NONE) return response;
+    (void)talk_fail(talk, what != NULL ? what : wire_api(question->request->api_key)->name,
+                    talk_error(question, response));
+    return NULL;
+}
+
 const void *talk_try_briefly(struct talk *talk, const struct talk_question *question)
 {
     int64_t budget_ms = talk->budget_ms, brief_ms = MIN(budget_ms / 2, BRIEF_WAIT_MS);
@@ -430,16 +464,10 @@ const void *talk_try_briefly(struct talk *talk, const struct talk_question *ques
     return answer;
 }
 
-static int16_t coordinator_error(const void *answer)
-{
-    return ((const struct find_coordinator_response *)answer)->error_code;
-}
-
 struct dial *talk_coordinator(struct talk *talk, const char *group, int32_t *id)
 {
     struct find_coordinator_request request = {.key = view_of_string(group)};
-    struct talk_question question = {&wire_find_coordinator_request, &request, 3,
-                                     coordinator_error};
+    struct talk_question question = {&wire_find_coordinator_request, &request, 3, NULL};
     int64_t reserve_ms = talk_left_ms(talk) / 2;
     char what[400];
     (void)snprintf(what, sizeof(what), "the coordinator of group \"%.300s\"", group);

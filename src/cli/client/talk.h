@@ -110,17 +110,28 @@ struct talk_question {
     const struct wire_message *request;
     const void *body;
     int16_t version_max;
-    /* The response's error code. If set, the request is repeated while a coordinator loads. */
+    /* The response's error code. NULL: its ErrorCode field, or else that of its first result. */
     int16_t (*error)(const void *answer);
 };
 
-/* The response, in the arena, or NULL. After a failure the connection is closed. */
+/* See `error` above. UNKNOWN_SERVER_ERROR if there is no result. */
+int16_t talk_error(const struct talk_question *question, const void *response);
+
+/* The response, in the arena, or NULL. After a failure the connection is closed. The request is
+ * repeated while talk_error() says that a coordinator is loading or unavailable. */
 MUST_USE const void *talk_ask(struct talk *talk,
                               struct dial *dial,
                               const struct talk_question *question);
 MUST_USE const void *talk_try(struct talk *talk,
                               struct dial *dial,
                               const struct talk_question *question);
+
+/* talk_ask(), but an error code is a failure too, printed with `what` or else the API's name.
+ * `dial` may be NULL after a failure that was printed. */
+MUST_USE const void *talk_call(struct talk *talk,
+                               struct dial *dial,
+                               const char *what,
+                               const struct talk_question *question);
 
 /* dial_ask() on a connection of talk_reach(). */
 MUST_USE enum dial_result talk_exchange(struct talk *talk,

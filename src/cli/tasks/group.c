@@ -12,34 +12,6 @@
 #include "gen/streams_group_describe_request.h"
 #include "gen/streams_group_describe_response.h"
 
-static int16_t classic_error(const void *answer)
-{
-    const struct describe_groups_response *described = answer;
-    return described->groups.count == 1 ? described->groups.items[0].error_code
-                                        : (int16_t)KAFKA_NONE;
-}
-
-static int16_t consumer_error(const void *answer)
-{
-    const struct consumer_group_describe_response *described = answer;
-    return described->groups.count == 1 ? described->groups.items[0].error_code
-                                        : (int16_t)KAFKA_NONE;
-}
-
-static int16_t share_error(const void *answer)
-{
-    const struct share_group_describe_response *described = answer;
-    return described->groups.count == 1 ? described->groups.items[0].error_code
-                                        : (int16_t)KAFKA_NONE;
-}
-
-static int16_t streams_error(const void *answer)
-{
-    const struct streams_group_describe_response *described = answer;
-    return described->groups.count == 1 ? described->groups.items[0].error_code
-                                        : (int16_t)KAFKA_NONE;
-}
-
 /* 1: described, 0: not of this kind, -1: an error was printed. */
 static int describe_classic(struct talk *talk,
                             struct dial *dial,
@@ -51,8 +23,8 @@ static int describe_classic(struct talk *talk,
     if (ask == NULL) return -1;
     ask->groups.items = &name;
     ask->groups.count = 1;
-    const struct describe_groups_response *answer = talk_ask(
-        talk, dial, &(struct talk_question){&wire_describe_groups_request, ask, 6, classic_error});
+    const struct describe_groups_response *answer =
+        talk_ask(talk, dial, &(struct talk_question){&wire_describe_groups_request, ask, 6, NULL});
     if (answer == NULL || answer->groups.count != 1) return -1;
     const struct describe_groups_response_described_group *found = &answer->groups.items[0];
     if (found->error_code == KAFKA_GROUP_ID_NOT_FOUND || view_is(found->group_state, "Dead"))
@@ -94,8 +66,8 @@ static const void *request_typed(struct talk *talk,
     bool served = dial->apis[key].max >= MAX(dial->apis[key].min, question->request->version_min);
     const void *response = served ? talk_ask(talk, dial, question) : NULL;
     *result = served ? -1 : 0;
-    if (response == NULL || question->error(response) == KAFKA_NONE) return response;
-    int16_t error = question->error(response);
+    if (response == NULL || talk_error(question, response) == KAFKA_NONE) return response;
+    int16_t error = talk_error(question, response);
     if (error == KAFKA_GROUP_ID_NOT_FOUND || error == KAFKA_UNSUPPORTED_VERSION)
         *result = 0;
     else
@@ -124,8 +96,7 @@ static int describe_consumer(struct talk *talk,
     struct consumer_group_describe_request in = {.group_ids.items = &id, .group_ids.count = 1};
     int result;
     const struct consumer_group_describe_response *response = request_typed(
-        talk, dial,
-        &(struct talk_question){&wire_consumer_group_describe_request, &in, 1, consumer_error},
+        talk, dial, &(struct talk_question){&wire_consumer_group_describe_request, &in, 1, NULL},
         &result);
     if (response == NULL || response->groups.count != 1) return result;
     const struct consumer_group_describe_response_described_group *found = response->groups.items;
@@ -146,8 +117,8 @@ static int describe_share(struct talk *talk,
     struct share_group_describe_request in = {.group_ids.items = &id, .group_ids.count = 1};
     int result;
     const struct share_group_describe_response *response = request_typed(
-        talk, dial,
-        &(struct talk_question){&wire_share_group_describe_request, &in, 1, share_error}, &result);
+        talk, dial, &(struct talk_question){&wire_share_group_describe_request, &in, 1, NULL},
+        &result);
     if (response == NULL || response->groups.count != 1) return result;
     const struct share_group_describe_response_described_group *found = response->groups.items;
     *out = TYPED_DESCRIPTION(talk, "share", found);
@@ -167,8 +138,7 @@ static int describe_streams(struct talk *talk,
     struct streams_group_describe_request in = {.group_ids.items = &id, .group_ids.count = 1};
     int result;
     const struct streams_group_describe_response *response = request_typed(
-        talk, dial,
-        &(struct talk_question){&wire_streams_group_describe_request, &in, 1, streams_error},
+        talk, dial, &(struct talk_question){&wire_streams_group_describe_request, &in, 1, NULL},
         &result);
     if (response == NULL || response->groups.count != 1) return result;
     const struct streams_group_describe_response_described_group *found = response->groups.items;

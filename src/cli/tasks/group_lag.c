@@ -116,11 +116,6 @@ struct group_lag group_total_lag(const struct offset_rows *rows)
 
 /* ---- the list -------------------------------------------------------------------------------- */
 
-static int16_t list_error(const void *response)
-{
-    return ((const struct list_groups_response *)response)->error_code;
-}
-
 static int compare_groups(const void *a, const void *b)
 {
     const struct list_groups_response_listed_group *one = a, *two = b;
@@ -130,7 +125,7 @@ static int compare_groups(const void *a, const void *b)
 static bool add_groups_of(struct talk *talk, int32_t broker, struct group_list *list)
 {
     struct list_groups_request request = {0};
-    struct talk_question question = {&wire_list_groups_request, &request, 5, list_error};
+    struct talk_question question = {&wire_list_groups_request, &request, 5, NULL};
     struct dial *dial = talk_try_broker(talk, broker);
     const struct list_groups_response *response =
         dial == NULL ? NULL : talk_try(talk, dial, &question);

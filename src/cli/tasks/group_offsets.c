@@ -90,15 +90,6 @@ static void set_error(struct offset_rows *rows, struct view topic, int32_t parti
     row->leader = -1; /* The error is the coordinator's. */
 }
 
-/* While the coordinator loads, all partitions have the same error. */
-static int16_t commit_error(const void *body)
-{
-    const struct offset_commit_response *response = body;
-    if (response->topics.count <= 0 || response->topics.items[0].partitions.count <= 0)
-        return KAFKA_NONE;
-    return response->topics.items[0].partitions.items[0].error_code;
-}
-
 bool group_offsets_commit(struct talk *talk,
                           const struct group_offsets *group,
                           struct offset_rows *rows)
@@ -132,7 +123,7 @@ bool group_offsets_commit(struct talk *talk,
     const struct offset_commit_response *response =
         talk_ask(talk, group->coordinator,
                  &(struct talk_question){&wire_offset_commit_request, &request,
-                                         OFFSET_COMMIT_VERSION, commit_error});
+                                         OFFSET_COMMIT_VERSION, NULL});
     for (int32_t t = 0; response != NULL && t < response->topics.count; t++)
         for (int32_t p = 0; p < response->topics.items[t].partitions.count; p++)
             set_error(rows, response->topics.items[t].name,
@@ -147,16 +138,8 @@ static const void *ask_group(struct talk *talk,
                              const struct talk_question *question)
 {
     char what[320];
-    const void *response = talk_ask(talk, group->coordinator, question);
-    if (response == NULL || question->error(response) == KAFKA_NONE) return response;
     (void)snprintf(what, sizeof(what), "group \"%.300s\"", group->group);
-    (void)talk_fail(talk, what, question->error(response));
-    return NULL;
-}
-
-static int16_t delete_share_error(const void *response)
-{
-    return ((const struct delete_share_group_offsets_response *)response)->error_code;
+    return talk_call(talk, group->coordinator, what, question);
 }
 
 static bool delete_share_offsets(struct talk *talk,
@@ -169,20 +152,14 @@ static bool delete_share_offsets(struct talk *talk,
     for (uint32_t i = 0; i < rows->count; i++)
         if (begins_topic(rows, i))
             request.topics.items[request.topics.count++].topic_name = rows->items[i].topic;
-    const struct delete_share_group_offsets_response *response =
-        ask_group(talk, group,
-                  &(struct talk_question){&wire_delete_share_group_offsets_request, &request, 0,
-                                          delete_share_error});
+    const struct delete_share_group_offsets_response *response = ask_group(
+        talk, group,
+        &(struct talk_question){&wire_delete_share_group_offsets_request, &request, 0, NULL});
     for (int32_t t = 0; response != NULL && t < response->responses.count; t++)
         for (uint32_t i = 0; i < rows->count; i++)
             if (view_equal(rows->items[i].topic, response->responses.items[t].topic_name))
                 rows->items[i].error = response->responses.items[t].error_code;
     return response != NULL;
-}
-
-static int16_t delete_error(const void *response)
-{
-    return ((const struct offset_delete_response *)response)->error_code;
 }
 
 bool group_offsets_delete(struct talk *talk,
@@ -207,9 +184,8 @@ bool group_offsets_delete(struct talk *talk,
         }
         topics[request.topics.count - 1].partitions.count++;
     }
-    const struct offset_delete_response *response =
-        ask_group(talk, group,
-                  &(struct talk_question){&wire_offset_delete_request, &request, 0, delete_error});
+    const struct offset_delete_response *response = ask_group(
+        talk, group, &(struct talk_question){&wire_offset_delete_request, &request, 0, NULL});
     for (int32_t t = 0; response != NULL && t < response->topics.count; t++)
         for (int32_t p = 0; p < response->topics.items[t].partitions.count; p++)
             set_error(rows, response->topics.items[t].name,

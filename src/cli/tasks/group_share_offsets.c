@@ -13,40 +13,15 @@ typedef struct describe_share_group_offsets_request_describe_share_group_offsets
 typedef struct describe_share_group_offsets_response_describe_share_group_offsets_response_topic
     described_topic;
 
-static int16_t describe_error(const void *response)
-{
-    const struct share_group_describe_response *out = response;
-    return (int16_t)(out->groups.count == 1 ? out->groups.items[0].error_code
-                                            : KAFKA_UNKNOWN_SERVER_ERROR);
-}
-
 int group_share_offsets_used(struct talk *talk, struct dial *coordinator, const char *group)
 {
     const struct wire_message *message = &wire_share_group_describe_request;
     struct view id = view_of_string(group);
     struct share_group_describe_request in = {.group_ids.items = &id, .group_ids.count = 1};
     if (coordinator->apis[message->api_key].max < message->version_min) return 0;
-    const void *out =
-        talk_ask(talk, coordinator, &(struct talk_question){message, &in, 1, describe_error});
-    return out == NULL ? -1 : describe_error(out) == KAFKA_NONE;
-}
-
-/* NULL: failed. */
-static const void *request(struct talk *talk,
-                           struct dial *dial,
-                           const struct talk_question *question)
-{
-    const void *out = talk_ask(talk, dial, question);
-    if (out == NULL || question->error(out) == KAFKA_NONE) return out;
-    (void)talk_fail(talk, wire_api(question->request->api_key)->name, question->error(out));
-    return NULL;
-}
-
-static int16_t fetch_error(const void *response)
-{
-    const struct describe_share_group_offsets_response *out = response;
-    return (int16_t)(out->groups.count == 1 ? out->groups.items[0].error_code
-                                            : KAFKA_UNKNOWN_SERVER_ERROR);
+    struct talk_question question = {message, &in, 1, NULL};
+    const void *out = talk_ask(talk, coordinator, &question);
+    return out == NULL ? -1 : talk_error(&question, out) == KAFKA_NONE;
 }
 
 bool group_share_offsets_fetch(struct talk *talk,
@@ -56,9 +31,9 @@ bool group_share_offsets_fetch(struct talk *talk,
 {
     wanted_group wanted = {.group_id = view_of_string(group), .topics.count = -1};
     struct describe_share_group_offsets_request in = {.groups.items = &wanted, .groups.count = 1};
-    const struct describe_share_group_offsets_response *response = request(
-        talk, coordinator,
-        &(struct talk_question){&wire_describe_share_group_offsets_request, &in, 1, fetch_error});
+    const struct describe_share_group_offsets_response *response = talk_call(
+        talk, coordinator, NULL,
+        &(struct talk_question){&wire_describe_share_group_offsets_request, &in, 1, NULL});
     if (response == NULL) return false;
     const described_topic *topics = response->groups.items[0].topics.items;
     int32_t count = response->groups.items[0].topics.count;
@@ -74,11 +49,6 @@ bool group_share_offsets_fetch(struct talk *talk,
         }
     offsets_sort(out);
     return true;
-}
-
-static int16_t alter_error(const void *response)
-{
-    return ((const struct alter_share_group_offsets_response *)response)->error_code;
 }
 
 /* The offsets are of one topic. */
@@ -98,9 +68,9 @@ static bool alter_topic(struct talk *talk,
         topic.partitions.items[i].start_offset = offsets.items[i].target;
         offsets.items[i].error = KAFKA_UNKNOWN_SERVER_ERROR;
     }
-    const struct alter_share_group_offsets_response *out = request(
-        talk, coordinator,
-        &(struct talk_question){&wire_alter_share_group_offsets_request, &in, 0, alter_error});
+    const struct alter_share_group_offsets_response *out =
+        talk_call(talk, coordinator, NULL,
+                  &(struct talk_question){&wire_alter_share_group_offsets_request, &in, 0, NULL});
     if (out == NULL) return false;
     for (int32_t p = 0; out->responses.count == 1 && p < out->responses.items[0].partitions.count;
          p++)
