@@ -9,12 +9,14 @@
 #include "base/view.h"
 #include "text/out.h"
 
-#define SCHEMAS_TEXT_BYTES_MAX   (1u << 20) /* One text. */
+#define SCHEMAS_TEXT_BYTES_MAX   (1u << 20) /* A new text. Its stored form may be larger. */
 #define SCHEMAS_TOTAL_BYTES_MAX  (4u << 20) /* A text with all its references. */
 #define SCHEMAS_REFERENCES_MAX   1000       /* Direct and indirect. */
-#define SCHEMAS_DEPTH_MAX        200        /* JSON nesting; types or $refs that one walk enters. */
-#define SCHEMAS_PROTO_DEPTH_MAX  32         /* Nested declarations, option values and imports. */
-#define SCHEMAS_STEPS_MAX        5000000    /* The work of one call. */
+#define SCHEMAS_DEPTH_MAX        200        /* JSON nesting. */
+#define SCHEMAS_WALK_DEPTH_MAX   500        /* Nesting when type names and $refs are followed. */
+#define SCHEMAS_NUMBER_BYTES_MAX 1000
+#define SCHEMAS_PROTO_DEPTH_MAX  32           /* Nested declarations, option values and imports. */
+#define SCHEMAS_STEPS_MAX        5000000      /* The work of one call. */
 #define SCHEMAS_MEMORY_BYTES_MAX (128u << 20) /* Of one parsed schema, and of one call. */
 #define SCHEMAS_STACK_BYTES      (512u << 10)
 #define SCHEMAS_MESSAGE_BYTES    512

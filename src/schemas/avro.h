@@ -1,0 +1,51 @@
+/* avro.h - a parsed Avro schema. */
+#pragma once
+
+#include "schemas/format.h"
+#include "schemas/value.h"
+
+enum avro_kind {
+    AVRO_NULL,
+    AVRO_BOOLEAN,
+    AVRO_INT,
+    AVRO_LONG,
+    AVRO_FLOAT,
+    AVRO_DOUBLE,
+    AVRO_BYTES,
+    AVRO_STRING,
+    AVRO_ARRAY,
+    AVRO_MAP,
+    AVRO_UNION,
+    AVRO_RECORD,
+    AVRO_ENUM,
+    AVRO_FIXED,
+    AVRO_UNDEFINED, /* Only while parsing: a name that is used before its definition. */
+};
+
+struct avro_name {
+    struct view full, space, simple; /* `space` is empty for the null namespace. */
+};
+
+struct avro_node {
+    enum avro_kind kind;
+    const struct value *json;
+    struct avro_name name;
+    struct view reference;     /* The reference that defines it. Null: the schema itself. */
+    struct work_list aliases;  /* Of struct avro_name. */
+    struct avro_node *element; /* Of an array or map. */
+    /* A union's nodes, a record's struct avro_field, or an enum's struct value. */
+    struct work_list members;
+    struct work_table *by_name; /* The same. */
+    int64_t size_bytes;         /* Of a fixed. */
+};
+
+struct avro_field {
+    const struct value *json;
+    struct view name;
+    struct avro_node *type;
+    const struct value *fallback; /* The default. NULL: none. */
+    const char *order;            /* NULL: ascending. */
+    struct work_list aliases;     /* Of struct avro_name, with only `full`. */
+};
+
+const char *avro_parse_kind_name(enum avro_kind kind);

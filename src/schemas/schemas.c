@@ -1,0 +1,208 @@
+/* schemas.c - the public calls: limits of the input, memory, and the choice of a format. */
+#include "schemas/schemas.h"
+
+#include <openssl/evp.h>
+#include <stdio.h>
+
+#include "base/utf8.h"
+#include "broker/regex/regex.h"
+#include "schemas/format.h"
+
+struct schemas_schema {
+    struct arena arena;
+    enum schemas_type type;
+    const void *parsed;
+};
+
+static const struct {
+    const char *name, *separator;
+    const void *(*parse)(struct work *work, const struct schemas_input *input);
+    void (*print)(struct work *work, const void *parsed, enum schemas_form form);
+    comparison_rule *compare;
+} formats[] = {
+    [SCHEMAS_AVRO] = {"AVRO",     ".", avro_parse,       avro_print,       avro_compare      },
+    [SCHEMAS_JSON] = {"JSON",     "/", jsonschema_parse, jsonschema_print, jsonschema_compare},
+    [SCHEMAS_PROTOBUF] = {"PROTOBUF", ".", proto_link,       proto_print,      proto_compare     },
+};
+
+const char *schemas_type_name(enum schemas_type type)
+{
+    assert(type < ARRAY_SIZE(formats));
+    return formats[type].name;
+}
+
+bool schemas_type_from_name(struct view name, enum schemas_type *out)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(formats); i++) {
+        if (name.size > 0 && !view_is(name, formats[i].name)) continue;
+        *out = (enum schemas_type)i;
+        return true;
+    }
+    return false;
+}
+
+static enum schemas_status no_memory(struct schemas_error *error)
+{
+    (void)snprintf(error->message, sizeof(error->message), "out of memory; try again later");
+    return SCHEMAS_NO_MEMORY;
+}
+
+struct parsing {
+    const struct schemas_input *input;
+    struct schemas_schema *schema;
+    size_t total_bytes;
+};
+
+static struct view keep_text(struct work *work, struct parsing *parsing, struct view text)
+{
+    parsing->total_bytes += text.size;
+    if (text.size > SCHEMAS_TEXT_BYTES_MAX && work->origin == SCHEMAS_NEW)
+        work_too_large(work,
+                       "the schema has %u bytes, and the limit is %u; split it with references",
+                       text.size, SCHEMAS_TEXT_BYTES_MAX);
+    if (parsing->total_bytes > SCHEMAS_TOTAL_BYTES_MAX)
+        work_too_large(work, "the schema and its references exceed the limit of %u bytes",
+                       SCHEMAS_TOTAL_BYTES_MAX);
+    if (text.size == 0) work_invalid(work, "the schema is empty");
+    if (!utf8_is_valid(text)) work_invalid(work, "the schema is not valid UTF-8");
+    return work_copy(work, text);
+}
+
+static void run_parse(struct work *work, void *context)
+{
+    struct parsing *parsing = context;
+    const struct schemas_input *given = parsing->input;
+    if (given->reference_count > SCHEMAS_REFERENCES_MAX)
+        work_too_large(work,
+                       "the schema has %u direct and indirect references, and the limit is %d",
+                       given->reference_count, SCHEMAS_REFERENCES_MAX);
+    struct schemas_source *sources = work_get(work, given->reference_count * sizeof(*sources));
+    struct schemas_input input = {given->type, given->origin, keep_text(work, parsing, given->text),
+                                  sources, 0};
+    struct work_table *names = NULL;
+    work->origin = SCHEMAS_EXISTING;
+    for (uint32_t i = 0; i < given->reference_count; i++) {
+        work->reference = work_copy(work, given->references[i].name);
+        void **slot = work_slot(work, &names, work->reference);
+        if (*slot != NULL) continue;
+        *slot = sources;
+        sources[input.reference_count++] = (struct schemas_source){
+            work->reference, keep_text(work, parsing, given->references[i].text)};
+    }
+    work->reference = VIEW("");
+    parsing->schema->parsed = formats[input.type].parse(work, &input);
+}
+
+enum schemas_status schemas_parse(struct mem *mem,
+                                  const struct schemas_input *input,
+                                  struct schemas_schema **out,
+                                  struct schemas_error *error)
+{
+    assert(input->type < ARRAY_SIZE(formats));
+    *out = NULL;
+    struct schemas_schema *schema = mem_get(mem, sizeof(*schema));
+    if (schema == NULL) return no_memory(error);
+    schema->type = input->type;
+    arena_init(&schema->arena, mem, 0);
+    struct work work = {.arena = &schema->arena, .error = error, .origin = input->origin};
+    struct parsing parsing = {.input = input, .schema = schema};
+    if (work_run(&work, run_parse, &parsing) == SCHEMAS_OK)
+        *out = schema;
+    else
+        schemas_free(schema);
+    return work.status;
+}
+
+void schemas_free(struct schemas_schema *schema)
+{
+    if (schema == NULL) return;
+    struct mem *mem = schema->arena.mem;
+    arena_free(&schema->arena);
+    mem_put(mem, schema, sizeof(*schema));
+}
+
+struct printing {
+    const struct schemas_schema *schema;
+    enum schemas_form form;
+};
+
+static void run_print(struct work *work, void *context)
+{
+    const struct printing *printing = context;
+    formats[printing->schema->type].print(work, printing->schema->parsed, printing->form);
+}
+
+enum schemas_status schemas_print(const struct schemas_schema *schema,
+                                  enum schemas_form form,
+                                  struct out *out,
+                                  struct schemas_error *error)
+{
+    struct arena arena;
+    arena_init(&arena, schema->arena.mem, 0);
+    struct work work = {.arena = &arena, .out = out, .error = error};
+    enum schemas_status status = work_run(&work, run_print, &(struct printing){schema, form});
+    arena_free(&arena);
+    return status;
+}
+
+enum schemas_status schemas_fingerprint(const struct schemas_schema *schema,
+                                        enum schemas_form form,
+                                        struct uuid *out,
+                                        struct schemas_error *error)
+{
+    uint8_t digest[EVP_MAX_MD_SIZE] = {0};
+    struct out text;
+    out_init(&text, schema->arena.mem);
+    out_char(&text, (char)schema->type);
+    enum schemas_status status = schemas_print(schema, form, &text, error);
+    if (status == SCHEMAS_OK &&
+        !EVP_Digest(text.text, text.size_bytes, digest, NULL, EVP_sha256(), NULL))
+        status = no_memory(error);
+    memcpy(out->bytes, digest, sizeof(out->bytes));
+    out_free(&text);
+    return status;
+}
+
+static void run_check(struct work *work, void *context)
+{
+    struct comparison *c = context;
+    const struct schemas_schema *old = c->change->old_schema, *new = c->change->new_schema;
+    bool backward = c->change->direction == SCHEMAS_BACKWARD;
+    c->reader = backward ? "new" : "old";
+    c->writer = backward ? "old" : "new";
+    c->separator = formats[new->type].separator;
+    if (old->type != new->type) {
+        comparison_refuse(c, "SCHEMA_TYPE_CHANGED",
+                          "the old schema is %s and the new one is %s; use another subject, or set "
+                          "the compatibility level to NONE",
+                          formats[old->type].name, formats[new->type].name);
+    } else if (formats[new->type].compare(c, (backward ? new : old)->parsed,
+                                          (backward ? old : new)->parsed)) {
+        c->reasons->count = 0;
+        return;
+    } else if (c->reasons->count == 0) {
+        comparison_refuse(c, "TYPE_CHANGED", "the %s schema cannot read all data of the %s one",
+                          c->reader, c->writer);
+    }
+    work->status = SCHEMAS_INCOMPATIBLE;
+}
+
+enum schemas_status schemas_check(const struct schemas_change *change, struct schemas_reasons *out)
+{
+    struct schemas_error error;
+    struct arena arena;
+    arena_init(&arena, change->new_schema->arena.mem, 0);
+    struct work work = {.arena = &arena, .error = &error};
+    struct comparison c = {.work = &work, .change = change, .reasons = out};
+    out->count = 0;
+    enum schemas_status status = work_run(&work, run_check, &c);
+    if (status != SCHEMAS_OK && status != SCHEMAS_INCOMPATIBLE) {
+        out->count = 1;
+        out->items[0].code = status == SCHEMAS_NO_MEMORY ? "OUT_OF_MEMORY" : "TOO_COMPLEX";
+        memcpy(out->items[0].message, error.message, sizeof(error.message));
+    }
+    work_foreach (struct regex, regex, c.regexes)
+        regex_free(regex);
+    arena_free(&arena);
+    return status;
+}
