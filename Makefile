@@ -38,7 +38,7 @@ HARDEN   = -fPIE -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SO
 # The isa-l CRC and OpenSSL choose by cpuid at run time, so the baseline stays generic.
 CPPFLAGS += -D_GNU_SOURCE -Isrc -I$(B)
 # sim/ includes its own headers by folder too, and unit tests include test/rig/ or test/storage/rig/.
-$(B)/sim/%.o $(patsubst %,$(B)/src/%/%_test.o,broker core log net record text): CPPFLAGS += -I.
+$(B)/sim/%.o $(patsubst %,$(B)/src/%/%_test.o,broker core log net record schemas text): CPPFLAGS += -I.
 PACKAGES = isa-l libzstd liblz4 snappy re2 zlib libxxhash openssl json-c libmicrohttpd rdkafka libpcap
 # What the server needs is linked in, but libc and isa-l; what only a command or the HTTP listener
 # needs (librdkafka, libpcap, libmicrohttpd) is loaded by it: src/decisions.md, 6.
@@ -80,7 +80,7 @@ CXXFLAGS += -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) $(OPT) $(SECTIONS) 
 LDFLAGS += $(SANFLAGS) $(if $(PORTABLE),,-static-libgcc $(if $(SAN),,-z pack-relative-relocs)) -Wl,-z,now -Wl,--gc-sections
 LDFLAGS += -Wl,-z,relro -Wl,-z,noexecstack $(if $(STATIC),,-pie)
 
-FOLDERS  = base wire core record text sys io log tier security net client broker serde console check
+FOLDERS  = base wire core record text sys io log tier security net client broker schemas serde console check
 # $(call below,FOLDERS,PATTERN): the matching files at any depth.
 below    = $(sort $(shell find $(1) -name '$(2)'))
 SCHEMAS  = $(wildcard schema/messages/*.json)
