@@ -178,6 +178,9 @@ static struct proto_node *load(struct linker *l, struct view path, struct view t
         work_too_large(work, "imports are nested more than %d levels deep",
                        SCHEMAS_PROTO_DEPTH_MAX);
     struct proto_node *file = read_text(work, text);
+    if (origin == SCHEMAS_NEW && file->syntax == PROTO_UNDECLARED &&
+        file->name.size + file->children.count + file->options.count == 0)
+        work_invalid(work, "the schema is empty");
     file->full = file->name;
     file->imported = !path.null;
     work_foreach (struct proto_node, import, file->children) {

@@ -196,7 +196,6 @@ struct proto_node *proto_parse(struct work *work, struct view source)
 {
     struct proto_scan s = {.work = work, .text = source, .line = 1};
     struct proto_node *file = proto_add(work, NULL, PROTO_FILE);
-    if (work_starts(source, VIEW("\xef\xbb\xbf"))) s.at = 3;
     if (proto_scan_take_word(&s, "syntax")) {
         proto_scan_expect(&s, '=');
         struct view syntax = proto_scan_string(&s);

@@ -63,9 +63,12 @@ static struct view keep_text(struct work *work, struct parsing *parsing, struct 
     if (parsing->total_bytes > SCHEMAS_TOTAL_BYTES_MAX)
         work_too_large(work, "the schema and its references exceed the limit of %u bytes",
                        SCHEMAS_TOTAL_BYTES_MAX);
-    if (text.size == 0) work_invalid(work, "the schema is empty");
+    /* The normalized form of a .proto file that declares nothing is empty. */
+    if (text.size == 0 && (work->origin == SCHEMAS_NEW || parsing->input->type != SCHEMAS_PROTOBUF))
+        work_invalid(work, "the schema is empty");
     if (!utf8_is_valid(text)) work_invalid(work, "the schema is not valid UTF-8");
-    return work_copy(work, text);
+    bool marked = work_starts(text, VIEW("\xef\xbb\xbf")); /* A byte order mark. */
+    return work_copy(work, work_slice(text, marked ? 3 : 0, text.size));
 }
 
 static void run_parse(struct work *work, void *context)

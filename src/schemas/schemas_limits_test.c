@@ -163,6 +163,9 @@ static void test_costly_pairs(void **state)
                            "'y':{}", "", "}}", NULL},
            &(struct shape){SCHEMAS_JSON, 200, "{'properties':{", "'aaaaaaaaaaaa@':{},", "'b':{}",
                            "", "}}", COMPLEX});
+    expect(&(struct shape){SCHEMAS_JSON, 14000, "{'patternProperties':{'", "(", "a", ")", "':{}}}",
+                           NULL},
+           &(struct shape){SCHEMAS_JSON, 0, "{'properties':{'':{}}}", "", "", "", "", NULL});
     /* A backtracking matcher would never finish. */
     expect(&(struct shape){SCHEMAS_JSON, 0, "{'patternProperties':{'^(a+)+$':{}}}", "", "", "", "",
                            NULL},

@@ -122,6 +122,7 @@ static void test_avro_forms(void **state)
         "{'type':'int','x':[1e7,1e-4,0.001,123456.5,-0.0,-0,1e999,4.9e-324,99999999999999999999,'\\u0000\\u001f\\ud83d\\ude00']}",
         SCHEMAS_STORED,
         "{'type':'int','x':[1.0E7,1.0E-4,0.001,123456.5,-0.0,0,'Infinity',4.9E-324,99999999999999999999,'\\u0000\\u001F\xf0\x9f\x98\x80']}");
+    prints(SCHEMAS_AVRO, "\xef\xbb\xbf'int'\r\n", SCHEMAS_STORED, "'int'");
     prints(SCHEMAS_AVRO, "{'type':'string','doc':'d'} // c", SCHEMAS_STORED, "'string'");
     prints(
         SCHEMAS_AVRO,
@@ -346,6 +347,7 @@ static void test_proto_refusals(void **state)
     refuses(SCHEMAS_PROTOBUF, P3 "message M { required int32 a = 1; }", "no required");
     refuses(SCHEMAS_PROTOBUF, P3 "message M { map<float, M> a = 1; }", "key of a map");
     refuses(SCHEMAS_PROTOBUF, P3 "message M {} enum M { A = 0; }", "defined twice");
+    refuses(SCHEMAS_PROTOBUF, "; // c", "empty");
     refuses(SCHEMAS_PROTOBUF, P3 "enum E {}", "at least one");
     refuses(SCHEMAS_PROTOBUF, P3 "import \"/etc/x.proto\";", "add a reference");
     refuses(SCHEMAS_PROTOBUF, "message M { int32 a = 1; }", "proto2 needs");

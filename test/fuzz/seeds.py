@@ -111,6 +111,14 @@ def seed_manifest():
         yield path.read_bytes()
 
 
+def seed_schemas():
+    types = {"AVRO": b"\0", "JSON": b"\1", "PROTOBUF": b"\2"}
+    for name, members in (("forms", ["input"]), ("compatibility", ["old", "new"])):
+        for line in (ROOT / f"test/golden/registry/{name}.jsonl").read_text().splitlines():
+            row = json.loads(line)
+            yield types[row["schemaType"]] + b"\xff".join(row[member].encode() for member in members)
+
+
 def seed_sasl():
     yield from (b"\0\0alice\0secret", b"\0bob\0alice\0secret", b"\0alice")
     for mechanism, proof in ((b"\1", b"A" * 43 + b"="), (b"\2", b"A" * 86 + b"==")):
