@@ -87,15 +87,19 @@ static bool is_null(const struct json_item *item)
            (item->kind == JSON_ITEM_INT_OR_NULL && item->integer < 0);
 }
 
+/* The key or the comma before a value. */
+static void begin_value(struct json_writer *writer, const char *key)
+{
+    if (key != NULL) put_key(writer, view_of_string(key));
+    assert(writer->depth == 0 || in_array(writer) || writer->position == JSON_AFTER_KEY);
+    if (writer->depth > 0 && writer->position == JSON_AFTER_VALUE) out_char(writer->out, ',');
+    writer->position = JSON_AFTER_VALUE;
+}
+
 static void put_value(struct json_writer *writer, const struct json_item *item)
 {
     struct out *out = writer->out;
-
-    if (item->key != NULL) put_key(writer, view_of_string(item->key));
-    assert(writer->depth == 0 || in_array(writer) || writer->position == JSON_AFTER_KEY);
-    if (writer->depth > 0 && writer->position == JSON_AFTER_VALUE) out_char(out, ',');
-    writer->position = JSON_AFTER_VALUE;
-
+    begin_value(writer, item->key);
     switch (is_null(item) ? JSON_ITEM_NULL : item->kind) {
     case JSON_ITEM_OBJECT: open_container(writer, false); break;
     case JSON_ITEM_ARRAY: open_container(writer, true); break;

@@ -11,9 +11,10 @@
 #include "sys/clock.h"
 #include "sys/descriptors.h"
 
-#define TIMEOUT_MS  15000
-#define RUNNING_MAX (DESCRIPTORS_CONSOLE_CALLS_MAX / 2) /* Slow tasks leave room for other calls.  \
-                                                         */
+#define TIMEOUT_MS 15000
+#define RUNNING_MAX                                                                                \
+    (DESCRIPTORS_CONSOLE_CALLS_MAX / 2) /* Slow tasks leave room for other calls.                  \
+                                         */
 
 struct task {
     struct talk talk;
