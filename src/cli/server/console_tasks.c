@@ -142,9 +142,11 @@ static void fetch_group(struct task *task, struct json_object *entry, struct gro
     struct view only = web_text(task->call->input, "topic");
     *out = (struct group_description){.type = web_text(entry, "type"),
                                       .coordinator = web_number(entry, "coordinator")};
-    if (id == NULL || (flag_of(entry, "describe") && !group_load(&task->talk, id, out)) ||
-        !group_fetch_offsets(&task->talk, id, out) || only.null)
+    if (id == NULL || (flag_of(entry, "describe") && !group_load(&task->talk, id, out))) {
+        out->count = 0; /* Without memory, it has no members to count. */
         return;
+    }
+    if (!group_fetch_offsets(&task->talk, id, out) || only.null) return;
     uint32_t kept = 0;
     for (uint32_t i = 0; i < out->offsets.count; i++)
         if (view_equal(out->offsets.items[i].topic, only))
