@@ -148,12 +148,13 @@ $(B)/src/serde/protobuf.o: private CFLAGS += -Wa,-I$(B)/src/serde
 $(B)/src/serde/protobuf.o $(B)/src/text/page_assets.o $(B)/src/console/web/web_file.o: private export CCACHE_DISABLE = 1
 
 # The same in every kind of build: libprotobuf is not instrumented, and it throws exceptions.
-$(B)/src/serde/protobuf_adapter.pic: src/serde/protobuf_adapter.cc src/serde/protobuf_adapter.h
+ADAPTER := $(patsubst %.cc,$(B)/%.pic,$(wildcard src/serde/*.cc))
+$(ADAPTER): $(B)/src/serde/%.pic: src/serde/%.cc $(wildcard src/serde/protobuf_*.h) src/serde/json_tree.h src/serde/json_number.h
 	@mkdir -p $(@D)
 	$(CXX) -Isrc -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) -O1 -DNDEBUG $(filter-out -fPIE,$(HARDEN)) -fPIC -fvisibility=hidden -c $< -o $@
 
-$(B)/src/serde/protobuf_adapter.so: $(B)/src/serde/protobuf_adapter.pic
-	$(CXX) -shared -s -Wl,-z,now,-z,relro,-z,noexecstack $< -lprotobuf -o $@
+$(B)/src/serde/protobuf_adapter.so: $(ADAPTER)
+	$(CXX) -shared -s -Wl,-z,now,-z,relro,-z,noexecstack $^ -lprotobuf -o $@
 
 $(B)/libdohle.a: $(SOURCES:%.c=$(B)/%.o) $(SHIMS:%.cc=$(B)/%.o)
 	@rm -f $@

@@ -3,8 +3,6 @@
  * libavro's reader is not used: it trusts lengths and counts, and recurses without a limit. Every
  * value adds to the output, so the limit on the output also bounds the work. */
 #include <math.h>
-#include <openssl/bn.h>
-#include <openssl/crypto.h>
 #include <stdlib.h>
 
 #include "base/utf8.h"
@@ -61,25 +59,18 @@ static void decode_real(struct decoder *d, bool single)
     write_real(d->out, wide, single);
 }
 
-/* The bytes are the unscaled value in big-endian two's complement. */
-static bool write_decimal(struct out *out, struct view bytes, size_t scale)
+static bool decode_integer(struct decoder *d,
+                           const struct avro_node *node,
+                           const struct json_path *path)
 {
-    uint8_t magnitude[AVRO_DECIMAL_BYTES];
-    bool negative = bytes.size > 0 && bytes.data[0] >= 0x80;
-    for (uint32_t i = 0; i < bytes.size; i++)
-        magnitude[i] = negative ? (uint8_t)~bytes.data[i] : bytes.data[i];
-    BIGNUM *number = BN_bin2bn(magnitude, (int)bytes.size, NULL);
-    char *digits = number != NULL && BN_add_word(number, negative) ? BN_bn2dec(number) : NULL;
-    BN_free(number);
-    if (digits == NULL) return false;
-    size_t count = strlen(digits), whole = count > scale ? count - scale : 0;
-    if (negative) out_char(out, '-');
-    out_bytes(out, whole > 0 ? digits : "0", MAX(whole, 1));
-    if (scale > 0) out_char(out, '.');
-    out_repeat(out, '0', scale - (count - whole));
-    out_text(out, digits + whole);
-    OPENSSL_free(digits);
-    return true;
+    char text[LOGICAL_TEXT_BYTES];
+    int64_t number = reader_varlong(&d->in);
+    if (d->job->readable && node->time != NULL && logical_format_time(node->time, number, text))
+        out_quoted(d->out, view_of_string(text));
+    else
+        out_format(d->out, "%lld", (long long)number);
+    return node->type == AVRO_INT64 || number == (int32_t)number ||
+           fail(d, path, "an int is out of range");
 }
 
 /* As in Avro's JSON encoding, each byte is the character of that number. */
@@ -103,9 +94,13 @@ static bool decode_bytes(struct decoder *d, const struct avro_node *node)
     struct view bytes = take(d, node->type == AVRO_FIXED        ? (int64_t)node->count
                                 : avro_has_length(d->job, node) ? reader_varlong(&d->in)
                                                                 : (int64_t)reader_left(&d->in));
-    if (node->precision > 0 && bytes.size <= AVRO_DECIMAL_BYTES)
-        return write_decimal(d->out, bytes, (size_t)node->scale) || fail(d, NULL, "out of memory");
-    write_bytes(d->out, bytes);
+    char text[LOGICAL_TEXT_BYTES];
+    if (node->precision == 0 || bytes.size > LOGICAL_DECIMAL_BYTES)
+        write_bytes(d->out, bytes);
+    else if (logical_format_decimal(bytes, node->scale, text))
+        out_text(d->out, text);
+    else
+        return fail(d, NULL, "out of memory");
     return true;
 }
 
@@ -189,11 +184,7 @@ static bool decode_value(struct decoder *d,
         out_text(d->out, number == 1 ? "true" : "false");
         return number <= 1 || fail(d, path, "a boolean is neither 0 nor 1");
     case AVRO_INT32:
-    case AVRO_INT64:
-        number = reader_varlong(&d->in);
-        out_format(d->out, "%lld", (long long)number);
-        return node->type == AVRO_INT64 || number == (int32_t)number ||
-               fail(d, path, "an int is out of range");
+    case AVRO_INT64: return decode_integer(d, node, path);
     case AVRO_FLOAT:
     case AVRO_DOUBLE: decode_real(d, node->type == AVRO_FLOAT); return true;
     case AVRO_STRING: return decode_string(d, path);

@@ -11,32 +11,43 @@ struct encoder {
     const struct serde_job *job;
     struct out *out;
     struct serde_error *error;
-    size_t steps; /* Unions try their branches, and defaults can contain defaults. */
+    struct serde_error warning; /* The first. */
+    size_t steps;               /* Unions try their branches, and defaults can contain defaults. */
+    size_t probe_steps;         /* Of looking for a second branch that fits; a separate budget. */
     int depth;
     bool in_default;
+    bool probing;
+    bool literal;   /* Neither 1.0 for an integer nor text for a time; a union tries this first. */
     bool exhausted; /* A limit was reached, and `error` says which. */
 };
 
 struct value {
-    struct json_object *json;
+    const struct json_node *json;
     const struct json_path *path;
 };
 
 static bool encode(struct encoder *e, const struct avro_node *node, struct value value);
 
-static bool is(struct value value, json_type type)
+static bool is(struct value value, enum json_tree_kind kind)
 {
-    return json_object_is_type(value.json, type);
+    return json_tree_is(value.json, kind);
+}
+
+static bool may_warn(const struct encoder *e)
+{
+    return e->warning.text[0] == '\0' && !e->in_default && !e->probing;
 }
 
 static bool mismatch(struct encoder *e, const struct avro_node *node, struct value value)
 {
-    const char *found = is(value, json_type_object)  ? "an object"
-                        : is(value, json_type_array) ? "an array"
-                                                     : json_object_to_json_string(value.json);
-    return json_text_fail(e->error, value.path, "expected %s%s, not %.80s",
+    const char *quote = is(value, JSON_TREE_STRING) ? "\"" : "";
+    struct view found = is(value, JSON_TREE_OBJECT)  ? view_of_string("an object")
+                        : is(value, JSON_TREE_ARRAY) ? view_of_string("an array")
+                                                     : json_tree_view(value.json);
+    return json_text_fail(e->error, value.path, "expected %s%s, not %s%.*s%s",
                           node->type == AVRO_ENUM ? "a symbol of " : "",
-                          node->precision > 0 ? "a decimal" : node->name, found);
+                          node->precision > 0 ? "a decimal" : node->name, quote,
+                          (int)MIN(found.size, 80u), (const char *)found.data, quote);
 }
 
 static void write_long(struct out *out, int64_t value)
@@ -47,52 +58,62 @@ static void write_long(struct out *out, int64_t value)
     out_char(out, (char)bits);
 }
 
-static void write_sized(struct out *out, struct view bytes)
+/* ---- scalars --------------------------------------------------------------------------------- */
+
+static bool encode_string(struct encoder *e, struct value value)
 {
-    write_long(out, bytes.size);
-    out_view(out, bytes);
+    write_long(e->out, value.json->size);
+    out_view(e->out, json_tree_view(value.json));
+    return utf8_is_valid(json_tree_view(value.json)) ||
+           json_text_fail(e->error, value.path, "a string has half a surrogate pair");
 }
 
-static struct view string_of(struct value value)
+static bool encode_time(struct encoder *e, const struct avro_node *node, struct value value)
 {
-    return view_of(json_object_get_string(value.json),
-                   (uint32_t)json_object_get_string_len(value.json));
-}
-
-/* json-c clamps an integer to 64 bits, and does not say so. */
-static bool is_clamped(const struct encoder *e, struct value value)
-{
-    if (!is(value, json_type_int) || e->in_default) return false;
-    if (json_object_get_int64(value.json) != INT64_MIN &&
-        json_object_get_uint64(value.json) != UINT64_MAX)
-        return false;
-    const char *text = json_object_get_string(value.json);
-    return memmem(e->job->input.data, e->job->input.size, text, strlen(text)) == NULL;
+    char example[LOGICAL_TEXT_BYTES];
+    int64_t number;
+    if (strlen(value.json->text) == value.json->size &&
+        logical_parse_time(node->time, value.json->text, &number) &&
+        (node->type == AVRO_INT64 || number == (int32_t)number)) {
+        write_long(e->out, number);
+        return true;
+    }
+    return logical_format_time(node->time, 0, example) &&
+           json_text_fail(e->error, value.path, "expected %s or text like \"%s\", not \"%.80s\"",
+                          node->name, example, value.json->text);
 }
 
 static bool encode_integer(struct encoder *e, const struct avro_node *node, struct value value)
 {
-    if (!is(value, json_type_int)) return mismatch(e, node, value);
-    int64_t number = json_object_get_int64(value.json);
-    if (json_object_get_uint64(value.json) > INT64_MAX ||
-        (node->type == AVRO_INT32 && number != (int32_t)number))
-        return json_text_fail(e->error, value.path, "out of range for %s", node->name);
-    write_long(e->out, number);
+    struct json_number number;
+    uint64_t magnitude, max = node->type == AVRO_INT32 ? INT32_MAX : INT64_MAX;
+    if (node->time != NULL && is(value, JSON_TREE_STRING) && !e->literal)
+        return encode_time(e, node, value);
+    if (!is(value, JSON_TREE_NUMBER) || !json_number_of(value.json, &number) ||
+        number.exponent < 0 || (e->literal && !number.plain))
+        return mismatch(e, node, value);
+    if (!json_number_magnitude(&number, &magnitude) || magnitude > max + number.negative)
+        return json_text_fail(e->error, value.path, "out of range for %s, which has %d bits",
+                              node->name, node->type == AVRO_INT32 ? 32 : 64);
+    if (json_number_is_doubtful(&number, magnitude))
+        return json_text_fail(e->error, value.path,
+                              "write a large integer without a fraction or exponent");
+    write_long(e->out, (int64_t)(number.negative ? 0 - magnitude : magnitude));
     return true;
 }
 
 static bool encode_real(struct encoder *e, const struct avro_node *node, struct value value)
 {
-    bool single = node->type == AVRO_FLOAT;
-    bool special = is(value, json_type_string) &&
-                   (view_is(string_of(value), "NaN") || view_is(string_of(value), "Infinity") ||
-                    view_is(string_of(value), "-Infinity"));
-    if (!special && !is(value, json_type_int) && !is(value, json_type_double))
-        return mismatch(e, node, value);
-    float narrow = strtof(json_object_get_string(value.json), NULL);
-    double wide = strtod(json_object_get_string(value.json), NULL);
-    if (!special && !e->in_default && !isfinite(single ? narrow : wide))
+    struct json_number number;
+    bool single = node->type == AVRO_FLOAT, special = json_tree_is_special(value.json);
+    if (!special && !is(value, JSON_TREE_NUMBER)) return mismatch(e, node, value);
+    float narrow = strtof(value.json->text, NULL);
+    double wide = single ? narrow : strtod(value.json->text, NULL);
+    if (!special && !e->in_default && !isfinite(wide))
         return json_text_fail(e->error, value.path, "out of range for %s", node->name);
+    if (may_warn(e) && json_number_of(value.json, &number) && !json_number_is_kept(&number, wide))
+        json_text_fail(&e->warning, value.path, "the number is rounded to the %s %.*g", node->name,
+                       single ? 9 : 17, wide);
     _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "Avro's byte order");
     if (single)
         out_bytes(e->out, &narrow, sizeof(narrow));
@@ -101,40 +122,32 @@ static bool encode_real(struct encoder *e, const struct avro_node *node, struct 
     return true;
 }
 
-/* The digits of the unscaled value, without leading zeros. Returns NULL or what is wrong. */
-static const char *unscale(const char *text, const struct avro_node *node, char *digits)
+/* The digits of the unscaled value. Returns NULL or what is wrong. */
+static const char *unscale(const struct json_number *number,
+                           const struct avro_node *node,
+                           char *digits)
 {
-    size_t whole = strspn(text, "0123456789");
-    const char *fraction = text + whole + (text[whole] == '.');
-    size_t fraction_size = strspn(fraction, "0123456789"), count = 0;
-    if (whole == 0 || fraction[fraction_size] != '\0') return "is not a plain decimal number";
-    if (fraction_size > (size_t)node->scale &&
-        fraction[(size_t)node->scale + strspn(fraction + node->scale, "0")] != '\0')
-        return "has more decimal places than the scale";
-    for (size_t i = 0; i < whole + (size_t)node->scale; i++) {
-        char digit = (char)(i < whole                   ? text[i]
-                            : i - whole < fraction_size ? fraction[i - whole]
-                                                        : '0');
-        if (count == 0 && digit == '0') continue;
-        if (count == (size_t)node->precision) return "has more digits than the precision";
-        digits[count++] = digit;
-    }
-    if (count == 0) digits[count++] = '0';
+    int64_t count = number->count == 0 ? 1 : number->count + number->exponent + node->scale;
+    if (count < number->count) return "has more decimal places than the scale";
+    if (count > node->precision) return "has more digits than the precision";
+    for (int64_t i = 0; i < count; i++)
+        digits[i] = (char)('0' + json_number_digit(number, i));
     digits[count] = '\0';
     return NULL;
 }
 
 static bool encode_decimal(struct encoder *e, const struct avro_node *node, struct value value)
 {
-    char digits[AVRO_DECIMAL_DIGITS + 1];
-    uint8_t bytes[AVRO_DECIMAL_BYTES];
+    char digits[LOGICAL_DECIMAL_DIGITS + 1];
+    uint8_t bytes[LOGICAL_DECIMAL_BYTES];
+    struct json_number given;
     BIGNUM *number = NULL;
-    if (!is(value, json_type_int) && !is(value, json_type_double) && !is(value, json_type_string))
-        return mismatch(e, node, value);
-    const char *text = json_object_get_string(value.json);
-    const char *problem = unscale(text + (*text == '-'), node, digits);
-    if (problem != NULL) return json_text_fail(e->error, value.path, "%.80s %s", text, problem);
-    bool negative = *text == '-' && digits[0] != '0';
+    if (!json_number_of(value.json, &given)) return mismatch(e, node, value);
+    const char *problem = unscale(&given, node, digits);
+    if (problem != NULL)
+        return json_text_fail(e->error, value.path, "%.*s %s", (int)MIN(value.json->size, 80u),
+                              value.json->text, problem);
+    bool negative = given.negative && given.count > 0;
     bool converted = BN_dec2bn(&number, digits) > 0 && BN_sub_word(number, negative);
     int size = !converted                 ? 0
                : node->type == AVRO_FIXED ? (int)node->count
@@ -152,18 +165,19 @@ static bool encode_decimal(struct encoder *e, const struct avro_node *node, stru
 
 static bool encode_bytes(struct encoder *e, const struct avro_node *node, struct value value)
 {
-    if (node->precision > 0 && !(e->in_default && is(value, json_type_string)))
+    if (node->precision > 0 && !(e->in_default && is(value, JSON_TREE_STRING)))
         return encode_decimal(e, node, value);
-    if (!is(value, json_type_string)) return mismatch(e, node, value);
-    struct view text = string_of(value);
+    if (!is(value, JSON_TREE_STRING)) return mismatch(e, node, value);
+    struct view text = json_tree_view(value.json);
     size_t count = out_width(text);
     if (avro_has_length(e->job, node)) write_long(e->out, (int64_t)count);
     if (node->type == AVRO_FIXED && count != node->count)
         return json_text_fail(e->error, value.path, "%s takes %zu bytes, not %zu", node->name,
                               node->count, count);
     for (uint32_t at = 0; at < text.size;) {
+        bool valid = utf8_size(text.data + at, text.size - at) > 0;
         uint32_t code = utf8_next(text, &at);
-        if (code > UINT8_MAX)
+        if (!valid || code > UINT8_MAX)
             return json_text_fail(e->error, value.path, "bytes are characters up to \\u00ff");
         out_char(e->out, (char)code);
     }
@@ -172,82 +186,104 @@ static bool encode_bytes(struct encoder *e, const struct avro_node *node, struct
 
 static bool encode_enum(struct encoder *e, const struct avro_node *node, struct value value)
 {
-    for (size_t i = 0; is(value, json_type_string) && i < node->count; i++) {
-        if (!view_is(string_of(value), node->members[i].name)) continue;
+    for (size_t i = 0; is(value, JSON_TREE_STRING) && i < node->count; i++) {
+        if (!json_tree_spells(value.json, node->members[i].name)) continue;
         write_long(e->out, (int64_t)i);
         return true;
     }
     return mismatch(e, node, value);
 }
 
-static bool check_field_names(struct encoder *e, const struct avro_node *node, struct value value)
+/* ---- records, arrays and maps ---------------------------------------------------------------- */
+
+/* Sets each field's value. A search begins after the last match, as the order is usually right. */
+static bool match_fields(struct encoder *e,
+                         const struct avro_node *node,
+                         struct value value,
+                         const struct json_node **out)
 {
-    int known = 0;
-    for (size_t i = 0; i < node->count; i++)
-        known += json_object_object_get_ex(value.json, node->members[i].name, NULL);
-    e->steps += node->count;
-    if (known >= json_object_object_length(value.json)) return true;
-    for (struct lh_entry *entry = lh_table_head(json_object_get_object(value.json)); entry != NULL;
-         entry = lh_entry_next(entry)) {
-        const char *name = lh_entry_k(entry);
-        size_t i = 0;
-        while (i < node->count && strcmp(node->members[i].name, name) != 0)
-            i++;
-        e->steps += i;
-        if (i == node->count)
-            return json_text_fail(e->error, value.path, "%s has no field \"%s\"", node->name, name);
+    size_t i = 0;
+    JSON_TREE_NAMES (name, value.json) {
+        size_t tried = 0;
+        while (tried < node->count && !json_tree_spells(name, node->members[i % node->count].name))
+            tried++, i++;
+        e->steps += tried / 16;
+        if (tried == node->count)
+            return json_text_fail(e->error, value.path, "%s has no field \"%s\"", node->name,
+                                  name->text);
+        if (out[i % node->count] != NULL && !e->in_default)
+            return json_text_fail(e->error, value.path, "\"%s\" is given twice", name->text);
+        out[i++ % node->count] = name + 1;
     }
     return true;
 }
 
 static bool encode_record(struct encoder *e, const struct avro_node *node, struct value value)
 {
-    if (!is(value, json_type_object)) return mismatch(e, node, value);
-    bool in_default = e->in_default, encoded = check_field_names(e, node, value);
+    if (!is(value, JSON_TREE_OBJECT)) return mismatch(e, node, value);
+    const struct json_node **given = calloc(node->count + 1, sizeof(void *));
+    if (given == NULL) {
+        e->exhausted = true;
+        return serde_fail(e->error, "out of memory");
+    }
+    e->steps += node->count;
+    bool in_default = e->in_default, encoded = match_fields(e, node, value, given);
     for (size_t i = 0; encoded && i < node->count; i++) {
         const struct avro_member *field = &node->members[i];
         struct json_path path = {value.path, field->name, 0};
-        struct value member = {.path = &path};
-        if (!json_object_object_get_ex(value.json, field->name, &member.json)) {
-            if (!field->has_default)
-                return json_text_fail(e->error, &path, "the field is missing and has no default");
-            member.json = field->default_value;
-            e->in_default = true;
-        }
-        encoded = encode(e, field->type, member);
-        e->in_default = in_default;
+        struct value member = {given[i] != NULL ? given[i] : field->default_value, &path};
+        e->in_default = in_default || given[i] == NULL;
+        encoded = member.json != NULL
+                      ? encode(e, field->type, member)
+                      : json_text_fail(e->error, &path, "the field is missing and has no default");
     }
+    e->in_default = in_default;
+    free((void *)given);
     return encoded;
 }
 
 static bool encode_array(struct encoder *e, const struct avro_node *node, struct value value)
 {
-    if (!is(value, json_type_array)) return mismatch(e, node, value);
-    size_t count = json_object_array_length(value.json);
-    if (count > 0) write_long(e->out, (int64_t)count);
-    for (struct json_path path = {.parent = value.path}; path.index < count; path.index++)
-        if (!encode(e, node->members[0].type,
-                    (struct value){json_object_array_get_idx(value.json, path.index), &path}))
-            return false;
+    struct json_path path = {.parent = value.path};
+    if (!is(value, JSON_TREE_ARRAY)) return mismatch(e, node, value);
+    if (value.json->size > 0) write_long(e->out, value.json->size);
+    JSON_TREE_ELEMENTS (element, value.json) {
+        if (!encode(e, node->members[0].type, (struct value){element, &path})) return false;
+        path.index++;
+    }
     write_long(e->out, 0);
     return true;
 }
 
+static bool has_distinct_keys(struct encoder *e, struct value value)
+{
+    struct arena arena;
+    arena_init(&arena, e->out->mem, 0);
+    const char *repeated = json_tree_repeated_name(value.json, &arena);
+    e->exhausted = arena.failed;
+    e->steps += value.json->size;
+    arena_free(&arena);
+    if (e->exhausted) return serde_fail(e->error, "out of memory");
+    return repeated == NULL ||
+           json_text_fail(e->error, value.path, "\"%s\" is given twice", repeated);
+}
+
 static bool encode_map(struct encoder *e, const struct avro_node *node, struct value value)
 {
-    if (!is(value, json_type_object)) return mismatch(e, node, value);
-    int count = json_object_object_length(value.json);
-    if (count > 0) write_long(e->out, count);
-    for (struct lh_entry *entry = lh_table_head(json_object_get_object(value.json)); entry != NULL;
-         entry = lh_entry_next(entry)) {
-        struct json_path path = {value.path, lh_entry_k(entry), 0};
-        write_sized(e->out, view_of_string(path.name));
-        if (!encode(e, node->members[0].type, (struct value){lh_entry_v(entry), &path}))
+    if (!is(value, JSON_TREE_OBJECT)) return mismatch(e, node, value);
+    if (!e->in_default && !has_distinct_keys(e, value)) return false;
+    if (value.json->size > 0) write_long(e->out, value.json->size);
+    JSON_TREE_NAMES (name, value.json) {
+        struct json_path path = {value.path, name->text, 0};
+        if (!encode_string(e, (struct value){name, value.path}) ||
+            !encode(e, node->members[0].type, (struct value){name + 1, &path}))
             return false;
     }
     write_long(e->out, 0);
     return true;
 }
+
+/* ---- unions ---------------------------------------------------------------------------------- */
 
 static bool try_branch(struct encoder *e,
                        const struct avro_node *node,
@@ -255,55 +291,119 @@ static bool try_branch(struct encoder *e,
                        struct value value)
 {
     size_t size_bytes = e->out->size_bytes;
+    char warned = e->warning.text[0];
     write_long(e->out, (int64_t)index);
     if (encode(e, node->members[index].type, value)) return true;
     e->out->size_bytes = size_bytes;
+    e->warning.text[0] = warned;
     e->steps += 4 * (size_t)e->depth; /* The cost of the error's path. */
     return false;
 }
 
-/* The branch that an object of one member names, with that member; else the number of branches. */
-static size_t named_branch(const struct avro_node *node, struct value value, struct value *member)
+/* The branch that an object of one member names; else the number of branches. */
+static size_t named_branch(const struct avro_node *node, struct value value)
 {
-    if (!is(value, json_type_object) || json_object_object_length(value.json) != 1)
-        return node->count;
+    if (!is(value, JSON_TREE_OBJECT) || value.json->size != 1) return node->count;
     size_t i = 0;
-    while (i < node->count &&
-           !json_object_object_get_ex(value.json, node->members[i].type->name, &member->json))
+    while (i < node->count && !json_tree_spells(value.json + 1, node->members[i].type->name))
         i++;
     return i;
 }
 
+/* False if a reader would get other digits from this type, or bytes in place of text. */
+static bool preserves(const struct avro_node *type, struct value value)
+{
+    struct json_number number;
+    if (type->type == AVRO_BYTES || type->type == AVRO_FIXED) return !is(value, JSON_TREE_STRING);
+    if (type->type != AVRO_FLOAT && type->type != AVRO_DOUBLE) return true;
+    if (!is(value, JSON_TREE_NUMBER)) return false;
+    if (!json_number_of(value.json, &number)) return true;
+    double wide = strtod(value.json->text, NULL);
+    return json_number_is_kept(&number, wide) &&
+           (type->type == AVRO_DOUBLE || strtof(value.json->text, NULL) == wide);
+}
+
+/* Warns if an object also fits a later record or map. */
+static void check_ambiguity(struct encoder *e,
+                            const struct avro_node *node,
+                            size_t chosen,
+                            struct value value)
+{
+    size_t size_bytes = e->out->size_bytes, steps = e->steps, i = chosen + 1;
+    e->steps = e->probe_steps;
+    e->probing = true;
+    for (; i < node->count; i++) {
+        avro_type_t type = node->members[i].type->type;
+        if ((type == AVRO_RECORD || type == AVRO_MAP) && try_branch(e, node, i, value)) break;
+    }
+    e->probe_steps = e->steps;
+    e->steps = steps;
+    e->probing = e->exhausted = false;
+    e->out->size_bytes = size_bytes;
+    const char *name = node->members[chosen].type->name;
+    if (i < node->count)
+        json_text_fail(&e->warning, value.path,
+                       "the value fits %s and %s, and is stored as the first; write {\"%s\": ...} "
+                       "to name the branch",
+                       name, node->members[i].type->name, name);
+}
+
+/* The first branch that fits, among those that preserve the value if `exact`. */
+static bool try_branches(struct encoder *e,
+                         const struct avro_node *node,
+                         struct value value,
+                         bool exact)
+{
+    for (size_t i = 0; i < node->count; i++) {
+        const struct avro_node *type = node->members[i].type;
+        /* This keeps the error of an optional value's own type. */
+        if (type->type == AVRO_NULL && !is(value, JSON_TREE_NULL) && node->count > 1) continue;
+        if ((exact && !preserves(type, value)) || !try_branch(e, node, i, value)) continue;
+        if (is(value, JSON_TREE_OBJECT) && may_warn(e)) check_ambiguity(e, node, i, value);
+        return true;
+    }
+    return false;
+}
+
+/* A branch that needs no conversion wins, then one that loses no digits. Of two that round, double
+ * is closer. */
+static bool choose_branch(struct encoder *e, const struct avro_node *node, struct value value)
+{
+    bool literal = e->literal;
+    e->literal = true;
+    bool encoded = try_branches(e, node, value, true);
+    e->literal = literal;
+    if (encoded || (!literal && try_branches(e, node, value, true))) return true;
+    if (value.json->kind >= JSON_TREE_ARRAY) return false;
+    for (size_t i = 0; i < node->count; i++)
+        if (node->members[i].type->type == AVRO_DOUBLE && try_branch(e, node, i, value))
+            return true;
+    return try_branches(e, node, value, false);
+}
+
 static bool encode_union(struct encoder *e, const struct avro_node *node, struct value value)
 {
-    struct value member = {.path = value.path};
-    size_t named = named_branch(node, value, &member);
-    bool optional = avro_is_optional(node);
+    size_t named = named_branch(node, value);
+    bool optional = avro_is_optional(node), in_order = optional || e->in_default;
     e->steps += node->count;
-    if (named < node->count && !optional) return try_branch(e, node, named, member);
-    for (size_t i = 0; i < node->count; i++) {
-        /* This keeps the error of an optional value's own type. */
-        if (node->members[i].type->type == AVRO_NULL && value.json != NULL && node->count > 1)
-            continue;
-        if (try_branch(e, node, i, value)) return true;
-    }
-    if (named < node->count) return try_branch(e, node, named, member);
+    if (in_order && try_branches(e, node, value, false)) return true;
+    if (named < node->count)
+        return try_branch(e, node, named, (struct value){value.json + 2, value.path});
+    if (!in_order && choose_branch(e, node, value)) return true;
     return !optional && !e->exhausted &&
            json_text_fail(e->error, value.path,
                           "the value fits no branch of the union; name one as {\"%s\": ...}",
-                          node->members[node->count - 1].type->name);
+                          node->count > 0 ? node->members[node->count - 1].type->name : "TYPE");
 }
 
 static bool encode_value(struct encoder *e, const struct avro_node *node, struct value value)
 {
     switch (node->type) {
     case AVRO_BOOLEAN:
-        out_char(e->out, (char)json_object_get_boolean(value.json));
-        return is(value, json_type_boolean) || mismatch(e, node, value);
+        out_char(e->out, (char)json_tree_is_true(value.json));
+        return is(value, JSON_TREE_BOOLEAN) || mismatch(e, node, value);
     case AVRO_STRING:
-        if (!is(value, json_type_string)) return mismatch(e, node, value);
-        write_sized(e->out, string_of(value));
-        return true;
+        return is(value, JSON_TREE_STRING) ? encode_string(e, value) : mismatch(e, node, value);
     case AVRO_INT32:
     case AVRO_INT64: return encode_integer(e, node, value);
     case AVRO_FLOAT:
@@ -315,7 +415,7 @@ static bool encode_value(struct encoder *e, const struct avro_node *node, struct
     case AVRO_ARRAY: return encode_array(e, node, value);
     case AVRO_MAP: return encode_map(e, node, value);
     case AVRO_UNION: return encode_union(e, node, value);
-    default: return value.json == NULL || mismatch(e, node, value);
+    default: return is(value, JSON_TREE_NULL) || mismatch(e, node, value);
     }
 }
 
@@ -329,9 +429,6 @@ static bool encode(struct encoder *e, const struct avro_node *node, struct value
     if (++e->steps > limit || e->out->size_bytes > limit)
         return serde_fail(e->error, "the schema's defaults or unions take more than %zu steps",
                           limit);
-    if (is_clamped(e, value))
-        return json_text_fail(e->error, value.path,
-                              "an integer exceeds 64 bits; for a decimal or double, append .0");
     e->exhausted = false;
     e->depth++;
     bool encoded = encode_value(e, node, value);
@@ -343,10 +440,7 @@ bool serde_avro_encode(const struct serde_job *job)
 {
     const struct avro_member *root = job->schema->parsed;
     struct encoder e = {.job = job, .out = job->output, .error = job->error};
-    struct value value = {0};
-    bool encoded = json_text_parse(job->input, SERDE_VALUE_DEPTH_MAX, &value.json, job->error) &&
-                   encode(&e, root->type, value);
-    json_object_put(value.json);
-    if (encoded) job->error->text[0] = '\0'; /* Of a branch that did not fit. */
-    return encoded;
+    if (!encode(&e, root->type, (struct value){job->tree, NULL})) return false;
+    *job->error = e.warning;
+    return true;
 }

@@ -31,39 +31,46 @@ struct conversion {
 
 static const struct avro_node *convert(struct conversion *c,
                                        avro_schema_t type,
-                                       struct json_object *json);
+                                       const struct json_node *json);
 
-static void read_decimal(struct avro_node *node, struct json_object *json)
+static void read_decimal(struct avro_node *node, const struct json_node *json)
 {
-    const char *logical = json_text_member(json, "logicalType");
-    int precision = json_object_get_int(json_object_object_get(json, "precision"));
-    int scale = json_object_get_int(json_object_object_get(json, "scale"));
+    const char *logical = json_tree_text(json, "logicalType");
+    int precision = json_tree_int(json, "precision");
+    int scale = json_tree_int(json, "scale");
     /* The specification says to ignore an invalid logical type. */
     if (logical == NULL || strcmp(logical, "decimal") != 0 || precision < 1 || scale < 0 ||
-        scale > MIN(precision, AVRO_DECIMAL_DIGITS) ||
-        (node->type == AVRO_FIXED && node->count > AVRO_DECIMAL_BYTES))
+        scale > MIN(precision, LOGICAL_DECIMAL_DIGITS) ||
+        (node->type == AVRO_FIXED && node->count > LOGICAL_DECIMAL_BYTES))
         return;
-    node->precision = MIN(precision, AVRO_DECIMAL_DIGITS);
+    node->precision = MIN(precision, LOGICAL_DECIMAL_DIGITS);
     node->scale = scale;
+}
+
+static void read_time(struct avro_node *node, const struct json_node *json)
+{
+    const char *logical = json_tree_text(json, "logicalType");
+    node->time =
+        logical_time_named(logical != NULL ? logical : json_tree_text(json, "connect.name"));
 }
 
 static bool convert_member(struct conversion *c,
                            avro_schema_t parent,
                            int index,
-                           struct json_object *json,
+                           const struct json_node *json,
                            struct avro_member *out)
 {
     avro_schema_t type;
     switch (avro_typeof(parent)) {
-    case AVRO_ENUM: out->name = json_object_get_string(json); return true;
+    case AVRO_ENUM: out->name = json->text; return true;
     case AVRO_UNION: type = c->lib->avro_schema_union_branch(parent, index); break;
     case AVRO_ARRAY: type = c->lib->avro_schema_array_items(parent); break;
     case AVRO_MAP: type = c->lib->avro_schema_map_values(parent); break;
     default:
-        out->name = json_text_member(json, "name");
-        out->has_default = json_object_object_get_ex(json, "default", &out->default_value);
+        out->name = json_tree_text(json, "name");
+        out->default_value = json_tree_get(json, "default");
         type = c->lib->avro_schema_record_field_get_by_index(parent, index);
-        json = json_object_object_get(json, "type");
+        json = json_tree_get(json, "type");
     }
     out->type = convert(c, type, json);
     return out->type != NULL;
@@ -71,31 +78,33 @@ static bool convert_member(struct conversion *c,
 
 static bool convert_members(struct conversion *c,
                             avro_schema_t type,
-                            struct json_object *json,
+                            const struct json_node *json,
                             struct avro_node *node)
 {
     bool single = node->type == AVRO_ARRAY || node->type == AVRO_MAP;
     switch (node->type) {
-    case AVRO_RECORD: json = json_object_object_get(json, "fields"); break;
-    case AVRO_ENUM: json = json_object_object_get(json, "symbols"); break;
-    case AVRO_ARRAY: json = json_object_object_get(json, "items"); break;
-    case AVRO_MAP: json = json_object_object_get(json, "values"); break;
+    case AVRO_RECORD: json = json_tree_get(json, "fields"); break;
+    case AVRO_ENUM: json = json_tree_get(json, "symbols"); break;
+    case AVRO_ARRAY: json = json_tree_get(json, "items"); break;
+    case AVRO_MAP: json = json_tree_get(json, "values"); break;
     case AVRO_UNION: break;
     default: return true;
     }
-    node->count = single ? 1 : json_object_array_length(json);
+    node->count = single ? 1 : json->size;
     node->members = arena_get(c->arena, (node->count + 1) * sizeof(*node->members));
     if (node->members == NULL) return false;
-    for (size_t i = 0; i < node->count; i++)
-        if (!convert_member(c, type, (int)i, single ? json : json_object_array_get_idx(json, i),
-                            &node->members[i]))
-            return false;
+    if (single) return convert_member(c, type, 0, json, node->members);
+    int index = 0;
+    JSON_TREE_ELEMENTS (element, json) {
+        if (!convert_member(c, type, index, element, &node->members[index])) return false;
+        index++;
+    }
     return true;
 }
 
 static const struct avro_node *convert(struct conversion *c,
                                        avro_schema_t type,
-                                       struct json_object *json)
+                                       const struct json_node *json)
 {
     void *known = NULL;
     if (is_avro_link(type)) {
@@ -121,54 +130,61 @@ static const struct avro_node *convert(struct conversion *c,
         node->count = (size_t)size;
     }
     if (node->type == AVRO_FIXED || node->type == AVRO_BYTES) read_decimal(node, json);
+    if (node->type == AVRO_INT32 || node->type == AVRO_INT64) read_time(node, json);
     return convert_members(c, type, json, node) ? node : NULL;
 }
 
 /* libavro accepts only ASCII identifiers, while serializers also write fields such as "größe" and
  * "user-id". It gets the name in hex; the node takes the real one from the JSON. */
-static void write_field_name(struct out *out, struct json_object *name)
+static void write_field_name(struct out *out, const struct json_node *name)
 {
     out_text(out, "\"f");
-    out_hex(out, view_of_string(json_object_get_string(name)));
+    out_hex(out, json_tree_view(name));
     out_char(out, '"');
 }
 
 /* Copies what libavro reads. The rest can have what its JSON parser rejects, such as the usual
  * default of a decimal, "\u0000". `field`: `json` is a field, the list of them, or its name. */
 static bool write_structure(struct out *out,
-                            struct json_object *json,
+                            const struct json_node *json,
                             bool field,
                             struct serde_error *error)
 {
     static const char *const keys[] = {"type",    "name",  "namespace", "fields",
                                        "symbols", "items", "values",    "size"};
     bool valid = true;
-    if (json_object_is_type(json, json_type_array)) {
+    if (json->kind == JSON_TREE_ARRAY) {
         out_char(out, '[');
-        for (size_t i = 0; valid && i < json_object_array_length(json); i++) {
-            if (i > 0) out_char(out, ',');
-            valid = write_structure(out, json_object_array_get_idx(json, i), field, error);
+        JSON_TREE_ELEMENTS (element, json) {
+            if (element > json + 1) out_char(out, ',');
+            if (!write_structure(out, element, field, error)) return false;
         }
         out_char(out, ']');
-    } else if (json_object_is_type(json, json_type_object)) {
+    } else if (json->kind == JSON_TREE_OBJECT) {
         const char *separator = "";
         out_char(out, '{');
         for (size_t i = 0; valid && i < ARRAY_SIZE(keys); i++) {
-            struct json_object *member = json_object_object_get(json, keys[i]);
-            if (member == NULL) continue;
-            out_format(out, "%s\"%s\":", separator, keys[i]);
+            const struct json_node *member = json_tree_get(json, keys[i]);
+            if (member == NULL || member->kind == JSON_TREE_NULL) continue;
+            out_text(out, separator);
+            out_quoted(out, view_of_string(keys[i]));
+            out_char(out, ':');
             separator = ",";
             bool of_field =
                 strcmp(keys[i], "fields") == 0 || (field && strcmp(keys[i], "name") == 0);
             valid = write_structure(out, member, of_field, error);
         }
         out_char(out, '}');
-    } else if (json_object_get_string_len(json) > NAME_BYTES) {
+    } else if (json->kind != JSON_TREE_STRING) {
+        out_view(out, json_tree_view(json));
+    } else if (json->size > NAME_BYTES) {
         return serde_fail(error, "a name is longer than %d bytes", NAME_BYTES);
-    } else if (field && json_object_is_type(json, json_type_string)) {
+    } else if (strlen(json->text) < json->size || !out_is_utf8(json_tree_view(json))) {
+        return serde_fail(error, "a name has a NUL or is not UTF-8; save the schema as UTF-8");
+    } else if (field) {
         write_field_name(out, json);
     } else {
-        out_text(out, json_object_to_json_string(json));
+        out_quoted(out, json_tree_view(json));
     }
     return valid;
 }
@@ -219,6 +235,12 @@ static bool parse(struct serde *serde, struct serde_schema *schema, struct serde
     pthread_mutex_unlock(&serde->lock);
     out_free(&text);
     return parsed;
+}
+
+const char *serde_avro_name(const struct serde_schema *schema)
+{
+    const struct avro_member *root = schema->parsed;
+    return root->type->name;
 }
 
 const struct serde_format serde_avro = {

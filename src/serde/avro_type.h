@@ -3,24 +3,22 @@
 
 #include <avro/basics.h>
 
+#include "serde/logical.h"
 #include "serde/schema.h"
-
-#define AVRO_DECIMAL_BYTES  128 /* A longer decimal is shown as bytes. */
-#define AVRO_DECIMAL_DIGITS 300 /* The greatest scale and precision; they fit in those bytes. */
 
 struct avro_member {
     const char *name;             /* Of a field or a symbol. */
     const struct avro_node *type; /* Of a field, a branch, or the items of an array or map. */
-    bool has_default;
-    struct json_object *default_value;
+    const struct json_node *default_value; /* NULL: none. */
 };
 
 struct avro_node {
     avro_type_t type; /* Never AVRO_LINK. */
     const char *name; /* The full name, or else that of the type. */
     struct avro_member *members;
-    size_t count;         /* Of `members`; for AVRO_FIXED, of bytes. */
-    int precision, scale; /* Precision 0: not a decimal. */
+    size_t count;                    /* Of `members`; for AVRO_FIXED, of bytes. */
+    int precision, scale;            /* Precision 0: not a decimal. */
+    const struct logical_time *time; /* Of an int or long; NULL: none. */
 };
 
 /* Whether a union has at most one branch besides null, so that JSON need not name the branch. */

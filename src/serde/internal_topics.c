@@ -48,9 +48,11 @@ static bool write_message(const struct wire_message *message,
 {
     const struct wire_form *form = wire_form(message, version);
     if (form == NULL) return serde_fail(error, "%s has no version %d", message->name, version);
-    out_format(json, "{\"message\":\"%s\",\"version\":%d,\"data\":", message->name, version);
+    struct json_writer writer = {.out = json};
+    JSON_PUT(&writer, JSON_OBJECT(NULL), JSON_TEXT("message", message->name),
+             JSON_INT("version", version), JSON_RAW("data", VIEW_EMPTY));
     struct json_written written = json_write(json, form, body);
-    out_char(json, '}');
+    json_writer_end(&writer);
     if (written.damaged) return serde_fail(error, "the %s is truncated or corrupt", message->name);
     if (written.size_bytes < body.size)
         return serde_fail(error, "the %s has trailing bytes", message->name);

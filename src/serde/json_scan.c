@@ -44,15 +44,30 @@ static long code_unit(const char *at)
     return strtol(digits, NULL, 16);
 }
 
+bool json_scan_escape(struct json_scan *scan, uint32_t *code)
+{
+    const char *letter = memchr(escapes, scan->at[1], sizeof(escapes) - 1);
+    long unit = letter != NULL ? escaped[letter - escapes] : code_unit(scan->at);
+    if (unit < 0) return json_scan_fail(scan, "invalid escape sequence");
+    scan->at += letter != NULL ? 2 : 6;
+    long low = unit >= 0xd800 && unit <= 0xdbff ? code_unit(scan->at) : -1;
+    if (low >= 0xdc00 && low <= 0xdfff) {
+        unit = 0x10000 + ((unit - 0xd800) << 10) + (low - 0xdc00);
+        scan->at += 6;
+    }
+    *code = (uint32_t)unit;
+    return true;
+}
+
 static bool skip_string(struct json_scan *scan)
 {
+    uint32_t code;
     if (!json_scan_take(scan, '"')) return json_scan_fail(scan, "expected a name in double quotes");
     while (scan->at < scan->end && *scan->at != '"') {
-        bool escape = *scan->at == '\\';
-        if (escape && memchr(escapes, scan->at[1], sizeof(escapes) - 1) == NULL &&
-            code_unit(scan->at) < 0)
-            return json_scan_fail(scan, "invalid escape sequence");
-        scan->at += escape ? 2 : 1;
+        if (*scan->at != '\\')
+            scan->at++;
+        else if (!json_scan_escape(scan, &code))
+            return false;
     }
     return json_scan_take(scan, '"') || json_scan_fail(scan, "unterminated string");
 }
@@ -105,23 +120,14 @@ static bool skip_value(struct json_scan *scan, int depth)
 /* Decode the validated string that begins at out->text. */
 static bool unescape(struct json_scan *scan, struct json_scan_value *out)
 {
-    for (const char *at = out->text + 1; *at != '"';) {
-        long code = code_unit(at);
-        if (code < 0) {
-            bool escape = *at == '\\';
-            out->text[out->size++] = escape ? escaped[strchr(escapes, at[1]) - escapes] : *at;
-            at += escape ? 2 : 1;
-            continue;
-        }
-        at += 6;
-        if (code >= 0xd800 && code <= 0xdfff) {
-            long low = code_unit(at);
-            if (code > 0xdbff || low < 0xdc00 || low > 0xdfff)
-                return json_scan_fail(scan, "unpaired surrogate; use base64 for binary data");
-            code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
-            at += 6;
-        }
-        out->size += utf8_put((uint8_t *)out->text + out->size, (uint32_t)code);
+    for (struct json_scan in = {.at = out->text + 1}; *in.at != '"';) {
+        uint32_t code;
+        if (*in.at != '\\')
+            out->text[out->size++] = *in.at++;
+        else if (json_scan_escape(&in, &code) && (code < 0xd800 || code > 0xdfff))
+            out->size += utf8_put((uint8_t *)out->text + out->size, code);
+        else
+            return json_scan_fail(scan, "unpaired surrogate; use base64 for binary data");
     }
     out->text[out->size] = '\0';
     return true;

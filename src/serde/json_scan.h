@@ -26,6 +26,9 @@ bool json_scan_take(struct json_scan *scan, char c);
 /* Inside an object or array that ends with `close`: does item number `index` follow? */
 MUST_USE bool json_scan_next(struct json_scan *scan, char close, size_t index);
 
+/* Reads the escape sequence at `at`, or two that are a surrogate pair. */
+MUST_USE bool json_scan_escape(struct json_scan *scan, uint32_t *code);
+
 /* A member's name and its colon; any value. False: `error` is set. */
 MUST_USE bool json_scan_name(struct json_scan *scan, struct json_scan_value *out);
 MUST_USE bool json_scan_value(struct json_scan *scan, struct json_scan_value *out);

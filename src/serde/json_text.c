@@ -58,41 +58,6 @@ bool json_text_compact(struct view text, struct out *out, struct serde_error *er
     return valid;
 }
 
-bool json_text_parse(struct view text,
-                     int depth_max,
-                     struct json_object **out,
-                     struct serde_error *error)
-{
-    struct json_tokener *tokener = json_tokener_new_ex(depth_max);
-    *out = NULL;
-    if (tokener == NULL) return serde_fail(error, "out of memory");
-    *out = json_tokener_parse_ex(tokener, text.size > 0 ? (const char *)text.data : "",
-                                 (int)text.size);
-    size_t end = json_tokener_get_parse_end(tokener);
-    /* Only a NUL byte ends a number at the top level, and only a line feed a last comment. */
-    if (json_tokener_get_error(tokener) == json_tokener_continue)
-        *out = json_tokener_parse_ex(tokener, "\n", 2);
-    enum json_tokener_error result = json_tokener_get_error(tokener);
-    json_tokener_free(tokener);
-    if (result == json_tokener_success && end >= text.size) return true;
-    json_object_put(*out);
-    *out = NULL;
-    if (result == json_tokener_error_depth)
-        return serde_fail(error, "the JSON is nested more than %d levels deep", depth_max);
-    uint32_t line = 1;
-    for (size_t i = 0; i < MIN(end, text.size); i++)
-        line += text.data[i] == '\n';
-    return serde_fail(error, "line %u is not JSON: %s", line,
-                      result == json_tokener_success ? "unexpected text after the value"
-                                                     : json_tokener_error_desc(result));
-}
-
-const char *json_text_member(struct json_object *object, const char *name)
-{
-    struct json_object *value = json_object_object_get(object, name);
-    return json_object_is_type(value, json_type_string) ? json_object_get_string(value) : NULL;
-}
-
 bool json_text_fail(struct serde_error *error,
                     const struct json_path *path,
                     const char *format,

@@ -7,12 +7,14 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "serde/logical.h"
 #include "serde/protobuf_adapter.h"
 #include "serde/schema.h"
 #include "sys/library.h"
 #include "text/embed.h"
 
 _Static_assert(PROTOBUF_ERROR_BYTES == SERDE_TEXT_BYTES, "the adapter writes into serde_error");
+_Static_assert(PROTOBUF_DECIMAL_BYTES == LOGICAL_TEXT_BYTES, "the adapter has the buffer");
 
 EMBED(adapter, "protobuf_adapter.so"); /* The Makefile names its directory. */
 
@@ -25,6 +27,11 @@ static const char *const builtin[][2] = {
     {"confluent/meta.proto", PROTO3}, /* It has only custom options, which are dropped. */
     {"confluent/type/decimal.proto", PROTO3 "package confluent.type; "
      "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }"},
+    {"confluent/type/variant.proto", PROTO3 "package confluent.type; "
+     "message Variant { bytes metadata = 1; bytes value = 2; }"},
+    {"google/protobuf/cpp_features.proto", PROTO3}, /* These three also have only options. */
+    {"google/protobuf/go_features.proto", PROTO3},
+    {"google/protobuf/java_features.proto", PROTO3},
     {"google/type/calendar_period.proto", GOOGLE_TYPE
      "enum CalendarPeriod { CALENDAR_PERIOD_UNSPECIFIED = 0; DAY = 1; WEEK = 2; FORTNIGHT = 3; "
      "MONTH = 4; QUARTER = 5; HALF = 6; YEAR = 7; }"},
@@ -159,9 +166,9 @@ static bool parse(struct serde *serde, struct serde_schema *schema, struct serde
     return schema->parsed != NULL;
 }
 
-void protobuf_free(struct serde_schema *schema)
+static void free_schema(struct serde_schema *schema)
 {
-    if (schema->parsed != NULL) schema->protobuf->free(schema->parsed);
+    schema->protobuf->free(schema->parsed);
 }
 
 /* Without a name, the first. */
@@ -179,9 +186,18 @@ static const struct protobuf_message *find_message(const struct serde_schema *sc
     return message;
 }
 
-bool protobuf_has_message(const struct serde_choice *choice, struct serde_error *error)
+const char *protobuf_message_name(const struct serde_schema *schema,
+                                  const char *name,
+                                  struct serde_error *error)
 {
-    return find_message(choice->schema, choice->message, error) != NULL;
+    const struct protobuf_message *message = find_message(schema, name, error);
+    return message != NULL ? schema->protobuf->name(message) : NULL;
+}
+
+bool protobuf_has_several_messages(const struct serde_schema *schema)
+{
+    static const struct protobuf_indexes second = {.count = 1, .items = {1}};
+    return schema->protobuf->by_indexes(schema->parsed, &second) != NULL;
 }
 
 /* A count and that many indexes, as zigzag varints. A count of 0 is short for the first message. */
@@ -195,12 +211,53 @@ static bool read_indexes(struct reader *in, struct protobuf_indexes *out)
     return in->fault == READER_OK;
 }
 
+bool protobuf_skip_indexes(struct reader *in)
+{
+    struct protobuf_indexes indexes;
+    return read_indexes(in, &indexes);
+}
+
+const char *protobuf_read_indexes(const struct serde_schema *schema,
+                                  struct reader *in,
+                                  struct serde_error *error)
+{
+    struct protobuf_indexes indexes;
+    bool valid = read_indexes(in, &indexes);
+    const struct protobuf_message *message =
+        valid ? schema->protobuf->by_indexes(schema->parsed, &indexes) : NULL;
+    if (message != NULL) return schema->protobuf->name(message);
+    serde_fail(error, "the message indexes %s", valid ? "name no message" : "are invalid");
+    return NULL;
+}
+
 static void write_index(struct out *out, int32_t index)
 {
     uint32_t bits = (uint32_t)index << 1;
     for (; bits >= 0x80; bits >>= 7)
         out_char(out, (char)(bits | 0x80));
     out_char(out, (char)bits);
+}
+
+bool protobuf_write_indexes(const struct serde_choice *choice,
+                            struct out *out,
+                            struct serde_error *error)
+{
+    const struct serde_schema *schema = choice->schema;
+    const struct protobuf_message *message = find_message(schema, choice->message, error);
+    struct protobuf_indexes indexes = {0};
+    if (message == NULL) return false;
+    if (!schema->protobuf->indexes(schema->parsed, message, &indexes))
+        return serde_fail(error, "the message is imported; use its own subject");
+    if (indexes.count == 1 && indexes.items[0] == 0) indexes.count = 0;
+    write_index(out, indexes.count);
+    for (int32_t i = 0; i < indexes.count; i++)
+        write_index(out, indexes.items[i]);
+    return true;
+}
+
+static bool format_decimal(struct protobuf_text unscaled, int32_t scale, char *out)
+{
+    return logical_format_decimal(view_of(unscaled.data, (uint32_t)unscaled.size), scale, out);
 }
 
 static void append_json(void *context, struct protobuf_text text)
@@ -216,42 +273,20 @@ static void append_bytes(void *context, struct protobuf_text text)
 static bool decode(const struct serde_job *job)
 {
     const struct serde_schema *schema = job->schema;
-    struct reader in = reader_of(job->input);
-    struct protobuf_indexes indexes;
-    if (job->framed && !read_indexes(&in, &indexes))
-        return serde_fail(job->error, "the message indexes are invalid");
-    const struct protobuf_message *message;
-    if (job->framed && job->message == NULL) {
-        message = schema->protobuf->by_indexes(schema->parsed, &indexes);
-        if (message == NULL) serde_fail(job->error, "the message indexes name no message");
-    } else {
-        message = find_message(schema, job->message, job->error);
-    }
+    const struct protobuf_message *message = find_message(schema, job->message, job->error);
     if (message == NULL) return false;
     (void)snprintf(job->name, SERDE_TEXT_BYTES, "%s", schema->protobuf->name(message));
     struct protobuf_output output = {append_json, job->output, job->output_max_bytes,
-                                     job->error->text};
-    return schema->protobuf->decode(schema->parsed, message,
-                                    text_of(view_of(in.at, (uint32_t)reader_left(&in))), &output);
+                                     job->error->text, job->readable ? format_decimal : NULL};
+    return schema->protobuf->decode(schema->parsed, message, text_of(job->input), &output);
 }
 
 static bool encode(const struct serde_job *job)
 {
-    const struct serde_schema *schema = job->schema;
-    const struct protobuf_message *message = find_message(schema, job->message, job->error);
-    struct protobuf_indexes indexes = {0};
-    if (message == NULL) return false;
-    if (job->framed) {
-        if (!schema->protobuf->indexes(schema->parsed, message, &indexes))
-            return serde_fail(job->error, "the message is imported; use its own subject");
-        if (indexes.count == 1 && indexes.items[0] == 0) indexes.count = 0;
-        write_index(job->output, indexes.count);
-    }
-    for (int32_t i = 0; i < indexes.count; i++)
-        write_index(job->output, indexes.items[i]);
+    const struct protobuf_message *message = find_message(job->schema, job->message, job->error);
     struct protobuf_output output = {append_bytes, job->output, job->output_max_bytes,
-                                     job->error->text};
-    return schema->protobuf->encode(schema->parsed, message, text_of(job->input), &output);
+                                     job->error->text, NULL};
+    return message != NULL && job->schema->protobuf->encode(message, job->tree, &output);
 }
 
 const struct serde_format serde_protobuf = {
@@ -261,4 +296,5 @@ const struct serde_format serde_protobuf = {
     .parse = parse,
     .decode = decode,
     .encode = encode,
+    .free = free_schema,
 };

@@ -1,13 +1,15 @@
-/* protobuf_adapter.h - the C interface of protobuf_adapter.cc, a shared object of its own. */
+/* protobuf_adapter.h - the C interface of this folder's C++ files, a shared object of their own. */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#define PROTOBUF_ERROR_BYTES 512
-#define PROTOBUF_DEPTH_MAX   32 /* Of declarations, and of imports. */
+#define PROTOBUF_ERROR_BYTES   512
+#define PROTOBUF_DEPTH_MAX     32 /* Of declarations, and of imports. */
+#define PROTOBUF_DECIMAL_BYTES 640
 
+struct json_node;
 struct protobuf_file;
 struct protobuf_message; /* A message type. It lives as long as its file. */
 
@@ -27,6 +29,8 @@ struct protobuf_output {
     void *context;
     size_t max_bytes;
     char *error; /* After success, empty or a warning. */
+    /* Not NULL: decimals and dates are printed for people. `out` has PROTOBUF_DECIMAL_BYTES. */
+    bool (*format_decimal)(struct protobuf_text unscaled, int32_t scale, char *out);
 };
 
 /* The position of a message: its index in the file, then that in each enclosing message. */
@@ -54,8 +58,7 @@ struct protobuf_adapter {
                    const struct protobuf_message *message,
                    struct protobuf_text bytes,
                    const struct protobuf_output *output);
-    bool (*encode)(struct protobuf_file *file,
-                   const struct protobuf_message *message,
-                   struct protobuf_text json,
+    bool (*encode)(const struct protobuf_message *message,
+                   const struct json_node *json,
                    const struct protobuf_output *output);
 };

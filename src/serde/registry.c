@@ -15,12 +15,13 @@
 #define CACHE_BYTES     (4u << 20) /* Of schema text. */
 #define CACHE_MS        300000     /* Ids are reused when a registry is reset. */
 #define RETRY_MS        10000      /* How long a failure is remembered. */
-#define RESPONSE_DEPTH  32
+#define VERSIONS_MAX    100
 #define RESPONSES_BYTES (2 * SERDE_SCHEMA_BYTES)
 
 struct entry {
-    int32_t id;                  /* 0: free. */
-    struct serde_schema *schema; /* NULL: see `error`. */
+    struct serde_schema_id id;      /* Not set: free. */
+    char subject[SERDE_TEXT_BYTES]; /* That the id was asked with. */
+    struct serde_schema *schema;    /* NULL: see `error`. */
     struct serde_error error;
     int64_t expiry_ms;
     uint64_t last_use;
@@ -180,6 +181,8 @@ static bool begin_download(struct download *d)
 {
     struct registry *registry = d->serde->registry;
     int64_t now_ms = clock_now_ms();
+    d->error->unavailable = d->error->missing = false;
+    arena_init(&d->arena, &d->serde->mem, 0);
     pthread_mutex_lock(&d->serde->lock);
     bool usable = now_ms >= registry->outage_end_ms;
     if (!usable) *d->error = registry->outage;
@@ -219,13 +222,16 @@ static const char *send_request(struct download *d,
     return d->arena.failed ? "out of memory" : problem;
 }
 
-/* The caller puts the result. */
-static struct json_object *get(struct download *d, const char *path)
+/* The result is in the download's arena. `member`: the response must have this string. */
+static const struct json_node *get(struct download *d, const char *path, const char *member)
 {
     struct registry *registry = d->serde->registry;
-    struct json_object *response = NULL;
     struct view body = VIEW_EMPTY;
     long status = 0;
+    if (path == NULL) {
+        serde_fail(d->error, "out of memory");
+        return NULL;
+    }
     const char *problem = send_request(d, path, &status, &body);
     d->response_bytes += body.size;
     if (d->response_bytes > RESPONSES_BYTES) {
@@ -233,22 +239,23 @@ static struct json_object *get(struct download *d, const char *path)
                    RESPONSES_BYTES >> 20);
         return NULL;
     }
-    bool is_json = json_text_parse(body, RESPONSE_DEPTH, &response, d->error);
+    const struct json_node *response = json_tree_parse(body, JSON_TREE_SCHEMA, &d->arena, d->error);
     d->error->text[0] = '\0';
-    if (problem == NULL && (!is_json || json_text_member(response, "schema") == NULL))
+    if (problem == NULL && member != NULL && json_tree_text(response, member) == NULL)
         problem = "the response has no schema; check the URL";
-    const char *message = json_text_member(response, "message");
+    const char *message = json_tree_text(response, "message");
     if (problem != NULL) {
-        serde_fail(d->error, "schema registry: GET %.200s: %s%s%.200s%s", path, problem,
-                   message != NULL ? ": " : "", message != NULL ? message : "",
+        serde_fail(d->error, "schema registry: GET %.*s: %s%s%.200s%s",
+                   (int)MIN(strcspn(path, "?"), 200u), path, problem, message != NULL ? ": " : "",
+                   message != NULL ? message : "",
                    status == 401 ? "; check basic.auth.user.info or bearer.auth.token" : "");
         d->error->unavailable = status != 404 || message == NULL;
-        json_object_put(response);
+        d->error->missing = !d->error->unavailable;
         response = NULL;
     }
     /* Other failures can concern one schema alone. */
-    bool outage = problem != NULL && (status == 0 || status == 401 || status == 429 ||
-                                      status > 500 || clock_now_ms() >= d->deadline_ms);
+    bool refused = member != NULL && (status == 401 || status == 429 || status > 500);
+    bool outage = problem != NULL && (status == 0 || refused || clock_now_ms() >= d->deadline_ms);
     pthread_mutex_lock(&d->serde->lock);
     registry->preferred_url = d->url;
     if (outage) {
@@ -259,84 +266,137 @@ static struct json_object *get(struct download *d, const char *path)
     return response;
 }
 
-/* NULL: out of memory. */
-static const char *subject_path(struct download *d, const char *subject, int32_t version)
+/* Percent-encodes `name` between two other parts. NULL: out of memory. */
+static const char *path_of(struct download *d,
+                           const char *before,
+                           const char *name,
+                           const char *rest)
 {
     struct out path;
     out_init(&path, d->arena.mem);
-    out_text(&path, "/subjects/");
+    out_text(&path, before);
     /* A subject of dots alone would be a step in the path. */
-    bool dots = subject[strspn(subject, ".")] == '\0';
-    for (const char *at = subject; *at != '\0'; at++) {
+    bool dots = name[strspn(name, ".")] == '\0';
+    for (const char *at = name; *at != '\0'; at++) {
         bool plain = isalnum((uint8_t)*at) || *at == '-' || *at == '_' || (*at == '.' && !dots);
         out_format(&path, plain ? "%c" : "%%%02X", (uint8_t)*at);
     }
-    if (version < 0)
-        out_text(&path, "/versions/latest");
-    else
-        out_format(&path, "/versions/%d", version);
+    out_text(&path, rest);
     struct view copy = path.failed ? VIEW_NULL : sasl_copy(&d->arena, out_so_far(&path));
     out_free(&path);
-    return d->arena.failed ? NULL : sasl_string(copy);
+    return d->arena.failed || copy.null ? NULL : sasl_string(copy);
 }
 
-static bool keep_schema(struct download *d, struct json_object *response, struct view *out)
+static const char *version_path(struct download *d,
+                                const char *subject,
+                                int32_t version,
+                                const char *query)
 {
-    return serde_schema_keep(d->schema, view_of_string(json_text_member(response, "schema")), out,
+    char rest[64] = "/versions/latest";
+    if (version >= 0) (void)snprintf(rest, sizeof(rest), "/versions/%d%s", version, query);
+    return path_of(d, "/subjects/", subject, rest);
+}
+
+/* The size of the ":.context:" at the start of a subject, or 0. */
+static int context_size(const char *subject)
+{
+    const char *end = strncmp(subject, ":.", 2) == 0 ? strchr(subject + 2, ':') : NULL;
+    return end != NULL ? (int)(end + 1 - subject) : 0;
+}
+
+static struct serde_schema_id id_in(const struct json_node *response)
+{
+    struct serde_schema_id id = {.number = MAX(json_tree_int(response, "id"), 0)};
+    const char *text = json_tree_text(response, "guid");
+    uint8_t guid[sizeof(id.guid)];
+    size_t size = 0;
+    for (; text != NULL && size < sizeof(guid); text += 2) {
+        text += *text == '-';
+        if (!isxdigit((uint8_t)text[0]) || !isxdigit((uint8_t)text[1])) return id;
+        guid[size++] = (uint8_t)strtol((char[]){text[0], text[1], '\0'}, NULL, 16);
+    }
+    if (size == sizeof(guid)) memcpy(&id.guid, guid, size);
+    return id;
+}
+
+static bool keep_schema(struct download *d, const struct json_node *response, struct view *out)
+{
+    return serde_schema_keep(d->schema, json_tree_view(json_tree_get(response, "schema")), out,
                              d->error);
 }
 
-static bool get_references(struct download *d, struct json_object *response);
+static bool get_references(struct download *d, const struct json_node *response, const char *asked);
 
-static bool get_reference(struct download *d, struct json_object *reference)
+/* A subject without a context is in that of the schema that refers to it. */
+static bool get_reference(struct download *d, const struct json_node *reference, const char *parent)
 {
-    const char *name = json_text_member(reference, "name");
-    const char *subject = json_text_member(reference, "subject");
-    int32_t version = json_object_get_int(json_object_object_get(reference, "version"));
+    const char *name = json_tree_text(reference, "name");
+    const char *subject = json_tree_text(reference, "subject");
     if (name == NULL || subject == NULL)
         return serde_fail(d->error, "a reference lacks its name or subject");
-    const char *path = subject_path(d, subject, version);
+    if (context_size(subject) == 0)
+        subject =
+            sasl_string(sasl_format(&d->arena, "%.*s%s", context_size(parent), parent, subject));
+    const char *path =
+        d->arena.failed
+            ? NULL
+            : version_path(d, subject, json_tree_int(reference, "version"), "?deleted=true");
     if (path == NULL) return serde_fail(d->error, "out of memory");
     for (uint32_t i = 0; i < d->reference_count; i++) {
         /* One Avro schema may be listed under the name of each type that it defines. */
-        if (strcmp(d->references[i].name, name) == 0 ||
-            (d->schema->format == &serde_avro && strcmp(d->paths[i], path) == 0))
-            return true;
+        bool same_name = strcmp(d->references[i].name, name) == 0;
+        bool same_version = strcmp(d->paths[i], path) == 0;
+        if (same_name || (same_version && d->schema->format == &serde_avro)) return true;
     }
     if (++d->request_count > SERDE_REFERENCES_MAX)
         return serde_fail(d->error, "the schema has more than %d references, or a cycle of them",
                           SERDE_REFERENCES_MAX);
-    struct json_object *response = get(d, path);
+    const struct json_node *response = get(d, path, "schema");
     struct view kept_name, text;
-    bool kept = response != NULL && keep_schema(d, response, &text) &&
-                serde_schema_keep(d->schema, view_of_string(name), &kept_name, d->error) &&
-                get_references(d, response);
-    json_object_put(response);
-    if (!kept) return false;
+    if (response == NULL || !keep_schema(d, response, &text) ||
+        !serde_schema_keep(d->schema, view_of_string(name), &kept_name, d->error) ||
+        !get_references(d, response, subject))
+        return false;
     d->paths[d->reference_count] = path;
     d->references[d->reference_count++] = (struct serde_source){sasl_string(kept_name), text};
     return true;
 }
 
-static bool get_references(struct download *d, struct json_object *response)
+static bool get_references(struct download *d, const struct json_node *response, const char *asked)
 {
-    struct json_object *list = json_object_object_get(response, "references");
-    size_t count = json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
-    for (size_t i = 0; i < count; i++)
-        if (!get_reference(d, json_object_array_get_idx(list, i))) return false;
+    const struct json_node *list = json_tree_get(response, "references");
+    const char *subject = json_tree_text(response, "subject");
+    if (subject == NULL || context_size(subject) == 0) subject = asked;
+    JSON_TREE_ELEMENTS (reference, list)
+        if (!get_reference(d, reference, subject)) return false;
     return true;
 }
 
-static bool read_schema(struct download *d, struct json_object *response)
+static bool has_rules(const struct json_node *response)
+{
+    const struct json_node *rules = json_tree_get(response, "ruleSet");
+    return json_tree_first(json_tree_get(rules, "domainRules"), JSON_TREE_ARRAY) != NULL ||
+           json_tree_first(json_tree_get(rules, "encodingRules"), JSON_TREE_ARRAY) != NULL;
+}
+
+static bool read_schema(struct download *d, const struct json_node *response, const char *subject)
 {
     struct serde_schema *schema = d->schema;
-    const char *type = json_text_member(response, "schemaType");
-    if (schema->id == 0) schema->id = json_object_get_int(json_object_object_get(response, "id"));
-    if (schema->id <= 0) return serde_fail(d->error, "the registry's response has no schema id");
+    const char *type = json_tree_text(response, "schemaType");
+    struct serde_schema_id id = id_in(response);
+    struct view kept_subject;
+    if (!serde_id_is_set(&schema->id) && id.number == 0)
+        return serde_fail(d->error, "the registry's response has no schema id");
+    if (!serde_id_is_set(&schema->id)) schema->id.number = id.number;
+    if (uuid_is_zero(schema->id.guid)) schema->id.guid = id.guid;
+    schema->versions.next = MAX(json_tree_int(response, "version") - 1, 0);
+    schema->has_rules = has_rules(response);
     schema->format = serde_format_named(type != NULL ? type : "AVRO");
     if (schema->format == NULL) return serde_fail(d->error, "unknown schema type %.40s", type);
-    if (!keep_schema(d, response, &schema->source.text) || !get_references(d, response))
+    if (!serde_schema_keep(schema, view_of_string(subject), &kept_subject, d->error) ||
+        !keep_schema(d, response, &schema->source.text) || !get_references(d, response, subject))
         return false;
+    schema->subject = sasl_string(kept_subject);
     size_t size_bytes = d->reference_count * sizeof(*schema->references);
     schema->references = arena_get(&schema->arena, size_bytes + 1);
     if (schema->references == NULL) return serde_fail(d->error, "out of memory");
@@ -346,26 +406,33 @@ static bool read_schema(struct download *d, struct json_object *response)
            (!d->error->unavailable && serde_fail(d->error, "invalid schema: %s", d->error->text));
 }
 
-/* `number` is the subject's version, or without a subject the id. */
+static const char *id_path(struct download *d,
+                           const struct serde_schema_id *id,
+                           const char *subject)
+{
+    char start[80], text[SERDE_ID_BYTES];
+    if (id->number == 0) return path_of(d, "/schemas/guids/", serde_id_text(id, text), "");
+    (void)snprintf(start, sizeof(start), "/schemas/ids/%d?subject=", id->number);
+    return path_of(d, start, subject, "");
+}
+
+/* By the id, or if that is NULL by the subject's version. */
 static struct serde_schema *download(struct serde *serde,
+                                     const struct serde_schema_id *id,
                                      const char *subject,
-                                     int32_t number,
+                                     int32_t version,
                                      struct serde_error *error)
 {
     struct download d = {.serde = serde, .error = error};
-    char id_path[32];
-    error->unavailable = false;
     if (!begin_download(&d)) return NULL;
     d.schema = serde_schema_new(serde, error);
     if (d.schema == NULL) return NULL;
-    d.schema->id = subject == NULL ? number : 0;
-    arena_init(&d.arena, &serde->mem, 0);
-    (void)snprintf(id_path, sizeof(id_path), "/schemas/ids/%d", number);
-    const char *path = subject == NULL ? id_path : subject_path(&d, subject, number);
-    if (path == NULL) serde_fail(error, "out of memory");
-    struct json_object *response = path != NULL ? get(&d, path) : NULL;
-    bool complete = response != NULL && read_schema(&d, response);
-    json_object_put(response);
+    if (id != NULL) d.schema->id = *id;
+    const struct json_node *response =
+        get(&d, id != NULL ? id_path(&d, id, subject) : version_path(&d, subject, version, ""),
+            "schema");
+    bool complete = response != NULL && read_schema(&d, response, subject);
+    if (response != NULL) error->missing = false; /* At most a reference is. */
     arena_free(&d.arena);
     if (complete) return d.schema;
     serde_schema_release(d.schema);
@@ -377,15 +444,65 @@ struct serde_schema *serde_schema_by_subject(struct serde *serde,
                                              int32_t version,
                                              struct serde_error *error)
 {
-    return download(serde, subject, version, error);
+    return download(serde, NULL, subject, version, error);
+}
+
+struct serde_schema *serde_schema_by_topic(struct serde *serde,
+                                           const char *topic,
+                                           bool is_key,
+                                           char *subject,
+                                           struct serde_error *error)
+{
+    struct download d = {.serde = serde, .error = error};
+    const char *query = is_key ? "?resourceType=topic&associationType=key"
+                               : "?resourceType=topic&associationType=value";
+    (void)snprintf(subject, SERDE_TEXT_BYTES, "%s-%s", topic, is_key ? "key" : "value");
+    if (!begin_download(&d)) return NULL;
+    /* Older registries lack this route, and fail in various ways. */
+    const struct json_node *list =
+        get(&d, path_of(&d, "/associations/resources/-/", topic, query), NULL);
+    const char *associated = json_tree_text(json_tree_first(list, JSON_TREE_ARRAY), "subject");
+    bool ambiguous = associated != NULL && list->size > 1;
+    if (associated != NULL) (void)snprintf(subject, SERDE_TEXT_BYTES, "%s", associated);
+    arena_free(&d.arena);
+    if (!ambiguous) return download(serde, NULL, subject, -1, error);
+    serde_fail(error, "the registry associates several subjects with the topic");
+    return NULL;
+}
+
+bool registry_has_version(struct serde *serde,
+                          struct serde_schema *latest,
+                          const struct serde_schema_id *id)
+{
+    struct registry_versions *versions = &latest->versions;
+    struct serde_error error;
+    for (int32_t i = 0; i < versions->count; i++)
+        if (serde_id_matches(id, &versions->ids[i])) return true;
+    if (versions->ids == NULL)
+        versions->ids = arena_get(&latest->arena, VERSIONS_MAX * sizeof(*versions->ids));
+    while (versions->ids != NULL && versions->next > 0 && versions->count < VERSIONS_MAX) {
+        struct download d = {.serde = serde, .error = &error};
+        if (!begin_download(&d)) return false;
+        struct serde_schema_id *found = &versions->ids[versions->count++];
+        *found = id_in(get(&d, version_path(&d, latest->subject, versions->next--, ""), "schema"));
+        arena_free(&d.arena);
+        if (serde_id_matches(id, found)) return true;
+    }
+    return false;
 }
 
 /* ---- the cache, under the lock --------------------------------------------------------------- */
 
-static struct entry *cache_find(struct registry *registry, int32_t id)
+static struct entry *cache_find(struct registry *registry,
+                                const struct serde_schema_id *id,
+                                const char *subject)
 {
-    for (int i = 0; registry->cache != NULL && i < CACHE_ENTRIES; i++)
-        if (registry->cache[i].id == id) return &registry->cache[i];
+    for (int i = 0; registry->cache != NULL && i < CACHE_ENTRIES; i++) {
+        struct entry *entry = &registry->cache[i];
+        if (serde_id_matches(id, &entry->id) &&
+            strncmp(entry->subject, subject, sizeof(entry->subject) - 1) == 0)
+            return entry;
+    }
     return NULL;
 }
 
@@ -400,11 +517,14 @@ static void cache_remove(struct entry *entry)
 static struct entry *cache_make_room(struct registry *registry, size_t size_bytes)
 {
     for (;;) {
-        struct entry *unused = cache_find(registry, 0), *oldest = NULL;
+        struct entry *unused = NULL, *oldest = NULL;
         size_t total_bytes = size_bytes;
         for (struct entry *e = registry->cache; e < registry->cache + CACHE_ENTRIES; e++) {
             if (e->schema != NULL) total_bytes += e->schema->size_bytes;
-            if (e->id != 0 && (oldest == NULL || e->last_use < oldest->last_use)) oldest = e;
+            if (!serde_id_is_set(&e->id))
+                unused = unused != NULL ? unused : e;
+            else if (oldest == NULL || e->last_use < oldest->last_use)
+                oldest = e;
         }
         if (unused != NULL && (total_bytes <= CACHE_BYTES || oldest == NULL)) return unused;
         cache_remove(oldest);
@@ -423,24 +543,28 @@ static struct serde_schema *cache_use(struct registry *registry,
     return entry->schema;
 }
 
-struct serde_schema *serde_schema_by_id(struct serde *serde, int32_t id, struct serde_error *error)
+struct serde_schema *serde_schema_by_id(struct serde *serde,
+                                        const struct serde_schema_id *id,
+                                        const char *subject,
+                                        struct serde_error *error)
 {
     struct registry *registry = serde->registry;
-    assert(id > 0);
+    assert(serde_id_is_set(id));
     pthread_mutex_lock(&serde->lock);
-    struct entry *entry = cache_find(registry, id);
+    struct entry *entry = cache_find(registry, id, subject);
     bool fresh = entry != NULL && clock_now_ms() < entry->expiry_ms;
     struct serde_schema *schema = fresh ? cache_use(registry, entry, error) : NULL;
     pthread_mutex_unlock(&serde->lock);
     if (fresh) return schema;
 
-    struct entry loaded = {.id = id};
-    loaded.schema = download(serde, NULL, id, &loaded.error);
+    struct entry loaded = {.id = *id};
+    (void)snprintf(loaded.subject, sizeof(loaded.subject), "%s", subject);
+    loaded.schema = download(serde, id, subject, -1, &loaded.error);
     loaded.expiry_ms = clock_now_ms() + (loaded.schema != NULL ? CACHE_MS : RETRY_MS);
     pthread_mutex_lock(&serde->lock);
     if (registry->cache == NULL)
         registry->cache = arena_get(&serde->arena, CACHE_ENTRIES * sizeof(*registry->cache));
-    entry = cache_find(registry, id);
+    entry = cache_find(registry, id, subject);
     if (registry->cache == NULL) {
         schema = loaded.schema;
         *error = loaded.error;

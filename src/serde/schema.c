@@ -45,8 +45,7 @@ struct serde_schema *serde_schema_new(struct serde *serde, struct serde_error *e
 void serde_schema_release(struct serde_schema *schema)
 {
     if (schema == NULL || atomic_fetch_sub(&schema->holders, 1) > 1) return;
-    if (schema->format == &serde_protobuf) protobuf_free(schema);
-    json_object_put(schema->document);
+    if (schema->parsed != NULL && schema->format->free != NULL) schema->format->free(schema);
     arena_free(&schema->arena);
     free(schema);
 }
@@ -54,6 +53,11 @@ void serde_schema_release(struct serde_schema *schema)
 struct view serde_schema_text(const struct serde_schema *schema)
 {
     return schema->source.text;
+}
+
+const char *serde_schema_format(const struct serde_schema *schema)
+{
+    return schema->format->name;
 }
 
 static bool count_text(struct serde_schema *schema, size_t size_bytes, struct serde_error *error)
@@ -98,16 +102,24 @@ int serde_schema_read(struct serde_schema *schema,
 
 bool serde_schema_parse_json(struct serde_schema *schema, struct serde_error *error)
 {
-    schema->document = json_object_new_array();
-    if (schema->document == NULL) return serde_fail(error, "out of memory");
-    for (uint32_t i = 0; i <= schema->reference_count; i++) {
+    const struct json_node *roots[SERDE_REFERENCES_MAX + 1];
+    struct json_node array = {.size = schema->reference_count + 1, .kind = JSON_TREE_ARRAY};
+    uint32_t count = 1;
+    for (uint32_t i = 0; i < array.size; i++) {
         struct view text =
             i < schema->reference_count ? schema->references[i].text : schema->source.text;
-        struct json_object *json;
-        if (!json_text_parse(text, SERDE_SCHEMA_DEPTH_MAX, &json, error)) return false;
-        if (json_object_array_add(schema->document, json) == 0) continue;
-        json_object_put(json);
-        return serde_fail(error, "out of memory");
+        roots[i] = json_tree_parse(text, JSON_TREE_SCHEMA, &schema->arena, error);
+        if (roots[i] == NULL) return false;
+        count += roots[i]->span;
+    }
+    struct json_node *nodes = arena_take(&schema->arena, count * sizeof(*nodes));
+    if (nodes == NULL) return serde_fail(error, "out of memory");
+    schema->document = nodes;
+    array.span = count & 0xfffffffu;
+    *nodes++ = array;
+    for (uint32_t i = 0; i < array.size; i++) {
+        memcpy(nodes, roots[i], roots[i]->span * sizeof(*nodes));
+        nodes += roots[i]->span;
     }
     return true;
 }

@@ -1,19 +1,20 @@
 /* schema.h - what the files of this folder share. */
 #pragma once
 
-#include <json-c/json.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 
 #include "base/arena.h"
 #include "base/reader.h"
+#include "serde/json_number.h"
 #include "serde/serde.h"
 
 #define SERDE_SCHEMA_BYTES     (2u << 20) /* With its references. */
 #define SERDE_REFERENCES_MAX   100
 #define SERDE_SCHEMA_DEPTH_MAX 200 /* JSON nesting. */
 #define SERDE_VALUE_DEPTH_MAX  500
+#define SERDE_PREFIX_BYTES     5u /* A zero byte and an int32 schema id. */
 
 struct serde {
     struct mem mem;
@@ -30,18 +31,28 @@ struct serde_source {
     struct view text; /* NUL follows. */
 };
 
+/* The ids of the versions before a subject's latest one, as far as they were asked for. */
+struct registry_versions {
+    struct serde_schema_id *ids;
+    int32_t count;
+    int32_t next; /* The version to ask for; 0: none is left. */
+};
+
 struct serde_schema {
     const struct serde_format *format;
     atomic_int holders;
-    int32_t id; /* 0: from a file. */
+    struct serde_schema_id id; /* Not set: from a file. */
+    const char *subject;       /* By which it was chosen, or NULL. */
+    struct registry_versions versions;
+    bool has_rules; /* Confluent's data contracts, such as the encryption of fields. */
     struct arena arena;
     struct serde_source source;
     struct serde_source *references; /* Each after those that it refers to. */
     uint32_t reference_count;
-    size_t size_bytes;              /* Of all texts. */
-    const char *const *directories; /* Of a file's imports, while it is parsed. Else NULL. */
-    void *parsed;                   /* The format's. */
-    struct json_object *document;   /* JSON: an array of the references and the schema. */
+    size_t size_bytes;                /* Of all texts. */
+    const char *const *directories;   /* Of a file's imports, while it is parsed. Else NULL. */
+    void *parsed;                     /* The format's. */
+    const struct json_node *document; /* JSON: an array of the references and the schema. */
     const struct protobuf_adapter *protobuf;
 };
 
@@ -49,8 +60,10 @@ struct serde_schema {
 struct serde_job {
     const struct serde_schema *schema;
     const char *message;
-    bool framed; /* The record has Confluent's header, which is not part of input or output. */
+    bool framed;   /* The record names its schema. That prefix is not part of input or output. */
+    bool readable; /* See struct serde_choice. */
     struct view input;
+    const struct json_node *tree; /* Encoding: the parsed input. */
     struct out *output;
     size_t output_max_bytes;
     char *name; /* SERDE_TEXT_BYTES, set by decode. */
@@ -61,14 +74,24 @@ struct serde_format {
     const char *name, *registry_name, *extension;
     bool (*parse)(struct serde *serde, struct serde_schema *schema, struct serde_error *error);
     bool (*decode)(const struct serde_job *job);
-    bool (*encode)(const struct serde_job *job); /* The input is valid JSON without white space. */
+    bool (*encode)(const struct serde_job *job);
+    void (*free)(struct serde_schema *schema); /* Frees `parsed`; may be NULL. */
 };
 
 extern const struct serde_format serde_avro, serde_protobuf, serde_json_schema;
 
 /* Sets the text and returns false. */
 bool serde_fail(struct serde_error *error, const char *format, ...) PRINTF(2, 3);
+/* Adds a warning to that in `error`. */
+void serde_warn(struct serde_error *error, const char *format, ...) PRINTF(2, 3);
 void serde_begin(struct out *json, struct serde_decoded *out);
+/* Empties a buffer, also one that has failed. */
+void serde_empty(struct out *out);
+size_t serde_output_limit(struct view input);
+/* Whether what a record names is a schema's id. */
+bool serde_id_matches(const struct serde_schema_id *named, const struct serde_schema_id *id);
+/* The full name of an Avro schema's type. */
+const char *serde_avro_name(const struct serde_schema *schema);
 
 /* By the registry's schemaType. NULL: unknown. */
 const struct serde_format *serde_format_named(const char *name);
@@ -92,19 +115,37 @@ MUST_USE bool registry_open(struct serde *serde,
                             const struct serde_options *options,
                             struct serde_error *error);
 void registry_close(struct registry *registry);
+/* Whether the id is that of one of the subject's last 100 versions. False also after an error. */
+bool registry_has_version(struct serde *serde,
+                          struct serde_schema *latest,
+                          const struct serde_schema_id *id);
+
+/* json_tree.c */
+
+enum json_tree_syntax {
+    JSON_TREE_VALUE,
+    JSON_TREE_SCHEMA, /* Also comments, single quotes and trailing commas. */
+};
+
+/* The root, in the arena. NULL: see `error`. */
+MUST_USE const struct json_node *json_tree_parse(struct view text,
+                                                 enum json_tree_syntax syntax,
+                                                 struct arena *arena,
+                                                 struct serde_error *error);
+/* A member that is a number or a string of one, clamped; else 0. */
+int32_t json_tree_int(const struct json_node *object, const char *name);
+/* A name that the object has twice, or NULL. The caller checks whether the arena has failed. */
+const char *json_tree_repeated_name(const struct json_node *object, struct arena *arena);
+
+static inline struct view json_tree_view(const struct json_node *scalar)
+{
+    return view_of(scalar->text, scalar->size);
+}
 
 /* json_text.c */
 
 /* Appends strict JSON without white space, and with characters escaped that act on a terminal. */
 MUST_USE bool json_text_compact(struct view text, struct out *out, struct serde_error *error);
-/* Allows comments, as Avro's Java parser does. JSON's null is a NULL `*out`, which the caller puts.
- */
-MUST_USE bool json_text_parse(struct view text,
-                              int depth_max,
-                              struct json_object **out,
-                              struct serde_error *error);
-/* A member that is a string, or NULL. */
-const char *json_text_member(struct json_object *object, const char *name);
 
 /* The position in a JSON value, for errors: "items[2].name". */
 struct json_path {
@@ -120,5 +161,18 @@ bool json_text_fail(struct serde_error *error,
                     ...) PRINTF(3, 4);
 
 /* protobuf.c */
-void protobuf_free(struct serde_schema *schema);
-MUST_USE bool protobuf_has_message(const struct serde_choice *choice, struct serde_error *error);
+
+/* Reads the message indexes, and returns the full name of their message. NULL: see `error`. */
+const char *protobuf_read_indexes(const struct serde_schema *schema,
+                                  struct reader *in,
+                                  struct serde_error *error);
+MUST_USE bool protobuf_write_indexes(const struct serde_choice *choice,
+                                     struct out *out,
+                                     struct serde_error *error);
+/* False: they are invalid. */
+MUST_USE bool protobuf_skip_indexes(struct reader *in);
+/* The full name of a message, or of the first for NULL. NULL: see `error`. */
+const char *protobuf_message_name(const struct serde_schema *schema,
+                                  const char *name,
+                                  struct serde_error *error);
+bool protobuf_has_several_messages(const struct serde_schema *schema);

@@ -5,15 +5,17 @@
  * schemas may be shared by threads that decode. */
 #pragma once
 
-#include "text/out.h"
+#include "text/json_writer.h"
 
 #define SERDE_TEXT_BYTES 512
+#define SERDE_ID_BYTES   37 /* A GUID as text, and NUL. */
 
 struct serde;
 struct serde_schema;
 
 struct serde_error {
     bool unavailable; /* The registry or a library failed, which says nothing about the record. */
+    bool missing;     /* The registry has no such schema. */
     char text[SERDE_TEXT_BYTES]; /* May quote untrusted bytes; never a secret. Empty: no error. */
 };
 
@@ -33,11 +35,35 @@ MUST_USE struct serde *serde_new(const struct serde_options *options, struct ser
 void serde_free(struct serde *serde);
 bool serde_has_registry(const struct serde *serde);
 
+/* A registry's number for a schema, which is unique only within a context, or its GUID. What is not
+ * known is zero. */
+struct serde_schema_id {
+    int32_t number;
+    struct uuid guid;
+};
+
+static inline bool serde_id_is_set(const struct serde_schema_id *id)
+{
+    return id->number != 0 || !uuid_is_zero(id->guid);
+}
+
+/* The number, or else the GUID. `out` has SERDE_ID_BYTES, and is returned. */
+const char *serde_id_text(const struct serde_schema_id *id, char *out);
+
 /* ---- schemas: the caller releases each result. NULL: see `error`. ---- */
 
+/* The registry finds the number's context by the subject. */
 MUST_USE struct serde_schema *serde_schema_by_id(struct serde *serde,
-                                                 int32_t id,
+                                                 const struct serde_schema_id *id,
+                                                 const char *subject,
                                                  struct serde_error *error);
+/* The latest version of the subject that the registry associates with a topic's keys or values, or
+ * else of TOPIC-key or TOPIC-value. `subject` has SERDE_TEXT_BYTES and is set in any case. */
+MUST_USE struct serde_schema *serde_schema_by_topic(struct serde *serde,
+                                                    const char *topic,
+                                                    bool is_key,
+                                                    char *subject,
+                                                    struct serde_error *error);
 /* Version -1 is the latest. */
 MUST_USE struct serde_schema *serde_schema_by_subject(struct serde *serde,
                                                       const char *subject,
@@ -52,11 +78,19 @@ MUST_USE struct serde_schema *serde_schema_from_file(struct serde *serde,
                                                      struct serde_error *error);
 void serde_schema_release(struct serde_schema *schema); /* Accepts NULL. */
 struct view serde_schema_text(const struct serde_schema *schema);
+/* "avro", "protobuf" or "json". */
+const char *serde_schema_format(const struct serde_schema *schema);
+
+/* Whether records begin with a schema id. */
+enum serde_prefix { SERDE_PREFIX_AUTO, SERDE_PREFIX_YES, SERDE_PREFIX_NO };
 
 /* A schema that the user chose. */
 struct serde_choice {
     struct serde_schema *schema; /* NULL: records name theirs. */
     const char *message; /* Protobuf. NULL: the one that the record names, or else the first. */
+    enum serde_prefix prefix; /* For decoding with `schema`. */
+    bool readable; /* Decode dates and decimals for people; Protobuf cannot be encoded from that. */
+    bool any_version; /* A copy may keep any version of the schema's subject. */
 };
 
 /* Checks that the schema has the message. */
@@ -64,33 +98,69 @@ MUST_USE bool serde_choice_check(const struct serde_choice *choice, struct serde
 
 /* ---- records ---- */
 
+/* A key or a value. */
+struct serde_record {
+    struct view topic;
+    bool is_key;
+    struct view bytes;
+    struct view header; /* The value of the last header that names its schema; may be empty. */
+};
+
+bool serde_is_schema_header(const struct serde_record *record, struct view name);
+
+/* As serde_schema_by_id(), with the subject that the record's topic implies. */
+MUST_USE struct serde_schema *serde_schema_of(struct serde *serde,
+                                              const struct serde_record *record,
+                                              const struct serde_schema_id *id,
+                                              struct serde_error *error);
+
 struct serde_decoded {
     const char *format;          /* "avro", "protobuf", "json" or "internal". NULL: not decoded. */
-    int32_t schema_id;           /* 0: the bytes name none. */
+    struct serde_schema_id id;   /* That the record names. */
     char name[SERDE_TEXT_BYTES]; /* Of the record or message type; may be empty. */
     /* If decoded, a warning. Otherwise the reason, or empty if there was nothing to decode. */
     struct serde_error problem;
 };
 
-/* The id in what looks like Confluent's header, or 0. A guess: a big-endian number can look alike.
- */
-int32_t serde_guess_schema_id(struct view bytes);
-
 /* Replaces the contents of `json` with one line that is safe for a terminal. `serde` may be NULL,
- * which finds only the schema id. */
+ * which only guesses the schema id: a big-endian number can look like one. */
 void serde_decode(struct serde *serde,
                   const struct serde_choice *choice,
-                  struct view bytes,
+                  const struct serde_record *record,
                   struct out *json,
                   struct serde_decoded *out);
 
-/* Replaces the contents of `bytes`, which begin with Confluent's header if the schema is from the
+/* Replaces the contents of `bytes`, which begin with the schema id if the schema is from the
  * registry. After success, `error` may hold a warning. One thread at a time for each schema. */
 MUST_USE bool serde_encode(const struct serde_choice *choice,
                            struct view json,
                            struct out *bytes,
                            struct serde_error *error);
 
-/* The result as members of a JSON object, each after a comma, without the decoded text itself. With
- * the prefix "key" the names are "keyFormat" and so on; with "" they are "format" and so on. */
-void serde_write_members(struct out *out, const char *prefix, const struct serde_decoded *decoded);
+/* A key or value as `dohle consume --json` describes it. */
+struct serde_original {
+    struct serde_record record; /* Its bytes may be null if there is JSON. */
+    struct view json;           /* Null: it was not decoded. It may have been edited since. */
+    const char *format, *name;  /* As in struct serde_decoded; may be NULL. */
+    bool has_id;
+    bool incomplete; /* It was decoded with a warning. */
+};
+
+enum serde_copied {
+    SERDE_COPY_FAILED,
+    SERDE_COPY_UNCHANGED,
+    SERDE_COPY_ENCODED, /* A header that named the original's schema no longer applies. */
+};
+
+/* As serde_encode(), but keeps the original's message type, and its bytes if they mean the JSON. */
+MUST_USE enum serde_copied serde_copy(struct serde *serde,
+                                      const struct serde_choice *choice,
+                                      const struct serde_original *original,
+                                      struct out *bytes,
+                                      struct serde_error *error);
+
+/* The result as members of the open object, without the decoded text itself. With the prefix "key"
+ * the names are "keyFormat" and so on; with "" they are "format" and so on. */
+void serde_write_members(struct json_writer *writer,
+                         const char *prefix,
+                         const struct serde_decoded *decoded);

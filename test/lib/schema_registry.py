@@ -4,9 +4,11 @@
         schema_id = registry.add("orders-value", text, "AVRO")     # clients use registry.url
         value = framed(schema_id, payload)
 """
+import hashlib
 import json
 import ssl
 import threading
+import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 from urllib.parse import unquote, urlsplit
@@ -14,6 +16,10 @@ from urllib.parse import unquote, urlsplit
 
 def framed(schema_id: int, payload: bytes) -> bytes:
     return b"\0" + schema_id.to_bytes(4, "big") + payload
+
+
+def guid_of(schema: dict[str, Any]) -> str:
+    return str(uuid.UUID(bytes=hashlib.sha256(schema["schema"].encode()).digest()[:16]))
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -73,12 +79,15 @@ class Registry(ThreadingHTTPServer):
         ids = self.subjects.get(subject, [])
         if not 1 <= number <= len(ids):
             return None
-        return {"subject": subject, "version": number, "id": ids[number - 1], **self.schemas[ids[number - 1] - 1]}
+        schema = self.schemas[ids[number - 1] - 1]
+        return {"subject": subject, "version": number, "id": ids[number - 1], "guid": guid_of(schema), **schema}
 
     def route(self, parts: list[str], body: dict[str, Any]) -> dict[str, Any] | None:
         match parts:
             case ["schemas", "ids", number] if 1 <= int(number) <= len(self.schemas):
                 return self.schemas[int(number) - 1]
+            case ["schemas", "guids", guid]:
+                return next((schema for schema in self.schemas if guid_of(schema) == guid), None)
             case ["subjects", subject, "versions", number]:
                 return self.version(subject, len(self.subjects.get(subject, [])) if number == "latest" else int(number))
             case ["subjects", subject, *_] if body:

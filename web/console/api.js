@@ -147,14 +147,14 @@ export async function offsets(partitions, timestamp, isolationLevel = 0) {
 /**
  * One result for each partition.
  * @param {number} broker @param {string} topic @param {{partition: number, fetchOffset: number}[]} wanted
- * @param {{limit: number, isolationLevel?: number, whole?: boolean}} options @returns {Promise<Message[]>}
+ * @param {{limit: number, isolationLevel?: number, whole?: boolean, aborted?: boolean}} options @returns {Promise<Message[]>}
  */
 export async function fetchRecords(broker, topic, wanted, { isolationLevel = 0, ...options }) {
   const partitions = wanted.map((p) => ({ ...p, partitionMaxBytes: 1 << 19 }));
   const request = { replicaId: -1, maxWaitMs: 200, minBytes: 1, maxBytes: 4 << 20, isolationLevel, topics: [{ topic, partitions }] };
   const response = check(await call("fetch", { broker, ...options, request: JSON.stringify(request) }));
   for (const { key, value } of response.partitions.flatMap((/** @type {Message} */ p) => p.records)) {
-    for (const field of [key, value]) if (field) field.schema = response.schemas?.[field.schemaId];
+    for (const field of [key, value]) if (field) field.schema = response.schemas?.[field.schemaKey ?? field.schemaId ?? field.schemaGuid];
   }
   return response.partitions;
 }

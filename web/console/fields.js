@@ -2,36 +2,36 @@
 import { bytesOf } from "./api.js";
 import { button, card, h, hex, notice, size } from "./ui.js";
 /**
- * `data` is base64, and may be truncated. `decoded` is JSON text; `error` says why there is none.
+ * `data` is base64, and may be truncated. `decoded` is JSON text, and `readable` the same with dates as text; `error` says why there is none.
  * @typedef {{size: number, data: string, decoded?: string, format?: string, schemaId?: number, schemaName?: string, schema?: string,
- *   error?: string, warning?: string} | null} Field
+ *   schemaGuid?: string, readable?: string, error?: string, warning?: string} | null} Field
  */
 /** @typedef {{key: Field, value: Field}} Pair */
-/** @typedef {Pair & {partition: number, offset: number, time: number, headerCount: number, headers: Pair[]}} Item */
+/** @typedef {Pair & {partition: number, offset: number, time: number, headerCount: number, headers: Pair[], transaction?: string}} Item */
 
 /** @type {Record<string, string>} */
-const FORMATS = { avro: "Avro", protobuf: "Protobuf", json: "JSON Schema", internal: "Internal" };
+export const FORMATS = { avro: "Avro", protobuf: "Protobuf", json: "JSON Schema", internal: "Internal" };
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** @param {Field} content */
 export const textOf = (content) => (content ? decoder.decode(bytesOf(content.data)) : "");
 /** What filters match. @param {Field} content */
-const readable = (content) => content?.decoded ?? textOf(content);
+const textsOf = (content) => [content?.decoded ?? textOf(content), ...(content?.readable ? [content.readable] : [])];
 /** Roughly the memory that a record takes. @param {Item} item */
 export const weightOf = (item) => [item, ...item.headers].flatMap((pair) => [pair.key, pair.value])
-  .reduce((bytes, content) => bytes + (content?.data.length ?? 0) + (content?.decoded?.length ?? 0), 0);
+  .reduce((bytes, content) => bytes + (content?.data.length ?? 0) + (content?.decoded?.length ?? 0) + (content?.readable?.length ?? 0), 0);
 /** It has a schema id, or is of an internal topic. @param {Field} content */
-export const isUndecoded = (content) => content?.decoded === undefined && (content?.error ?? content?.schemaId) !== undefined;
+export const isUndecoded = (content) => content?.decoded === undefined && (content?.error ?? content?.schemaId ?? content?.schemaGuid) !== undefined;
 /** @param {Field} content */
 export const isTruncated = (content) => content !== null && content.data.replace(/=+$/, "").length * 3 < content.size * 4;
 /** @param {Field} content */
-export const beginning = (content) => content?.decoded?.slice(0, 300) ?? textOf(content && { ...content, data: content.data.slice(0, 400) });
+export const beginning = (content) => (content?.readable ?? content?.decoded)?.slice(0, 300) ?? textOf(content && { ...content, data: content.data.slice(0, 400) });
 /** @param {string} text */
 const isBinary = (text) => /[^\P{Cc}\t\r\n]|\uFFFD./su.test(text);
 
 /** Such as "Avro shop.Order, schema 7". @param {NonNullable<Field>} content */
-const schemaOf = ({ format = "", schemaName, schemaId }) =>
-  [[FORMATS[format] ?? format, schemaName].filter(Boolean).join(" "), schemaId === undefined ? "" : `schema ${schemaId}`].filter(Boolean).join(", ");
+const schemaOf = ({ format = "", schemaName, schemaId, schemaGuid }) =>
+  [[FORMATS[format] ?? format, schemaName].filter(Boolean).join(" "), (schemaId ?? schemaGuid) && `schema ${schemaId ?? schemaGuid}`].filter(Boolean).join(", ");
 /** @param {NonNullable<Field>} content @param {string} text */
 const showsHex = (content, text) => isUndecoded(content) || (content.decoded === undefined && isBinary(text));
 
@@ -40,12 +40,12 @@ export function preview(content) {
   if (!content) return h("i", "muted", "null");
   const text = beginning(content);
   const code = h("code", "", showsHex(content, text) ? [...bytesOf(content.data.slice(0, 64))].map(hex).join(" ") : text);
-  const note = [schemaOf(content), content.error && `not decoded: ${content.error}`].filter(Boolean).join("; ");
+  const note = [schemaOf(content), content.error && `not decoded: ${content.error}`, content.warning].filter(Boolean).join("; ");
   return note ? h("span", "", code, h("small", { className: "muted note", title: note }, note)) : code;
 }
 
 /** @param {string} text */
-function isJson(text) {
+export function isJson(text) {
   try {
     JSON.parse(text);
     return true;
@@ -55,7 +55,7 @@ function isJson(text) {
 }
 
 /** Indents the tokens as they are, since parsing would round long numbers. @param {string} text @returns {string | null} */
-function indentJson(text) {
+export function indentJson(text) {
   if (!isJson(text)) return null;
   let depth = 0;
   const newline = () => `\n${"  ".repeat(Math.min(depth, 40))}`;
@@ -78,10 +78,11 @@ const hexDump = (bytes) => Array.from({ length: Math.ceil(bytes.length / 16) }, 
 export function viewer(title, content) {
   if (!content) return card(`${title}: null`);
   const [bytes, text, output] = [bytesOf(content.data), textOf(content), h("pre", { tabIndex: 0 })];
+  const { schema, error, warning, readable } = content;
   const json = indentJson(content.decoded ?? text);
   /** @type {Record<string, () => string>} */
-  const formats = { JSON: () => json ?? "This is not valid JSON.", Text: () => text, Hex: () => hexDump(bytes) };
-  const { schema, error, warning } = content;
+  const formats = { ...(readable && { Readable: () => indentJson(readable) ?? readable }),
+    JSON: () => json ?? "This is not valid JSON.", Text: () => text, Hex: () => hexDump(bytes) };
   if (schema !== undefined) formats.Schema = () => indentJson(schema) ?? schema;
   const buttons = Object.entries(formats).map(([name, format]) => button(name, () => {
     output.textContent = format();
@@ -114,7 +115,8 @@ function fieldFilter(text) {
   if (path.includes("")) throw new Error("Enter a JSON field as PATH or PATH=VALUE, such as customer.id=42 or items[0].");
   /** @param {unknown} value */
   const equal = (value) => (value === null || typeof value !== "object") && String(value) === wanted;
-  return (item) => valuesAt(readable(item.value), path).some((value) => wanted === undefined || [value].flat().some(equal));
+  return (item) => textsOf(item.value).flatMap((json) => valuesAt(json, path))
+    .some((value) => wanted === undefined || [value].flat().some(equal));
 }
 
 /** The filters of the URL; a record must pass all. @param {Record<string, string>} query @returns {((item: Item) => boolean)[]} */
@@ -122,8 +124,8 @@ export function filtersOf({ contains = "", key = "", header = "", field = "" }) 
   const needle = contains.toLowerCase();
   /** @type {((item: Item) => boolean)[]} */
   const filters = [];
-  if (key) filters.push((item) => readable(item.key) === key || item.key?.decoded === JSON.stringify(key));
+  if (key) filters.push((item) => textsOf(item.key).some((text) => text === key || (item.key?.decoded && text === JSON.stringify(key))));
   if (header) filters.push((item) => item.headers.some((pair) => textOf(pair.key) === header || (pair.value && `${textOf(pair.key)}=${textOf(pair.value)}` === header)));
-  if (needle) filters.push((item) => [item, ...item.headers].some((pair) => `${readable(pair.key)}\n${readable(pair.value)}`.toLowerCase().includes(needle)));
+  if (needle) filters.push((item) => [item, ...item.headers].some((pair) => [pair.key, pair.value].flatMap(textsOf).join("\n").toLowerCase().includes(needle)));
   return field ? [...filters, fieldFilter(field)] : filters;
 }

@@ -1,12 +1,13 @@
 // Producing, resending and downloading records.
 import { TIMEOUT_MS, bytesOf, call, check, fetchRecords, kafka, metadata } from "./api.js";
-import { isTruncated, textOf } from "./fields.js";
-import { area, choice, count, dialog, field, form, go, h, pairs, save, size, url } from "./ui.js";
+import { FORMATS, indentJson, isJson, isTruncated, textOf } from "./fields.js";
+import { area, choice, count, dialog, field, form, go, h, notice, pairs, save, size, url } from "./ui.js";
 /** @import {Message, Partition} from "./api.js" */
 /** @import {Field, Item} from "./fields.js" */
 
 const RESEND_BYTES = 1.4e6; // As base64, it must fit the 2 MiB of a call.
 const DOWNLOAD_BYTES = 256e6;
+const PLAIN = "Text, stored as it is";
 const strict = new TextDecoder("utf-8", { ignoreBOM: true, fatal: true });
 
 /** @param {string} topic */
@@ -16,10 +17,9 @@ const fieldsOf = (item) => [item, ...item.headers].flatMap((pair) => [pair.key, 
 /** @param {Item} item */
 const bytesIn = (item) => fieldsOf(item).reduce((bytes, content) => bytes + (content?.size ?? 0), 0);
 
-/** Without `index`, the partition follows from the key. @param {Partition[]} partitions @param {Message} record @param {number} [index] */
-async function produce(partitions, record, index) {
-  const batch = await call("batch", record);
-  index ??= (record.key === null ? Date.now() : batch.hash) % partitions.length;
+/** Without `index`, the partition follows from the key. @param {Partition[]} partitions @param {Message} batch @param {boolean} keyed @param {number} [index] */
+async function produce(partitions, batch, keyed, index) {
+  index ??= (keyed ? batch.hash : Date.now()) % partitions.length;
   const partition = partitions[index];
   if (!(partition?.leaderId >= 0)) throw new Error(`Partition ${index} does not exist or has no leader.`);
   const request = { transactionalId: null, acks: -1, timeoutMs: TIMEOUT_MS, topicData: [{ name: partition.topic, partitionData: [{ index, records: batch.records }] }] };
@@ -27,15 +27,46 @@ async function produce(partitions, record, index) {
   return url("topic", { id: partition.topic, from: "Offset", at: result.baseOffset, partition: String(index) });
 }
 
+/** The choice between a schema and plain text. @param {string} label @param {string} part @param {Message} [found] */
+function encodingFields(label, part, found) {
+  if (!found) return [];
+  const { subject, format, schema, error } = found;
+  return [choice(`${label} format`, `${part}Format`, [`JSON, encoded with ${subject}${error ? "" : ` (${FORMATS[format]})`}`, PLAIN]),
+    format === "protobuf" ? field(`${label} message`, `${part}Message`, { placeholder: "The schema's first" }) : "",
+    error ? notice(`${subject}: ${error}`, "warn") : h("details", "", h("summary", "", `${label} schema`), h("pre", { tabIndex: 0 }, indentJson(schema) ?? schema))];
+}
+
+/** The members of a `batch` call for the key or value. @param {string} part @param {string | null} text @param {Record<string, string>} values @param {Message} [found] */
+function encoding(part, text, values, found) {
+  if (!found || text === null || values[`${part}Format`] === PLAIN) return { [part]: text };
+  const isString = found.format === "avro" && /^\s*("string"|\{\s*"type"\s*:\s*"string")/.test(found.schema);
+  const json = isString && !(text.startsWith('"') && isJson(text)) ? JSON.stringify(text) : text;
+  return { [part]: json, [`${part}Schema`]: { message: values[`${part}Message`]?.trim() } };
+}
+
 /** @param {string} topic */
 export function produceDialog(topic) {
+  const encodings = h("div");
+  const lookup = call("topic-schemas", { topic }).then((schemas) => {
+    encodings.append(...encodingFields("Key", "key", schemas.key), ...encodingFields("Value", "value", schemas.value));
+    return schemas;
+  });
+  lookup.catch((error) => encodings.append(notice(error)));
+  let accepted = "";
   dialog("Produce a record", form([
-    field("Key", "key", { placeholder: "null" }), area("Value", "value"), field("Null value (tombstone)", "tombstone", { type: "checkbox" }),
+    field("Key", "key", { placeholder: "null" }), area("Value", "value"), field("Null value (tombstone)", "tombstone", { type: "checkbox" }), encodings,
     area("Headers, one NAME=VALUE per line", "headers"), field("Partition", "partition", { type: "number", min: "0", placeholder: "By key, as the Java producer" }),
   ], "Produce", async (values) => {
     if (values.tombstone && values.value) throw new Error("A tombstone has no value.");
-    const record = { key: values.key || null, value: values.tombstone ? null : values.value, headers: pairs(values.headers) };
-    go(await produce(await partitionsOf(topic), record, values.partition ? Number(values.partition) : undefined));
+    const schemas = await lookup;
+    const record = { topic, ...encoding("key", values.key || null, values, schemas.key),
+      ...encoding("value", values.tombstone ? null : values.value, values, schemas.value), headers: pairs(values.headers) };
+    const batch = await call("batch", record);
+    if (batch.warning && accepted !== JSON.stringify(record)) {
+      accepted = JSON.stringify(record);
+      throw new Error(`Nothing was produced yet: ${batch.warning}. Choose Produce again to accept that.`);
+    }
+    go(await produce(await partitionsOf(topic), batch, values.key !== "", values.partition ? Number(values.partition) : undefined));
   }));
 }
 
@@ -76,11 +107,12 @@ export async function download(topic, items) {
 }
 
 /** Sends one record at a time, to keep their order. After an error, submitting again continues. @param {string} source @param {Item[]} items */
-export function resendDialog(source, items) {
+export function resendDialog(source, items, warning = "") {
   const [queue, progress] = [inLogOrder(items), h("p", { className: "muted", role: "status" })];
   const what = items.length === 1 ? "1 record" : `${count(items.length)} records`;
   let [sent, first] = [0, ""];
-  dialog(`Resend ${what}`, h("p", "", "The copies have the same key, value and headers, and the current time. Consumers see them as new records."), form([
+  dialog(`Resend ${what}`, h("p", "", "The copies have the same key, value and headers, and the current time. Consumers see them as new records."),
+    warning && notice(warning, "warn"), form([
     field("To topic", "topic", { required: true, value: source }), choice("Partition", "partitioning", ["Same number", "By key, as the Java producer"]), progress,
   ], `Send ${what}`, async (values) => {
     const partitions = await partitionsOf(values.topic.trim());
@@ -90,10 +122,18 @@ export function resendDialog(source, items) {
     if (homeless) throw new Error(`The topic has no partition ${homeless.partition}. Choose By key.`);
     for (; sent < queue.length && progress.isConnected; sent++) {
       const { key, value, headers, partition } = await whole(source, queue[sent]);
-      const address = await produce(partitions, { key, value, headers }, same ? partition : undefined);
+      const address = await produce(partitions, await call("batch", { key, value, headers }), key !== null, same ? partition : undefined);
       first ||= address;
       progress.textContent = `${count(sent + 1)} of ${count(queue.length)} sent. Close to stop.`;
     }
     if (progress.isConnected) go(queue.length === 1 ? first : url("topic", { id: partitions[0].topic }));
   }));
+}
+
+/** A copy is outside any transaction, so it would make an aborted record visible. @param {string} source @param {Item[]} items */
+export function resendAllDialog(source, items) {
+  const committed = items.filter((item) => !item.transaction);
+  const warning = `Records of aborted or undecided transactions are left out: ${count(items.length - committed.length)}.`;
+  if (committed.length) resendDialog(source, committed, committed.length < items.length ? warning : "");
+  else dialog("Nothing to resend", notice(warning, "warn"));
 }

@@ -1,7 +1,7 @@
 // The record browser.
-import { EARLIEST, LATEST, byLeader, bytesOf, check, fetchRecords, metadata, offsets } from "./api.js";
+import { EARLIEST, LATEST, byLeader, bytesOf, check, fetchRecords, groupBy, metadata, offsets } from "./api.js";
 import { beginning, filtersOf, isUndecoded, preview, textOf, viewer, weightOf } from "./fields.js";
-import { download, resendDialog, whole } from "./produce.js";
+import { download, resendAllDialog, resendDialog, whole } from "./produce.js";
 import { Table, button, card, choice, count, dialog, field, form, go, h, notice, parseInteger, parseTime, poll, save, taskButton, time, url } from "./ui.js";
 /** @import {Message, Partition} from "./api.js" */
 /** @import {Item} from "./fields.js" */
@@ -10,14 +10,16 @@ import { Table, button, card, choice, count, dialog, field, form, go, h, notice,
 const KEPT_RECORDS = 5000;
 const KEPT_BYTES = 64e6;
 const SCAN_MS = 3000;
+const FIRST_PAGE = 50;
 
 /** @param {string} topic @param {Item} item */
 function inspect(topic, item) {
   const status = h("div");
+  const warning = item.transaction ? `The transaction of this record is ${item.transaction}.` : "";
   const saveValue = async () => save(`${topic}-${item.partition}-${item.offset}.bin`, [bytesOf((await whole(topic, item)).value?.data ?? "")]);
   dialog(`Partition ${item.partition}, offset ${item.offset}`, h("p", "toolbar", h("span", "muted", time(item.time)),
     taskButton("Download record", status, () => download(topic, [item])), item.value ? taskButton("Download value", status, saveValue) : "",
-    button("Resend", () => resendDialog(topic, [item]))), status,
+    button("Resend", () => resendDialog(topic, [item], warning && `${warning} All consumers will see the copy.`))), warning && notice(warning, "warn"), status,
   viewer("Key", item.key), viewer("Value", item.value), ...item.headers.map((header) => viewer(`Header ${textOf(header.key)}`, header.value)));
 }
 
@@ -33,6 +35,16 @@ class Reader {
   start = () => NaN;
   /** @type {(partition: Partition) => number} */
   end = () => NaN;
+  /** The end offset when the page was opened. @type {(partition: Partition) => number} */
+  seekEnd = () => NaN;
+  /** The last stable offset. @type {(partition: Partition) => number} */
+  stable = () => NaN;
+  /** The least timestamp that was read of each partition. @type {number[]} */
+  oldest = [];
+  /** Partitions with records behind an open transaction. */
+  blocked = 0;
+  /** Offsets at which reading stops, if not at the end. @type {number[] | null} */
+  bounded = null;
   scanned = 0;
   matched = 0;
   /** Records that failed a filter, but might pass it once decoded. */
@@ -44,17 +56,26 @@ class Reader {
     this.query = query;
     this.partitions = partitions;
     this.filters = filtersOf(query);
-    this.isolationLevel = Number(query.isolation === "read_committed");
+    this.committed = query.isolation !== "read_uncommitted";
+    this.newest = (query.from ?? "Newest") === "Newest";
     this.limit = Math.ceil((this.filters.length ? 5000 : 200) / partitions.length);
+  }
+
+  async loadEnds() {
+    const end = await offsets(this.partitions, LATEST);
+    this.stable = await offsets(this.partitions, LATEST, 1); // Later, so that it is lower only while a transaction is open.
+    this.end = this.committed ? this.stable : end;
+    this.blocked = this.partitions.filter((p) => this.end(p) < end(p)).length;
   }
 
   /** @param {string} from @param {string} at */
   async seek(from, at) {
     const target = from === "Time" ? parseTime(at) : parseInteger(from === "Offset" ? at : "0", "an offset of 0 or more");
-    const [earliest, end] = await Promise.all([offsets(this.partitions, EARLIEST), offsets(this.partitions, LATEST, this.isolationLevel)]);
+    const [earliest] = await Promise.all([offsets(this.partitions, EARLIEST), this.loadEnds()]);
+    const { end } = this;
     const start = from === "Time" ? await offsets(this.partitions, target) : earliest;
     this.start = earliest;
-    this.end = end;
+    this.seekEnd = end;
     for (const p of this.partitions) {
       const wanted = { Newest: end(p) - this.limit, Offset: Math.min(target, end(p)) }[from] ?? 0;
       this.positions[p.partitionIndex] = start(p) < 0 ? end(p) : Math.max(start(p), wanted);
@@ -66,33 +87,72 @@ class Reader {
     return this.partitions.filter((p) => this.firsts[p.partitionIndex] > this.start(p));
   }
 
-  /** Reads backwards until there are `wanted` more matches, the start is reached or time is up. @param {number} wanted */
-  async readOlder(wanted) {
-    const [goal, deadline] = [this.matched + wanted, Date.now() + SCAN_MS];
-    while (this.withOlder.length && this.matched < goal && Date.now() < deadline) {
-      const step = new Reader(this.topic, this.withOlder, this.query);
+  /** The records of a partition that were not read yet are taken to be no newer than this. @param {Partition} p */
+  frontier(p) {
+    return this.oldest[p.partitionIndex] ?? Infinity;
+  }
+
+  /** From this time on, the records of all partitions have been read. */
+  get horizon() {
+    return this.withOlder.reduce((time, p) => Math.max(time, this.frontier(p)), -Infinity);
+  }
+
+  /** From Newest, the records that may have unread ones between them are held back. */
+  get shown() {
+    const { horizon } = this;
+    if (!this.newest || this.filters.length || horizon === Infinity) return this.items;
+    return this.items.filter((item) => item.time >= horizon || item.offset >= this.seekEnd(/** @type {Partition} */ ({ topic: this.topic, partitionIndex: item.partition })));
+  }
+
+  /** The partitions that may have unread records among the `goal` newest. @param {number} goal */
+  lagging(goal) {
+    const cutoff = this.items.map((item) => item.time).sort((a, b) => b - a)[goal - 1] ?? -Infinity;
+    return this.withOlder.filter((p) => this.frontier(p) > cutoff);
+  }
+
+  /** Reads backwards until `goal` records can be shown, the start is reached or time is up. @param {number} goal */
+  async readOlder(goal) {
+    const [deadline, enough] = [Date.now() + SCAN_MS, this.matched + goal - this.items.length];
+    const next = () => (this.newest && !this.filters.length && goal < KEPT_RECORDS ? this.lagging(goal) : this.matched < enough ? this.withOlder : []);
+    for (let partitions = next(), factor = 1; partitions.length && Date.now() < deadline; partitions = next()) {
+      const step = new Reader(this.topic, partitions, this.query);
+      Object.assign(step, { oldest: [...this.oldest], stable: this.stable, bounded: this.firsts,
+        limit: Math.min(step.limit * factor, Math.ceil(KEPT_RECORDS / partitions.length)) });
       step.end = (p) => this.firsts[p.partitionIndex];
       for (const p of step.partitions) step.positions[p.partitionIndex] = Math.max(this.start(p), step.end(p) - step.limit);
       const firsts = [...step.positions];
       await step.read(Infinity);
       if (step.pending.length) throw new Error("The older records did not arrive in time. Try again.");
-      const found = step.items.filter((item) => item.offset < this.firsts[item.partition]);
+      const found = step.items;
       for (const p of step.partitions) {
         this.scanned += step.end(p) - firsts[p.partitionIndex];
         this.firsts[p.partitionIndex] = firsts[p.partitionIndex];
       }
+      this.oldest = step.oldest;
+      if (!found.length) factor *= 4; // Aborted or compacted records leave long gaps.
       this.matched += found.length;
       this.undecoded += step.undecoded;
-      let bytes = 0;
-      this.items = [...found, ...this.items].slice(0, KEPT_RECORDS).filter((item) => (bytes += weightOf(item)) < KEPT_BYTES);
+      this.items = [...found, ...this.items];
+      if (this.trim(goal > FIRST_PAGE ? "oldest" : "newest")) break;
     }
+  }
+
+  /** Bounds the memory. True: records were dropped. @param {"oldest" | "newest"} kept */
+  trim(kept) {
+    const ordered = this.newest ? this.items.toSorted((a, b) => a.time - b.time) : [...this.items];
+    const before = ordered.length;
+    let bytes = 0;
+    if (kept === "newest") ordered.reverse();
+    this.items = ordered.slice(0, KEPT_RECORDS).filter((item) => (bytes += weightOf(item)) < KEPT_BYTES);
+    if (kept === "newest") this.items.reverse();
+    return this.items.length < before;
   }
 
   /** Follows new records and leader changes. */
   async extend() {
     const { partitions } = check((await metadata([this.topic])).topics[0]);
     this.partitions = this.partitions.map((p) => partitions[p.partitionIndex] ?? p);
-    this.end = await offsets(this.partitions, LATEST, this.isolationLevel);
+    await this.loadEnds();
     for (const p of this.partitions) if (Number.isNaN(this.positions[p.partitionIndex])) this.positions[p.partitionIndex] = this.end(p);
   }
 
@@ -104,7 +164,9 @@ class Reader {
   accept(result) {
     for (const record of check(result).records) {
       if (record.offset < this.positions[result.partition]) continue; // The tail and "Read more" may overlap.
+      if (this.bounded && record.offset >= this.bounded[result.partition]) break;
       this.scanned++;
+      this.oldest[result.partition] = Math.min(this.oldest[result.partition] ?? Infinity, record.time);
       if (!this.filters.every((passes) => passes(record))) {
         if (isUndecoded(record.key) || isUndecoded(record.value)) this.undecoded++;
         continue;
@@ -120,13 +182,14 @@ class Reader {
   async read(wanted) {
     const [goal, deadline] = [this.matched + wanted, Date.now() + SCAN_MS];
     while (this.pending.length && this.matched < goal && Date.now() < deadline) {
-      await Promise.all(byLeader(this.pending).map(async ([broker, led]) => {
+      // Only read_committed tells which records were aborted, and it stops at the last stable offset.
+      const levels = groupBy(this.pending, (p) => Number(this.committed || this.positions[p.partitionIndex] < this.stable(p)));
+      await Promise.all(levels.flatMap(([isolationLevel, pending]) => byLeader(pending).map(async ([broker, led]) => {
         const partitions = led.map((p) => ({ partition: p.partitionIndex, fetchOffset: this.positions[p.partitionIndex] }));
         const limit = Math.max(this.limit, Math.ceil(Math.min(wanted, KEPT_RECORDS) / this.partitions.length));
-        for (const result of await fetchRecords(broker, this.topic, partitions, { limit, isolationLevel: this.isolationLevel })) this.accept(result);
-      }));
-      let bytes = 0;
-      this.items = this.items.slice(-KEPT_RECORDS).reverse().filter((item) => (bytes += weightOf(item)) < KEPT_BYTES).reverse();
+        for (const result of await fetchRecords(broker, this.topic, partitions, { limit, isolationLevel, aborted: !this.committed })) this.accept(result);
+      })));
+      this.trim("newest");
     }
   }
 }
@@ -139,7 +202,7 @@ function searchForm(id, query) {
   return h("div", "card inline", form([
     choice("From", "from", ["Newest", "Oldest", "Offset", "Time"], from), field("Offset or time", "at", { value: at }),
     field("Partition", "partition", { value: query.partition ?? "", type: "number", min: "0", placeholder: "All" }),
-    choice("Isolation", "isolation", ["read_uncommitted", "read_committed"], query.isolation), h("hr"),
+    choice("Isolation", "isolation", ["read_committed", "read_uncommitted"], query.isolation), h("hr"),
     filter("Contains", "contains", "Any text"), filter("Key", "key", "The whole key"), filter("Header", "header", "name=value"),
     filter("JSON field", "field", "customer.id=42"),
   ], "Show", (values) => {
@@ -159,7 +222,8 @@ export async function records(page, id, partitions) {
   const filtered = reader.filters.length > 0;
   /** @type {Table<Item>} */
   const list = new Table([
-    ["Time", (r) => r.time, (r) => time(r.time)], ["Partition", (r) => r.partition], ["Offset", (r) => r.offset, (r) => String(r.offset)],
+    ["Time", (r) => r.time, (r) => time(r.time)], ["Partition", (r) => r.partition],
+    ["Offset", (r) => r.offset, (r) => (r.transaction ? h("span", "", String(r.offset), h("small", "muted note", r.transaction)) : String(r.offset))],
     ["Key", (r) => beginning(r.key), (r) => preview(r.key)], ["Value", (r) => beginning(r.value), (r) => preview(r.value)],
     ["", () => 0, (r) => button("Open", () => inspect(id, r))],
   ], filtered ? "None of the records read matches. Choose Oldest to search from the start." : "No records here. Produce one, or start the live tail.", from === "Newest" ? -1 : 1);
@@ -167,10 +231,10 @@ export async function records(page, id, partitions) {
   const more = button("Read more", () => load(reader.read(100)));
   const older = button("Read older", () => {
     older.disabled = true;
-    return load(reader.readOlder(100)).finally(() => { older.disabled = false; });
+    return load(reader.readOlder(reader.shown.length + 100)).finally(() => { older.disabled = false; });
   });
-  const exports = h("span", "toolbar end", taskButton("Download", failure, () => download(id, reader.items)),
-    button("Resend all", () => resendDialog(id, reader.items)));
+  const exports = h("span", "toolbar end", taskButton("Download", failure, () => download(id, reader.shown)),
+    button("Resend all", () => resendAllDialog(id, reader.shown)));
   const tail = button("Live tail", () => {
     tail.ariaPressed = String(tail.ariaPressed !== "true");
     list.order = { column: 0, direction: -1 };
@@ -183,15 +247,20 @@ export async function records(page, id, partitions) {
     const unavailable = reader.partitions.filter((p) => Number.isNaN(reader.end(p) + reader.positions[p.partitionIndex])).length;
     if (unavailable) failure.append(notice(`Partitions that are not available: ${unavailable}.`, "warn"));
     if (reader.undecoded) failure.append(notice(`Records that were filtered out without being decoded: ${count(reader.undecoded)}.`, "warn"));
-    list.show(reader.items);
-    list.element.hidden = failed && !reader.items.length;
-    exports.hidden = !reader.items.length;
+    if (reader.blocked) failure.append(notice(`Partitions that stop at an open transaction: ${reader.blocked}. read_uncommitted reads past it.`, "warn"));
+    if (reader.newest && !filtered && !failed && (reader.horizon === Infinity || (reader.pending.length && tail.ariaPressed !== "true"))) {
+      failure.append(notice("Not all partitions were read in time, so newer records may be missing.", "warn"));
+    }
+    const { shown } = reader;
+    list.show(shown);
+    list.element.hidden = failed && !shown.length;
+    exports.hidden = !shown.length;
     more.hidden = !reader.pending.length;
     older.hidden = !reader.withOlder.length;
-    progress.textContent = `${count(reader.items.length)} shown of ${count(reader.scanned)} read`;
+    progress.textContent = `${count(shown.length)} shown of ${count(reader.scanned)} read`;
   }
-  // Most partitions may be empty, so the newest records of each need not fill a page.
-  await load(from === "Newest" ? reader.read(KEPT_RECORDS).then(() => reader.readOlder(filtered ? 0 : 50 - reader.matched)) : reader.read(100));
+  // One partition may have all the newest records, and the last offsets of each may have none.
+  await load(reader.newest ? reader.read(Infinity).then(() => reader.readOlder(filtered ? 0 : FIRST_PAGE)) : reader.read(100));
   await poll(page.root.appendChild(card("", h("div", "toolbar", tail, more, older, progress, exports), failure, list.element)), 1000, async () => {
     if (tail.ariaPressed !== "true") return;
     await reader.extend();

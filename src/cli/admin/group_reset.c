@@ -8,6 +8,9 @@
 #include "text/json_writer.h"
 #include "text/table.h"
 
+#include <strings.h>
+
+#define PLAN_COLUMNS    3
 #define PLAN_FILE_BYTES ((size_t)16 * 1024 * 1024)
 
 /* ---- options --------------------------------------------------------------------------------- */
@@ -82,19 +85,74 @@ static enum cli_exit read_reset(struct cli *cli, struct group_reset *out)
     return code;
 }
 
-/* The text before `separator`, without spaces and quotes; `*rest` moves past it. */
-static struct view take_field(struct view *rest, char separator)
+/* The text before the first of `separators`, without spaces and quotes; `*rest` moves past it. */
+static struct view take_field(struct view *rest, const char *separators)
 {
-    const uint8_t *end = memchr(rest->data, separator, rest->size);
-    struct view field =
-        view_of(rest->data, end == NULL ? rest->size : (uint32_t)(end - rest->data));
-    uint32_t used = field.size + (end != NULL);
+    struct view field = view_of(rest->data, 0);
+    while (field.size < rest->size &&
+           memchr(separators, rest->data[field.size], strlen(separators)) == NULL)
+        field.size++;
+    uint32_t used = MIN(field.size + 1, rest->size);
     *rest = view_of(rest->data + used, rest->size - used);
-    while (field.size > 0 && memchr(" \t\"", field.data[0], 3) != NULL)
+    while (field.size > 0 && memchr(" \t\r\"'", field.data[0], 5) != NULL)
         field = view_of(field.data + 1, field.size - 1);
-    while (field.size > 0 && memchr(" \t\"\r", field.data[field.size - 1], 4) != NULL)
+    while (field.size > 0 && memchr(" \t\r\"'", field.data[field.size - 1], 5) != NULL)
         field.size--;
     return field;
+}
+
+/* What follows the topic, whose name has none of them. Otherwise a comma may be part of a number.
+ */
+static const char *separator_of(struct view line)
+{
+    static const char *const separators[] = {",", ";", "|"};
+    uint32_t at = 0;
+    while (at < line.size && memchr(",;| \t", line.data[at], 5) == NULL)
+        at++;
+    while (at < line.size && (line.data[at] == ' ' || line.data[at] == '\t'))
+        at++;
+    for (size_t i = 0; at < line.size && i < ARRAY_SIZE(separators); i++)
+        if (line.data[at] == (uint8_t)*separators[i]) return separators[i];
+    return " \t";
+}
+
+/* Returns the number of fields up to the last that is not empty. */
+static uint32_t split_line(struct view line, struct view fields[PLAN_COLUMNS])
+{
+    const char *separator = separator_of(line);
+    bool delimited = *separator != ' ';
+    uint32_t count = 0;
+    for (uint32_t index = 0; line.size > 0;) {
+        struct view field = take_field(&line, separator);
+        if (field.size == 0 && !delimited) continue;
+        if (index < PLAN_COLUMNS) fields[index] = field;
+        index++;
+        if (field.size > 0) count = index;
+    }
+    return count;
+}
+
+/* Spreadsheets and pandas write 5 as 5.0. But 1.000 may be a thousand, and 1.23457E+11 is rounded.
+ */
+static bool parse_number(struct view text, int64_t *out)
+{
+    static const char *const fractions[] = {".0", ".00"};
+    for (size_t i = 0; i < ARRAY_SIZE(fractions); i++) {
+        uint32_t size = (uint32_t)strlen(fractions[i]);
+        if (text.size > size && memcmp(text.data + text.size - size, fractions[i], size) == 0)
+            return config_parse_int64(view_of(text.data, text.size - size), out) && *out >= 0;
+    }
+    return config_parse_int64(text, out) && *out >= 0;
+}
+
+static bool is_heading(const struct view fields[PLAN_COLUMNS])
+{
+    static const char *const names[PLAN_COLUMNS] = {"topic", "partition", "offset"};
+    for (size_t i = 0; i < PLAN_COLUMNS; i++)
+        if (fields[i].size != strlen(names[i]) ||
+            strncasecmp((const char *)fields[i].data, names[i], fields[i].size) != 0)
+            return false;
+    return true;
 }
 
 /* Lines of TOPIC,PARTITION,OFFSET, as --export and kafka-consumer-groups.sh write them. */
@@ -103,16 +161,22 @@ static enum cli_exit parse_plan(struct talk *talk,
                                 struct view text,
                                 struct offset_rows *rows)
 {
+    const char *line_end =
+        text.size > 0 && memchr(text.data, '\n', text.size) != NULL ? "\n" : "\r";
     for (uint32_t number = 1; text.size > 0; number++) {
-        struct view line = take_field(&text, '\n');
+        struct view line = take_field(&text, line_end), fields[PLAN_COLUMNS] = {0};
         int64_t partition, offset;
-        if (line.size == 0) continue;
-        struct view topic = take_field(&line, ',');
-        if (!config_parse_int64(take_field(&line, ','), &partition) ||
-            !config_parse_int64(take_field(&line, '\n'), &offset) || partition < 0 ||
-            partition > INT32_MAX || offset < 0)
-            return (enum cli_exit)cli_fail(talk->cli, CLI_USAGE,
-                                           "%s:%u: expected TOPIC,PARTITION,OFFSET", path, number);
+        uint32_t field_count = split_line(line, fields);
+        struct view topic = fields[0];
+        if (field_count == 0 || line.data[0] == '#' || is_heading(fields) ||
+            (number == 1 && view_is(topic, "sep=")))
+            continue;
+        if (field_count != PLAN_COLUMNS || !parse_number(fields[1], &partition) ||
+            !parse_number(fields[2], &offset) || partition > INT32_MAX)
+            return (enum cli_exit)cli_fail(
+                talk->cli, CLI_USAGE,
+                "%s:%u: expected TOPIC,PARTITION,OFFSET with plain digits, not \"%.*s\"", path,
+                number, (int)MIN(line.size, 100u), (const char *)line.data);
         if (talk_find_partition(talk, topic, (int32_t)partition) == NULL)
             return (enum cli_exit)cli_fail(
                 talk->cli, CLI_FAILED, "%s:%u: partition %.*s-%lld does not exist", path, number,

@@ -56,8 +56,11 @@ static bool print_coordinator(struct dump *dump, const char *topic, const struct
         return true;
     }
     int16_t version = (int16_t)load_be16(record->value.data);
-    print_message(dump, "payload", serde_internal_value_message(message), version,
-                  behind(record->value, 2));
+    message = serde_internal_value_message(message);
+    if (message != NULL && wire_form(message, version) != NULL)
+        print_message(dump, "payload", message, version, behind(record->value, 2));
+    else
+        dump_bytes(dump, "payload", record->value);
     return true;
 }
 

@@ -205,7 +205,16 @@ static enum cli_exit open_consumer(struct consume *consume,
 
 static enum cli_exit open_schemas(struct consume *consume)
 {
-    enum cli_exit code = schemas_open(&consume->client.talk, NULL, &consume->printer.schemas);
+    struct cli *cli = consume->client.cli;
+    struct schemas *schemas = &consume->printer.schemas;
+    const char *prefix = cli_value(cli, "schema-id-prefix");
+    if (prefix != NULL && !cli_has(cli, "key-schema") && !cli_has(cli, "value-schema"))
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE,
+                                       "--schema-id-prefix needs --key-schema or --value-schema");
+    enum cli_exit code = schemas_open(&consume->client.talk, NULL, schemas);
+    if (prefix != NULL && *prefix != 'a')
+        schemas->key.choice.prefix = schemas->value.choice.prefix =
+            *prefix == 'y' ? SERDE_PREFIX_YES : SERDE_PREFIX_NO;
     if (consume->printer.schemas.serde != NULL && consume->printer.format == CONSUME_HEX)
         cli_warn(consume->client.cli, "--format hex prints the bytes without decoding them");
     return code;
@@ -317,7 +326,13 @@ static const struct cli_option options[] = {
         0,
         "Decode internal topics, and others with the registry that schema.registry.url of -F or -X names."),
     SCHEMAS_OPTIONS(
-        "Decode values with this .avsc, .proto or .json file, or this id or SUBJECT[:VERSION] of the registry, instead of the schema that each names."),
+        "Decode values with this .avsc, .proto or .json file, or this id or SUBJECT[:VERSION] of the registry. An Avro record that names another schema of the registry is read with that one."),
+    CLI_CHOICE(
+        "schema-id-prefix",
+        0,
+        "WHETHER",
+        "auto|yes|no",
+        "With --key-schema or --value-schema: whether records begin with a schema id (default: auto)."),
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };

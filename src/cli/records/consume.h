@@ -50,7 +50,7 @@ struct consume_printer {
     struct schemas schemas;
     struct consume_field key, value;
     uint64_t undecoded_count;
-    int32_t schema_id; /* The first that was printed as bytes, or 0. */
+    struct serde_schema_id schema_id; /* The first that was printed as bytes. */
     bool schemas_unavailable;
 };
 
@@ -59,6 +59,16 @@ struct consume_printer {
 MUST_USE bool consume_decode(struct consume_printer *printer, const rd_kafka_message_t *message);
 /* Prints a summary. False: a registry or a library was unavailable. */
 MUST_USE bool consume_decode_report(struct consume_printer *printer);
+
+/* Sends a Fetch from `offset`. After success, the response has exactly this partition, with at
+ * least one batch, and is valid until the next request (consume_fetch.c). */
+struct leaders;
+struct fetch_response_partition_data;
+MUST_USE rd_kafka_resp_err_t consume_fetch(struct leaders *leaders,
+                                           int32_t partition,
+                                           int64_t offset,
+                                           bool committed,
+                                           struct fetch_response_partition_data **out);
 
 /* Sets `headers`, which are valid until the next call or the message's end. Errors are printed. */
 MUST_USE bool consume_headers_load(struct consume_printer *printer,
@@ -112,6 +122,10 @@ MUST_USE enum cli_exit consume_partitions(struct consume *consume,
                                           const struct consume_from *from,
                                           const struct consume_from *until);
 MUST_USE enum cli_exit consume_grouped(struct consume *consume);
+
+/* Moves each row's `target` back from the Nth offset before the end to the Nth record that will be
+ * printed (consume_tail.c). It warns if that is not possible. */
+void consume_tail(struct consume *consume, int64_t count);
 
 /* Whether isolation.level hides open transactions. */
 bool consume_reads_committed(const struct consume *consume);

@@ -12,6 +12,10 @@ static bool decode_field(struct consume_printer *printer,
     struct schemas_field *own = is_key ? &schemas->key : &schemas->value;
     struct view topic = view_of_string(printer->topic);
     const struct serde_error *problem = &field->decoded.problem;
+    struct serde_record record = {topic, is_key, field->bytes, VIEW_EMPTY};
+    for (size_t i = 0; i < printer->header_count; i++)
+        if (serde_is_schema_header(&record, printer->headers[i].key))
+            record.header = printer->headers[i].value;
     /* Scripts read these formats, so they print bytes unless an option asks for decoding. */
     bool plain = printer->format == CONSUME_VALUE || printer->format == CONSUME_TEMPLATE;
     if (own->choice.schema == NULL && serde_is_internal_topic(topic) &&
@@ -19,7 +23,7 @@ static bool decode_field(struct consume_printer *printer,
         serde_decode_internal(topic, printer->key.bytes, is_key ? NULL : &field->bytes,
                               &own->buffer, &field->decoded);
     else
-        serde_decode(schemas->serde, &own->choice, field->bytes, &own->buffer, &field->decoded);
+        serde_decode(schemas->serde, &own->choice, &record, &own->buffer, &field->decoded);
     field->json = field->decoded.format != NULL ? out_so_far(&own->buffer) : VIEW_NULL;
     if (problem->text[0] == '\0') return true;
 
@@ -54,17 +58,19 @@ bool consume_decode(struct consume_printer *printer, const rd_kafka_message_t *m
     if (!prints(printer, "%v")) return true;
     if (!decode_field(printer, message, &printer->value)) return false;
     if (printer->schemas.serde == NULL && printer->format == CONSUME_VALUE &&
-        printer->schema_id == 0)
-        printer->schema_id = printer->value.decoded.schema_id;
+        !serde_id_is_set(&printer->schema_id))
+        printer->schema_id = printer->value.decoded.id;
     return true;
 }
 
 bool consume_decode_report(struct consume_printer *printer)
 {
     struct cli *cli = printer->client->cli;
-    if (printer->schema_id != 0)
-        cli_hint(cli, "a value seems to have schema id %d; --schema-registry URL decodes it",
-                 printer->schema_id);
+    char id[SERDE_ID_BYTES];
+    schemas_report(&printer->schemas, cli);
+    if (serde_id_is_set(&printer->schema_id))
+        cli_hint(cli, "a value seems to have schema id %s; --schema-registry URL decodes it",
+                 serde_id_text(&printer->schema_id, id));
     if (printer->undecoded_count > 1)
         cli_warn(cli, "%llu keys and values were not decoded",
                  (unsigned long long)printer->undecoded_count);

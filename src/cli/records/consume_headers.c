@@ -7,14 +7,10 @@
 
 #include "cli/client/leaders.h"
 #include "cli/records/consume.h"
-#include "gen/errors.h"
-#include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
 #include "record/batch.h"
 
-#define FETCH_VERSION 12 /* The last with topic names. */
-#define FETCH_BYTES   (256 * 1024)
-#define COMPARED_MAX  256 /* Checking names takes quadratic time. */
+#define COMPARED_MAX 256 /* Checking names takes quadratic time. */
 
 /* A position in the last Fetch response. */
 struct consume_refetch {
@@ -49,45 +45,18 @@ static bool advance(struct consume_refetch *refetch, int64_t offset, struct reco
     }
 }
 
-static int16_t fetch_error(const void *body)
-{
-    const struct fetch_response *response = body;
-    if (response->error_code != KAFKA_NONE) return response->error_code;
-    /* A throttled response is empty, and a new leader's high watermark can be behind. */
-    if (response->responses.count != 1 || response->responses.items->partitions.count != 1)
-        return KAFKA_THROTTLING_QUOTA_EXCEEDED;
-    const struct fetch_response_partition_data *data = response->responses.items->partitions.items;
-    if (data->error_code == KAFKA_NONE && data->records.size == 0)
-        return KAFKA_OFFSET_NOT_AVAILABLE;
-    return data->error_code;
-}
-
 static rd_kafka_resp_err_t fetch_from(struct consume_printer *printer,
                                       const rd_kafka_message_t *message)
 {
     struct consume_refetch *refetch = printer->refetch;
-    struct fetch_request_fetch_partition partition;
-    struct fetch_request_fetch_topic topic = {
-        .topic = view_of_string(printer->topic), .partitions = {.items = &partition, .count = 1}
-    };
-    struct fetch_request body;
-    struct fetch_response response;
-    wire_defaults(&wire_fetch_request, &body);
-    wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, &partition);
-    partition.partition = message->partition;
-    partition.fetch_offset = message->offset;
-    partition.partition_max_bytes = FETCH_BYTES;
-    body.topics.items = &topic;
-    body.topics.count = 1;
+    struct fetch_response_partition_data *data;
     end_batch(refetch);
     refetch->partition = -1;
-    struct dial_question question = {wire_api(wire_fetch_request.api_key), &body, FETCH_VERSION};
     rd_kafka_resp_err_t error =
-        leaders_send(&refetch->leaders, &(struct leaders_request){message->partition, question,
-                                                                  &response, fetch_error});
+        consume_fetch(&refetch->leaders, message->partition, message->offset, false, &data);
     if (error != RD_KAFKA_RESP_ERR_NO_ERROR) return error;
     refetch->partition = message->partition;
-    refetch->scan = batch_scan_of(response.responses.items->partitions.items->records);
+    refetch->scan = batch_scan_of(data->records);
     return error;
 }
 

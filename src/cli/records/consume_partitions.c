@@ -27,6 +27,13 @@ static void warn_about_offset(struct consume *consume, const struct consume_from
             (long long)from->number, (long long)end);
 }
 
+static bool find_targets(struct consume *consume, const struct consume_from *where)
+{
+    if (!consume_where(&consume->client.talk, &consume->rows, where)) return false;
+    if (where->where == CONSUME_LAST) consume_tail(consume, where->number);
+    return true;
+}
+
 /* Sets each row's `target` and each partition's `stop`. The stable offset is listed last, so that
  * it is below the end offset only while a transaction is open. */
 static bool plan(struct consume *consume,
@@ -37,11 +44,11 @@ static bool plan(struct consume *consume,
     struct offset_rows *rows = &consume->rows;
     if (!offsets_list(talk, rows, OFFSETS_START) || !offsets_list(talk, rows, OFFSETS_END) ||
         (consume_reads_committed(consume) && !offsets_list(talk, rows, OFFSETS_STABLE)) ||
-        (until != NULL && !consume_where(talk, rows, until)))
+        (until != NULL && !find_targets(consume, until)))
         return false;
     for (uint32_t i = 0; i < rows->count; i++)
         consume->parts[i].stop = until != NULL ? rows->items[i].target : INT64_MAX;
-    if (!consume_where(talk, rows, from)) return false;
+    if (!find_targets(consume, from)) return false;
     warn_about_offset(consume, from);
     /* Following would leave out the missing partitions for good. */
     if (!offsets_report(talk, rows)) consume->follow = false;

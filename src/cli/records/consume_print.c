@@ -67,12 +67,13 @@ static bool put_decoded(const struct consume_printer *printer, const struct cons
     struct out *out = &printer->client->cli->out;
     const struct serde_decoded *decoded = &field->decoded;
     const char *problem = decoded->problem.text;
+    char id[SERDE_ID_BYTES];
     if (!field->json.null) {
         out_view(out, field->json);
         return true;
     }
     if (*problem == '\0' && printer->schemas.serde != NULL) {
-        if (decoded->schema_id != 0)
+        if (serde_id_is_set(&decoded->id))
             problem = "no schema registry was given";
         else if (!out_is_utf8(field->bytes) || (field->bytes.size > 0 && field->bytes.data[0] == 0))
             problem = "no schema id";
@@ -80,7 +81,8 @@ static bool put_decoded(const struct consume_printer *printer, const struct cons
     if (*problem == '\0') return false;
     out_hex(out, field->bytes);
     out_text(out, " (");
-    if (decoded->schema_id != 0) out_format(out, "schema id %d: ", decoded->schema_id);
+    if (serde_id_is_set(&decoded->id))
+        out_format(out, "schema id %s: ", serde_id_text(&decoded->id, id));
     out_escaped(out, view_of_string(problem));
     out_char(out, ')');
     return true;
@@ -95,9 +97,11 @@ static void put_quoted_field(const struct consume_printer *printer,
                              const struct consume_field *field)
 {
     struct out *out = &printer->client->cli->out;
+    char id[SERDE_ID_BYTES];
     if (put_decoded(printer, field)) return;
     put_literal(out, field->bytes);
-    if (field->decoded.schema_id != 0) out_format(out, " (schema id %d)", field->decoded.schema_id);
+    if (serde_id_is_set(&field->decoded.id))
+        out_format(out, " (schema id %s)", serde_id_text(&field->decoded.id, id));
 }
 
 /* words-0@12  2026-11-30T10:00:00.000Z  "key" = "value"  trace="1" */
@@ -121,55 +125,33 @@ static void put_full(struct consume_printer *printer, const rd_kafka_message_t *
     out_char(out, '\n');
 }
 
-/* "name":"text", or "nameBase64":"..." for what is no text. */
-static void json_bytes(struct out *out, const char *name, struct view bytes)
+static void json_field(struct json_writer *writer,
+                       const char *name,
+                       const char *decoded_name,
+                       const struct consume_field *field)
 {
-    if (bytes.null) {
-        out_format(out, "\"%s\":null", name);
-    } else if (out_is_utf8(bytes)) {
-        out_format(out, "\"%s\":", name);
-        out_quoted(out, bytes);
-    } else {
-        out_format(out, "\"%sBase64\":\"", name);
-        out_base64(out, bytes);
-        out_char(out, '"');
-    }
-}
-
-static void json_field(struct out *out, const char *name, const struct consume_field *field)
-{
-    json_bytes(out, name, field->bytes);
-    serde_write_members(out, name, &field->decoded);
-    if (field->json.null) return;
-    out_format(out, ",\"%sDecoded\":", name);
-    out_view(out, field->json);
+    json_writer_bytes(writer, name, field->bytes);
+    serde_write_members(writer, name, &field->decoded);
+    if (!field->json.null) JSON_PUT(writer, JSON_RAW(decoded_name, field->json));
 }
 
 static void put_json(struct consume_printer *printer, const rd_kafka_message_t *message)
 {
-    struct out *out = &printer->client->cli->out;
+    struct json_writer writer = {.out = &printer->client->cli->out};
     struct view name, value;
-
-    out_text(out, "{\"topic\":");
-    out_quoted(out, view_of_string(printer->topic));
-    out_format(out, ",\"partition\":%d,\"offset\":%" PRId64 ",\"timestamp\":%" PRId64 ",",
-               message->partition, message->offset, time_of(printer, message));
-    json_field(out, "key", &printer->key);
-    out_char(out, ',');
-    json_field(out, "value", &printer->value);
+    JSON_PUT(&writer, JSON_OBJECT(NULL), JSON_TEXT("topic", printer->topic),
+             JSON_INT("partition", message->partition), JSON_INT("offset", message->offset),
+             JSON_INT("timestamp", time_of(printer, message)));
+    json_field(&writer, "key", "keyDecoded", &printer->key);
+    json_field(&writer, "value", "valueDecoded", &printer->value);
+    if (printer->header_count > 0) JSON_PUT(&writer, JSON_ARRAY("headers"));
     for (size_t i = 0; header_at(printer, i, &name, &value); i++) {
-        out_text(out, i == 0 ? ",\"headers\":[{\"name\":" : ",{\"name\":");
-        out_quoted(out, name);
-        out_char(out, ',');
-        if (!out_is_utf8(name)) {
-            json_bytes(out, "name", name);
-            out_char(out, ',');
-        }
-        json_bytes(out, "value", value);
-        out_char(out, '}');
+        JSON_PUT(&writer, JSON_OBJECT(NULL), JSON_STRING("name", name),
+                 JSON_IF(!out_is_utf8(name), JSON_BASE64("nameBase64", name)));
+        json_writer_bytes(&writer, "value", value);
+        JSON_PUT(&writer, JSON_END);
     }
-    if (printer->header_count > 0) out_char(out, ']');
-    out_text(out, "}\n");
+    json_writer_end_line(&writer);
 }
 
 /* ---- by a template --------------------------------------------------------------------------- */
@@ -238,7 +220,8 @@ bool consume_print(struct consume_printer *printer, const rd_kafka_message_t *me
     struct out *out = &printer->client->cli->out;
     printer->topic = printer->client->rd.topic_name(message->rkt);
     bool with_headers =
-        printer->format == CONSUME_FULL || printer->format == CONSUME_JSON ||
+        printer->schemas.serde != NULL || printer->format == CONSUME_FULL ||
+        printer->format == CONSUME_JSON ||
         (printer->format == CONSUME_TEMPLATE && strstr(printer->pattern, "%h") != NULL);
     if (with_headers && !consume_headers_load(printer, message)) return false;
     printer->key.bytes = key_of(message);

@@ -148,33 +148,43 @@ static bool enqueue(struct produce *produce, const struct produce_record *record
     }
 }
 
+bool produce_take_encoded(struct produce *produce,
+                          struct schemas_field *field,
+                          bool encoded,
+                          const struct serde_error *error,
+                          struct produce_bytes *out)
+{
+    char where[64];
+    *out = (struct produce_bytes){field->buffer.text != NULL ? field->buffer.text : "",
+                                  field->buffer.size_bytes};
+    if (error->text[0] == '\0') return encoded;
+    (void)snprintf(where, sizeof(where), "the %s of line %" PRIu64,
+                   field == &produce->schemas.key ? "key" : "value", MAX(produce->line_number, 1));
+    if (encoded)
+        schemas_warn(&produce->schemas, produce->client.cli, where, error->text);
+    else
+        cli_fail(produce->client.cli, CLI_FAILED, "%s does not fit its schema: %s", where,
+                 error->text);
+    return encoded;
+}
+
 /* Null stays null, so that a tombstone remains one. */
 static bool encode(struct produce *produce,
                    struct schemas_field *field,
                    struct produce_bytes *bytes)
 {
     struct serde_error error;
-    char where[64];
     if (field->choice.schema == NULL || bytes->ptr == NULL) return true;
     bool encoded = serde_encode(&field->choice, produce_view(*bytes), &field->buffer, &error);
-    *bytes = (struct produce_bytes){field->buffer.text != NULL ? field->buffer.text : "",
-                                    field->buffer.size_bytes};
-    if (error.text[0] == '\0') return encoded;
-    (void)snprintf(where, sizeof(where), "the %s of line %" PRIu64,
-                   field == &produce->schemas.key ? "key" : "value", MAX(produce->line_number, 1));
-    if (encoded)
-        schemas_warn(&produce->schemas, produce->client.cli, where, error.text);
-    else
-        cli_fail(produce->client.cli, CLI_FAILED, "%s does not fit its schema: %s", where,
-                 error.text);
-    return encoded;
+    return produce_take_encoded(produce, field, encoded, &error, bytes);
 }
 
 bool produce_send(struct produce *produce, struct produce_record *record)
 {
-    if (produce->null_empty && record->value.size == 0) record->value.ptr = NULL;
-    if (!encode(produce, &produce->schemas.key, &record->key) ||
-        !encode(produce, &produce->schemas.value, &record->value))
+    if (produce->null_empty && record->value.size == 0 && !record->value_encoded)
+        record->value.ptr = NULL;
+    if ((!record->key_encoded && !encode(produce, &produce->schemas.key, &record->key)) ||
+        (!record->value_encoded && !encode(produce, &produce->schemas.value, &record->value)))
         return false;
     if (produce->direct == NULL && record->has_timestamp && record->timestamp_ms == 0) {
         drain(produce);
@@ -594,13 +604,11 @@ static int finish(struct produce *produce)
     int64_t ms = clock_now_ms() - produce->progress.start_ms;
 
     client_progress_end(&produce->progress);
+    schemas_report(&produce->schemas, cli);
     if (cli_has(cli, "json")) {
-        out_text(&cli->out, "{\"topic\":");
-        out_quoted(&cli->out, view_of_string(produce->topic));
-        out_format(&cli->out,
-                   ",\"records\":%" PRIu64 ",\"failed\":%" PRIu64 ",\"bytes\":%" PRIu64
-                   ",\"ms\":%" PRId64 "}\n",
-                   produce->delivered, produce->failed, produce->progress.bytes, ms);
+        JSON_LINE(&cli->out, JSON_TEXT("topic", produce->topic),
+                  JSON_UINT("records", produce->delivered), JSON_UINT("failed", produce->failed),
+                  JSON_UINT("bytes", produce->progress.bytes), JSON_INT("ms", ms));
     } else {
         out_format(&cli->out, "%s record%s, %s, in %.1f s\n",
                    client_count_text(produce->delivered, count), produce->delivered == 1 ? "" : "s",
@@ -687,7 +695,7 @@ const struct cli_command command_produce = {
     .arguments = "TOPIC [FILE] [--format lines|json|whole] [--key-separator TEXT] [-b HOST:PORT]",
     .about =
         "Reads FILE or standard input and prints the number of acknowledged records. The exit code is 1 if a record failed or the input was not read completely.\n\n"
-        "--format json reads what `dohle consume --json` prints: {\"key\", \"value\", \"headers\": [{\"name\", \"value\"}], \"partition\", \"timestamp\"}. Each field is optional; \"topic\" and \"offset\" are ignored, and any other field is an error. A value that is not a string is stored as its JSON text without white space. Use \"keyBase64\", \"valueBase64\" and a header's \"nameBase64\" for binary data. With a schema, \"keyDecoded\" and \"valueDecoded\" take precedence.\n\n"
+        "--format json reads what `dohle consume --json` prints: {\"key\", \"value\", \"headers\": [{\"name\", \"value\"}], \"partition\", \"timestamp\"}. Each field is optional; \"topic\" and \"offset\" are ignored, and any other field is an error. A value that is not a string is stored as its JSON text without white space. Use \"keyBase64\", \"valueBase64\" and a header's \"nameBase64\" for binary data. With a schema, \"keyDecoded\" and \"valueDecoded\" take precedence, and a record whose bytes still mean that JSON keeps them.\n\n"
         "    dohle produce words /usr/share/dict/words\n"
         "    printf 'de:Dohle\\ncs:kavka\\n' | dohle produce words -K :\n"
         "    dohle consume words --json | dohle produce copy --format json",

@@ -20,8 +20,9 @@ static inline struct view produce_view(struct produce_bytes bytes)
 
 struct produce_record {
     struct produce_bytes key, value;
-    int32_t partition;  /* RD_KAFKA_PARTITION_UA: as the key says. */
-    bool has_timestamp; /* False: the current time. */
+    bool key_encoded, value_encoded; /* Its schema has been applied. */
+    int32_t partition;               /* RD_KAFKA_PARTITION_UA: as the key says. */
+    bool has_timestamp;              /* False: the current time. */
     int64_t timestamp_ms;
 };
 
@@ -63,6 +64,14 @@ void produce_count(struct produce *produce, rd_kafka_resp_err_t error, size_t si
 
 /* Notes that records for this partition were not acknowledged. */
 void produce_note_unavailable(struct produce *produce, int32_t partition);
+
+/* Prints the error or warning of encoding a field, and returns `encoded`. Sets `out` to its buffer.
+ */
+bool produce_take_encoded(struct produce *produce,
+                          struct schemas_field *field,
+                          bool encoded,
+                          const struct serde_error *error,
+                          struct produce_bytes *out);
 
 /* Apply --null-empty and the schemas, and queue the record; its bytes are copied. Waits while the
  * queue is full. False: it does not fit a schema, which was printed, or it was refused for good,

@@ -1,14 +1,15 @@
 /* produce_json.c - a line of JSON as a record, for `dohle produce --format json`.
  *
  * A line is stored completely or rejected: unknown, repeated and trailing data are errors. */
-#include <errno.h>
-#include <stdlib.h>
-
 #include "cli/records/produce.h"
 #include "cli/timestamp.h"
+#include "serde/json_number.h"
 #include "serde/json_scan.h"
 #include "sys/clock.h"
 #include "text/json.h"
+
+/* What `consume` prints about the decoding of a key or value. */
+enum note { SCHEMA_ID, SCHEMA_GUID, FORMAT, SCHEMA_NAME, ERROR, WARNING, NOTE_COUNT };
 
 /* A header has the fields up to VALUE_BASE64, a record those from VALUE on. */
 enum field {
@@ -25,12 +26,36 @@ enum field {
     OFFSET,
     KEY_DECODED,
     VALUE_DECODED,
-    FIELD_COUNT
+    KEY_NOTES, /* The first of each enum note. */
+    VALUE_NOTES = KEY_NOTES + NOTE_COUNT,
+    FIELD_COUNT = VALUE_NOTES + NOTE_COUNT
 };
 
-static const char *const field_names[FIELD_COUNT] = {
-    "name",      "nameBase64", "value", "valueBase64", "key",        "keyBase64",   "headers",
-    "partition", "timestamp",  "topic", "offset",      "keyDecoded", "valueDecoded"};
+static const char *const field_names[FIELD_COUNT] = {"name",
+                                                     "nameBase64",
+                                                     "value",
+                                                     "valueBase64",
+                                                     "key",
+                                                     "keyBase64",
+                                                     "headers",
+                                                     "partition",
+                                                     "timestamp",
+                                                     "topic",
+                                                     "offset",
+                                                     "keyDecoded",
+                                                     "valueDecoded",
+                                                     "keySchemaId",
+                                                     "keySchemaGuid",
+                                                     "keyFormat",
+                                                     "keySchemaName",
+                                                     "keyError",
+                                                     "keyWarning",
+                                                     "valueSchemaId",
+                                                     "valueSchemaGuid",
+                                                     "valueFormat",
+                                                     "valueSchemaName",
+                                                     "valueError",
+                                                     "valueWarning"};
 
 struct fields {
     struct json_scan_value values[FIELD_COUNT];
@@ -41,6 +66,8 @@ struct json_record {
     struct produce *produce;
     struct json_scan scan;
     struct produce_record record;
+    struct serde_original originals[2]; /* Of a value and a key that `consume` printed. */
+    int32_t common_header_count;
     struct out quoted[2]; /* A value and a key that are strings for a schema. */
     char message[160];
 };
@@ -53,27 +80,12 @@ static bool fail_field(struct json_record *r, const char *name, const char *prob
 
 static bool read_headers(struct json_record *r);
 
-/* What `consume` prints about the decoding of a key or value. */
-static bool is_annotation(struct view name)
-{
-    static const char *const names[] = {
-        "keySchemaId",   "keyFormat",   "keySchemaName",   "keyError",   "keyWarning",
-        "valueSchemaId", "valueFormat", "valueSchemaName", "valueError", "valueWarning"};
-    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-        if (view_is(name, names[i])) return true;
-    return false;
-}
-
 static bool read_object(struct json_record *r, int first, int last, struct fields *out)
 {
     struct json_scan_value name;
     if (!json_scan_take(&r->scan, '{')) return json_scan_fail(&r->scan, "expected a JSON object");
     for (size_t i = 0; json_scan_next(&r->scan, '}', i); i++) {
         if (!json_scan_name(&r->scan, &name)) return false;
-        if (first == VALUE && is_annotation(view_of(name.text, (uint32_t)name.size))) {
-            if (!json_scan_value(&r->scan, &name)) return false;
-            continue;
-        }
         int field = first;
         while (field <= last &&
                !view_is(view_of(name.text, (uint32_t)name.size), field_names[field]))
@@ -107,8 +119,47 @@ static bool take_bytes(struct json_record *r,
     return true;
 }
 
-/* With a schema, the bytes are the JSON to encode. A string in "key" or "value" that holds an
- * object or an array is JSON text, as `consume` prints it for a topic of JSON. */
+static const char *text_of(const struct json_scan_value *value)
+{
+    return value->string ? value->text : NULL;
+}
+
+static bool quote(struct json_record *r, enum field field, struct produce_bytes *text)
+{
+    struct out *quoted = &r->quoted[field == KEY];
+    if (!out_is_utf8(produce_view(*text))) return fail_field(r, field_names[field], "is not UTF-8");
+    out_quoted(quoted, produce_view(*text));
+    *text = (struct produce_bytes){quoted->text, quoted->size_bytes};
+    return !quoted->failed || json_scan_fail(&r->scan, "out of memory");
+}
+
+/* `decoded` is NULL if `consume` printed only the bytes and their schema id. */
+static bool take_original(struct json_record *r,
+                          enum field field,
+                          struct produce_bytes bytes,
+                          const struct json_scan_value *decoded,
+                          const struct json_scan_value *notes)
+{
+    struct produce_bytes json = {0};
+    if (decoded != NULL)
+        json = decoded->text != NULL ? (struct produce_bytes){decoded->text, decoded->size}
+                                     : (struct produce_bytes){"null", strlen("null")};
+    if (decoded != NULL && decoded->string && !quote(r, field, &json)) return false;
+    r->originals[field == KEY] = (struct serde_original){
+        .record = {view_of_string(r->produce->topic), field == KEY, produce_view(bytes),
+                   VIEW_EMPTY},
+        .json = produce_view(json),
+        .format = text_of(&notes[FORMAT]),
+        .name = text_of(&notes[SCHEMA_NAME]),
+        .has_id = notes[SCHEMA_ID].text != NULL || notes[SCHEMA_GUID].text != NULL,
+        .incomplete = notes[WARNING].text != NULL,
+    };
+    *(field == KEY ? &r->record.key_encoded : &r->record.value_encoded) = true;
+    return true;
+}
+
+/* With a schema, the bytes are the JSON to encode, unless they are encoded already. A string that
+ * holds an object or an array is JSON text, as `consume` prints it for a topic of JSON. */
 static bool take_field(struct json_record *r,
                        const struct fields *fields,
                        enum field field,
@@ -117,25 +168,56 @@ static bool take_field(struct json_record *r,
     const struct schemas *schemas = &r->produce->schemas;
     bool has_schema = (field == KEY ? schemas->key : schemas->value).choice.schema != NULL;
     enum field decoded = field == KEY ? KEY_DECODED : VALUE_DECODED;
+    const struct json_scan_value *value = &fields->values[field];
+    const struct json_scan_value *notes = &fields->values[field == KEY ? KEY_NOTES : VALUE_NOTES];
     bool as_bytes = fields->present[field] || fields->present[field + 1];
     if (!has_schema && fields->present[decoded] && !as_bytes)
         return fail_field(r, field_names[decoded], "needs a schema");
     if (!take_bytes(r, fields, field, out)) return false;
     if (!has_schema) return true;
-    bool exact = fields->present[decoded];
-    const struct json_scan_value *value = &fields->values[exact ? decoded : field];
-    if (exact)
-        *out = value->text != NULL ? (struct produce_bytes){value->text, value->size}
-                                   : (struct produce_bytes){"null", strlen("null")};
+    struct produce_bytes bytes =
+        value->string || value[1].string ? *out : (struct produce_bytes){0};
+    if (fields->present[decoded])
+        return take_original(r, field, bytes, &fields->values[decoded], notes);
+    if (bytes.ptr != NULL && (notes[SCHEMA_ID].text != NULL || notes[SCHEMA_GUID].text != NULL))
+        return take_original(r, field, bytes, NULL, notes);
     if (!value->string) return true;
     char first = value->text[strspn(value->text, " \t\r\n")];
-    if (!exact && (first == '{' || first == '[')) return true;
-    if (!exact && value->size == 0 && field == VALUE && r->produce->null_empty) return true;
-    struct out *quoted = &r->quoted[field == KEY];
-    if (!out_is_utf8(produce_view(*out))) return fail_field(r, field_names[field], "is not UTF-8");
-    out_quoted(quoted, produce_view(*out));
-    *out = (struct produce_bytes){quoted->text, quoted->size_bytes};
-    return !quoted->failed || json_scan_fail(&r->scan, "out of memory");
+    if (first == '{' || first == '[') return true;
+    return (value->size == 0 && field == VALUE && r->produce->null_empty) || quote(r, field, out);
+}
+
+/* Deserializers prefer a schema id in a header to that in the bytes. */
+static void drop_schema_headers(struct json_record *r, const struct serde_record *record)
+{
+    struct produce *produce = r->produce;
+    int32_t count = r->common_header_count;
+    for (int32_t i = count; i < produce->header_count; i++)
+        if (!serde_is_schema_header(record, produce->headers[i].key))
+            produce->headers[count++] = produce->headers[i];
+    produce->header_count = count;
+}
+
+/* Encodes a field that take_original() has described. Errors are printed. */
+static bool copy_field(struct json_record *r, bool is_key)
+{
+    struct produce *produce = r->produce;
+    struct schemas_field *field = is_key ? &produce->schemas.key : &produce->schemas.value;
+    struct serde_original *original = &r->originals[is_key];
+    struct serde_error error = {0};
+    if (!(is_key ? r->record.key_encoded : r->record.value_encoded)) {
+        if (field->choice.schema != NULL && (is_key ? r->record.key : r->record.value).ptr != NULL)
+            drop_schema_headers(r, &(struct serde_record){.is_key = is_key});
+        return true;
+    }
+    for (int32_t i = r->common_header_count; i < produce->header_count; i++)
+        if (serde_is_schema_header(&original->record, produce->headers[i].key))
+            original->record.header = produce->headers[i].value;
+    enum serde_copied copied =
+        serde_copy(produce->schemas.serde, &field->choice, original, &field->buffer, &error);
+    if (copied == SERDE_COPY_ENCODED) drop_schema_headers(r, &original->record);
+    return produce_take_encoded(produce, field, copied != SERDE_COPY_FAILED, &error,
+                                is_key ? &r->record.key : &r->record.value);
 }
 
 static bool read_headers(struct json_record *r)
@@ -163,11 +245,15 @@ static bool parse_integer(const struct json_scan_value *value,
                           int64_t max,
                           int64_t *out)
 {
-    char *end = NULL;
-    errno = 0;
-    *out = strtoll(value->text, &end, 10);
-    return !value->string && errno == 0 && end == value->text + value->size && *out >= min &&
-           *out <= max;
+    struct json_number number;
+    uint64_t magnitude;
+    if (value->string || !json_number_parse(value->text, value->size, &number) ||
+        !json_number_magnitude(&number, &magnitude) ||
+        magnitude > (uint64_t)INT64_MAX + number.negative ||
+        json_number_is_doubtful(&number, magnitude))
+        return false;
+    *out = (int64_t)(number.negative ? 0 - magnitude : magnitude);
+    return *out >= min && *out <= max;
 }
 
 static bool take_timestamp(struct json_record *r, const struct json_scan_value *value)
@@ -191,7 +277,7 @@ static bool read_record(struct json_record *r)
 {
     struct fields fields = {0};
     int64_t partition = r->produce->partition;
-    if (!read_object(r, VALUE, VALUE_DECODED, &fields)) return false;
+    if (!read_object(r, VALUE, FIELD_COUNT - 1, &fields)) return false;
     r->scan.at += strspn(r->scan.at, " \t\r");
     if (r->scan.at != r->scan.end)
         return json_scan_fail(&r->scan, "unexpected text after the JSON object");
@@ -210,7 +296,7 @@ bool produce_json(struct produce *produce, struct produce_bytes line)
         .produce = produce, .scan.at = line.ptr, .scan.end = line.ptr + line.size};
     struct cli *cli = produce->client.cli;
     r.record = (struct produce_record){.key = produce->key};
-    int32_t common_headers = produce->header_count;
+    r.common_header_count = produce->header_count;
     if (strspn(line.ptr, " \t\r") == line.size) return true;
     out_init(&r.quoted[0], cli->mem);
     out_init(&r.quoted[1], cli->mem);
@@ -222,9 +308,10 @@ bool produce_json(struct produce *produce, struct produce_bytes line)
             cli,
             "each line is one object with key, value, headers [{name, value}], partition and timestamp; to store each line as the value, use --format lines");
     }
-    valid = valid && produce_send(produce, &r.record);
+    valid =
+        valid && copy_field(&r, true) && copy_field(&r, false) && produce_send(produce, &r.record);
     out_free(&r.quoted[0]);
     out_free(&r.quoted[1]);
-    produce->header_count = common_headers;
+    produce->header_count = r.common_header_count;
     return valid;
 }

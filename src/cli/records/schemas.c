@@ -33,11 +33,13 @@ static bool parse_positive(const char *text, int32_t *out)
 /* ID, SUBJECT or SUBJECT:VERSION. A subject in a context has colons of its own. */
 static struct serde_schema *from_registry(struct serde *serde,
                                           const char *name,
+                                          const struct serde_record *record,
                                           struct serde_error *error)
 {
     char subject[NAME_BYTES];
     int32_t number = -1;
-    if (parse_positive(name, &number)) return serde_schema_by_id(serde, number, error);
+    if (parse_positive(name, &number))
+        return serde_schema_of(serde, record, &(struct serde_schema_id){.number = number}, error);
     (void)snprintf(subject, sizeof(subject), "%s", name);
     char *colon = strrchr(subject, ':');
     if (colon != NULL && (parse_positive(colon + 1, &number) || strcmp(colon, ":latest") == 0))
@@ -64,7 +66,9 @@ static enum cli_exit open_field(struct cli *cli,
             count++;
         out->schema = serde_schema_from_file(serde, name, directories, &error);
     } else if (serde_has_registry(serde) && *name != '\0' && strlen(name) < NAME_BYTES) {
-        out->schema = from_registry(serde, name, &error);
+        struct serde_record record = {view_of_string(cli->words[0]),
+                                      .is_key = *message_option == 'k'};
+        out->schema = from_registry(serde, name, &record, &error);
     } else {
         return (enum cli_exit)cli_fail(
             cli, CLI_USAGE,
@@ -75,9 +79,26 @@ static enum cli_exit open_field(struct cli *cli,
     return (enum cli_exit)cli_fail(cli, CLI_FAILED, "schema \"%s\": %s", name, error.text);
 }
 
+static enum cli_exit open_latest(struct cli *cli, struct schemas *schemas, const char *topic)
+{
+    char subject[SERDE_TEXT_BYTES];
+    struct serde_error error = {0};
+    struct serde_choice *choice = &schemas->value.choice;
+    *choice =
+        (struct serde_choice){serde_schema_by_topic(schemas->serde, topic, false, subject, &error),
+                              cli_value(cli, "value-message"), .any_version = true};
+    if (choice->schema != NULL && serde_choice_check(choice, &error)) return CLI_OK;
+    return (enum cli_exit)cli_fail(cli, CLI_FAILED, "schema \"%s\": %s", subject, error.text);
+}
+
 static bool is_file(const char *name)
 {
     return name != NULL && serde_is_schema_file(name);
+}
+
+static bool is_registered(const char *name)
+{
+    return name != NULL && !is_file(name);
 }
 
 static bool reads_only_internal_topics(const struct cli *cli)
@@ -94,17 +115,13 @@ enum cli_exit schemas_open(struct talk *talk, const char *topic, struct schemas 
     bool url = cli_has(cli, "schema-registry");
     bool registry =
         url || (topic == NULL && cli_has(cli, "decode") && !reads_only_internal_topics(cli));
-    char subject[NAME_BYTES];
+    bool latest = topic != NULL && url && key == NULL && value == NULL;
     struct serde_error error = {0};
     out_init(&out->key.buffer, cli->mem);
     out_init(&out->value.buffer, cli->mem);
     if (cli_has(cli, "proto-path") && !is_file(key) && !is_file(value))
         return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--proto-path needs a .proto file");
-    if (topic != NULL && url && key == NULL && value == NULL) {
-        (void)snprintf(subject, sizeof(subject), "%s-value", topic);
-        value = subject;
-    }
-    if (topic != NULL && url && (key == NULL || is_file(key)) && (value == NULL || is_file(value)))
+    if (topic != NULL && url && !latest && !is_registered(key) && !is_registered(value))
         return (enum cli_exit)cli_fail(
             cli, CLI_USAGE,
             "a schema file is not registered, and its records have no schema id; give a subject or an id, or omit --schema-registry");
@@ -117,8 +134,9 @@ enum cli_exit schemas_open(struct talk *talk, const char *topic, struct schemas 
         return (enum cli_exit)cli_fail(
             cli, CLI_USAGE, "give --schema-registry URL, or " PREFIX "url with -F or -X");
     enum cli_exit code = open_field(cli, out->serde, key, "key-message", &out->key.choice);
-    return code != CLI_OK ? code
-                          : open_field(cli, out->serde, value, "value-message", &out->value.choice);
+    if (code != CLI_OK) return code;
+    return latest ? open_latest(cli, out, topic)
+                  : open_field(cli, out->serde, value, "value-message", &out->value.choice);
 }
 
 void schemas_close(struct schemas *schemas)
@@ -133,6 +151,17 @@ void schemas_close(struct schemas *schemas)
 
 void schemas_warn(struct schemas *schemas, struct cli *cli, const char *where, const char *text)
 {
-    if (!schemas->warned) cli_warn(cli, "%s: %s", where, text);
-    schemas->warned = true;
+    schemas->warning_count++;
+    for (size_t i = 0; i < schemas->printed_count; i++)
+        if (strcmp(schemas->warnings[i], text) == 0) return;
+    if (schemas->printed_count == SCHEMAS_WARNINGS_MAX) return;
+    (void)snprintf(schemas->warnings[schemas->printed_count++], SERDE_TEXT_BYTES, "%s", text);
+    cli_warn(cli, "%s: %s", where, text);
+}
+
+void schemas_report(const struct schemas *schemas, struct cli *cli)
+{
+    if (schemas->warning_count > schemas->printed_count)
+        cli_warn(cli, "%llu keys and values had a warning",
+                 (unsigned long long)schemas->warning_count);
 }

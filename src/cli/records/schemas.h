@@ -16,6 +16,8 @@
     CLI_OPTION("proto-path", 0, "DIR", "Where the imports of a .proto file are; may be repeated.")
 /* clang-format on */
 
+#define SCHEMAS_WARNINGS_MAX 10
+
 struct schemas_field {
     struct serde_choice choice;
     struct out buffer; /* The current record's converted key or value. */
@@ -24,7 +26,9 @@ struct schemas_field {
 struct schemas {
     struct serde *serde; /* NULL: no option asks for a schema. */
     struct schemas_field key, value;
-    bool warned;
+    char warnings[SCHEMAS_WARNINGS_MAX][SERDE_TEXT_BYTES]; /* That were printed. */
+    size_t printed_count;
+    uint64_t warning_count;
 };
 
 /* Without other options, `produce` gives its topic, whose latest value schema is then used, and
@@ -32,5 +36,7 @@ struct schemas {
 MUST_USE enum cli_exit schemas_open(struct talk *talk, const char *topic, struct schemas *out);
 void schemas_close(struct schemas *schemas);
 
-/* Prints the first warning of a run. */
+/* Prints a warning about a key or value, unless the same one or too many were printed. */
 void schemas_warn(struct schemas *schemas, struct cli *cli, const char *where, const char *text);
+/* Prints the number of warnings, if some were not printed. */
+void schemas_report(const struct schemas *schemas, struct cli *cli);

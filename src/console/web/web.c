@@ -22,17 +22,18 @@ static const struct handler {
     bool (*run)(struct web_call *call);
     bool anonymous;
 } handlers[] = {
-    {"status",          web_status,          true },
-    {"login",           web_login,           true },
-    {"logout",          web_logout,          true },
-    {"kafka",           web_kafka,           false},
-    {"task",            run_task,            false},
-    {"fetch",           web_fetch,           false},
-    {"batch",           web_batch,           false},
-    {"traffic",         web_traffic,         false},
-    {"group-timeline",  web_group_timeline,  false},
-    {"broker-timeline", web_broker_timeline, false},
-    {"decode",          web_decode,          false},
+    {"status",          web_status,           true },
+    {"login",           web_login,            true },
+    {"logout",          web_logout,           true },
+    {"kafka",           web_kafka,            false},
+    {"task",            run_task,             false},
+    {"fetch",           web_fetch,            false},
+    {"batch",           web_batch,            false},
+    {"topic-schemas",   web_schemas_of_topic, false},
+    {"traffic",         web_traffic,          false},
+    {"group-timeline",  web_group_timeline,   false},
+    {"broker-timeline", web_broker_timeline,  false},
+    {"decode",          web_decode,           false},
 };
 
 struct view web_text(struct json_object *object, const char *name)

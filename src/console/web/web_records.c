@@ -1,4 +1,5 @@
 /* web_records.c - record batches to JSON and back, so that the browser needs no codec. */
+#include "client/aborted.h"
 #include "console/web/web_call.h"
 #include "console/web/web_schemas.h"
 #include "gen/fetch_request.h"
@@ -15,41 +16,46 @@
 #define HEADERS_MAX    1000
 
 struct listing {
-    struct out *out;
+    struct json_writer writer;
     struct compress_work work;
     struct web_schemas schemas;
     int64_t next; /* The first offset that has not been covered. */
     int32_t count, limit;
     bool whole; /* Neither fields nor the list of headers are truncated. */
+    bool committed, with_aborted;
+    const char *transaction; /* Of the current batch: "aborted", "undecided" or NULL. */
 };
 
-/* Leaves the object of a field that is not null open. */
-static void begin_field(const struct listing *listing, const char *name, struct view bytes)
+/* `decoded` is NULL for the parts of a header. */
+static void put_field(struct listing *listing,
+                      bool is_key,
+                      struct view bytes,
+                      const struct record *decoded)
 {
-    struct out *out = listing->out;
-    out_format(out, "\"%s\":", name);
+    struct json_writer *writer = &listing->writer;
+    struct serde_record field = {listing->schemas.topic, is_key, bytes, VIEW_EMPTY};
+    struct record_header header;
+    const char *name = is_key ? "key" : "value";
     if (bytes.null) {
-        out_text(out, "null");
+        JSON_PUT(writer, JSON_NULL(name));
         return;
     }
-    out_format(out, "{\"size\":%u,\"data\":\"", bytes.size);
-    out_base64(out, listing->whole ? bytes : view_of(bytes.data, MIN(bytes.size, FIELD_BYTES)));
-    out_char(out, '"');
-}
-
-static void put_pair(struct listing *listing, struct view key, struct view value, bool decode)
-{
-    begin_field(listing, "key", key);
-    if (decode) web_schemas_decode(&listing->schemas, key, NULL, listing->out);
-    out_text(listing->out, key.null ? "," : "},");
-    begin_field(listing, "value", value);
-    if (decode) web_schemas_decode(&listing->schemas, key, &value, listing->out);
-    if (!value.null) out_char(listing->out, '}');
+    JSON_PUT(writer, JSON_OBJECT(name), JSON_UINT("size", bytes.size),
+             JSON_BASE64("data", listing->whole
+                                     ? bytes
+                                     : view_of(bytes.data, MIN(bytes.size, FIELD_BYTES))));
+    uint32_t at = 0;
+    for (int32_t i = 0;
+         decoded != NULL && i < decoded->header_count && record_header_next(decoded, &at, &header);
+         i++)
+        if (serde_is_schema_header(&field, header.key)) field.header = header.value;
+    if (decoded != NULL) web_schemas_decode(&listing->schemas, decoded->key, &field, writer);
+    JSON_PUT(writer, JSON_END);
 }
 
 static bool is_full(const struct listing *listing)
 {
-    return listing->count >= listing->limit || listing->out->size_bytes >= RESPONSE_BYTES;
+    return listing->count >= listing->limit || listing->writer.out->size_bytes >= RESPONSE_BYTES;
 }
 
 static int64_t after(int64_t offset)
@@ -59,22 +65,26 @@ static int64_t after(int64_t offset)
 
 static void put_record(struct listing *listing, const struct record *record)
 {
-    struct out *out = listing->out;
+    struct json_writer *writer = &listing->writer;
     struct record_header header;
     uint32_t at = 0;
     if (record->offset < listing->next) return;
     listing->next = after(record->offset);
-    out_format(out, "%s{\"offset\":%lld,\"time\":%lld,", listing->count++ > 0 ? "," : "",
-               (long long)record->offset, (long long)record->timestamp_ms);
-    put_pair(listing, record->key, record->value, true);
-    out_format(out, ",\"headerCount\":%d,\"headers\":[", record->header_count);
+    listing->count++;
+    JSON_PUT(writer, JSON_OBJECT(NULL), JSON_INT("offset", record->offset),
+             JSON_INT("time", record->timestamp_ms),
+             JSON_IF(listing->transaction != NULL, JSON_TEXT("transaction", listing->transaction)));
+    put_field(listing, true, record->key, record);
+    put_field(listing, false, record->value, record);
+    JSON_PUT(writer, JSON_INT("headerCount", record->header_count), JSON_ARRAY("headers"));
     int32_t sent = listing->whole ? record->header_count : MIN(record->header_count, HEADERS_MAX);
     for (int32_t i = 0; i < sent && record_header_next(record, &at, &header); i++) {
-        out_text(out, i > 0 ? ",{" : "{");
-        put_pair(listing, header.key, header.value, false);
-        out_char(out, '}');
+        JSON_PUT(writer, JSON_OBJECT(NULL));
+        put_field(listing, true, header.key, NULL);
+        put_field(listing, false, header.value, NULL);
+        JSON_PUT(writer, JSON_END);
     }
-    out_text(out, "]}");
+    JSON_PUT(writer, JSON_END, JSON_END);
 }
 
 static enum record_fault put_batch(struct listing *listing,
@@ -97,22 +107,20 @@ static enum record_fault put_batch(struct listing *listing,
     return record_iter_end(&iter);
 }
 
-/* Markers and aborted batches. A marker removes its transaction from the partition's list. */
-static bool is_hidden(struct fetch_response_partition_data *partition,
+/* Sets `transaction`. Only a read_committed response says which transactions were aborted. */
+static bool is_hidden(struct listing *listing,
+                      struct fetch_response_partition_data *partition,
                       const struct batch_header *header)
 {
-    if (header->magic < 2) return false;
-    bool marker = (header->attributes & BATCH_CONTROL) != 0;
-    for (int32_t i = 0; i < partition->aborted_transactions.count; i++) {
-        struct fetch_response_aborted_transaction *aborted =
-            &partition->aborted_transactions.items[i];
-        if (aborted->producer_id != header->producer_id ||
-            aborted->first_offset > header->base_offset)
-            continue;
-        if (!marker) return (header->attributes & BATCH_TRANSACTIONAL) != 0;
-        aborted->first_offset = INT64_MAX;
-    }
-    return marker;
+    uint16_t attributes = header->magic < 2 ? 0 : header->attributes;
+    bool marker = (attributes & BATCH_CONTROL) != 0;
+    bool transactional = (attributes & BATCH_TRANSACTIONAL) != 0;
+    bool aborted =
+        transactional && aborted_batch(partition, header->producer_id, header->base_offset, marker);
+    listing->transaction = aborted                                ? "aborted"
+                           : transactional && !listing->committed ? "undecided"
+                                                                  : NULL;
+    return marker || (aborted && !listing->with_aborted);
 }
 
 static void put_partition(struct listing *listing, struct fetch_response_partition_data *partition)
@@ -121,17 +129,16 @@ static void put_partition(struct listing *listing, struct fetch_response_partiti
     struct batch_header header;
     struct view batch;
     enum record_fault fault = RECORD_OK;
-    out_format(listing->out, "{\"partition\":%d,\"errorCode\":%d,\"records\":[",
-               partition->partition_index, partition->error_code);
+    JSON_PUT(&listing->writer, JSON_OBJECT(NULL), JSON_INT("partition", partition->partition_index),
+             JSON_INT("errorCode", partition->error_code), JSON_ARRAY("records"));
     while (fault == RECORD_OK && !is_full(listing) && batch_next(&scan, &header, &batch)) {
-        if (!is_hidden(partition, &header)) fault = put_batch(listing, &header, batch);
+        if (!is_hidden(listing, partition, &header)) fault = put_batch(listing, &header, batch);
         if (fault == RECORD_OK && !is_full(listing))
             listing->next = MAX(listing->next, after(batch_last_offset(&header)));
     }
     if (fault == RECORD_OK && scan.fault != RECORD_NO_BATCH) fault = scan.fault;
-    out_format(listing->out, "],\"next\":%lld,\"fault\":", (long long)listing->next);
-    out_quoted(listing->out, view_of_string(fault == RECORD_OK ? "" : record_fault_text(fault)));
-    out_char(listing->out, '}');
+    JSON_PUT(&listing->writer, JSON_END, JSON_INT("next", listing->next),
+             JSON_TEXT("fault", fault == RECORD_OK ? "" : record_fault_text(fault)), JSON_END);
 }
 
 static int64_t requested_offset(const struct fetch_request *request, int32_t partition)
@@ -153,25 +160,26 @@ bool web_fetch(struct web_call *call)
     struct fetch_response *response =
         web_exchange(call, &wire_fetch_request, FETCH_VERSION, request);
     if (response == NULL) return false;
-    struct listing listing = {.out = call->out, .limit = web_number(call->input, "limit")};
+    struct listing listing = {.writer.out = call->out,
+                              .committed = request->isolation_level == 1,
+                              .limit = web_number(call->input, "limit")};
     listing.whole = json_object_get_boolean(json_object_object_get(call->input, "whole"));
-    const char *separator = "";
+    listing.with_aborted = json_object_get_boolean(json_object_object_get(call->input, "aborted"));
     compress_work_init(&listing.work, &call->http->mem);
     web_schemas_begin(&listing.schemas, call, request->topics.items[0].topic);
-    out_format(call->out, "{\"errorCode\":%d,\"partitions\":[", response->error_code);
+    JSON_PUT(&listing.writer, JSON_OBJECT(NULL), JSON_INT("errorCode", response->error_code),
+             JSON_ARRAY("partitions"));
     for (int32_t t = 0; t < response->responses.count; t++) {
         struct fetch_response_fetchable_topic_response *topic = &response->responses.items[t];
         for (int32_t i = 0; i < topic->partitions.count; i++) {
             listing.next = requested_offset(request, topic->partitions.items[i].partition_index);
             listing.count = 0;
-            out_text(call->out, separator);
             put_partition(&listing, &topic->partitions.items[i]);
-            separator = ",";
         }
     }
-    out_char(call->out, ']');
-    web_schemas_end(&listing.schemas, call->out);
-    out_char(call->out, '}');
+    JSON_PUT(&listing.writer, JSON_END);
+    web_schemas_end(&listing.schemas, &listing.writer);
+    json_writer_end(&listing.writer);
     compress_work_free(&listing.work);
     return true;
 }
@@ -212,8 +220,11 @@ bool web_batch(struct web_call *call)
     struct record_input record = {.timestamp_ms = clock_us(CLOCK_REALTIME) / 1000,
                                   .headers = headers,
                                   .header_count = (int32_t)count};
+    struct serde_error warning = {0};
     if (!read_field(call, call->input, "key", &record.key) ||
-        !read_field(call, call->input, "value", &record.value))
+        !read_field(call, call->input, "value", &record.value) ||
+        !web_schemas_encode(call, true, &record.key, &warning) ||
+        !web_schemas_encode(call, false, &record.value, &warning))
         return false;
     struct batch_build build;
     struct sink sink;
@@ -222,10 +233,11 @@ bool web_batch(struct web_call *call)
     batch_build_begin(&build, NULL, &sink, &batch_build_plain);
     batch_build_add(&build, &record);
     enum record_fault fault = batch_build_finish(&build, -1, &batch);
-    out_format(call->out, "{\"hash\":%u,\"records\":\"",
-               record.key.null ? 0 : murmur_2(record.key) & 0x7fffffffu);
-    if (fault == RECORD_OK) out_base64(call->out, batch);
-    out_text(call->out, "\"}");
+    if (fault == RECORD_OK)
+        JSON_LINE(call->out,
+                  JSON_UINT("hash", record.key.null ? 0 : murmur_2(record.key) & 0x7fffffffu),
+                  JSON_BASE64("records", batch),
+                  JSON_IF(warning.text[0] != '\0', JSON_TEXT("warning", warning.text)));
     sink_free(&sink);
     return fault == RECORD_OK || console_fail(call->http, 500, "%s", record_fault_text(fault));
 }

@@ -9,9 +9,15 @@ struct web_schemas {
     struct serde *serde; /* NULL: there is no registry. */
     struct view topic;
     int64_t deadline_ms;
-    struct out json, texts;
-    int32_t ids[64]; /* Of `texts`. */
-    uint32_t id_count;
+    struct out json, readable;
+    struct web_schemas_text {
+        struct serde_schema_id id;
+        bool is_key;
+        struct serde_schema *schema;
+        char key[SERDE_ID_BYTES + 8]; /* In the response. */
+    } texts[64];
+    uint32_t text_count;
+    size_t text_bytes;
 };
 
 /* Sets `serde` if a registry is configured. False: an error was logged. */
@@ -19,12 +25,21 @@ MUST_USE bool web_schemas_configure(struct web *web);
 
 void web_schemas_begin(struct web_schemas *schemas, struct web_call *call, struct view topic);
 
-/* Appends members to the JSON object of the key, or of the value if `value` is not NULL. Appends
- * nothing for null. */
+/* Adds members to the open object of a key or value that is not null. `key` is the record's. */
 void web_schemas_decode(struct web_schemas *schemas,
                         struct view key,
-                        const struct view *value,
-                        struct out *out);
+                        const struct serde_record *record,
+                        struct json_writer *writer);
 
-/* Appends the member "schemas" and frees the rest. */
-void web_schemas_end(struct web_schemas *schemas, struct out *out);
+/* Adds the member "schemas" and frees the rest. */
+void web_schemas_end(struct web_schemas *schemas, struct json_writer *writer);
+
+/* The handler that describes the latest schemas of a topic's keys and values. */
+bool web_schemas_of_topic(struct web_call *call);
+
+/* Replaces JSON by its encoding in the arena, if the input's "keySchema" or "valueSchema" asks for
+ * that. The schema's warning is left in `warning`. */
+MUST_USE bool web_schemas_encode(struct web_call *call,
+                                 bool is_key,
+                                 struct view *bytes,
+                                 struct serde_error *warning);

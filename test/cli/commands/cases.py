@@ -348,6 +348,21 @@ def open_transaction(topic):
         retried("Produce", 9, request, lambda r: r["Responses"][0]["PartitionResponses"][0]["ErrorCode"])
 
 
+def test_the_last_records_beside_transactions():
+    dohle("topic", "create", "x-tail", "-p", "1")
+    dohle("produce", "x-tail", data=b"a\nb\nc\n")
+    for _ in range(4):  # Each aborts the transaction before it.
+        open_transaction("x-tail")
+    for data in (b"d\n", b"e\n"):
+        subprocess.run(["kcat", "-m", "60", "-b", BROKER["address"], "-P", "-t", "x-tail", "-X", "transactional.id=x-tail"], input=data,
+                       capture_output=True, timeout=120, check=True)
+    wait_for("the commit", lambda: values("x-tail") == list("abcde"))
+    for count in range(7):
+        assert values("x-tail", "--tail", str(count)) == list("abcde")[max(5 - count, 0):], count
+    assert values("x-tail", "--from", "-4", "--until", "-1") == list("bcd")
+    assert values("x-tail", "--tail", "3", "--isolation-level", "read_uncommitted") == ["open", "d", "e"]
+
+
 def test_an_open_transaction_and_a_partition_without_a_commit():
     dohle("topic", "create", "x-open", "-p", "2")
     dohle("produce", "x-open", "-p", "0", data=b"a\nb\n")
@@ -412,6 +427,10 @@ def test_offset_files():
     dohle("produce", "f-log", "-p", "1", data=b"a\nb\n")
     reset = ("group", "reset-offsets", "f-group", "--from-file", "-", "--export")
     assert dohle(*reset, data=b'\xef\xbb\xbf"f-log", 1 ,1\r\n\r\nf-log,0,9') == "f-log,0,0\nf-log,1,1\n"
+    for data in (b"f-log;1;1", b"f-log\t1\t1\t\n", b"f-log,1,1,\n,,,\n", b"Topic;Partition;Offset\r'f-log';1.0;1.0\r", b"# saved\nf-log  1  1"):
+        assert dohle(*reset, data=data) == "f-log,1,1\n", data
+    for data in (b"f-log;1;1,000", b"f-log,1,1.000", b"f-log,1,1.2E+11", b"f-log,,1,1", b"f-log 1 1 000", b"topic,offset,partition\nf-log,1,0"):
+        assert dohle(*reset, data=data, code=2) == "", data
     for data, code in ((b"", 2), (b"f-log,0", 2), (b"f-log,0,1,2", 2), (b"f-log,0,-1", 2), (b"f-log,0,0\nf-log,0,0", 2), (b"f-log,2,0", 1)):
         dohle(*reset, data=data, code=code)
     dohle("group", "describe", "f-group", code=1)

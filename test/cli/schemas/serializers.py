@@ -1,4 +1,5 @@
 """What confluent-kafka's serializers write, `consume` reads; what `produce` writes, its deserializers read."""
+import base64
 import importlib
 import json
 import pkgutil
@@ -8,7 +9,7 @@ from pathlib import Path
 
 import google.type
 import jsonschema
-from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient
+from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient, header_schema_id_serializer
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
@@ -16,10 +17,12 @@ from confluent_kafka.serialization import MessageField, SerializationContext
 from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory, struct_pb2, text_format, timestamp_pb2, wrappers_pb2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
+import properties
 from dohle import Node, Suite
 from schema_commands import Commands
 from schema_registry import Registry
 
+GENERATED_SCHEMAS = int(sys.argv[1]) if sys.argv[1:] else 8
 BY_TOPIC = {"subject.name.strategy.type": "TOPIC"}
 
 
@@ -163,6 +166,10 @@ def test_validation_agrees_with_jsonschema():
         {"properties": {"a": {"type": "integer"}}}, {"properties": {"a": {}}, "patternProperties": {r"^b\d": {"minimum": 2}}, "additionalProperties": False},
         {"minProperties": 1, "maxProperties": 1}, {"allOf": [{"minimum": 0}, {"maximum": 2}]}, {"anyOf": [{"type": "string"}, {"type": "null"}]},
         {"oneOf": [{"type": "integer"}, {"minimum": 1}]}, {"if": {"type": "string"}, "then": {"minLength": 1}, "else": {"type": "array"}},
+        {"contains": {"const": 1}}, {"contains": {"type": "number"}, "minContains": 2, "maxContains": 2}, {"enum": [[1.0, 1]]},
+        {"propertyNames": {"maxLength": 1}}, {"dependentRequired": {"a": ["b1"]}}, {"dependentSchemas": {"a": {"minProperties": 2}}},
+        {"anyOf": [{"properties": {"a": {"type": "integer"}}}, True], "unevaluatedProperties": False},
+        {"allOf": [{"prefixItems": [True]}], "unevaluatedItems": {"type": "string"}},
     ]
     schema = {"prefixItems": [{"prefixItems": [rule if jsonschema.Draft202012Validator(rule).is_valid(value) else {"not": rule} for value in values]}
                               for rule in rules]}
@@ -170,9 +177,33 @@ def test_validation_agrees_with_jsonschema():
     assert "not checked" not in dohle.run("produce", dohle.topic(), *USE, "--value-schema", number, data=json.dumps([values] * len(rules)))[1]
 
 
+def test_a_guid_in_a_header():
+    conf = BY_TOPIC | {"schema.id.serializer": header_schema_id_serializer}
+    for name, serializer, value, shown in (
+        ("avro-guid", AvroSerializer(client, '{"type": "array", "items": "int"}', conf=conf), [0, 0, 0, 0, 1], [0, 0, 0, 0, 1]),
+        ("proto-guid", ProtobufSerializer(wrappers_pb2.BoolValue, client, conf), wrappers_pb2.BoolValue(value=True), True),
+        ("json-guid", JSONSerializer('{"title": "T"}', client, conf=conf), {"a": 1}, {"a": 1}),
+    ):
+        topic, headers = dohle.topic(), []
+        data = serializer(value, SerializationContext(name, MessageField.VALUE, headers))
+        dohle.run("produce", topic, "--format", "json", data=json.dumps({"valueBase64": base64.b64encode(data).decode(), "headers": [
+            {"name": key, "valueBase64": base64.b64encode(header).decode()} for key, header in headers]}))
+        (record,) = dohle.records(topic, *USE)
+        assert record["valueDecoded"] == shown and record["valueSchemaGuid"].replace("-", "") == headers[0][1][1:17].hex(), record
+
+
+def test_generated_avro():
+    properties.check_avro(dohle, registry, GENERATED_SCHEMAS)
+
+
+def test_generated_protobuf():
+    properties.check_protobuf(dohle, registry, GENERATED_SCHEMAS)
+
+
 with Registry() as registry, Node() as node:
     dohle, client, USE = Commands(node), SchemaRegistryClient({"url": registry.url, "timeout": 120}), ("--schema-registry", registry.url)
     suite = Suite()
     suite.run(test_avro, test_avro_keys, test_avro_bytes_as_the_whole_value, test_a_well_known_type_as_the_whole_value,
-              test_google_types_need_no_reference, test_protobuf, test_json_schema, test_validation_agrees_with_jsonschema)
+              test_google_types_need_no_reference, test_protobuf, test_json_schema, test_validation_agrees_with_jsonschema,
+              test_a_guid_in_a_header, test_generated_avro, test_generated_protobuf)
 suite.end()

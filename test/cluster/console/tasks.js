@@ -118,6 +118,25 @@ const decoding = () => eventually(async () => {
   await shot("schema");
 });
 
+async function encoding() {
+  await open("topic", { id: "dated" });
+  await click("Produce a record");
+  await see("Value schema", "summary");
+  await confirm({ value: '{"day": "2026-02-30"}' }, "Produce");
+  await see("The value does not fit dated-value: day: expected int");
+  await shot("encoding");
+  await confirm({ value: '{"day": 20455}' }, "Produce");
+  await see('{"day":"2026-01-02"}', "td");
+  assert.equal(dohle("consume", "dated", "--json")[0].valueBase64, "AAAAAATOvwI=");
+}
+
+/** Partition 0 has all the newest records, and more than its share of the first read. */
+async function newest() {
+  await open("topic", { id: "uneven" });
+  await see("new-99", "td");
+  assert.deepEqual((await column(5)).slice(0, 50), Array.from({ length: 50 }, (_, i) => `new-${99 - i}`));
+}
+
 async function saved(action) {
   const [download] = await Promise.all([page.waitForEvent("download"), click(action)]);
   return readFileSync(await download.path());
@@ -276,5 +295,5 @@ async function denied() {
 }
 
 await login("admin");
-await walk(clusterFigures, groupFigures, filters, decoding, downloadAndResend, resetOffsets, deleteOffsets, deleteRecords, configs, quotas,
-  tieredStorage, denied);
+await walk(clusterFigures, groupFigures, filters, decoding, encoding, newest, downloadAndResend, resetOffsets, deleteOffsets, deleteRecords,
+  configs, quotas, tieredStorage, denied);

@@ -69,10 +69,14 @@ async function records() {
   await see("210 shown");
   await click("Read older");
   await see("300 shown");
-  await open("topic", { id: "payments", from: "Oldest" });
-  assert.deepEqual(await column(5), ["aborted", "committed", markup]);
-  await open("topic", { id: "payments", isolation: "read_committed" });
+  await open("topic", { id: "payments", from: "Oldest", isolation: "read_uncommitted" });
+  assert.deepEqual([await column(3), await column(5)], [["0aborted", "2", "4undecided"], ["aborted", "committed", markup]]);
+  await click("Resend all");
+  await see("transactions are left out: 2.");
+  await see("Send 1 record", "button");
+  await open("topic", { id: "payments" });
   assert.deepEqual(await column(5), ["committed"]);
+  await see("stop at an open transaction: 1.");
   await open("topic", { id: "clicks", from: "Offset", at: 1e9 });
   await see("No records here");
   await click("Live tail");

@@ -1,0 +1,103 @@
+/* json_tree.h - parsed JSON that keeps every digit, every byte of a name, and repeated names.
+ *
+ * json-c changes all three, and takes up to 800 bytes for a value. Here the values are one array in
+ * the order of the text, with 16 bytes for each. The Protobuf adapter also includes this file. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+enum json_tree_kind {
+    JSON_TREE_NULL,
+    JSON_TREE_BOOLEAN,
+    JSON_TREE_NUMBER, /* Also NaN, Infinity and -Infinity, which Python writes. */
+    JSON_TREE_STRING,
+    JSON_TREE_ARRAY,  /* Its elements follow it. */
+    JSON_TREE_OBJECT, /* Its members follow it, each as a string and a value. */
+};
+
+struct json_node {
+    /* A string's bytes, with NUL after them; half a surrogate pair is three bytes of invalid UTF-8.
+     * Of another scalar, its spelling. */
+    const char *text;
+    uint32_t size;      /* Bytes of `text`, elements or members. */
+    uint32_t span : 28; /* This node and all nodes inside it. */
+    uint32_t kind : 4;  /* An enum json_tree_kind. */
+};
+
+static inline bool json_tree_is(const struct json_node *node, enum json_tree_kind kind)
+{
+    return node != NULL && node->kind == kind;
+}
+
+/* The next element of an array; the next name after a member's value. */
+static inline const struct json_node *json_tree_after(const struct json_node *node)
+{
+    return node + node->span;
+}
+
+/* Loops over an array's elements or an object's names; the value of a name is `name + 1`. A
+ * container that is NULL or of another kind is empty. */
+#define JSON_TREE_ELEMENTS(element, array)                                                         \
+    for (const struct json_node *element = json_tree_first(array, JSON_TREE_ARRAY);                \
+         (element) != NULL; (element) = json_tree_next(array, element))
+#define JSON_TREE_NAMES(name, object)                                                              \
+    for (const struct json_node *name = json_tree_first(object, JSON_TREE_OBJECT); (name) != NULL; \
+         (name) = json_tree_next(object, (name) + 1))
+
+static inline const struct json_node *json_tree_first(const struct json_node *container,
+                                                      enum json_tree_kind kind)
+{
+    return json_tree_is(container, kind) && container->size > 0 ? container + 1 : NULL;
+}
+
+static inline const struct json_node *json_tree_next(const struct json_node *container,
+                                                     const struct json_node *value)
+{
+    return json_tree_after(value) < json_tree_after(container) ? json_tree_after(value) : NULL;
+}
+
+/* The value of the last member with this name, or NULL. Linear in the number of members. */
+static inline const struct json_node *json_tree_find(const struct json_node *object,
+                                                     const char *text,
+                                                     size_t size)
+{
+    const struct json_node *found = NULL;
+    JSON_TREE_NAMES (name, object)
+        if (name->size == size && memcmp(name->text, text, size) == 0) found = name + 1;
+    return found;
+}
+
+static inline const struct json_node *json_tree_get(const struct json_node *object,
+                                                    const char *name)
+{
+    return json_tree_find(object, name, strlen(name));
+}
+
+/* A member that is a string, or NULL. */
+static inline const char *json_tree_text(const struct json_node *object, const char *name)
+{
+    const struct json_node *value = json_tree_get(object, name);
+    return json_tree_is(value, JSON_TREE_STRING) ? value->text : NULL;
+}
+
+/* Whether a scalar has this text. */
+static inline bool json_tree_spells(const struct json_node *node, const char *text)
+{
+    return node != NULL && node->kind < JSON_TREE_ARRAY && node->size == strlen(text) &&
+           memcmp(node->text, text, node->size) == 0;
+}
+
+static inline bool json_tree_is_true(const struct json_node *node)
+{
+    return json_tree_is(node, JSON_TREE_BOOLEAN) && node->text[0] == 't';
+}
+
+/* A number or a string that is NaN, Infinity or -Infinity. */
+static inline bool json_tree_is_special(const struct json_node *node)
+{
+    return json_tree_spells(node, "NaN") || json_tree_spells(node, "Infinity") ||
+           json_tree_spells(node, "-Infinity");
+}

@@ -1,0 +1,407 @@
+// protobuf_decode.cc - Protobuf's binary encoding to its standard JSON mapping.
+//
+// libprotobuf parses the bytes. Its JSON printer is not used: it drops a Value without a kind, text
+// after invalid UTF-8, groups and extensions, and does not count its depth across an Any.
+#include <google/protobuf/stubs/strutil.h>
+#include <google/protobuf/util/time_util.h>
+
+#include <cmath>
+#include <string_view>
+#include <unordered_map>
+
+#include "serde/protobuf_internal.h"
+
+namespace
+{
+
+using field_type = pb::FieldDescriptor;
+
+constexpr int VALUE_DEPTH_MAX = 60;
+constexpr size_t MEMORY_PER_OUTPUT_BYTE = 8;
+constexpr int NANOS_PER_SECOND = 1000000000;
+
+// Two bytes of a record can make an object of any size. The arena's allocator takes no context.
+thread_local size_t memory_left_bytes;
+
+void *allocate_block(size_t size)
+{
+    if (size > memory_left_bytes) protobuf_fail("it needs too much memory");
+    memory_left_bytes -= size;
+    return ::operator new(size);
+}
+
+void free_block(void *block, size_t)
+{
+    ::operator delete(block);
+}
+
+pb::ArenaOptions limited_arena(const protobuf_output &output)
+{
+    pb::ArenaOptions options;
+    options.block_alloc = allocate_block;
+    options.block_dealloc = free_block;
+    memory_left_bytes = output.max_bytes * MEMORY_PER_OUTPUT_BYTE;
+    return options;
+}
+
+// Control and formatting characters, as libprotobuf's printer escapes them.
+bool is_invisible(uint32_t code)
+{
+    static const uint32_t ranges[][2] = {
+        {0,       0x1f   },
+        {0x7f,    0x9f   },
+        {0xad,    0xad   },
+        {0x600,   0x603  },
+        {0x6dd,   0x6dd  },
+        {0x70f,   0x70f  },
+        {0x17b4,  0x17b5 },
+        {0x200b,  0x200f },
+        {0x2028,  0x202e },
+        {0x2060,  0x2064 },
+        {0x206a,  0x206f },
+        {0xfeff,  0xfeff },
+        {0xfff9,  0xfffb },
+        {0x1d173, 0x1d17a},
+        {0xe0001, 0xe0001},
+        {0xe0020, 0xe007f}
+    };
+    for (const auto &range : ranges)
+        if (code <= range[1]) return code >= range[0];
+    return false;
+}
+
+// One value of a field.
+struct element {
+    const pb::Message &message;
+    const field_type *field;
+    int index; // Negative: the field is not repeated.
+};
+
+#define VALUE_OF(e, Type)                                                                          \
+    ((e).index < 0                                                                                 \
+         ? (e).message.GetReflection()->Get##Type((e).message, (e).field)                          \
+         : (e).message.GetReflection()->GetRepeated##Type((e).message, (e).field, (e).index))
+
+element part(const pb::Message &message, int position)
+{
+    return {message, message.GetDescriptor()->field(position), -1};
+}
+
+struct printer {
+    protobuf_file &file;
+    pb::Arena &arena;
+    const protobuf_output &output;
+    std::string json = "", warning = "";
+    size_t extra_cost = 0; // Bytes that were parsed again, inside an Any.
+    int unknown_count = 0;
+
+    const pb::Message &read(const pb::Descriptor *type, protobuf_text bytes)
+    {
+        pb::Message &message = *file.factory.GetPrototype(type)->New(&arena);
+        if (!message.ParsePartialFromArray(bytes.data, static_cast<int>(bytes.size)))
+            protobuf_fail("the data is not a valid " + type->full_name());
+        if (!message.IsInitialized()) protobuf_fail(type->full_name() + " lacks a required field");
+        return message;
+    }
+
+    template <typename... Arguments> void format(const char *pattern, Arguments... arguments)
+    {
+        char text[64];
+        (void)snprintf(text, sizeof(text), pattern, arguments...);
+        json += text;
+    }
+
+    void print_character(const char *at, int size)
+    {
+        static constexpr std::string_view escaped = "\"\\\b\f\n\r\t", letters = "\"\\bfnrt";
+        uint32_t code = static_cast<uint8_t>(*at) & (size == 1 ? 0x7f : 0x7f >> size);
+        for (int i = 1; i < size; i++)
+            code = code << 6 | (at[i] & 0x3f);
+        if (size_t position = escaped.find(*at); position != escaped.npos)
+            (json += '\\') += letters[position];
+        else if (!is_invisible(code))
+            json.append(at, static_cast<size_t>(size));
+        else if (code <= 0xffff)
+            format("\\u%04x", code);
+        else
+            format("\\u%04x\\u%04x", 0xd7c0 + (code >> 10), 0xdc00 + (code & 0x3ff));
+    }
+
+    void print_string(const std::string &text)
+    {
+        json += '"';
+        for (size_t at = 0; at < text.size();) {
+            auto lead = static_cast<uint8_t>(text[at]);
+            int size = lead < 0x80 ? 1 : lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
+            if (size == 1 || (at + size <= text.size() &&
+                              pb::internal::IsStructurallyValidUTF8(&text[at], size))) {
+                print_character(&text[at], size);
+                at += size;
+                continue;
+            }
+            warning = "a string is not UTF-8, and its invalid bytes are shown as U+FFFD";
+            json += "\xef\xbf\xbd";
+            at++;
+        }
+        json += '"';
+    }
+
+    void print_real(double value, const std::string &digits)
+    {
+        json += std::isfinite(value) ? digits
+                : std::isnan(value)  ? "\"NaN\""
+                : value > 0          ? "\"Infinity\""
+                                     : "\"-Infinity\"";
+    }
+
+    void print_enum(const pb::EnumDescriptor *type, int number)
+    {
+        const pb::EnumValueDescriptor *value = type->FindValueByNumber(number);
+        if (type->full_name() == "google.protobuf.NullValue")
+            json += "null";
+        else if (value != nullptr)
+            print_string(value->name());
+        else
+            json += std::to_string(number);
+    }
+
+    void print_element(const element &e, int depth)
+    {
+        if (json.size() + extra_cost > output.max_bytes)
+            protobuf_fail("its JSON is larger than " + std::to_string(output.max_bytes) + " bytes");
+        std::string text;
+        switch (e.field->cpp_type()) {
+        case field_type::CPPTYPE_INT32: json += std::to_string(VALUE_OF(e, Int32)); break;
+        case field_type::CPPTYPE_UINT32: json += std::to_string(VALUE_OF(e, UInt32)); break;
+        case field_type::CPPTYPE_INT64: print_string(std::to_string(VALUE_OF(e, Int64))); break;
+        case field_type::CPPTYPE_UINT64: print_string(std::to_string(VALUE_OF(e, UInt64))); break;
+        case field_type::CPPTYPE_BOOL: json += VALUE_OF(e, Bool) ? "true" : "false"; break;
+        case field_type::CPPTYPE_ENUM:
+            print_enum(e.field->enum_type(), VALUE_OF(e, EnumValue));
+            break;
+        case field_type::CPPTYPE_MESSAGE: print_message(VALUE_OF(e, Message), depth + 1); break;
+        case field_type::CPPTYPE_FLOAT:
+            print_real(VALUE_OF(e, Float), pb::SimpleFtoa(VALUE_OF(e, Float)));
+            break;
+        case field_type::CPPTYPE_DOUBLE:
+            print_real(VALUE_OF(e, Double), pb::SimpleDtoa(VALUE_OF(e, Double)));
+            break;
+        case field_type::CPPTYPE_STRING:
+            if (e.field->type() != field_type::TYPE_BYTES) return print_string(VALUE_OF(e, String));
+            pb::Base64Escape(VALUE_OF(e, String), &text);
+            ((json += '"') += text) += '"';
+        }
+    }
+
+    void begin_item()
+    {
+        if (json.back() != '{' && json.back() != '[') json += ',';
+    }
+
+    std::string key_of(const pb::Message &entry)
+    {
+        size_t start = json.size();
+        print_element(part(entry, 0), 0);
+        std::string key = json.substr(start);
+        json.resize(start);
+        return key[0] == '"' ? key : '"' + key + '"';
+    }
+
+    // Of entries with the same key, the last one counts.
+    void print_map(const pb::Message &message, const field_type *field, int depth)
+    {
+        const pb::Reflection &reflection = *message.GetReflection();
+        std::unordered_map<std::string, int> last;
+        int count = reflection.FieldSize(message, field);
+        for (int i = 0; i < count; i++)
+            last[key_of(reflection.GetRepeatedMessage(message, field, i))] = i;
+        json += '{';
+        for (int i = 0; i < count; i++) {
+            const pb::Message &entry = reflection.GetRepeatedMessage(message, field, i);
+            std::string key = key_of(entry);
+            unknown_count += entry.GetReflection()->GetUnknownFields(entry).field_count();
+            if (last[key] != i) continue;
+            begin_item();
+            (json += key) += ':';
+            print_element(part(entry, 1), depth + 1);
+        }
+        json += '}';
+    }
+
+    void print_field(const pb::Message &message, const field_type *field, int depth)
+    {
+        if (field->is_map()) return print_map(message, field, depth);
+        if (!field->is_repeated()) return print_element({message, field, -1}, depth);
+        json += '[';
+        for (int i = 0; i < message.GetReflection()->FieldSize(message, field); i++) {
+            begin_item();
+            print_element({message, field, i}, depth);
+        }
+        json += ']';
+    }
+
+    void print_members(const pb::Message &message, int depth)
+    {
+        std::vector<const field_type *> fields;
+        message.GetReflection()->ListFields(message, &fields);
+        extra_cost += message.GetDescriptor()->field_count() / 64;
+        for (const field_type *field : fields) {
+            begin_item();
+            print_string(field->is_extension() ? "[" + field->full_name() + "]"
+                                               : field->json_name());
+            json += ':';
+            print_field(message, field, depth);
+        }
+    }
+
+    void print_any(const pb::Message &any, int depth)
+    {
+        std::string url = VALUE_OF(part(any, 0), String), value = VALUE_OF(part(any, 1), String);
+        const pb::Descriptor *type =
+            file.pool.FindMessageTypeByName(url.substr(url.rfind('/') + 1));
+        if (type == nullptr && !value.empty())
+            protobuf_fail("an Any holds \"" + url + "\", which the schema does not import");
+        json += '{';
+        if (!url.empty()) {
+            json += "\"@type\":";
+            print_string(url);
+        }
+        extra_cost += value.size();
+        if (type != nullptr) {
+            const pb::Message &inner = read(type, {value.data(), value.size()});
+            bool special = type->well_known_type() != pb::Descriptor::WELLKNOWNTYPE_UNSPECIFIED;
+            if (special) json += ",\"value\":";
+            if (special) print_message(inner, depth + 1);
+            if (!special) enter(inner, depth + 1);
+            if (!special) print_members(inner, depth + 1);
+        }
+        json += '}';
+    }
+
+    void print_time(const pb::Message &message, bool duration)
+    {
+        using pb::util::TimeUtil;
+        int64_t seconds = VALUE_OF(part(message, 0), Int64);
+        int32_t nanos = VALUE_OF(part(message, 1), Int32);
+        if (duration && seconds > 0 && nanos < 0)
+            protobuf_fail("a Duration has positive seconds and negative nanos");
+        if (seconds < (duration ? TimeUtil::kDurationMinSeconds : TimeUtil::kTimestampMinSeconds) ||
+            seconds > (duration ? TimeUtil::kDurationMaxSeconds : TimeUtil::kTimestampMaxSeconds) ||
+            nanos >= NANOS_PER_SECOND || nanos <= (duration ? -NANOS_PER_SECOND : -1) ||
+            (duration && seconds < 0 && nanos > 0))
+            protobuf_fail("a " + message.GetDescriptor()->name() + " is out of range");
+        pb::Duration length;
+        pb::Timestamp time;
+        length.set_seconds(seconds), length.set_nanos(nanos);
+        time.set_seconds(seconds), time.set_nanos(nanos);
+        print_string(duration ? TimeUtil::ToString(length) : TimeUtil::ToString(time));
+    }
+
+    void print_mask(const pb::Message &mask)
+    {
+        const field_type *field = mask.GetDescriptor()->field(0);
+        std::string text;
+        for (int i = 0; i < mask.GetReflection()->FieldSize(mask, field); i++) {
+            std::string path = mask.GetReflection()->GetRepeatedString(mask, field, i);
+            bool exact = !path.empty();
+            if (i > 0) text += ',';
+            for (size_t at = 0; at < path.size(); at++) {
+                bool joins = path[at] == '_' && islower(static_cast<uint8_t>(path[at + 1])) != 0;
+                exact = exact && path[at] != ',' && isupper(static_cast<uint8_t>(path[at])) == 0;
+                text += joins ? static_cast<char>(toupper(path[++at])) : path[at];
+            }
+            if (!exact) warning = "the FieldMask path \"" + path + "\" has no exact form in JSON";
+        }
+        print_string(text);
+    }
+
+    void print_value(const pb::Message &value, int depth)
+    {
+        const field_type *field = value.GetReflection()->GetOneofFieldDescriptor(
+            value, value.GetDescriptor()->oneof_decl(0));
+        element chosen{value, field, -1};
+        if (field == nullptr) {
+            json += "null";
+            return;
+        }
+        if (field->cpp_type() == field_type::CPPTYPE_DOUBLE &&
+            !std::isfinite(VALUE_OF(chosen, Double)))
+            warning = "a Value is a number that is not finite, and is shown as a string";
+        print_element(chosen, depth);
+    }
+
+    // Whether the message has this name and these types of fields; a user may have defined it.
+    static bool is_type(const pb::Message &message,
+                        const char *name,
+                        std::vector<field_type::Type> types)
+    {
+        const pb::Descriptor *type = message.GetDescriptor();
+        bool same =
+            type->full_name() == name && type->field_count() == static_cast<int>(types.size());
+        for (int i = 0; same && i < type->field_count(); i++)
+            same = type->field(i)->type() == types[i] && !type->field(i)->is_repeated();
+        return same;
+    }
+
+    bool print_readable(const pb::Message &m)
+    {
+        constexpr field_type::Type INT = field_type::TYPE_INT32;
+        auto number = [&](int position) { return VALUE_OF(part(m, position), Int32); };
+        if (is_type(m, "confluent.type.Decimal",
+                    {field_type::TYPE_BYTES, field_type::TYPE_UINT32, INT})) {
+            char text[PROTOBUF_DECIMAL_BYTES];
+            std::string bytes = VALUE_OF(part(m, 0), String);
+            if (!output.format_decimal({bytes.data(), bytes.size()}, number(2), text)) return false;
+            json += text;
+        } else if (is_type(m, "google.type.Date", {INT, INT, INT})) {
+            format("\"%04d-%02d-%02d\"", number(0), number(1), number(2));
+        } else if (is_type(m, "google.type.TimeOfDay", {INT, INT, INT, INT})) {
+            format("\"%02d:%02d:%02d", number(0), number(1), number(2));
+            format(number(3) != 0 ? ".%09d\"" : "\"", number(3));
+        } else {
+            return false;
+        }
+        return true;
+    }
+
+    void enter(const pb::Message &message, int depth)
+    {
+        if (depth > VALUE_DEPTH_MAX) protobuf_fail("it is nested more than 60 levels deep");
+        unknown_count += message.GetReflection()->GetUnknownFields(message).field_count();
+    }
+
+    void print_message(const pb::Message &message, int depth)
+    {
+        enter(message, depth);
+        switch (message.GetDescriptor()->well_known_type()) {
+        case pb::Descriptor::WELLKNOWNTYPE_UNSPECIFIED: break;
+        case pb::Descriptor::WELLKNOWNTYPE_ANY: return print_any(message, depth);
+        case pb::Descriptor::WELLKNOWNTYPE_DURATION: return print_time(message, true);
+        case pb::Descriptor::WELLKNOWNTYPE_TIMESTAMP: return print_time(message, false);
+        case pb::Descriptor::WELLKNOWNTYPE_FIELDMASK: return print_mask(message);
+        case pb::Descriptor::WELLKNOWNTYPE_VALUE: return print_value(message, depth);
+        default: // A wrapper, a Struct or a ListValue.
+            return print_field(message, message.GetDescriptor()->field(0), depth);
+        }
+        if (output.format_decimal != nullptr && print_readable(message)) return;
+        json += '{';
+        print_members(message, depth);
+        json += '}';
+    }
+};
+
+} // namespace
+
+std::string protobuf_decode(protobuf_file &file,
+                            const pb::Descriptor *type,
+                            protobuf_text bytes,
+                            const protobuf_output &output)
+{
+    pb::Arena arena(limited_arena(output));
+    printer print{file, arena, output};
+    print.print_message(print.read(type, bytes), 0);
+    output.append(output.context, {print.json.data(), print.json.size()});
+    if (print.unknown_count == 0) return print.warning;
+    return std::to_string(print.unknown_count) + " unknown fields are not shown" +
+           (print.warning.empty() ? "" : "; " + print.warning);
+}
