@@ -28,7 +28,7 @@ from workloads import read_result
 PRODUCER = "build/bench/producer"
 RECORD_BYTES, NODES, DEVICE_BYTES = 1024, 3, 4 << 30
 KAFKA_WARMUP_S = (40, 240)  # Least and most.
-HEADER = ["File system", "Partitions", "Sync delay, ms", "Server", "Records/s", "Median, ms", "p99, ms", "Bytes written per byte",
+HEADER = ["File system", "Partitions", "Sync delay, ms", "Server", "Records/s", "Median, ms", "p99, ms", "First p99, ms", "Bytes written per byte",
           "Writes/s per device", "CPU per record, µs", "Rounds dropped"]
 
 
@@ -54,8 +54,10 @@ def running_cluster(case: Case, settings: list[str]) -> Iterator[tuple[Cluster, 
         disks = Disks(cluster).all
         for disk in disks:
             mounts.enter_context(loop_devices.mounted(disk.path, case.file_system, DEVICE_BYTES))
-        for node in cluster.nodes if case.delay_ms == 0 else ():
-            del node.environment["LD_PRELOAD"]
+        for node in cluster.nodes:
+            node.environment["DELAY_ONLY_SYNCS"] = "1"
+            if case.delay_ms == 0:
+                del node.environment["LD_PRELOAD"]
         cluster.start().create_topic("t", case.partitions, NODES)
         yield cluster, disks
 
@@ -90,6 +92,7 @@ def measure(case: Case, options: argparse.Namespace) -> list[str]:
             disk.slow(case.delay_ms)
         meter, paths = cpu.Meter(producer.pids, []), [disk.path for disk in disks]
         run_round = partial(warmup.metered, producer.run_round, meter)
+        first = run_round(options.first_seconds)
         history = warmup.warm_up(run_round, meter.compilers, plan)
         before, producer.records, started = loop_devices.written(paths), 0, time.monotonic()
         results = [warmup.quiet_round(run_round, plan) for _ in range(plan.rounds)]
@@ -100,14 +103,14 @@ def measure(case: Case, options: argparse.Namespace) -> list[str]:
         remarks = [f"{disturbed} more disturbed"] * bool(disturbed) + ["not warm"] * (not warmup.stayed_warm(history, rounds))
         remarks += ["a replica left the ISR"] * bool(cluster.out_of_sync("t"))
     rate, median, p99, cost = (statistics.median(figures[key] for figures in rounds) for key in ("per_s", "p50_ms", "p99_ms", "cpu_us"))
-    values = rate, median, p99, size / NODES / (producer.records * RECORD_BYTES), writes / NODES / elapsed_s, cost
+    values = rate, median, p99, first["p99_ms"], size / NODES / (producer.records * RECORD_BYTES), writes / NODES / elapsed_s, cost
     return [*map(tables.number, values), "; ".join([str(sum(dropped for _, dropped in results)), *remarks])]
 
 
 def parse(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench commits", description=__doc__)
     parser.add_argument("--file-systems", nargs="+", choices=list(loop_devices.MKFS), default=list(loop_devices.MKFS))
-    parser.add_argument("--partitions", nargs="+", type=int, default=[3, 30, 300, 3000], metavar="N", help="default: 3 30 300 3000")
+    parser.add_argument("--partitions", nargs="+", type=int, default=[1, 3, 30, 300, 3000], metavar="N", help="default: 1 3 30 300 3000")
     parser.add_argument("--sync-delays", nargs="+", type=int, default=[0], metavar="MS", help="added to every sync call (default: 0)")
     parser.add_argument("--servers", nargs="+", choices=servers.NAMES[:3], default=["default", "replicated"], help="default: default replicated")
     parser.add_argument("--variant", action="append", default=[], metavar="'KEY=VALUE ...'", help="adds rows for the default mode with these settings")
@@ -116,11 +119,12 @@ def parse(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--rate", type=int, default=5000, help="records per second (default: 5000)")
     parser.add_argument("--seconds", type=float, default=5, help="length of a round (default: 5)")
     parser.add_argument("--rounds", type=int, default=3, help="default: 3")
-    parser.add_argument("--warmup", type=float, default=6, metavar="SECONDS", help="of Dohle (default: 6); Kafka runs until it is warm")
+    parser.add_argument("--first-seconds", type=float, default=3, metavar="SECONDS", help="the start of the load, which has its own p99 (default: 3)")
+    parser.add_argument("--warmup", type=float, default=0, metavar="SECONDS", help="of Dohle, after that (default: 0); Kafka runs until it is warm")
     parser.add_argument("--retry-seconds", type=float, default=30, metavar="SECONDS", help="for each row, to repeat disturbed rounds (default: 30)")
     options = parser.parse_args(words)
-    if min(*options.partitions, options.rate, options.seconds, options.rounds) <= 0 or min(*options.sync_delays, options.warmup, options.retry_seconds) < 0:
-        parser.error("--partitions, --rate, --seconds and --rounds must be positive, and the other numbers 0 or more")
+    if min(*options.partitions, options.rate, options.seconds, options.first_seconds, options.rounds) <= 0 or min(*options.sync_delays, options.warmup, options.retry_seconds) < 0:
+        parser.error("--partitions, --rate, --seconds, --first-seconds and --rounds must be positive, and the other numbers 0 or more")
     settings = [*options.set, *(setting for variant in options.variant for setting in variant.split())]
     if not all("=" in setting for setting in [*settings, *options.client]):
         parser.error("expected settings as KEY=VALUE")
@@ -146,6 +150,6 @@ def main(words: list[str]) -> int:
                     figures = measure(case, options)
             except Exception:  # The other rows are still worth measuring.
                 traceback.print_exc()
-                figures, failed = ["failed", *[""] * 6], True
+                figures, failed = ["failed", *[""] * 7], True
             print(f"| {' | '.join([*case.cells(), *figures])} |", flush=True)
     return int(failed)

@@ -54,7 +54,9 @@ struct io_backend {
     int (*mkdir)(struct io *io, const char *path);
     int (*rmdir)(struct io *io, const char *path);
     int (*space)(struct io *io, const char *path, struct io_space *out);
-    bool (*is_journaled)(struct io *io, const char *path);
+    enum io_filesystem (*filesystem)(struct io *io, const char *path);
+    bool (*watches)(struct io *io, struct io_file *witness, const struct io_file *file);
+    int (*sync_closed)(struct io *io, struct io_file *witness, const char *paths);
     int (*list)(struct io *io, const char *path, bool (*each)(void *, const char *), void *context);
     int (*lock)(struct io *io, const char *path, struct io_file **out);
 

@@ -90,7 +90,8 @@ bool io_is_disk_job(const struct io_op *op)
 {
     if (op->kind != IO_JOB) return false;
     return op->job.lane == IO_COMPUTE_LANES || op->job.lane == IO_COMPUTE_METADATA ||
-           op->job.lane == IO_COMPUTE_COMMIT || op->job.lane == IO_COMPUTE_READ;
+           op->job.lane == IO_COMPUTE_COMMIT || op->job.lane == IO_COMPUTE_READ ||
+           op->job.lane == IO_COMPUTE_JOURNAL || op->job.lane == IO_COMPUTE_CHECKPOINT;
 }
 
 uint32_t io_disk_job_count(const struct io *io, uint32_t disk)
@@ -203,12 +204,27 @@ void io_read(struct io *io,
     io_submit(io, op, IO_READ);
 }
 
+static void submit_durable(struct io *io, struct io_op *op, struct io_file **files, uint32_t count)
+{
+    assert(count > 0);
+    op->durable.files = files;
+    op->durable.file_count = count;
+    io_submit(io, op, IO_DURABLE);
+}
+
 void io_durable(struct io *io, struct io_op *op, struct io_file **files, uint32_t file_count)
 {
-    assert(file_count > 0);
-    op->durable.files = files;
-    op->durable.file_count = file_count;
-    io_submit(io, op, IO_DURABLE);
+    op->durable.background = false;
+    submit_durable(io, op, files, file_count);
+}
+
+void io_durable_background(struct io *io,
+                           struct io_op *op,
+                           struct io_file **files,
+                           uint32_t file_count)
+{
+    op->durable.background = true;
+    submit_durable(io, op, files, file_count);
 }
 
 void io_job(struct io *io,
@@ -390,9 +406,19 @@ int io_disk_space(struct io *io, const char *path, struct io_space *out)
     return (int)counted(io, io->backend->space(io, path, out));
 }
 
-bool io_disk_is_journaled(struct io *io, const char *path)
+enum io_filesystem io_disk_filesystem(struct io *io, const char *path)
 {
-    return io->backend->is_journaled(io, path);
+    return io->backend->filesystem(io, path);
+}
+
+bool io_disk_watches(struct io *io, struct io_file *witness, const struct io_file *file)
+{
+    return io->backend->watches(io, witness, file);
+}
+
+int io_disk_sync_closed(struct io *io, struct io_file *witness, const char *paths)
+{
+    return (int)counted(io, io->backend->sync_closed(io, witness, paths));
 }
 
 int io_disk_list(struct io *io,

@@ -124,6 +124,7 @@ struct io_op {
         struct {
             struct io_file **files; /* Borrowed until done. */
             uint32_t file_count;
+            bool background;
         } durable;
         struct {
             int64_t (*run)(struct io *io, void *argument); /* Its value becomes `result`. */
@@ -156,6 +157,14 @@ void io_read(struct io *io,
  */
 void io_durable(struct io *io, struct io_op *op, struct io_file **files, uint32_t file_count);
 
+/* As io_durable(), on the disk's CHECKPOINT thread, so that neither waits for the other. Up to
+ * IO_SYNCS_AT_ONCE files are synced without the rest of their file system. */
+#define IO_SYNCS_AT_ONCE 32u
+void io_durable_background(struct io *io,
+                           struct io_op *op,
+                           struct io_file **files,
+                           uint32_t file_count);
+
 /* Run `run(io, argument)` in the work lane of `op->disk`. It may block, uses only io_disk_* and
  * what `argument` holds. */
 void io_job(struct io *io,
@@ -173,6 +182,8 @@ enum io_compute_lane {
     IO_COMPUTE_COMMIT,
     IO_COMPUTE_READ,
     IO_COMPUTE_REMOTE,
+    IO_COMPUTE_JOURNAL,
+    IO_COMPUTE_CHECKPOINT,
     IO_COMPUTE_LANES
 };
 
@@ -182,8 +193,9 @@ enum io_compute_lane {
  * runs the cryptography of TLS and SASL handshakes. NETWORK is for library calls that block on
  * another server, with a timeout. METADATA and COMMIT are for disk work that the quorum waits for:
  * the jobs of the metadata log, and the directory syncs of commits. READ only fills the page cache,
- * so that no append waits behind a cold read. Each disk has its own COMMIT and READ. REMOTE
- * decrypts and decompresses what was downloaded from tiered storage. */
+ * so that no append waits behind a cold read. REMOTE decrypts and decompresses what was downloaded
+ * from tiered storage. JOURNAL writes and syncs the journal, and CHECKPOINT syncs the segments that
+ * it covers. Each disk has its own COMMIT, READ, JOURNAL and CHECKPOINT. */
 void io_compute(struct io *io,
                 struct io_op *op,
                 enum io_compute_lane lane,
@@ -251,6 +263,16 @@ struct io_sync {
  * In no order: who needs one asks twice. 0, or -errno of one that failed: then nothing may be
  * believed about any. */
 int io_disk_sync_all(struct io *io, const struct io_sync *parts, uint32_t count);
+/* Whether io_disk_sync_closed() with this `witness` would report the write-back errors of `file`.
+ * The shard may call it. */
+bool io_disk_watches(struct io *io, struct io_file *witness, const struct io_file *file);
+/* Make durable files that were written through descriptors that may be closed. The kernel can
+ * forget such a file's write-back error, so a sync through a new descriptor proves nothing. This
+ * syncs the file system of `witness`, which reports every error since the witness was opened, once.
+ * So the witness must be older than the writes and watch the files, and calls with one witness must
+ * not overlap. `paths` are NUL-terminated and end with an empty one; a missing file needs nothing.
+ * 0 or -errno, as io_durable(). After a shortage the call may be repeated. */
+int io_disk_sync_closed(struct io *io, struct io_file *witness, const char *paths);
 /* Call `run` for each index below `count`, on several threads at once, so that their syncs overlap.
  * `run` may do what a job may. Returns when all have ended: 0, or the -errno of one that failed. */
 int io_disk_parallel(struct io *io,
@@ -267,9 +289,13 @@ struct io_space {
     uint64_t free_bytes; /* For who is not root. */
 };
 int io_disk_space(struct io *io, const char *path, struct io_space *out);
-/* Whether the file system of directory `path` is known to journal its metadata, so that syncing an
- * append writes to its journal too. False on any error, and if syncs are turned off. */
-bool io_disk_is_journaled(struct io *io, const char *path);
+/* The kinds of file systems that are known to overwrite a file in place. */
+enum io_filesystem {
+    IO_FILESYSTEM_OTHER,     /* Also on any error, and if syncs are turned off. */
+    IO_FILESYSTEM_PLAIN,     /* It does not journal its metadata. */
+    IO_FILESYSTEM_JOURNALED, /* Syncing an append writes to its journal too. */
+};
+enum io_filesystem io_disk_filesystem(struct io *io, const char *path);
 
 /* Names in a directory, sorted, without "." and "..": calls `each` for every one until it returns
  * false. */

@@ -1,5 +1,6 @@
 /* journal_identity_test.c - a journal meets segments that were changed after the crash, and a
  * replica finds that it has lost records. On a simulated disk. */
+#include "log/directory/commit.h"
 #include "log/format/clean_shutdown.h"
 #include "log/format/loss_marker.h"
 #include "log/format/partition_metadata.h"
@@ -318,17 +319,7 @@ static void a_crash_during_a_deletion_blocks_no_replay(void **state)
     (void)state;
     struct fixture *f = fixture_new(false);
     struct rig *rig = f->run.rig;
-    struct log *other = NULL;
-    struct logs_replica replica = {.topic = VIEW("u"), .config = &rig->config, .is_new = true};
-    assert_int_equal(logs_replica(rig->logs, &replica, &other), LOG_OK);
-    struct sim_fault stall = {
-        .kind = SIM_FAULT_STALL, .calls = SIM_CALL_SYNC, .nth = 1, .stall_ms = 2000};
-    sim_node_fault(f->run.node, &stall);
-    rig_append(rig, other, &(struct rig_batch){.count = 1, .value_bytes = SMALL_BYTES});
-    while (log_end_written(other) < 1)
-        rig_turn(rig);
-    for (int i = 0; i < 5; i++) /* Its sync has begun. */
-        rig_turn(rig);
+    f->run.log->directory->background->retry_ms = io_now_ms(rig->io) + 2000;
     f->run.log->directory->commit_wanted = true;
     rig_turn(rig);
     assert_true(append(&f->run, &(struct rig_batch){.count = 1, .value_bytes = SMALL_BYTES}));

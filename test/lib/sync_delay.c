@@ -1,7 +1,8 @@
 /* sync_delay.c - an LD_PRELOAD library for disks.py. A sync of a file below a directory named
  * "disk-*" first waits as the symbolic link "disk-*.delay" beside it says: for so many
  * milliseconds, or, if that is negative, until the link changes. "disk-*.snapshot-delay" does the
- * same for each write of a metadata snapshot. */
+ * same for each write of a metadata snapshot, unless DELAY_ONLY_SYNCS is set: looking for it
+ * doubles the cost of every small write. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,7 +46,7 @@ static void delay(int fd, const char *name, const char *suffix)
 
 ssize_t pwritev(int fd, const struct iovec *iovec, int count, off_t offset)
 {
-    delay(fd, ".checkpoint.part", ".snapshot-delay");
+    if (getenv("DELAY_ONLY_SYNCS") == NULL) delay(fd, ".checkpoint.part", ".snapshot-delay");
     return syscall(SYS_pwritev, fd, iovec, count, offset, 0L);
 }
 

@@ -44,6 +44,7 @@ struct fetcher *fetcher_new(struct node *node, struct followers *all, int32_t le
     fetcher->leader = leader;
     fetcher->slot = slot;
     fetcher->retry_ms = fetcher->interrupt_ms = INT64_MAX;
+    list_init(&fetcher->feed.link);
     list_init(&fetcher->members);
     list_init(&fetcher->changed);
     list_init(&fetcher->syncing);
@@ -61,6 +62,7 @@ void fetcher_free(struct fetcher *fetcher)
         follower_stop(follower, follower->wait.replica);
     }
     net_client_close(fetcher->client);
+    list_remove(&fetcher->feed.link);
     list_remove(&fetcher->link);
     mem_put(fetcher->node->mem, fetcher, sizeof(*fetcher));
 }
@@ -227,6 +229,9 @@ static void fetched(struct net_call *call, struct net_response *response)
                 fetcher->session_stale = true;
         }
     }
+    if (!list_empty(&fetcher->syncing))
+        logs_feed_delivered(fetcher->node->logs, &fetcher->feed,
+                            io_now_ms(fetcher->node->io) - fetcher->sent_ms);
     if (!fetcher->copying) return;
     fetcher->copying = false;
     list_foreach (link, &fetcher->members)

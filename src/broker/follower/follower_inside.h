@@ -16,6 +16,7 @@
 #include "broker/broker.h"
 #include "broker/follower/followers.h"
 #include "gen/fetch_response.h"
+#include "log/directory/pace.h"
 #include "net/client/client.h"
 
 #define FOLLOWER_VERIFIED INT64_MAX
@@ -89,9 +90,10 @@ struct fetcher {
     int64_t sent_ms;                   /* When the last Fetch was built. */
     int64_t send_ms;                   /* No request is sent earlier. */
     int64_t sync_until_ms;             /* End of the wait for `syncing`. */
-    int64_t retry_ms;                  /* The earliest of `delayed`; INT64_MAX: none. */
-    int64_t interrupt_ms;              /* When to cancel the long poll; INT64_MAX: never. */
-    const char *problem; /* Constant text, for the whole fetcher; NULL after a success. */
+    struct logs_feed feed;
+    int64_t retry_ms;     /* The earliest of `delayed`; INT64_MAX: none. */
+    int64_t interrupt_ms; /* When to cancel the long poll; INT64_MAX: never. */
+    const char *problem;  /* Constant text, for the whole fetcher; NULL after a success. */
 };
 
 struct followers {

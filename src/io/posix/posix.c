@@ -41,6 +41,11 @@ static int64_t clock_us(clockid_t clock)
     return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
 }
 
+int64_t posix_monotonic_us(void)
+{
+    return clock_us(CLOCK_MONOTONIC);
+}
+
 /* The two clocks' milliseconds do not begin together: read apart, their distance would flicker by
  * one and with it every wall time that is reckoned from a monotonic one. So the distance is kept
  * until it is wrong by more, or would lead; nor is it taken from readings between which this thread
@@ -102,7 +107,7 @@ static uint64_t posix_random(struct io *io, enum io_random stream)
 
 void posix_lane_init(struct lane *lane, struct posix *posix, bool background)
 {
-    *lane = (struct lane){.posix = posix, .background = background};
+    *lane = (struct lane){.posix = posix, .background = background, .sync_us = POSIX_SLOW_SYNC_US};
     list_init(&lane->queue);
     pthread_mutex_init(&lane->lock, NULL);
     pthread_cond_init(&lane->more, NULL);
@@ -138,7 +143,10 @@ static void lane_run(struct lane *lane, struct io_op *op)
     case IO_READ:
         op->result = posix_readv(op->rw.file->fd, op->rw.iov, op->rw.iov_count, op->rw.offset);
         break;
-    case IO_DURABLE: op->result = posix_durable(op->durable.files, op->durable.file_count); break;
+    case IO_DURABLE:
+        op->result = posix_durable(op->durable.files, op->durable.file_count,
+                                   op->durable.background, &lane->sync_us);
+        break;
     case IO_JOB: op->result = op->job.run(&p->io, op->job.argument); break;
     case IO_WRITE:
         op->result = posix_writev_all(op->rw.file->fd, op->rw.iov, op->rw.iov_count, op->rw.offset,
@@ -238,11 +246,20 @@ static bool lane_stalls(const struct posix *p, const struct lane *lane)
     return began_us != 0 && p->now_ms * 1000 - began_us >= POSIX_STALL_US;
 }
 
+static bool disk_stalls(const struct posix *p, const struct posix_disk *disk)
+{
+    for (uint32_t i = POSIX_LANE_SYNC; i <= POSIX_LANE_CHECKPOINT; i++)
+        if (lane_stalls(p, &disk->lanes[i])) return true;
+    return false;
+}
+
 static struct lane *job_lane(struct posix *p, const struct io_op *op)
 {
     switch (op->job.lane) {
     case IO_COMPUTE_LANES: return &disk_of(p, op)->lanes[POSIX_LANE_WORK];
     case IO_COMPUTE_COMMIT: return &disk_of(p, op)->lanes[POSIX_LANE_COMMIT];
+    case IO_COMPUTE_JOURNAL: return &disk_of(p, op)->lanes[POSIX_LANE_JOURNAL];
+    case IO_COMPUTE_CHECKPOINT: return &disk_of(p, op)->lanes[POSIX_LANE_CHECKPOINT];
     case IO_COMPUTE_READ: return &disk_of(p, op)->lanes[POSIX_LANE_READ];
     default: return &p->compute[op->job.lane];
     }
@@ -298,8 +315,7 @@ static struct io_op *write_neighbour(struct posix *p, const struct io_op *last, 
 static void hand_over_writes(struct posix *p, struct io_op *first)
 {
     struct posix_disk *disk = disk_of(p, first);
-    if (disk->lane_writes > 0 || lane_stalls(p, &disk->lanes[POSIX_LANE_SYNC]) ||
-        lane_stalls(p, &disk->lanes[POSIX_LANE_COMMIT])) {
+    if (disk->lane_writes > 0 || disk_stalls(p, disk)) {
         disk->lane_writes++;
         posix_lane_push(&disk->lanes[POSIX_LANE_WRITE], first);
         return;
@@ -348,6 +364,8 @@ static void hand_over(struct posix *p, struct io_op *op)
         op->result = 0;
         if (p->no_sync)
             list_append(&p->done, &op->link);
+        else if (op->durable.background)
+            posix_lane_push(&disk_of(p, op)->lanes[POSIX_LANE_CHECKPOINT], op);
         else
             posix_lane_push(&disk_of(p, op)->lanes[POSIX_LANE_SYNC], op);
         break;
@@ -527,7 +545,9 @@ const struct io_backend posix_backend = {
     .mkdir = posix_mkdir,
     .rmdir = posix_rmdir,
     .space = posix_space,
-    .is_journaled = posix_is_journaled,
+    .filesystem = posix_filesystem,
+    .watches = posix_watches,
+    .sync_closed = posix_sync_closed,
     .list = posix_list,
     .lock = posix_lock,
     .resolve = posix_resolve,

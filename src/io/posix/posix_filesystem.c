@@ -59,14 +59,16 @@ enum posix_sync_method posix_sync_method(const struct io_file *file)
     return kernel_at_least("6.6") ? POSIX_SYNC_BOTH : POSIX_SYNC_EACH_FILE;
 }
 
-bool posix_is_journaled(struct io *io, const char *path)
+enum io_filesystem posix_filesystem(struct io *io, const char *path)
 {
     struct statfs system;
     struct stat info;
-    if (container_of(io, struct posix, io)->no_sync || statfs(path, &system) != 0) return false;
+    if (container_of(io, struct posix, io)->no_sync || statfs(path, &system) != 0)
+        return IO_FILESYSTEM_OTHER;
     uint32_t type = (uint32_t)system.f_type;
-    return type == XFS_SUPER_MAGIC ||
-           (type == EXT4_SUPER_MAGIC && stat(path, &info) == 0 && ext4_has_journal(info.st_dev));
+    if (type == XFS_SUPER_MAGIC) return IO_FILESYSTEM_JOURNALED;
+    if (type != EXT4_SUPER_MAGIC || stat(path, &info) != 0) return IO_FILESYSTEM_OTHER;
+    return ext4_has_journal(info.st_dev) ? IO_FILESYSTEM_JOURNALED : IO_FILESYSTEM_PLAIN;
 }
 
 static bool mount_is_volatile(uint64_t mount_id)

@@ -18,6 +18,10 @@
  * commit of the filesystem, so more of them gain nothing. */
 #define POSIX_SYNC_THREADS 4u
 
+/* If one sync takes this long, a commit starts a thread for each file rather than wait for one
+ * after the other. */
+#define POSIX_SLOW_SYNC_US 2000
+
 /* How long a listener rests that found no descriptor or memory for a connection. */
 #define POSIX_MUTE_MS 100
 
@@ -42,12 +46,15 @@ struct lane {
     bool started, stop;
     bool background;          /* Runs at low priority. */
     _Atomic int64_t began_us; /* Of the operation that it runs; 0: none. */
+    int64_t sync_us;          /* Its thread's; see posix_durable(). */
 };
 
 enum posix_disk_lane {
     POSIX_LANE_WORK,
-    POSIX_LANE_SYNC,
+    POSIX_LANE_SYNC, /* This and the next three run syncs. */
     POSIX_LANE_COMMIT,
+    POSIX_LANE_JOURNAL,
+    POSIX_LANE_CHECKPOINT,
     POSIX_LANE_READ,
     POSIX_LANE_WRITE, /* Only while the disk stalls. */
     POSIX_DISK_LANES
@@ -93,6 +100,7 @@ struct io_file {
     uint32_t in_flight; /* Operations that hold it. Only the shard's thread counts. */
     bool closing;
     dev_t device;
+    _Atomic int method; /* Of a witness: its enum posix_sync_method + 1; 0: not known yet. */
     /* Shared by the shard and its jobs; see posix_cache.c. */
     _Atomic bool lacks_nowait;     /* The file system rejects RWF_NOWAIT. */
     _Atomic bool lacks_cachestat;  /* The kernel or a system call filter rejects it. */
@@ -194,7 +202,11 @@ int posix_parallel(struct io *io,
                    int (*run)(const void *items, uint32_t index),
                    const void *items,
                    uint32_t count);
-int64_t posix_durable(struct io_file **files, uint32_t count);
+/* `*sync_us` is how long the sync of one file took in the caller's previous call. It is updated. */
+int64_t posix_durable(struct io_file **files, uint32_t count, bool background, int64_t *sync_us);
+bool posix_watches(struct io *io, struct io_file *witness, const struct io_file *file);
+int posix_sync_closed(struct io *io, struct io_file *witness, const char *paths);
+int64_t posix_monotonic_us(void);
 
 /* posix_filesystem.c */
 enum posix_sync_method {
@@ -205,7 +217,7 @@ enum posix_sync_method {
 };
 /* For the file system of `file`; EACH_FILE whenever something cannot be determined. */
 enum posix_sync_method posix_sync_method(const struct io_file *file);
-bool posix_is_journaled(struct io *io, const char *path);
+enum io_filesystem posix_filesystem(struct io *io, const char *path);
 /* Logs a warning if the file is on an overlay that ignores every sync. */
 void posix_warn_if_volatile(struct io *io, const struct io_file *file, const char *path);
 

@@ -28,7 +28,8 @@ static struct kernel {
     _Atomic int syncfs_calls, fdatasync_calls;
     _Atomic int fsync_calls; /* Includes fdatasync. */
     _Atomic int sync_error;  /* Of the next fsync or fdatasync. */
-    int writeback_failed_fd, nowait_error;
+    int writeback_failed_fd, nowait_error, syncfs_error;
+    pthread_barrier_t *barrier; /* Each fdatasync waits at it; or NULL. */
     bool resident, nowait_succeeds;
 } kernel;
 
@@ -57,7 +58,7 @@ int fstatfs(int fildes, struct statfs *buf)
 int syncfs(int fd)
 {
     kernel.syncfs_calls++;
-    return 0;
+    return status(kernel.syncfs_error);
 }
 
 int fsync(int fd)
@@ -69,6 +70,7 @@ int fsync(int fd)
 int fdatasync(int fildes)
 {
     kernel.fdatasync_calls++;
+    if (kernel.barrier != NULL) pthread_barrier_wait(kernel.barrier);
     return fildes == kernel.writeback_failed_fd ? status(EIO) : fsync(fildes);
 }
 
@@ -123,7 +125,7 @@ static void expect_commit(const char *release,
     kernel.release = release;
     kernel.filesystem = filesystem;
     kernel.syncfs_calls = kernel.fdatasync_calls = 0;
-    assert_int_equal(posix_durable(files, FILES), 0);
+    assert_int_equal(posix_durable(files, FILES, false, &(int64_t){0}), 0);
     assert_int_equal(kernel.syncfs_calls, syncfs_calls);
     assert_int_equal(kernel.fdatasync_calls, file_calls);
 }
@@ -148,8 +150,47 @@ static void test_error_of_any_file_fails_the_commit(void **state)
     for (int i = 0; i < 2 * FILES; i++) {
         kernel.filesystem = i < FILES ? XFS_SUPER_MAGIC : OVERLAYFS_SUPER_MAGIC;
         kernel.writeback_failed_fd = files[i % FILES]->fd;
-        assert_int_equal(posix_durable(files, FILES), -EIO);
+        assert_int_equal(posix_durable(files, FILES, false, &(int64_t){0}), -EIO);
+        assert_int_equal(posix_durable(files, FILES, false, &(int64_t){POSIX_SLOW_SYNC_US}), -EIO);
+        assert_int_equal(posix_durable(files, FILES, true, &(int64_t){0}), -EIO);
     }
+}
+
+/* No sync returns before all have begun. */
+static void test_slow_syncs_overlap(void **state)
+{
+    pthread_barrier_t barrier;
+    for (uint32_t count = 2; count <= FILES; count += FILES - 2) {
+        pthread_barrier_init(&barrier, NULL, count);
+        kernel.barrier = &barrier;
+        assert_int_equal(posix_durable(files, count, false, &(int64_t){POSIX_SLOW_SYNC_US}), 0);
+        pthread_barrier_destroy(&barrier);
+    }
+    assert_int_equal(kernel.fdatasync_calls, 2 + FILES);
+    assert_int_equal(kernel.syncfs_calls, 0);
+}
+
+static void test_closed_files_need_a_witness(void **state)
+{
+    const char paths[] = "/tmp/dohle-kernel-gone\0/dev/null\0/dev/zero\0";
+    assert_true(io_disk_watches(io, files[0], files[1]));
+    files[1]->device++;
+    assert_false(io_disk_watches(io, files[0], files[1]));
+    assert_int_equal(io_disk_sync_closed(io, files[0], paths), 0);
+    assert_int_equal(kernel.syncfs_calls, 1);
+    assert_int_equal(kernel.fdatasync_calls, 1);
+    kernel.sync_error = EIO; /* The file system is shut down. */
+    assert_int_equal(io_disk_sync_closed(io, files[0], paths), -EIO);
+    kernel.syncfs_error = ENOMEM;
+    assert_int_equal(io_disk_sync_closed(io, files[0], paths), -EIO);
+
+    kernel = (struct kernel){
+        .release = "6.6.0", .filesystem = EXT4_SUPER_MAGIC, .writeback_failed_fd = -1};
+    files[2]->device = 0; /* It has no journal. */
+    assert_int_equal(io_disk_sync_closed(io, files[2], paths), 0);
+    assert_int_equal(kernel.fdatasync_calls, 2);
+    kernel.release = "5.4.0";
+    assert_false(io_disk_watches(io, files[3], files[4]));
 }
 
 #define PARTS 100
@@ -271,6 +312,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_syncfs_only_where_known, setup, teardown),
         cmocka_unit_test_setup_teardown(test_error_of_any_file_fails_the_commit, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_slow_syncs_overlap, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_closed_files_need_a_witness, setup, teardown),
         cmocka_unit_test_setup_teardown(test_many_parts_share_a_syncfs, setup, teardown),
         cmocka_unit_test_setup_teardown(test_each_part_is_synced_without_a_journal, setup,
                                         teardown),

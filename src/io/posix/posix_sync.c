@@ -49,7 +49,7 @@ int posix_sync_dir(struct io *io, const char *path)
 /* ---- many syncs in parallel ------------------------------------------------------------------ */
 
 #define THREADS_MAX 16u
-_Static_assert(POSIX_SYNC_THREADS <= THREADS_MAX, "sync_each() has room for them");
+_Static_assert(THREADS_MAX <= IO_SYNCS_AT_ONCE, "sync_each() has room for them");
 
 /* One thread's work: every `step`-th item from `first` on. */
 struct share {
@@ -73,9 +73,9 @@ static int sync_each(int (*sync)(const void *items, uint32_t index),
                      uint32_t count,
                      uint32_t thread_count)
 {
-    struct share shares[THREADS_MAX];
-    pthread_t threads[THREADS_MAX];
-    bool started[THREADS_MAX] = {false};
+    struct share shares[IO_SYNCS_AT_ONCE];
+    pthread_t threads[IO_SYNCS_AT_ONCE];
+    bool started[IO_SYNCS_AT_ONCE] = {false};
     uint32_t used = MIN(count, thread_count);
     for (uint32_t i = used; i-- > 0;) {
         shares[i] = (struct share){sync, items, i, used, count, 0};
@@ -107,9 +107,19 @@ int posix_parallel(struct io *io,
 
 /* ---- commits --------------------------------------------------------------------------------- */
 
-static int sync_file_at(const void *files, uint32_t index)
+struct commit_files {
+    struct io_file *const *files;
+    int64_t *sync_us; /* Gets the time of the first file's sync, which the caller's thread makes. */
+};
+
+static int sync_file_at(const void *argument, uint32_t index)
 {
-    return sync_file(((struct io_file *const *)files)[index]);
+    const struct commit_files *commit = argument;
+    if (index > 0) return sync_file(commit->files[index]);
+    int64_t began_us = posix_monotonic_us();
+    int error = sync_file(commit->files[0]);
+    *commit->sync_us = posix_monotonic_us() - began_us;
+    return error;
 }
 
 /* Collects the write-back error of a file that syncfs has written, without a device flush. */
@@ -123,26 +133,77 @@ static int writeback_status(const struct io_file *file)
  * - a symbolic link or a mount may have put a partition on another file system;
  * - it omits an error that another caller saw before this descriptor was opened;
  * - it may return 0 once the file system is shut down or read-only, where fdatasync fails. */
-static int sync_filesystem(struct io_file **files, uint32_t count)
+static int sync_filesystem(const struct commit_files *commit, uint32_t count)
 {
+    struct io_file *const *files = commit->files;
     int error = sync_status(syncfs(files[0]->fd));
     for (uint32_t i = 1; i < count && error == 0; i++)
         error =
             files[i]->device == files[0]->device ? writeback_status(files[i]) : sync_file(files[i]);
-    return error != 0 ? error : sync_file(files[0]);
+    return error != 0 ? error : sync_file_at(commit, 0);
 }
 
-int64_t posix_durable(struct io_file **files, uint32_t count)
+int64_t posix_durable(struct io_file **files, uint32_t count, bool background, int64_t *sync_us)
 {
-    if (count == 1) return sync_file(files[0]);
-    bool many = count > POSIX_SYNCFS_FILES;
+    const struct commit_files commit = {files, sync_us};
+    if (count == 1) return sync_file_at(&commit, 0);
+    bool slow = *sync_us >= POSIX_SLOW_SYNC_US;
+    bool many = count > (slow || background ? IO_SYNCS_AT_ONCE : POSIX_SYNCFS_FILES);
     enum posix_sync_method method = many ? posix_sync_method(files[0]) : POSIX_SYNC_EACH_FILE;
-    if (method == POSIX_SYNC_FILESYSTEM) return sync_filesystem(files, count);
-    if (method == POSIX_SYNC_IN_MEMORY) return sync_each(sync_file_at, files, count, 1);
+    if (method == POSIX_SYNC_FILESYSTEM) return sync_filesystem(&commit, count);
+    if (method == POSIX_SYNC_IN_MEMORY) return sync_each(sync_file_at, &commit, count, 1);
+    if (slow && !many) return sync_each(sync_file_at, &commit, count, count);
     /* Only a hint that starts all write-back together; it consumes no error. */
     for (uint32_t i = 0; i < count; i++)
         (void)sync_file_range(files[i]->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
-    return sync_each(sync_file_at, files, count, many ? POSIX_SYNC_THREADS : 1);
+    uint32_t threads = count > POSIX_SYNCFS_FILES ? POSIX_SYNC_THREADS : 1;
+    return sync_each(sync_file_at, &commit, count, slow ? IO_SYNCS_AT_ONCE : threads);
+}
+
+/* ---- files that were closed ------------------------------------------------------------------ */
+
+/* Files that are opened at once; within DESCRIPTORS_PER_JOB. */
+#define REOPENED_MAX 8u
+
+static enum posix_sync_method witness_method(struct io_file *witness)
+{
+    if (witness->method == 0) witness->method = (int)posix_sync_method(witness) + 1;
+    return (enum posix_sync_method)(witness->method - 1);
+}
+
+bool posix_watches(struct io *io, struct io_file *witness, const struct io_file *file)
+{
+    return syncs_are_off(io) ||
+           (witness->device == file->device && witness_method(witness) != POSIX_SYNC_EACH_FILE);
+}
+
+static int sync_path_at(const void *paths, uint32_t index)
+{
+    const char *path = ((const char *const *)paths)[index];
+    struct io_file file = {0};
+    file.fd = (int)TEMP_FAILURE_RETRY(open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+    if (file.fd < 0) return errno == ENOENT ? 0 : -errno;
+    int error = sync_file(&file);
+    close(file.fd);
+    return error;
+}
+
+/* The witness itself is not synced: that would consume an error that its owner must see. */
+int posix_sync_closed(struct io *io, struct io_file *witness, const char *paths)
+{
+    if (syncs_are_off(io)) return 0;
+    int error = sync_status(syncfs(witness->fd));
+    bool each = witness_method(witness) == POSIX_SYNC_BOTH;
+    while (error == 0 && *paths != '\0') {
+        const char *group[REOPENED_MAX];
+        uint32_t count = 0;
+        for (; count < (each ? REOPENED_MAX : 1) && *paths != '\0'; paths += strlen(paths) + 1)
+            group[count++] = paths;
+        error = sync_each(sync_path_at, group, count, count);
+        /* As in sync_filesystem(), one file shows that the file system still works. */
+        if (!each && access(group[0], F_OK) == 0) break;
+    }
+    return error;
 }
 
 /* ---- files and directories together ---------------------------------------------------------- */

@@ -59,8 +59,12 @@ struct sim_options {
  * that is exhausted the program stops, here and in every call below. */
 struct sim_world *sim_world_new(uint64_t seed, const struct sim_options *options);
 void sim_world_free(struct sim_world *world); /* With all nodes and handles. NULL: nothing. */
-/* From now on io_disk_is_journaled() is true. A crash leaves the same files as before. */
+/* From now on disks are IO_FILESYSTEM_JOURNALED instead of IO_FILESYSTEM_OTHER, and
+ * io_disk_watches() is true. A crash leaves the same files as before. */
 void sim_world_set_journaled(struct sim_world *world);
+
+/* From now on disks are IO_FILESYSTEM_PLAIN; otherwise the same. */
+void sim_world_set_plain(struct sim_world *world);
 
 /* Change the option `waits`: for the while in which one process opens or closes. */
 void sim_waits(struct sim_world *world, bool waits);
@@ -118,6 +122,10 @@ struct sim_node *sim_node_fork(struct sim_world *into,
                                const struct sim_node *of,
                                enum sim_crash kind,
                                uint64_t choice);
+
+/* The write-back of a file that nobody has open fails, and the kernel forgets its inode. Only the
+ * next io_disk_sync_closed() reports it. */
+void sim_node_fail_writeback(struct sim_node *node, const char *path);
 
 uint32_t sim_node_unsynced(const struct sim_node *node); /* Changes that CHOSEN chooses from. */
 uint64_t sim_node_io_count(const struct sim_node *node); /* Disk calls so far, all processes. */

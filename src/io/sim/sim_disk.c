@@ -431,17 +431,6 @@ int sim_space(struct io *io, const char *path, struct io_space *out)
     return (int)sim_visit_end(&visit, visit.error);
 }
 
-void sim_world_set_journaled(struct sim_world *world)
-{
-    world->disks_journaled = true;
-}
-
-bool sim_is_journaled(struct io *io, const char *path)
-{
-    (void)path;
-    return sim_shard_of(io)->node->world->disks_journaled;
-}
-
 /* Over a copy: `each` may change the directory. */
 int sim_list(struct io *io, const char *path, bool (*each)(void *, const char *), void *context)
 {

@@ -197,6 +197,7 @@ struct sim_node {
     struct sim_memory memory;
     struct list shards;
     struct list faults;
+    bool writeback_failed;                 /* See sim_node_fail_writeback(). */
     uint32_t disk_delays_ms[IO_DISKS_MAX]; /* See sim_node_slow_disk(). */
     uint32_t incarnation, shards_started;
     uint32_t ports;
@@ -254,7 +255,7 @@ struct sim_event {
 struct sim_world {
     uint64_t seed;
     struct sim_options options;
-    bool disks_journaled;
+    enum io_filesystem filesystem;
     int64_t now_us;
     uint64_t hash;
     struct sim_event *heap;
@@ -333,7 +334,9 @@ int sim_unlink(struct io *io, const char *path);
 int sim_mkdir(struct io *io, const char *path);
 int sim_rmdir(struct io *io, const char *path);
 int sim_space(struct io *io, const char *path, struct io_space *out);
-bool sim_is_journaled(struct io *io, const char *path);
+enum io_filesystem sim_filesystem(struct io *io, const char *path);
+bool sim_watches(struct io *io, struct io_file *witness, const struct io_file *file);
+int sim_sync_closed(struct io *io, struct io_file *witness, const char *paths);
 int sim_list(struct io *io, const char *path, bool (*each)(void *, const char *), void *context);
 int sim_lock(struct io *io, const char *path, struct io_file **out);
 struct sim_inode *sim_disk_file(struct sim_disk *disk, const char *path); /* Or NULL. */

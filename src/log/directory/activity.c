@@ -30,7 +30,9 @@ int64_t logs_dir_sync_started_ms(const struct logs *logs, uint32_t index)
     const struct log_directory *directory = &logs->directories[index];
     const struct log_activity *activity = directory->activity;
     int64_t started_ms = directory->journal != NULL ? log_journal_started_ms(directory) : INT64_MAX;
-    if (directory->commit->running) started_ms = MIN(started_ms, activity->commit_started_ms);
+    if (directory->commit->running) started_ms = MIN(started_ms, directory->commit->started_ms);
+    if (directory->background->running)
+        started_ms = MIN(started_ms, directory->background->started_ms);
     return activity->probe.in_flight ? MIN(started_ms, activity->probe_started_ms) : started_ms;
 }
 

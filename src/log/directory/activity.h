@@ -10,7 +10,7 @@ struct logs;
 
 struct log_activity {
     struct log_directory *directory;
-    int64_t commit_started_ms, probe_started_ms;
+    int64_t probe_started_ms;
     struct io_op probe;
 };
 

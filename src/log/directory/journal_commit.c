@@ -4,7 +4,7 @@
 #include <errno.h>
 
 #include "log/directory/activity.h"
-#include "log/directory/commit.h"
+#include "log/directory/journal_checkpoint.h"
 #include "log/journal/journal_files.h"
 #include "log/partition/failure.h"
 #include "sys/say.h"
@@ -16,14 +16,8 @@
 /* The longest time between checkpoints. Each writes at least a page of every segment. */
 #define CHECKPOINT_INTERVAL_MS 10000
 
-/* A checkpoint that nothing waits for flushes so many segments at a time, and then pauses for as
- * long as that took. A commit shares the device with one such slice, not with all unsynced data.
- * Many more files at once would be synced together with their whole file system. */
-#define SLICE_SEGMENTS     6U
-#define SLICE_PAUSE_MAX_MS 20
-
-/* A sync of less than this costs about the same whatever its size. */
-#define GATHER_BYTES (64U * 1024U)
+#define LEAD_SECTORS_MAX     (UINT64_C(2) * 1024 * 1024 / JOURNAL_SECTOR_BYTES)
+#define GROWTH_WRITE_SECTORS 32U
 
 static struct journal_committer *committer_of(const struct log_directory *directory)
 {
@@ -42,6 +36,44 @@ uint32_t log_journal_index(const struct log_directory *directory)
     return part == NULL ? 0 : part->index;
 }
 
+/* ---- growth ---------------------------------------------------------------------------------- */
+
+uint64_t log_journal_lead_sectors(const struct log_journal *journal)
+{
+    return MIN(journal->full_sectors / 2 / JOURNAL_PAGE_SECTORS * JOURNAL_PAGE_SECTORS,
+               LEAD_SECTORS_MAX);
+}
+
+static bool may_grow(const struct journal_committer *committer)
+{
+    const struct log_journal *journal = &committer->journal;
+    return journal->header.ring_sectors < journal->full_sectors && !journal->displaced &&
+           !committer->directory->full && !committer->directory->logs->stopping;
+}
+
+/* To what size the commit that starts now extends the ring. */
+static uint64_t growth_target(const struct journal_committer *committer)
+{
+    const struct log_journal *journal = &committer->journal;
+    uint64_t lead = log_journal_lead_sectors(journal);
+    if (!may_grow(committer) || committer->ring_written >= journal->head + lead)
+        return committer->ring_written;
+    return committer->ring_written +
+           MAX(lead / 8, UINT64_C(2) * journal_commit_sectors(committer->writing.payload_bytes));
+}
+
+/* Blocks. */
+static int grow(struct io *io, struct journal_committer *committer)
+{
+    uint8_t sectors[GROWTH_WRITE_SECTORS * JOURNAL_SECTOR_BYTES];
+    struct journal_buffer scratch = {.sectors = sectors, .sectors_max = GROWTH_WRITE_SECTORS};
+    struct journal_header full = {.ring_sectors = committer->journal.full_sectors};
+    uint64_t until = committer->ring_writing;
+    committer->ring_writing = committer->ring_written;
+    return journal_write_empty(io, committer->journal.file, &full, &scratch,
+                               &committer->ring_writing, until);
+}
+
 /* ---- commits --------------------------------------------------------------------------------- */
 
 /* An error proves nothing, and the next check follows soon. Blocks. */
@@ -56,8 +88,8 @@ static bool is_displaced(struct io *io, const struct journal_committer *committe
         committer->writing.payload_bytes == 0
             ? 0
             : journal_file_offset(&committer->journal.header, committer->writing_position);
-    return journal_is_in_place(io, directory->path, log_journal_index(directory), committer->file,
-                               written) == 0;
+    return journal_is_in_place(io, directory->path, log_journal_index(directory),
+                               committer->journal.file, written) == 0;
 }
 
 static int64_t commit_run(struct io *io, void *argument)
@@ -66,14 +98,17 @@ static int64_t commit_run(struct io *io, void *argument)
     const struct journal_header *on_disk = &committer->journal.header;
     int error = 0;
     if (committer->writing.payload_bytes > 0)
-        error = journal_write_commit(io, committer->file, on_disk, committer->writing_position,
-                                     &committer->writing);
-    if (error == 0 && committer->writing_header.start != on_disk->start)
-        error = journal_write_header(io, committer->file, &committer->writing_header);
+        error = journal_write_commit(io, committer->journal.file, on_disk,
+                                     committer->writing_position, &committer->writing);
+    if (error == 0 && committer->ring_writing > committer->ring_written)
+        error = grow(io, committer);
+    if (error == 0 && (committer->writing_header.start != on_disk->start ||
+                       committer->writing_header.ring_sectors != on_disk->ring_sectors))
+        error = journal_write_header(io, committer->journal.file, &committer->writing_header);
     committer->found_displaced =
         error == 0 && !committer->journal.displaced && is_displaced(io, committer);
     committer->syncing = error == 0;
-    return error < 0 ? error : io_disk_sync(io, committer->file);
+    return error < 0 ? error : io_disk_sync(io, committer->journal.file);
 }
 
 static void commit_failed(struct journal_committer *committer, int64_t error)
@@ -121,10 +156,10 @@ static void commit_done(struct io_op *op)
     log_directory_synced(committer->directory, op->took_us);
     if (op->result < 0) commit_failed(committer, op->result);
     if (op->result < 0 || committer->directory->error != 0) return;
-    int64_t now_us = io_now_us(logs->io), took_us = now_us - committer->started_us;
-    histogram_observe(&logs->sync_stats->durations, took_us);
-    committer->gather_until_us = journal->filling.payload_bytes > 0 ? now_us + took_us : 0;
-    committer->gathered_bytes = 0;
+    int64_t now_us = io_now_us(logs->io);
+    histogram_observe(&logs->sync_stats->durations, now_us - committer->started_us);
+    pace_ended(&committer->pace, committer->started_us, now_us, journal->filling.payload_bytes > 0);
+    committer->ring_written = committer->ring_writing;
     if (committer->found_displaced) commit_found_displaced(committer);
     if (journal->displaced) committer->writing.payload_bytes = 0;
     if (committer->writing.payload_bytes > 0) commit_acknowledge(committer);
@@ -153,18 +188,11 @@ static void commit_take_entries(struct journal_committer *committer)
 
 static bool commit_is_needed(const struct journal_committer *committer)
 {
-    return committer->journal.filling.payload_bytes > 0 || committer->writing.payload_bytes > 0 ||
-           committer->flushed_position > committer->journal.header.start;
-}
-
-/* As in commit.c: let the producers that were just acknowledged join the next commit. */
-static bool commit_gathers(struct journal_committer *committer)
-{
-    uint32_t bytes = committer->journal.filling.payload_bytes;
-    bool grew = bytes > committer->gathered_bytes;
-    committer->gathered_bytes = bytes;
-    return committer->gather_until_us != 0 && grew && bytes < GATHER_BYTES &&
-           io_now_us(committer->directory->logs->io) < committer->gather_until_us;
+    const struct log_journal *journal = &committer->journal;
+    return journal->filling.payload_bytes > 0 || committer->writing.payload_bytes > 0 ||
+           committer->flushed_position > journal->header.start ||
+           (may_grow(committer) &&
+            journal->header.ring_sectors < journal->head + journal->filling.sectors_max);
 }
 
 static int64_t commit_turn(struct journal_committer *committer, int64_t now_ms)
@@ -175,10 +203,15 @@ static int64_t commit_turn(struct journal_committer *committer, int64_t now_ms)
         logs->retry = true; /* A shutdown does not wait for ever. */
         return committer->retry_ms;
     }
-    if (commit_gathers(committer)) return now_ms;
+    int64_t until_ms = 0;
+    if (pace_waits(&committer->pace, committer->directory, committer->journal.filling.payload_bytes,
+                   &until_ms))
+        return until_ms;
     if (committer->writing.payload_bytes == 0) commit_take_entries(committer);
     committer->writing_header = committer->journal.header;
     committer->writing_header.start = committer->flushed_position;
+    committer->writing_header.ring_sectors = committer->ring_written;
+    committer->ring_writing = growth_target(committer);
     committer->verifying = now_ms - committer->verified_ms >= VERIFY_INTERVAL_MS;
     if (committer->verifying) committer->verified_ms = now_ms;
     committer->running = true;
@@ -187,108 +220,11 @@ static int64_t commit_turn(struct journal_committer *committer, int64_t now_ms)
     committer->op.done = commit_done;
     committer->op.disk = (uint8_t)committer->directory->index;
     logs->in_flight++;
-    /* Not io_durable(): a checkpoint's flush would hold it up. */
-    io_compute(logs->io, &committer->op, IO_COMPUTE_COMMIT, commit_run, committer);
+    io_compute(logs->io, &committer->op, IO_COMPUTE_JOURNAL, commit_run, committer);
     return INT64_MAX;
 }
 
-/* ---- checkpoints ----------------------------------------------------------------------------- */
-
-/* Whether so many quarters of the ring, or of the limit of unsynced data, are in use. */
-static bool uses_quarters(const struct journal_committer *committer, uint64_t quarters)
-{
-    const struct log_journal *journal = &committer->journal;
-    const struct log_directory *directory = committer->directory;
-    return directory->unsynced_bytes >= directory->unsynced_max / 4 * quarters ||
-           journal->head - journal->header.start >= journal->header.ring_sectors / 4 * quarters;
-}
-
-/* Whether something waits for a flush or for an empty journal, or soon will. */
-static bool checkpoint_is_urgent(const struct journal_committer *committer)
-{
-    const struct log_directory *directory = committer->directory;
-    const struct logs *logs = directory->logs;
-    return committer->checkpoint_wanted || directory->commit_wanted || directory->full ||
-           committer->journal.displaced || logs->stopping ||
-           !list_empty(&logs->queues->write_queue) || uses_quarters(committer, 3);
-}
-
-static bool checkpoint_is_needed(const struct journal_committer *committer)
-{
-    return !list_empty(&committer->journal.segments) &&
-           (committer->checkpoint_due || uses_quarters(committer, 2) ||
-            checkpoint_is_urgent(committer));
-}
-
-/* One at a time, and between two commits, so that it covers every entry so far. */
-static bool checkpoint_may_begin(const struct journal_committer *committer)
-{
-    return committer->checkpoint_position == committer->journal.header.start &&
-           committer->journal.filling.payload_bytes == 0;
-}
-
-static bool awaits_flush(const struct segment *segment)
-{
-    return segment->flushed_bytes < segment->journal.checkpoint_bytes &&
-           (segment->log->state != LOG_DELETED || segment->journal.kept);
-}
-
-/* Hand at most `count` segments of the checkpoint to the group commit. False: all are flushed. */
-static bool checkpoint_flush(struct journal_committer *committer, uint32_t count)
-{
-    bool remains = false;
-    list_foreach (node, &committer->journal.segments) {
-        struct segment *segment = segment_of(node);
-        if (!awaits_flush(segment)) continue;
-        remains = true;
-        if (count-- == 0) break;
-        if (list_empty(&segment->dirty)) list_append(&committer->directory->dirty, &segment->dirty);
-    }
-    return remains;
-}
-
-static void warn_about_descriptors(struct journal_committer *committer)
-{
-    const struct logs *logs = committer->directory->logs;
-    if (committer->warned || logs->options.tell == NULL || list_empty(&logs->queues->write_queue))
-        return;
-    committer->warned = true;
-    say(logs->options.tell, SAY_WARN, SAY_IN_LOG,
-        "the journal of \"%s\" saves few syncs because too few files may be open; raise ulimit -n to "
-        "eight times the number of partitions that are written",
-        committer->directory->path);
-}
-
-static void checkpoint_start(struct journal_committer *committer, int64_t now_ms)
-{
-    struct log_journal *journal = &committer->journal;
-    warn_about_descriptors(committer);
-    committer->hurried = checkpoint_is_urgent(committer);
-    committer->checkpoint_wanted = committer->checkpoint_due = false;
-    committer->checkpoint_position = journal->head;
-    committer->slice_running = false;
-    committer->slice_ms = journal->oldest_ms = now_ms;
-    list_foreach (node, &journal->segments)
-        segment_of(node)->journal.checkpoint_bytes = segment_of(node)->written_bytes;
-}
-
-/* Returns when its next slice is due. */
-static int64_t checkpoint_continue(struct journal_committer *committer, int64_t now_ms)
-{
-    if (committer->flushed_position == committer->checkpoint_position) return INT64_MAX;
-    committer->hurried = committer->hurried || checkpoint_is_urgent(committer);
-    if (committer->directory->commit->running) return INT64_MAX; /* A turn follows its end. */
-    if (committer->slice_running) {
-        committer->slice_running = false;
-        committer->slice_ms = now_ms + MIN(now_ms - committer->slice_ms, SLICE_PAUSE_MAX_MS);
-    }
-    if (!committer->hurried && now_ms < committer->slice_ms) return committer->slice_ms;
-    committer->slice_running =
-        checkpoint_flush(committer, committer->hurried ? UINT32_MAX : SLICE_SEGMENTS);
-    committer->slice_ms = now_ms;
-    if (!committer->slice_running) committer->flushed_position = committer->checkpoint_position;
-    return INT64_MAX;
-}
+/* ---- the turn -------------------------------------------------------------------------------- */
 
 int64_t log_journal_turn(struct log_directory *directory, int64_t now_ms)
 {
@@ -298,14 +234,15 @@ int64_t log_journal_turn(struct log_directory *directory, int64_t now_ms)
     int64_t due_ms = journal->oldest_ms + CHECKPOINT_INTERVAL_MS;
     bool used = !list_empty(&journal->segments);
     committer->checkpoint_due = used && now_ms >= due_ms;
+    committer->checkpoint_wanted |= journal_checkpoint_joins(committer);
     committer->checkpoint_wanted =
         used && (committer->checkpoint_wanted || directory->commit_wanted);
     directory->commit_wanted = false; /* With a journal, the group commit is never delayed. */
-    int64_t next_ms = checkpoint_continue(committer, now_ms);
+    int64_t next_ms = journal_checkpoint_continue(committer, now_ms);
     int64_t commit_ms = commit_turn(committer, now_ms);
     if (log_journal_needs_turn(directory)) {
-        checkpoint_start(committer, now_ms);
-        (void)checkpoint_continue(committer, now_ms);
+        journal_checkpoint_start(committer, now_ms);
+        (void)journal_checkpoint_continue(committer, now_ms);
         return now_ms; /* Its segments may be flushed already. */
     }
     next_ms = MIN(next_ms, commit_ms);
@@ -315,15 +252,15 @@ int64_t log_journal_turn(struct log_directory *directory, int64_t now_ms)
 bool log_journal_needs_turn(const struct log_directory *directory)
 {
     const struct journal_committer *committer = committer_of(directory);
-    return directory->error == 0 && checkpoint_may_begin(committer) &&
-           checkpoint_is_needed(committer);
+    return directory->error == 0 && journal_checkpoint_may_begin(committer) &&
+           journal_checkpoint_is_needed(committer);
 }
 
 bool log_journal_idle(const struct log_directory *directory)
 {
     const struct journal_committer *committer = committer_of(directory);
-    return !commit_is_needed(committer) && checkpoint_may_begin(committer) &&
-           !checkpoint_is_needed(committer);
+    return !commit_is_needed(committer) && journal_checkpoint_may_begin(committer) &&
+           !journal_checkpoint_is_needed(committer);
 }
 
 int64_t log_journal_started_ms(const struct log_directory *directory)

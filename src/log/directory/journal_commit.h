@@ -3,8 +3,11 @@
  * One commit is in flight, and what is written meanwhile joins the next. A commit is one job that
  * writes and syncs the journal. Its completion makes the records durable.
  *
- * A checkpoint hands every segment with entries to the group commit: a few at a time, or all at
- * once if something waits. Once those are flushed, the next commit also moves the start in the
+ * A journal that is created under load starts with a part of its ring. Commits append empty sectors
+ * a little ahead of their own, and the commit after that sync puts the new size in the header.
+ *
+ * A checkpoint hands every segment with entries to the background commit: a few at a time, or all
+ * at once if something waits. Once those are flushed, the next commit also moves the start in the
  * header past their entries. Only when that is synced may the ring be overwritten there, and the
  * segments be changed.
  *
@@ -15,12 +18,12 @@
  * that lacks space or memory is repeated. Thread: the shard's. */
 #pragma once
 
+#include "log/directory/pace.h"
 #include "log/partition/journaling.h"
 
 struct journal_committer {
     struct log_journal journal; /* log_directory.journal points here while it is open. */
     struct log_directory *directory;
-    struct io_file *file;
 
     /* The commit. Its job reads these while `running`. */
     struct io_op op;
@@ -31,16 +34,17 @@ struct journal_committer {
     struct journal_buffer writing; /* Kept after a failed write. May be empty. */
     uint64_t writing_position;
     struct journal_header writing_header;
+    uint64_t ring_written, ring_writing; /* Sectors in the file: synced, and after this commit. */
 
     int64_t started_ms, started_us; /* Monotonic. */
     int64_t verified_ms;            /* Monotonic: when the last commit that verified began. */
     int64_t retry_ms;               /* Monotonic: no commit starts earlier. */
-    int64_t gather_until_us; /* Monotonic: the next commit may wait for appends until then. */
-    uint32_t gathered_bytes; /* The payload at the last iteration of that wait. */
+    struct commit_pace pace;
 
     bool checkpoint_wanted; /* Something waits for the next checkpoint. */
     bool checkpoint_due;    /* The interval has passed. */
     bool hurried;           /* The running checkpoint does not pause. */
+    uint32_t whole_round;   /* log_directory.whole_checkpoints, as last seen. */
     bool slice_running;
     int64_t slice_ms; /* Monotonic: when the running slice began, or else when the next may. */
     uint64_t checkpoint_position; /* The latest checkpoint covers the commits below this. */
@@ -51,6 +55,9 @@ struct journal_committer {
 
 /* The number in the name of this shard's journal. */
 uint32_t log_journal_index(const struct log_directory *directory);
+
+/* With how many sectors a growing ring starts. So many are then kept ahead of the commits. */
+uint64_t log_journal_lead_sectors(const struct log_journal *journal);
 
 /* The rest is for directories with a journal. */
 

@@ -10,14 +10,8 @@
 
 #define RING_BYTES_MIN (32U * 1024U)
 
-/* The rate of syncs is measured over at least this time, so a short burst creates no journal. */
+/* The journal is created as soon as the syncs that the rate allows in this time are used up. */
 #define WINDOW_MS 3000
-
-/* One step writes and syncs so much. Commits wait behind it on the device. */
-#define STEP_SECTORS (2U * 1024U * 1024U / JOURNAL_SECTOR_BYTES)
-
-/* The results of a step besides -errno. */
-enum step_result { STEP_COMPLETE, STEP_MORE, STEP_UNSUITABLE };
 
 static uint64_t ring_sectors(const struct logs *logs)
 {
@@ -28,7 +22,7 @@ static uint64_t ring_sectors(const struct logs *logs)
 
 static uint64_t file_bytes(const struct journal_committer *committer)
 {
-    return JOURNAL_PAGE_BYTES + committer->journal.header.ring_sectors * JOURNAL_SECTOR_BYTES;
+    return JOURNAL_PAGE_BYTES + committer->journal.full_sectors * JOURNAL_SECTOR_BYTES;
 }
 
 /* A commit must leave room in the ring, and its two buffers must suit a small memory limit. */
@@ -42,7 +36,7 @@ static uint32_t commit_sectors_max(const struct log_directory *directory, uint64
 static bool buffers_init(struct journal_committer *committer)
 {
     struct log_directory *directory = committer->directory;
-    uint32_t sectors = commit_sectors_max(directory, committer->journal.header.ring_sectors);
+    uint32_t sectors = commit_sectors_max(directory, committer->journal.full_sectors);
     return journal_buffer_init(&committer->journal.filling, directory->logs->mem, sectors) &&
            journal_buffer_init(&committer->writing, directory->logs->mem, sectors);
 }
@@ -54,8 +48,8 @@ static void committer_free(struct journal_committer *committer)
     assert(list_empty(&committer->journal.segments));
     journal_buffer_free(&committer->journal.filling, logs->mem);
     journal_buffer_free(&committer->writing, logs->mem);
-    io_disk_close(logs->io, committer->file);
-    committer->file = NULL;
+    io_disk_close(logs->io, committer->journal.file);
+    committer->journal.file = NULL;
 }
 
 /* ---- creation -------------------------------------------------------------------------------- */
@@ -77,35 +71,32 @@ static int create_file(struct io *io, struct journal_committer *committer)
 {
     if (!has_room(io, committer)) return -ENOSPC;
     int error = journal_create(io, committer->directory->path,
-                               log_journal_index(committer->directory), &committer->file);
+                               log_journal_index(committer->directory), &committer->journal.file);
     /* XFS would allocate beyond the end of a file that grows. The writes report any error. */
-    if (error == 0) (void)!io_disk_reserve(io, committer->file, 0, file_bytes(committer));
+    if (error == 0) (void)!io_disk_reserve(io, committer->journal.file, 0, file_bytes(committer));
     return error;
 }
 
-/* Write and sync the file up to `until_sectors` of its ring, and install it if that is all. An enum
- * step_result or -errno. Blocks. */
-static int write_until(struct io *io, struct journal_creator *creator, uint64_t until_sectors)
+/* Write and install the file, with as much of the ring as its header says. 0 or -errno. Blocks. */
+static int write_file(struct io *io, struct journal_committer *committer)
 {
-    struct journal_committer *committer = creator->committer;
-    const struct journal_header *header = &committer->journal.header;
-    const char *path = committer->directory->path;
-    uint32_t index = log_journal_index(committer->directory);
-    int error = committer->file == NULL ? create_file(io, committer) : 0;
+    struct log_journal *journal = &committer->journal;
+    committer->ring_written = 0;
+    int error = create_file(io, committer);
     if (error == 0)
-        error = journal_write_empty(io, committer->file, header, &committer->writing,
-                                    &creator->done_sectors, until_sectors);
-    if (error == 0) error = io_disk_sync(io, committer->file);
-    if (error < 0) return error;
-    return creator->done_sectors < header->ring_sectors ? STEP_MORE
-                                                        : journal_install(io, path, index);
+        error = journal_write_empty(io, journal->file, &journal->header, &committer->writing,
+                                    &committer->ring_written, UINT64_MAX);
+    if (error == 0) error = io_disk_sync(io, journal->file);
+    return error < 0 ? error
+                     : journal_install(io, committer->directory->path,
+                                       log_journal_index(committer->directory));
 }
 
 /* What stays behind has no entries, and the next start removes it. Blocks. */
 static void remove_incomplete(struct io *io, struct journal_committer *committer)
 {
-    io_disk_close(io, committer->file);
-    committer->file = NULL;
+    io_disk_close(io, committer->journal.file);
+    committer->journal.file = NULL;
     (void)!journal_remove(io, committer->directory->path, log_journal_index(committer->directory),
                           false);
 }
@@ -131,8 +122,8 @@ static int create_at_startup(struct journal_creator *creator)
     struct log_directory *directory = committer->directory;
     int error = directory->full ? -ENOSPC : 0;
     if (error == 0 && !buffers_init(committer)) error = -ENOMEM;
-    if (error == 0) error = write_until(directory->logs->io, creator, UINT64_MAX);
-    if (error == STEP_COMPLETE) {
+    if (error == 0) error = write_file(directory->logs->io, committer);
+    if (error == 0) {
         publish(committer);
         return 0;
     }
@@ -144,48 +135,43 @@ static int create_at_startup(struct journal_creator *creator)
 }
 
 /* Job. */
-static int64_t step_run(struct io *io, void *argument)
+static int64_t creation_run(struct io *io, void *argument)
 {
     struct journal_creator *creator = argument;
     struct journal_committer *committer = creator->committer;
     const struct log_directory *directory = committer->directory;
-    if (committer->file == NULL && creator->replacing) { /* The file may be somebody else's. */
+    if (creator->replacing) { /* The file may be somebody else's. */
         int error = journal_remove(io, directory->path, log_journal_index(directory), true);
         if (error < 0) return error;
-    } else if (committer->file == NULL && !io_disk_is_journaled(io, directory->path)) {
-        return STEP_UNSUITABLE;
     }
-    int result = creator->cancelled
-                     ? -ECANCELED
-                     : write_until(io, creator, creator->done_sectors + STEP_SECTORS);
+    int result = creator->cancelled ? -ECANCELED : write_file(io, committer);
     if (result < 0) remove_incomplete(io, committer);
     return result;
 }
 
-static void step_done(struct io_op *op);
+static void creation_done(struct io_op *op);
 
-static void step_start(struct journal_creator *creator)
+static void creation_start(struct journal_creator *creator)
 {
     struct log_directory *directory = creator->committer->directory;
+    struct log_journal *journal = &creator->committer->journal;
+    journal->header.ring_sectors = log_journal_lead_sectors(journal);
     creator->cancelled = directory->full || directory->logs->stopping;
-    creator->op.done = step_done;
+    creator->op.done = creation_done;
+    creator->op.disk = (uint8_t)directory->index;
     directory->logs->in_flight++;
-    log_directory_job(directory, &creator->op, step_run, creator);
+    io_compute(directory->logs->io, &creator->op, IO_COMPUTE_JOURNAL, creation_run, creator);
 }
 
-static void step_done(struct io_op *op)
+static void creation_done(struct io_op *op)
 {
     struct journal_creator *creator = container_of(op, struct journal_creator, op);
     struct journal_committer *committer = creator->committer;
     struct log_directory *directory = committer->directory;
     struct logs *logs = directory->logs;
     logs->in_flight--;
-    if (op->result == STEP_MORE && directory->error == 0) {
-        step_start(creator);
-        return;
-    }
     struct disk_path path = journal_path(directory->path, log_journal_index(directory));
-    if (op->result == STEP_COMPLETE) {
+    if (op->result == 0) {
         publish(committer);
         if (logs->options.tell != NULL && !creator->replacing)
             say(logs->options.tell, SAY_INFO, SAY_IN_LOG,
@@ -194,7 +180,7 @@ static void step_done(struct io_op *op)
         return;
     }
     committer_free(committer);
-    if (op->result >= 0 || (op->result == -ECANCELED && logs->stopping)) return;
+    if (op->result == -ECANCELED && logs->stopping) return;
     if (op->result == -ECANCELED || disk_is_full(op->result))
         warn_about_space(committer);
     else if (op->result == -EIO || op->result == -EROFS)
@@ -209,20 +195,24 @@ static void step_done(struct io_op *op)
 void log_journal_watch(struct log_directory *directory, int64_t now_ms)
 {
     struct journal_creator *creator = directory->journal_creator;
-    int64_t elapsed_ms = now_ms - creator->window_started_ms;
-    if (elapsed_ms < WINDOW_MS) return;
     const struct logs *logs = directory->logs;
-    uint64_t syncs = directory->commit->total_small - creator->window_small;
+    const struct log_commit *commit = directory->commit;
+    /* Without a journal of the file system, syncs are cheap as long as they overlap. */
+    uint64_t syncs = creator->filesystem == IO_FILESYSTEM_JOURNALED ? commit->total_small
+                                                                    : commit->total_crowded;
+    bool due = syncs - creator->window_syncs >=
+               (uint64_t)logs->options.journal_syncs_per_s * WINDOW_MS / 1000;
+    if (!due && now_ms - creator->window_started_ms < WINDOW_MS) return;
     creator->window_started_ms = now_ms;
-    creator->window_small = directory->commit->total_small;
-    if (syncs * 1000 / (uint64_t)elapsed_ms < logs->options.journal_syncs_per_s) return;
+    creator->window_syncs = syncs;
+    if (!due) return;
     if (directory->error != 0 || directory->full || logs->stopping) return;
     if (!buffers_init(creator->committer)) {
         committer_free(creator->committer); /* The next window tries again. */
         return;
     }
     directory->journal_creator = NULL;
-    step_start(creator);
+    creation_start(creator);
 }
 
 static void begin_empty(struct journal_committer *committer)
@@ -234,6 +224,8 @@ static void begin_empty(struct journal_committer *committer)
                                               .directory_id = directory->id};
     journal->head = committer->checkpoint_position = committer->flushed_position =
         JOURNAL_FIRST_POSITION;
+    journal->full_sectors = journal->header.ring_sectors;
+    journal->seal_position = 0;
     journal->displaced = false;
     list_init(&journal->segments);
 }
@@ -245,14 +237,13 @@ void log_journal_replace_displaced(struct log_directory *directory, struct journ
     if (!journal->displaced || directory->error != 0 || committer->running ||
         !list_empty(&journal->segments) || !log_journal_idle(directory))
         return;
-    io_disk_close(directory->logs->io, committer->file);
-    committer->file = NULL;
+    io_disk_close(directory->logs->io, committer->journal.file);
+    committer->journal.file = NULL;
     directory->journal = NULL;
     directory->journal_bytes = 0;
     begin_empty(committer);
     creator->replacing = true;
-    creator->done_sectors = 0;
-    step_start(creator);
+    creation_start(creator);
 }
 
 int log_journal_open(struct log_directory *directory,
@@ -268,7 +259,8 @@ int log_journal_open(struct log_directory *directory,
     creator->committer = committer;
     if (logs->options.journal_syncs_per_s == 0) return create_at_startup(creator);
     creator->window_started_ms = io_now_ms(logs->io);
-    directory->journal_creator = creator;
+    creator->filesystem = io_disk_filesystem(logs->io, directory->path);
+    if (creator->filesystem != IO_FILESYSTEM_OTHER) directory->journal_creator = creator;
     return 0;
 }
 

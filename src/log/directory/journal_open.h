@@ -1,9 +1,10 @@
 /* journal_open.h - creates a log directory's journal, and removes it at a clean shutdown.
  *
  * The journal is created at startup, or when small appends have become frequent
- * (logs_options.journal_syncs_per_s). In the second case jobs write it step by step while segments
- * are still synced directly. That is attempted once per run. A journal that was removed or
- * replaced is created again in the same way. Thread: the shard's. */
+ * (logs_options.journal_syncs_per_s). In the second case a job writes only the start of its ring,
+ * while segments are still synced directly, and the ring grows as it is used. That is attempted
+ * once per run. A journal that was removed or replaced is created again in the same way. Thread:
+ * the shard's. */
 #pragma once
 
 #include "log/directory/journal_commit.h"
@@ -11,14 +12,14 @@
 struct journal_creator {
     struct journal_committer *committer; /* Its file and buffers are set up here. */
 
+    enum io_filesystem filesystem;
     int64_t window_started_ms; /* Monotonic: since when the syncs are counted. */
-    uint64_t window_small;     /* log_commit.total_small at that time. */
+    uint64_t window_syncs;     /* Their total at that time. */
 
-    /* A step. Its job uses these and the committer. */
+    /* The creation. Its job uses these and the committer. */
     struct io_op op;
     bool cancelled;
-    bool replacing;        /* It follows a journal that was displaced. */
-    uint64_t done_sectors; /* Of the ring. */
+    bool replacing; /* It follows a journal that was displaced. */
 };
 
 /* At startup, after the replay and the ballast: create the journal or begin to watch the load, as

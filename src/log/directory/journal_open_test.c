@@ -5,11 +5,12 @@
 #include "log/partition/journaling.h"
 
 /* As with dohle.journal.enable=auto: there is no journal yet. */
-static struct fixture *automatic_new(bool journaled_file_system)
+static struct fixture *automatic_new(enum io_filesystem filesystem)
 {
     struct fixture *f = calloc(1, sizeof(*f));
     f->world = rig_world(1);
-    if (journaled_file_system) sim_world_set_journaled(f->world);
+    if (filesystem == IO_FILESYSTEM_JOURNALED) sim_world_set_journaled(f->world);
+    if (filesystem == IO_FILESYSTEM_PLAIN) sim_world_set_plain(f->world);
     f->model.automatic = true;
     fixture_attach(f, sim_node_new(f->world, "n"));
     format(f->run.rig);
@@ -29,12 +30,15 @@ static void watch_for(struct fixture *f, int64_t ms)
     }
 }
 
-/* Its first step is submitted, and has not run. */
+/* Its creation is submitted, and has not run. */
 static void append_until_the_journal_is_due(struct fixture *f)
 {
+    struct logs_options *options = &f->run.rig->logs->options;
+    uint32_t rate = options->journal_syncs_per_s;
+    options->journal_syncs_per_s = UINT32_MAX;
     append_settled(f, 70, SMALL_BYTES);
-    assert_non_null(f->run.log->directory->journal_creator);
-    watch_for(f, 3100);
+    options->journal_syncs_per_s = rate;
+    (void)logs_turn(f->run.rig->logs);
     assert_null(f->run.log->directory->journal_creator);
     assert_null(f->run.log->directory->journal);
 }
@@ -42,12 +46,13 @@ static void append_until_the_journal_is_due(struct fixture *f)
 static void only_frequent_small_appends_create_a_journal(void **state)
 {
     (void)state;
-    struct fixture *f = automatic_new(true);
+    struct fixture *f = automatic_new(IO_FILESYSTEM_JOURNALED);
     f->run.rig->config.segment_bytes = 8U << 20;
     log_configure(f->run.log, &f->run.rig->config);
     append_settled(f, 30, SMALL_BYTES);
     append_settled(f, 70, LARGE_BYTES);
     watch_for(f, 3100);
+    assert_non_null(f->run.log->directory->journal_creator);
     append_until_the_journal_is_due(f);
     settle(&f->run);
     append_settled(f, 3, SMALL_BYTES);
@@ -55,19 +60,98 @@ static void only_frequent_small_appends_create_a_journal(void **state)
     assert_string_equal(f->run.rig->said, "");
     expect_survival(f);
 
-    f = automatic_new(false);
-    append_until_the_journal_is_due(f);
-    append_settled(f, 3, SMALL_BYTES);
-    assert_int_equal(size_of(f, JOURNAL), -1);
-    assert_int_equal(size_of(f, JOURNAL ".tmp"), -1);
-    assert_string_equal(f->run.rig->said, "");
+    const enum io_filesystem others[] = {IO_FILESYSTEM_OTHER, IO_FILESYSTEM_PLAIN};
+    for (size_t i = 0; i < ARRAY_SIZE(others); i++) {
+        f = automatic_new(others[i]);
+        append_settled(f, 70, SMALL_BYTES);
+        watch_for(f, 3100);
+        assert_int_equal(size_of(f, JOURNAL), -1);
+        assert_int_equal(size_of(f, JOURNAL ".tmp"), -1);
+        assert_string_equal(f->run.rig->said, "");
+        expect_survival(f);
+    }
+}
+
+static void crowded_commits_create_a_journal_on_a_plain_file_system(void **state)
+{
+    (void)state;
+    struct fixture *f = automatic_new(IO_FILESYSTEM_PLAIN);
+    struct rig *rig = f->run.rig;
+    struct log *logs[2 * IO_SYNCS_AT_ONCE];
+    for (size_t i = 0; i < ARRAY_SIZE(logs); i++) {
+        struct logs_replica replica = {
+            .topic = VIEW("u"), .partition = (int32_t)i, .config = &rig->config, .is_new = true};
+        assert_int_equal(logs_replica(rig->logs, &replica, &logs[i]), LOG_OK);
+    }
+    for (int round = 0; round < 3; round++) {
+        if (round == 1) sim_node_slow_disk(f->run.node, 0, 10);
+        for (size_t i = 0; i < ARRAY_SIZE(logs); i++)
+            rig_append(rig, logs[i], &(struct rig_batch){.count = 1, .value_bytes = SMALL_BYTES});
+        rig_settle(rig);
+    }
+    assert_non_null(f->run.log->directory->journal);
+    fixture_free(f);
+}
+
+/* It is created as soon as the load shows, with half of its ring, and used beyond the first wrap.
+ */
+static void a_new_journal_grows_with_its_use(void **state)
+{
+    (void)state;
+    struct fixture *f = automatic_new(IO_FILESYSTEM_JOURNALED);
+    f->run.rig->config.segment_bytes = 8U << 20;
+    log_configure(f->run.log, &f->run.rig->config);
+    append_settled(f, 61, SMALL_BYTES);
+    const struct log_journal *journal = f->run.log->directory->journal;
+    assert_non_null(journal);
+    assert_int_equal(size_of(f, JOURNAL),
+                     JOURNAL_PAGE_BYTES + journal->full_sectors / 2 * JOURNAL_SECTOR_BYTES);
+    for (uint64_t appends = 1; journal->head < journal->full_sectors + 200; appends++) {
+        append_settled(f, 1, 30000);
+        assert_int_equal(journal_commits(f), appends);
+        if (appends % 8 == 0) expect_survival_of_any_crash(f, appends);
+    }
+    assert_int_equal(size_of(f, JOURNAL), f->run.log->directory->journal_bytes);
     expect_survival(f);
+}
+
+/* False: two commits that extend the ring made fewer calls. */
+static bool grow_with_fault(struct sim_fault fault)
+{
+    struct fixture *f = automatic_new(IO_FILESYSTEM_JOURNALED);
+    append_settled(f, 61, SMALL_BYTES);
+    f->run.trouble = true;
+    uint64_t failures = io_counts(f->run.rig->io).failures;
+    sim_node_fault(f->run.node, &fault);
+    for (int i = 0; i < 2; i++)
+        (void)append_next(&f->run, 1, SMALL_BYTES);
+    bool struck = dead(&f->run) || io_counts(f->run.rig->io).failures > failures;
+    if (fault.error == -ENOMEM) assert_int_equal(journal_commits(f), 2);
+    expect_survival_of_any_crash(f, fault.nth);
+    fixture_free(f);
+    return struck;
+}
+
+static void the_growth_survives_a_fault_at_every_call(void **state)
+{
+    (void)state;
+    const struct sim_fault faults[] = {
+        {.kind = SIM_FAULT_CRASH},
+        { .error = -EIO,    .calls = SIM_CALL_WRITE | SIM_CALL_SYNC, .under = JOURNAL},
+        {       .error = -ENOMEM, .calls = SIM_CALL_WRITE, .under = JOURNAL},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(faults); i++) {
+        struct sim_fault fault = faults[i];
+        for (fault.nth = 1; grow_with_fault(fault);)
+            fault.nth++;
+        assert_true(fault.nth > 8);
+    }
 }
 
 static void a_new_journal_acknowledges_no_earlier_write(void **state)
 {
     (void)state;
-    struct fixture *f = automatic_new(true);
+    struct fixture *f = automatic_new(IO_FILESYSTEM_JOURNALED);
     struct crash_run *run = &f->run;
     struct rig_batch batch = {.count = 1, .value_bytes = SMALL_BYTES};
     append_until_the_journal_is_due(f);
@@ -91,10 +175,10 @@ static void a_new_journal_acknowledges_no_earlier_write(void **state)
     expect_survival(f);
 }
 
-static void a_shutdown_cancels_the_creation(void **state)
+static void a_shutdown_during_the_creation_leaves_no_journal(void **state)
 {
     (void)state;
-    struct fixture *f = automatic_new(true);
+    struct fixture *f = automatic_new(IO_FILESYSTEM_JOURNALED);
     append_until_the_journal_is_due(f);
     stop(&f->run);
     assert_int_equal(size_of(f, JOURNAL), -1);
@@ -107,7 +191,7 @@ static void a_shutdown_cancels_the_creation(void **state)
 /* False: the creation made fewer calls. Only a crash or an I/O error stops the appends. */
 static bool create_with_fault(struct sim_fault fault)
 {
-    struct fixture *f = automatic_new(true);
+    struct fixture *f = automatic_new(IO_FILESYSTEM_JOURNALED);
     append_until_the_journal_is_due(f);
     f->run.trouble = true;
     sim_node_fault(f->run.node, &fault);
@@ -146,7 +230,7 @@ static void the_creation_survives_a_fault_at_every_call(void **state)
 static void a_busy_segment_is_flushed_before_the_checkpoint(void **state)
 {
     (void)state;
-    struct fixture *f = automatic_new(true);
+    struct fixture *f = automatic_new(IO_FILESYSTEM_JOURNALED);
     append_until_the_journal_is_due(f);
     settle(&f->run);
     int64_t flushed = f->run.log->flushed;
@@ -161,7 +245,7 @@ static void a_busy_segment_is_flushed_before_the_checkpoint(void **state)
 static void the_journal_leaves_most_of_the_free_space(void **state)
 {
     (void)state;
-    struct fixture *f = automatic_new(true);
+    struct fixture *f = automatic_new(IO_FILESYSTEM_JOURNALED);
     struct io_space space;
     append_until_the_journal_is_due(f);
     assert_int_equal(io_disk_space(f->run.rig->io, "/tmp/d", &space), 0);
@@ -176,7 +260,7 @@ static void the_journal_leaves_most_of_the_free_space(void **state)
 static void medium_writes_skip_the_journal_at_a_high_rate(void **state)
 {
     (void)state;
-    struct fixture *f = automatic_new(true);
+    struct fixture *f = automatic_new(IO_FILESYSTEM_JOURNALED);
     append_until_the_journal_is_due(f);
     settle(&f->run);
     append_settled(f, 1, 10000);
@@ -199,7 +283,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_frequent_small_appends_create_a_journal),
         cmocka_unit_test(a_new_journal_acknowledges_no_earlier_write),
-        cmocka_unit_test(a_shutdown_cancels_the_creation),
+        cmocka_unit_test(crowded_commits_create_a_journal_on_a_plain_file_system),
+        cmocka_unit_test(a_new_journal_grows_with_its_use),
+        cmocka_unit_test(the_growth_survives_a_fault_at_every_call),
+        cmocka_unit_test(a_shutdown_during_the_creation_leaves_no_journal),
         cmocka_unit_test(the_journal_leaves_most_of_the_free_space),
         cmocka_unit_test(medium_writes_skip_the_journal_at_a_high_rate),
         cmocka_unit_test(the_creation_survives_a_fault_at_every_call),

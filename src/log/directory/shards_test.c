@@ -2,8 +2,10 @@
  */
 #include "test/storage/rig/rig.h"
 
+#include "log/directory/commit.h"
 #include "log/format/checkpoint.h"
 #include "log/format/clean_shutdown.h"
+#include "log/shard/shard.h"
 
 enum { PARTS = 3 };
 
@@ -289,12 +291,51 @@ static void metadata_log_not_asked_for(void **state)
     rig_end(&parts);
 }
 
+#define BATCH_BYTES (256u * 1024u)
+
+/* Append without a commit until the log is busy. Returns the unsynced MiB, rounded. */
+static uint64_t fill(struct parts *parts, uint32_t index, struct log *log, bool writes)
+{
+    struct log_directory *directory = &parts->logs[index]->directories[0];
+    struct rig_batch what = {.count = 1, .timestamp_ms = 1000, .value_bytes = BATCH_BYTES - 100};
+    struct log_appended out;
+    directory->commit->retry_ms = INT64_MAX;
+    int result;
+    while ((result = rig_append_buf(log, rig_batch(&parts->rig, &what), &out)) == LOG_OK)
+        while (writes && log_end_written(log) < log_end_assigned(log))
+            turn_all(parts);
+    assert_int_equal(result, LOG_E_BUSY);
+    return (directory->unsynced_bytes + (1u << 19)) >> 20;
+}
+
+/* Each has a share of 4 MiB. */
+static void one_shard_uses_what_the_others_leave(void **state)
+{
+    (void)state;
+    struct parts parts;
+    rig_begin(&parts);
+    start(&parts);
+    struct log *busy = open_log(&parts, 1, true), *other = open_log(&parts, 2, true);
+    assert_int_equal(fill(&parts, 1, busy, false), 4); /* These bytes need memory and ballast. */
+    while (log_end_written(busy) < log_end_assigned(busy))
+        turn_all(&parts);
+    assert_int_equal(fill(&parts, 1, busy, true), 4 * PARTS);
+    assert_int_equal(fill(&parts, 2, other, true), 4);
+    for (uint32_t i = 0; i < PARTS; i++)
+        parts.logs[i]->directories[0].commit->retry_ms = 0;
+    stop(&parts);
+    rig_end(&parts);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_mark_and_all_lines),     cmocka_unit_test(lines_of_others),
-        cmocka_unit_test(lost_and_unclean),           cmocka_unit_test(one_part_not_opened),
+        cmocka_unit_test(one_mark_and_all_lines),
+        cmocka_unit_test(lines_of_others),
+        cmocka_unit_test(lost_and_unclean),
+        cmocka_unit_test(one_part_not_opened),
         cmocka_unit_test(metadata_log_not_asked_for),
+        cmocka_unit_test(one_shard_uses_what_the_others_leave),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -41,6 +41,7 @@ static void init_directory(struct log_manager *manager, uint32_t index, const ch
     directory->index = index;
     directory->previous_epoch = -1;
     directory->commit = &managed->commit;
+    directory->background = &managed->background;
     directory->ballast = &managed->ballast;
     directory->activity = &managed->activity;
     directory->checkpointer = &managed->checkpointer;
@@ -49,11 +50,9 @@ static void init_directory(struct log_manager *manager, uint32_t index, const ch
     log_commit_init(directory);
     log_checkpoint_init(directory);
     log_missing_init(directory);
-    struct list *const lists[] = {&directory->dirty,
-                                  &directory->names,
-                                  &directory->parked,
-                                  &directory->strays,
-                                  &directory->removals.delayed,
+    struct list *const lists[] = {&directory->dirty,           &directory->covered,
+                                  &directory->names,           &directory->parked,
+                                  &directory->strays,          &directory->removals.delayed,
                                   &directory->removals.emptied};
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         list_init(lists[i]);
@@ -79,10 +78,14 @@ static void init_layers(struct log_manager *manager)
     logs->truncations = &manager->truncations;
     logs->flusher = &manager->flusher;
     logs->sync_stats = &manager->sync_stats;
-    struct list *const lists[] = {
-        &manager->files.lru,        &manager->indexes.segments, &manager->recoveries.pending,
-        &manager->replicas.deleted, &manager->replicas.moves,   &manager->truncations.waiting,
-        &manager->watches};
+    struct list *const lists[] = {&manager->files.lru,
+                                  &manager->indexes.segments,
+                                  &manager->recoveries.pending,
+                                  &manager->replicas.deleted,
+                                  &manager->replicas.moves,
+                                  &manager->truncations.waiting,
+                                  &manager->watches,
+                                  &logs->feeds};
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         list_init(lists[i]);
     log_files_resize(logs);
@@ -130,6 +133,8 @@ void logs_abandon(struct logs *logs)
     if (logs == NULL) return;
     assert(logs->in_flight == 0);
     struct log_manager *manager = log_manager_of(logs);
+    while (!list_empty(&logs->feeds))
+        list_remove(logs->feeds.next);
     logs_clean_abandon(logs);
     logs_moves_abandon(logs);
     shards_free(logs);
@@ -195,6 +200,9 @@ static int64_t turn_directory(struct log_directory *directory, int64_t now_ms)
     if (!list_empty(&directory->dirty) || !list_empty(&directory->names) ||
         directory->commit_postponed)
         next_ms = sooner_ms(next_ms, log_commit_turn(directory, now_ms));
+    if (!list_empty(&directory->covered))
+        next_ms = sooner_ms(next_ms, log_commit_background_turn(directory, now_ms));
+    if (directory->logs->options.part != NULL) log_unsynced_publish(directory);
     if (directory->full) next_ms = sooner_ms(next_ms, log_ballast_turn(directory, now_ms));
     if (!list_empty(&directory->removals.delayed) || !list_empty(&directory->removals.emptied))
         next_ms = sooner_ms(next_ms, log_removal_turn(directory, now_ms));
@@ -273,7 +281,9 @@ bool logs_idle(const struct logs *logs)
     for (uint32_t i = 0; i < logs->directory_count; i++) {
         const struct log_directory *directory = &logs->directories[i];
         if (directory->error != 0) continue;
-        if (!list_empty(&directory->dirty) || !list_empty(&directory->names)) return false;
+        if (!list_empty(&directory->dirty) || !list_empty(&directory->covered) ||
+            !list_empty(&directory->names))
+            return false;
         if (directory->journal != NULL && !log_journal_idle(directory)) return false;
     }
     map_foreach (node, &logs->map) {
@@ -325,7 +335,7 @@ bool logs_dir_busy(const struct logs *logs, uint32_t index)
     const struct log_directory *directory = &logs->directories[index];
     if (logs->space.wanted_bytes > 0) return true;
     /* An offline directory never syncs its backlog, and rejects appends anyway. */
-    return directory->unsynced_bytes >= directory->unsynced_max && directory->error == 0 &&
+    return directory->unsynced_bytes >= log_unsynced_limit(directory) && directory->error == 0 &&
            !directory->stalled;
 }
 

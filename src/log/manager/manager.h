@@ -21,7 +21,7 @@
 
 /* What the opaque pointers of a struct log_directory point to. */
 struct managed_directory {
-    struct log_commit commit;
+    struct log_commit commit, background;
     struct journal_committer journal;
     struct journal_creator journal_creator;
     struct log_ballast ballast;

@@ -338,7 +338,7 @@ static int append_admit(struct log *log, const struct log_append *in)
     int room = admit_below_limit(log->logs, in);
     if (room != LOG_OK) return room;
     /* Producers can keep the backlog full, which must not starve the metadata log. */
-    uint64_t limit = (uint64_t)directory->unsynced_max * (log->kind == LOG_KIND_METADATA ? 2 : 1);
+    uint64_t limit = log_unsynced_limit(directory) * (log->kind == LOG_KIND_METADATA ? 2 : 1);
     /* A batch as large as the limit cannot wait for an empty backlog: small appends keep it filled.
      */
     if (directory->unsynced_bytes > directory->unsynced_max / 4 &&

@@ -4,7 +4,8 @@
  * descriptor limit:
  *
  * - Dirty files, because a sync must use the descriptor that wrote. They get half of the cache.
- *   Further logs wait in the write queue, in order, for a commit to free a slot.
+ *   Further logs wait in the write queue, in order, for a commit to free a slot. A file whose
+ *   unsynced bytes are all in the journal needs none (log_journal_free_slot()).
  * - Files held by read ranges get a quarter. Beyond it, only reads that must return a batch get a
  *   new file. Nothing waits for these, because a client decides how long they are held.
  * - Files held by jobs get the rest. Further readers and writers wait for a job to end.

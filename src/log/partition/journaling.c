@@ -32,7 +32,35 @@ bool log_journal_suits(const struct segment *segment, uint32_t size_bytes)
 bool log_journal_flushes_early(const struct segment *segment)
 {
     return segment->written_bytes - segment->flushed_bytes >= EARLY_FLUSH_BYTES &&
-           list_empty(&segment->log->directory->dirty);
+           list_empty(&segment->log->directory->covered) && !log_journal_was_closed(segment);
+}
+
+void log_journal_free_slot(struct segment *segment)
+{
+    struct log_journal *journal = segment->log->directory->journal;
+    struct log_file *file = segment->file;
+    if (!io_disk_watches(file->logs->io, journal->file, file->file)) {
+        journal->holds_slots = true;
+        return;
+    }
+    log_file_set_dirty(file, false);
+    file->journaled = true;
+}
+
+static uint64_t free_sectors(const struct log_journal *journal)
+{
+    const struct journal_header *header = &journal->header;
+    uint64_t used =
+        journal->head - (header->ring_sectors < journal->full_sectors ? 0 : header->start);
+    assert(used <= header->ring_sectors);
+    return header->ring_sectors - used;
+}
+
+/* The ballast reserves the space for a replay, but not for what the other shards lend. */
+static bool exceeds_ballast(const struct log_directory *directory)
+{
+    return logs_other_shards(directory->logs) > 0 &&
+           directory->unsynced_bytes > directory->unsynced_max;
 }
 
 /* Count the write towards the rate, and return whether the rate is too high for its size. */
@@ -66,11 +94,9 @@ static bool add_entry(const struct log_write *write)
         .previous_bytes = segment->journal.last_batch_bytes,
         .previous_crc = segment->journal.last_batch_crc,
     };
-    assert(journal->head - journal->header.start <= journal->header.ring_sectors);
-    uint64_t free_sectors = journal->header.ring_sectors - (journal->head - journal->header.start);
     if (exceeds_bandwidth(journal, write) || !log_journal_suits(segment, write->size_bytes) ||
-        journal->displaced || entry.previous_bytes == 0 ||
-        !journal_buffer_add(&journal->filling, &entry, write->iov, free_sectors))
+        journal->displaced || entry.previous_bytes == 0 || exceeds_ballast(log->directory) ||
+        !journal_buffer_add(&journal->filling, &entry, write->iov, free_sectors(journal)))
         return false;
     if (list_empty(&journal->segments)) journal->oldest_ms = io_now_ms(log->logs->io);
     log->journaled_segments += list_empty(&segment->journal.link);

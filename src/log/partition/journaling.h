@@ -14,11 +14,15 @@
 
 /* The journal of one shard in one log directory. */
 struct log_journal {
+    struct io_file *file;
     struct journal_header header;  /* As it is on disk. */
+    uint64_t full_sectors;         /* The ring grows to this size, and does not wrap before. */
     uint64_t head;                 /* The position of the next commit. */
     struct journal_buffer filling; /* That commit. */
     struct list segments;          /* struct segment with entries, by their latest one. */
-    int64_t oldest_ms; /* Monotonic: since when there are entries that no checkpoint covers. */
+    int64_t oldest_ms;      /* Monotonic: since when there are entries that no checkpoint covers. */
+    uint64_t seal_position; /* A rolled segment waits for the release of this commit; or 0. */
+    bool holds_slots;       /* Some of its segments cannot be closed before their sync. */
     bool
         displaced; /* Its file or its guard was removed or replaced, so it makes nothing durable. */
 
@@ -30,8 +34,8 @@ struct log_journal {
 /* Whether an append of this size to the segment belongs in a journal. */
 bool log_journal_suits(const struct segment *segment, uint32_t size_bytes);
 
-/* Whether a journaled segment should join the group commit now, so that no checkpoint has much to
- * write at once. Segments take turns. */
+/* Whether a journaled segment should join the background commit now, so that no checkpoint has much
+ * to write at once. Segments take turns. */
 bool log_journal_flushes_early(const struct segment *segment);
 
 /* A write has completed, in a directory with or without a journal. False: it is direct. */
@@ -41,12 +45,22 @@ bool log_journal_add(const struct log_write *write);
  * is not flushed. */
 void log_journal_acknowledge(const struct segment *segment);
 
-/* Whether the group commit may leave the segment's unflushed bytes to a later checkpoint. */
+/* All unflushed bytes of the segment are in the journal, and no write is in flight. If the
+ * journal's descriptor reports the write-back errors of its file, that may be closed before its
+ * sync. */
+void log_journal_free_slot(struct segment *segment);
+
+/* Whether it was closed so. Then only io_disk_sync_closed() can flush it. */
+static inline bool log_journal_was_closed(const struct segment *segment)
+{
+    return segment->flushed_bytes < segment->journal.closed_bytes;
+}
+
+/* Whether the direct commit may leave the segment's unflushed bytes to a later checkpoint. */
 static inline bool log_journal_covers(const struct segment *segment)
 {
     return !list_empty(&segment->journal.link) &&
-           segment->flushed_bytes >= segment->journal.direct_bytes &&
-           segment->flushed_bytes >= segment->journal.checkpoint_bytes;
+           segment->flushed_bytes >= segment->journal.direct_bytes;
 }
 
 /* Ask for a checkpoint at once if the log has entries. It must take no more. */

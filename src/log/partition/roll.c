@@ -6,6 +6,7 @@
 #include "log/format/names.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
+#include "log/partition/journaling.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"
@@ -60,7 +61,10 @@ void log_seal_if_synced(struct segment *segment)
     struct log *log = segment->log;
     if (!segment->seal_awaits_sync) return;
     if (segment->flushed_bytes < segment->size_bytes || !list_empty(&segment->journal.link)) {
-        log->directory->commit_wanted = true;
+        log_segment_flush(segment);
+        if (list_empty(&segment->journal.link)) return;
+        struct log_journal *journal = log->directory->journal;
+        journal->seal_position = MAX(journal->seal_position, segment->journal.position);
         return;
     }
     segment->seal_awaits_sync = segment->sealing = false;

@@ -314,7 +314,7 @@ static void times_free(struct log *log, struct times_load *load)
     struct mem *mem = log->logs->mem;
     for (uint32_t i = 0; i < load->count; i++) {
         struct log_file *file = load->items[i].file;
-        if (file->segment != NULL && file->references == 2 && !file->dirty)
+        if (file->segment != NULL && file->references == 2 && !file->dirty && !file->journaled)
             log_file_drop(file->segment);
         log_file_release(file);
     }

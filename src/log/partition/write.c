@@ -32,6 +32,7 @@ static struct log_write *write_get(struct logs *logs)
 
 static void write_release(struct logs *logs, struct log_write *write)
 {
+    if (write->piece_count > 0) write->log->directory->unwritten_bytes -= write->size_bytes;
     for (uint32_t i = 0; i < write->piece_count; i++)
         buf_release(write->bufs[i]);
     if (write->file != NULL) log_file_release(write->file);
@@ -83,6 +84,7 @@ void log_write_put(struct log_write *write, struct buf *buf, struct iovec piece,
     write->iov[write->piece_count] = piece;
     write->piece_count++;
     write->size_bytes += (uint32_t)piece.iov_len;
+    log->directory->unwritten_bytes += piece.iov_len;
     write->offset_end = offset_end;
     if (list_empty(&log->ready)) list_append(&log->logs->queues->ready, &log->ready);
 }
@@ -106,9 +108,12 @@ static void write_finished(struct log_write *write)
     bool journaled = log_journal_add(write);
     /* Also without a journal, which may be created before this write is flushed. */
     if (!journaled) segment->journal.direct_bytes = segment->written_bytes;
-    if ((!journaled || log_journal_flushes_early(segment)) && list_empty(&segment->dirty)) {
+    if (list_empty(&segment->dirty) && !journaled) {
         if (list_empty(&directory->dirty)) directory->dirty_since_ms = io_now_ms(log->logs->io);
         list_append(&directory->dirty, &segment->dirty);
+    } else if (list_empty(&segment->dirty)) {
+        log_journal_free_slot(segment);
+        if (log_journal_flushes_early(segment)) list_append(&directory->covered, &segment->dirty);
     }
     /* With a journal, a direct write is committed at once, and this would ask for a checkpoint. */
     if (directory->journal == NULL &&
@@ -166,16 +171,17 @@ static void write_submit(struct log_write *write)
 }
 
 /* A segment is first written after its predecessor is flushed, so a power failure cannot leave a
- * gap between them. */
-static bool write_must_wait(const struct log_write *write)
+ * gap between them. Returns the predecessor that the write must wait for, or NULL. */
+static struct segment *unflushed_predecessor(const struct log_write *write)
 {
     const struct log *log = write->log;
-    if (write->segment->has_file) return false;
+    if (write->segment->has_file) return NULL;
     uint32_t at = log_segment_floor(log, write->segment->base);
     assert(log->segments[at] == write->segment);
     while (at > 0 && log->segments[at - 1]->size_bytes == 0)
         at--;
-    return at > 0 && log->segments[at - 1]->flushed_bytes < log->segments[at - 1]->size_bytes;
+    struct segment *previous = at == 0 ? NULL : log->segments[at - 1];
+    return previous != NULL && previous->flushed_bytes < previous->size_bytes ? previous : NULL;
 }
 
 /* After an offset jump the empty segment before the write must get its file first. Otherwise a
@@ -210,11 +216,11 @@ void log_writes_submit(struct log *log)
     }
     struct log_write *write = container_of(log->writes.next, struct log_write, link);
     if (write->in_flight) return;
-    if (write_must_wait(write)) {
-        log->directory->commit_wanted = true; /* Its completion submits the write. */
-        return;
-    }
-    if (!write_awaits_empty_segment(write)) write_submit(write);
+    struct segment *previous = unflushed_predecessor(write);
+    if (previous != NULL)
+        log_segment_flush(previous); /* Its completion submits the write. */
+    else if (!write_awaits_empty_segment(write))
+        write_submit(write);
 }
 
 void log_writes_drop(struct log *log)
@@ -234,6 +240,16 @@ void logs_submit_writes(struct logs *logs)
         list_append(&todo, node);
     while ((node = list_pop(&todo)) != NULL)
         log_writes_submit(container_of(node, struct log, ready));
+}
+
+void log_segment_flush(struct segment *segment)
+{
+    struct log_directory *directory = segment->log->directory;
+    if (directory->journal == NULL) directory->commit_wanted = true;
+    if (segment->flushed_bytes == segment->written_bytes || list_empty(&segment->journal.link))
+        return;
+    segment->journal.direct_bytes = segment->written_bytes;
+    if (list_empty(&segment->dirty)) list_append(&directory->dirty, &segment->dirty);
 }
 
 void log_names_dirty(struct log *log)

@@ -52,6 +52,9 @@ void log_writes_retry(struct log *log);
 /* Discard the writes that are not in flight. */
 void log_writes_drop(struct log *log);
 
+/* Have the segment's written bytes flushed without delay. This starts no checkpoint. */
+void log_segment_flush(struct segment *segment);
+
 /* Have the next commit sync the log's directory. */
 void log_names_dirty(struct log *log);
 

@@ -89,6 +89,7 @@ void log_file_drop(struct segment *segment)
 {
     struct log_file *file = segment->file;
     if (file == NULL) return;
+    if (file->journaled) segment->journal.closed_bytes = segment->written_bytes;
     log_file_set_dirty(file, false);
     segment->file = NULL;
     file->segment = NULL;
@@ -103,6 +104,7 @@ void log_file_used(struct log_file *file)
 
 void log_file_set_dirty(struct log_file *file, bool dirty)
 {
+    file->journaled = false;
     if (file->dirty == dirty) return;
     file->dirty = dirty;
     if (dirty)

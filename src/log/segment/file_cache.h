@@ -13,9 +13,10 @@ struct log_file {
     struct log_directory *directory;
     struct io_file *file;
     uint32_t references;
-    uint32_t ranges;         /* References held by read ranges. */
-    bool dirty;              /* Has unsynced bytes or a write in progress: occupies a write slot. */
-    struct list lru;         /* On file_cache.lru. */
+    uint32_t ranges; /* References held by read ranges. */
+    bool dirty;      /* Has unsynced bytes or a write in progress: occupies a write slot. */
+    bool journaled;  /* Instead of `dirty`: the journal has those bytes and watches the file. */
+    struct list lru; /* On file_cache.lru. */
     struct segment *segment; /* NULL: it is open only for its remaining readers. */
 };
 
@@ -42,6 +43,8 @@ void log_file_drop(struct segment *segment);
 
 /* Make it the most recently used file. */
 void log_file_used(struct log_file *file);
+
+/* Also clears `journaled`. */
 void log_file_set_dirty(struct log_file *file, bool dirty);
 
 /* Reread the descriptor limit. */

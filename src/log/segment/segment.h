@@ -21,6 +21,7 @@ struct segment_journal {
     int64_t writing_end;       /* of the latest that a commit has taken, */
     int64_t durable_end;       /* and of the latest that is synced. */
     uint32_t direct_bytes;     /* The end of the last write that skipped the journal. */
+    uint32_t closed_bytes;     /* Written when its file was last closed without a sync. */
     uint32_t checkpoint_bytes; /* The latest checkpoint needs this much flushed. */
     uint32_t last_batch_bytes; /* The size of the last batch written; 0: not known. */
     uint32_t last_batch_crc;   /* See journal_entry.previous_crc. */
@@ -41,7 +42,7 @@ struct segment {
     int64_t written_end;    /* The end offsets of those three. */
     int64_t commit_end;
     int64_t flushed_end;
-    struct list dirty; /* On its directory's dirty list or in a commit, until it is flushed. */
+    struct list dirty;              /* Queued for a commit or in one, until it is flushed. */
     struct segment_journal journal; /* If that covers its unflushed bytes, it is on neither. */
 
     struct list indexed; /* In the index cache. */

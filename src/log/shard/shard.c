@@ -82,6 +82,26 @@ struct log_directory *log_directory_shared(const struct log_directory *directory
                 ->directories[directory->index];
 }
 
+uint64_t log_unsynced_limit(const struct log_directory *directory)
+{
+    uint64_t share = directory->unsynced_max;
+    uint32_t other_shards = logs_other_shards(directory->logs);
+    if (other_shards == 0 || directory->unsynced_bytes <= directory->unwritten_bytes) return share;
+    uint64_t others = log_directory_shared(directory)->unsynced_total - directory->unsynced_told;
+    uint64_t unused = share * other_shards - MIN(others, share * other_shards);
+    return share + MIN(unused, directory->unsynced_bytes - directory->unwritten_bytes);
+}
+
+void log_unsynced_publish(struct log_directory *directory)
+{
+    /* In steps, so that small appends do not make the shards contend for the counter. */
+    uint64_t step = directory->unsynced_max / 8 + 1;
+    uint64_t bytes = directory->unsynced_bytes / step * step;
+    if (bytes == directory->unsynced_told) return;
+    log_directory_shared(directory)->unsynced_total += bytes - directory->unsynced_told;
+    directory->unsynced_told = bytes;
+}
+
 uint32_t logs_dir_count(const struct logs *logs)
 {
     return logs->directory_count - logs->options.last_is_metadata;

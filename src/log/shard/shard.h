@@ -46,19 +46,26 @@ struct log_directory {
     uint32_t unrecovered;        /* Logs that still need recovery. */
 
     /* Input of the next group commit. */
-    struct list dirty;       /* struct segment with written bytes that are not flushed. */
-    struct list names;       /* struct log with directory entries that are not synced. */
-    int64_t dirty_since_ms;  /* Monotonic: since when something waits for a commit. */
-    uint64_t unsynced_bytes; /* Appended and not flushed. */
-    uint64_t unsynced_max;   /* Appends wait above this. At most the size of the ballast. */
-    bool commit_wanted;      /* Flush everything without delay. */
-    bool commit_postponed;   /* The last commit could not open a directory and is repeated. */
-    struct list parked;      /* Logs that have left the write queue while it is `stalled`. */
+    struct list dirty;        /* struct segment with written bytes that are not flushed. */
+    struct list covered;      /* The same, in the journal too, for the background commit. */
+    struct list names;        /* struct log with directory entries that are not synced. */
+    int64_t dirty_since_ms;   /* Monotonic: since when something waits for a commit. */
+    uint64_t unsynced_bytes;  /* Appended and not flushed. */
+    uint64_t unwritten_bytes; /* Of those: not in the page cache yet. */
+    uint64_t unsynced_max;  /* This shard's share of the limit. At most the size of its ballast. */
+    uint64_t unsynced_told; /* What `unsynced_total` has of this shard. */
+    _Atomic uint64_t unsynced_total; /* On the first shard: of all shards, roughly. */
+    bool commit_wanted;              /* Flush everything without delay. */
+    bool commit_postponed; /* The last commit could not open a directory and is repeated. */
+    struct list parked;    /* Logs that have left the write queue while it is `stalled`. */
 
     /* Published by directory/journal_open.c. */
     struct journal_creator *journal_creator; /* Not NULL while the load is watched. */
     struct log_journal *journal;             /* NULL: it has none. */
     uint64_t journal_bytes;                  /* The size of its file. */
+
+    /* On the first shard: counts the checkpoints that all shards should join. */
+    _Atomic uint32_t whole_checkpoints;
 
     /* Published by directory/ballast.c. */
     uint64_t ballast_bytes; /* Reserved blocks, released when the disk is full. */
@@ -72,6 +79,7 @@ struct log_directory {
     struct list strays; /* Private to replica/strays.c. */
 
     struct log_commit *commit;
+    struct log_commit *background;
     struct log_ballast *ballast;
     struct log_activity *activity;
     struct checkpointer *checkpointer;
@@ -104,6 +112,7 @@ struct logs {
     struct map deleted;        /* Deleted logs whose directory has not been renamed yet. */
     uint32_t deleted_unmapped; /* Such logs that could not be added to the map. */
     uint32_t in_flight;        /* I/O operations and jobs of any kind. */
+    struct list feeds;         /* struct logs_feed (directory/pace.h). */
     bool stopping;
     bool retry;              /* Something lacked descriptors or memory: run the next turn soon. */
     int64_t started_ms;      /* Monotonic. */
@@ -165,6 +174,13 @@ bool log_checkpoint_passed(const struct log_directory *directory, uint64_t barri
 
 /* Restart the checkpoints that are being collected: a log has changed its key or its directory. */
 void log_checkpoint_restart(struct log_directory *directory);
+
+/* Appends wait above so many unsynced bytes. A shard may also use what the others leave of their
+ * shares, but only for written bytes: those need neither its memory nor its ballast. */
+uint64_t log_unsynced_limit(const struct log_directory *directory);
+
+/* Let the other shards know this one's unsynced bytes. Call it in every turn if there are any. */
+void log_unsynced_publish(struct log_directory *directory);
 
 /* The first shard holds the directory locks and writes the files that all shards share. */
 bool logs_is_first_shard(const struct logs *logs);

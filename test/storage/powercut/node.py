@@ -1,0 +1,74 @@
+#!/usr/bin/env python3
+"""A real node under `powercut`.
+
+    node.py write DIR SHARDS        produces until it is killed; prints PARTITION OFFSET VALUE for each acknowledged record
+    node.py check DIR SHARDS ACKS   starts the node, and fails unless a consumer gets every one of them
+
+The node creates its journal under load, grows and wraps it, rolls segments, and may keep only some of them open.
+"""
+import os
+import random
+import resource
+import sys
+import threading
+import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
+from batches import batch  # noqa: E402
+from dohle import Node  # noqa: E402
+from kmsg import Connection  # noqa: E402
+
+PARTITIONS, PRODUCERS = 96, 3
+SMALL_SIZES, LARGE_SIZE = range(20, 600, 9), 40000  # A record's size identifies its value.
+RETRIABLE = (3, 5, 6)  # The topic or its leader is not known yet.
+
+
+def node_of(directory: str, shards: str) -> Node:
+    return Node({"dohle.shards": shards, "dohle.journal.auto.syncs.per.second": "2", "dohle.journal.bytes": "1048576"}, data=directory)
+
+
+def produce(node: Node, batches: dict[int, bytes]) -> None:
+    with Connection(node.port) as client:
+        while True:
+            sizes = {partition: random.choice(SMALL_SIZES) for partition in random.sample(range(PARTITIONS), random.choice((1, 8, 40)))}
+            if random.random() < 0.3:
+                sizes[random.randrange(2)] = LARGE_SIZE
+            data = [{"Index": partition, "Records": batches[size]} for partition, size in sizes.items()]
+            response = client.ask("Produce", 9, {"Acks": -1, "TimeoutMs": 60000, "TopicData": [{"Name": "t", "PartitionData": data}]})
+            for part in response["Responses"][0]["PartitionResponses"]:
+                if part["ErrorCode"] == 0:
+                    os.write(1, b"%d %d %d\n" % (part["Index"], part["BaseOffset"], sizes[part["Index"]]))
+                else:
+                    assert part["ErrorCode"] in RETRIABLE, part
+
+
+def write(directory: str, shards: str) -> None:
+    limit = 200 + 40 * int(shards)  # About 30 open segments for one shard, and 8 for each of eight.
+    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
+    batches = {size: batch(values=(b"x" * size,), first_ms=int(time.time() * 1000)) for size in (*SMALL_SIZES, LARGE_SIZE)}
+    node = node_of(directory, shards)
+    os.unlink(node.log.name)  # This process will be killed.
+    node.start()
+    with Connection(node.port) as client:
+        topic = {"Name": "t", "NumPartitions": PARTITIONS, "ReplicationFactor": 1, "Configs": [{"Name": "segment.bytes", "Value": "1048576"}]}
+        client.ask("CreateTopics", 5, {"Topics": [topic], "timeoutMs": 60000})
+    for _ in range(PRODUCERS):
+        threading.Thread(target=produce, args=(node, batches)).start()
+
+
+def check(directory: str, shards: str, acks: str) -> None:
+    promised = set(Path(acks).read_bytes().splitlines())
+    if not promised:
+        return
+    with node_of(directory, shards) as node:
+        read = node.kcat("-C", "-t", "t", "-e", "-q", "-X", "check.crcs=true", "-X", "fetch.wait.max.ms=10", "-f", "%p %o %S\n")
+    if lost := promised - set(read.splitlines()):
+        sys.exit(f"{len(lost)} acknowledged records are lost, such as {min(lost)!r}")
+
+
+if __name__ == "__main__":
+    if sys.argv[1] == "write":
+        write(*sys.argv[2:])
+    else:
+        check(*sys.argv[2:])
