@@ -40,12 +40,14 @@ static inline const struct json_node *json_tree_after(const struct json_node *no
 
 /* Loops over an array's elements or an object's names; the value of a name is `name + 1`. A
  * container that is NULL or of another kind is empty. */
+/* NOLINTBEGIN(bugprone-macro-parentheses): the argument is the name in a declaration. */
 #define JSON_TREE_ELEMENTS(element, array)                                                         \
     for (const struct json_node *element = json_tree_first(array, JSON_TREE_ARRAY);                \
          (element) != NULL; (element) = json_tree_next(array, element))
 #define JSON_TREE_NAMES(name, object)                                                              \
     for (const struct json_node *name = json_tree_first(object, JSON_TREE_OBJECT); (name) != NULL; \
          (name) = json_tree_next(object, (name) + 1))
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 static inline const struct json_node *json_tree_first(const struct json_node *container,
                                                       enum json_tree_kind kind)

@@ -122,12 +122,12 @@ async function encoding() {
   await open("topic", { id: "dated" });
   await click("Produce a record");
   await see("Value schema", "summary");
-  await confirm({ value: '{"day": "2026-02-30"}' }, "Produce");
+  await submit({ value: '{"day": "2026-02-30"}' }, "Produce");
   await see("The value does not fit dated-value: day: expected int");
   await shot("encoding");
   await confirm({ value: '{"day": 20455}' }, "Produce");
   await see('{"day":"2026-01-02"}', "td");
-  assert.equal(dohle("consume", "dated", "--json")[0].valueBase64, "AAAAAATOvwI=");
+  assert.equal(Buffer.from(dohle("consume", "dated", "--json")[0].value).toString("hex"), "0000000004cebf02");
 }
 
 /** Partition 0 has all the newest records, and more than its share of the first read. */
