@@ -209,7 +209,8 @@ static bool check_reference(const struct use *u)
 static bool check_bound(const struct use *u)
 {
     struct json_number number, bound;
-    if (!number_of(u->argument, &bound) || !number_of(u->value.json, &number)) return true;
+    if (u->argument->kind == JSON_TREE_BOOLEAN || !number_of(u->value.json, &number)) return true;
+    if (!number_of(u->argument, &bound)) return skip(u->v, u->keyword, "that is not a number");
     bool lower = strstr(u->keyword, "inimum") != NULL;
     bool exclusive = u->keyword[0] == 'e' ||
                      json_tree_is_true(sibling(u, lower ? "exclusiveMinimum" : "exclusiveMaximum"));

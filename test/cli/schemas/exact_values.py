@@ -163,6 +163,7 @@ class ExactValues:
             stored, errors = self.encode(self.file("json", rules), f"{valid}\n{invalid}", code=1)
             assert len(stored) == 1 and "line 2 does not fit" in errors and "warning" not in errors, (rules, errors)
         assert "draft 7 ignores" in self.encode(self.file("json", beside), "5")[1]
+        assert "not a number" in self.encode(self.file("json", {"maximum": "1"}), "5")[1]
 
     def test_memory_for_3_mb_of_json(self):
         path, topic = self.folder / "large.jsonl", "large"
