@@ -222,7 +222,7 @@ static struct avro_node *parse_named(struct parser *p,
     struct avro_node *node = node_named(p, parse_name(work, json, space), json);
     if (node->kind != AVRO_UNDEFINED) {
         /* Two references may well contain the same record. */
-        bool repeatable = kind != AVRO_RECORD || !p->reference.null;
+        bool repeatable = kind != AVRO_RECORD || work->origin == SCHEMAS_EXISTING;
         work_spend(work, json->size_bytes / 8);
         if (repeatable && value_order(node->json, json) == 0) return node;
         VALUE_INVALID(work, json,

@@ -55,11 +55,13 @@ struct work_list {
     uint32_t count, room;
 };
 
+/* NOLINTBEGIN(bugprone-macro-parentheses): it declares variables of `type`. */
 #define work_foreach(type, item, list)                                                             \
     for (type * item, **item##_at = (type **)(list).items;                                         \
          (list).count > 0 && item##_at < (type **)(list).items + (list).count &&                   \
          ((item) = *item##_at, true);                                                              \
          item##_at++)
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 typedef int work_order(const void *a, const void *b);
 
