@@ -12,8 +12,9 @@
 #include "test/rig/core.h"
 
 #include "base/bytes.h"
-#include "core/consumer_group/consumer_group_internal.h"
 #include "core/group/offsets.h"
+#include "core/group_conversion/conversion.h"
+#include "core/group_dispatch/group_dispatch.h"
 #include "core/metadata/image.h"
 #include "gen/consumer_group_current_member_assignment_key.h"
 #include "gen/consumer_group_current_member_assignment_value.h"
@@ -30,6 +31,15 @@
 #include "gen/partition_record.h"
 #include "gen/remove_topic_record.h"
 #include "gen/topic_record.h"
+
+enum {
+    CRIG_KEY_GROUP = 3,
+    CRIG_KEY_MEMBER = 5,
+    CRIG_KEY_ASSIGNED = 6,
+    CRIG_KEY_TARGET = 7,
+    CRIG_KEY_CURRENT = 8,
+    CRIG_KEY_REGEX = 16
+};
 
 #define RIG_WALL 1000000 /* The wall clock when the other one stands at zero. */
 
@@ -126,7 +136,7 @@ static inline void crig_topic_gone(struct crig *rig, const char *name)
 
 static inline void crig_options_set(struct crig *rig)
 {
-    groups_see(rig->groups, rig->image, &rig->options);
+    groups_configure(rig->groups, rig->image, &rig->options);
 }
 
 static inline int crig_setup(void **state)
@@ -187,7 +197,8 @@ static inline const void *crig_decode(struct crig *rig,
                                       struct view bytes,
                                       const struct wire_message *message)
 {
-    const void *out = group_part_decode(&rig->arena, bytes, message, message->version_min);
+    const void *out;
+    assert_int_equal(group_record_decode(&rig->arena, message, bytes, &out), GROUPS_OK);
     assert_non_null(out);
     return out;
 }
@@ -210,7 +221,7 @@ static inline void crig_say_member(struct crig *rig,
                                    struct view value)
 {
     static const char *const states[] = {"STABLE", "UNREVOKED", "UNRELEASED"};
-    if (type == CONSUMER_KEY_SAID) {
+    if (type == CRIG_KEY_MEMBER) {
         const struct consumer_group_member_metadata_value *in =
             crig_decode(rig, value, &wire_consumer_group_member_metadata_value);
         for (int32_t i = 0; i < in->subscribed_topic_names.count; i++)
@@ -218,7 +229,7 @@ static inline void crig_say_member(struct crig *rig,
         if (!in->subscribed_topic_regex.null && in->subscribed_topic_regex.size > 0)
             crig_say(rig, " ~%.*s", TEXT(in->subscribed_topic_regex));
         if (in->classic_member_metadata != NULL) crig_say(rig, " classic");
-    } else if (type == CONSUMER_KEY_TARGET) {
+    } else if (type == CRIG_KEY_TARGET) {
         const struct consumer_group_target_assignment_member_value *in =
             crig_decode(rig, value, &wire_consumer_group_target_assignment_member_value);
         for (int32_t i = 0; i < in->topic_partitions.count; i++) {
@@ -240,15 +251,15 @@ static inline void crig_say_member(struct crig *rig,
 
 static inline void crig_say_group(struct crig *rig, int16_t type, struct view value)
 {
-    if (type == CONSUMER_KEY_GROUP) {
+    if (type == CRIG_KEY_GROUP) {
         const struct consumer_group_metadata_value *in =
             crig_decode(rig, value, &wire_consumer_group_metadata_value);
         crig_say(rig, " e%d%s", in->epoch, in->metadata_hash == 0 ? " nothing" : "");
-    } else if (type == CONSUMER_KEY_ASSIGNED) {
+    } else if (type == CRIG_KEY_ASSIGNED) {
         const struct consumer_group_target_assignment_metadata_value *in =
             crig_decode(rig, value, &wire_consumer_group_target_assignment_metadata_value);
         crig_say(rig, " e%d%s", in->assignment_epoch, in->assignment_timestamp == 0 ? " t0" : "");
-    } else if (type == CONSUMER_KEY_REGEX) {
+    } else if (type == CRIG_KEY_REGEX) {
         const struct consumer_group_regular_expression_value *in =
             crig_decode(rig, value, &wire_consumer_group_regular_expression_value);
         crig_say(rig, " =");
@@ -262,9 +273,8 @@ static inline void crig_say_record(struct crig *rig, const struct step_record *r
     struct view key = record->key.bytes, value = record->value.bytes;
     int16_t type = (int16_t)load_be16(key.data);
     crig_say(rig, "%d", type);
-    bool member =
-        type == CONSUMER_KEY_SAID || type == CONSUMER_KEY_TARGET || type == CONSUMER_KEY_CURRENT;
-    if (member || type == CONSUMER_KEY_REGEX) {
+    bool member = type == CRIG_KEY_MEMBER || type == CRIG_KEY_TARGET || type == CRIG_KEY_CURRENT;
+    if (member || type == CRIG_KEY_REGEX) {
         /* Group and then another text, each behind its length. */
         uint32_t at = 4 + load_be16(key.data + 2);
         struct view second = view_of(key.data + at + 2, load_be16(key.data + at));
@@ -296,7 +306,7 @@ static inline void crig_commit(struct crig *rig, const struct step *step)
     }
     if (step->record_count == 0) return;
     if (rig->append != KAFKA_NONE) {
-        groups_failed(rig->groups, step, rig->append);
+        groups_failed(rig->groups, rig->append);
         return;
     }
     for (uint32_t i = 0; i < step->record_count; i++) {
@@ -407,7 +417,7 @@ static inline enum step_result crig_step_beat(struct crig *rig,
     in.subscribed_topic_regex = view_of_string(beat.regex);
     crig_names(rig, beat.names, &in);
     crig_owned(rig, beat.owned, &in);
-    struct consumer_group_beat ask = {
+    struct consumer_group_heartbeat ask = {
         .request = &in,
         .client_id = VIEW("app"),
         .client_host = VIEW("/here"),
@@ -456,9 +466,36 @@ static inline struct group *crig_group(struct crig *rig)
     return groups_find(rig->groups, VIEW("g"));
 }
 
+/* NULL unless the group is a consumer group. */
+static inline struct consumer_group *crig_consumer(struct crig *rig)
+{
+    return consumer_group_find(rig->groups, VIEW("g"));
+}
+
+static inline struct consumer_member *crig_member(const struct consumer_group *group,
+                                                  struct view id)
+{
+    return consumer_member_of(engine_member_find(&group->engine, id));
+}
+
+static inline uint32_t crig_member_count(struct crig *rig)
+{
+    return crig_consumer(rig)->engine.base.members.count;
+}
+
+static inline int32_t crig_epoch(struct crig *rig)
+{
+    return crig_consumer(rig)->engine.base.epoch;
+}
+
+static inline bool crig_subscribed(struct crig *rig, struct view topic)
+{
+    return consumer_group_type.base.subscribed(&crig_consumer(rig)->engine.base, topic);
+}
+
 static inline const char *crig_state(struct crig *rig)
 {
-    return (const char *)consumer_group_state(crig_group(rig)->consumer).data;
+    return (const char *)consumer_group_type.base.state(&crig_consumer(rig)->engine.base).data;
 }
 
 /* All groups anew from what was appended. */

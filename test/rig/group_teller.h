@@ -16,8 +16,9 @@
 #include "test/rig/core.h"
 
 #include "base/bytes.h"
-#include "core/group/group_internal.h"
+#include "core/classic_group/classic_internal.h"
 #include "core/group/offsets.h"
+#include "core/group_dispatch/group_dispatch.h"
 #include "gen/group_metadata_value.h"
 #include "gen/join_group_request.h"
 #include "gen/join_group_response.h"
@@ -148,7 +149,9 @@ static inline const void *teller_decode(struct teller *t,
                                         const struct wire_message *message,
                                         int16_t version)
 {
-    const void *out = group_part_decode(&t->arena, bytes, message, version);
+    const void *out;
+    if (message->kind == WIRE_COORDINATOR_VALUE) assert_int_equal(load_be16(bytes.data), version);
+    assert_int_equal(group_record_decode(&t->arena, message, bytes, &out), GROUPS_OK);
     assert_non_null(out);
     return out;
 }
@@ -202,7 +205,7 @@ static inline void teller_commit(struct teller *t, const struct step *step)
 {
     if (step->record_count > 0 && t->append != KAFKA_NONE) {
         tell(t, "       log: refuses\n");
-        groups_failed(t->groups, step, t->append);
+        groups_failed(t->groups, t->append);
     } else if (step->record_count > 0) {
         for (uint32_t i = 0; i < step->record_count; i++) {
             assert_true(t->log_count < TELLER_LOG);
@@ -325,7 +328,7 @@ static inline void syncs(struct teller *t, char who, int32_t generation, const c
 
 static inline void beats(struct teller *t, char who, int32_t generation, const char *instance)
 {
-    struct group_beat in = {
+    struct group_heartbeat in = {
         .group_id = VIEW("g"),
         .member_id = teller_id(t, who),
         .instance_id = view_of_string(instance),
@@ -378,19 +381,19 @@ static inline void leaves(struct teller *t, char who)
 static inline void tell_state(struct teller *t)
 {
     static const char *const names[] = {
-        [GROUP_EMPTY] = "Empty",
-        [GROUP_PREPARING] = "PreparingRebalance",
-        [GROUP_COMPLETING] = "Completing",
-        [GROUP_STABLE] = "Stable",
-        [GROUP_DEAD] = "Dead",
+        [CLASSIC_EMPTY] = "Empty",
+        [CLASSIC_PREPARING] = "PreparingRebalance",
+        [CLASSIC_COMPLETING] = "Completing",
+        [CLASSIC_STABLE] = "Stable",
+        [CLASSIC_DEAD] = "Dead",
     };
-    const struct group *group = groups_find(t->groups, VIEW("g"));
+    const struct classic_group *group = classic_group_of(groups_find(t->groups, VIEW("g")));
     tell_time(t);
     if (group == NULL)
         tell(t, "no group\n");
     else
-        tell(t, "%s, generation %d, members %u\n", names[group->state], group->generation,
-             group->members.count);
+        tell(t, "%s, generation %d, members %u\n", names[group->state], group->base.epoch,
+             group->base.members.count);
 }
 
 /* ---- over a load ----------------------------------------------------------------------------- */

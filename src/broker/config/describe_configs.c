@@ -6,7 +6,7 @@
 #include "broker/security/auth.h"
 #include "core/config.h"
 #include "core/config_login.h"
-#include "core/group/group_config.h"
+#include "core/controller/group_config.h"
 #include "core/join.h"
 #include "gen/describe_configs_request.h"
 #include "gen/describe_configs_response.h"

@@ -94,7 +94,7 @@ static void configure(struct group_machine *m)
             migration_setting(broker_setting(node, VIEW("group.consumer.migration.policy"))),
         .assignors = broker_setting(node, VIEW("group.consumer.assignors")),
     };
-    groups_see(m->groups, node->image, &options);
+    groups_configure(m->groups, node->image, &options);
 }
 
 static bool ids_equal(struct image_ids a, struct image_ids b)
@@ -183,8 +183,8 @@ static void *create(struct node *node, struct coordinator_part *part)
         .size_max = (uint32_t)broker_setting_number(node, "group.max.size"),
         .metadata_max_bytes = (uint32_t)broker_setting_number(node, "offset.metadata.max.bytes"),
         .retention_ms = broker_setting_number(node, "offsets.retention.minutes") * 60000,
-        .told = log_event,
-        .told_context = node,
+        .on_event = log_event,
+        .on_event_context = node,
         .setting = setting,
         .setting_context = node,
     };
@@ -210,7 +210,7 @@ static int load(void *machine, struct arena *scratch, const struct coordinator_r
 static int marker(void *machine, int64_t producer_id, bool committed)
 {
     struct group_machine *m = machine;
-    return errno_of(groups_load_marker(m->groups, producer_id, committed));
+    return errno_of(offsets_load_marker(m->groups, producer_id, committed));
 }
 
 static bool loaded(void *machine, const struct step *step)
@@ -251,7 +251,7 @@ static int apply(void *machine, const struct step *step, int64_t offset)
 static void step_ended(void *machine, const struct step *step, enum kafka_error error)
 {
     struct group_machine *m = machine;
-    if (error != KAFKA_NONE) groups_failed(m->groups, step, error);
+    if (error != KAFKA_NONE) groups_failed(m->groups, error);
     charge_work(m);
     for (struct group_wait *wait; (wait = groups_answer(m->groups)) != NULL;)
         coordinator_hold(m->part, &container_of(wait, struct group_call, wait)->hold);

@@ -1,11 +1,11 @@
-/* group_coordinator.h - the group coordinator: the state machine of core/group/group.h, run by the
+/* group_coordinator.h - the group coordinator: the state machine of core/group_dispatch, run by the
  * coordinator runtime on __consumer_offsets.
  *
  * Thread: the shard's. */
 #pragma once
 
 #include "broker/coordinator/coordinator.h"
-#include "core/group/group.h"
+#include "core/group_dispatch/group_dispatch.h"
 
 #define GROUP_OFFSETS_TOPIC "__consumer_offsets"
 

@@ -1,7 +1,7 @@
 /* group_events.h - the events of a group as text, for the log and for `dohle explain member`. */
 #pragma once
 
-#include "core/group/group_story.h"
+#include "core/group/group_history.h"
 #include "net/shard.h"
 #include "text/out.h"
 

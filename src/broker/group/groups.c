@@ -1,5 +1,5 @@
 /* groups.c - the requests of group members: FindCoordinator, JoinGroup, SyncGroup, Heartbeat,
- * LeaveGroup. Each asks a step of core/group/group.h and holds the answer (coordinator.h).
+ * LeaveGroup. Each asks a step of core/group_dispatch and holds the answer (coordinator.h).
  *
  * Order of checks before the group: authorization, is the coordinator serving, the group's id, the
  * partition's state. */
@@ -223,7 +223,7 @@ void handle_heartbeat(struct shard *shard, struct request *request)
         simple_done(&call->hold, KAFKA_NONE);
         return;
     }
-    struct group_beat beat = {
+    struct group_heartbeat heartbeat = {
         .group_id = in->group_id,
         .member_id = in->member_id,
         .instance_id = request->version >= 3 ? in->group_instance_id : VIEW_NULL,
@@ -231,7 +231,7 @@ void handle_heartbeat(struct shard *shard, struct request *request)
         .connection_id = request->connection_id,
         .arrived_ms = request->arrived_ms,
     };
-    out->error_code = (int16_t)group_heartbeat(group_coordinator_groups(part), &beat);
+    out->error_code = (int16_t)group_heartbeat(group_coordinator_groups(part), &heartbeat);
     coordinator_deadline_changed(part);
     coordinator_hold(part, &call->hold);
 }
@@ -249,7 +249,7 @@ void handle_leave_group(struct shard *shard, struct request *request)
     struct step step;
     bool consumer = false;
     if (error == KAFKA_NONE) {
-        consumer = group_is_consumer(group_coordinator_groups(part), in->group_id);
+        consumer = consumer_group_exists(group_coordinator_groups(part), in->group_id);
         coordinator_step(part, &step, request);
         if (group_leave(group_coordinator_groups(part), &step, in, out) != STEP_DONE)
             error = KAFKA_COORDINATOR_NOT_AVAILABLE;
@@ -287,7 +287,7 @@ static void consumer_step(struct simple_call *call,
 {
     struct request *request = call->request;
     struct step step;
-    struct consumer_group_beat beat = {
+    struct consumer_group_heartbeat heartbeat = {
         .request = request->message,
         .client_id = request->client_id,
         .client_host = group_client_host(request),
@@ -295,10 +295,11 @@ static void consumer_step(struct simple_call *call,
         .regex_fault = regex_error,
     };
     enum kafka_error error = KAFKA_COORDINATOR_NOT_AVAILABLE;
-    if (fresh) beat.arrived_ms = io_now_ms(request->shard->io); /* Validation may have been slow. */
+    if (fresh)
+        heartbeat.arrived_ms = io_now_ms(request->shard->io); /* Validation may have been slow. */
     coordinator_step(part, &step, request);
-    if (consumer_group_heartbeat(group_coordinator_groups(part), &step, &beat, call->response) ==
-        STEP_DONE)
+    if (consumer_group_heartbeat(group_coordinator_groups(part), &step, &heartbeat,
+                                 call->response) == STEP_DONE)
         error = coordinator_commit(part, &step);
     if (error != KAFKA_NONE) {
         simple_done(&call->hold, error);

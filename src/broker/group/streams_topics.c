@@ -53,7 +53,7 @@ static struct view check_topology(struct request *request,
     return VIEW_NULL;
 }
 
-void streams_topics_check(struct request *request, struct modern_heartbeat *heartbeat)
+void streams_topics_check(struct request *request, struct engine_heartbeat *heartbeat)
 {
     const struct streams_group_heartbeat_request *in = request->message;
     bool allowed = true;
@@ -151,7 +151,7 @@ static struct view create_missing(struct request *request,
                 VIEW("."));
 }
 
-void streams_topics_create(struct request *request, const struct modern_heartbeat *heartbeat)
+void streams_topics_create(struct request *request, const struct engine_heartbeat *heartbeat)
 {
     struct streams_group_heartbeat_response *out = heartbeat->response;
     for (int32_t i = 0; i < out->status.count; i++) {

@@ -18,11 +18,11 @@ struct streams_failures {
 };
 
 /* Validate and authorize the topic names in the request's topology. Sets the heartbeat's error. */
-void streams_topics_check(struct request *request, struct modern_heartbeat *heartbeat);
+void streams_topics_check(struct request *request, struct engine_heartbeat *heartbeat);
 
 /* Directly after a successful heartbeat: start creating missing internal topics as the client, and
  * add denials and recent failures to the response's status. */
-void streams_topics_create(struct request *request, const struct modern_heartbeat *heartbeat);
+void streams_topics_create(struct request *request, const struct engine_heartbeat *heartbeat);
 
 /* May the client describe every topic of the described group? */
 bool streams_topics_visible(struct request *request,

@@ -9,7 +9,7 @@
 #include "broker/broker.h"
 #include "broker/group/group_coordinator.h"
 #include "broker/group/group_events.h"
-#include "core/group/group_story.h"
+#include "core/group/group_history.h"
 #include "core/group/offsets.h"
 #include "text/json_writer.h"
 

@@ -4,8 +4,8 @@
 #include "broker/group/group_coordinator.h"
 #include "broker/monitoring/scrape_inside.h"
 #include "broker/share/share.h"
+#include "core/group/group_history.h"
 #include "core/group/group_scan.h"
-#include "core/group/group_story.h"
 
 static struct scrape_lag *lag_of(struct scrape *scrape,
                                  struct map *lags,

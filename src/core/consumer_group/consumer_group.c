@@ -1,316 +1,278 @@
-/* consumer_group.c - see consumer_group.h: the group, its life, and what can be asked of it. */
-#include "core/consumer_group/consumer_group_internal.h"
-
-#include "base/bytes.h"
-#include "base/view_sort.h"
+/* consumer_group.c - the operations of the consumer group type, and ConsumerGroupDescribe. */
 #include "core/config.h"
+#include "core/consumer_group/consumer_internal.h"
+#include "core/group/offsets.h"
 #include "core/metadata/image.h"
+#include "gen/consumer_group_current_member_assignment_key.h"
+#include "gen/consumer_group_current_member_assignment_value.h"
 #include "gen/consumer_group_describe_response.h"
+#include "gen/consumer_group_member_metadata_key.h"
+#include "gen/consumer_group_metadata_key.h"
+#include "gen/consumer_group_metadata_value.h"
+#include "gen/consumer_group_partition_metadata_key.h"
+#include "gen/consumer_group_partition_metadata_value.h"
+#include "gen/consumer_group_regular_expression_key.h"
+#include "gen/consumer_group_regular_expression_value.h"
+#include "gen/consumer_group_target_assignment_member_key.h"
+#include "gen/consumer_group_target_assignment_member_value.h"
+#include "gen/consumer_group_target_assignment_metadata_key.h"
+#include "gen/consumer_group_target_assignment_metadata_value.h"
+#include "gen/offset_commit_request.h"
 
-/* ---- life ------------------------------------------------------------------------------------ */
-
-void groups_see(struct groups *groups,
-                const struct image *image,
-                const struct consumer_group_options *options)
+static void init(struct group *base)
 {
-    groups->image = image;
-    groups->consumer_options = *options;
+    engine_group_init(base);
+    struct consumer_group *group = consumer_group_of(engine_group_of(base));
+    map_init(&group->targets.map, base->groups->mem, base->groups->seed);
+    map_init(&group->regexes.map, base->groups->mem, base->groups->seed);
+    map_init(&group->owners, base->groups->mem, base->groups->seed);
+    list_init(&group->targets.list);
+    list_init(&group->regexes.list);
+    group->regex_ms = INT64_MIN;
 }
 
-void groups_topics_changed(struct groups *groups)
+static void clear(struct group *base)
 {
-    groups->topics_version++;
+    struct consumer_group *group = consumer_group_of(engine_group_of(base));
+    engine_group_clear(base);
+    assert(group->regex_users == 0);
+    consumer_record_free_table(&group->targets);
+    consumer_record_free_table(&group->regexes);
+    consumer_owners_free(group);
 }
 
-void consumer_group_blank(struct consumer_group *group, struct groups *groups)
+static enum step_result tombstones(const struct group *base, struct step *step)
 {
-    *group = (struct consumer_group){
-        .groups = groups,
-        .epoch = CONSUMER_EPOCH_FIRST,
-        .assignment_epoch = CONSUMER_EPOCH_FIRST,
-        .regex_ms = INT64_MIN,
-    };
-    map_init(&group->members, groups->mem, groups->seed);
-    map_init(&group->instances, groups->mem, groups->seed);
-    map_init(&group->targets, groups->mem, groups->seed);
-    map_init(&group->held, groups->mem, groups->seed);
-    map_init(&group->regexes, groups->mem, groups->seed);
-    list_init(&group->member_list);
-    list_init(&group->regex_list);
+    const struct consumer_group *group = consumer_group_of(engine_group_of(base));
+    /* They must be in one step. Without members they are few. */
+    uint32_t needed = group->targets.map.count + group->regexes.map.count + 3;
+    if (step_room(step) < needed && step->record_count > 0) return STEP_MORE;
+    consumer_record_delete_group(group, step);
+    return engine_records_complete(step) ? STEP_DONE : STEP_E_MEMORY;
 }
 
-bool consumer_group_become(struct group *group)
+bool consumer_group_exists(const struct groups *groups, struct view id)
 {
-    struct consumer_group *made = mem_get(group->groups->mem, sizeof(*made));
-    assert(group->consumer == NULL);
-    assert(group->members.count == 0);
-    if (made == NULL) return false;
-    consumer_group_blank(made, group->groups);
-    made->group = group;
-    group->consumer = made;
-    return true;
+    return consumer_group_find(groups, id) != NULL;
 }
 
-static void held_free(struct consumer_group *group)
-{
-    for (struct map_node *node = map_next(&group->held, NULL), *next; node != NULL; node = next) {
-        next = map_next(&group->held, node);
-        consumer_held_free(group, container_of(node, struct consumer_held, by_topic));
-    }
-}
-
-void consumer_group_free(struct group *group)
-{
-    struct consumer_group *consumer = group->consumer;
-    struct mem *mem = group->groups->mem;
-    if (consumer == NULL) return;
-    list_foreach (link, &consumer->member_list)
-        consumer_member_drop(container_of(link, struct consumer_member, link));
-    for (struct map_node *node = map_next(&consumer->targets, NULL), *next; node != NULL;
-         node = next) {
-        next = map_next(&consumer->targets, node);
-        consumer_target_drop(consumer,
-                             container_of(node, struct consumer_target, by_member)->member);
-    }
-    list_foreach (link, &consumer->regex_list)
-        consumer_regex_drop(consumer, container_of(link, struct consumer_regex, link)->text);
-    held_free(consumer);
-    map_free(&consumer->members);
-    map_free(&consumer->instances);
-    map_free(&consumer->targets);
-    map_free(&consumer->held);
-    map_free(&consumer->regexes);
-    mem_put(mem, consumer, sizeof(*consumer));
-    group->consumer = NULL;
-}
-
-/* ---- finding --------------------------------------------------------------------------------- */
-
-struct consumer_member *consumer_group_member(const struct consumer_group *group, struct view id)
-{
-    struct map_node *node = map_find(&group->members, id);
-    return node == NULL ? NULL : container_of(node, struct consumer_member, by_id);
-}
-
-struct consumer_member *consumer_group_static(const struct consumer_group *group,
-                                              struct view instance)
-{
-    struct map_node *node = instance.null ? NULL : map_find(&group->instances, instance);
-    return node == NULL ? NULL : container_of(node, struct consumer_member, by_instance);
-}
-
-const struct partition_set *consumer_group_target(const struct consumer_group *group,
-                                                  struct view member)
+const struct partition_set *consumer_target(const struct consumer_group *group, struct view member)
 {
     static const struct partition_set none = {0};
-    struct map_node *node = map_find(&group->targets, member);
-    return node == NULL ? &none
-                        : &container_of(node, struct consumer_target, by_member)->partitions;
+    const struct consumer_entry *entry = consumer_entry(&group->targets, member);
+    return entry == NULL ? &none : &entry->target;
 }
 
-struct consumer_regex *consumer_group_regex(const struct consumer_group *group, struct view text)
+static bool is_stable(const struct engine_member *member)
 {
-    struct map_node *node = text.null ? NULL : map_find(&group->regexes, text);
-    return node == NULL ? NULL : container_of(node, struct consumer_regex, by_text);
+    return consumer_member_of(member)->current.state == CONSUMER_STABLE;
 }
 
-int32_t consumer_group_holder(const struct consumer_group *group,
-                              struct uuid topic,
-                              int32_t partition)
+static struct view state(const struct group *base)
 {
-    struct map_node *node = map_find(&group->held, view_of(topic.bytes, sizeof(topic.bytes)));
-    if (node == NULL || partition < 0) return CONSUMER_FREE;
-    const struct consumer_held *held = container_of(node, struct consumer_held, by_topic);
-    return (uint32_t)partition < held->room ? held->epochs[partition] : CONSUMER_FREE;
-}
-
-uint32_t consumer_group_regex_users(const struct consumer_group *group,
-                                    struct view text,
-                                    const struct consumer_member *except)
-{
-    uint32_t users = 0;
-    list_foreach (link, &group->member_list) {
-        const struct consumer_member *member = container_of(link, struct consumer_member, link);
-        users += member != except && view_equal(member->said.regex, text);
-    }
-    return users;
+    return engine_group_state(engine_group_of(base), is_stable);
 }
 
 /* ---- settings -------------------------------------------------------------------------------- */
 
-int64_t consumer_group_interval(const struct groups *groups,
-                                struct view id,
-                                struct view name,
-                                const struct consumer_group_interval *of)
+int64_t consumer_interval_ms(const struct group *group,
+                             struct view name,
+                             const struct consumer_group_interval *of)
 {
+    const struct image *image = group->groups->image;
     int64_t value_ms = of->value_ms;
-    if (groups->image != NULL) {
-        const struct image_configs *own = image_configs(groups->image, IMAGE_RESOURCE_GROUP, id);
+    if (image != NULL) {
+        const struct image_configs *own = image_configs(image, IMAGE_RESOURCE_GROUP, group->id);
         struct view text = own == NULL ? VIEW_NULL : image_config(own, name);
         if (!text.null && !config_parse_int64(text, &value_ms)) value_ms = of->value_ms;
     }
     return MAX(of->min_ms, MIN(of->max_ms, value_ms));
 }
 
-int64_t consumer_group_session_ms(const struct consumer_member *member)
+static int64_t session_ms(const struct group_member *base)
 {
-    const struct groups *groups = member->group->groups;
-    if (member->said.classic) return member->said.session_ms;
-    return consumer_group_interval(groups, member->group->id, VIEW("consumer.session.timeout.ms"),
-                                   &groups->consumer_options.session);
+    const struct engine_member *member = engine_member_of(base);
+    if (member->classic)
+        return consumer_metadata_of(member)->classic_member_metadata->session_timeout_ms;
+    return consumer_interval_ms(base->group, VIEW("consumer.session.timeout.ms"),
+                                &base->group->groups->consumer_options.session);
 }
 
-void consumer_group_contact(struct consumer_member *member, int64_t at_ms)
+static int64_t assignment_interval_ms(const struct engine_group *group)
 {
-    member_connections_add(&member->connections, member->group->groups->connection_id);
-    group_timer_defer(member->group, &member->session, at_ms + consumer_group_session_ms(member));
+    return consumer_interval_ms(&group->base, VIEW("consumer.assignment.interval.ms"),
+                                &group->base.groups->consumer_options.assignment);
 }
 
-void consumer_group_loaded(struct group *group)
+bool consumer_group_is_full(const struct group *group, struct view id, struct view instance)
 {
-    const struct groups *groups = group->groups;
-    int64_t session_ms = consumer_group_interval(
-        groups, group->id, VIEW("consumer.session.timeout.ms"), &groups->consumer_options.session);
-    list_foreach (link, &group->consumer->member_list) {
-        struct consumer_member *member = container_of(link, struct consumer_member, link);
-        int64_t own_ms = member->said.classic ? member->said.session_ms : session_ms;
-        group_timer_set(group, &member->session, groups->now_ms + own_ms);
-        if (member->now.state != CONSUMER_UNREVOKED) continue;
-        member->rebalance_epoch = member->now.epoch;
-        group_timer_set(group, &member->rebalance, groups->now_ms + member->said.rebalance_ms);
+    return group->members.count >= group->groups->consumer_options.size_max &&
+           group_find_member(group, id) == NULL && group_find_instance(group, instance) == NULL;
+}
+
+/* ---- removing members ------------------------------------------------------------------------ */
+
+/* It also deletes the regular expressions that only these members have, resolved or not. */
+static void put_next_epoch(const struct engine_group *engine,
+                           struct step *step,
+                           const struct engine_leaving *leaving)
+{
+    const struct consumer_group *group = consumer_group_of(engine);
+    struct consumer_edit edit = {.leaving = *leaving};
+    for (uint32_t i = 0; i < leaving->count; i++) {
+        struct view regex = consumer_metadata_of(leaving->members[i])->subscribed_topic_regex;
+        bool done = regex.size == 0;
+        for (uint32_t k = 0; k < i && !done; k++)
+            done = view_equal(consumer_metadata_of(leaving->members[k])->subscribed_topic_regex,
+                              regex);
+        if (!done && !consumer_regex_is_used(group, regex, leaving))
+            engine_record_put(engine, step, ENGINE_REGEX, regex, NULL);
     }
+    bool unchanged = consumer_topics_unchanged(group, &edit);
+    engine_record_put_epoch(engine, step,
+                            unchanged ? engine->metadata_hash
+                                      : consumer_topics_hash(group, step->arena, &edit));
 }
 
-void consumer_group_unload(struct group *group)
+void consumer_group_remove(struct consumer_group *group,
+                           struct step *step,
+                           const struct engine_leaving *leaving)
 {
-    list_foreach (link, &group->consumer->member_list) {
-        struct consumer_member *member = container_of(link, struct consumer_member, link);
-        group_timer_cancel(group, &member->session);
-        group_timer_cancel(group, &member->rebalance);
-        group_timer_cancel(group, &member->join);
-        group_timer_cancel(group, &member->sync);
-    }
+    if (!group->engine.base.groups->types->conversion->downgrade(group, step, leaving))
+        engine_members_remove(&group->engine, step, leaving);
 }
 
-/* ---- looking --------------------------------------------------------------------------------- */
-
-struct view consumer_group_state(const struct consumer_group *group)
+/* The event is added now, because a downgrade deletes the records of all members alike. */
+static bool remove_member(struct group_member *base,
+                          struct step *step,
+                          enum group_event_kind reason)
 {
-    if (group->members.count == 0) return VIEW("Empty");
-    if (group->epoch > group->assignment_epoch) return VIEW("Assigning");
-    list_foreach (link, &group->member_list) {
-        const struct consumer_member *member = container_of(link, struct consumer_member, link);
-        if (member->now.state != CONSUMER_STABLE || member->now.epoch != group->assignment_epoch)
-            return VIEW("Reconciling");
-    }
-    return VIEW("Stable");
-}
-
-bool consumer_group_subscribes(const struct consumer_group *group,
-                               const struct consumer_said *said,
-                               struct view topic)
-{
-    if (view_sort_contains(said->topics, said->topic_count, topic)) return true;
-    const struct consumer_regex *regex = consumer_group_regex(group, said->regex);
-    return regex != NULL && view_sort_contains(regex->topics, regex->topic_count, topic);
-}
-
-bool consumer_group_wants(const struct consumer_group *group, struct view topic)
-{
-    list_foreach (link, &group->member_list) {
-        const struct consumer_member *member = container_of(link, struct consumer_member, link);
-        if (consumer_group_subscribes(group, &member->said, topic)) return true;
-    }
-    return false;
-}
-
-/* ---- ConsumerGroupDescribe ------------------------------------------------------------------- */
-
-/* Topics that are gone have no name, and are left out. */
-static bool describe_set(const struct groups *groups,
-                         struct arena *arena,
-                         const struct partition_set *set,
-                         struct consumer_group_describe_response_assignment *out)
-{
-    if (set->count == 0) return true;
-    out->topic_partitions.items =
-        arena_get(arena, partition_set_topics(set) * sizeof(*out->topic_partitions.items));
-    if (out->topic_partitions.items == NULL) return false;
-    for (uint32_t at = 0, run; at < set->count; at += run) {
-        const struct image_topic *topic =
-            groups->image == NULL ? NULL : image_topic_by_id(groups->image, set->items[at].topic);
-        run = partition_set_run(set, at);
-        if (topic == NULL) continue;
-        struct consumer_group_describe_response_topic_partitions *item =
-            &out->topic_partitions.items[out->topic_partitions.count++];
-        wire_struct_defaults(&wire_consumer_group_describe_response_topic_partitions_shape, item);
-        item->topic_id = topic->id;
-        item->topic_name = arena_copy(arena, topic->name);
-        item->partitions.items = arena_take(arena, run * sizeof(*item->partitions.items));
-        if (item->partitions.items == NULL) return false;
-        for (uint32_t i = 0; i < run; i++)
-            item->partitions.items[i] = set->items[at + i].partition;
-        item->partitions.count = (int32_t)run;
-    }
+    struct engine_member *member = engine_member_of(base);
+    consumer_group_remove(consumer_group_of(member->group), step,
+                          &(struct engine_leaving){&member, 1});
+    if (!engine_records_complete(step)) return false;
+    group_history_add_member(base, reason);
     return true;
 }
 
-static bool describe_member(const struct consumer_member *member,
+/* ---- offsets --------------------------------------------------------------------------------- */
+
+static bool subscribed(const struct group *base, struct view topic)
+{
+    const struct consumer_group *group = consumer_group_of(engine_group_of(base));
+    list_foreach (link, &base->member_list)
+        if (consumer_topics_include(group, consumer_metadata_of(engine_member_at(link)), topic))
+            return true;
+    return false;
+}
+
+static bool owned_since(const struct engine_member *member,
+                        const struct offsets_put *put,
+                        int32_t epoch)
+{
+    const struct consumer_current *current = &consumer_member_of(member)->current;
+    int32_t partition = put->in->partition_index;
+    const struct partition_item *owned =
+        partition_set_find(&current->assigned, put->topic_id, partition);
+    if (owned == NULL) owned = partition_set_find(&current->pending, put->topic_id, partition);
+    return owned != NULL && owned->epoch <= epoch;
+}
+
+/* ---- the type -------------------------------------------------------------------------------- */
+
+static const struct consumer_group_metadata_value initial_group = {.epoch = ENGINE_EPOCH_FIRST};
+static const consumer_metadata initial_member = {.instance_id.null = true,
+                                                 .rack_id.null = true,
+                                                 .rebalance_timeout_ms = -1,
+                                                 .server_assignor.null = true};
+
+#define RECORD(name, initial)                                                                      \
+    {                                                                                              \
+        &wire_consumer_group_##name##_key, &wire_consumer_group_##name##_value, initial            \
+    }
+
+const struct engine_type consumer_group_type = {
+    .base.name = VIEW("consumer"),
+    ENGINE_OPERATIONS,
+    .base.init = init,
+    .base.clear = clear,
+    .base.tombstones = tombstones,
+    .base.state = state,
+    .base.session_ms = session_ms,
+    .base.remove = remove_member,
+    .base.subscribed = subscribed,
+    .records[ENGINE_GROUP] = RECORD(metadata, &initial_group),
+    .records[ENGINE_ASSIGNMENT] = RECORD(target_assignment_metadata, NULL),
+    .records[ENGINE_TOPICS] = RECORD(partition_metadata, NULL),
+    .records[ENGINE_MEMBER] = RECORD(member_metadata, &initial_member),
+    .records[ENGINE_TARGET] = RECORD(target_assignment_member, NULL),
+    .records[ENGINE_CURRENT] = RECORD(current_member_assignment, NULL),
+    .records[ENGINE_REGEX] = RECORD(regular_expression, NULL),
+    .member_bytes = sizeof(struct consumer_member),
+    .replaces_classic = true,
+    .needs_classic_tombstone = true,
+    .apply = consumer_record_apply,
+    .read_member = consumer_record_read_member,
+    .release_member = consumer_record_release_member,
+    .put_next_epoch = put_next_epoch,
+    .owned_since = owned_since,
+    .assignment_interval_ms = assignment_interval_ms,
+    .batching = ENGINE_BATCH_PER_HEARTBEAT,
+    .update = consumer_update_stage,
+    .assign = consumer_target_stage,
+    .reconcile = consumer_reconcile_stage,
+};
+
+/* ---- ConsumerGroupDescribe ------------------------------------------------------------------- */
+
+static void describe_member(const struct engine_member *member,
                             struct arena *arena,
                             struct consumer_group_describe_response_member *out)
 {
-    const struct group *group = member->group;
-    const struct consumer_said *said = &member->said;
-    struct partition_set holds;
-    wire_struct_defaults(&wire_consumer_group_describe_response_member_shape, out);
-    out->member_id = arena_copy(arena, member->id);
-    out->instance_id = arena_copy(arena, said->instance);
-    out->rack_id = arena_copy(arena, said->rack);
-    out->member_epoch = member->now.epoch;
-    out->client_id = arena_copy(arena, said->client_id);
-    out->client_host = arena_copy(arena, said->client_host);
-    out->subscribed_topic_regex = arena_copy(arena, said->regex);
-    out->member_type = said->classic ? 0 : 1;
-    if (said->topic_count > 0) {
-        out->subscribed_topic_names.items =
-            arena_get(arena, said->topic_count * sizeof(struct view));
-        if (out->subscribed_topic_names.items == NULL) return false;
-    }
-    for (uint32_t i = 0; i < said->topic_count; i++)
-        out->subscribed_topic_names.items[i] = arena_copy(arena, said->topics[i]);
-    out->subscribed_topic_names.count = (int32_t)said->topic_count;
-    return partition_set_join(arena, &member->now.assigned, &member->now.pending, &holds) &&
-           describe_set(group->groups, arena, &holds, &out->assignment) &&
-           describe_set(group->groups, arena, consumer_group_target(group->consumer, member->id),
-                        &out->target_assignment);
+    const struct groups *groups = member->base.group->groups;
+    const struct consumer_current *current = &consumer_member_of(member)->current;
+    const consumer_metadata *copy = engine_record_copy(
+        arena, &wire_consumer_group_member_metadata_value, consumer_metadata_of(member));
+    struct partition_set owned;
+    if (copy == NULL || !partition_set_join(arena, &current->assigned, &current->pending, &owned))
+        return;
+    out->member_id = arena_copy(arena, member->base.id);
+    out->member_epoch = member->base.epoch;
+    out->member_type = member->classic ? 0 : 1;
+    out->instance_id = copy->instance_id;
+    out->rack_id = copy->rack_id;
+    out->client_id = copy->client_id;
+    out->client_host = copy->client_host;
+    out->subscribed_topic_regex = copy->subscribed_topic_regex;
+    out->subscribed_topic_names.items = copy->subscribed_topic_names.items;
+    out->subscribed_topic_names.count = copy->subscribed_topic_names.count;
+    out->assignment.topic_partitions.items =
+        engine_partitions_describe(groups, arena, &owned, &out->assignment.topic_partitions.count);
+    out->target_assignment.topic_partitions.items = engine_partitions_describe(
+        groups, arena, consumer_target(consumer_group_of(member->group), member->base.id),
+        &out->target_assignment.topic_partitions.count);
 }
 
 bool consumer_group_describe(const struct groups *groups,
                              struct arena *arena,
                              struct consumer_group_describe_response_described_group *out)
 {
-    const struct group *group = groups_find(groups, out->group_id);
+    const struct group *base = groups_find(groups, out->group_id);
+    const struct consumer_group *group = consumer_group_find(groups, out->group_id);
     struct consumer_roster roster;
-    if (group == NULL || group->consumer == NULL || group->state == GROUP_DEAD) {
+    if (group == NULL || base->status == GROUP_UNLOADED) {
         out->error_code = KAFKA_GROUP_ID_NOT_FOUND;
-        out->error_message = group_missing_text(arena, out->group_id, group, VIEW("consumer"));
+        out->error_message = group_missing_text(arena, out->group_id, base, VIEW("consumer"));
         return !arena->failed;
     }
-    const struct consumer_group *consumer = group->consumer;
-    struct consumer_edit none = {.id = VIEW_NULL, .replaces = VIEW_NULL};
-    if (!consumer_group_roster(consumer, arena, &none, &roster)) return false;
-    out->group_state = consumer_group_state(consumer);
-    out->group_epoch = consumer->epoch;
-    out->assignment_epoch = consumer->assignment_epoch;
-    out->assignor_name = arena_copy(arena, consumer_group_assignor(groups, &roster));
-    if (consumer->members.count > 0) {
-        out->members.items =
-            arena_get(arena, consumer->members.count * sizeof(*out->members.items));
-        if (out->members.items == NULL) return false;
-    }
-    list_foreach (link, &consumer->member_list)
-        if (!describe_member(container_of(link, struct consumer_member, link), arena,
-                             &out->members.items[out->members.count++]))
-            return false;
+    if (!consumer_topics_roster(group, arena, &(struct consumer_edit){0}, &roster) ||
+        !GROUP_RESERVE(arena, out->members, base->members.count))
+        return false;
+    out->group_state = state(base);
+    out->group_epoch = base->epoch;
+    out->assignment_epoch = group->engine.assignment_epoch;
+    out->assignor_name = arena_copy(arena, consumer_target_assignor(groups, &roster));
+    list_foreach (link, &base->member_list)
+        describe_member(engine_member_at(link), arena, &out->members.items[out->members.count++]);
     return !arena->failed;
 }

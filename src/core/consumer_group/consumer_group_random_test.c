@@ -124,8 +124,7 @@ static void client_beat(struct world *w, struct client *client, bool tells)
 
 static const struct consumer_group *group_of(const struct groups *groups)
 {
-    const struct group *group = groups_find(groups, VIEW("g"));
-    return group == NULL ? NULL : group->consumer;
+    return consumer_group_find(groups, VIEW("g"));
 }
 
 static void check_owners(struct world *w)
@@ -134,8 +133,7 @@ static void check_owners(struct world *w)
     uint64_t all[2] = {0, 0};
     for (int i = 0; group != NULL && i < CLIENTS; i++) {
         const struct client *client = &w->clients[i];
-        const struct consumer_member *member =
-            consumer_group_member(group, view_of_string(client->id));
+        const struct consumer_member *member = crig_member(group, view_of_string(client->id));
         /* Who is removed, or known by an epoch of another life, is fenced. */
         if (member == NULL || !client->joined) continue;
         for (int t = 0; t < 2; t++) {
@@ -150,8 +148,8 @@ static uint32_t check_set(const struct consumer_group *group,
                           const struct partition_set *set)
 {
     for (uint32_t i = 0; i < set->count; i++)
-        assert_int_equal(consumer_group_holder(group, set->items[i].topic, set->items[i].partition),
-                         member->now.epoch);
+        assert_int_equal(consumer_owner_epoch(group, set->items[i].topic, set->items[i].partition),
+                         member->current.epoch);
     return set->count;
 }
 
@@ -159,17 +157,17 @@ static void check_holders(const struct consumer_group *group)
 {
     uint32_t held = 0, counted = 0;
     if (group == NULL) return;
-    list_foreach (link, &group->member_list) {
-        const struct consumer_member *member = container_of(link, struct consumer_member, link);
-        held += check_set(group, member, &member->now.assigned);
-        held += check_set(group, member, &member->now.pending);
-        assert_true(member->now.epoch <= group->epoch);
-        assert_false(partition_set_intersect(&member->now.assigned, &member->now.pending));
+    list_foreach (link, &group->engine.base.member_list) {
+        const struct consumer_member *member = consumer_member_of(engine_member_at(link));
+        held += check_set(group, member, &member->current.assigned);
+        held += check_set(group, member, &member->current.pending);
+        assert_true(member->current.epoch <= group->engine.base.epoch);
+        assert_false(partition_set_intersect(&member->current.assigned, &member->current.pending));
     }
     for (int t = 0; t < 2; t++)
         for (int32_t p = 0; p < PARTITIONS; p++)
             counted +=
-                consumer_group_holder(group, crig_topic_id(topic_names[t]), p) != CONSUMER_FREE;
+                consumer_owner_epoch(group, crig_topic_id(topic_names[t]), p) != CONSUMER_FREE;
     assert_int_equal(held, counted);
 }
 
@@ -177,30 +175,30 @@ static void check_same(const struct consumer_group *a, const struct consumer_gro
 {
     assert_int_equal(a == NULL, b == NULL);
     if (a == NULL) return;
-    assert_int_equal(a->epoch, b->epoch);
-    assert_int_equal(a->assignment_epoch, b->assignment_epoch);
-    assert_int_equal(a->hash, b->hash);
-    assert_int_equal(a->members.count, b->members.count);
-    assert_int_equal(a->targets.count, b->targets.count);
-    list_foreach (link, &a->member_list) {
-        const struct consumer_member *member = container_of(link, struct consumer_member, link);
-        const struct consumer_member *other = consumer_group_member(b, member->id);
+    assert_int_equal(a->engine.base.epoch, b->engine.base.epoch);
+    assert_int_equal(a->engine.assignment_epoch, b->engine.assignment_epoch);
+    assert_int_equal(a->engine.metadata_hash, b->engine.metadata_hash);
+    assert_int_equal(a->engine.base.members.count, b->engine.base.members.count);
+    assert_int_equal(a->targets.map.count, b->targets.map.count);
+    list_foreach (link, &a->engine.base.member_list) {
+        const struct consumer_member *member = consumer_member_of(engine_member_at(link));
+        const struct consumer_member *other = crig_member(b, member->engine.base.id);
         assert_non_null(other);
-        assert_int_equal(member->now.epoch, other->now.epoch);
-        assert_int_equal(member->now.previous, other->now.previous);
-        assert_int_equal(member->now.state, other->now.state);
-        assert_true(partition_set_same(&member->now.assigned, &other->now.assigned));
-        assert_true(partition_set_same(&member->now.pending, &other->now.pending));
-        assert_true(consumer_said_equal(&member->said, &other->said));
-        assert_true(partition_set_equal(consumer_group_target(a, member->id),
-                                        consumer_group_target(b, member->id)));
+        assert_int_equal(member->current.epoch, other->current.epoch);
+        assert_int_equal(member->current.previous, other->current.previous);
+        assert_int_equal(member->current.state, other->current.state);
+        assert_true(partition_set_same(&member->current.assigned, &other->current.assigned));
+        assert_true(partition_set_same(&member->current.pending, &other->current.pending));
+        assert_true(view_equal(member->engine.records[0].body, other->engine.records[0].body));
+        assert_true(partition_set_equal(consumer_target(a, member->engine.base.id),
+                                        consumer_target(b, member->engine.base.id)));
     }
 }
 
 static void check_replay(struct crig *rig)
 {
     struct groups *again = groups_new(&rig->heap.mem, &crig_options, 99, rig->now);
-    groups_see(again, rig->image, &rig->options);
+    groups_configure(again, rig->image, &rig->options);
     for (uint32_t i = 0; i < rig->log_count; i++) {
         struct groups_place place = {.offset = i, .producer_id = -1};
         assert_int_equal(

@@ -77,7 +77,7 @@ static void refusals(void **state)
     bad.regex = "[";
     bad.fault = "no";
     assert_trace(crig_beat(rig, "m2", bad), "error 128 |");
-    assert_int_equal(crig_group(rig)->consumer->members.count, 1);
+    assert_int_equal(crig_member_count(rig), 1);
     join.names = "";
     assert_trace(crig_beat(rig, "m2", join), "2 {} | 5 m2; 8 m2 2<0 STABLE");
     join.old = true; /* Version 0 may leave the id to the server. */
@@ -88,11 +88,11 @@ static void refusals(void **state)
 /* The first epochs of a group that has lived: raised by members that come and go. */
 static void raise_to(struct crig *rig, int32_t epoch)
 {
-    while (crig_group(rig) == NULL || crig_group(rig)->consumer->epoch < epoch) {
+    while (crig_group(rig) == NULL || crig_epoch(rig) < epoch) {
         crig_join(rig, "tmp", "");
         crig_beat(rig, "tmp", (struct crig_beat){.epoch = -1});
     }
-    assert_int_equal(crig_group(rig)->consumer->epoch, epoch);
+    assert_int_equal(crig_epoch(rig), epoch);
 }
 
 /* T92: the ten steps from one member to two. The assignor here gives other numbers than the one of
@@ -179,7 +179,7 @@ static void session(void **state)
     assert_trace(crig_until(rig, 89999),
                  " | 8 m1 gone; 7 m1 gone; 5 m1 gone; 3 e3 nothing; 6 e3 t0");
     rig->append = KAFKA_NONE;
-    assert_int_equal(crig_group(rig)->consumer->members.count, 1);
+    assert_int_equal(crig_member_count(rig), 1);
     assert_trace(crig_until(rig, 90499),
                  " | 8 m1 gone; 7 m1 gone; 5 m1 gone; 3 e3 nothing; 6 e3 t0");
     assert_trace(crig_until(rig, 200000), "");
@@ -366,7 +366,7 @@ static void regexes(void **state)
     assert_trace(rig->trace, " | 16 foo* = foo");
     /* The last user's new expression ends the old one, and what it gave. */
     crig_beat(rig, "m3", (struct crig_beat){.epoch = -1});
-    assert_true(consumer_group_wants(crig_group(rig)->consumer, VIEW("foo")));
+    assert_true(crig_subscribed(rig, VIEW("foo")));
     struct crig_beat other = {.epoch = 3, .owned = "", .rebalance = 12000, .regex = "foo*|bar*"};
     assert_trace(crig_beat(rig, "m2", other),
                  "5 {} | 5 m2 ~foo*|bar*; 16 foo* gone; 7 m1 foo 0 1; 7 m2; 6 e5; 8 m2 5<3 STABLE");
@@ -454,7 +454,7 @@ static void restarted_consumer_does_not_wait(void **state)
     crig_beat(rig, "m1", (struct crig_beat){.epoch = -1});
     crig_beat(rig, "m2", join);
     resolve(rig, "foo", "foo");
-    assert_true(consumer_group_wants(crig_group(rig)->consumer, VIEW("foo")));
+    assert_true(crig_subscribed(rig, VIEW("foo")));
 }
 
 /* T175 */
@@ -521,11 +521,11 @@ static void reload(void **state)
     crig_beat(rig, "m1", (struct crig_beat){.epoch = 2});
     crig_reload(rig);
     assert_string_equal(crig_state(rig), "Reconciling");
-    const struct consumer_group *group = crig_group(rig)->consumer;
-    assert_int_equal(group->epoch, 3);
-    assert_int_equal(group->assignment_epoch, 3);
-    assert_int_equal(consumer_group_holder(group, crig_topic_id("foo"), 3), 2);
-    assert_non_null(consumer_group_static(group, VIEW("i")));
+    const struct consumer_group *group = crig_consumer(rig);
+    assert_int_equal(group->engine.base.epoch, 3);
+    assert_int_equal(group->engine.assignment_epoch, 3);
+    assert_int_equal(consumer_owner_epoch(group, crig_topic_id("foo"), 3), 2);
+    assert_non_null(group_find_instance(&group->engine.base, VIEW("i")));
     /* The rebalance timer runs anew, and so do sessions. */
     assert_trace(crig_beat(rig, "m1", (struct crig_beat){.epoch = 2}), "2 |");
     assert_trace(crig_beat(rig, "m1", (struct crig_beat){.epoch = 2, .owned = "foo 0 1"}),
@@ -535,9 +535,9 @@ static void reload(void **state)
     crig_reload(rig);
     assert_string_equal(crig_state(rig), "Stable");
     crig_until(rig, rig->now + 44999);
-    assert_int_equal(crig_group(rig)->consumer->members.count, 2);
+    assert_int_equal(crig_member_count(rig), 2);
     crig_until(rig, rig->now + 2);
-    assert_int_equal(crig_group(rig)->consumer->members.count, 0);
+    assert_int_equal(crig_member_count(rig), 0);
     crig_reload(rig);
     assert_string_equal(crig_state(rig), "Empty");
     /* DeleteGroups: tombstones in the order that readers insist on. */
@@ -671,29 +671,24 @@ static void hashes(void **state)
     hash_topic(rig, "bar", 3, racked);
     const struct image_topic *items[] = {image_topic(rig->image, VIEW("bar")),
                                          image_topic(rig->image, VIEW("foo"))};
-    struct consumer_topics both = {.items = items, .count = 2}, foo = {&items[1], 1};
+    struct engine_topics both = {.items = items, .count = 2}, foo = {&items[1], 1};
     int64_t hash;
-    assert_true(consumer_group_hash(rig->groups, &rig->arena, &foo, &hash));
+    assert_true(engine_topics_hash(rig->groups, &rig->arena, &foo, &hash));
     assert_int_equal((uint64_t)hash, 0x6b59627d11161fcbu);
-    assert_true(consumer_group_hash(rig->groups, &rig->arena, &both, &hash));
+    assert_true(engine_topics_hash(rig->groups, &rig->arena, &both, &hash));
     assert_int_equal((uint64_t)hash, 0xa8c63e3bd495ff8bu);
     foo.count = 0;
-    assert_true(consumer_group_hash(rig->groups, &rig->arena, &foo, &hash));
+    assert_true(engine_topics_hash(rig->groups, &rig->arena, &foo, &hash));
     assert_int_equal(hash, 0);
 }
 
 static void hash_is_of_all(struct crig *rig)
 {
-    const struct group *group = crig_group(rig);
-    struct consumer_edit none = {.id = VIEW_NULL, .replaces = VIEW_NULL};
-    struct consumer_roster roster;
-    struct consumer_topics topics;
-    int64_t hash;
-    if (group == NULL || group->consumer == NULL) return;
-    assert_true(consumer_group_roster(group->consumer, &rig->arena, &none, &roster));
-    assert_true(consumer_group_topics(group->consumer, &rig->arena, &none, &roster, &topics));
-    assert_true(consumer_group_hash(rig->groups, &rig->arena, &topics, &hash));
-    assert_int_equal(hash, group->consumer->hash);
+    const struct consumer_group *group = crig_consumer(rig);
+    if (group == NULL) return;
+    assert_int_equal(consumer_topics_hash(group, &rig->arena, &(struct consumer_edit){0}),
+                     group->engine.metadata_hash);
+    assert_false(rig->arena.failed);
 }
 
 /* Whoever comes, changes and goes, the hash is that of what all want, as if computed anew. */
@@ -709,7 +704,7 @@ static void hash_through_changes(void **state)
         const char *names = wishes[(random >> 16) % ARRAY_SIZE(wishes)];
         const struct group *group = crig_group(rig);
         const struct consumer_member *member =
-            group == NULL ? NULL : consumer_group_member(group->consumer, view_of_string(id));
+            group == NULL ? NULL : crig_member(crig_consumer(rig), view_of_string(id));
         if (i == 200) crig_topic(rig, "bar", 1);
         if (i == 400) crig_topic_from(rig, "foo", 2, 3);
         if (i == 1200) crig_topic_gone(rig, "bar");
@@ -719,7 +714,7 @@ static void hash_through_changes(void **state)
             (void)crig_beat(rig, id, (struct crig_beat){.epoch = -1});
         else
             (void)crig_beat(rig, id,
-                            (struct crig_beat){.epoch = member->now.epoch, .names = names});
+                            (struct crig_beat){.epoch = member->current.epoch, .names = names});
         hash_is_of_all(rig);
         arena_reset(&rig->arena);
     }
@@ -743,10 +738,10 @@ static void torture(void **state)
         enum step_result result = crig_step_beat(rig, &step, "m2", join);
         rig->heap.fail_in = -1;
         done = result == STEP_DONE;
-        assert_int_equal(crig_group(rig)->consumer->members.count, 1);
+        assert_int_equal(crig_member_count(rig), 1);
         if (done) crig_commit(rig, &step);
     }
-    assert_int_equal(crig_group(rig)->consumer->members.count, 2);
+    assert_int_equal(crig_member_count(rig), 2);
 }
 
 static void topics_released(void **state)
@@ -754,9 +749,9 @@ static void topics_released(void **state)
     struct crig *rig = *state;
     crig_topic(rig, "foo", 6);
     crig_join(rig, "m1", "foo");
-    assert_int_equal(crig_group(rig)->consumer->held.count, 1);
+    assert_int_equal(crig_consumer(rig)->owners.count, 1);
     crig_beat(rig, "m1", (struct crig_beat){.epoch = -1});
-    assert_int_equal(crig_group(rig)->consumer->held.count, 0);
+    assert_int_equal(crig_consumer(rig)->owners.count, 0);
 }
 
 int main(void)

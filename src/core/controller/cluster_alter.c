@@ -6,7 +6,7 @@
 #include "core/controller/cluster_internal.h"
 
 #include "core/controller/cluster_precheck.h"
-#include "core/group/group_config.h"
+#include "core/controller/group_config.h"
 #include "core/names.h"
 #include "gen/alter_configs_request.h"
 #include "gen/alter_configs_response.h"

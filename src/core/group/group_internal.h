@@ -1,368 +1,283 @@
-/* group_internal.h - what the group_*.c files and offsets.c share. */
+/* group_internal.h - the structs that every type of group builds on. Only for the group folders. */
 #pragma once
 
 #include "base/map.h"
 #include "base/wheel.h"
-#include "core/consumer_group/consumer_group.h"
 #include "core/group/group_type.h"
 
-#define GROUP_NEW_MEMBER_MS 300000 /* A new member's session until its first join is answered. */
-
-enum group_state { GROUP_EMPTY, GROUP_PREPARING, GROUP_COMPLETING, GROUP_STABLE, GROUP_DEAD };
-
-enum group_timer_kind {
-    TIMER_SESSION,
-    TIMER_PENDING,
-    TIMER_JOIN,
-    TIMER_SYNC,
-    TIMER_CONSUMER_SESSION, /* These are in struct consumer_member. */
-    TIMER_CONSUMER_REBALANCE,
-    TIMER_CONSUMER_JOIN,
-    TIMER_CONSUMER_SYNC,
-    TIMER_MODERN_SESSION, /* These are in struct modern_member. */
-    TIMER_MODERN_REBALANCE
+struct group_timer_type {
+    /* Up to when the input of the clients that the timer waits for has been handled. */
+    int64_t (*watermark_ms)(struct group_timer *timer, const struct step *step);
+    void (*expire)(struct group_timer *timer, struct step *step);
 };
 
 struct group_timer {
     struct wheel_entry entry;
-    uint8_t kind;         /* enum group_timer_kind: what it is embedded in. */
-    int32_t postponed_ms; /* How far `entry` is past the real deadline, waiting for input. */
+    const struct group_timer_type *type;
+    struct group_member *member;  /* Of a member's timer: whom it removes, */
+    enum group_event_kind reason; /* and why. */
+    int32_t postponed_ms;         /* How far `entry` is past the real deadline. */
 };
 
-/* The last two connections that a member used, newest first; 0: none. Some clients send JoinGroup
- * and SyncGroup on one and heartbeats on another. */
-struct member_connections {
-    uint64_t ids[2];
-};
-
-static inline void member_connections_add(struct member_connections *connections, uint64_t id)
-{
-    if (id == connections->ids[0] || id == 0) return;
-    connections->ids[1] = connections->ids[0];
-    connections->ids[0] = id;
-}
-
-/* A member's protocols, best first; one block, names without repetition. */
-struct member_protocol {
-    struct view name;
-    struct view metadata;
-};
-struct member_protocols {
-    uint32_t size_bytes;
-    uint32_t count;
-    struct member_protocol items[];
-};
-
-struct member {
+/* The first field of each type's member. */
+struct group_member {
     struct map_node by_id;
-    struct map_node by_instance; /* Static members. */
-    struct list link;            /* In the group, in the order of joining. */
+    struct list link;
     struct group *group;
     struct group_timer session;
-    struct member_connections connections;
-    struct view id; /* The four lie behind the struct. */
-    struct view instance;
-    struct view client_id;
-    struct view client_host;
-    struct member_protocols *protocols;
-    struct view assignment;  /* A block of its own. */
-    struct group_wait *join; /* Parked; NULL: none. */
-    struct group_wait *sync;
-    int32_t session_ms;
+    /* The last two that it used, newest first; 0: none. Some clients send JoinGroup and SyncGroup
+     * on one connection and heartbeats on another. */
+    uint64_t connections[2];
+    struct view id;
+    struct view instance; /* Null: a dynamic member. The type owns the bytes of these views. */
+    struct view client_id, client_host;
     int32_t rebalance_ms;
-    uint32_t size_bytes;
-    bool is_new;       /* Until its first join is answered. */
-    bool sync_pending; /* Its join is answered, its sync has not come. */
+    int32_t epoch;               /* -1 in a classic group. */
+    struct map_node by_instance; /* Its key is null unless it is in group->instances. */
 };
 
-/* A member id that was handed out and has not joined (KIP-394). */
-struct pending_member {
-    struct map_node by_id;
-    struct group *group;
-    struct group_timer timer;
-    uint64_t connection_id;
-    uint32_t size_bytes;
+enum group_status {
+    GROUP_DRAFT, /* Built by a step to decide on records. It cannot be found and has no history. */
+    GROUP_LIVE,
+    GROUP_UNLOADED
 };
 
-/* How many members list a protocol. */
-struct group_vote {
-    struct list link;
-    struct view name;
-    uint32_t count;
-    uint32_t tally; /* Used by the choice. */
-};
-
+/* The first field of each type's group. A group changes its type in place. */
 struct group {
     struct map_node by_id;
     struct list link;
     struct groups *groups;
-    struct view id;  /* Behind the struct. */
-    uint64_t serial; /* Rises along groups->all. */
-    uint32_t size_bytes;
-    struct consumer_group *consumer; /* Not NULL: a consumer group; all that follows down to the
-                                        offsets is then as in an empty classic one. */
-    struct modern_group *modern;     /* The same for a share or streams group. */
-    enum group_state state;
-    enum group_state previous;
-    int64_t state_wall_ms; /* -1: unknown. */
-    bool
-        downgraded; /* By its newest record, which followed a consumer group's end: to rebalance. */
-    struct view protocol_type; /* Null: none. Blocks of their own. */
-    struct view protocol;      /* Null: none. */
-    int32_t generation;
-    struct member *leader;
-    struct map members;
-    struct list member_list;
-    struct map instances;
-    struct map pending;
-    struct list votes;
-    uint32_t joins;         /* Members with a parked join. */
-    uint32_t syncs_pending; /* Members with sync_pending. */
-    bool new_member_added;  /* Since the initial rebalance last looked. */
-    struct group_timer join_timer;
-    struct group_timer sync_timer;
-    int64_t initial_delay_ms; /* Of the join timer that runs; -1: an ordinary rebalance. */
-    int64_t initial_left_ms;
-    int32_t sync_generation;
-    int32_t expired_timeout_ms; /* The rebalance timeout that members are being removed for. */
-    struct map offsets;         /* struct offset, by partition and topic. */
-    struct map topics;          /* struct offset_topic, by name. */
+    const struct group_type *type;
+    enum group_status status;
+    int32_t epoch; /* The generation of a classic group. */
+    struct view id;
+    struct view protocol_type; /* Null: the group has never had a member. Owned by the type. */
+    uint64_t serial;           /* Rises along groups->all. */
+    struct map members, instances;
+    struct list member_list; /* In the order of joining. */
+    struct map offsets;      /* Of struct offset, by partition and topic. */
+    struct map topics;       /* Of struct offset_topic, by name. */
     struct list topic_list;
-    struct group_story *story; /* NULL: nothing is remembered yet. */
+    struct group_history *history; /* NULL: no events yet. */
 };
 
-/* The ring of a group's events. */
-struct group_story {
-    uint32_t first, count, room;
-    struct group_event events[];
-};
-
-/* What the last step decided beside its records, until groups_apply() or groups_failed(). */
-enum decision_kind {
-    DECISION_NONE,
-    DECISION_CREATED,
-    DECISION_SYNC,
-    DECISION_REPLACED,
-    DECISION_CLASSIC,  /* A Join to a consumer group: `wait` is answered, or to be parked. */
-    DECISION_DOWNGRADE /* A consumer group becomes a classic one; `wait` as above, or NULL. */
-};
-struct group_decision {
-    enum decision_kind kind;
-    struct group *group;
-    struct group_wait *wait;
-    struct member *old;   /* The static member that was replaced; not in the group any more. */
-    struct member *fresh; /* The one that has its place. */
-    bool old_led;
-};
-
-/* What follows from a heartbeat of a consumer group once its records are in place: soft state.
- * Views are of the request. */
-enum consumer_timer_act { CONSUMER_TIMER_KEEP, CONSUMER_TIMER_SET, CONSUMER_TIMER_CANCEL };
-struct consumer_settle {
-    bool set;
-    struct view group;
-    struct view member;
-    int64_t contact_ms;
-    bool refreshed;          /* The group has looked at its topics, as of this version. */
-    bool resolved;           /* Its expressions were matched, as of the same. */
-    bool upgraded;           /* It has just become a consumer group. */
-    bool downgraded;         /* It has just become a classic one: */
-    struct group_wait *wait; /* with this Join of `member` to be parked, or NULL. */
-    uint64_t topics_version;
-    enum consumer_timer_act rebalance;
-    int64_t rebalance_ms; /* When it comes up. */
+/* What remains to do once the outcome of a step's append is known. It is the first field of a
+ * struct in the step's arena. Only a step with records sets one. */
+struct group_followup {
+    /* `result` is that of applying the records. Returns that of the whole. May be NULL. */
+    enum groups_result (*applied)(struct group_followup *followup,
+                                  const struct step *step,
+                                  enum groups_result result);
+    /* Undo the step. NULL: there is nothing to undo. */
+    void (*failed)(struct group_followup *followup, enum kafka_error error);
+    bool converts; /* The records delete the group and recreate it with another type. */
 };
 
 struct groups {
     struct mem *mem;
-    const struct image *image; /* NULL: there are no topics. */
-    struct consumer_group_options consumer_options;
-    uint64_t topics_version; /* Grows when topics, partitions or racks change. */
-    struct consumer_settle settle;
-    uint64_t ended; /* A hash of the consumer group whose end was the newest record; else 0. */
+    const struct group_types *types;
     struct group_options options;
+    struct consumer_group_options consumer_options;
+    const struct image *image; /* NULL: there are no topics. */
+    uint64_t topics_version;   /* Rises when topics, partitions or racks change. */
     uint64_t seed;
     struct map by_id;
     struct list all;
     uint64_t serial_next;
     struct list cursors; /* The open struct groups_cursor, these three included. */
     struct groups_cursor starting, expiring, unloading;
+    struct wheel wheel;
+    struct list answers;    /* Requests that waited and now have their response. */
+    uint64_t work;          /* See groups_work_take(). */
+    int64_t loaded_wall_ms; /* -1: still loading. */
+    size_t history_bytes;   /* Of all groups. */
+    uint64_t converted; /* While loading: a hash of the id if the last record began a downgrade. */
+    /* Offsets: see offsets_internal.h. */
     struct offset *expiring_offset; /* Where expiry resumes in its group; NULL: at the first. */
-    struct map topic_index;         /* struct topic_entry, by name. */
+    struct map topic_index;         /* Of struct topic_entry, by name. */
     struct list deleted_topics;     /* Those of them that wait for offsets_purge(). */
     int64_t offset_end;             /* Past the newest offset commit record. */
-    uint64_t work;                  /* See groups_work_take(). */
-    struct wheel wheel;
-    struct list answers;
-    struct group_decision decision;
-    struct list pending_offsets; /* struct pending_offset, of open transactions. */
+    struct list pending_offsets;    /* Of struct pending_offset, of open transactions. */
     struct map pending_by_partition, pending_by_producer; /* Of struct pending_set. */
-    int64_t loaded_wall_ms; /* Memory of events begins there; -1: not loaded. */
-    size_t story_bytes;     /* Of all groups' stories. */
-    int64_t now_ms;         /* Of the step that runs. */
-    int64_t wall_ms;
-    uint64_t connection_id; /* Of the request being handled; 0: none. */
+    /* Of the current step. */
+    int64_t now_ms, wall_ms;
+    uint64_t connection_id;          /* 0: none. */
+    struct group_followup *followup; /* NULL: none. */
 };
 
-/* Move a deadline; a later one costs only a store (wheel_defer). */
-static inline void group_timer_defer(struct group *group, struct group_timer *timer, int64_t at_ms)
-{
-    timer->postponed_ms = 0;
-    wheel_defer(&group->groups->wheel, &timer->entry, at_ms);
-}
-
-static inline bool group_is_classic(const struct group *group)
-{
-    return group->consumer == NULL && group->modern == NULL;
-}
-
-/* False for share groups, which also never expire. */
-static inline bool group_has_offsets(const struct group *group)
-{
-    return group_type_of(group)->subscribed != NULL;
-}
-
 /* ---- group.c */
+/* NULL: no memory. `types` must outlive the groups. */
+MUST_USE struct groups *groups_create(struct mem *mem,
+                                      const struct group_types *types,
+                                      const struct group_options *options,
+                                      uint64_t seed,
+                                      int64_t now_ms);
+/* Every step calls this first. */
 void groups_begin(struct groups *groups, const struct step *step);
-struct group *groups_find(const struct groups *groups, struct view id);
 /* The group at the cursor, which is opened if it is closed. NULL: the end; it is closed again. */
 struct group *groups_cursor_resume(struct groups *groups, struct groups_cursor *cursor);
 void groups_cursor_advance(struct groups_cursor *cursor);
-/* Count a visit to the group and its members as work. */
-void group_count_work(const struct group *group);
+/* A live, empty group of the initial type. NULL: no memory. */
 MUST_USE struct group *group_new(struct groups *groups, struct view id);
 void group_free(struct group *group);
-/* The group is no more, of whichever kind it was; offsets that it has stay, in a simple group. */
+/* An empty draft in the step's arena, which borrows `id`. NULL: no memory. One that has got
+ * members or records needs group_draft_free(). */
+MUST_USE struct group *group_draft(struct groups *groups,
+                                   struct step *step,
+                                   const struct group_type *type,
+                                   struct view id);
+void group_draft_free(struct group *group);
+/* Make it an empty group of this type, with the same offsets. No request may be waiting in it. */
+void group_reset(struct group *group, const struct group_type *type);
+/* Apply the group's tombstone. If it has offsets, they stay in a group of the initial type. */
 void group_forget(struct group *group);
-/* Make it an empty classic group with the same offsets. No request may be waiting in it. */
-void group_reset(struct group *group);
-/* "Classic group X not found.", or that X (if there is one) is not of this kind. */
+enum group_usage group_usage(const struct group *group);
+/* Count a visit to the group and its members as work. */
+void group_count_work(const struct group *group);
+/* The message for GROUP_ID_NOT_FOUND. `found` is the group with this id, or NULL. */
 struct view group_missing_text(struct arena *arena,
                                struct view id,
-                               const struct group *group,
-                               struct view kind);
-void group_move(struct group *group, enum group_state state);
-struct member *group_member_by_id(const struct group *group, struct view id);
-/* "Stable" */
-struct view group_state_view(const struct group *group);
-struct member *group_static_member(const struct group *group, struct view instance);
-struct pending_member *group_pending(const struct group *group, struct view id);
-/* Who is it that names this member, and this instance if it is not null? NONE: `*out`; else
- * FENCED_INSTANCE_ID or UNKNOWN_MEMBER_ID, and `*out` is as it was. One lookup. Records the
- * request's connection as the member's. */
-MUST_USE enum kafka_error group_validate(const struct group *group,
-                                         struct view member,
-                                         struct view instance,
-                                         struct member **out);
-/* A group that nobody finds: to be built and looked at. Its members and group_clear() are as usual.
- */
-void group_shell(struct group *group, struct groups *groups, struct view id);
-void group_shell_free(struct group *group);
-/* Every parked Join and Sync of the group is answered with `error`. */
-void group_waits_end(struct group *group, enum kafka_error error);
-void group_timer_set(struct group *group, struct group_timer *timer, int64_t at_ms);
-void group_timer_cancel(struct group *group, struct group_timer *timer);
-void group_touch(struct member *member);
-bool group_text_set(struct mem *mem, struct view *text, struct view to);
+                               const struct group *found,
+                               struct view wanted_type);
+/* Replace `text`, which is null or a block of its own, by a copy. False: no memory, no change. */
+MUST_USE bool group_text_set(struct mem *mem, struct view *text, struct view to);
 void group_text_free(struct mem *mem, struct view *text);
-
-/* ---- group_member.c */
-MUST_USE struct member_protocols *group_protocols_new(struct mem *mem,
-                                                      const struct join_group_request *in);
-MUST_USE struct member_protocols *group_protocols_one(struct mem *mem,
-                                                      struct view name,
-                                                      struct view metadata);
-void group_protocols_free(struct mem *mem, struct member_protocols *protocols);
-bool group_protocols_equal(const struct member_protocols *protocols,
-                           const struct join_group_request *in);
-struct view group_protocols_metadata(const struct member_protocols *protocols, struct view name);
-
-struct member_names {
-    struct view id, instance, client_id, client_host;
-};
-/* Not in the group yet; takes the protocols over when it succeeds. */
-MUST_USE struct member *member_new(struct group *group,
-                                   const struct member_names *names,
-                                   struct member_protocols *protocols);
-void member_free(struct member *member);
-MUST_USE bool group_add(struct group *group, struct member *member);
-/* Out of the group, but not freed; its parked requests must have been answered. */
-void group_take(struct group *group, struct member *member);
-/* The same, and freed: a parked join and sync are answered UNKNOWN_MEMBER_ID before. */
-void group_remove(struct group *group, struct member *member, enum group_event_kind why);
-MUST_USE bool member_use_protocols(struct member *member, struct member_protocols *protocols);
-void member_park_join(struct member *member, struct group_wait *wait);
-void member_sync_came(struct member *member);
-/* "prefix-uuid"; of a null prefix, a UUID in the short form. Null: no memory. */
-struct view group_member_id_make(struct step *step, struct view prefix);
-void group_pending_drop(struct group *group, struct pending_member *pending);
-bool group_supports(const struct group *group, const struct join_group_request *in);
-struct view group_choose(struct group *group);
-bool group_subscribed(const struct group *group, struct view topic);
-bool group_classic_subscribed(const struct group *group, struct view topic);
-int32_t group_rebalance_ms(const struct group *group);
-static inline bool group_all_joined(const struct group *group)
-{
-    return group->members.count == group->joins && group->pending.count == 0;
-}
-
-/* ---- group_rebalance.c */
-void group_prepare(struct group *group, struct step *step);
-void group_complete_join(struct group *group, struct step *step);
-void group_maybe_complete(struct group *group, struct step *step);
-void group_join_timer(struct group *group, struct step *step);
-void group_sync_timer(struct group *group, struct step *step);
-void group_session_timer(struct member *member, struct step *step);
-void group_expire_member(struct member *member, struct step *step);
-void group_pending_timer(struct pending_member *pending, struct step *step);
-/* The answers. */
-void group_join_error(struct groups *groups,
-                      struct group_wait *wait,
-                      enum kafka_error error,
-                      struct view id);
-/* The answer is complete. */
-void group_answered(struct groups *groups, struct group_wait *wait);
-void group_join_current(struct member *member, struct group_wait *wait, bool with_members);
-void group_sync_error(struct groups *groups, struct group_wait *wait, enum kafka_error error);
-void group_sync_assigned(struct member *member, struct group_wait *wait);
+/* For groups->converted; never 0. */
+uint64_t group_id_hash(struct view id);
 
 /* ---- group_record.c */
-MUST_USE bool group_record_put(const struct group *group,
-                               struct step *step,
-                               const struct sync_group_request *assignments);
-MUST_USE bool group_tombstone_put(struct step *step, struct view id);
-/* Tombstones of a group without members, whichever kind it is. STEP_MORE: no room. */
-MUST_USE enum step_result group_end_put(const struct group *group, struct step *step);
-/* For groups->ended: never 0. */
-uint64_t group_hash(struct view id);
-/* A key's or a value's message behind its two bytes of type or version. NULL: it is not one, or
- * there is no memory (arena->failed). */
-const void *group_part_decode(struct arena *arena,
-                              struct view bytes,
-                              const struct wire_message *message,
-                              int16_t version);
+/* Encode a record at once and add it. A NULL `value.value` makes a tombstone. False: no memory, or
+ * no room in the step. */
+MUST_USE bool group_record_put(struct step *step,
+                               const struct wire_message *key_message,
+                               const void *key,
+                               struct step_part value);
+/* Decode a key, or a value in the version that it names. The result points into `bytes` and
+ * `arena`; it is NULL for a tombstone. */
+MUST_USE enum groups_result group_record_decode(struct arena *arena,
+                                                const struct wire_message *message,
+                                                struct view bytes,
+                                                const void **out);
+
+/* ---- group_member.c */
+/* Set up a zeroed member, which borrows `id`. It is not in the group yet. */
+void group_member_init(struct group_member *member, struct group *group, struct view id);
+/* These two return false, and change nothing, if there is no memory. */
+MUST_USE bool group_member_link(struct group_member *member);
+/* Make it the owner of its instance id, if it has one, in place of any other member. */
+MUST_USE bool group_member_claim_instance(struct group_member *member);
+void group_member_release_instance(struct group_member *member);
+/* Take it out of the group and stop its session. */
+void group_member_unlink(struct group_member *member);
+/* "prefix-uuid", or a UUID in base64 if the prefix is null. Null: no memory. */
+struct view group_member_id_make(struct step *step, struct view prefix);
+
+/* ---- member_expiry.c */
+void group_timer_init(struct group_timer *timer, const struct group_timer_type *type);
+/* A timer that removes the member when it runs out. */
+void member_expiry_timer_init(struct group_timer *timer,
+                              struct group_member *member,
+                              enum group_event_kind reason);
+/* Up to when the input of the member's connections has been handled. */
+int64_t member_expiry_watermark_ms(const struct group_member *member, const struct step *step);
 
 /* ---- offsets.c */
-enum groups_result offsets_apply(struct groups *groups,
-                                 const void *key,
-                                 const void *value,
-                                 struct groups_place place);
-enum groups_result offsets_marker(struct groups *groups, int64_t producer_id, bool committed);
+/* Apply or load an OffsetCommit record. */
+MUST_USE enum groups_result offsets_apply(struct groups *groups,
+                                          struct arena *arena,
+                                          const struct step_record *record,
+                                          struct groups_place place);
 /* Free at most `count_max` offsets of the group. */
 void offsets_free(struct group *group, uint32_t count_max);
 void offsets_pending_free(struct groups *groups);
-/* Tombstones of a whole group; STEP_MORE if there was no room. */
+/* Tombstones for all offsets of a group. STEP_MORE: the step has no room. */
 MUST_USE enum step_result offsets_tombstones(struct group *group, struct step *step);
 
-/* ---- group_story.c */
-struct group_telling {
-    enum group_event_kind kind;
-    struct view member; /* Empty: of the group. */
-    int64_t contact_ms; /* On the clock of steps; -1: unknown. */
-    int32_t number;
-};
-void group_tell(struct group *group, const struct group_telling *telling);
-/* That the group is in the state it is in. */
-void group_tell_state(struct group *group);
-void group_tell_member(struct member *member, enum group_event_kind kind);
-void group_story_free(struct group *group);
+/* ---- group_history.c */
+/* An event of the group itself. */
+void group_history_add(struct group *group, enum group_event_kind kind);
+/* An event of a member, with the timeout that belongs to its kind. */
+void group_history_add_member(const struct group_member *member, enum group_event_kind kind);
+/* The same with an explicit last contact, on the clock of step->now_ms, and timeout. */
+void group_history_add_timed(const struct group_member *member,
+                             enum group_event_kind kind,
+                             int64_t contact_ms,
+                             int32_t timeout_ms);
+/* Is the member's newest event its removal? */
+bool group_history_has_removal(const struct group_member *member);
+void group_history_free(struct group *group);
+
+/* A zeroed array, also for a count of 0 or -1. NULL: no memory. */
+static inline void *group_array(struct arena *arena, int64_t count, size_t item_bytes)
+{
+    return arena_get(arena, (size_t)MAX(count, 1) * item_bytes);
+}
+
+/* Allocate the items of a message's array, without changing its count. False: no memory. */
+#define GROUP_RESERVE(arena, array, capacity)                                                      \
+    (((array).items = group_array((arena), (capacity), sizeof(*(array).items))) != NULL)
+
+/* ---- inline, because every heartbeat uses them */
+
+static inline struct group *groups_find(const struct groups *groups, struct view id)
+{
+    struct map_node *node = map_find(&groups->by_id, id);
+    return node == NULL ? NULL : container_of(node, struct group, by_id);
+}
+
+static inline struct group_member *group_find_member(const struct group *group, struct view id)
+{
+    struct map_node *node = id.null ? NULL : map_find(&group->members, id);
+    return node == NULL ? NULL : container_of(node, struct group_member, by_id);
+}
+
+static inline struct group_member *group_find_instance(const struct group *group,
+                                                       struct view instance)
+{
+    struct map_node *node = instance.null ? NULL : map_find(&group->instances, instance);
+    return node == NULL ? NULL : container_of(node, struct group_member, by_instance);
+}
+
+/* Find the sender of a request, by its instance id unless that is null (KIP-345). NONE;
+ * UNKNOWN_MEMBER_ID: `*out` is NULL; FENCED_INSTANCE_ID: `*out` is the instance's present owner. */
+static inline enum kafka_error group_identify(const struct group *group,
+                                              struct view id,
+                                              struct view instance,
+                                              struct group_member **out)
+{
+    *out = instance.null ? group_find_member(group, id) : group_find_instance(group, instance);
+    if (*out == NULL) return KAFKA_UNKNOWN_MEMBER_ID;
+    return instance.null || view_equal((*out)->id, id) ? KAFKA_NONE : KAFKA_FENCED_INSTANCE_ID;
+}
+
+/* The current request is the member's: its timers wait for the input of this connection. */
+static inline void group_member_note_connection(struct group_member *member)
+{
+    uint64_t id = member->group->groups->connection_id;
+    if (id == member->connections[0] || id == 0) return;
+    member->connections[1] = member->connections[0];
+    member->connections[0] = id;
+}
+
+static inline void group_timer_set(struct group *group, struct group_timer *timer, int64_t at_ms)
+{
+    timer->postponed_ms = 0;
+    wheel_set(&group->groups->wheel, &timer->entry, at_ms);
+}
+
+static inline void group_timer_cancel(struct group *group, struct group_timer *timer)
+{
+    wheel_cancel(&group->groups->wheel, &timer->entry);
+}
+
+static inline int64_t group_timer_deadline_ms(const struct group_timer *timer)
+{
+    return timer->entry.deadline_ms - timer->postponed_ms;
+}
+
+/* Move the end of the member's session. A later one costs only a store (wheel_defer). */
+static inline void group_member_extend_session(struct group_member *member, int64_t until_ms)
+{
+    member->session.postponed_ms = 0;
+    wheel_defer(&member->group->groups->wheel, &member->session.entry, until_ms);
+}

@@ -1,7 +1,8 @@
 /* group_slices_test.c - work over all groups is bounded per call, and tolerates changes between
  * calls. */
-#include "core/group/group_internal.h"
+#include "core/classic_group/classic_internal.h"
 #include "core/group/offsets.h"
+#include "core/group_dispatch/group_dispatch.h"
 #include "gen/offset_commit_key.h"
 #include "gen/offset_commit_value.h"
 #include "test/rig/core.h"
@@ -38,7 +39,14 @@ static void commit(int32_t group, int32_t partition)
     struct offset_commit_value value = {
         .offset = 5, .commit_timestamp = f.wall_ms, .expire_timestamp = -1};
     struct groups_place place = {.offset = f.offset++, .producer_id = -1};
-    assert_int_equal(offsets_apply(f.groups, &key, &value, place), GROUPS_OK);
+    struct arena arena;
+    arena_init(&arena, f.groups->mem, 0);
+    struct view k =
+        step_encode(&arena, &(struct step_part){.message = &wire_offset_commit_key, .value = &key});
+    struct view v =
+        step_encode(&arena, &(struct step_part){&wire_offset_commit_value, &value, .version = 4});
+    assert_int_equal(groups_load(f.groups, &arena, k, v, place), GROUPS_OK);
+    arena_free(&arena);
 }
 
 static int64_t committed(int32_t group, int32_t partition)
@@ -147,7 +155,7 @@ static void purge_spares_commits_to_the_recreated_topic(void **state)
     assert_true(offsets_topic_deleted(f.groups, VIEW("t"), (struct uuid){{1}}));
     assert_int_equal(committed(700, 0), -1);
     assert_false(bounded(offsets_purge(f.groups, new_step()) == STEP_DONE));
-    groups_failed(f.groups, &f.step, KAFKA_COORDINATOR_NOT_AVAILABLE);
+    groups_failed(f.groups, KAFKA_COORDINATOR_NOT_AVAILABLE);
     commit(700, 0);
     for (; !bounded(offsets_purge(f.groups, new_step()) == STEP_DONE); apply())
         tombstones += f.step.record_count;

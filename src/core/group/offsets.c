@@ -2,12 +2,11 @@
  *
  * A group's offsets are in a map by partition and topic, and in a list for each topic. Those of
  * open transactions lie apart, in the order of their records, until their marker comes; each is
- * also in the set of its partition and in that of its producer, so that neither who asks for a
+ * also in the set of its partition and in that of its producer, so that neither a lookup of a
  * partition nor a marker looks at all of them. A set ends with its last offset. */
 #include "core/group/offsets.h"
 
 #include "base/bytes.h"
-#include "core/group/modern_internal.h"
 #include "core/group/offsets_internal.h"
 #include "gen/offset_commit_key.h"
 #include "gen/offset_commit_request.h"
@@ -330,13 +329,11 @@ static enum groups_result pending_put(struct groups *groups,
     return GROUPS_OK;
 }
 
-enum groups_result offsets_apply(struct groups *groups,
-                                 const void *key_struct,
-                                 const void *value_struct,
-                                 struct groups_place place)
+static enum groups_result apply_commit(struct groups *groups,
+                                       const struct offset_commit_key *key,
+                                       const struct offset_commit_value *in,
+                                       struct groups_place place)
 {
-    const struct offset_commit_key *key = key_struct;
-    const struct offset_commit_value *in = value_struct;
     struct group *group = groups_find(groups, key->group);
     if (in == NULL) {
         struct offset *offset =
@@ -346,8 +343,7 @@ enum groups_result offsets_apply(struct groups *groups,
         return GROUPS_OK;
     }
     groups->offset_end = MAX(groups->offset_end, place.offset + 1);
-    bool fresh = group == NULL;
-    if (fresh) group = group_new(groups, key->group); /* A simple group: nobody but its offsets. */
+    if (group == NULL) group = group_new(groups, key->group); /* It has only offsets. */
     if (group == NULL) return GROUPS_E_MEMORY;
     if (place.producer_id >= 0) return pending_put(groups, key, in, place);
     /* This record supersedes them; their tombstone would delete the new offset. */
@@ -356,11 +352,24 @@ enum groups_result offsets_apply(struct groups *groups,
         pending_drop(groups, old);
     struct offset *offset = offset_make(group, key->topic, key->partition);
     if (offset != NULL && value_take(groups, &offset->value, in, place.offset)) return GROUPS_OK;
-    return GROUPS_E_MEMORY; /* Whoever asks throws all of it away. */
+    return GROUPS_E_MEMORY;
+}
+
+enum groups_result offsets_apply(struct groups *groups,
+                                 struct arena *arena,
+                                 const struct step_record *record,
+                                 struct groups_place place)
+{
+    const void *key, *value;
+    enum groups_result result =
+        group_record_decode(arena, &wire_offset_commit_key, record->key.bytes, &key);
+    if (result == GROUPS_OK)
+        result = group_record_decode(arena, &wire_offset_commit_value, record->value.bytes, &value);
+    return result == GROUPS_OK ? apply_commit(groups, key, value, place) : result;
 }
 
 /* A transaction has ended: of two offsets for a partition the one that was written later counts. */
-enum groups_result offsets_marker(struct groups *groups, int64_t producer_id, bool committed)
+enum groups_result offsets_load_marker(struct groups *groups, int64_t producer_id, bool committed)
 {
     struct pending_offset *pending;
     while ((pending = pending_of_producer(groups, producer_id)) != NULL) {
@@ -388,24 +397,13 @@ static bool record_put(struct step *step,
                        const struct offset_commit_key *key,
                        const struct offset_commit_value *value)
 {
-    struct step_part k = {
-        .message = &wire_offset_commit_key,
-        .value = key,
-        .version = wire_offset_commit_key.version_max,
+    bool expires = value != NULL && value->expire_timestamp >= 0;
+    struct step_part part = {
+        .message = &wire_offset_commit_value,
+        .value = value,
+        .version = expires ? OFFSET_RECORD_VERSION_EXPIRY : OFFSET_RECORD_VERSION,
     };
-    struct step_part v = {.bytes = VIEW_NULL};
-    if (value != NULL)
-        v = (struct step_part){
-            .message = &wire_offset_commit_value,
-            .value = value,
-            .version =
-                value->expire_timestamp >= 0 ? OFFSET_RECORD_VERSION_EXPIRY : OFFSET_RECORD_VERSION,
-        };
-    /* Encoded at once: what they point to may go before the step is over. */
-    k = (struct step_part){.bytes = step_encode(step->arena, &k)};
-    if (value != NULL) v = (struct step_part){.bytes = step_encode(step->arena, &v)};
-    if (k.bytes.null || (value != NULL && v.bytes.null)) return false;
-    return step_add_keyed(step, k, v);
+    return group_record_put(step, &wire_offset_commit_key, key, part);
 }
 
 bool offsets_tombstone_put(struct step *step,
@@ -440,69 +438,6 @@ enum step_result offsets_tombstones(struct group *group, struct step *step)
 
 /* ---- commit ---------------------------------------------------------------------------------- */
 
-/* A member's epoch is not the one that it names. */
-static enum kafka_error member_stale(const struct consumer_member *member)
-{
-    return member->said.classic ? KAFKA_ILLEGAL_GENERATION : KAFKA_STALE_MEMBER_EPOCH;
-}
-
-static enum kafka_error commit_member_check(struct group *group, const struct offsets_commit *in)
-{
-    if (group->state == GROUP_DEAD) return KAFKA_COORDINATOR_NOT_AVAILABLE;
-    if (in->generation < 0 && group->state == GROUP_EMPTY) return KAFKA_NONE;
-    if (in->generation < 0 && in->member_id.size == 0 && in->instance_id.null)
-        return in->transactional ? KAFKA_NONE : KAFKA_UNKNOWN_MEMBER_ID;
-    struct member *member;
-    enum kafka_error error = group_validate(group, in->member_id, in->instance_id, &member);
-    if (error != KAFKA_NONE) return error;
-    if (in->generation != group->generation) return KAFKA_ILLEGAL_GENERATION;
-    if (in->transactional) return KAFKA_NONE;
-    if (group->state == GROUP_COMPLETING) return KAFKA_REBALANCE_IN_PROGRESS;
-    /* A commit is a sign of life too. */
-    group_timer_defer(group, &member->session, in->arrived_ms + member->session_ms);
-    return KAFKA_NONE;
-}
-
-/* A member of a consumer group may be behind: then each partition tells (offsets_commit_put). */
-static enum kafka_error commit_consumer_check(const struct group *group,
-                                              const struct step *step,
-                                              const struct offsets_commit *in)
-{
-    struct consumer_member *member;
-    if (group->state == GROUP_DEAD) return KAFKA_COORDINATOR_NOT_AVAILABLE;
-    if (in->generation < 0 && group->consumer->members.count == 0) return KAFKA_NONE;
-    if (in->transactional && in->generation == -1 && in->member_id.size == 0 &&
-        in->instance_id.null)
-        return KAFKA_NONE;
-    member = consumer_group_member(group->consumer, in->member_id);
-    if (member == NULL) return KAFKA_UNKNOWN_MEMBER_ID;
-    /* Its heartbeats may wait behind this request. */
-    if (!in->transactional)
-        member_connections_add(&member->connections, group->groups->connection_id);
-    if (!in->transactional && !member->said.classic && step->caller.version < 9)
-        return KAFKA_UNSUPPORTED_VERSION;
-    return in->generation > member->now.epoch ? member_stale(member) : KAFKA_NONE;
-}
-
-/* Who commits under an epoch that has passed may do so for what it has held since then (KIP-1251).
- */
-static enum kafka_error commit_epoch_check(const struct group *group,
-                                           const struct offsets_commit *commit,
-                                           const struct offsets_put *put)
-{
-    const struct consumer_member *member;
-    const struct partition_item *held;
-    if (group != NULL && group->modern != NULL)
-        return modern_group_check_offset(group->modern, commit, put);
-    if (group == NULL || group->consumer == NULL) return KAFKA_NONE;
-    member = consumer_group_member(group->consumer, commit->member_id);
-    if (member == NULL || commit->generation >= member->now.epoch) return KAFKA_NONE;
-    int32_t partition = put->in->partition_index;
-    held = partition_set_find(&member->now.assigned, put->topic_id, partition);
-    if (held == NULL) held = partition_set_find(&member->now.pending, put->topic_id, partition);
-    return held != NULL && commit->generation >= held->epoch ? KAFKA_NONE : member_stale(member);
-}
-
 enum kafka_error offsets_commit_check(struct groups *groups,
                                       const struct step *step,
                                       const struct offsets_commit *in)
@@ -510,11 +445,9 @@ enum kafka_error offsets_commit_check(struct groups *groups,
     struct group *group = groups_find(groups, in->group_id);
     groups_begin(groups, step);
     if (in->group_id.null) return KAFKA_INVALID_GROUP_ID;
-    if (group != NULL && group->consumer != NULL) return commit_consumer_check(group, step, in);
-    if (group != NULL && group->modern != NULL)
-        return modern_group_check_commit(group->modern, in, step->caller.version);
-    if (group != NULL) return commit_member_check(group, in);
-    if (in->generation < 0) return KAFKA_NONE; /* A simple group begins with its first offset. */
+    if (group != NULL && group->status == GROUP_UNLOADED) return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    if (group != NULL) return group->type->check_commit(group, in, step->caller.version);
+    if (in->generation < 0) return KAFKA_NONE; /* The first offset creates the group. */
     return in->transactional || step->caller.version >= 9 ? KAFKA_GROUP_ID_NOT_FOUND
                                                           : KAFKA_ILLEGAL_GENERATION;
 }
@@ -541,8 +474,10 @@ enum kafka_error offsets_commit_put(const struct groups *groups,
     struct view metadata = put->in->committed_metadata;
     if (!metadata.null && utf16_units(metadata) > groups->options.metadata_max_bytes)
         return KAFKA_OFFSET_METADATA_TOO_LARGE;
-    enum kafka_error stale = commit_epoch_check(groups_find(groups, commit->group_id), commit, put);
-    if (stale != KAFKA_NONE) return stale;
+    const struct group *group = groups_find(groups, commit->group_id);
+    bool checks = group != NULL && group->type->check_offset != NULL;
+    enum kafka_error error = checks ? group->type->check_offset(group, commit, put) : KAFKA_NONE;
+    if (error != KAFKA_NONE) return error;
     wire_defaults(&wire_offset_commit_value, &value);
     value.offset = put->in->committed_offset;
     value.leader_epoch = put->in->committed_leader_epoch;
@@ -550,7 +485,6 @@ enum kafka_error offsets_commit_put(const struct groups *groups,
     value.commit_timestamp = step->wall_ms;
     value.expire_timestamp = commit->retention_ms < 0 ? -1 : step->wall_ms + commit->retention_ms;
     value.topic_id = put->topic_id;
-    if (step_room(step) == 0) return KAFKA_UNKNOWN_SERVER_ERROR;
     return record_put(step, &key, &value) ? KAFKA_NONE : KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
@@ -562,14 +496,8 @@ enum kafka_error offsets_fetch_check(const struct groups *groups,
                                      int32_t epoch)
 {
     const struct group *group = groups_find(groups, group_id);
-    if (group != NULL && group->modern != NULL)
-        return modern_group_check_fetch(group->modern, member_id, epoch);
-    if (group == NULL || group->consumer == NULL) return KAFKA_NONE;
-    if (member_id.null && epoch < 0) return KAFKA_NONE;
-    const struct consumer_member *member =
-        member_id.null ? NULL : consumer_group_member(group->consumer, member_id);
-    if (member == NULL) return KAFKA_UNKNOWN_MEMBER_ID;
-    return epoch == member->now.epoch ? KAFKA_NONE : member_stale(member);
+    if (group == NULL || group->type->check_fetch == NULL) return KAFKA_NONE;
+    return group->type->check_fetch(group, member_id, epoch);
 }
 
 struct offsets_found offsets_find(const struct groups *groups,
@@ -586,7 +514,7 @@ struct offsets_found offsets_find(const struct groups *groups,
     if (offset == NULL || offsets_is_deleted(offset)) return out;
     bool other = !uuid_is_zero(topic_id) && !uuid_is_zero(offset->value.topic_id) &&
                  !uuid_equal(topic_id, offset->value.topic_id);
-    if (other) return out; /* The topic was made anew. */
+    if (other) return out; /* The topic was recreated. */
     out.offset = offset->value.offset;
     out.leader_epoch = offset->value.leader_epoch;
     if (!offset->value.metadata.null) out.metadata = offset->value.metadata;
@@ -631,11 +559,15 @@ int32_t *offsets_partitions(const struct groups *groups,
 enum kafka_error offsets_delete_check(const struct groups *groups, struct view group_id)
 {
     const struct group *group = groups_find(groups, group_id);
-    if (group == NULL || group->state == GROUP_DEAD || !group_has_offsets(group))
+    if (group == NULL || group->status == GROUP_UNLOADED || group->type->subscribed == NULL)
         return KAFKA_GROUP_ID_NOT_FOUND;
-    if (group->state != GROUP_EMPTY && !view_is(group->protocol_type, "consumer"))
-        return KAFKA_NON_EMPTY_GROUP;
-    return KAFKA_NONE;
+    return group->type->check_delete == NULL ? KAFKA_NONE : group->type->check_delete(group);
+}
+
+bool offsets_is_subscribed(const struct group *group, struct view topic)
+{
+    group_count_work(group);
+    return group->type->subscribed != NULL && group->type->subscribed(group, topic);
 }
 
 enum kafka_error offsets_delete_check_topic(const struct groups *groups,
@@ -644,7 +576,7 @@ enum kafka_error offsets_delete_check_topic(const struct groups *groups,
 {
     const struct group *group = groups_find(groups, group_id);
     assert(group != NULL);
-    return group_subscribed(group, topic) ? KAFKA_GROUP_SUBSCRIBED_TO_TOPIC : KAFKA_NONE;
+    return offsets_is_subscribed(group, topic) ? KAFKA_GROUP_SUBSCRIBED_TO_TOPIC : KAFKA_NONE;
 }
 
 enum kafka_error offsets_delete_put(const struct groups *groups,
@@ -658,6 +590,5 @@ enum kafka_error offsets_delete_put(const struct groups *groups,
     assert(group != NULL); /* offsets_delete_check() has found it. */
     if (offset_find(group, topic, partition) == NULL && !pending_any(groups, &key))
         return KAFKA_NONE;
-    if (step_room(step) == 0) return KAFKA_UNKNOWN_SERVER_ERROR;
     return record_put(step, &key, NULL) ? KAFKA_NONE : KAFKA_UNKNOWN_SERVER_ERROR;
 }

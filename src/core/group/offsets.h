@@ -10,7 +10,7 @@
 
 struct offset_commit_request_offset_commit_request_partition;
 
-/* OffsetCommit and TxnOffsetCommit: who commits, and until when. */
+/* OffsetCommit and TxnOffsetCommit: the committer, and the retention. */
 struct offsets_commit {
     struct view group_id;
     struct view member_id;
@@ -21,7 +21,7 @@ struct offsets_commit {
     bool transactional; /* It may lack a member, and does not renew the session. */
 };
 
-/* May this request commit? NONE (and the member's session runs anew), or the error of all its
+/* May this request commit? NONE (and the member's session is renewed), or the error of all its
  * partitions. */
 MUST_USE enum kafka_error offsets_commit_check(struct groups *groups,
                                                const struct step *step,
@@ -43,7 +43,7 @@ MUST_USE enum kafka_error offsets_commit_put(const struct groups *groups,
                                              const struct offsets_put *put);
 
 /* May this request of version 9 or above fetch? NONE, or the error of the group: UNKNOWN_MEMBER_ID,
- * STALE_MEMBER_EPOCH, ILLEGAL_GENERATION. Only consumer groups look at who asks. */
+ * STALE_MEMBER_EPOCH, ILLEGAL_GENERATION. Classic groups accept any member. */
 MUST_USE enum kafka_error offsets_fetch_check(const struct groups *groups,
                                               struct view group_id,
                                               struct view member_id,
@@ -64,6 +64,11 @@ struct offsets_found offsets_find(const struct groups *groups,
                                   struct view topic,
                                   int32_t partition,
                                   struct uuid topic_id);
+
+/* Load a transaction marker: the producer's offsets take effect or are dropped. */
+MUST_USE enum groups_result offsets_load_marker(struct groups *groups,
+                                                int64_t producer_id,
+                                                bool committed);
 
 /* What open transactions hold. */
 struct offsets_open {

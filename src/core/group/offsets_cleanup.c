@@ -1,5 +1,4 @@
 /* offsets_cleanup.c - tombstones for expired offsets and for those of deleted topics, in slices. */
-#include "core/consumer_group/consumer_group_internal.h"
 #include "core/group/offsets_internal.h"
 #include "core/metadata/image.h"
 
@@ -13,21 +12,11 @@ static bool tombstone(struct step *step, const struct offset *offset)
 
 /* ---- expiry ---------------------------------------------------------------------------------- */
 
-/* From when an offset's retention counts; INT64_MAX: nothing of it expires. */
-static int64_t expiry_base_ms(const struct group *group, const struct offset *offset)
-{
-    if (group->protocol_type.null)
-        return group->state == GROUP_EMPTY ? offset->value.commit_ms : INT64_MAX;
-    if (group->state == GROUP_EMPTY)
-        return group->state_wall_ms >= 0 ? group->state_wall_ms : offset->value.commit_ms;
-    if (group->state == GROUP_STABLE && view_is(group->protocol_type, "consumer"))
-        return offset->value.commit_ms;
-    return INT64_MAX;
-}
-
 static bool offset_expired(const struct group *group, const struct offset *offset, int64_t wall_ms)
 {
-    int64_t base_ms = expiry_base_ms(group, offset);
+    int64_t base_ms = offset->value.commit_ms;
+    if (group->type->retention_start_ms != NULL)
+        base_ms = group->type->retention_start_ms(group, base_ms);
     if (base_ms == INT64_MAX || offsets_is_pending(offset)) return false;
     if (offset->value.expire_ms >= 0) return wall_ms >= offset->value.expire_ms;
     return wall_ms - base_ms >= group->groups->options.retention_ms;
@@ -35,8 +24,7 @@ static bool offset_expired(const struct group *group, const struct offset *offse
 
 static bool group_unused(const struct group *group)
 {
-    if (group->state != GROUP_EMPTY || group->pending.count > 0) return false;
-    if (!group_has_offsets(group) || group_type_of(group)->member_count(group) > 0) return false;
+    if (group->type->subscribed == NULL || group_usage(group) != GROUP_UNUSED) return false;
     group->groups->work += group->groups->pending_by_partition.count / 16;
     return offsets_open(group->groups, group->id).count == 0;
 }
@@ -55,13 +43,13 @@ static enum step_result group_expire(struct group *group, struct step *step, uin
         if (!offset_expired(group, *at, step->wall_ms)) continue;
         if (checked != (*at)->topic) {
             checked = (*at)->topic;
-            subscribed = group_subscribed(group, checked->name);
+            subscribed = offsets_is_subscribed(group, checked->name);
         }
         if (subscribed) continue;
         if (!tombstone(step, *at)) return STEP_E_MEMORY;
         left--;
     }
-    return left == 0 && group_unused(group) ? group_end_put(group, step) : STEP_DONE;
+    return left == 0 && group_unused(group) ? group->type->tombstones(group, step) : STEP_DONE;
 }
 
 enum step_result offsets_expire(struct groups *groups, struct step *step)

@@ -30,7 +30,7 @@ struct offset_value {
     int64_t offset;
     int64_t commit_ms;
     int64_t expire_ms;     /* -1: by the setting. */
-    int64_t record_offset; /* Of the record that says so. */
+    int64_t record_offset; /* Of its record. */
     int32_t leader_epoch;
     struct uuid topic_id; /* Zero: unknown. */
     struct view metadata; /* A block of its own. */
@@ -72,6 +72,9 @@ struct offset *offsets_next(const struct group *group, const struct offset *offs
 
 /* Whether an open transaction has written an offset for the same partition. */
 bool offsets_is_pending(const struct offset *offset);
+
+/* Whether a member of the group subscribes to the topic. O(subscriptions). */
+bool offsets_is_subscribed(const struct group *group, struct view topic);
 
 /* Whether its topic was deleted, so that it only waits for its tombstone. */
 bool offsets_is_deleted(const struct offset *offset);

@@ -104,7 +104,7 @@ static void loads_transactional(struct teller *t, int64_t offset)
 static void ends(struct teller *t, bool committed)
 {
     tell(t, "       log: producer 5 %s\n", committed ? "commits" : "aborts");
-    assert_int_equal(groups_load_marker(t->groups, 5, committed), GROUPS_OK);
+    assert_int_equal(offsets_load_marker(t->groups, 5, committed), GROUPS_OK);
 }
 
 /* T109 to T112: who may commit, by generation, member and state. */
@@ -346,15 +346,15 @@ static void many_transactions(void **state)
         loads_of(t, i / PARTITIONS, i % PARTITIONS, i);
     assert_int_equal(offsets_open(t->groups, VIEW("g")).count, PRODUCERS * PARTITIONS);
     fetches(t, "foo");
-    assert_int_equal(groups_load_marker(t->groups, 7, true), GROUPS_OK);
-    assert_int_equal(groups_load_marker(t->groups, PRODUCERS, true), GROUPS_OK);
+    assert_int_equal(offsets_load_marker(t->groups, 7, true), GROUPS_OK);
+    assert_int_equal(offsets_load_marker(t->groups, PRODUCERS, true), GROUPS_OK);
     fetches(t, "foo");
     assert_int_equal(offsets_open(t->groups, VIEW("g")).count, (PRODUCERS - 1) * PARTITIONS);
     loads_of(t, -1, 3, -1);
     assert_int_equal(offsets_open(t->groups, VIEW("g")).count, (PRODUCERS - 1) * (PARTITIONS - 1));
     assert_int_equal(offsets_open(t->groups, VIEW("g")).producer_id, 0);
     for (int64_t i = PRODUCERS; i-- > 0;)
-        assert_int_equal(groups_load_marker(t->groups, i, i != PRODUCERS - 1), GROUPS_OK);
+        assert_int_equal(offsets_load_marker(t->groups, i, i != PRODUCERS - 1), GROUPS_OK);
     assert_int_equal(offsets_open(t->groups, VIEW_NULL).count, 0);
     fetches(t, "foo");
     loads_of(t, -1, 0, -1);

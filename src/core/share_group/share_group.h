@@ -1,16 +1,16 @@
-/* share_group.h - membership of share groups (KIP-932), a type of core/group/modern_group.h.
+/* share_group.h - membership of share groups (KIP-932), a type of core/group_engine.
  *
  * Several members may have a partition, so each moves to its target at once, without revocation.
  * Only partitions listed as initialized in ShareGroupStatePartitionMetadata are assigned. Pure. */
 #pragma once
 
-#include "core/group/modern_group.h"
+#include "core/group_engine/engine_heartbeat.h"
 #include "gen/share_group_state_partition_metadata_value.h"
 
 struct image_topic;
 struct share_group_describe_response_described_group;
 
-extern const struct modern_type share_group_type;
+extern const struct engine_type share_group_type;
 
 /* Valid until the next record is applied. */
 struct share_group_info {

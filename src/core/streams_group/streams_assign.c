@@ -7,7 +7,7 @@
 #include "core/streams_group/streams_internal.h"
 
 struct assignee {
-    const struct modern_member *member;
+    const struct engine_member *member;
     struct process *process;
     struct assignee *next; /* In the process. */
     struct streams_tasks target;
@@ -159,8 +159,8 @@ static bool list_tasks(struct assignor *a)
 {
     const struct streams_topology *t = a->topology;
     a->task_count = t->first_task[t->value->subtopologies.count];
-    a->tasks = modern_array(a->arena, a->task_count, sizeof(*a->tasks));
-    a->by_partition = modern_array(a->arena, a->task_count, sizeof(void *));
+    a->tasks = group_array(a->arena, a->task_count, sizeof(*a->tasks));
+    a->by_partition = group_array(a->arena, a->task_count, sizeof(void *));
     if (a->tasks == NULL || a->by_partition == NULL) return false;
     for (int32_t s = 0; s < t->value->subtopologies.count; s++)
         for (uint32_t i = t->first_task[s]; i < t->first_task[s + 1]; i++) {
@@ -175,7 +175,7 @@ static bool list_tasks(struct assignor *a)
 
 static void read_previous(struct assignor *a, struct assignee *assignee)
 {
-    const streams_request *reported = assignee->member->task_offsets.value;
+    const streams_request *reported = streams_member_of(assignee->member)->task_offsets.value;
     struct streams_tasks held = {.arena = a->arena};
     streams_tasks_read_current(&held, assignee->member);
     for (uint32_t i = 0; i < held.count; i++) {
@@ -195,19 +195,19 @@ static void read_previous(struct assignor *a, struct assignee *assignee)
     }
 }
 
-static bool list_members(struct assignor *a, const struct modern_group *group)
+static bool list_members(struct assignor *a, const struct engine_group *group)
 {
     struct names process_ids;
-    a->members = modern_array(a->arena, group->members.count, sizeof(*a->members));
-    a->processes = modern_array(a->arena, group->members.count, sizeof(*a->processes));
+    a->members = group_array(a->arena, group->base.members.count, sizeof(*a->members));
+    a->processes = group_array(a->arena, group->base.members.count, sizeof(*a->processes));
     if (a->members == NULL || a->processes == NULL ||
-        !names_init(&process_ids, a->arena, group->members.count, group->groups->seed))
+        !names_init(&process_ids, a->arena, group->base.members.count, group->base.groups->seed))
         return false;
-    list_foreach (link, &group->member_list) {
+    list_foreach (link, &group->base.member_list) {
         struct assignee *assignee = &a->members[a->member_count++];
-        assignee->member = modern_member_at(link);
+        assignee->member = engine_member_at(link);
         assignee->target.arena = a->arena;
-        const streams_member *metadata = modern_record_of_member(assignee->member, MODERN_MEMBER);
+        const streams_member *metadata = engine_record_of_member(assignee->member, ENGINE_MEMBER);
         (void)names_see(&process_ids, metadata->process_id);
         assignee->process = &a->processes[names_place(&process_ids, metadata->process_id)];
         assignee->next = assignee->process->members;
@@ -233,19 +233,21 @@ static void assign_tasks(struct assignor *a, int64_t standby_replicas)
     assign_role(a, ROLE_STANDBY, total);
 }
 
-void streams_assign(struct modern_heartbeat *h)
+void streams_assign(struct engine_heartbeat *h)
 {
-    if (h->step->now_ms < h->group->delayed_until_ms || !streams_group_configure(h)) return;
+    if (h->step->now_ms < streams_group_of(h->group)->delayed_until_ms ||
+        !streams_group_configure(h))
+        return;
     struct assignor a = {.arena = h->step->arena, .topology = h->topology};
     if (!list_members(&a, h->group)) return;
     if (a.topology->ready && list_tasks(&a))
-        assign_tasks(&a, modern_group_number(h->group, &streams_group_standby_replicas));
+        assign_tasks(&a, engine_group_number(h->group, &streams_group_standby_replicas));
     for (uint32_t i = 0; i < a.member_count; i++) {
         streams_target value = {0};
         streams_tasks_sort(&a.members[i].target);
         TASKS_WRITE(&a.members[i].target, TASK_TARGET, &value);
-        modern_record_update(h, MODERN_TARGET, a.members[i].member->id, &value);
+        engine_record_update(h, ENGINE_TARGET, a.members[i].member->base.id, &value);
     }
     h->groups->work += a.member_count + a.task_count;
-    modern_record_put_assignment(h->group, h->step, h->group->epoch, h->step->wall_ms);
+    engine_record_put_assignment(h->group, h->step, h->group->base.epoch, h->step->wall_ms);
 }

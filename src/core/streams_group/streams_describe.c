@@ -21,7 +21,7 @@ static void *copy_items(struct arena *arena,
                         size_t item_bytes,
                         int32_t *copied)
 {
-    void *copy = modern_array(arena, count, item_bytes);
+    void *copy = group_array(arena, count, item_bytes);
     if (copy == NULL || count <= 0) return NULL;
     *copied = count;
     return memcpy(copy, items, (size_t)count * item_bytes);
@@ -41,7 +41,7 @@ static void describe_topology(const struct streams_topology *topology,
 {
     struct arena *arena = topology->arena;
     int32_t count = topology->value->subtopologies.count;
-    if (!MODERN_RESERVE(arena, out->subtopologies, count)) return;
+    if (!GROUP_RESERVE(arena, out->subtopologies, count)) return;
     out->epoch = topology->value->epoch;
     out->subtopologies.count = count;
     for (int32_t s = 0; s < count; s++) {
@@ -62,20 +62,21 @@ static void describe_topology(const struct streams_topology *topology,
                streams_group_compare_keys);
 }
 
-static void describe_member(const struct modern_member *member,
+static void describe_member(const struct engine_member *member,
                             struct arena *arena,
                             struct streams_group_describe_response_member *out)
 {
     const streams_member *from =
-        modern_record_copy(arena, &wire_streams_group_member_metadata_value,
-                           modern_record_of_member(member, MODERN_MEMBER));
-    const streams_request *offsets = modern_record_copy(
-        arena, &wire_streams_group_heartbeat_request, member->task_offsets.value);
-    const streams_target *target = modern_record_of_member(member, MODERN_TARGET);
+        engine_record_copy(arena, &wire_streams_group_member_metadata_value,
+                           engine_record_of_member(member, ENGINE_MEMBER));
+    const streams_request *offsets =
+        engine_record_copy(arena, &wire_streams_group_heartbeat_request,
+                           streams_member_of(member)->task_offsets.value);
+    const streams_target *target = engine_record_of_member(member, ENGINE_TARGET);
     struct streams_tasks tasks = {.arena = arena};
     if (from == NULL) return;
-    out->member_id = arena_copy(arena, member->id);
-    out->member_epoch = member->epoch;
+    out->member_id = arena_copy(arena, member->base.id);
+    out->member_epoch = member->base.epoch;
     out->instance_id = from->instance_id;
     out->rack_id = from->rack_id;
     out->client_id = from->client_id;
@@ -103,25 +104,25 @@ bool streams_group_describe(const struct groups *groups,
                             struct arena *arena,
                             struct streams_group_describe_response_described_group *out)
 {
-    const struct modern_group *group =
-        modern_group_find(groups, &streams_group_type, out->group_id);
+    const struct engine_group *group =
+        engine_group_find(groups, &streams_group_type, out->group_id);
     if (group == NULL) {
         out->error_code = KAFKA_GROUP_ID_NOT_FOUND;
         out->error_message = group_missing_text(
             arena, out->group_id, groups_find(groups, out->group_id), VIEW("streams"));
         return !arena->failed;
     }
-    out->group_state = group_state_view(group->base);
-    out->group_epoch = group->epoch;
+    out->group_state = group->base.type->state(&group->base);
+    out->group_epoch = group->base.epoch;
     out->assignment_epoch = group->assignment_epoch;
-    const void *value = modern_record_copy(arena, &wire_streams_group_topology_value,
-                                           modern_record_of_group(group, MODERN_TOPICS));
+    const void *value = engine_record_copy(arena, &wire_streams_group_topology_value,
+                                           engine_record_of_group(group, ENGINE_TOPICS));
     const struct streams_topology *topology =
         value == NULL ? NULL : streams_topology_configure(groups, arena, value);
     out->topology = topology == NULL ? NULL : arena_get(arena, sizeof(*out->topology));
     if (out->topology != NULL) describe_topology(topology, out->topology);
-    if (!MODERN_RESERVE(arena, out->members, group->members.count)) return false;
-    list_foreach (link, &group->member_list)
-        describe_member(modern_member_at(link), arena, &out->members.items[out->members.count++]);
+    if (!GROUP_RESERVE(arena, out->members, group->base.members.count)) return false;
+    list_foreach (link, &group->base.member_list)
+        describe_member(engine_member_at(link), arena, &out->members.items[out->members.count++]);
     return !arena->failed;
 }

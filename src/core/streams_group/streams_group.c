@@ -10,12 +10,12 @@
 #include "gen/streams_group_target_assignment_metadata_value.h"
 #include "gen/streams_group_topology_key.h"
 
-const struct modern_setting streams_group_standby_replicas = {
+const struct engine_setting streams_group_standby_replicas = {
     .name = "streams.num.standby.replicas",
     .broker = "group.streams.num.standby.replicas",
     .max = "group.streams.max.standby.replicas",
 };
-const struct modern_setting streams_group_required_tags = {
+const struct engine_setting streams_group_required_tags = {
     .name = "streams.rack.aware.assignment.tags",
     .broker = "group.streams.rack.aware.assignment.tags",
 };
@@ -25,70 +25,70 @@ int streams_group_compare_keys(const void *a, const void *b)
     return view_compare(*(const struct view *)a, *(const struct view *)b);
 }
 
-bool streams_group_configure(struct modern_heartbeat *h)
+bool streams_group_configure(struct engine_heartbeat *h)
 {
-    const void *stored = modern_record_of_group(h->group, MODERN_TOPICS);
+    const void *stored = engine_record_of_group(h->group, ENGINE_TOPICS);
     if (h->topology == NULL && stored == NULL)
-        return modern_stages_fail(h, KAFKA_FENCED_MEMBER_EPOCH,
-                                  VIEW("The group has no topology. The member must rejoin."));
+        return engine_heartbeat_fail(h, KAFKA_FENCED_MEMBER_EPOCH,
+                                     VIEW("The group has no topology. The member must rejoin."));
     if (h->topology == NULL)
         h->topology = streams_topology_configure(h->groups, h->step->arena, stored);
     if (h->topology == NULL) return false;
     h->groups->work += h->topology->topic_names.size / 4;
     return !h->topology->invalid ||
-           modern_stages_fail(h, KAFKA_STREAMS_INVALID_TOPOLOGY, h->topology->problem);
+           engine_heartbeat_fail(h, KAFKA_STREAMS_INVALID_TOPOLOGY, h->topology->problem);
 }
 
-static int32_t read_epoch(const struct modern_group *group)
+static void init(struct group *base)
 {
-    return ((const streams_metadata *)modern_record_of_group(group, MODERN_GROUP))->epoch;
+    engine_group_init(base);
+    streams_group_of(engine_group_of(base))->shutdown_member = VIEW_NULL;
 }
 
-static void read_member(struct modern_member *member)
+/* A shutdown request ends with the last member. */
+static void release_member(struct engine_member *member)
 {
-    const streams_member *metadata = modern_record_of_member(member, MODERN_MEMBER);
-    const streams_current *current = modern_record_of_member(member, MODERN_CURRENT);
-    member->instance = metadata->instance_id;
-    member->client_id = metadata->client_id;
-    member->client_host = metadata->client_host;
-    member->rebalance_ms = metadata->rebalance_timeout_ms;
-    member->epoch = current->member_epoch;
+    struct mem *mem = member->base.group->groups->mem;
+    engine_record_free(&streams_member_of(member)->task_offsets, mem);
+    if (member->base.group->members.count == 0)
+        group_text_free(mem, &streams_group_of(member->group)->shutdown_member);
+}
+
+static void read_member(struct engine_member *member)
+{
+    const streams_member *metadata = engine_record_of_member(member, ENGINE_MEMBER);
+    const streams_current *current = engine_record_of_member(member, ENGINE_CURRENT);
+    member->base.instance = metadata->instance_id;
+    member->base.client_id = metadata->client_id;
+    member->base.client_host = metadata->client_host;
+    member->base.rebalance_ms = metadata->rebalance_timeout_ms;
+    member->base.epoch = current->member_epoch;
     member->previous_epoch = current->previous_member_epoch;
     member->revoking = current->state == STREAMS_UNREVOKED && current->member_epoch > 0;
 }
 
-static void put_next_epoch(const struct modern_member *leaving, struct step *step)
+static bool is_stable(const struct engine_member *member)
 {
-    streams_metadata value =
-        *(const streams_metadata *)modern_record_of_group(leaving->group, MODERN_GROUP);
-    value.epoch++;
-    modern_record_put(leaving->group, step, MODERN_GROUP, VIEW_NULL, &value);
+    const streams_current *current = engine_record_of_member(member, ENGINE_CURRENT);
+    return current->state == STREAMS_STABLE;
 }
 
 static struct view state(const struct group *base)
 {
-    const struct modern_group *group = base->modern;
-    const streams_metadata *metadata = modern_record_of_group(group, MODERN_GROUP);
+    const struct engine_group *group = engine_group_of(base);
+    const streams_metadata *metadata = engine_record_of_group(group, ENGINE_GROUP);
     const struct streams_group_topology_value *topology =
-        modern_record_of_group(group, MODERN_TOPICS);
-    if (group->members.count == 0) return VIEW("Empty");
-    if (topology == NULL || topology->epoch != metadata->validated_topology_epoch)
-        return VIEW("NotReady");
-    if (group->epoch > group->assignment_epoch) return VIEW("Assigning");
-    list_foreach (link, &group->member_list) {
-        const streams_current *current =
-            modern_record_of_member(modern_member_at(link), MODERN_CURRENT);
-        if (current->state != STREAMS_STABLE || current->member_epoch != group->assignment_epoch)
-            return VIEW("Reconciling");
-    }
-    return VIEW("Stable");
+        engine_record_of_group(group, ENGINE_TOPICS);
+    bool ready = topology != NULL && topology->epoch == metadata->validated_topology_epoch;
+    return base->members.count > 0 && !ready ? VIEW("NotReady")
+                                             : engine_group_state(group, is_stable);
 }
 
 static bool subscribed(const struct group *group, struct view topic)
 {
-    return group->modern->members.count > 0 &&
-           streams_topology_reader(modern_record_of_group(group->modern, MODERN_TOPICS), topic) !=
-               NULL;
+    return group->members.count > 0 &&
+           streams_topology_reader(engine_record_of_group(engine_group_of(group), ENGINE_TOPICS),
+                                   topic) != NULL;
 }
 
 /* Does the list have the task, assigned at task->epoch or before? */
@@ -107,13 +107,13 @@ static bool listed_since(const struct streams_group_current_member_assignment_va
     return false;
 }
 
-static bool owned_since(const struct modern_member *member,
+static bool owned_since(const struct engine_member *member,
                         const struct offsets_put *put,
                         int32_t epoch)
 {
-    const streams_current *current = modern_record_of_member(member, MODERN_CURRENT);
+    const streams_current *current = engine_record_of_member(member, ENGINE_CURRENT);
     const streams_subtopology *reader =
-        streams_topology_reader(modern_record_of_group(member->group, MODERN_TOPICS), put->topic);
+        streams_topology_reader(engine_record_of_group(member->group, ENGINE_TOPICS), put->topic);
     if (reader == NULL) return false;
     struct streams_task task = {.subtopology = reader->subtopology_id,
                                 .partition = put->in->partition_index,
@@ -124,7 +124,7 @@ static bool owned_since(const struct modern_member *member,
 }
 
 static const streams_metadata initial_group = {
-    .epoch = CONSUMER_EPOCH_FIRST,
+    .epoch = ENGINE_EPOCH_FIRST,
     .validated_topology_epoch = -1,
     .stored_description_topology_epoch = -1,
     .failed_description_topology_epoch = -1,
@@ -142,20 +142,23 @@ static const streams_current initial_current = {.previous_member_epoch = -1,
         &wire_streams_group_##name##_key, &wire_streams_group_##name##_value, initial              \
     }
 
-const struct modern_type streams_group_type = {
+const struct engine_type streams_group_type = {
     .base.name = VIEW("streams"),
-    .base.member_count = modern_group_member_count,
-    .base.epoch = modern_group_epoch,
+    ENGINE_OPERATIONS,
+    .base.init = init,
+    .base.clear = engine_group_clear,
+    .base.tombstones = engine_group_tombstones,
     .base.state = state,
+    .base.session_ms = engine_member_session_ms,
+    .base.remove = engine_member_remove,
     .base.subscribed = subscribed,
-    .base.loaded = modern_group_loaded,
-    .base.tombstones = modern_group_tombstones,
-    .records[MODERN_GROUP] = RECORD(metadata, &initial_group),
-    .records[MODERN_ASSIGNMENT] = RECORD(target_assignment_metadata, NULL),
-    .records[MODERN_TOPICS] = RECORD(topology, NULL),
-    .records[MODERN_MEMBER] = RECORD(member_metadata, &initial_member),
-    .records[MODERN_TARGET] = RECORD(target_assignment_member, &initial_target),
-    .records[MODERN_CURRENT] = RECORD(current_member_assignment, &initial_current),
+    .member_bytes = sizeof(struct streams_group_member),
+    .records[ENGINE_GROUP] = RECORD(metadata, &initial_group),
+    .records[ENGINE_ASSIGNMENT] = RECORD(target_assignment_metadata, NULL),
+    .records[ENGINE_TOPICS] = RECORD(topology, NULL),
+    .records[ENGINE_MEMBER] = RECORD(member_metadata, &initial_member),
+    .records[ENGINE_TARGET] = RECORD(target_assignment_member, &initial_target),
+    .records[ENGINE_CURRENT] = RECORD(current_member_assignment, &initial_current),
     .session.name = "streams.session.timeout.ms",
     .session.broker = "group.streams.session.timeout.ms",
     .session.min = "group.streams.min.session.timeout.ms",
@@ -171,9 +174,8 @@ const struct modern_type streams_group_type = {
     .max_size_setting = "group.streams.max.size",
     .replaces_classic = true,
     .owned_since = owned_since,
-    .read_epoch = read_epoch,
     .read_member = read_member,
-    .put_next_epoch = put_next_epoch,
+    .release_member = release_member,
     .update = streams_update,
     .updated = streams_update_applied,
     .assign = streams_assign,

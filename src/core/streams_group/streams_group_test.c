@@ -52,9 +52,9 @@ static struct view setting(void *context, struct view name)
     return view_of_string(config_find(CONFIG_BROKER, name)->default_text);
 }
 
-static struct modern_group *group_of(const struct world *w)
+static struct engine_group *group_of(const struct world *w)
 {
-    return modern_group_find(w->rig->groups, &streams_group_type, VIEW("g"));
+    return engine_group_find(w->rig->groups, &streams_group_type, VIEW("g"));
 }
 
 static bool superseded(const struct crig *rig, uint32_t at)
@@ -87,7 +87,7 @@ static bool commit(struct world *w, const struct step *step)
 {
     struct crig *rig = w->rig;
     if (fault(w, 20)) {
-        groups_failed(rig->groups, step, KAFKA_COORDINATOR_NOT_AVAILABLE);
+        groups_failed(rig->groups, KAFKA_COORDINATOR_NOT_AVAILABLE);
         return false;
     }
     for (uint32_t i = 0; i < step->record_count; i++) {
@@ -187,7 +187,7 @@ static void heartbeat(struct world *w, struct client *c, int32_t epoch)
     struct step step;
     streams_request in;
     streams_response out;
-    struct modern_heartbeat h = {
+    struct engine_heartbeat h = {
         .type = &streams_group_type, .request = &in, .response = &out, .arrived_ms = rig->now};
     enum step_result result;
     arena_reset(&rig->arena);
@@ -196,7 +196,7 @@ static void heartbeat(struct world *w, struct client *c, int32_t epoch)
     do {
         step_begin(&step, &rig->arena, rig->now, RIG_WALL + rig->now);
         rig->arena.limit_bytes = fault(w, 20) ? rig->arena.used_bytes + 1 + below(w, 8000) : 0;
-        result = modern_group_heartbeat(rig->groups, &step, &h);
+        result = engine_heartbeat(rig->groups, &step, &h);
         rig->arena.limit_bytes = 0;
     } while (result == STEP_MORE && commit(w, &step));
     if (result == STEP_DONE && !fault(w, 8)) receive(w, c, h.error, &out);
@@ -214,8 +214,8 @@ static void check_owners(struct world *w)
 {
     uint8_t active[TASKS] = {0}, in_process[PROCESSES][TASKS] = {0};
     for (int i = 0; group_of(w) != NULL && i < CLIENTS; i++) {
-        const struct modern_member *member =
-            modern_group_member(group_of(w), view_of_string(w->clients[i].id));
+        const struct engine_member *member =
+            engine_member_find(group_of(w), view_of_string(w->clients[i].id));
         struct streams_tasks tasks = {.arena = &w->rig->arena};
         if (member == NULL) continue;
         for (int t = 0; t < TASKS; t++)
@@ -230,8 +230,8 @@ static void check_owners(struct world *w)
 static void check_settled(struct world *w)
 {
     int active = 0, standby = 0;
-    REQUIRE(w, view_is(group_state_view(group_of(w)->base), "Stable"));
-    REQUIRE(w, group_of(w)->members.count == CLIENTS);
+    REQUIRE(w, view_is(streams_group_type.base.state(&group_of(w)->base), "Stable"));
+    REQUIRE(w, group_of(w)->base.members.count == CLIENTS);
     for (int i = 0; i < CLIENTS; i++) {
         int own = 0;
         for (int t = 0; t < TASKS; t++) {
@@ -250,8 +250,7 @@ static void act(struct world *w, struct client *c)
     heartbeat(w, c, c->epoch);
     check_owners(w);
     if (fault(w, 15)) {
-        heartbeat(w, c,
-                  c->instance[0] != '\0' ? CONSUMER_EPOCH_LEAVE_STATIC : CONSUMER_EPOCH_LEAVE);
+        heartbeat(w, c, c->instance[0] != '\0' ? ENGINE_EPOCH_LEAVE_STATIC : ENGINE_EPOCH_LEAVE);
         restart(w, c);
     }
     if (fault(w, 60)) restart(w, c);

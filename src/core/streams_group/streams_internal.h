@@ -1,8 +1,8 @@
 /* streams_internal.h - shared by the files of this folder. Failure to allocate is reported in
- * arena->failed, as in modern_internal.h. */
+ * arena->failed, as in engine_internal.h. */
 #pragma once
 
-#include "core/group/modern_internal.h"
+#include "core/group_engine/engine_internal.h"
 #include "core/streams_group/streams_topology.h"
 #include "gen/streams_group_current_member_assignment_value.h"
 #include "gen/streams_group_heartbeat_request.h"
@@ -19,6 +19,30 @@ typedef struct streams_group_target_assignment_member_value streams_target;
 typedef struct streams_group_current_member_assignment_value streams_current;
 
 enum streams_member_state { STREAMS_STABLE = 1, STREAMS_UNREVOKED, STREAMS_UNRELEASED };
+
+/* What a streams group and its members add to the engine's. None of it is logged. */
+struct streams_group {
+    struct engine_group engine;
+    int64_t delayed_until_ms; /* The end of the initial rebalance delay. */
+    int32_t endpoint_epoch;
+    struct view shutdown_member; /* Who requested it, in a block of its own; null: nobody. */
+};
+
+struct streams_group_member {
+    struct engine_member engine;
+    struct engine_record task_offsets;
+};
+
+static inline struct streams_group *streams_group_of(const struct engine_group *group)
+{
+    assert(group->type == &streams_group_type);
+    return (struct streams_group *)(uintptr_t)group;
+}
+
+static inline struct streams_group_member *streams_member_of(const struct engine_member *member)
+{
+    return (struct streams_group_member *)(uintptr_t)member;
+}
 
 enum task_role {
     ROLE_ACTIVE = 1,
@@ -54,7 +78,7 @@ struct streams_tasks {
 /* ---- streams_tasks.c */
 void streams_tasks_add(struct streams_tasks *tasks, struct streams_task task);
 /* Fill TASK_ASSIGNED and TASK_PENDING. */
-void streams_tasks_read_current(struct streams_tasks *tasks, const struct modern_member *member);
+void streams_tasks_read_current(struct streams_tasks *tasks, const struct engine_member *member);
 /* Sort, and merge the rows of each task. Finding and writing need this. */
 void streams_tasks_sort(struct streams_tasks *tasks);
 struct streams_task *streams_tasks_find(const struct streams_tasks *tasks,
@@ -91,18 +115,18 @@ void *streams_tasks_write(const struct streams_tasks *tasks,
     TASKS_EACH_ROLE(TASKS_WRITE_LIST, tasks, column, message)
 
 /* The current tasks of the heartbeat's member and those that it reports, sorted. */
-struct streams_tasks streams_tasks_reported(const struct modern_heartbeat *h);
+struct streams_tasks streams_tasks_reported(const struct engine_heartbeat *h);
 
 /* ---- streams_group.c */
-extern const struct modern_setting streams_group_standby_replicas, streams_group_required_tags;
+extern const struct engine_setting streams_group_standby_replicas, streams_group_required_tags;
 /* Orders structs whose first field is a view. */
 int streams_group_compare_keys(const void *a, const void *b);
 /* Set h->topology, unless it is set, from the group's topology. False: the heartbeat has failed. */
-bool streams_group_configure(struct modern_heartbeat *h);
+bool streams_group_configure(struct engine_heartbeat *h);
 
 /* ---- the stages of a heartbeat, one in each file */
-void streams_update(struct modern_heartbeat *h);
-void streams_update_applied(struct modern_heartbeat *h);
-void streams_assign(struct modern_heartbeat *h);
-void streams_reconcile(struct modern_heartbeat *h);
-void streams_respond(struct modern_heartbeat *h);
+void streams_update(struct engine_heartbeat *h);
+void streams_update_applied(struct engine_heartbeat *h);
+void streams_assign(struct engine_heartbeat *h);
+void streams_reconcile(struct engine_heartbeat *h);
+void streams_respond(struct engine_heartbeat *h);

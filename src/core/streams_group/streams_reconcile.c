@@ -12,7 +12,7 @@ static uint8_t roles_to_revoke(const struct streams_task *task)
 }
 
 /* If the request does not report its tasks, the member may own any. */
-static bool still_owns_pending(const struct modern_heartbeat *h, const struct streams_tasks *tasks)
+static bool still_owns_pending(const struct engine_heartbeat *h, const struct streams_tasks *tasks)
 {
     const streams_request *in = h->request;
     for (uint32_t i = 0; i < tasks->count; i++) {
@@ -24,14 +24,14 @@ static bool still_owns_pending(const struct modern_heartbeat *h, const struct st
 }
 
 /* Members of one process share a state directory, so they exclude each other in every role. */
-static void mark_blocked(const struct modern_heartbeat *h, struct streams_tasks *tasks)
+static void mark_blocked(const struct engine_heartbeat *h, struct streams_tasks *tasks)
 {
-    const streams_member *own = modern_record_of_member(h->member, MODERN_MEMBER);
+    const streams_member *own = engine_record_of_member(h->member, ENGINE_MEMBER);
     struct streams_tasks held = {.arena = tasks->arena};
     if (streams_tasks_within(tasks, TASK_TARGET, TASK_ASSIGNED)) return;
-    list_foreach (link, &h->group->member_list) {
-        const struct modern_member *other = modern_member_at(link);
-        const streams_member *metadata = modern_record_of_member(other, MODERN_MEMBER);
+    list_foreach (link, &h->group->base.member_list) {
+        const struct engine_member *other = engine_member_at(link);
+        const streams_member *metadata = engine_record_of_member(other, ENGINE_MEMBER);
         bool same_process = view_equal(metadata->process_id, own->process_id);
         if (other == h->member) continue;
         held.count = 0;
@@ -62,11 +62,11 @@ static void advance_task(struct streams_task *task, bool revoking, int32_t targe
     assert((roles[TASK_ASSIGNED] & roles[TASK_PENDING]) == 0);
 }
 
-static void advance(struct modern_heartbeat *h,
+static void advance(struct engine_heartbeat *h,
                     struct streams_tasks *tasks,
                     int32_t revocation_epoch)
 {
-    const streams_current *old = modern_record_of_member(h->member, MODERN_CURRENT);
+    const streams_current *old = engine_record_of_member(h->member, ENGINE_CURRENT);
     int32_t target_epoch = h->group->assignment_epoch;
     mark_blocked(h, tasks);
     for (uint32_t i = 0; i < tasks->count; i++)
@@ -84,18 +84,18 @@ static void advance(struct modern_heartbeat *h,
     next.previous_member_epoch =
         next.member_epoch == old->member_epoch ? old->previous_member_epoch : old->member_epoch;
     streams_tasks_write_current(tasks, &next);
-    modern_record_update(h, MODERN_CURRENT, h->member_id, &next);
+    engine_record_update(h, ENGINE_CURRENT, h->member_id, &next);
 }
 
-void streams_reconcile(struct modern_heartbeat *h)
+void streams_reconcile(struct engine_heartbeat *h)
 {
-    const streams_current *current = modern_record_of_member(h->member, MODERN_CURRENT);
-    const streams_target *target = modern_record_of_member(h->member, MODERN_TARGET);
+    const streams_current *current = engine_record_of_member(h->member, ENGINE_CURRENT);
+    const streams_target *target = engine_record_of_member(h->member, ENGINE_TARGET);
     int32_t epoch = current->member_epoch;
     if (current->state == STREAMS_STABLE && epoch == h->group->assignment_epoch) return;
     if ((current->state < STREAMS_STABLE || current->state > STREAMS_UNRELEASED) &&
         h->member_epoch != 0) {
-        modern_stages_fail(
+        engine_heartbeat_fail(
             h, KAFKA_FENCED_MEMBER_EPOCH,
             VIEW("The member's state is unknown. It must give up its tasks and rejoin."));
         return;

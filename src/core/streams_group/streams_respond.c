@@ -5,12 +5,12 @@
 
 #define STATUS_NAME_MAX 1024u /* Of a name quoted in a status, whose detail is a string. */
 
-static const struct modern_setting offset_interval = {
+static const struct engine_setting offset_interval = {
     .name = "streams.task.offset.interval.ms",
     .broker = "group.streams.task.offset.interval.ms",
     .min = "group.streams.min.task.offset.interval.ms",
 };
-static const struct modern_setting recovery_lag = {
+static const struct engine_setting recovery_lag = {
     .name = "streams.acceptable.recovery.lag",
     .broker = "group.streams.acceptable.recovery.lag",
 };
@@ -29,9 +29,9 @@ static void add_status(streams_response *out, enum streams_status code, struct v
     out->status.items[out->status.count++].status_detail = detail;
 }
 
-static struct view missing_tags(const struct modern_heartbeat *h, const streams_member *member)
+static struct view missing_tags(const struct engine_heartbeat *h, const streams_member *member)
 {
-    struct view rest = config_list(modern_group_text(h->group, &streams_group_required_tags));
+    struct view rest = config_list(engine_group_text(h->group, &streams_group_required_tags));
     struct view tag, missing = VIEW_EMPTY;
     struct names keys;
     if (rest.size == 0 ||
@@ -47,30 +47,30 @@ static struct view missing_tags(const struct modern_heartbeat *h, const streams_
     return shortened(missing);
 }
 
-static void add_statuses(const struct modern_heartbeat *h, const streams_member *member)
+static void add_statuses(const struct engine_heartbeat *h, const streams_member *member)
 {
-    const struct modern_group *group = h->group;
+    const struct engine_group *group = h->group;
     const struct streams_group_topology_value *topology =
-        modern_record_of_group(group, MODERN_TOPICS);
+        engine_record_of_group(group, ENGINE_TOPICS);
     struct arena *arena = h->step->arena;
     streams_response *out = h->response;
-    if (!MODERN_RESERVE(arena, out->status, STREAMS_STATUS_COUNT)) return;
+    if (!GROUP_RESERVE(arena, out->status, STREAMS_STATUS_COUNT)) return;
     if (member->topology_epoch < topology->epoch)
         add_status(out, STREAMS_STALE_TOPOLOGY,
                    JOIN(arena, VIEW("The member has topology epoch "),
                         join_number(arena, member->topology_epoch), VIEW(", but the group has "),
                         join_number(arena, topology->epoch), VIEW(".")));
-    if (h->step->now_ms < group->delayed_until_ms)
+    if (h->step->now_ms < streams_group_of(group)->delayed_until_ms)
         add_status(out, STREAMS_ASSIGNMENT_DELAYED,
                    VIEW("The assignment waits for the initial rebalance delay."));
-    else if (group->assignment_epoch < group->epoch)
+    else if (group->assignment_epoch < group->base.epoch)
         add_status(out, STREAMS_ASSIGNMENT_DELAYED,
                    VIEW("The assignment waits for the assignment interval."));
     if (h->topology != NULL && !h->topology->ready)
         add_status(out, h->topology->status, h->topology->problem);
-    if (!group->shutdown_member.null)
+    if (!streams_group_of(group)->shutdown_member.null)
         add_status(out, STREAMS_SHUTDOWN_APPLICATION,
-                   JOIN(arena, VIEW("Member "), shortened(group->shutdown_member),
+                   JOIN(arena, VIEW("Member "), shortened(streams_group_of(group)->shutdown_member),
                         VIEW(" requested the shutdown of the application.")));
     struct view tags = h->step->caller.version >= 1 ? missing_tags(h, member) : VIEW_EMPTY;
     if (tags.size > 0)
@@ -100,21 +100,21 @@ static void add_inputs(const struct streams_topology *topology,
             streams_tasks_add(partitions, task);
 }
 
-static void add_endpoints(struct modern_heartbeat *h)
+static void add_endpoints(struct engine_heartbeat *h)
 {
     streams_response *out = h->response;
     struct arena *arena = h->step->arena;
     struct streams_tasks tasks = {.arena = arena}, partitions = {.arena = arena};
     if (!streams_group_configure(h) ||
-        !MODERN_RESERVE(arena, out->partitions_by_user_endpoint, h->group->members.count))
+        !GROUP_RESERVE(arena, out->partitions_by_user_endpoint, h->group->base.members.count))
         return;
     out->partitions_by_user_endpoint.count = 0;
-    list_foreach (link, &h->group->member_list) {
+    list_foreach (link, &h->group->base.member_list) {
         const streams_member *member =
-            modern_record_of_member(modern_member_at(link), MODERN_MEMBER);
+            engine_record_of_member(engine_member_at(link), ENGINE_MEMBER);
         if (member->user_endpoint == NULL) continue;
         tasks.count = partitions.count = 0;
-        streams_tasks_read_current(&tasks, modern_member_at(link));
+        streams_tasks_read_current(&tasks, engine_member_at(link));
         for (uint32_t i = 0; i < tasks.count; i++)
             add_inputs(h->topology, tasks.items[i], &partitions);
         streams_tasks_sort(&partitions);
@@ -131,7 +131,7 @@ static void add_endpoints(struct modern_heartbeat *h)
 /* ---- the response ---------------------------------------------------------------------------- */
 
 /* A member that reports other tasks may have missed a response, so it gets its assignment again. */
-static void add_assignment(const struct modern_heartbeat *h)
+static void add_assignment(const struct engine_heartbeat *h)
 {
     const streams_request *in = h->request;
     streams_response *out = h->response;
@@ -143,20 +143,21 @@ static void add_assignment(const struct modern_heartbeat *h)
         TASKS_WRITE(&tasks, TASK_ASSIGNED, out);
 }
 
-void streams_respond(struct modern_heartbeat *h)
+void streams_respond(struct engine_heartbeat *h)
 {
     const streams_request *in = h->request;
-    const streams_member *member = modern_record_of_member(h->member, MODERN_MEMBER);
+    const streams_member *member = engine_record_of_member(h->member, ENGINE_MEMBER);
     streams_response *out = h->response;
-    struct modern_group *group = h->group;
+    struct engine_group *group = h->group;
     if (h->endpoint_changed || (h->assignment_changed && member->user_endpoint != NULL))
-        group->endpoint_epoch = group->endpoint_epoch % INT32_MAX + 1;
-    out->member_epoch = h->member->epoch;
-    out->heartbeat_interval_ms = (int32_t)modern_group_number(group, &h->type->heartbeat);
-    out->task_offset_interval_ms = (int32_t)modern_group_number(group, &offset_interval);
-    out->acceptable_recovery_lag = modern_group_number(group, &recovery_lag);
-    out->endpoint_information_epoch = group->endpoint_epoch;
+        streams_group_of(group)->endpoint_epoch =
+            streams_group_of(group)->endpoint_epoch % INT32_MAX + 1;
+    out->member_epoch = h->member->base.epoch;
+    out->heartbeat_interval_ms = (int32_t)engine_group_number(group, &h->type->heartbeat);
+    out->task_offset_interval_ms = (int32_t)engine_group_number(group, &offset_interval);
+    out->acceptable_recovery_lag = engine_group_number(group, &recovery_lag);
+    out->endpoint_information_epoch = streams_group_of(group)->endpoint_epoch;
     add_assignment(h);
     add_statuses(h, member);
-    if (in->endpoint_information_epoch != group->endpoint_epoch) add_endpoints(h);
+    if (in->endpoint_information_epoch != streams_group_of(group)->endpoint_epoch) add_endpoints(h);
 }

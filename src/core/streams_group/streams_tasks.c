@@ -67,9 +67,9 @@ static void read_current(struct streams_tasks *tasks,
     read_current(tasks, (struct streams_task){.epoch = (fallback), .roles[column] = (role)},       \
                  (list).items, (list).count)
 
-void streams_tasks_read_current(struct streams_tasks *tasks, const struct modern_member *member)
+void streams_tasks_read_current(struct streams_tasks *tasks, const struct engine_member *member)
 {
-    const streams_current *in = modern_record_of_member(member, MODERN_CURRENT);
+    const streams_current *in = engine_record_of_member(member, ENGINE_CURRENT);
     int32_t epoch = MAX(in->member_epoch, 0);
     READ_CURRENT(TASK_ASSIGNED, ROLE_ACTIVE, epoch, in->active_tasks);
     READ_CURRENT(TASK_ASSIGNED, ROLE_STANDBY, 0, in->standby_tasks);
@@ -79,7 +79,7 @@ void streams_tasks_read_current(struct streams_tasks *tasks, const struct modern
     READ_CURRENT(TASK_PENDING, ROLE_WARMUP, 0, in->warmup_tasks_pending_revocation);
 }
 
-struct streams_tasks streams_tasks_reported(const struct modern_heartbeat *h)
+struct streams_tasks streams_tasks_reported(const struct engine_heartbeat *h)
 {
     const streams_request *in = h->request;
     struct streams_tasks tasks = {.arena = h->step->arena};
@@ -147,10 +147,10 @@ static current_ids *write_current(const struct streams_tasks *tasks,
         subtopologies +=
             i == 0 || !view_equal(tasks->items[i].subtopology, tasks->items[i - 1].subtopology);
     }
-    current_ids *list = modern_array(tasks->arena, MIN(size, subtopologies), sizeof(*list)),
+    current_ids *list = group_array(tasks->arena, MIN(size, subtopologies), sizeof(*list)),
                 *last = NULL;
-    int32_t *partitions = modern_array(tasks->arena, size, sizeof(*partitions));
-    int32_t *epochs = modern_array(tasks->arena, size, sizeof(*epochs));
+    int32_t *partitions = group_array(tasks->arena, size, sizeof(*partitions));
+    int32_t *epochs = group_array(tasks->arena, size, sizeof(*epochs));
     *count = 0;
     if (list == NULL || partitions == NULL || epochs == NULL) return NULL;
     for (uint32_t i = 0; i < tasks->count; i++) {
@@ -189,7 +189,7 @@ void *streams_tasks_write(const struct streams_tasks *tasks,
                           int32_t *count)
 {
     const current_ids *from = write_current(tasks, column, role, count);
-    task_ids *list = modern_array(tasks->arena, *count, sizeof(*list));
+    task_ids *list = group_array(tasks->arena, *count, sizeof(*list));
     if (list == NULL) *count = 0;
     for (int32_t i = 0; i < *count; i++) {
         list[i].subtopology_id = arena_copy(tasks->arena, from[i].subtopology_id);

@@ -3,7 +3,7 @@
 #include "core/streams_group/streams_topology.h"
 
 #include "base/view_sort.h"
-#include "core/group/modern_internal.h"
+#include "core/group_engine/engine_internal.h"
 #include "core/join.h"
 #include "core/metadata/image.h"
 
@@ -107,8 +107,8 @@ static bool allocate(struct streams_topology *t, uint64_t seed)
         return invalid(t, JOIN(t->arena, VIEW("The topology has more than "),
                                join_number(t->arena, STREAMS_TOPOLOGY_ITEMS_MAX),
                                VIEW(" subtopologies, topics and copartition groups.")));
-    t->topics = modern_array(t->arena, items, sizeof(*t->topics));
-    t->first_task = modern_array(t->arena, subtopologies + 1, sizeof(*t->first_task));
+    t->topics = group_array(t->arena, items, sizeof(*t->topics));
+    t->first_task = group_array(t->arena, subtopologies + 1, sizeof(*t->first_task));
     return t->topics != NULL && t->first_task != NULL &&
            names_init(&t->topic_names, t->arena, (uint32_t)items, seed) &&
            names_init(&t->subtopology_ids, t->arena, subtopologies, seed);
@@ -164,8 +164,8 @@ static bool index_subtopology(struct streams_topology *t, const streams_subtopol
 static bool look_up_topics(struct streams_topology *t, const struct groups *groups)
 {
     uint32_t count = t->topic_names.size;
-    struct view *names = modern_array(t->arena, count, sizeof(*names));
-    struct consumer_topics found = {modern_array(t->arena, count, sizeof(void *)), 0};
+    struct view *names = group_array(t->arena, count, sizeof(*names));
+    struct engine_topics found = {group_array(t->arena, count, sizeof(void *)), 0};
     if (names == NULL || found.items == NULL) return false;
     for (uint32_t i = 0; i < count; i++)
         names[i] = t->topics[i].name;
@@ -176,14 +176,14 @@ static bool look_up_topics(struct streams_topology *t, const struct groups *grou
         streams_topology_topic(t, names[i])->existing = topic->partition_count;
         found.items[found.count++] = topic;
     }
-    return consumer_group_hash(groups, t->arena, &found, &t->hash);
+    return engine_topics_hash(groups, t->arena, &found, &t->hash);
 }
 
 /* ---- partition counts ------------------------------------------------------------------------ */
 
 static bool check_missing(struct streams_topology *t, bool sources)
 {
-    struct view *names = modern_array(t->arena, t->topic_names.size, sizeof(*names));
+    struct view *names = group_array(t->arena, t->topic_names.size, sizeof(*names));
     uint32_t count = 0;
     if (names == NULL) return false;
     for (uint32_t i = 0; i < t->topic_names.size; i++)

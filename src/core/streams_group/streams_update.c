@@ -9,19 +9,19 @@
 typedef struct streams_group_topology_value topology_value;
 typedef struct streams_group_metadata_value_last_assignment_config assignment_config;
 
-static const struct modern_setting initial_delay = {
+static const struct engine_setting initial_delay = {
     .name = "streams.initial.rebalance.delay.ms",
     .broker = "group.streams.initial.rebalance.delay.ms",
 };
 
-static bool invalid(struct modern_heartbeat *h, struct view message)
+static bool invalid(struct engine_heartbeat *h, struct view message)
 {
-    return modern_stages_fail(h, KAFKA_INVALID_REQUEST, message);
+    return engine_heartbeat_fail(h, KAFKA_INVALID_REQUEST, message);
 }
 
 /* ---- validation ------------------------------------------------------------------------------ */
 
-static bool validate_join(struct modern_heartbeat *h)
+static bool validate_join(struct engine_heartbeat *h)
 {
     const streams_request *in = h->request;
     if (in->rebalance_timeout_ms == -1)
@@ -36,10 +36,10 @@ static bool validate_join(struct modern_heartbeat *h)
             return invalid(h, VIEW("Regular expressions for source topics are not supported."));
         for (int32_t i = 0; i < sub->state_changelog_topics.count; i++)
             if (sub->state_changelog_topics.items[i].partitions != 0)
-                return modern_stages_fail(h, KAFKA_STREAMS_INVALID_TOPOLOGY,
-                                          JOIN(h->step->arena, VIEW("Changelog topic "),
-                                               sub->state_changelog_topics.items[i].name,
-                                               VIEW(" must not set a partition count.")));
+                return engine_heartbeat_fail(h, KAFKA_STREAMS_INVALID_TOPOLOGY,
+                                             JOIN(h->step->arena, VIEW("Changelog topic "),
+                                                  sub->state_changelog_topics.items[i].name,
+                                                  VIEW(" must not set a partition count.")));
     }
     return true;
 }
@@ -55,7 +55,7 @@ static int64_t count_tasks(const struct streams_group_heartbeat_request_task_ids
     return total;
 }
 
-static bool validate(struct modern_heartbeat *h)
+static bool validate(struct engine_heartbeat *h)
 {
     const streams_request *in = h->request;
     int null_lists =
@@ -63,22 +63,22 @@ static bool validate(struct modern_heartbeat *h)
     int64_t tasks = count_tasks(in->active_tasks.items, in->active_tasks.count) +
                     count_tasks(in->standby_tasks.items, in->standby_tasks.count) +
                     count_tasks(in->warmup_tasks.items, in->warmup_tasks.count);
-    if (!modern_stages_check_ids(h, in->instance_id, in->rack_id)) return false;
+    if (!engine_heartbeat_check_ids(h, in->instance_id, in->rack_id)) return false;
     if (tasks > STREAMS_TASKS_MAX || in->task_offsets.count > STREAMS_TASKS_MAX ||
         in->task_end_offsets.count > STREAMS_TASKS_MAX ||
         in->client_tags.count > STREAMS_TOPOLOGY_ITEMS_MAX)
         return invalid(h, VIEW("The request has too many tasks, task offsets or client tags."));
     if (in->member_epoch == 0) return validate_join(h);
-    if (in->member_epoch < CONSUMER_EPOCH_LEAVE_STATIC)
+    if (in->member_epoch < ENGINE_EPOCH_LEAVE_STATIC)
         return invalid(h, VIEW("MemberEpoch must be at least -2."));
-    if (in->member_epoch == CONSUMER_EPOCH_LEAVE_STATIC && in->instance_id.null)
+    if (in->member_epoch == ENGINE_EPOCH_LEAVE_STATIC && in->instance_id.null)
         return invalid(h, VIEW("InstanceId can't be null."));
     if (null_lists == 1 || null_lists == 2)
         return invalid(h, VIEW("Either all or none of the three task lists must be null."));
     return in->topology == NULL || invalid(h, VIEW("Topology can only be sent to join."));
 }
 
-static bool validate_offsets(struct modern_heartbeat *h,
+static bool validate_offsets(struct engine_heartbeat *h,
                              const struct streams_group_heartbeat_request_task_offset *items,
                              int32_t count)
 {
@@ -90,7 +90,7 @@ static bool validate_offsets(struct modern_heartbeat *h,
     return (int32_t)tasks.count >= count || invalid(h, VIEW("The task offsets list a task twice."));
 }
 
-static bool validate_tasks(struct modern_heartbeat *h)
+static bool validate_tasks(struct engine_heartbeat *h)
 {
     const streams_request *in = h->request;
     struct streams_tasks tasks = {.arena = h->step->arena};
@@ -109,77 +109,80 @@ static bool validate_tasks(struct modern_heartbeat *h)
 
 /* ---- the member ------------------------------------------------------------------------------ */
 
-static struct modern_member *find_instance(const struct modern_heartbeat *h, struct view instance)
+static struct engine_member *find_instance(const struct engine_heartbeat *h, struct view instance)
 {
-    if (h->member != NULL && view_equal(h->member->instance, instance)) return h->member;
-    list_foreach (link, &h->group->member_list)
-        if (view_equal(modern_member_at(link)->instance, instance)) return modern_member_at(link);
+    if (h->member != NULL && view_equal(h->member->base.instance, instance)) return h->member;
+    list_foreach (link, &h->group->base.member_list)
+        if (view_equal(engine_member_at(link)->base.instance, instance))
+            return engine_member_at(link);
     return NULL;
 }
 
 /* Sets h->member to the instance's member, whose id differs if the request replaces it. */
-static bool check_instance(struct modern_heartbeat *h, struct view instance)
+static bool check_instance(struct engine_heartbeat *h, struct view instance)
 {
-    struct modern_member *owner = find_instance(h, instance);
+    struct engine_member *owner = find_instance(h, instance);
     if (owner == NULL)
-        return h->member_epoch == 0 ||
-               modern_stages_fail(h, KAFKA_UNKNOWN_MEMBER_ID, VIEW("The instance id is unknown."));
+        return h->member_epoch == 0 || engine_heartbeat_fail(h, KAFKA_UNKNOWN_MEMBER_ID,
+                                                             VIEW("The instance id is unknown."));
     if (owner != h->member && (h->member_epoch != 0 || h->member != NULL))
-        return modern_stages_fail(h, KAFKA_FENCED_INSTANCE_ID,
-                                  VIEW("The instance id belongs to another member."));
+        return engine_heartbeat_fail(h, KAFKA_FENCED_INSTANCE_ID,
+                                     VIEW("The instance id belongs to another member."));
     /* At epoch 0 its previous join failed before the last stage. A member may repeat its own. */
-    if (h->member_epoch == 0 && owner->epoch > 0 && owner != h->member)
-        return modern_stages_fail(h, KAFKA_UNRELEASED_INSTANCE_ID,
-                                  JOIN(h->step->arena, VIEW("Instance id "), instance,
-                                       VIEW(" is still used by member "), owner->id, VIEW(".")));
+    if (h->member_epoch == 0 && owner->base.epoch > 0 && owner != h->member)
+        return engine_heartbeat_fail(h, KAFKA_UNRELEASED_INSTANCE_ID,
+                                     JOIN(h->step->arena, VIEW("Instance id "), instance,
+                                          VIEW(" is still used by member "), owner->base.id,
+                                          VIEW(".")));
     h->member = owner;
     return true;
 }
 
-static bool find_member(struct modern_heartbeat *h)
+static bool find_member(struct engine_heartbeat *h)
 {
     const streams_request *in = h->request;
     bool owns_only_assigned = false;
     if (!in->instance_id.null && !check_instance(h, in->instance_id)) return false;
-    if (h->member != NULL && h->member->epoch != in->member_epoch && in->active_tasks.count >= 0) {
+    if (h->member != NULL && h->member->base.epoch != in->member_epoch &&
+        in->active_tasks.count >= 0) {
         struct streams_tasks tasks = streams_tasks_reported(h);
         owns_only_assigned = streams_tasks_within(&tasks, TASK_OWNED, TASK_ASSIGNED);
     }
-    return modern_stages_check_member(h, owns_only_assigned);
+    return engine_heartbeat_check_member(h, owns_only_assigned);
 }
 
 /* A static member keeps its assigned tasks until it returns or its session expires. */
-static void leave_temporarily(struct modern_heartbeat *h)
+static void leave_temporarily(struct engine_heartbeat *h)
 {
     streams_current value =
-        *(const streams_current *)modern_record_of_member(h->member, MODERN_CURRENT);
+        *(const streams_current *)engine_record_of_member(h->member, ENGINE_CURRENT);
     struct streams_tasks tasks = streams_tasks_reported(h);
     for (uint32_t i = 0; i < tasks.count; i++) {
         tasks.items[i].epoch = 0;
         tasks.items[i].roles[TASK_PENDING] = 0;
     }
-    value.member_epoch = CONSUMER_EPOCH_LEAVE_STATIC;
+    value.member_epoch = ENGINE_EPOCH_LEAVE_STATIC;
     streams_tasks_write_current(&tasks, &value);
-    modern_record_update(h, MODERN_CURRENT, h->member_id, &value);
+    engine_record_update(h, ENGINE_CURRENT, h->member_id, &value);
 }
 
-static void replace_member(struct modern_heartbeat *h, const streams_member *metadata)
+static void replace_member(struct engine_heartbeat *h, const streams_member *metadata)
 {
     streams_current current =
-        *(const streams_current *)modern_record_of_member(h->member, MODERN_CURRENT);
+        *(const streams_current *)engine_record_of_member(h->member, ENGINE_CURRENT);
     current.member_epoch = current.previous_member_epoch = 0;
     h->member->removal = GROUP_EVENT_REPLACED;
-    modern_record_delete_member(h->member, h->step);
-    modern_record_put(h->group, h->step, MODERN_MEMBER, h->member_id, metadata);
-    modern_record_put(h->group, h->step, MODERN_TARGET, h->member_id,
-                      modern_record_of_member(h->member, MODERN_TARGET));
-    modern_record_put(h->group, h->step, MODERN_CURRENT, h->member_id, &current);
+    engine_record_delete_member(h->member, h->step);
+    engine_record_put(h->group, h->step, ENGINE_MEMBER, h->member_id, metadata);
+    engine_record_put(h->group, h->step, ENGINE_TARGET, h->member_id,
+                      engine_record_of_member(h->member, ENGINE_TARGET));
+    engine_record_put(h->group, h->step, ENGINE_CURRENT, h->member_id, &current);
 }
 
 static void update_tags(struct arena *arena, const streams_request *in, streams_member *value)
 {
     value->client_tags.count = 0;
-    if (!MODERN_RESERVE(arena, value->client_tags, in->client_tags.count)) return;
+    if (!GROUP_RESERVE(arena, value->client_tags, in->client_tags.count)) return;
     struct streams_group_member_metadata_value_key_value *tags = value->client_tags.items;
     for (int32_t i = 0; i < in->client_tags.count; i++) {
         tags[i].key = in->client_tags.items[i].key;
@@ -191,7 +194,7 @@ static void update_tags(struct arena *arena, const streams_request *in, streams_
             tags[value->client_tags.count++] = tags[i];
 }
 
-static streams_member updated_metadata(const struct modern_heartbeat *h, streams_member value)
+static streams_member updated_metadata(const struct engine_heartbeat *h, streams_member value)
 {
     const streams_request *in = h->request;
     value.client_id = h->client_id;
@@ -226,19 +229,19 @@ static struct view assignor_input(struct arena *arena, const streams_member *of)
                             .rack_id = of->rack_id,
                             .process_id = of->process_id,
                             .client_tags = of->client_tags};
-    return modern_record_encode(arena, &wire_streams_group_member_metadata_value, &value);
+    return engine_record_encode(arena, &wire_streams_group_member_metadata_value, &value);
 }
 
 /* Returns whether the change needs a new assignment. */
-static bool update_member(struct modern_heartbeat *h)
+static bool update_member(struct engine_heartbeat *h)
 {
     const streams_member *old = h->member == NULL
-                                    ? h->type->records[MODERN_MEMBER].initial
-                                    : modern_record_of_member(h->member, MODERN_MEMBER);
+                                    ? h->type->records[ENGINE_MEMBER].initial
+                                    : engine_record_of_member(h->member, ENGINE_MEMBER);
     streams_member value = updated_metadata(h, *old);
-    if (h->member != NULL && !view_equal(h->member->id, h->member_id))
+    if (h->member != NULL && !view_equal(h->member->base.id, h->member_id))
         replace_member(h, &value);
-    else if (!modern_record_update(h, MODERN_MEMBER, h->member_id, &value))
+    else if (!engine_record_update(h, ENGINE_MEMBER, h->member_id, &value))
         return false;
     h->endpoint_changed = !same_endpoint(old, &value);
     return h->member == NULL || value.instance_id.null ||
@@ -259,7 +262,7 @@ _Static_assert(sizeof(struct streams_group_topology_value_topic_info) ==
 /* `topology` is of a request or of a record. */
 static topology_value *copy_topology(struct arena *arena, const void *topology)
 {
-    return modern_record_copy(arena, &wire_streams_group_topology_value, topology);
+    return engine_record_copy(arena, &wire_streams_group_topology_value, topology);
 }
 
 /* An encoding that does not depend on the order of the subtopologies. */
@@ -269,13 +272,13 @@ static struct view canonical_topology(struct arena *arena, const void *topology)
     if (copy == NULL) return VIEW_NULL;
     sort_items(copy->subtopologies.items, (size_t)copy->subtopologies.count,
                sizeof(streams_subtopology), streams_group_compare_keys);
-    return modern_record_encode(arena, &wire_streams_group_topology_value, copy);
+    return engine_record_encode(arena, &wire_streams_group_topology_value, copy);
 }
 
-static bool update_topology(struct modern_heartbeat *h)
+static bool update_topology(struct engine_heartbeat *h)
 {
     const streams_request *in = h->request;
-    const topology_value *stored = modern_record_of_group(h->group, MODERN_TOPICS);
+    const topology_value *stored = engine_record_of_group(h->group, ENGINE_TOPICS);
     struct arena *arena = h->step->arena;
     if (in->topology == NULL) return true;
     if (stored != NULL)
@@ -288,18 +291,18 @@ static bool update_topology(struct modern_heartbeat *h)
                        "Topology updates are not supported. Delete the group or use another application.id."));
     const topology_value *value = copy_topology(arena, in->topology);
     if (value == NULL) return invalid(h, VIEW("The topology cannot be stored."));
-    modern_record_put(h->group, h->step, MODERN_TOPICS, VIEW_NULL, value);
+    engine_record_put(h->group, h->step, ENGINE_TOPICS, VIEW_NULL, value);
     h->topology = streams_topology_configure(h->groups, arena, value);
     return h->topology != NULL && streams_group_configure(h);
 }
 
 /* `out` has room for two. Returns how many it has. */
-static int32_t assignment_configs(const struct modern_heartbeat *h, assignment_config *out)
+static int32_t assignment_configs(const struct engine_heartbeat *h, assignment_config *out)
 {
-    struct view rest = config_list(modern_group_text(h->group, &streams_group_required_tags)), tag;
+    struct view rest = config_list(engine_group_text(h->group, &streams_group_required_tags)), tag;
     out[0].key = VIEW("num.standby.replicas");
     out[0].value =
-        join_number(h->step->arena, modern_group_number(h->group, &streams_group_standby_replicas));
+        join_number(h->step->arena, engine_group_number(h->group, &streams_group_standby_replicas));
     out[1].key = VIEW("rack.aware.assignment.tags");
     uint8_t *text = rest.size == 0 ? NULL : arena_take(h->step->arena, rest.size);
     for (uint32_t size = 0; text != NULL && config_list_next(&rest, &tag);) {
@@ -325,9 +328,9 @@ static bool same_configs(const streams_metadata *stored,
     return found == count && stored->last_assignment_configs.count == count;
 }
 
-static void update_epoch(struct modern_heartbeat *h, bool member_changed)
+static void update_epoch(struct engine_heartbeat *h, bool member_changed)
 {
-    const streams_metadata *stored = modern_record_of_group(h->group, MODERN_GROUP);
+    const streams_metadata *stored = engine_record_of_group(h->group, ENGINE_GROUP);
     streams_metadata next = *stored;
     assignment_config configs[2] = {0};
     if (h->group->topics_checked != h->groups->topics_version) {
@@ -341,60 +344,60 @@ static void update_epoch(struct modern_heartbeat *h, bool member_changed)
     if (member_changed || next.metadata_hash != stored->metadata_hash ||
         next.validated_topology_epoch != stored->validated_topology_epoch ||
         !same_configs(stored, configs, next.last_assignment_configs.count))
-        modern_record_put(h->group, h->step, MODERN_GROUP, VIEW_NULL, &next);
+        engine_record_put(h->group, h->step, ENGINE_GROUP, VIEW_NULL, &next);
     else if (next.validated_topology_epoch >= 0) /* Otherwise every response needs the problem. */
         h->group->topics_checked = h->groups->topics_version;
 }
 
-static void note_shutdown(struct modern_heartbeat *h)
+static void note_shutdown(struct engine_heartbeat *h)
 {
     const streams_request *in = h->request;
-    if (in->shutdown_application && h->group->shutdown_member.null &&
-        !group_text_set(h->groups->mem, &h->group->shutdown_member, h->member_id))
+    if (in->shutdown_application && streams_group_of(h->group)->shutdown_member.null &&
+        !group_text_set(h->groups->mem, &streams_group_of(h->group)->shutdown_member, h->member_id))
         h->step->arena->failed = true;
 }
 
-void streams_update(struct modern_heartbeat *h)
+void streams_update(struct engine_heartbeat *h)
 {
     const streams_request *in = h->request;
     streams_response *out = h->response;
     h->group_id = in->group_id;
     h->member_id = out->member_id = in->member_id;
     h->member_epoch = out->member_epoch = in->member_epoch;
-    if (!validate(h) || !modern_stages_find_group(h) || !find_member(h)) return;
+    if (!validate(h) || !engine_heartbeat_find_group(h) || !find_member(h)) return;
     if (in->member_epoch < 0) {
         note_shutdown(h);
-        if (in->member_epoch == CONSUMER_EPOCH_LEAVE)
-            modern_group_remove(h->member, h->step, GROUP_EVENT_LEFT);
+        if (in->member_epoch == ENGINE_EPOCH_LEAVE)
+            (void)engine_member_remove(&h->member->base, h->step, GROUP_EVENT_LEFT);
         else
             leave_temporarily(h);
         return;
     }
-    h->first_member = h->group->members.count == 0;
+    h->first_member = h->group->base.members.count == 0;
     bool member_changed = update_member(h);
     if (update_topology(h) && validate_tasks(h)) update_epoch(h, member_changed);
 }
 
 /* They are kept as a request that has nothing else. A null list leaves the previous one. */
-static void store_task_offsets(struct modern_heartbeat *h)
+static void store_task_offsets(struct engine_heartbeat *h)
 {
     const struct wire_message *message = &wire_streams_group_heartbeat_request;
-    const streams_request *in = h->request, *old = h->member->task_offsets.value;
+    const streams_request *in = h->request, *old = streams_member_of(h->member)->task_offsets.value;
     struct arena *arena = h->step->arena;
     if (in->task_offsets.count < 0 && in->task_end_offsets.count < 0) return;
     streams_request kept = old != NULL ? *old : (streams_request){.member_epoch = 0};
     if (in->task_offsets.count >= 0) kept.task_offsets = in->task_offsets;
     if (in->task_end_offsets.count >= 0) kept.task_end_offsets = in->task_end_offsets;
-    if (modern_record_store(&h->member->task_offsets, h->groups->mem, arena, message,
-                            modern_record_encode(arena, message, &kept)) != GROUPS_OK)
+    if (engine_record_store(&streams_member_of(h->member)->task_offsets, h->groups->mem, arena,
+                            message, engine_record_encode(arena, message, &kept)) != GROUPS_OK)
         arena->failed = true;
 }
 
-void streams_update_applied(struct modern_heartbeat *h)
+void streams_update_applied(struct engine_heartbeat *h)
 {
     if (h->first_member)
-        h->group->delayed_until_ms =
-            h->step->now_ms + modern_group_number(h->group, &initial_delay);
+        streams_group_of(h->group)->delayed_until_ms =
+            h->step->now_ms + engine_group_number(h->group, &initial_delay);
     store_task_offsets(h);
     note_shutdown(h);
 }

@@ -1,0 +1,250 @@
+/* conversion.c - changes a group with members from classic to consumer, or back.
+ *
+ * One step deletes the old group's records and writes those of the new one. Failure is reported in
+ * arena->failed. */
+#include "core/group_conversion/conversion.h"
+
+#include "gen/consumer_group_metadata_value.h"
+
+_Static_assert(sizeof(classic_protocol) ==
+                   sizeof(struct consumer_group_member_metadata_value_classic_protocol),
+               "same layout");
+
+void conversion_set_classic(consumer_metadata *metadata,
+                            struct arena *arena,
+                            const struct classic_member_spec *spec,
+                            const struct consumer_subscription *subscription)
+{
+    struct consumer_group_member_metadata_value_classic_member_metadata *classic =
+        arena_get(arena, sizeof(*classic));
+    if (classic == NULL ||
+        !GROUP_RESERVE(arena, classic->supported_protocols, spec->protocol_count))
+        return;
+    classic->session_timeout_ms = spec->session_ms;
+    classic->supported_protocols.count = (int32_t)spec->protocol_count;
+    for (uint32_t i = 0; i < spec->protocol_count; i++) {
+        classic->supported_protocols.items[i].name = spec->protocols[i].name;
+        classic->supported_protocols.items[i].metadata = spec->protocols[i].metadata;
+    }
+    metadata->classic_member_metadata = classic;
+    if (!spec->instance.null) metadata->instance_id = spec->instance;
+    if (!subscription->rack.null) metadata->rack_id = subscription->rack;
+    metadata->client_id = classic_or_empty(spec->client_id);
+    metadata->client_host = classic_or_empty(spec->client_host);
+    metadata->subscribed_topic_regex = VIEW_EMPTY;
+    metadata->subscribed_topic_names.items = subscription->topics;
+    metadata->subscribed_topic_names.count = (int32_t)subscription->topic_count;
+    metadata->rebalance_timeout_ms = spec->rebalance_ms;
+}
+
+/* ---- classic to consumer --------------------------------------------------------------------- */
+
+struct upgraded_member {
+    struct view id;
+    consumer_metadata metadata;
+    struct consumer_current current;
+};
+
+/* False: its subscription or assignment is not that of a consumer, or there is no memory. */
+static bool upgrade_member(const struct classic_member *member,
+                           struct arena *arena,
+                           struct upgraded_member *out)
+{
+    const struct group *group = member->base.group;
+    const struct image *image = group->groups->image;
+    struct consumer_subscription subscription;
+    struct classic_member_spec spec = {
+        .instance = member->base.instance,
+        .client_id = member->base.client_id,
+        .client_host = member->base.client_host,
+        .protocols = member->protocols->items,
+        .protocol_count = member->protocols->count,
+        .session_ms = member->session_ms,
+        .rebalance_ms = member->base.rebalance_ms,
+    };
+    out->id = member->base.id;
+    out->current = (struct consumer_current){.epoch = group->epoch, .previous = group->epoch};
+    out->metadata = *(const consumer_metadata *)consumer_group_type.records[ENGINE_MEMBER].initial;
+    if (consumer_protocol_subscription(arena, image, classic_member_metadata(member),
+                                       &subscription) != CONSUMER_PROTOCOL_OK)
+        return false;
+    conversion_set_classic(&out->metadata, arena, &spec, &subscription);
+    return consumer_protocol_assignment(arena, image, member->assignment, group->epoch,
+                                        &out->current.assigned) == CONSUMER_PROTOCOL_OK;
+}
+
+static bool upgrade(const struct group *classic, struct step *step, struct consumer_group *draft)
+{
+    struct groups *groups = classic->groups;
+    struct engine_group *group = &draft->engine;
+    uint32_t count = 0;
+    if (!(groups->consumer_options.migration & CONSUMER_GROUP_UPGRADE) ||
+        !view_is(classic->protocol_type, "consumer") || classic_group_of(classic)->protocol.null ||
+        classic->members.count > groups->consumer_options.size_max)
+        return false;
+    struct upgraded_member *members =
+        group_array(step->arena, classic->members.count, sizeof(*members));
+    if (members == NULL) return false;
+    list_foreach (link, &classic->member_list)
+        if (!upgrade_member(classic_member_at(link), step->arena, &members[count++])) return false;
+    if (classic_record_tombstone(classic, step) != STEP_DONE) return false;
+
+    /* In Kafka's order. The generation becomes the group epoch. */
+    uint32_t first = step->record_count;
+    struct consumer_group_metadata_value value = {.epoch = classic->epoch};
+    for (uint32_t i = 0; i < count; i++)
+        engine_record_put(group, step, ENGINE_MEMBER, members[i].id, &members[i].metadata);
+    engine_record_put(group, step, ENGINE_GROUP, VIEW_NULL, &value);
+    for (uint32_t i = 0; i < count; i++)
+        consumer_record_put_target(group, step, members[i].id, &members[i].current.assigned);
+    engine_record_put_assignment(group, step, classic->epoch, 0);
+    for (uint32_t i = 0; i < count; i++)
+        consumer_record_put_current(group, step, members[i].id, &members[i].current);
+    for (uint32_t i = first; i < step->record_count && !step->arena->failed; i++)
+        if (engine_record_apply(groups, group->type, group, step->arena, &step->records[i]) !=
+            GROUPS_OK)
+            step->arena->failed = true;
+    return !step->arena->failed;
+}
+
+/* ---- consumer to classic --------------------------------------------------------------------- */
+
+struct downgrade_followup {
+    struct group_followup base;
+    struct groups *groups;
+    struct view group_id, member_id;
+    struct group_wait *wait; /* The JoinGroup of that member, or NULL. */
+};
+
+static void downgrade_failed(struct group_followup *followup, enum kafka_error error)
+{
+    const struct downgrade_followup *f = container_of(followup, struct downgrade_followup, base);
+    if (f->wait != NULL) classic_respond_join_error(f->groups, f->wait, error, VIEW_EMPTY);
+}
+
+/* The consumer group is deleted. Create the classic one from the last record, and rebalance it. */
+static enum groups_result downgrade_applied(struct group_followup *followup,
+                                            const struct step *step,
+                                            enum groups_result result)
+{
+    const struct downgrade_followup *f = container_of(followup, struct downgrade_followup, base);
+    if (result == GROUPS_OK)
+        result =
+            classic_record_load(f->groups, step->arena, &step->records[step->record_count - 1], 0);
+    if (result != GROUPS_OK) {
+        downgrade_failed(followup, KAFKA_NOT_COORDINATOR); /* groups_unload() would not find it. */
+        return result;
+    }
+    struct group *group = groups_find(f->groups, f->group_id);
+    list_foreach (link, &group->member_list)
+        classic_member_renew(classic_member_at(link));
+    if (f->wait != NULL)
+        classic_member_set_join(classic_member_of(group_find_member(group, f->member_id)), f->wait);
+    classic_prepare_rebalance(classic_group_of(group), NULL);
+    return GROUPS_OK;
+}
+
+/* Its assignment is what `owner` has now. The target would be wrong: others may still own part of
+ * it, and an upgrade or a restart before the rebalance would take it for the member's to use. */
+static bool downgrade_member(struct classic_group *draft,
+                             struct arena *arena,
+                             struct view id,
+                             const consumer_metadata *metadata,
+                             const struct engine_member *owner)
+{
+    const struct consumer_group_member_metadata_value_classic_member_metadata *classic =
+        metadata->classic_member_metadata;
+    const struct consumer_current *current = &consumer_member_of(owner)->current;
+    uint32_t count = MIN((uint32_t)classic->supported_protocols.count, GROUP_PROTOCOLS_MAX);
+    classic_protocol *protocols = group_array(arena, count, sizeof(*protocols));
+    struct partition_set owned;
+    if (protocols == NULL ||
+        !partition_set_join(arena, &current->assigned, &current->pending, &owned))
+        return false;
+    if (count > 0)
+        memcpy(protocols, classic->supported_protocols.items, count * sizeof(*protocols));
+    struct classic_member_spec spec = {
+        .id = id,
+        .instance = metadata->instance_id,
+        .client_id = metadata->client_id,
+        .client_host = metadata->client_host,
+        .assignment = consumer_protocol_assigned(arena, draft->base.groups->image, &owned,
+                                                 protocols[0].metadata),
+        .protocols = protocols,
+        .protocol_count = count,
+        .session_ms = classic->session_timeout_ms,
+        .rebalance_ms = metadata->rebalance_timeout_ms,
+    };
+    return !spec.assignment.null && classic_member_add(draft, &spec) != NULL;
+}
+
+static bool build_classic(struct classic_group *draft,
+                          struct arena *arena,
+                          const struct engine_leaving *leaving,
+                          const struct consumer_update *joining)
+{
+    const struct group *group = leaving->members[0]->base.group;
+    list_foreach (link, &group->member_list) {
+        const struct engine_member *member = engine_member_at(link);
+        if (!engine_member_is_leaving(member, leaving) &&
+            !downgrade_member(draft, arena, member->base.id, consumer_metadata_of(member), member))
+            return false;
+    }
+    if (joining != NULL && !downgrade_member(draft, arena, joining->h.member_id, &joining->metadata,
+                                             leaving->members[0]))
+        return false;
+    draft->base.epoch = group->epoch;
+    return group_text_set(group->groups->mem, &draft->base.protocol_type, VIEW("consumer")) &&
+           group_text_set(group->groups->mem, &draft->protocol, classic_select_protocol(draft));
+}
+
+/* At least one member must stay, and all that stay must use the classic protocol. */
+static bool may_downgrade(const struct group *group,
+                          const struct engine_leaving *leaving,
+                          bool joins)
+{
+    uint32_t staying = group->members.count - leaving->count;
+    if (!(group->groups->consumer_options.migration & CONSUMER_GROUP_DOWNGRADE)) return false;
+    list_foreach (link, &group->member_list)
+        if (!engine_member_at(link)->classic &&
+            !engine_member_is_leaving(engine_member_at(link), leaving))
+            return false;
+    return staying > 0 && staying + joins <= group->groups->options.size_max;
+}
+
+bool conversion_downgrade(struct consumer_group *group,
+                          struct step *step,
+                          const struct engine_leaving *leaving,
+                          const struct consumer_update *joining,
+                          struct group_wait *wait)
+{
+    struct group *base = &group->engine.base;
+    if (!may_downgrade(base, leaving, joining != NULL)) return false;
+    struct downgrade_followup *followup = step_get(step, sizeof(*followup));
+    struct group *draft = group_draft(base->groups, step, &classic_group_type, base->id);
+    if (followup == NULL || draft == NULL) return true;
+    consumer_record_delete_group(group, step);
+    if (step->arena->failed ||
+        !build_classic(classic_group_of(draft), step->arena, leaving, joining) ||
+        !classic_record_put(classic_group_of(draft), step, NULL))
+        step->arena->failed = true;
+    group_draft_free(draft);
+    *followup = (struct downgrade_followup){
+        .base = {downgrade_applied, downgrade_failed, .converts = true},
+        .groups = base->groups,
+        .group_id = base->id, /* The group is converted in place. */
+        .member_id = joining == NULL ? VIEW_NULL : joining->h.member_id,
+        .wait = wait,
+    };
+    if (!step->arena->failed) base->groups->followup = &followup->base;
+    return true;
+}
+
+static bool downgrade(struct consumer_group *group,
+                      struct step *step,
+                      const struct engine_leaving *leaving)
+{
+    return conversion_downgrade(group, step, leaving, NULL, NULL);
+}
+
+const struct group_conversion conversion_operations = {upgrade, downgrade};
