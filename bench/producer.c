@@ -4,7 +4,8 @@
  *
  * Writes one record to each partition and prints "{}". Then, for each number on standard input,
  * sends records with acks=all to the partitions in turn for that many seconds, waits for their
- * acknowledgements and prints one JSON line. Latency counts from the scheduled send time. */
+ * acknowledgements and prints one JSON line. Latency counts from the scheduled send time.
+ * With 0 for PARTITIONS, the default partitioner chooses. */
 #include <librdkafka/rdkafka.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -52,7 +53,8 @@ static void delivered(rd_kafka_t *client, const rd_kafka_message_t *message, voi
 /* The record starts with the time at which it was due. */
 static void send_record(struct producer *producer, int64_t due_ns)
 {
-    int32_t partition = (int32_t)(producer->sent++ % producer->partitions);
+    int32_t partition = RD_KAFKA_PARTITION_UA;
+    if (producer->partitions > 0) partition = (int32_t)(producer->sent++ % producer->partitions);
     memcpy(producer->value, &due_ns, sizeof(due_ns));
     while (rd_kafka_produce(producer->topic, partition, RD_KAFKA_MSG_F_COPY, producer->value,
                             producer->value_bytes, NULL, 0, NULL) != 0) {
@@ -129,14 +131,14 @@ int main(int argc, char **argv)
     static struct producer producer;
     if (argc < 6)
         die("usage", "BOOTSTRAP TOPIC PARTITIONS RECORDS_PER_S RECORD_BYTES [KEY=VALUE...]");
-    producer.partitions = number(argv[3], 1);
+    producer.partitions = number(argv[3], 0);
     producer.rate = number(argv[4], 1);
     producer.value_bytes = (size_t)number(argv[5], sizeof(int64_t));
     producer.value = malloc(producer.value_bytes);
     if (producer.value == NULL) die("could not allocate a record", "out of memory");
     memset(producer.value, 'x', producer.value_bytes);
     open_client(&producer, argv);
-    for (int64_t i = 0; i < producer.partitions; i++)
+    for (int64_t i = 0; i < MAX(producer.partitions, 1); i++)
         send_record(&producer, now_ns());
     flush(&producer);
     puts("{}");

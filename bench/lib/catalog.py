@@ -6,7 +6,8 @@ import bystander
 import java_workloads
 import lifecycle
 from servers import Setup
-from workloads import MEMBERS, Load, below_floor, cold, fetch, heartbeat, produce, shards
+from shard_workloads import PARTITIONS, producers, shards
+from workloads import MEMBERS, Load, below_floor, cold, fetch, heartbeat, produce
 
 DOHLE = ("default", "replicated")
 BROKERS = ("kafka", *DOHLE)  # Kafka goes first: its long warm-up also warms the Java client.
@@ -68,6 +69,12 @@ def replication(name: str, title: str, tls: bool) -> dict[str, Workload]:
         "mb_per_s": Row("highest throughput", "MB/s", both(1.5, "kafka"), higher_is_better=True)})}
 
 
+def sharded(title: str, load: Load, tls: bool = False) -> Workload:
+    return Workload(title, partial(shards, load=load, tls=tls), {
+        "busiest_ratio": Row("CPU per record, busiest thread", "", (Target("default", 0.2),)),
+        "cost_ratio": Row("CPU per record, all threads", "", (Target("default", 1.15),))}, ("default",), OWN_NODES)
+
+
 single_records = partial(produce, records=1, size=100, connections=64)
 large_batches = partial(produce, records=950, size=1024, partitions=2, connections=2, depth=5, prefill=True)
 transactions = partial(java_workloads.load, mode="transact", partitions=3)
@@ -98,12 +105,9 @@ WORKLOADS = {
         "mean_ms": Row("mean commit latency", "ms")}, java=True, round_s=1),
     "share": Workload("100 share consumers", partial(java_workloads.load, mode="share", amount=10_000, partitions=1), {
         "cpu_us": Row("CPU per record", "µs")}, java=True, round_s=1, warmup_s=20),
-    "shards-small": Workload("Two shards over one, single records", partial(shards, load=partial(single_records, partitions=8)), {
-        "cost_ratio": Row("CPU per record", "", both(1.15))}, DOHLE, OWN_NODES, round_s=1),
-    "shards-zstd": Workload("Two shards over one, zstd", partial(shards, load=partial(
-        produce, records=500, size=100, partitions=8, connections=16, depth=5, flags=("--zstd",))), {
-        "gain": throughput(unit=""), "adjusted_gain": Row("the same, adjusted for the client's CPU", "", both(1.6), higher_is_better=True),
-    }, DOHLE, OWN_NODES),
+    "shards-small": sharded("Eight shards over one, small requests", partial(producers, rate=24_000, size=100, sticky=False)),
+    "shards-tls": sharded("Eight shards over one, TLS batches", partial(producers, rate=24_000, size=1024, sticky=True), tls=True),
+    "shards-pinned": sharded("Eight shards over one, a partition per connection", partial(single_records, partitions=PARTITIONS)),
     "start": Workload("Start", lifecycle.start, {"start_ms": Row("first acknowledged record", "ms"), "private_mib": Row("idle private memory", "MiB")},
                       setup=OWN_NODES, round_s=0.5, warmup_s=0),
     "partitions": Workload("10,000 written partitions", lifecycle.partitions, {

@@ -54,9 +54,9 @@ def new_cluster(server: str, nodes: int, settings: Settings | None = None) -> Cl
     return cluster
 
 
-def enable_tls(cluster: Cluster) -> Settings:
-    """Uses TLS on all listeners and returns the settings of a client."""
-    ca = Authority(cluster.directory)
+def enable_tls(cluster: Cluster, ca: Authority | None = None) -> Settings:
+    """Uses TLS on all listeners and returns the settings of a Java client."""
+    ca = ca or Authority(cluster.directory)
     cluster.protocol, cluster.authenticate = "SSL", ca.wrap
     cluster.settings.update({"listener.security.protocol.map": "SSL:SSL,CONTROLLER:SSL", "inter.broker.listener.name": "SSL",
                              **ca.issue("/CN=broker").keystore(), **ca.truststore()})
@@ -86,6 +86,7 @@ class Server:
         self.name, self.settings, self.small = name, settings or {}, small
         self.nodes: list[Member | Floor] = []
         self.client_settings: Settings = {}
+        self.librdkafka_settings: Settings = {}
         self.cleanup = contextlib.ExitStack()
         self.topics_created = 0
 
@@ -94,7 +95,10 @@ class Server:
             self.nodes = [self.cleanup.enter_context(Floor(options=["sync"] * floor_syncs))]
         elif setup.nodes:
             self.cluster = self.cleanup.enter_context(new_cluster(self.name, setup.nodes, self.settings))
-            self.client_settings = enable_tls(self.cluster) if setup.tls else {}
+            self.client_settings, self.librdkafka_settings = {}, {}
+            if setup.tls:
+                ca = Authority(self.cluster.directory)
+                self.client_settings, self.librdkafka_settings = enable_tls(self.cluster, ca), dict(ca.librdkafka())
             self.nodes = self.cluster.start().nodes
 
     def close(self) -> None:

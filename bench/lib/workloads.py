@@ -12,7 +12,7 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager
 from pathlib import Path
 
 from dohle import ROOT, Node
@@ -21,8 +21,8 @@ from nodes import Member
 from servers import RETENTION_BYTES, SEGMENT_BYTES, Server, Setup, memory_mib
 from warmup import Figures, Round
 
-PROGRAMS = ("build/bench/replay", "build/bench/groups", "build/bench/floor")
-REPLAY, GROUPS = ROOT / PROGRAMS[0], ROOT / PROGRAMS[1]
+PROGRAMS = ("build/bench/replay", "build/bench/groups", "build/bench/floor", "build/bench/producer")
+REPLAY, GROUPS, PRODUCER = ROOT / PROGRAMS[0], ROOT / PROGRAMS[1], ROOT / PROGRAMS[3]
 TIMEOUT_S = 90
 DISK_LIMIT_BYTES = 24 << 30
 BATCH_OVERHEAD_BYTES, RECORD_OVERHEAD_BYTES = 61, 12  # Upper bounds for the batches that replay.c builds.
@@ -152,25 +152,6 @@ def cold(server: Server) -> Iterator[Round]:
                 "mb_per_s": read_bytes / 1e6 / sum(scan["seconds"] for scan in scans), "cpu_us": beside["cpu_us"]}
 
     with filled_topic(server, 32_000) as options, produce(server, records=1, size=1000, rate=1000) as producer, ThreadPoolExecutor(1) as pool:
-        yield run_round
-
-
-@contextmanager
-def shards(server: Server, *, load: Load) -> Iterator[Round]:
-    """Half of a round on a node with one shard, half on a node with two."""
-    def run_round(seconds: float) -> Figures:
-        one, two = (run(seconds / 2) for run in rounds)
-        gain = two["per_s"] / one["per_s"]
-        available_cores = min(len(os.sched_getaffinity(0)) - two["driver_cores"], 2)
-        return {"cost_ratio": two["cpu_us"] / one["cpu_us"], "gain": gain, "adjusted_gain": gain * 2 / available_cores,
-                **{f"{key}_{count}": figures[key] for key in ("per_s", "cpu_us", "driver_cores") for count, figures in ((1, one), (2, two))}}
-
-    with ExitStack() as stack:
-        rounds = []
-        for count in (1, 2):
-            sharded = stack.enter_context(closing(Server(server.name, {**server.settings, "dohle.shards": count}, server.small)))
-            sharded.start(Setup())
-            rounds.append(stack.enter_context(load(sharded)))
         yield run_round
 
 

@@ -98,6 +98,7 @@ void servers_turn(struct world *world, struct server *server, const struct io *i
     while (server->base.ios[shard] != io)
         shard++;
     if (process->state == PROCESS_SERVING) scale_limits(world, process->peers[shard]->logs);
+    cluster_move_connections_early(&server->base, shard);
     keyed_jump(world, server, shard);
     (void)node_turn_shard(process, shard, INT64_MAX);
     if (sim_node_crashed(server->base.machine)) return;

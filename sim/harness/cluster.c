@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "net/connection/connection.h"
+
 #define PORT 9092
 
 const char *const cluster_log_dirs[CLUSTER_LOG_DIRS_MAX] = {"/data", "/disk2", "/disk3"};
@@ -181,11 +183,18 @@ const char *cluster_last_words(const struct cluster *cluster)
     return cluster->said[(cluster->said_count - 1) % CLUSTER_SAID_MAX];
 }
 
+void cluster_move_connections_early(struct cluster *cluster, uint32_t shard)
+{
+    if (cluster->node->state == PROCESS_SERVING)
+        connection_set_sample_size(cluster->node->shards[shard], 2);
+}
+
 void cluster_turn(struct cluster *cluster, const struct io *io)
 {
     uint32_t index = 0;
     while (cluster->ios[index] != io)
         index++;
+    cluster_move_connections_early(cluster, index);
     (void)node_turn_shard(cluster->node, index, INT64_MAX);
 }
 

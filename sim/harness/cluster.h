@@ -95,6 +95,9 @@ const char *cluster_last_words(const struct cluster *cluster);
 /* One turn of the shard that has this handle. */
 void cluster_turn(struct cluster *cluster, const struct io *io);
 
+/* Two requests for another shard move a connection; by default, none of a seed would move. */
+void cluster_move_connections_early(struct cluster *cluster, uint32_t shard);
+
 /* For the world's trace: a node that opens or closes has had a turn. When there is no end of it,
  * that is noted as a violation and the call returns as if the machine had crashed. */
 void cluster_waits(struct cluster *cluster);

@@ -30,4 +30,5 @@ struct listener {
 
     struct io_listener *sockets[LISTENER_SOCKETS_MAX];
     struct shard *shard;
+    bool _Atomic removed; /* By shard_listener_end(). */
 };

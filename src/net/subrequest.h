@@ -56,6 +56,14 @@ struct subrequest {
  */
 MUST_USE struct subrequest *subrequest_new(struct request *parent, struct shard *target);
 
+/* Have `handle` on shard `target` handle the whole of a client's request and respond for it. This
+ * costs less than a subrequest of the caller's own, because it uses the request's arena and
+ * allocates nothing else. The response must have no ranges. The caller must not touch the request
+ * afterwards. False: no memory, and nothing has happened. */
+MUST_USE bool subrequest_forward(struct request *request,
+                                 struct shard *target,
+                                 void (*handle)(struct shard *target, struct request *request));
+
 /* `done` is called later, never inside this call. */
 void subrequest_send(struct subrequest *subrequest);
 

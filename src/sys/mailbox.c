@@ -6,15 +6,12 @@
 
 #include <stdatomic.h>
 
-void mailbox_init(struct mailbox *mailbox, void (*wake)(void *context), void *wake_context)
+void mailbox_init(struct mailbox *mailbox)
 {
     atomic_init(&mailbox->newest, NULL);
-    mailbox->wake = wake;
-    mailbox->wake_context = wake_context;
 }
 
-/* True: it was empty. */
-static bool push(struct mailbox *mailbox, struct letter *letter)
+void mailbox_post(struct mailbox *mailbox, struct letter *letter)
 {
     assert(letter->open != NULL);
     struct letter *newest = atomic_load_explicit(&mailbox->newest, memory_order_relaxed);
@@ -22,18 +19,6 @@ static bool push(struct mailbox *mailbox, struct letter *letter)
         letter->next = newest;
     } while (!atomic_compare_exchange_weak_explicit(&mailbox->newest, &newest, letter,
                                                     memory_order_release, memory_order_relaxed));
-    return newest == NULL;
-}
-
-void mailbox_post_own(struct mailbox *mailbox, struct letter *letter)
-{
-    (void)push(mailbox, letter);
-}
-
-void mailbox_post(struct mailbox *mailbox, struct letter *letter)
-{
-    /* Whoever found it empty wakes; the others came before the owner had looked. */
-    if (push(mailbox, letter) && mailbox->wake != NULL) mailbox->wake(mailbox->wake_context);
 }
 
 uint32_t mailbox_open(struct mailbox *mailbox, void *owner)

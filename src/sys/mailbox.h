@@ -16,17 +16,12 @@ struct letter {
 
 struct mailbox {
     struct letter *_Atomic newest;
-    void (*wake)(void *context); /* Called by the poster when the box was empty. Any thread. */
-    void *wake_context;
 };
 
-void mailbox_init(struct mailbox *mailbox, void (*wake)(void *context), void *wake_context);
+void mailbox_init(struct mailbox *mailbox);
 
-/* Give a letter; wakes the owner if the box was empty. */
+/* The sender then wakes the owner, unless that checks mailbox_empty() before it sleeps. */
 void mailbox_post(struct mailbox *mailbox, struct letter *letter);
-
-/* The same without a wake-up, for an owner that checks mailbox_empty() before it sleeps. */
-void mailbox_post_own(struct mailbox *mailbox, struct letter *letter);
 
 /* Open what is there now, oldest first. Returns the number of letters. */
 uint32_t mailbox_open(struct mailbox *mailbox, void *owner);

@@ -17,7 +17,6 @@ struct owner {
     struct mailbox box;
     int last[4];
     int opened;
-    int wakes;
 };
 
 static void opened(void *context, struct letter *letter)
@@ -29,23 +28,18 @@ static void opened(void *context, struct letter *letter)
     owner->opened++;
 }
 
-static void woken(void *context)
-{
-    ((struct owner *)context)->wakes++;
-}
-
 static void order(void **state)
 {
     (void)state;
     struct owner owner = {0};
     struct note notes[3];
-    mailbox_init(&owner.box, woken, &owner);
+    mailbox_init(&owner.box);
     assert_true(mailbox_empty(&owner.box));
     for (int i = 0; i < 3; i++) {
         notes[i] = (struct note){{.open = opened}, 0, i + 1};
         mailbox_post(&owner.box, &notes[i].letter);
     }
-    assert_int_equal(owner.wakes, 1);
+    assert_false(mailbox_empty(&owner.box));
     assert_int_equal(mailbox_open(&owner.box, &owner), 3);
     assert_int_equal(mailbox_open(&owner.box, &owner), 0);
     assert_int_equal(owner.last[0], 3);
@@ -71,7 +65,7 @@ static void threads(void **state)
     (void)state;
     static struct note notes[SENDERS][LETTERS];
     struct owner owner = {0};
-    mailbox_init(&owner.box, NULL, NULL);
+    mailbox_init(&owner.box);
     pthread_t ids[SENDERS];
     struct sender senders[SENDERS];
     for (int s = 0; s < SENDERS; s++) {

@@ -7,8 +7,10 @@
 #include "broker/shard/spread_inside.h"
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
+#include "net/connection/connection.h"
 
-#define FETCH_SESSIONS_SINCE 7
+#define FETCH_SESSIONS_SINCE  7
+#define FETCH_TOPIC_IDS_SINCE 13
 
 static const struct api *api_of(const struct request *request)
 {
@@ -127,13 +129,12 @@ void spread_refuse(struct spread *spread, struct request *request)
 
 /* ---- whole requests -------------------------------------------------------------------------- */
 
-/* Values of the answer that lie in files are the client's request's now. */
-static void *join_whole(struct spread *spread)
+/* The file ranges of the response are lent to the client's request. */
+static void *join_fetch(struct spread *spread)
 {
     struct subrequest *subrequest = NULL;
     for (uint32_t i = 0; subrequest == NULL; i++)
         subrequest = spread->subrequests[i];
-    if (spread->request->api->key != API_FETCH) return subrequest->response;
     struct fetch_response *response = request_response(spread->request);
     if (response == NULL) return NULL;
     *response = *(const struct fetch_response *)subrequest->response;
@@ -147,6 +148,11 @@ static void *join_whole(struct spread *spread)
     return response;
 }
 
+void spread_note_owner(const struct request *request, uint32_t owner)
+{
+    if (request->connection != NULL) connection_note_owner(request->connection, owner);
+}
+
 void spread_whole(struct request *request, uint32_t owner)
 {
     struct shard *shard = request->shard;
@@ -157,12 +163,17 @@ void spread_whole(struct request *request, uint32_t owner)
         api_of(request)->net.handle(shard, request);
         return;
     }
+    if (request->api->key != API_FETCH) {
+        if (!subrequest_forward(request, shard->peers[owner], api_of(request)->net.handle))
+            spread_refuse(NULL, request);
+        return;
+    }
     struct spread *spread = spread_new(request, NULL);
     if (spread == NULL || !spread_add(spread, owner, request->message)) {
         spread_refuse(spread, request);
         return;
     }
-    spread->join = join_whole;
+    spread->join = join_fetch;
     spread_send(spread);
 }
 
@@ -195,6 +206,30 @@ static uint32_t session_owner(const struct request *request)
     return shards_owner(node, topic->name, first->partitions.items->partition);
 }
 
+/* The shard that owns the partition of a Fetch that names just one. */
+static uint32_t partitions_owner(const struct request *request)
+{
+    const struct fetch_request *in = request->message;
+    const struct node *node = node_of(request->shard);
+    if (in->topics.count != 1) return CONNECTION_SEVERAL_OWNERS;
+    const struct fetch_request_fetch_topic *topic = in->topics.items;
+    if (topic->partitions.count != 1) return CONNECTION_SEVERAL_OWNERS;
+    const struct image_topic *known = request->version >= FETCH_TOPIC_IDS_SINCE
+                                          ? image_topic_by_id(node->image, topic->topic_id)
+                                          : image_topic(node->image, topic->topic);
+    if (known == NULL) return CONNECTION_SEVERAL_OWNERS;
+    return shards_owner(node, known->name, topic->partitions.items->partition);
+}
+
+static void spread_fetch(struct request *request)
+{
+    const struct fetch_request *in = request->message;
+    uint32_t owner = session_owner(request);
+    bool has_session = request->version >= FETCH_SESSIONS_SINCE && in->session_id != 0;
+    spread_note_owner(request, has_session ? owner : partitions_owner(request));
+    spread_whole(request, owner);
+}
+
 static void spread_handle(struct shard *shard, struct request *request)
 {
     const struct spread_rule *rule = &api_of(request)->route;
@@ -209,7 +244,7 @@ static void spread_handle(struct shard *shard, struct request *request)
     switch (place) {
     case ROUTE_LOCAL: spread_whole(request, shard->index); break;
     case ROUTE_FIRST_SHARD: spread_whole(request, 0); break;
-    case ROUTE_FETCH_SESSION: spread_whole(request, session_owner(request)); break;
+    case ROUTE_FETCH_SESSION: spread_fetch(request); break;
     case ROUTE_ALL: spread_all(request, rule); break;
     case ROUTE_PARTITIONS: spread_topics(request, rule); break;
     case ROUTE_KEYS: spread_keys(request, rule); break;

@@ -30,6 +30,7 @@ struct spread *spread_new(struct request *request, const struct spread_rule *rul
 MUST_USE bool spread_add(struct spread *spread, uint32_t shard, const void *message);
 void spread_send(struct spread *spread);
 void spread_refuse(struct spread *spread, struct request *request); /* No memory; NULL is fine. */
+void spread_note_owner(const struct request *request, uint32_t owner); /* connection_note_owner */
 void spread_whole(struct request *request, uint32_t owner);
 
 /* spread_split.c */

@@ -15,6 +15,7 @@
 #include "gen/list_transactions_response.h"
 #include "gen/produce_response.h"
 #include "gen/write_txn_markers_response.h"
+#include "net/connection/connection.h"
 
 /* Any array of a generated struct. */
 struct array {
@@ -129,13 +130,16 @@ static void route_end(struct spread *spread, void (*split)(struct request *reque
 {
     struct request *request = spread->request;
     if ((spread->owner_set & (spread->owner_set - 1)) != 0) {
+        spread_note_owner(request, CONNECTION_SEVERAL_OWNERS);
         bool large = request->arena.used_bytes * spread->node->count > SPREAD_INLINE_BYTES;
         request_offload(request, large, split, route_send);
         return;
     }
     request->parked = NULL;
     request->gone = NULL;
-    spread_whole(request, spread->item_count > 0 ? spread->owners[0] : spread->node->index);
+    uint32_t owner = spread->item_count > 0 ? spread->owners[0] : spread->node->index;
+    spread_note_owner(request, owner);
+    spread_whole(request, owner);
 }
 
 /* A copy of the first response in hand, as the frame of the joined one. */
@@ -437,10 +441,26 @@ static void topics_route(struct request *request)
     route_end(spread, topics_split);
 }
 
+/* Most Produce requests have one partition, which needs no state for routing. */
+static void route_single(struct request *request, const struct spread_rule *rule, const void *topic)
+{
+    const struct node *node = node_of(request->shard);
+    struct view name = topic_name(request, rule, topic);
+    int32_t index = part_of(array_get(topic, rule->parts.at).items, &rule->parts);
+    uint32_t owner = name.null ? node->index : shards_owner(node, name, index);
+    spread_note_owner(request, owner);
+    spread_whole(request, owner);
+}
+
 void spread_topics(struct request *request, const struct spread_rule *rule)
 {
     struct array topics = array_get(request->message, rule->request.at);
-    struct spread *spread = route_begin(request, rule, parts_count(rule, &topics));
+    size_t count = parts_count(rule, &topics);
+    if (topics.count == 1 && count == 1) {
+        route_single(request, rule, topics.items);
+        return;
+    }
+    struct spread *spread = route_begin(request, rule, count);
     if (spread == NULL) return;
     spread->join = join_topics;
     topics_route(request);

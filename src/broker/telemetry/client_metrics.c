@@ -306,6 +306,7 @@ static int16_t push(struct request *request)
     static const struct uuid one = {.bytes = {[15] = 1}};
     struct uuid id = in->client_instance_id;
     if (uuid_is_zero(id) || uuid_equal(id, one)) return KAFKA_INVALID_REQUEST;
+    connection_pin(request->connection); /* Two shards would both report its values. */
     struct telemetry_instance *instance = instance_of(request, id);
     if (instance == NULL) return KAFKA_UNKNOWN_SERVER_ERROR;
     struct telemetry_push asked = {

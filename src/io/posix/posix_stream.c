@@ -416,10 +416,11 @@ void posix_close_stream(struct io *io, struct io_stream *stream)
 /* A stream that nobody watches is known to no handle. */
 void posix_give_stream(struct io *io, struct io_stream *stream)
 {
-    (void)io;
     assert(!stream->closed);
-    assert(!stream->registered);
-    assert(list_empty(&stream->grave));
+    if (stream->registered) unregister(io, stream->fd);
+    stream->registered = false;
+    stream->events = NULL;
+    list_remove(&stream->grave);
 }
 
 void posix_take_stream(struct io *io, struct io_stream *stream)

@@ -583,7 +583,7 @@ void sim_close_stream(struct io *io, struct io_stream *stream)
 void sim_give_stream(struct io *io, struct io_stream *stream)
 {
     assert(stream->shard == sim_shard_of(io));
-    assert(stream->events == NULL);
+    stream->events = NULL;
 }
 
 void sim_take_stream(struct io *io, struct io_stream *stream)

@@ -9,12 +9,14 @@ struct connection_software {
     char version[NET_SOFTWARE_BYTES];
 };
 
-static void connection_set_state(struct connection *connection, enum connection_state state)
+void connection_set_state(struct connection *connection, enum connection_state state)
 {
     static const uint8_t next[] = {
         [CONNECTION_IN_TRANSIT] = 1 << CONNECTION_OPEN,
-        [CONNECTION_OPEN] =
-            1 << CONNECTION_REJECTED | 1 << CONNECTION_DRAINING | 1 << CONNECTION_CLOSED,
+        [CONNECTION_OPEN] = 1 << CONNECTION_MOVING | 1 << CONNECTION_REJECTED |
+                            1 << CONNECTION_DRAINING | 1 << CONNECTION_CLOSED,
+        [CONNECTION_MOVING] = 1 << CONNECTION_IN_TRANSIT | 1 << CONNECTION_OPEN |
+                              1 << CONNECTION_DRAINING | 1 << CONNECTION_CLOSED,
         [CONNECTION_REJECTED] = 1 << CONNECTION_CLOSED,
         [CONNECTION_DRAINING] = 1 << CONNECTION_DRAINING | 1 << CONNECTION_CLOSED,
         [CONNECTION_CLOSED] = 0,
@@ -31,16 +33,19 @@ static void connection_set_state(struct connection *connection, enum connection_
 void connection_mute(struct connection *connection, int64_t until_ms)
 {
     if (connection->state == CONNECTION_CLOSED || until_ms <= connection->muted_until_ms) return;
+    connection_move_cancel(connection);
     connection->muted_ms +=
         until_ms - MAX(io_now_ms(connection->shard->io), connection->muted_until_ms);
     connection->muted_until_ms = until_ms;
-    shard_timer_set(connection->shard, &connection->unmute, until_ms);
+    shard_timer_set(connection->shard, &connection->wake, until_ms);
 }
 
-static void unmuted(struct shard *shard, struct shard_timer *timer)
+static void wake_fired(struct shard *shard, struct shard_timer *timer)
 {
+    struct connection *connection = container_of(timer, struct connection, wake);
     (void)shard;
-    connection_resume(container_of(timer, struct connection, unmute));
+    connection_move_cancel(connection);
+    connection_resume(connection);
 }
 
 /* When it is closed if nothing happens. A partial frame has its own limit from its first byte on,
@@ -88,22 +93,39 @@ void connection_reject(struct connection *connection, int64_t until_ms)
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
-/* On the shard that owns it from now on. */
+void connection_attach(struct connection *connection)
+{
+    struct shard *shard = connection->shard;
+    connection_set_state(connection, CONNECTION_OPEN);
+    connection->id = watermark_connection_id(shard, ++shard->connections->serial);
+    list_append(&shard->connections->open, &connection->link);
+    shard->connections->count++;
+    if (shard->runtime->settings.idle_ms > 0)
+        shard_timer_set(shard, &connection->idle, idle_deadline_ms(connection));
+    if (connection->muted_until_ms > io_now_ms(shard->io))
+        shard_timer_set(shard, &connection->wake, connection->muted_until_ms);
+}
+
+void connection_detach(struct connection *connection)
+{
+    shard_timer_cancel(&connection->wake);
+    shard_timer_cancel(&connection->idle);
+    list_remove(&connection->flush);
+    list_remove(&connection->resume);
+    input_wait_clear(connection);
+    list_remove(&connection->link);
+    connection->shard->connections->count--;
+}
+
+/* A new connection has reached its home shard. */
 static void start(struct connection *connection)
 {
     struct shard *shard = connection->shard;
     if (say_on(shard->say, SAY_DEBUG, SAY_IN_NET))
         say(shard->say, SAY_DEBUG, SAY_IN_NET, "connection from %s:%u on %s opened",
             connection->address->host, connection->port, connection->listener->name);
-    connection_set_state(connection, CONNECTION_OPEN);
-    connection->id = watermark_connection_id(shard, ++shard->connections->serial);
-    list_append(&shard->connections->open, &connection->link);
-    shard->connections->count++;
     connection->read_ms = connection->active_ms = io_now_ms(shard->io);
-    if (shard->runtime->settings.idle_ms > 0)
-        shard_timer_set(shard, &connection->idle, idle_deadline_ms(connection));
-    if (connection->muted_until_ms > io_now_ms(shard->io))
-        shard_timer_set(shard, &connection->unmute, connection->muted_until_ms);
+    connection_attach(connection);
     connection->want = IO_READABLE;
     io_stream_watch(shard->io, connection->transport.stream, IO_READABLE, &input_events,
                     connection);
@@ -118,7 +140,7 @@ static void arrived(void *owner, struct letter *letter)
     struct shard *shard = owner;
     assert(connection->shard == shard);
     io_stream_take(shard->io, connection->transport.stream);
-    watermark_received(shard, shard->peers[connection->sender]);
+    watermark_received(shard, shard->peers[connection->other_shard]);
     start(connection);
     if (shard->runtime->state == RUNTIME_DISCONNECTED) connection_close(connection, NULL);
 }
@@ -134,6 +156,7 @@ struct connection *connection_open(struct listener *listener,
     if (connection->address == NULL) return mem_put(shard->mem, connection, sizeof(*connection));
     connection->state = CONNECTION_IN_TRANSIT;
     connection->shard = owner;
+    connection->affinity.home = (uint8_t)owner->index;
     connection->listener = listener;
     connection->transport.stream = source->stream;
     connection->pausable = listener->kind == WIRE_BROKER && !listener->inter_broker;
@@ -145,7 +168,7 @@ struct connection *connection_open(struct listener *listener,
     list_init(&connection->held);
     list_init(&connection->requests);
     list_init(&connection->output);
-    shard_timer_init(&connection->unmute, unmuted);
+    shard_timer_init(&connection->wake, wake_fired);
     shard_timer_init(&connection->idle, idle_fired);
     watermark_accepted(shard);
     if (owner == shard) {
@@ -154,9 +177,9 @@ struct connection *connection_open(struct listener *listener,
     }
     watermark_handed_off(shard, owner, shard->watermark->last_start_ms);
     io_stream_give(shard->io, source->stream);
-    connection->sender = (uint8_t)shard->index;
+    connection->other_shard = (uint8_t)shard->index;
     connection->transfer.open = arrived;
-    shard_post(owner, &connection->transfer);
+    runtime_send(shard, owner, &connection->transfer);
     return connection;
 }
 
@@ -181,7 +204,7 @@ static void say_closed(const struct connection *connection, const char *why)
 /* On the listener's shard. */
 static void uncount(struct connection *connection)
 {
-    connection_counts_remove(connection->listener, connection->address, connection->shard->index);
+    connection_counts_remove(connection->listener, connection->address, connection->affinity.home);
     connection->address = NULL;
 }
 
@@ -194,15 +217,9 @@ void connection_close(struct connection *connection, const char *why)
     metric_add(&shard->metrics, METRIC_CONNECTIONS_CLOSED, 1);
     say_closed(connection, why);
     transport_close(shard->io, &connection->transport);
-    shard_timer_cancel(&connection->unmute);
-    shard_timer_cancel(&connection->idle);
-    list_remove(&connection->flush);
-    list_remove(&connection->resume);
-    input_wait_clear(connection);
+    connection_detach(connection);
     authentication_close(connection);
-    list_remove(&connection->link);
     list_append(&all->closed, &connection->link);
-    all->count--;
     if (connection->listener->shard == shard) uncount(connection);
     input_buffer_drop(connection);
     output_drop(connection);

@@ -31,6 +31,19 @@ void connection_local(struct connection *connection, struct io_address *out);
 struct view connection_software(const struct connection *connection);
 struct view connection_software_version(const struct connection *connection);
 
+#define CONNECTION_SEVERAL_OWNERS UINT32_MAX
+
+/* Say which shard owns what the current request addresses. A connection whose requests nearly all
+ * belong to one other shard moves there, between two requests, and gets a new id. */
+void connection_note_owner(struct connection *connection, uint32_t owner);
+
+/* Judge the shard's connections by so many requests (at least 2) instead of the default. For
+ * simulations, whose connections are short. */
+void connection_set_sample_size(struct shard *shard, uint8_t requests);
+
+/* Keep it on its shard, which has state for it. NULL is fine. */
+void connection_pin(struct connection *connection);
+
 /* Close it. Unsent output is lost and parked requests are told (request.gone). `why` is a literal
  * for a rate-limited warning, or NULL for an ordinary end. */
 void connection_close(struct connection *connection, const char *why);

@@ -3,6 +3,27 @@
 
 #include "net/connection/connection_state.h"
 
+/* ---- connection.c ---------------------------------------------------------------------------- */
+
+void connection_set_state(struct connection *connection, enum connection_state state);
+
+/* Make it an OPEN connection of connection->shard, with a new id. */
+void connection_attach(struct connection *connection);
+
+/* Take it out of all lists and timers of its shard. */
+void connection_detach(struct connection *connection);
+
+/* ---- connection_move.c ----------------------------------------------------------------------- */
+
+/* Start to move it to shard `target`. False: it cannot move now. */
+bool connection_move_begin(struct connection *connection, uint32_t target);
+
+/* Send a MOVING connection off if nothing is in flight. Only outside io_turn(). True: it has left,
+ * and must not be touched. */
+MUST_USE bool connection_move_continue(struct connection *connection);
+
+void connection_move_cancel(struct connection *connection); /* Harmless in other states. */
+
 /* ---- frames.c -------------------------------------------------------------------------------- */
 
 enum frame_status { FRAME_PARTIAL, FRAME_WHOLE, FRAME_BAD };

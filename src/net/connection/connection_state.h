@@ -1,8 +1,10 @@
 /* connection_state.h - a connection and the shard's set of them, for the layers of net.
  *
- *   IN_TRANSIT --> OPEN --> DRAINING --> CLOSED
- *                   |  \--> REJECTED ------^
- *                   \----------------------^
+ *   IN_TRANSIT -> OPEN                     a shard takes it
+ *   OPEN -> MOVING -> IN_TRANSIT or OPEN   connection_move.c
+ *   OPEN or MOVING -> DRAINING             connection_drain()
+ *   OPEN -> REJECTED                       connection_reject()
+ *   any but IN_TRANSIT -> CLOSED           connection_close()
  *
  * connection_set_state() checks every transition. This layer cuts frames and keeps the queue of
  * requests, but calls the request layer only through `struct connection_request_ops`.
@@ -18,8 +20,9 @@
 #include "net/watermark/watermark_state.h"
 
 enum connection_state {
-    CONNECTION_IN_TRANSIT, /* No shard has it yet: it is in no list and has no timer. */
+    CONNECTION_IN_TRANSIT, /* No shard has it: it is in no list and has no timer. */
     CONNECTION_OPEN,
+    CONNECTION_MOVING,   /* No request starts; it leaves the shard when nothing is in flight. */
     CONNECTION_REJECTED, /* Above its address's rate: never read, closed at `muted_until_ms`. */
     CONNECTION_DRAINING, /* No further request starts; it closes when the others have ended. */
     CONNECTION_CLOSED,   /* It has no request, input or output, and is freed after the iteration. */
@@ -32,6 +35,7 @@ enum connection_hold {
     CONNECTION_THROTTLED = 4,
     CONNECTION_NO_BUDGET = 8,
     CONNECTION_SHARD_PAUSED = 16,
+    CONNECTION_LEAVING = 32, /* It is MOVING. */
 };
 
 /* Bytes [at, end) of `buf` were received and are not handled yet. */
@@ -55,6 +59,18 @@ struct input_wait {
     bool read_all;           /* The last read emptied the socket. */
 };
 
+#define AFFINITY_SAMPLE_REQUESTS 64
+#define CONNECTION_MOVE_WAIT_MS  1000 /* For the requests in flight; then the move is cancelled. */
+
+/* Which shard a connection addresses. Maintained by connection_affinity.c. */
+struct connection_affinity {
+    uint32_t last_move_s; /* Monotonic; valid after the first attempt to move. */
+    uint8_t home;         /* The shard that got it when it was accepted. */
+    uint8_t sampled;      /* Requests in the current sample. */
+    uint8_t candidate;    /* The only shard that may own most of them, */
+    uint8_t lead;         /* and by how many it leads. */
+};
+
 struct connection {
     struct list link;   /* In connections.open or connections.closed. */
     struct list flush;  /* In connections.flush, or in no list. */
@@ -69,7 +85,9 @@ struct connection {
     uint32_t request_count;     /* Of `requests`. */
     uint16_t port;              /* The client's. */
     uint8_t state;              /* enum connection_state */
-    uint8_t sender;             /* IN_TRANSIT: the index of the shard that it comes from. */
+    uint8_t other_shard;        /* MOVING: where it goes. IN_TRANSIT: where it comes from. */
+    uint8_t move_count;         /* Attempts to move, up to a limit. */
+    bool pinned;                /* It never moves. */
     uint8_t want;               /* What the stream is watched for: a set of enum io_ready. */
     uint8_t holds;              /* A set of enum connection_hold. */
     bool write_blocked;         /* The stream took less than all; wait until it is writable. */
@@ -81,6 +99,7 @@ struct connection {
 
     struct connection_input input; /* `buf` is NULL when nothing is buffered. */
     struct input_wait wait;
+    struct connection_affinity affinity;
     int64_t read_ms;        /* When the last bytes were received. */
     int64_t frame_start_ms; /* When the first byte of a partial frame arrived; 0: there is none. */
     int64_t active_ms;      /* When bytes last moved, in or out. */
@@ -91,8 +110,8 @@ struct connection {
     uint64_t output_bytes;
 
     int64_t muted_until_ms;
-    int64_t muted_ms; /* The sum of all mutes up to then. */
-    struct shard_timer unmute;
+    int64_t muted_ms;        /* The sum of all mutes up to then. */
+    struct shard_timer wake; /* Ends a mute, or cancels a move. */
     struct shard_timer idle;
     struct connection_software *software; /* NULL until the client has named it. */
     struct authentication *auth;          /* NULL on a PLAINTEXT listener, and once closed. */
@@ -122,6 +141,7 @@ struct connections {
     struct list blocked; /* Others that wait for the receive budget or for shard_hold(). */
     uint32_t count;      /* Of `open`. */
     uint32_t rejected_count;
+    uint8_t sample_size;      /* Requests by which a connection's shard is chosen. */
     uint64_t serial;          /* Of the newest id. */
     int64_t paused_since_ms;  /* By shard_hold(); INT64_MAX: the shard is not paused. */
     struct buf *receive;      /* What all connections receive into first, or NULL. */
@@ -174,6 +194,8 @@ MUST_USE struct connection *connection_open(struct listener *listener,
 /* A new connection is above its address's rate. It is closed at `until_ms`, or at once if too many
  * are held. */
 void connection_reject(struct connection *connection, int64_t until_ms);
+
+#define CONNECTION_LISTENER_REMOVED "its listener was removed" /* A reason to drain. */
 
 /* Start no further request, and close when the earlier ones have responded, as Kafka would have
  * done before it read on. `why` is a literal for the log. */

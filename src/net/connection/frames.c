@@ -86,6 +86,7 @@ static uint8_t holds_of(const struct connection *connection, struct view frame)
     if (connection->output_bytes >= NET_OUTPUT_HIGH_BYTES) holds |= CONNECTION_OUTPUT_FULL;
     if (connection->muted_until_ms > io_now_ms(shard->io)) holds |= CONNECTION_THROTTLED;
     if (connections_paused(shard) && connection->pausable) holds |= CONNECTION_SHARD_PAUSED;
+    if (connection->state == CONNECTION_MOVING) holds |= CONNECTION_LEAVING;
     return holds;
 }
 

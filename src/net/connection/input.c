@@ -10,11 +10,16 @@
 
 #define READS_PER_ITERATION 4U /* Of one connection. */
 
+static bool takes_requests(const struct connection *connection)
+{
+    return connection->state == CONNECTION_OPEN || connection->state == CONNECTION_MOVING;
+}
+
 void input_watch(struct connection *connection)
 {
     if (connection->transport.stream == NULL) return;
     int want = connection->write_blocked ? IO_WRITABLE : 0;
-    if (connection->state == CONNECTION_OPEN && !connection->input_ended && !connection->growing &&
+    if (takes_requests(connection) && !connection->input_ended && !connection->growing &&
         !(connection->holds & (CONNECTION_NO_BUDGET | CONNECTION_SHARD_PAUSED)) &&
         !frames_waiting(connection))
         want |= IO_READABLE;
@@ -43,7 +48,7 @@ static void consume(struct connection *connection, struct connection_input *in)
         return;
     }
     bool waits = frames_waiting(connection);
-    if (connection->state != CONNECTION_DRAINING && (!waits || connection->holds != 0))
+    if (connection->state == CONNECTION_OPEN && (!waits || connection->holds != 0))
         list_remove(&connection->resume);
     if (left == 0 || waits) connection->frame_start_ms = 0;
     if (left > 0 && !waits && connection->frame_start_ms == 0)
@@ -59,6 +64,7 @@ void input_resume(struct connection *connection)
         connection_drain(connection, connection->drain_reason);
         return;
     }
+    if (connection->state == CONNECTION_MOVING && connection_move_continue(connection)) return;
     struct connection_input in = connection->input;
     if (in.buf != NULL) {
         consume(connection, &in);

@@ -280,7 +280,9 @@ void output_flush(struct connection *connection)
     if (connection->transport.stream == NULL) output_drop(connection);
     flush_all(connection);
     if (connection->state == CONNECTION_CLOSED) return;
-    if (connection->input_ended && list_empty(&connection->output)) connection_resume(connection);
+    if ((connection->input_ended || connection->state == CONNECTION_MOVING) &&
+        list_empty(&connection->output))
+        connection_resume(connection);
     if ((connection->holds & CONNECTION_OUTPUT_FULL) &&
         connection->output_bytes < NET_OUTPUT_HIGH_BYTES)
         connection_resume(connection);

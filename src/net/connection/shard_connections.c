@@ -5,7 +5,9 @@
 void connections_init(struct shard *shard, const struct connection_request_ops *requests)
 {
     struct connections *all = shard->connections;
-    *all = (struct connections){.requests = *requests, .paused_since_ms = INT64_MAX};
+    *all = (struct connections){.requests = *requests,
+                                .sample_size = AFFINITY_SAMPLE_REQUESTS,
+                                .paused_since_ms = INT64_MAX};
     list_init(&all->open);
     list_init(&all->closed);
     list_init(&all->flush);

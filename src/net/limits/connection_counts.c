@@ -1,7 +1,6 @@
 /* connection_counts.c - see connection_counts.h. */
 #include "net/limits/connection_counts.h"
 
-#include <stdatomic.h>
 #include <stdio.h>
 
 void connection_counts_init(struct shard *shard)
@@ -43,7 +42,7 @@ struct client_address *connection_counts_add(struct listener *listener,
     listener->connections++;
     counts->total++;
     counts->controller += listener->kind == WIRE_CONTROLLER;
-    atomic_fetch_add_explicit(&counts->by_shard[owner], 1, memory_order_relaxed);
+    counts->by_shard[owner]++;
     return address;
 }
 
@@ -57,7 +56,7 @@ void connection_counts_remove(struct listener *listener,
     listener->connections--;
     counts->total--;
     counts->controller -= listener->kind == WIRE_CONTROLLER;
-    atomic_fetch_sub_explicit(&counts->by_shard[owner], 1, memory_order_relaxed);
+    counts->by_shard[owner]--;
     if (--address->count > 0) return;
     map_remove(&counts->addresses, &address->node);
     mem_put(listener->shard->mem, address, sizeof(*address));
@@ -78,5 +77,5 @@ uint32_t connection_counts_of_host(const struct listener *listener, const char *
 
 uint32_t connection_counts_of_shard(const struct listener *listener, uint32_t index)
 {
-    return atomic_load_explicit(&listener->shard->counts->by_shard[index], memory_order_relaxed);
+    return listener->shard->counts->by_shard[index];
 }

@@ -2,7 +2,7 @@
  *
  * The shard that listens keeps the counts for all shards.
  *
- * Thread: the listener's shard, unless a function says otherwise. */
+ * Thread: the listener's shard. */
 #pragma once
 
 #include "base/limits.h"
@@ -19,8 +19,8 @@ struct client_address {
 struct connection_counts {
     struct map addresses; /* of struct client_address */
     uint32_t total;
-    uint32_t controller;                       /* Of these, on controller listeners. */
-    uint32_t _Atomic by_shard[NET_SHARDS_MAX]; /* Of these, by the shard that has them. */
+    uint32_t controller;               /* Of these, on controller listeners. */
+    uint32_t by_shard[NET_SHARDS_MAX]; /* Of these, by the shard that got them first. */
 };
 
 void connection_counts_init(struct shard *shard);
@@ -39,5 +39,4 @@ void connection_counts_remove(struct listener *listener,
  * clients cannot shut out the quorum. */
 uint32_t connection_counts_of_role(const struct listener *listener);
 uint32_t connection_counts_of_host(const struct listener *listener, const char *host);
-uint32_t connection_counts_of_shard(const struct listener *listener,
-                                    uint32_t index); /* Any thread. */
+uint32_t connection_counts_of_shard(const struct listener *listener, uint32_t index);

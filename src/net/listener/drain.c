@@ -1,4 +1,6 @@
 /* drain.c - closing the connections of a listener that was removed. */
+#include <stdatomic.h>
+
 #include "net/connection/connection_state.h"
 #include "net/listener/listeners.h"
 
@@ -9,8 +11,6 @@ struct listener_drain {
     struct shard_timer timer;
     struct listener *listener;
 };
-
-static const char drain_why[] = "its listener was removed";
 
 static void drain_free(struct shard *shard, struct listener_drain *drain)
 {
@@ -30,9 +30,9 @@ static void drain_connections(struct shard *shard, const struct listener *listen
         next = node->next; /* A close takes this one out, no other. */
         if (connection->listener != listener) continue;
         if (at_once)
-            connection_close(connection, drain_why);
+            connection_close(connection, CONNECTION_LISTENER_REMOVED);
         else
-            connection_drain(connection, drain_why);
+            connection_drain(connection, CONNECTION_LISTENER_REMOVED);
     }
 }
 
@@ -56,6 +56,8 @@ static void drain_begin(void *owner, struct letter *letter)
 void listener_drain(struct listener *listener)
 {
     struct shard *shard = listener->shard;
+    /* A shard that has handled its message sees this, when a connection moves to it later. */
+    atomic_store_explicit(&listener->removed, true, memory_order_relaxed);
     for (uint32_t i = 0; i < shard->count; i++) {
         struct listener_drain *drain = mem_get(shard->mem, sizeof(*drain));
         if (drain == NULL) { /* What stays open there ends when its client goes. */

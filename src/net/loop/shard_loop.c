@@ -32,6 +32,7 @@ static void count_iteration(struct shard *shard, int64_t start_us)
     metric_max(&shard->metrics, METRIC_TURN_MAX_US, (uint64_t)(end_us - start_us));
     if (end_us - start_us > LONG_ITERATION_US) metric_add(&shard->metrics, METRIC_TURNS_LONG, 1);
     utilization->busy_ms += end_ms - io_now_ms(shard->io);
+    if (shard->count > 1) load_update(shard, utilization->busy_ms, end_ms);
     if (!utilization_window_ended(utilization, end_ms)) return;
     utilization_next_window(utilization, end_ms, shard->say, shard->index);
     latency_advance(&shard->requests->latency, end_ms);
@@ -62,6 +63,7 @@ uint32_t shard_turn(struct shard *shard, int64_t until_ms)
     struct watermark_iteration iteration = {.due_ms = MAX(until_ms, io_now_ms(shard->io)),
                                             .start_ms = io_now_us(shard->io) / 1000};
     slice_reset(shard);
+    runtime_wake_peers(shard, true);
     uint32_t handled = iteration.event_count = io_turn(shard->io, until_ms);
     int64_t start_us = io_now_us(shard->io);
     if (!list_empty(&shard->transports->readable)) handled += transport_deliver(shard->transports);
@@ -70,7 +72,9 @@ uint32_t shard_turn(struct shard *shard, int64_t until_ms)
     handled += fire_timers(shard, &iteration);
     handled += slice_run_tasks(shard);
     connections_resume(shard);
+    runtime_wake_peers(shard, true); /* Before the hook writes to files. */
     if (shard->runtime->hooks.turn_end != NULL) shard->runtime->hooks.turn_end(shard);
+    runtime_wake_peers(shard, false);
     connections_flush(shard);
     connections_release_closed(shard);
 

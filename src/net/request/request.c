@@ -158,8 +158,8 @@ void request_dequeue(struct request *request)
     list_remove(&request->link);
     assert(connection->request_count > 0);
     connection->request_count--;
-    /* A buffered frame may start now, or the connection may be ready to close. */
-    if (connection->input.buf != NULL || connection->state == CONNECTION_DRAINING ||
+    /* A buffered frame may start now, or the connection may be ready to close or to move. */
+    if (connection->input.buf != NULL || connection->state != CONNECTION_OPEN ||
         connection->input_ended)
         connection_resume(connection);
 }

@@ -1,10 +1,11 @@
 /* runtime.h - what every layer of a shard relies on: its settings, the API table, the mailbox and
  * the count of its worker jobs.
  *
- * Thread: the shard's. Other threads only post to the mailbox. */
+ * Thread: the shard's. Other threads only post to the mailbox and read the load. */
 #pragma once
 
 #include "base/limits.h"
+#include "net/runtime/load.h"
 #include "net/shard.h"
 
 #define NET_API_KEYS_MAX 128 /* All API keys are smaller. */
@@ -22,8 +23,15 @@ struct net_runtime {
     enum shard_charging charging;
     const struct net_handler *handlers[NET_API_KEYS_MAX]; /* By API key; NULL: not served. */
     uint32_t job_count; /* Worker jobs in flight. The shard does not close while there is one. */
-    struct mailbox mailbox;
     uint32_t messages_handled; /* Since runtime_take_message_count(). */
+    bool wakes_deferred;
+    uint64_t wakes_owed; /* One bit for each shard that runtime_send() has not woken yet. */
+
+    /* Other threads write the mailbox, so it has a cache line of its own. */
+    char padding_before[64];
+    struct mailbox mailbox;
+    char padding_after[64];
+    struct shard_load load;
 };
 
 /* `api_versions` serves ApiVersions unless the options have a handler for it. */
@@ -46,6 +54,14 @@ void runtime_job_start(struct shard *shard,
                        int64_t (*run)(struct io *io, void *argument),
                        void *argument);
 void runtime_job_done(struct shard *shard);
+
+/* As shard_post(), from the thread of `shard`. The message is posted at once, but while wake-ups
+ * are deferred, `target` is woken only once for all of its messages. It may be `shard` itself. */
+void runtime_send(struct shard *shard, struct shard *target, struct letter *letter);
+
+/* Wake the shards that are owed it. The event loop sets `defer` while it runs an iteration, and
+ * calls this before it may block. */
+void runtime_wake_peers(struct shard *shard, bool defer);
 
 /* Handle the messages that are in the mailbox now. */
 void runtime_handle_messages(struct shard *shard);

@@ -1,11 +1,6 @@
 /* shard_runtime.c - a shard's settings, mailbox and worker jobs. See runtime.h. */
 #include "net/runtime/runtime.h"
 
-static void wake(void *context)
-{
-    io_wake(((struct shard *)context)->io);
-}
-
 void runtime_init(struct shard *shard,
                   const struct shard_options *options,
                   const struct net_handler *api_versions)
@@ -13,7 +8,7 @@ void runtime_init(struct shard *shard,
     struct net_runtime *runtime = shard->runtime;
     runtime->settings = options->settings;
     runtime->hooks = options->hooks;
-    mailbox_init(&runtime->mailbox, wake, shard);
+    mailbox_init(&runtime->mailbox);
     runtime->handlers[API_VERSIONS_KEY] = api_versions;
     for (uint32_t i = 0; i < options->handler_count; i++) {
         const struct net_handler *handler = &options->handlers[i];
@@ -55,9 +50,31 @@ void runtime_job_done(struct shard *shard)
 
 /* ---- messages -------------------------------------------------------------------------------- */
 
+/* Always wakes: whoever posted the earlier messages may still owe the wake-up, and be blocked. It
+ * is a system call only if the shard sleeps. */
 void shard_post(struct shard *shard, struct letter *letter)
 {
     mailbox_post(&shard->runtime->mailbox, letter);
+    io_wake(shard->io);
+}
+
+void runtime_send(struct shard *shard, struct shard *target, struct letter *letter)
+{
+    _Static_assert(NET_SHARDS_MAX <= 64, "wakes_owed has one bit per shard");
+    mailbox_post(&target->runtime->mailbox, letter);
+    if (target == shard) return; /* The loop looks at its mailbox before it sleeps. */
+    if (shard->runtime->wakes_deferred)
+        shard->runtime->wakes_owed |= (uint64_t)1 << target->index;
+    else
+        io_wake(target->io);
+}
+
+void runtime_wake_peers(struct shard *shard, bool defer)
+{
+    struct net_runtime *runtime = shard->runtime;
+    runtime->wakes_deferred = defer;
+    for (; runtime->wakes_owed != 0; runtime->wakes_owed &= runtime->wakes_owed - 1)
+        io_wake(shard->peers[__builtin_ctzll(runtime->wakes_owed)]->io);
 }
 
 void runtime_handle_messages(struct shard *shard)

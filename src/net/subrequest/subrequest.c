@@ -30,16 +30,13 @@ static void destroy(struct shard *shard, struct subrequest *subrequest)
     mem_put(shard->mem, subrequest, sizeof(*subrequest));
 }
 
-/* To the other side, which may be the same shard. */
 static void transfer(struct subrequest *subrequest,
-                     struct shard *to,
+                     struct shard *from,
                      void (*receive)(void *owner, struct letter *letter))
 {
     subrequest->transfer.open = receive;
-    if (subrequest->target == subrequest->origin)
-        mailbox_post_own(&to->runtime->mailbox, &subrequest->transfer);
-    else
-        shard_post(to, &subrequest->transfer);
+    runtime_send(from, from == subrequest->origin ? subrequest->target : subrequest->origin,
+                 &subrequest->transfer);
 }
 
 static void on_response(void *owner, struct letter *letter);
@@ -64,7 +61,7 @@ static void deliver(struct request *request, void *response, const char *close_r
     subrequest->close_reason = close_reason;
     request->gone = NULL;
     request->hurry = NULL;
-    transfer(subrequest, subrequest->origin, on_response);
+    transfer(subrequest, subrequest->target, on_response);
 }
 
 static void on_signal(void *owner, struct letter *letter)
@@ -95,7 +92,7 @@ static void inherit(struct request *request, const struct request *parent)
     request->correlation_id = parent->correlation_id;
     request->client_id = parent->client_id;
     request->message = parent->message;
-    request->buf = buf_hold(parent->buf);
+    request->buf = parent->buf;
     request->body = parent->body;
     request->frame_bytes = parent->frame_bytes;
     request->arrived_ms = parent->arrived_ms;
@@ -107,10 +104,9 @@ static void inherit(struct request *request, const struct request *parent)
     request->peer.port = parent->peer.port;
 }
 
-struct subrequest *subrequest_new(struct request *parent, struct shard *target)
+/* Fill a zeroed subrequest, except for its arena. It takes no reference to the frame. */
+static void init(struct subrequest *subrequest, struct request *parent, struct shard *target)
 {
-    struct subrequest *subrequest = mem_get(parent->shard->mem, sizeof(*subrequest));
-    if (subrequest == NULL) return NULL;
     subrequest->parent = parent;
     subrequest->origin = parent->shard;
     subrequest->target = target;
@@ -119,10 +115,18 @@ struct subrequest *subrequest_new(struct request *parent, struct shard *target)
     request->shard = target;
     request->subrequest = subrequest;
     request->deliver = deliver;
-    arena_init(&request->arena, target->mem, 0);
     list_init(&request->link);
     list_init(&request->ranges);
     list_init(&request->output);
+}
+
+struct subrequest *subrequest_new(struct request *parent, struct shard *target)
+{
+    struct subrequest *subrequest = mem_get(parent->shard->mem, sizeof(*subrequest));
+    if (subrequest == NULL) return NULL;
+    init(subrequest, parent, target);
+    buf_hold(subrequest->request.buf);
+    arena_init(&subrequest->request.arena, target->mem, 0);
     return subrequest;
 }
 
@@ -130,7 +134,7 @@ void subrequest_send(struct subrequest *subrequest)
 {
     set_state(subrequest, SUBREQUEST_SENT);
     if (subrequest->target == subrequest->origin) subrequest->origin->subrequests->local_pending++;
-    transfer(subrequest, subrequest->target, on_request);
+    transfer(subrequest, subrequest->origin, on_request);
 }
 
 bool subrequest_local_pending(const struct shard *shard)
@@ -143,7 +147,7 @@ static void send_signal(struct subrequest *subrequest, enum subrequest_signal si
     if (subrequest->state != SUBREQUEST_SENT || subrequest->signal != SUBREQUEST_NO_SIGNAL) return;
     subrequest->signal = signal;
     subrequest->signal_transfer.open = on_signal;
-    shard_post(subrequest->target, &subrequest->signal_transfer);
+    runtime_send(subrequest->origin, subrequest->target, &subrequest->signal_transfer);
 }
 
 void subrequest_hurry(struct subrequest *subrequest)
@@ -181,8 +185,7 @@ static void release_if_unused(struct subrequest *subrequest)
         destroy(subrequest->origin, subrequest);
         return;
     }
-    subrequest->transfer.open = on_release;
-    shard_post(subrequest->target, &subrequest->transfer);
+    transfer(subrequest, subrequest->origin, on_release);
 }
 
 /* The parent's copy of one of the target's ranges. */
@@ -256,4 +259,68 @@ void subrequest_keep(struct subrequest *subrequest)
                                     .size_bytes = subrequest->request.arena.used_bytes,
                                     .release = parent_freed};
     parent->attachments = &subrequest->attachment;
+}
+
+/* ---- forwarding a whole request -------------------------------------------------------------- */
+
+/* The subrequest lives in the parent's arena, and has that arena until it returns. */
+
+static void forward_respond(void *owner, struct letter *letter)
+{
+    struct subrequest *subrequest = container_of(letter, struct subrequest, transfer);
+    struct request *parent = subrequest->parent;
+    assert(owner == subrequest->origin);
+    assert(list_empty(&subrequest->request.ranges));
+    set_state(subrequest, SUBREQUEST_ENDED);
+    assert(parent->arena.used_bytes == 0);
+    parent->arena = subrequest->request.arena;
+    parent->handled_ms = MAX(parent->handled_ms, subrequest->request.handled_ms);
+    parent->local_ms = MAX(parent->local_ms, subrequest->request.local_ms);
+    parent->gone = NULL;
+    parent->parked = NULL;
+    bool cancelled = subrequest->signal == SUBREQUEST_CANCEL;
+    if (!cancelled && subrequest->close_reason != NULL)
+        request_close(parent, subrequest->close_reason);
+    else if (!cancelled && subrequest->response != NULL)
+        request_reply_owned(parent, subrequest->response);
+    else
+        request_finish(parent);
+}
+
+static void forward_signal_passed(void *owner, struct letter *letter)
+{
+    transfer(container_of(letter, struct subrequest, transfer), owner, forward_respond);
+}
+
+/* A signal may still be in the target's mailbox. The arena that holds it must stay until a later
+ * message has been there. */
+static void forward_done(struct subrequest *subrequest)
+{
+    if (subrequest->signal == SUBREQUEST_NO_SIGNAL)
+        forward_respond(subrequest->origin, &subrequest->transfer);
+    else
+        transfer(subrequest, subrequest->origin, forward_signal_passed);
+}
+
+static void forward_parent_gone(struct request *parent)
+{
+    subrequest_cancel(parent->parked);
+}
+
+bool subrequest_forward(struct request *request,
+                        struct shard *target,
+                        void (*handle)(struct shard *target, struct request *request))
+{
+    assert(request->subrequest == NULL);
+    struct subrequest *subrequest = arena_get(&request->arena, sizeof(*subrequest));
+    if (subrequest == NULL) return false;
+    init(subrequest, request, target);
+    subrequest->request.arena = request->arena;
+    arena_init(&request->arena, request->shard->mem, 0);
+    subrequest->handle = handle;
+    subrequest->done = forward_done;
+    request->parked = subrequest;
+    request->gone = forward_parent_gone;
+    subrequest_send(subrequest);
+    return true;
 }

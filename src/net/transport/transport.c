@@ -255,15 +255,43 @@ int64_t transport_tls_send_file(struct transport_tls *tls,
 
 /* ---- lifetime -------------------------------------------------------------------------------- */
 
+static bool ensure_scratch(struct shard *shard)
+{
+    struct transport_state *state = shard->transports;
+    if (state->scratch == NULL)
+        state->scratch = buf_new(shard->mem, TRANSPORT_PLAIN_BYTES + TRANSPORT_CIPHER_BYTES);
+    return state->scratch != NULL;
+}
+
+void transport_give(struct shard *shard, struct transport *transport)
+{
+    struct transport_tls *tls = transport->tls;
+    if (tls != NULL) {
+        assert(tls->session != NULL && tls->shard == shard);
+        list_remove(&tls->readable);
+        tls->want = 0;
+    }
+    io_stream_give(shard->io, transport->stream);
+}
+
+bool transport_take(struct shard *shard,
+                    struct transport *transport,
+                    const struct io_stream_events *events,
+                    void *owner)
+{
+    io_stream_take(shard->io, transport->stream);
+    io_stream_watch(shard->io, transport->stream, 0, events, owner);
+    if (transport->tls == NULL) return true;
+    transport->tls->shard = shard;
+    return ensure_scratch(shard);
+}
+
 bool transport_start_tls(struct shard *shard,
                          struct transport *transport,
                          const struct transport_tls_options *options)
 {
-    struct transport_state *state = shard->transports;
     assert(transport->stream != NULL && transport->tls == NULL);
-    if (state->scratch == NULL)
-        state->scratch = buf_new(shard->mem, TRANSPORT_PLAIN_BYTES + TRANSPORT_CIPHER_BYTES);
-    struct transport_tls *tls = state->scratch == NULL ? NULL : mem_get(shard->mem, sizeof(*tls));
+    struct transport_tls *tls = ensure_scratch(shard) ? mem_get(shard->mem, sizeof(*tls)) : NULL;
     if (tls == NULL) {
         tls_context_release(options->context);
         return false;
@@ -282,7 +310,8 @@ bool transport_start_tls(struct shard *shard,
 static void close_tls(struct transport_tls *tls)
 {
     if (tls->handshake != NULL) transport_handshake_cancel(tls->handshake);
-    if (transport_flush(tls) == 0 && tls->session != NULL) {
+    if (transport_flush(tls) == 0 && tls->session != NULL &&
+        tls->shard->transports->scratch != NULL) {
         struct tls_buffers buffers = {.out = transport_scratch(tls),
                                       .out_capacity = TRANSPORT_CIPHER_BYTES};
         tls_shutdown(tls->session, &buffers);

@@ -75,6 +75,15 @@ MUST_USE bool transport_start_tls(struct shard *shard,
                                   struct transport *transport,
                                   const struct transport_tls_options *options);
 
+/* Hand an open transport, whose handshake is over, to another shard: transport_give() on the old
+ * shard outside io_turn(), then transport_take() on the new one. No event is wanted afterwards.
+ * False: no memory, and the transport can only be closed. */
+void transport_give(struct shard *shard, struct transport *transport);
+MUST_USE bool transport_take(struct shard *shard,
+                             struct transport *transport,
+                             const struct io_stream_events *events,
+                             void *owner);
+
 void transport_close(struct io *io, struct transport *transport); /* Accepts a closed one. */
 const char *transport_error(const struct transport *transport);   /* After -EPROTO. */
 

@@ -30,8 +30,12 @@ struct watermark_arrivals {
 };
 
 struct input_watermark {
+    /* Every shard reads this in every iteration, so it has a cache line of its own. */
+    char padding_before[64];
     int64_t _Atomic shard_ms;
-    int64_t node_ms;  /* The smaller of that and `peers_ms`. */
+    char padding_after[64];
+
+    int64_t node_ms;  /* The smaller of `shard_ms` and `peers_ms`. */
     int64_t peers_ms; /* The smallest of the other shards, read before the mailbox was handled. */
     int64_t peer_ms[NET_SHARDS_MAX]; /* Each other shard's, read at the same time. */
     int64_t controller_ms;           /* Of the controller listeners, which are on this shard. */
