@@ -43,6 +43,7 @@ struct process {
     int32_t disk_metadata_epoch; /* and its last epoch. */
     int64_t disk_broker_epoch;   /* Of the process that last wrote that log; -1: none or unknown. */
     struct listener_tls *tls;
+    struct registry_store *registry; /* NULL without dohle.registry.listener. */
 
     /* Owned by the first shard. */
     struct raft *raft;

@@ -138,6 +138,20 @@ static void creation_of_internal_topic(struct creation *creation,
     }
 }
 
+/* Also when a client asks for it first: with the broker's defaults it would lose schemas. */
+static void creation_of_registry_topic(struct creation *creation)
+{
+    static const char setting[] = "offsets.topic.replication.factor";
+    struct node *node = creation->node;
+    bool alone = channel_standalone(node) && !is_set(node, setting);
+    creation->topic.num_partitions = 1;
+    creation->topic.replication_factor =
+        (int16_t)(alone ? 1 : broker_setting_number(node, setting));
+    creation->topic.configs.count = 0;
+    creation_set_config(creation, VIEW("cleanup.policy"), VIEW("compact"));
+    creation_set_config(creation, VIEW("unclean.leader.election.enable"), VIEW("false"));
+}
+
 static void creation_start(void *shard, struct letter *letter)
 {
     struct creation *creation = container_of(letter, struct creation, letter);
@@ -146,6 +160,9 @@ static void creation_start(void *shard, struct letter *letter)
     const struct coordinator_topic *internal = coordinator_topic_find(node, name);
     uint32_t count;
     if (internal != NULL) creation_of_internal_topic(creation, internal);
+    if (node->process->registry != NULL &&
+        view_equal(name, broker_setting(node, VIEW("dohle.registry.topic"))))
+        creation_of_registry_topic(creation);
     /* Tiering is a way to empty a full disk. */
     if (view_is(name, "__remote_log_metadata")) creation->call.use_reserve = true;
     if (creation->arena.failed || image_topic(node->image, name) != NULL ||

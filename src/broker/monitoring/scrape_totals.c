@@ -4,6 +4,7 @@
 #include "broker/follower/followers.h"
 #include "broker/monitoring/scrape_inside.h"
 #include "broker/raft/raft.h"
+#include "broker/registry/store.h"
 #include "broker/security/authorizer.h"
 #include "broker/security/sasl_node.h"
 #include "broker/share/share.h"
@@ -116,6 +117,20 @@ static void collect_shares(struct scrape *scrape, const struct node *node)
     scrape_add(scrape, COLLECTED_SHARE_STATE_WRITES_FAILED, stats.write_failures);
 }
 
+static void collect_registry(struct scrape *scrape, const struct registry_store *store)
+{
+    if (store == NULL) return;
+    struct registry_stats stats = registry_store_stats(store);
+    scrape_add(scrape, COLLECTED_REGISTRY_SCHEMAS, stats.schemas);
+    scrape_add(scrape, COLLECTED_REGISTRY_SUBJECTS, stats.subjects);
+    scrape_add(scrape, COLLECTED_REGISTRY_READY, stats.ready);
+    scrape_add(scrape, COLLECTED_REGISTRY_REQUESTS, stats.requests);
+    scrape_add(scrape, COLLECTED_REGISTRY_SERVER_ERRORS, stats.server_errors);
+    scrape_add(scrape, COLLECTED_REGISTRY_WRITES, stats.writes);
+    scrape_add(scrape, COLLECTED_REGISTRY_WRITE_CONFLICTS, stats.write_conflicts);
+    scrape_add(scrape, COLLECTED_REGISTRY_SKIPPED_RECORDS, stats.skipped_records);
+}
+
 static void collect_tier(struct scrape *scrape, const struct tier_totals *totals)
 {
     if (totals == NULL) return;
@@ -200,5 +215,6 @@ bool scrape_totals(struct scrape *scrape)
     collect_cluster(scrape, node);
     collect_disks(scrape, node);
     collect_security(scrape, node);
+    collect_registry(scrape, node->process->registry);
     return true;
 }

@@ -21,6 +21,7 @@
 #include "broker/quota/admission.h"
 #include "broker/quota/quotas.h"
 #include "broker/raft/raft.h"
+#include "broker/registry/store.h"
 #include "broker/replica/moves.h"
 #include "broker/replica/replica.h"
 #include "broker/security/authorizer.h"
@@ -308,6 +309,7 @@ int node_open_shard(struct node *node)
     int result = node_logs(node);
     if (result == 0) result = node_shard(node);
     if (result == 0) result = tier_open(node);
+    if (result == 0 && node->index == 0) result = registry_store_open(node);
     if (result == 0) result = share_open(node);
     if (result == 0) result = transaction_coordinator_open(node);
     return result == 0 ? group_coordinator_open(node) : result;
@@ -318,6 +320,7 @@ void node_free(struct node *node)
     if (!list_empty(&private_of(node)->image_watch.link))
         image_watch_remove(node->image, &private_of(node)->image_watch);
     subscribers_unpublish(node, &node->subscriber->published);
+    registry_store_close(node);
     produces_free(node, node->produces);
     fetches_free(node, node->fetches);
     quotas_close(node);

@@ -25,6 +25,7 @@
 #include "broker/node/tiered_topics.h"
 #include "broker/produce/produce.h"
 #include "broker/raft/raft.h"
+#include "broker/registry/store.h"
 #include "broker/security/sasl_node.h"
 #include "broker/shard/shards.h"
 #include "broker/shard/spread.h"
@@ -101,6 +102,7 @@ void node_shutdown(struct process *process)
     process->offline_at_shutdown = offline_directories(process);
     if (process->state < PROCESS_SERVING) raft_stop(process->raft);
     for (uint32_t i = 0; i < process->shard_count; i++) {
+        registry_store_stop(process->peers[i]);
         tier_stop(process->peers[i]);
         coordinator_stop(process->peers[i]);
     }
@@ -132,7 +134,8 @@ static void advance_draining(struct process *process)
 
 static bool is_quiet(const struct node *node)
 {
-    return shard_quiet(node->shard) && coordinator_idle(node) && tier_idle(node);
+    return shard_quiet(node->shard) && coordinator_idle(node) && tier_idle(node) &&
+           registry_store_idle(node);
 }
 
 /* Free everything that uses the logs. Nothing of it has work in progress, or it never ran. */
@@ -141,6 +144,7 @@ static void begin_syncing(struct process *process)
     struct node *first = process->peers[0];
     enter(process, PROCESS_SYNCING);
     for (uint32_t i = process->shard_count; i-- > 0;) {
+        registry_store_stop(process->peers[i]);
         tier_stop(process->peers[i]);
         tier_close(process->peers[i]);
         coordinator_stop(process->peers[i]);
@@ -233,6 +237,7 @@ static void start_shards(struct process *process)
         replicas_loaded(process->peers[i]);
         private_of(process->peers[i])->started = true;
         tier_start(process->peers[i]);
+        registry_store_start(process->peers[i]);
         private_of(process->peers[i])->next_ms = 0;
         io_wake(process->peers[i]->io);
     }

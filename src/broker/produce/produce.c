@@ -173,6 +173,10 @@ static void part_start_next(struct produce *produce)
         .records = in->partition_data.items[at].records,
         .out = &produce->response->responses.items[produce->topic].partition_responses.items[at],
     };
+    part->condition.end_offset = -1;
+    if (UNLIKELY(in->partition_data.items[at].tags.size > 0))
+        part->condition = produce_condition_detach(in->partition_data.items[at].tags, part->records,
+                                                   produce->request->buf);
     list_init(&part->wait.link);
     list_init(&part->opening);
     list_init(&part->busy);

@@ -199,6 +199,19 @@ static int produce_wait_for_room(struct produce_part *part)
     return LOG_E_BUSY;
 }
 
+/* The checks that must hold at the moment of the append. False: the part has failed. */
+static bool produce_admit(struct produce_part *part)
+{
+    const struct replica *replica = part->wait.replica;
+    if (part->condition.end_offset >= 0 &&
+        (part->condition.end_offset != log_end_assigned(replica->log) ||
+         part->condition.leader_epoch != partition_leader_epoch(replica->state))) {
+        produce_fail(part, PRODUCE_CONDITION_FAILED);
+        return false;
+    }
+    return part->guard == NULL || produce_transaction_admit(part);
+}
+
 void produce_append(struct produce_part *part)
 {
     struct request *request = part->produce->request;
@@ -218,7 +231,7 @@ void produce_append(struct produce_part *part)
     if (result == LOG_OK && !list_empty(&node->produces->busy)) result = LOG_E_BUSY;
     if (result == LOG_OK && produce_overtakes(part)) result = LOG_LATER;
     if (result == LOG_OK) {
-        if (part->guard != NULL && !produce_transaction_admit(part)) return;
+        if (!produce_admit(part)) return;
         struct log_append in = {
             .buf = request->buf,
             .at_bytes = (uint32_t)(part->records.data - request->buf->data),

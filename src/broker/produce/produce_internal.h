@@ -13,6 +13,7 @@
 #pragma once
 
 #include "broker/broker.h"
+#include "broker/produce/condition.h"
 #include "broker/produce/produce.h"
 #include "broker/produce/verification.h"
 #include "broker/replica/replica.h"
@@ -35,6 +36,7 @@ struct produce_part {
     struct produce *produce;
     struct view records;
     const struct verification_guard *guard; /* NULL unless its batch is transactional. */
+    struct produce_condition condition;
     struct batch_prepared prepared;
     int64_t offset_end; /* Of its records, once appended. */
     enum produce_state state;

@@ -14,6 +14,12 @@ struct sasl_listener *sasl_node_listener(const struct process *process, struct v
     return listener;
 }
 
+const struct sasl_profile *sasl_node_profile(const struct process *process, struct view listener)
+{
+    const struct sasl_listener *found = sasl_node_listener(process, listener);
+    return found == NULL ? NULL : found->profile;
+}
+
 static const struct image_configs *dynamic_configs(const struct node *node)
 {
     char id[16];

@@ -36,6 +36,9 @@ const char *sasl_node_validate(const struct node *node,
                                struct view name,
                                struct view *value);
 
+/* What a listener accepts, until the node closes; NULL: it does not use SASL. Any thread. */
+const struct sasl_profile *sasl_node_profile(const struct process *process, struct view listener);
+
 /* Totals of inbound authentications over all listeners. Any thread. */
 struct sasl_node_stats {
     uint64_t successful, failed;

@@ -25,6 +25,7 @@
 #include "cli/server/empty_voters.h"
 #include "cli/server/initial_voters.h"
 #include "cli/server/start_cluster.h"
+#include "cli/server/start_registry.h"
 #include "cli/server/start_secure.h"
 #include "cli/server/start_single.h"
 #include "console/console.h"
@@ -77,6 +78,7 @@ struct start {
     struct process *node;
     struct console *console;
     struct web *web;
+    struct registry_server *registry; /* NULL without dohle.registry.listener. */
     struct start_tap tap;
     struct start_secure *secure; /* NULL without --secure. */
     struct initial_voters initial;
@@ -110,6 +112,9 @@ static enum cli_exit collect_set(struct start *start)
         code = add_set(start, quick[i]);
     for (size_t i = 0; start->secure != NULL && i < START_SECURE_SETTINGS && code == CLI_OK; i++)
         code = add_set(start, start->secure->set[i]);
+    if (code == CLI_OK && cli_has(start->cli, "registry"))
+        code = add_set(start, start->test.on ? "dohle.registry.listener=127.0.0.1:0"
+                                             : "dohle.registry.listener=127.0.0.1:8081");
     int at = 0;
     const char *text;
     while (code == CLI_OK && (text = cli_next(start->cli, "set", &at)) != NULL)
@@ -351,6 +356,8 @@ static enum cli_exit put_ready_json(struct start *start)
              JSON_UINT("port", address.port), JSON_INT("pid", getpid()),
              JSON_INT("node", start->settings.node_id),
              JSON_TEXT("cluster", start->node->cluster_id));
+    if (start->registry != NULL)
+        JSON_PUT(&w, JSON_TEXT("registry", registry_server_url(start->registry)));
     if (start->secure != NULL) start_secure_put_ready(start->secure, &w);
     start_test_finish_ready(&w, &start->test, &start->settings, start->exec_us);
     return CLI_OK;
@@ -420,6 +427,7 @@ static enum cli_exit announce(struct start *start)
 static enum cli_exit serve(struct start *start)
 {
     if (stopping.asked > 0) node_stop(start->node);
+    if (!start_registry_serve(start->registry, start->node, &start->say)) return CLI_FAILED;
     enum cli_exit code = announce(start);
     if (code != CLI_OK) return code;
     start_notify("READY=1");
@@ -479,18 +487,21 @@ static enum cli_exit run_node(struct start *start)
             view_is(settings_value(&start->settings, "dohle.ack.durability"), "replicated"))
             posix_forgo_sync(start->ios[i]);
     }
+    if (code == CLI_OK) code = start_registry_open(&start->settings, &start->registry);
     if (code == CLI_OK) code = open_node(start);
     if (start->node != NULL) {
         code = await_ready(start);
         if (code == CLI_OK && start->node->state == PROCESS_SERVING) code = serve(start);
     }
     stopping.node = NULL;
+    registry_server_stop(start->registry);
     start->console = console_stop(start->console);
     web_free(start->web);
     start_single_stop(&start->cluster);
     control_link_stop(&start->cluster.link);
     if (start->node != NULL && node_finish(start->node) != 0) code = CLI_FAILED;
     if (code == CLI_OK) say(&start->say, SAY_INFO, SAY_IN_START, "shutdown complete");
+    start->registry = registry_server_close(start->registry);
     start->node = node_close(start->node);
     start_tap_end(&start->tap);
     for (uint32_t i = 0; i < start->shard_count; i++)
@@ -593,6 +604,8 @@ static const struct cli_option options[] = {
      "with --form-cluster: ID@HOST:PORT:DIRECTORY-ID,... of the first voters of a dynamic quorum"                                        },
     {"release-version",     0,   "RELEASE",         NULL,
      "metadata.version to format with, for brokers of that release: 4.2 or 4.2-IV1 (the newest otherwise)"                               },
+    {"registry",            0,   NULL,              NULL,
+     "serve a schema registry on 127.0.0.1:8081; with --test on a free port, which the ready line names"                                 },
     {"log",                 0,   "FORMAT",          "text|json",             "format of the log lines on standard error"                 },
     {"log-level",           0,   "LEVEL",           "debug|info|warn|error", "minimum level to log"                                      },
     {"test",                't', NULL,              NULL,

@@ -13,10 +13,11 @@
 
 #include "cli/server/control/control.h"
 #include "sys/clock.h"
+#include "sys/host_port.h"
 #include "text/json_writer.h"
 
 #define RETRY_MS            5
-#define MEMBER_SETTINGS_MAX 24
+#define MEMBER_SETTINGS_MAX 25
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
@@ -85,6 +86,33 @@ static struct view http_address(const struct start_cluster *cluster,
     return view_of_string(text);
 }
 
+/* Empty without a registry. The user's port, unless it is 0, goes to the first node. */
+static const char *registry_address(const struct start_cluster *cluster,
+                                    const struct start_member *member,
+                                    char text[static 96])
+{
+    struct view given = settings_value(cluster->settings, "dohle.registry.listener");
+    struct host_port parts = host_port_split(given);
+    if (given.size == 0) return "";
+    if (parts.port.null || (member == cluster->members && host_port_number(parts.port) != 0))
+        (void)snprintf(text, 96, "%.*s", (int)given.size, (const char *)given.data);
+    else
+        (void)snprintf(text, 96, "%.*s%u", (int)(given.size - parts.port.size),
+                       (const char *)given.data, member->ports[3]);
+    return text;
+}
+
+/* NULL without a registry. */
+static const char *registry_url(const struct start_cluster *cluster,
+                                const struct start_member *member,
+                                char url[static 128])
+{
+    char text[96];
+    const char *address = registry_address(cluster, member, text);
+    (void)snprintf(url, 128, "%s://%s", cluster->secure != NULL ? "https" : "http", address);
+    return address[0] == '\0' ? NULL : url;
+}
+
 /* The user's client listener (--nodes 1) is joined with the controller's. */
 static void add_listeners(struct member_settings *out,
                           const struct start_cluster *cluster,
@@ -119,6 +147,10 @@ static int run_member(struct start_cluster *cluster, const struct start_member *
         out.set[out.count++] = http_setting;
         out.set[out.count++] = "dohle.console.https.listener=";
     }
+    char registry[96], registry_setting[128];
+    (void)snprintf(registry_setting, sizeof(registry_setting), "dohle.registry.listener=%s",
+                   registry_address(cluster, member, registry));
+    out.set[out.count++] = registry_setting;
     add_setting(&out, "node.id=%d", member->id);
     add_listeners(&out, cluster, member);
     if (cluster->secure != NULL) {
@@ -373,7 +405,8 @@ static bool prepare(struct start_cluster *cluster)
 static enum cli_exit put_ready(const struct start_cluster *cluster)
 {
     struct json_writer w = {.out = &cluster->cli->out};
-    char bootstrap[START_NODES_MAX * 20] = "";
+    char bootstrap[START_NODES_MAX * 20] = "", url[128];
+    bool has_registry = registry_url(cluster, cluster->members, url) != NULL;
     for (int i = 0; i < cluster->count; i++)
         (void)snprintf(bootstrap + strlen(bootstrap), sizeof(bootstrap) - strlen(bootstrap),
                        "%s127.0.0.1:%u", i > 0 ? "," : "", cluster->members[i].ports[0]);
@@ -382,15 +415,17 @@ static enum cli_exit put_ready(const struct start_cluster *cluster)
             CLI_OK)
         return CLI_FAILED;
     JSON_PUT(&w, JSON_OBJECT(NULL), JSON_BOOL("ready", true), JSON_TEXT("bootstrap", bootstrap),
-             JSON_INT("pid", getpid()), JSON_TEXT("cluster", cluster->id), JSON_ARRAY("nodes"));
+             JSON_INT("pid", getpid()), JSON_TEXT("cluster", cluster->id),
+             JSON_IF(has_registry, JSON_TEXT("registry", url)), JSON_ARRAY("nodes"));
     for (int i = 0; i < cluster->count; i++) {
         const struct start_member *member = &cluster->members[i];
         char text[32];
         struct view http = http_address(cluster, member, text);
-        JSON_ELEMENT(&w, JSON_INT("node", member->id), JSON_UINT("port", member->ports[0]),
-                     JSON_UINT("controller_port", member->ports[1]), JSON_INT("pid", member->pid),
-                     JSON_TEXT("data", member->directory),
-                     JSON_IF(http.size > 0, JSON_STRING("http", http)));
+        JSON_ELEMENT(
+            &w, JSON_INT("node", member->id), JSON_UINT("port", member->ports[0]),
+            JSON_UINT("controller_port", member->ports[1]), JSON_INT("pid", member->pid),
+            JSON_TEXT("data", member->directory), JSON_IF(http.size > 0, JSON_STRING("http", http)),
+            JSON_IF(has_registry, JSON_TEXT("registry", registry_url(cluster, member, url))));
     }
     JSON_PUT(&w, JSON_END);
     if (cluster->secure != NULL) start_secure_put_ready(cluster->secure, &w);

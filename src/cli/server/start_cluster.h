@@ -22,7 +22,7 @@ struct start_member {
     int crash_signal;  /* Of its last crash, even if it was started again; 0: none. */
     int link;          /* For control_link_ask(). */
     int output;        /* Its standard output, which ends when it exits. */
-    uint16_t ports[3]; /* Of the broker, the controller and the HTTP listener. */
+    uint16_t ports[4]; /* Of the broker, the controller, the HTTP listener and the registry. */
     char directory[128];
 };
 

@@ -1,0 +1,58 @@
+/* store.h - the schema registry's topic: this node's copy of it, and writes to it.
+ *
+ * Every node reads the topic into its own image. A write is decided on that image and appended on
+ * the condition that the topic has not changed since, so there is no registry leader.
+ *
+ * Thread: the first shard's, unless a function says otherwise. */
+#pragma once
+
+#include "broker/broker.h"
+#include "core/registry/registry_decide.h"
+
+struct registry_store;
+
+/* Sets process->registry if dohle.registry.listener is set. 0 or -ENOMEM. */
+MUST_USE int registry_store_open(struct node *first);
+
+/* The next four do nothing on other shards, or without a registry. */
+void registry_store_start(struct node *node); /* Once the metadata is current. */
+void registry_store_stop(struct node *node);  /* Fails all operations. May be repeated. */
+bool registry_store_idle(const struct node *node);
+void registry_store_close(struct node *node); /* Once it is idle and no thread uses the image. */
+
+/* Embedded by the caller, and borrowed with all that it points to until `done`. */
+struct registry_operation {
+    /* NULL: only bring the image up to date with all that was committed before the submission. */
+    const struct registry_command *command;
+    struct arena *arena; /* For the result. A worker thread may use it. */
+    int32_t timeout_ms;
+    bool fail_fast; /* Without a command: do not wait while the topic is known to be unreadable. */
+    void (*done)(struct registry_operation *operation);
+
+    /* Never REGISTRY_MORE, and without records. After REGISTRY_E_STORE or REGISTRY_E_TIMEOUT the
+     * command may still take effect. */
+    struct registry_decision result;
+
+    /* Private. */
+    struct registry_store *store;
+    struct list link;
+    struct shard_timer timer;
+    uint64_t sync;
+};
+
+/* `done` may be called inside. Commands run one at a time, in order. */
+void registry_store_submit(struct registry_store *store, struct registry_operation *operation);
+
+/* Any thread but an event loop. Locks the image for queries, which keeps this node from applying
+ * records: do not parse, and do not wait for an operation. NULL, and not locked: it is loading. */
+const struct registry_image *registry_store_lock(struct registry_store *store);
+void registry_store_unlock(struct registry_store *store);
+
+/* Any thread. */
+void registry_store_count_request(struct registry_store *store, int http_status);
+
+struct registry_stats {
+    uint64_t schemas, subjects, writes, write_conflicts, skipped_records, requests, server_errors;
+    bool ready;
+};
+struct registry_stats registry_store_stats(const struct registry_store *store);

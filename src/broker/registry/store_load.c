@@ -1,0 +1,112 @@
+/* store_load.c - the job that applies fetched batches to the image. */
+#include "broker/registry/record_json.h"
+#include "broker/registry/store_inside.h"
+#include "record/batch.h"
+
+struct loading {
+    struct registry_store *store;
+    struct json_tokener *tokener;
+    struct compress_work work;
+    struct arena scratch;
+};
+
+static void watch_attempt(struct store_attempt *attempt, const struct record *record)
+{
+    if (attempt->seen_count == attempt->count ||
+        record->offset != attempt->offset + attempt->seen_count)
+        return;
+    attempt->seen_count++;
+    attempt->seen_hash = store_hash(attempt->seen_hash, record->key, record->value);
+}
+
+/* False: out of memory. */
+static bool apply_record(struct loading *loading, const struct record *raw)
+{
+    struct registry_store *store = loading->store;
+    struct store_load *load = &store->reader.load;
+    struct registry_record record;
+    arena_reset(&loading->scratch);
+    enum record_json_result decoded =
+        record_json_decode(loading->tokener, raw->key, raw->value, &loading->scratch, &record);
+    if (decoded == RECORD_JSON_NO_MEMORY) return false;
+    record.timestamp_ms = raw->timestamp_ms;
+    enum registry_applied applied = decoded == RECORD_JSON_OK
+                                        ? registry_image_apply(&store->image, &record)
+                                        : REGISTRY_ID_TAKEN;
+    if (applied == REGISTRY_NO_MEMORY) return false;
+    if (applied != REGISTRY_APPLIED && load->skipped_count++ == 0)
+        load->skipped_offset = raw->offset;
+    watch_attempt(&store->attempt, raw);
+    store->position.next_offset = raw->offset + 1;
+    return true;
+}
+
+static enum store_load_result apply_batch(struct loading *loading,
+                                          const struct batch_header *header,
+                                          struct view bytes)
+{
+    struct store_position *position = &loading->store->position;
+    if (batch_last_offset(header) < position->next_offset) return LOAD_OK;
+    if (!batch_crc_valid(header, bytes)) return LOAD_CORRUPT;
+    /* Compaction has overtaken this node, and may have removed a tombstone that it needs. */
+    if (position->loaded && header->magic == 2 &&
+        (header->base_offset > position->next_offset ||
+         header->record_count != (int64_t)header->last_offset_delta + 1))
+        return LOAD_GAP;
+    if ((header->attributes & BATCH_CONTROL) == 0) {
+        struct record_iter iter;
+        struct record record;
+        bool applied = true;
+        record_iter_begin(&iter, &loading->work, header, bytes);
+        while (applied && record_next(&iter, &record))
+            applied = record.offset < position->next_offset || apply_record(loading, &record);
+        enum record_fault fault = record_iter_end(&iter);
+        if (!applied || fault == RECORD_MEMORY) return LOAD_NO_MEMORY;
+        if (fault != RECORD_OK) return LOAD_CORRUPT;
+    }
+    position->next_offset = batch_last_offset(header) + 1;
+    position->batch_epoch = header->leader_epoch;
+    return LOAD_OK;
+}
+
+static enum store_load_result apply_batches(struct registry_store *store, struct view batches)
+{
+    struct loading loading = {.store = store, .tokener = json_tokener_new()};
+    if (loading.tokener == NULL) return LOAD_NO_MEMORY;
+    struct batch_scan scan = batch_scan_of(batches);
+    struct batch_header header;
+    struct view bytes;
+    enum store_load_result result = LOAD_OK;
+    compress_work_init(&loading.work, store->image.mem);
+    arena_init(&loading.scratch, store->image.mem, 0);
+    while (result == LOAD_OK && batch_next(&scan, &header, &bytes))
+        result = apply_batch(&loading, &header, bytes);
+    arena_free(&loading.scratch);
+    compress_work_free(&loading.work);
+    json_tokener_free(loading.tokener);
+    return result == LOAD_OK && scan.fault != RECORD_OK ? LOAD_CORRUPT : result;
+}
+
+int64_t store_load_run(struct io *io, void *argument)
+{
+    struct registry_store *store = argument;
+    const struct store_load *load = &store->reader.load;
+    struct store_position *position = &store->position;
+    enum store_load_result result = LOAD_OK;
+    /* The lane is shared. Queries wait for this job before they lock, so they cannot starve it. */
+    if (pthread_rwlock_trywrlock(&store->lock) != 0) return LOAD_LOCKED;
+    if (load->clear) {
+        registry_image_clear(&store->image);
+        *position = (struct store_position){load->target.topic_id, load->target.next_offset,
+                                            .batch_epoch = -1, .leader_epoch = -1};
+        store->attempt.seen_count = 0;
+        store->attempt.seen_hash = 0;
+    } else {
+        if (load->batches != NULL)
+            result = apply_batches(store, view_of(load->batches->data, load->batches->size_bytes));
+        if (result == LOAD_OK) position->leader_epoch = load->target.leader_epoch;
+        if (result == LOAD_OK && position->next_offset >= load->end_offset) position->loaded = true;
+    }
+    pthread_rwlock_unlock(&store->lock);
+    return result;
+}

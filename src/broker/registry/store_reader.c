@@ -1,0 +1,366 @@
+/* store_reader.c - syncs: follows the topic with ListOffsets and Fetch, wherever its leader is. */
+#include "broker/metadata/metadata.h"
+#include "broker/registry/store_inside.h"
+#include "gen/fetch_response.h"
+#include "gen/list_offsets_response.h"
+
+#define FETCH_BYTES  (512 * 1024)
+#define POLL_MS      1000
+#define RETRY_MIN_MS 5
+#define RETRY_MAX_MS 250
+#define LOG_AFTER_MS 5000 /* Shorter failures are elections and restarts. */
+
+enum { LATEST_OFFSET = -1, EARLIEST_OFFSET = -2 };
+
+static void begin(struct registry_store *store);
+static void advance(struct registry_store *store);
+
+static void set_timer(struct registry_store *store, enum reader_state state, int64_t after_ms)
+{
+    store->reader.state = state;
+    if (store->state == STORE_STOPPED) return;
+    shard_timer_set(store->node->shard, &store->reader.timer,
+                    io_now_ms(store->node->io) + after_ms);
+}
+
+static bool is_awaited(const struct registry_store *store)
+{
+    return !list_empty(&store->reader.waiting) || store->writer.state == WRITER_SYNCING;
+}
+
+/* ---- results --------------------------------------------------------------------------------- */
+
+static void retry(struct registry_store *store, int16_t error)
+{
+    struct store_reader *reader = &store->reader;
+    int64_t now_ms = io_now_ms(store->node->io);
+    bool final = false;
+    const char *problem = store_explain(error, &final);
+    bool unused = error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && !is_awaited(store);
+    if (reader->error == KAFKA_NONE) reader->failing_since_ms = now_ms;
+    reader->failing_since_ms = unused ? INT64_MAX : MIN(reader->failing_since_ms, now_ms);
+    reader->error = error;
+    int64_t failing_ms = unused ? 0 : now_ms - reader->failing_since_ms;
+    set_timer(store, READER_BACKING_OFF,
+              unused || final ? POLL_MS : MIN(RETRY_MIN_MS + failing_ms / 2, RETRY_MAX_MS));
+    if (store->state == STORE_STOPPED) return;
+    if ((final || failing_ms >= LOG_AFTER_MS) && problem != reader->logged) {
+        reader->logged = problem;
+        say(store->node->say, SAY_WARN, SAY_IN_BROKER, "schema registry: the topic %.*s %s",
+            (int)store->topic.size, (const char *)store->topic.data, problem);
+    }
+    list_foreach (link, &reader->waiting) {
+        struct registry_operation *operation = container_of(link, struct registry_operation, link);
+        if (operation->fail_fast || (final && operation->sync <= reader->started))
+            store_fail(operation, REGISTRY_E_STORE, problem);
+    }
+    if (final) store_writer_synced(store, problem);
+}
+
+static void complete(struct registry_store *store)
+{
+    struct store_reader *reader = &store->reader;
+    if (reader->logged != NULL)
+        say(store->node->say, SAY_INFO, SAY_IN_BROKER,
+            "schema registry: the topic is usable again");
+    reader->completed = reader->started;
+    reader->error = KAFKA_NONE;
+    reader->logged = NULL;
+    list_foreach (link, &reader->waiting) {
+        struct registry_operation *operation = container_of(link, struct registry_operation, link);
+        if (operation->sync <= reader->completed) store_finish(operation);
+    }
+    store_writer_synced(store, NULL);
+    if (reader->wanted)
+        begin(store);
+    else
+        set_timer(store, READER_IDLE, POLL_MS);
+}
+
+/* A request, a read or a job has returned. False: the sync does not go on with its result. */
+static bool returned(struct registry_store *store, int16_t error)
+{
+    if (store->state == STORE_STOPPED)
+        store->reader.state = READER_IDLE;
+    else if (error != KAFKA_NONE)
+        retry(store, error);
+    return store->state != STORE_STOPPED && error == KAFKA_NONE;
+}
+
+/* Sends `reader->rpc` to the leader of the epoch that this sync began with. */
+static void send_request(struct registry_store *store)
+{
+    struct rpc_target leader;
+    enum kafka_error error = rpc_find_leader(store->node, store->topic, 0, &leader);
+    if (error == KAFKA_NONE && !rpc_send(store->node, leader, &store->reader.rpc))
+        error = KAFKA_NETWORK_EXCEPTION;
+    if (error != KAFKA_NONE) retry(store, (int16_t)error);
+}
+
+/* ---- the job --------------------------------------------------------------------------------- */
+
+static void load_done(struct io_op *op);
+
+static void load_submit(struct registry_store *store)
+{
+    store->reader.state = READER_BUSY;
+    store->reader.load.op = (struct io_op){.done = load_done};
+    store->reader.load.skipped_count = 0;
+    io_compute(store->node->io, &store->reader.load.op, STORE_LANE, store_load_run, store);
+}
+
+static void reload(struct registry_store *store, int64_t offset, const char *reason)
+{
+    struct store_reader *reader = &store->reader;
+    if (reason != NULL && reader->position.loaded && reader->position.next_offset > 0)
+        say(store->node->say, SAY_WARN, SAY_IN_BROKER,
+            "schema registry: reading the topic %.*s again, because %s", (int)store->topic.size,
+            (const char *)store->topic.data, reason);
+    reader->load.clear = true;
+    reader->load.target.next_offset = offset;
+    load_submit(store);
+}
+
+static void note_skipped(struct registry_store *store)
+{
+    const struct store_load *load = &store->reader.load;
+    uint32_t dropped = 0;
+    store->stats.skipped_records += load->skipped_count;
+    if (load->skipped_count > 0 &&
+        say_allowed(&store->reader.skipped_log, io_now_ms(store->node->io), &dropped))
+        say(store->node->say, SAY_WARN, SAY_IN_BROKER,
+            "schema registry: skipped %u records of the topic %.*s, the first at offset %lld: they "
+            "are not registry records, or claim the id of another schema",
+            load->skipped_count, (int)store->topic.size, (const char *)store->topic.data,
+            (long long)load->skipped_offset);
+}
+
+static void load_done(struct io_op *op)
+{
+    struct registry_store *store = container_of(op, struct registry_store, reader.load.op);
+    struct store_reader *reader = &store->reader;
+    if (op->result == LOAD_LOCKED) {
+        set_timer(store, READER_LOCKED_OUT, 1);
+        return;
+    }
+    bool stuck = !reader->load.clear && store->position.next_offset < reader->load.end_offset &&
+                 store->position.next_offset == reader->position.next_offset;
+    reader->load.batches = buf_release(reader->load.batches);
+    reader->load.clear = false;
+    reader->position = store->position;
+    store->stats.schemas = store->image.schema_count;
+    store->stats.subjects = store->image.subject_count;
+    note_skipped(store);
+    int16_t error = KAFKA_NONE;
+    if (op->result == LOAD_CORRUPT) error = KAFKA_CORRUPT_MESSAGE;
+    if (op->result == LOAD_NO_MEMORY) error = KAFKA_UNKNOWN_SERVER_ERROR;
+    if (op->result == LOAD_OK && stuck) error = KAFKA_OFFSET_NOT_AVAILABLE;
+    if (!returned(store, error)) return;
+    if (op->result == LOAD_GAP)
+        reload(store, 0, NULL);
+    else
+        advance(store);
+}
+
+/* ---- ListOffsets ----------------------------------------------------------------------------- */
+
+static void listed(struct rpc_call *rpc, enum kafka_error error, const void *message)
+{
+    struct registry_store *store = container_of(rpc, struct registry_store, reader.rpc);
+    struct store_reader *reader = &store->reader;
+    const struct list_offsets_response *response = message;
+    int16_t code = (int16_t)(error != KAFKA_NONE ? error : KAFKA_NETWORK_EXCEPTION);
+    int64_t offset = -1;
+    if (response != NULL && response->topics.count == 1 &&
+        response->topics.items->partitions.count == 1) {
+        code = response->topics.items->partitions.items->error_code;
+        offset = response->topics.items->partitions.items->offset;
+    }
+    if (code == KAFKA_NONE && offset < 0) code = KAFKA_OFFSET_NOT_AVAILABLE;
+    if (!returned(store, code)) return;
+    if (reader->list_partition.timestamp == EARLIEST_OFFSET) {
+        reload(store, offset, "it has lost records");
+        return;
+    }
+    reader->load.end_offset = offset;
+    if (uuid_equal(reader->position.topic_id, reader->load.target.topic_id))
+        advance(store);
+    else
+        reload(store, 0, "it was deleted and created again; its old ids stay reserved");
+}
+
+static void list_offset(struct registry_store *store, int64_t timestamp)
+{
+    /* From version 5 on, a new leader does not report an end below its predecessor's. */
+    static const struct rpc_type type = {
+        .api_key = API_LIST_OFFSETS, .version_min = 5, .version_max = 7};
+    struct store_reader *reader = &store->reader;
+    reader->list_partition.current_leader_epoch = reader->load.target.leader_epoch;
+    reader->list_partition.timestamp = timestamp;
+    reader->rpc = (struct rpc_call){.type = &type, .request = &reader->list, .done = listed};
+    send_request(store);
+}
+
+/* ---- Fetch ----------------------------------------------------------------------------------- */
+
+static void range_read(struct io_op *op)
+{
+    struct registry_store *store = container_of(op, struct registry_store, reader.load.op);
+    struct store_load *load = &store->reader.load;
+    bool whole = op->result == (int64_t)load->batches->size_bytes;
+    rpc_release(&store->reader.rpc);
+    if (returned(store, whole ? KAFKA_NONE : KAFKA_KAFKA_STORAGE_ERROR))
+        load_submit(store);
+    else
+        load->batches = buf_release(load->batches);
+}
+
+/* True: the response is needed until range_read(). A local leader may answer with a file range. */
+static bool take_batches(struct registry_store *store, struct view records)
+{
+    struct store_reader *reader = &store->reader;
+    const struct net_range *range =
+        records.external ? (const struct net_range *)(const void *)records.data : NULL;
+    uint32_t size = range != NULL ? range->size_bytes : records.size;
+    struct buf *batches = size > 0 ? buf_new(store->node->mem, size) : NULL;
+    reader->load.batches = batches;
+    if (size > 0 && batches == NULL) {
+        retry(store, KAFKA_UNKNOWN_SERVER_ERROR);
+        return false;
+    }
+    if (range == NULL || batches == NULL) {
+        if (batches != NULL) memcpy(batches->data, records.data, size);
+        load_submit(store);
+        return false;
+    }
+    reader->iov = (struct iovec){batches->data, size};
+    reader->load.op = (struct io_op){.done = range_read};
+    io_read(store->node->io, &reader->load.op, range->file, &reader->iov, 1, range->offset);
+    return true;
+}
+
+static void fetched(struct rpc_call *rpc, enum kafka_error error, const void *message)
+{
+    struct registry_store *store = container_of(rpc, struct registry_store, reader.rpc);
+    const struct fetch_response *response = message;
+    struct rpc_call call = *rpc; /* The next request reuses `rpc`. */
+    struct view records = VIEW_EMPTY;
+    int16_t code = (int16_t)(error != KAFKA_NONE ? error : KAFKA_NETWORK_EXCEPTION);
+    if (response != NULL && response->responses.count == 1 &&
+        response->responses.items->partitions.count == 1) {
+        const struct fetch_response_partition_data *data =
+            response->responses.items->partitions.items;
+        code = data->error_code;
+        records = data->records;
+        if (code == KAFKA_NONE && data->diverging_epoch.end_offset >= 0)
+            code = KAFKA_OFFSET_OUT_OF_RANGE;
+    }
+    bool lost = code == KAFKA_OFFSET_OUT_OF_RANGE;
+    if (returned(store, (int16_t)(lost ? KAFKA_NONE : code))) {
+        if (lost)
+            list_offset(store, EARLIEST_OFFSET);
+        else if (take_batches(store, records))
+            return;
+    }
+    rpc_release(&call);
+}
+
+/* A new leader is asked even without new records: it tells whether its log has diverged. */
+static void advance(struct registry_store *store)
+{
+    static const struct rpc_type type = {
+        .api_key = API_FETCH, .version_min = 13, .version_max = 13};
+    struct store_reader *reader = &store->reader;
+    const struct store_position *position = &reader->position;
+    if (position->loaded && position->next_offset >= reader->load.end_offset &&
+        position->leader_epoch == reader->load.target.leader_epoch) {
+        complete(store);
+        return;
+    }
+    reader->fetch_topic.topic_id = position->topic_id;
+    reader->fetch_partition.current_leader_epoch = reader->load.target.leader_epoch;
+    reader->fetch_partition.fetch_offset = position->next_offset;
+    reader->fetch_partition.last_fetched_epoch = position->batch_epoch;
+    reader->rpc =
+        (struct rpc_call){.type = &type, .request = &reader->fetch, .keep = true, .done = fetched};
+    send_request(store);
+}
+
+/* ---- syncs ----------------------------------------------------------------------------------- */
+
+/* The first request creates the topic. After a deletion that would end the lookups that this node
+ * can still answer, so it is left to the operator. */
+static enum kafka_error find_topic(struct registry_store *store)
+{
+    struct node *node = store->node;
+    const struct image_topic *topic = image_topic(node->image, store->topic);
+    if (topic == NULL && store->stats.schemas > 0) return STORE_TOPIC_DELETED;
+    if (topic == NULL && is_awaited(store)) metadata_auto_create(node, store->topic, NULL);
+    if (topic == NULL || image_partition(topic, 0) == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    if (topic->partition_count != 1) return KAFKA_INVALID_PARTITIONS;
+    if (!view_is(topic_setting(node, store->topic, VIEW("cleanup.policy")), "compact"))
+        return KAFKA_INVALID_CONFIG;
+    store->reader.load.target.topic_id = topic->id;
+    store->reader.load.target.leader_epoch = image_partition(topic, 0)->leader_epoch;
+    return KAFKA_NONE;
+}
+
+/* A retry also serves the requests made since the first attempt. */
+static void begin(struct registry_store *store)
+{
+    struct store_reader *reader = &store->reader;
+    shard_timer_cancel(&reader->timer);
+    reader->state = READER_BUSY;
+    reader->wanted = false;
+    reader->started++;
+    enum kafka_error error = find_topic(store);
+    if (error != KAFKA_NONE)
+        retry(store, (int16_t)error);
+    else
+        list_offset(store, LATEST_OFFSET);
+}
+
+static void timer_fired(struct shard *shard, struct shard_timer *timer)
+{
+    struct registry_store *store = container_of(timer, struct registry_store, reader.timer);
+    if (store->reader.state == READER_LOCKED_OUT)
+        load_submit(store);
+    else
+        begin(store);
+}
+
+uint64_t store_reader_sync(struct registry_store *store)
+{
+    struct store_reader *reader = &store->reader;
+    uint64_t number = reader->started + 1;
+    bool first = !reader->wanted;
+    reader->wanted = true;
+    if (reader->state == READER_IDLE)
+        begin(store);
+    else if (reader->state == READER_BACKING_OFF && first)
+        set_timer(store, READER_BACKING_OFF, RETRY_MIN_MS);
+    return number;
+}
+
+void store_reader_init(struct registry_store *store)
+{
+    struct store_reader *reader = &store->reader;
+    list_init(&reader->waiting);
+    shard_timer_init(&reader->timer, timer_fired);
+
+    wire_struct_defaults(&wire_list_offsets_request_list_offsets_partition_shape,
+                         &reader->list_partition);
+    reader->list_topic.name = store->topic;
+    reader->list_topic.partitions.items = &reader->list_partition;
+    reader->list_topic.partitions.count = 1;
+    reader->list = (struct list_offsets_request){
+        .replica_id = -1, .topics.items = &reader->list_topic, .topics.count = 1};
+
+    wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, &reader->fetch_partition);
+    reader->fetch_partition.partition_max_bytes = FETCH_BYTES;
+    reader->fetch_topic.partitions.items = &reader->fetch_partition;
+    reader->fetch_topic.partitions.count = 1;
+    wire_defaults(&wire_fetch_request, &reader->fetch);
+    reader->fetch.topics.items = &reader->fetch_topic;
+    reader->fetch.topics.count = 1;
+}

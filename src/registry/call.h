@@ -1,0 +1,140 @@
+/* call.h - one request to the registry, on its connection's thread.
+ *
+ * A function that returns bool returns false once the call has failed or must start again; its
+ * caller then returns false too. The image's lock and the call's slot are released for it. */
+#pragma once
+
+#include "broker/registry/record_json.h"
+#include "broker/registry/store.h"
+#include "registry/server_inside.h"
+#include "sys/memory.h"
+
+#define REGISTRY_BODY_BYTES      (4u * 1024u * 1024u)
+#define REGISTRY_SMALL_BYTES     (64u * 1024u) /* A larger body counts as bulk. */
+#define REGISTRY_NAME_BYTES      4096u
+#define REGISTRY_PARAMETERS_MAX  64u
+#define REGISTRY_CALL_TIMEOUT_MS 20000
+
+/* The arguments of "%.*s". */
+#define REGISTRY_ARG(view) (int)(view).size, (view).size > 0 ? (const char *)(view).data : ""
+
+struct registry_call {
+    struct registry_server *server;
+    struct registry_peer *peer;
+    struct memory_share memory;
+    struct arena request; /* Lives as long as the call. */
+    struct arena scratch; /* Reset when the call starts again. */
+    int64_t deadline_ms;
+
+    const char *method;
+    struct registry_member parameters[REGISTRY_PARAMETERS_MAX]; /* Of the query, decoded. */
+    uint32_t parameter_count;
+    struct out body;
+    struct json_object *input; /* The body of a POST or PUT. */
+    struct principal principal;
+    struct view context;  /* Of the path prefix /contexts/NAME, else the default one. */
+    struct view subject;  /* In the path, as it is stored, after aliases; else the context's. */
+    struct view argument; /* The version, id, GUID or context in the path. */
+
+    const struct registry_image *image; /* Not NULL while it is locked. */
+    sem_t *slot;
+    bool again;
+
+    int status;
+    struct out response;
+    struct json_writer json; /* To `response`. */
+    uint64_t bulk_bytes;     /* Its part of the server's. */
+};
+
+/* ---- call.c ---------------------------------------------------------------------------------- */
+
+/* Replaces the response with an error. Returns false. */
+bool registry_fail(struct registry_call *call, enum registry_error error, const char *format, ...)
+    PRINTF(3, 4);
+bool registry_fail_memory(struct registry_call *call);
+
+/* Returns false, and has the call start again. */
+bool registry_again(struct registry_call *call);
+
+/* A query parameter; null if it is absent. */
+struct view registry_parameter(const struct registry_call *call, const char *name);
+bool registry_flag(const struct registry_call *call, const char *name);
+
+/* The range of a list of `count` items that `offset` and `limit` select. */
+struct registry_page {
+    uint32_t from, to;
+};
+MUST_USE bool registry_page(struct registry_call *call, uint32_t count, struct registry_page *out);
+
+/* The version in the path: a number or REGISTRY_LATEST. */
+MUST_USE bool registry_version_argument(struct registry_call *call, int32_t *out);
+
+/* Waits until the image has all that was committed before. With `may_be_stale` it gives up soon,
+ * and returns false without failing the call. */
+MUST_USE bool registry_sync(struct registry_call *call, bool may_be_stale);
+
+/* Runs a command to its end. A stale one starts the call again. */
+MUST_USE bool registry_execute(struct registry_call *call,
+                               const struct registry_command *command,
+                               struct registry_decision *out);
+
+/* Sets `call->image`. Nothing that blocks or parses a schema may happen until the unlock. */
+MUST_USE bool registry_lock(struct registry_call *call);
+void registry_unlock(struct registry_call *call); /* Does nothing if it is not locked. */
+
+/* Waits for a slot, unless the call has one. Not while the image is locked. */
+MUST_USE bool registry_take_slot(struct registry_call *call, enum registry_slots kind);
+void registry_release_slot(struct registry_call *call);
+
+/* ---- login.c and access.c. Not while the image is locked. ------------------------------------ */
+
+/* Sets `call->principal` from the connection and the Authorization header, which may be NULL. */
+MUST_USE bool registry_login(struct registry_call *call, const char *authorization);
+
+enum registry_right { RIGHT_READ, RIGHT_REGISTER, RIGHT_DELETE, RIGHT_CONFIGURE };
+
+bool registry_has_acls(const struct registry_call *call);
+
+/* Fails the call unless it has the right. For a whole context, that is a right to the cluster. */
+MUST_USE bool registry_authorize(struct registry_call *call,
+                                 enum registry_right right,
+                                 struct view subject);
+
+/* Removes the subjects that the call may not read, keeping the order. */
+MUST_USE bool registry_filter_readable(struct registry_call *call,
+                                       struct view *subjects,
+                                       uint32_t *count);
+
+/* As RIGHT_READ, but a version is also readable through a schema that refers to it. Version 0
+ * stands for all. */
+MUST_USE bool registry_authorize_version(struct registry_call *call,
+                                         struct view subject,
+                                         int32_t version);
+
+/* ---- routes.c and its handlers --------------------------------------------------------------- */
+
+/* Percent-decodes into `call->request`. Null: no memory. */
+struct view registry_unescape(struct registry_call *call, struct view text);
+
+/* Runs the call, and leaves its response. `path` is not decoded. */
+void registry_route(struct registry_call *call, const char *path);
+
+/* A subject as a client gives it, in its stored spelling. It may stand for a context. */
+MUST_USE bool registry_qualify(struct registry_call *call, struct view given, struct view *out);
+
+typedef bool registry_handler(struct registry_call *call);
+
+/* subjects.c */
+registry_handler registry_list_subjects, registry_list_schemas, registry_list_contexts,
+    registry_list_versions, registry_get_version, registry_get_version_text, registry_get_referrers,
+    registry_get_by_metadata;
+/* ids.c */
+registry_handler registry_get_id, registry_get_id_text, registry_get_id_subjects,
+    registry_get_id_versions, registry_get_guid, registry_get_guid_ids;
+/* register.c */
+registry_handler registry_register, registry_look_up, registry_test_compatibility;
+/* deletes.c */
+registry_handler registry_delete_version, registry_delete_subject, registry_delete_context;
+/* settings.c */
+registry_handler registry_get_config, registry_put_config, registry_delete_config,
+    registry_get_mode, registry_put_mode, registry_delete_mode;

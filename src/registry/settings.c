@@ -1,0 +1,322 @@
+/* settings.c - /config and /mode; see settings.h. A setting that a subject lacks is inherited from
+ * its context, and then from REGISTRY_GLOBAL_SCOPE. */
+#include "registry/settings.h"
+
+#include <ctype.h>
+
+#include "security/sasl/text.h"
+
+#define LEVEL         "compatibilityLevel"
+#define DEFAULT_LEVEL VIEW("\"BACKWARD\"")
+#define VALUE_BYTES   (64u * 1024u)
+
+/* ---- lookups --------------------------------------------------------------------------------- */
+
+static struct view own_value(const struct registry_settings *settings, struct view name)
+{
+    for (uint32_t i = 0; settings != NULL && i < settings->member_count; i++)
+        if (view_equal(settings->members[i].name, name)) return settings->members[i].value;
+    return VIEW_NULL;
+}
+
+static struct view value_of(const struct registry_settings *const scopes[REGISTRY_SCOPES],
+                            const char *name)
+{
+    struct view value = VIEW_NULL;
+    for (size_t i = 0; i < REGISTRY_SCOPES && value.null; i++)
+        value = own_value(scopes[i], view_of_string(name));
+    return value;
+}
+
+/* The content of a JSON string; null for anything else. */
+static struct view unquote(struct registry_call *call, struct view json)
+{
+    if (json.size < 2 || json.data[0] != '"') return VIEW_NULL;
+    if (memchr(json.data, '\\', json.size) == NULL)
+        return arena_copy(&call->scratch, view_of(json.data + 1, json.size - 2));
+    struct json_object *string = json_tokener_parse(sasl_string(sasl_copy(&call->scratch, json)));
+    struct view text = VIEW_NULL;
+    if (string == NULL)
+        call->scratch.failed = true;
+    else
+        text = arena_copy(&call->scratch, view_of(json_object_get_string(string),
+                                                  (uint32_t)json_object_get_string_len(string)));
+    json_object_put(string);
+    return text;
+}
+
+void registry_config_of(struct registry_call *call,
+                        struct view subject,
+                        struct registry_config *out)
+{
+    static const char *const rules[] = {"defaultRuleSet", "overrideRuleSet"};
+    const struct registry_settings *scopes[REGISTRY_SCOPES];
+    registry_scopes(call->image, subject, scopes);
+    struct view level = value_of(scopes, LEVEL);
+    *out = (struct registry_config){
+        .level = unquote(call, level.null ? DEFAULT_LEVEL : level),
+        .group = unquote(call, value_of(scopes, "compatibilityGroup")),
+        .default_metadata = arena_copy(&call->scratch, value_of(scopes, "defaultMetadata")),
+        .override_metadata = arena_copy(&call->scratch, value_of(scopes, "overrideMetadata")),
+        .lenient = view_is(value_of(scopes, "compatibilityPolicy"), "\"LENIENT\""),
+        .normalize = view_is(value_of(scopes, "normalize"), "true"),
+        .validate = !view_is(value_of(scopes, "validateNewSchemas"), "false"),
+    };
+    if (view_is(value_of(scopes, "validateFields"), "true")) out->unsupported = "validateFields";
+    for (size_t i = 0; i < ARRAY_SIZE(rules); i++)
+        if (value_of(scopes, rules[i]).size > 2) out->unsupported = rules[i];
+}
+
+struct view registry_alias_of(struct registry_call *call, const struct registry_subject *subject)
+{
+    if (subject == NULL) return VIEW_NULL;
+    struct view alias = unquote(call, own_value(subject->settings, VIEW("alias")));
+    struct registry_name name = registry_name_split(subject->by_name.key);
+    if (alias.size == 0 || name.local.size == 0) return VIEW_NULL;
+    return registry_name_join(&call->scratch, registry_name_resolve(name.context, alias));
+}
+
+bool registry_follow_alias(struct registry_call *call, struct view *subject)
+{
+    if (!registry_lock(call)) return false;
+    struct view target = registry_alias_of(call, registry_find_subject(call->image, *subject));
+    registry_unlock(call);
+    if (target.null) return !call->scratch.failed;
+    struct view path_context = call->context;
+    call->context = REGISTRY_DEFAULT_CONTEXT; /* The target is qualified already. */
+    bool valid = registry_qualify(call, target, subject);
+    call->context = path_context;
+    return valid;
+}
+
+/* ---- /config --------------------------------------------------------------------------------- */
+
+/* Whether the request is for inherited settings too. */
+static bool inherits(const struct registry_call *call)
+{
+    return call->subject.size == 0 || registry_flag(call, "defaultToGlobal");
+}
+
+bool registry_get_config(struct registry_call *call)
+{
+    const struct registry_settings *scopes[REGISTRY_SCOPES];
+    if (!registry_authorize(call, RIGHT_READ, call->subject) || !registry_lock(call)) return false;
+    registry_scopes(call->image, call->subject, scopes);
+    if (!inherits(call) && (scopes[0] == NULL || scopes[0]->members == NULL))
+        return registry_fail(call, REGISTRY_E_NO_CONFIG,
+                             "Subject '%.*s' does not have subject-level compatibility configured",
+                             REGISTRY_ARG(call->subject));
+    struct view level = value_of(scopes, LEVEL);
+    JSON_PUT(&call->json, JSON_OBJECT(NULL), JSON_RAW(LEVEL, level.null ? DEFAULT_LEVEL : level));
+    for (size_t depth = 0; depth < (inherits(call) ? REGISTRY_SCOPES : 1); depth++)
+        for (uint32_t i = 0; scopes[depth] != NULL && i < scopes[depth]->member_count; i++) {
+            const struct registry_member *member = &scopes[depth]->members[i];
+            bool hidden =
+                view_is(member->name, LEVEL) || (depth > 0 && view_is(member->name, "alias"));
+            for (size_t nearer = 0; nearer < depth; nearer++)
+                hidden = hidden || !own_value(scopes[nearer], member->name).null;
+            if (!hidden)
+                JSON_PUT(&call->json, JSON_KEY(member->name), JSON_RAW(NULL, member->value));
+        }
+    return true;
+}
+
+enum setting_type {
+    SETTING_TEXT,
+    SETTING_SWITCH,
+    SETTING_CHOICE,
+    SETTING_METADATA,
+    SETTING_ABSENT
+};
+
+static const struct setting {
+    const char *name;
+    enum setting_type type;
+    const char *choices;
+} settings[] = {
+    {"alias",               SETTING_TEXT,     NULL                                      },
+    {"normalize",           SETTING_SWITCH,   NULL                                      },
+    {"validateFields",      SETTING_ABSENT,   NULL                                      },
+    {"validateNewSchemas",  SETTING_SWITCH,   NULL                                      },
+    {"validateRules",       SETTING_SWITCH,   NULL                                      },
+    {"compatibility",       SETTING_CHOICE,
+     "NONE BACKWARD FORWARD FULL BACKWARD_TRANSITIVE FORWARD_TRANSITIVE FULL_TRANSITIVE"},
+    {"compatibilityPolicy", SETTING_CHOICE,   "STRICT LENIENT"                          },
+    {"compatibilityGroup",  SETTING_TEXT,     NULL                                      },
+    {"defaultMetadata",     SETTING_METADATA, NULL                                      },
+    {"overrideMetadata",    SETTING_METADATA, NULL                                      },
+    {"defaultRuleSet",      SETTING_ABSENT,   NULL                                      },
+    {"overrideRuleSet",     SETTING_ABSENT,   NULL                                      },
+    {"aliasForDeks",        SETTING_ABSENT,   NULL                                      },
+};
+
+/* As JSON; null if it is none of them. */
+static struct view choose(struct registry_call *call, const char *choices, struct view given)
+{
+    for (struct view rest = view_of_string(choices); !rest.null;) {
+        struct view choice = sasl_until(&rest, ' ');
+        if (sasl_is_ignoring_case(given, sasl_string(sasl_copy(&call->scratch, choice))))
+            return sasl_format(&call->scratch, "\"%.*s\"", SASL_ARG(choice));
+    }
+    return VIEW_NULL;
+}
+
+/* `*out` is the value to store; null removes the setting. */
+static bool read_setting(struct registry_call *call,
+                         const struct setting *setting,
+                         struct json_object *value,
+                         struct view *out)
+{
+    *out = VIEW_NULL;
+    if (value == NULL) return true;
+    *out = record_json_print(value, &call->scratch);
+    bool valid = out->size <= VALUE_BYTES;
+    switch (setting->type) {
+    case SETTING_TEXT: valid = valid && json_object_is_type(value, json_type_string); break;
+    case SETTING_SWITCH:
+        *out = choose(call, "true false", view_of_string(json_object_get_string(value)));
+        valid = out->size > 2;
+        if (valid) *out = view_of(out->data + 1, out->size - 2);
+        break;
+    case SETTING_CHOICE:
+        *out = choose(call, setting->choices, view_of_string(json_object_get_string(value)));
+        return !out->null ||
+               registry_fail(call, REGISTRY_E_INVALID_LEVEL, "Invalid %s; use one of: %s",
+                             setting->name, setting->choices);
+    case SETTING_METADATA:
+        *out = record_json_metadata(value, &call->scratch);
+        valid = valid && !out->null;
+        if (out->size == 0) *out = VIEW_NULL;
+        break;
+    case SETTING_ABSENT:
+        if (out->size > 2 && !view_is(*out, "false"))
+            return registry_fail(call, REGISTRY_E_NOT_PERMITTED,
+                                 "Dohle does not support %s; omit it", setting->name);
+        if (out->size <= 2) *out = VIEW_NULL;
+    }
+    return valid || registry_fail(call, REGISTRY_E_BAD_REQUEST,
+                                  "%s has the wrong type, or is larger than 64 KiB", setting->name);
+}
+
+/* Whoever uses an alias acts on its target, so the target's owner must agree. */
+static bool authorize_alias(struct registry_call *call)
+{
+    struct view alias = record_json_string(call->input, "alias", &call->scratch);
+    struct registry_name name = registry_name_split(call->subject);
+    if (alias.size == 0) return true;
+    call->context = name.context;
+    if (!registry_qualify(call, alias, &alias)) return false;
+    if (name.local.size == 0 || registry_name_split(alias).local.size == 0)
+        return registry_fail(
+            call, REGISTRY_E_INVALID_SUBJECT,
+            "An alias leads from a subject to a subject, not to or from a context");
+    return registry_authorize(call, RIGHT_CONFIGURE, alias);
+}
+
+bool registry_put_config(struct registry_call *call)
+{
+    struct registry_member members[ARRAY_SIZE(settings)];
+    struct registry_command command = {
+        .verb = REGISTRY_SET_CONFIG, .subject = call->subject, .members = members};
+    struct registry_decision decision;
+    if (!registry_authorize(call, RIGHT_CONFIGURE, call->subject)) return false;
+    JSON_PUT(&call->json, JSON_OBJECT(NULL));
+    for (const struct setting *at = settings; at < settings + ARRAY_SIZE(settings); at++) {
+        struct json_object *value = NULL;
+        struct registry_member *member = &members[command.member_count];
+        if (!json_object_object_get_ex(call->input, at->name, &value)) continue;
+        if (!read_setting(call, at, value, &member->value)) return false;
+        member->name = view_of_string(strcmp(at->name, "compatibility") == 0 ? LEVEL : at->name);
+        command.member_count++;
+        if (value != NULL)
+            JSON_PUT(&call->json, JSON_RAW(at->name, record_json_print(value, &call->scratch)));
+    }
+    if (command.member_count == 0 && json_object_object_get(call->input, LEVEL) != NULL)
+        return registry_fail(call, REGISTRY_E_INVALID_LEVEL,
+                             "A PUT takes \"compatibility\", not \"" LEVEL "\"");
+    return authorize_alias(call) && registry_execute(call, &command, &decision);
+}
+
+bool registry_delete_config(struct registry_call *call)
+{
+    struct registry_command command = {.verb = REGISTRY_REMOVE_CONFIG, .subject = call->subject};
+    struct registry_decision decision;
+    bool has_level = false;
+    if (!registry_authorize(call, RIGHT_CONFIGURE, call->subject) ||
+        !registry_execute(call, &command, &decision))
+        return false;
+    JSON_PUT(&call->json, JSON_OBJECT(NULL));
+    for (uint32_t i = 0; i < decision.member_count; i++) {
+        const struct registry_member *member = &decision.members[i];
+        has_level = has_level || view_is(member->name, LEVEL);
+        JSON_PUT(&call->json, JSON_KEY(member->name), JSON_RAW(NULL, member->value));
+    }
+    JSON_PUT(&call->json, JSON_IF(!has_level, JSON_RAW(LEVEL, DEFAULT_LEVEL)));
+    return true;
+}
+
+/* ---- /mode ----------------------------------------------------------------------------------- */
+
+bool registry_get_mode(struct registry_call *call)
+{
+    const struct registry_settings *scopes[REGISTRY_SCOPES];
+    if (!registry_authorize(call, RIGHT_READ, call->subject) || !registry_lock(call)) return false;
+    registry_scopes(call->image, call->subject, scopes);
+    if (!inherits(call) && (scopes[0] == NULL || scopes[0]->mode == REGISTRY_MODE_UNSET))
+        return registry_fail(call, REGISTRY_E_NO_MODE,
+                             "Subject '%.*s' does not have subject-level mode configured",
+                             REGISTRY_ARG(call->subject));
+    JSON_ELEMENT(&call->json, JSON_TEXT("mode", record_json_mode_name(registry_mode_in_scope(
+                                                    call->image, call->subject))));
+    return true;
+}
+
+/* A subject's own mode overrides its context's. Unless it only restricts the subject, it is
+ * therefore the cluster's business. */
+static bool authorize_mode(struct registry_call *call, enum registry_mode mode)
+{
+    struct registry_name context = {registry_name_split(call->subject).context, VIEW("")};
+    struct view scope = registry_name_join(&call->scratch, context);
+    if (!registry_authorize(call, RIGHT_CONFIGURE, call->subject) || !registry_lock(call))
+        return false;
+    bool frozen = registry_mode_in_scope(call->image, scope) != REGISTRY_READWRITE;
+    registry_unlock(call);
+    return (mode != REGISTRY_IMPORT && (mode != REGISTRY_READWRITE || !frozen)) ||
+           registry_authorize(call, RIGHT_CONFIGURE, VIEW(""));
+}
+
+bool registry_put_mode(struct registry_call *call)
+{
+    struct view given = record_json_string(call->input, "mode", &call->scratch);
+    uint8_t upper[32];
+    uint32_t size = MIN(given.size, (uint32_t)sizeof(upper));
+    for (uint32_t i = 0; i < size; i++)
+        upper[i] = (uint8_t)toupper(given.data[i]);
+    struct registry_command command = {.verb = REGISTRY_SET_MODE,
+                                       .subject = call->subject,
+                                       .mode = record_json_mode_of(view_of(upper, size)),
+                                       .force = registry_flag(call, "force")};
+    struct registry_decision decision;
+    if (command.mode == REGISTRY_MODE_UNSET || command.mode == REGISTRY_FORWARD)
+        return registry_fail(call, REGISTRY_E_INVALID_MODE,
+                             "Invalid mode; use READWRITE, READONLY, READONLY_OVERRIDE or IMPORT");
+    if (!authorize_mode(call, command.mode) || !registry_execute(call, &command, &decision))
+        return false;
+    JSON_ELEMENT(&call->json, JSON_STRING("mode", given));
+    return true;
+}
+
+bool registry_delete_mode(struct registry_call *call)
+{
+    struct registry_command command = {.verb = REGISTRY_REMOVE_MODE, .subject = call->subject};
+    struct registry_decision decision;
+    if (registry_flag(call, "recursive"))
+        return registry_fail(call, REGISTRY_E_NOT_PERMITTED,
+                             "Dohle does not support recursive=true; delete each subject's mode");
+    if (!registry_authorize(call, RIGHT_CONFIGURE, call->subject) ||
+        !registry_execute(call, &command, &decision))
+        return false;
+    if (decision.mode == REGISTRY_MODE_UNSET) decision.mode = REGISTRY_READWRITE;
+    JSON_ELEMENT(&call->json, JSON_TEXT("mode", record_json_mode_name(decision.mode)));
+    return true;
+}

@@ -1,0 +1,26 @@
+/* settings.h - the config that applies to a subject. See call.h for the results. */
+#pragma once
+
+#include "registry/call.h"
+
+/* A copy in the call's scratch arena. */
+struct registry_config {
+    struct view level; /* "BACKWARD", "FULL_TRANSITIVE", ... */
+    struct view group; /* The metadata property of compatibilityGroup; or null. */
+    struct view default_metadata, override_metadata; /* JSON; or null. */
+    bool lenient, normalize, validate;
+    const char *unsupported; /* The name of a setting from another registry that Dohle cannot keep
+                                to when it registers; or NULL. */
+};
+
+/* The image must be locked. */
+void registry_config_of(struct registry_call *call,
+                        struct view subject,
+                        struct registry_config *out);
+
+/* The subject's own alias, in its stored spelling; null if it has none. The image must be locked.
+ */
+struct view registry_alias_of(struct registry_call *call, const struct registry_subject *subject);
+
+/* Replaces an alias with its target. The image must not be locked. */
+MUST_USE bool registry_follow_alias(struct registry_call *call, struct view *subject);

@@ -1,0 +1,156 @@
+/* tls_relay.c - decrypts a connection for the HTTP library, through a socket pair.
+ *
+ * The library's own TLS would know nothing of the listener's ssl.* settings, its client
+ * certificates, revocation lists and principal mapping, or of a key store that was replaced. */
+#include <errno.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include "registry/server_inside.h"
+
+#define CIPHER_BYTES (TLS_RECORD_BYTES + TLS_RECORD_OVERHEAD_BYTES)
+
+struct relay {
+    struct registry_task task;
+    struct registry_peer *peer;
+    struct tls_context *context;
+    struct tls_session *session;
+    struct tls_buffers buffers;
+    int plain_fd;
+    bool client_done;
+    size_t request_at, request_bytes; /* Decrypted, and not yet passed on. */
+    uint8_t request[TLS_RECORD_BYTES];
+    uint8_t in[CIPHER_BYTES];
+    uint8_t out[2 * CIPHER_BYTES];
+};
+
+static void find_context(struct node *first, struct registry_task *task)
+{
+    struct relay *relay = container_of(task, struct relay, task);
+    if (!transport_find_tls(first->shard, view_of_string(relay->peer->server->security.name),
+                            &relay->context))
+        relay->context = NULL;
+    registry_task_done(task);
+}
+
+static bool await(struct pollfd *fds, nfds_t count)
+{
+    int ready = 0;
+    do
+        ready = poll(fds, count, REGISTRY_IDLE_S * 1000);
+    while (ready < 0 && errno == EINTR);
+    return ready > 0;
+}
+
+/* Sends all ciphertext. False: the client is gone, or does not read. */
+static bool flush(struct relay *relay)
+{
+    struct pollfd client = {.fd = relay->peer->client_fd, .events = POLLOUT};
+    for (size_t at = 0; at < relay->buffers.out_bytes;) {
+        ssize_t sent =
+            send(client.fd, relay->out + at, relay->buffers.out_bytes - at, MSG_NOSIGNAL);
+        if (sent < 0 && (errno != EAGAIN || !await(&client, 1))) return false;
+        at += (size_t)MAX(sent, 0);
+    }
+    relay->buffers.out_bytes = 0;
+    return true;
+}
+
+/* False: the client has closed its side. */
+static bool receive(struct relay *relay)
+{
+    ssize_t size = recv(relay->peer->client_fd, relay->in, sizeof(relay->in), 0);
+    relay->buffers.in = relay->in;
+    relay->buffers.in_bytes = (size_t)MAX(size, 0);
+    return size > 0 || (size < 0 && errno == EAGAIN);
+}
+
+static bool handshake(struct relay *relay)
+{
+    struct pollfd client = {.fd = relay->peer->client_fd, .events = POLLIN};
+    enum tls_result result = TLS_AGAIN;
+    while (result != TLS_OK && result != TLS_FAILED) {
+        if (result == TLS_NEEDS_INPUT && (!await(&client, 1) || !receive(relay))) return false;
+        result = tls_handshake(relay->session, &relay->buffers);
+        if (!flush(relay) && result != TLS_FAILED) return false;
+    }
+    if (result == TLS_OK && tls_session_principal(relay->session, relay->peer->certificate_user))
+        return true;
+    registry_peer_log(relay->peer, "failed TLS handshake", tls_session_error(relay->session)->text);
+    return false;
+}
+
+/* Passes on what the client has sent, as far as that needs no waiting. False: it has failed. */
+static bool forward_request(struct relay *relay)
+{
+    enum tls_result result = TLS_OK;
+    for (;;) {
+        if (relay->request_at < relay->request_bytes) {
+            ssize_t sent = send(relay->plain_fd, relay->request + relay->request_at,
+                                relay->request_bytes - relay->request_at, MSG_NOSIGNAL);
+            if (sent < 0 && errno == EAGAIN) return true;
+            /* After an error the library may still have a response to deliver. */
+            relay->request_at = sent < 0 ? relay->request_bytes : relay->request_at + (size_t)sent;
+            continue;
+        }
+        if (result == TLS_NEEDS_INPUT || relay->client_done) break;
+        relay->request_at = relay->request_bytes = 0;
+        result = tls_read(relay->session, &relay->buffers, relay->request, sizeof(relay->request),
+                          &relay->request_bytes);
+        if (!flush(relay) || result == TLS_FAILED) return false;
+        relay->client_done = result == TLS_CLOSED;
+    }
+    if (relay->client_done) shutdown(relay->plain_fd, SHUT_WR);
+    return true;
+}
+
+/* False: the library has closed the connection, or the client is gone. */
+static bool forward_response(struct relay *relay)
+{
+    uint8_t plain[TLS_RECORD_BYTES];
+    ssize_t size = recv(relay->plain_fd, plain, sizeof(plain), 0);
+    if (size <= 0) return size < 0 && errno == EAGAIN;
+    return tls_write(relay->session, &relay->buffers, view_of(plain, (uint32_t)size)) &&
+           flush(relay);
+}
+
+static void forward(struct relay *relay)
+{
+    while (forward_request(relay)) {
+        bool backlog = relay->request_at < relay->request_bytes;
+        bool reading = !backlog && !relay->client_done;
+        struct pollfd fds[] = {
+            {.fd = relay->peer->client_fd, .events = reading ? POLLIN : 0               },
+            {.fd = relay->plain_fd,        .events = backlog ? POLLIN | POLLOUT : POLLIN},
+        };
+        if (!await(fds, ARRAY_SIZE(fds)) || (fds[0].revents & (POLLHUP | POLLERR)) != 0) return;
+        if ((fds[1].revents & ~POLLOUT) != 0 && !forward_response(relay)) return;
+        if (fds[0].revents != 0 && !receive(relay)) relay->client_done = true;
+    }
+}
+
+void *registry_tls_relay(void *peer)
+{
+    struct relay relay;
+    int pair[2];
+    memset(&relay, 0, offsetof(struct relay, request));
+    relay.task.run = find_context;
+    relay.peer = peer;
+    relay.buffers = (struct tls_buffers){.out = relay.out, .out_capacity = sizeof(relay.out)};
+    if (registry_task_run(relay.peer->server, &relay.task) && relay.context != NULL)
+        relay.session = tls_session_new(relay.context, NULL);
+    if (relay.session != NULL && handshake(&relay) &&
+        socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) == 0) {
+        relay.plain_fd = pair[0];
+        registry_peer_serve(relay.peer, pair[1]);
+        forward(&relay);
+        close(relay.plain_fd);
+        relay.buffers.out_bytes = 0;
+        tls_shutdown(relay.session, &relay.buffers);
+        (void)send(relay.peer->client_fd, relay.out, relay.buffers.out_bytes, MSG_NOSIGNAL);
+    }
+    tls_session_free(relay.session);
+    tls_context_release(relay.context);
+    registry_peer_release(relay.peer, true);
+    return NULL;
+}
