@@ -29,6 +29,7 @@ static const struct {
     [FEATURE_QUOTAS] = {"quotas",                    25},
     [FEATURE_OFFSET_LOOKUPS] = {"offset-lookups",            20},
     [FEATURE_SHARE_GROUPS] = {"share-groups",              20},
+    [FEATURE_REGISTRY] = {"registry",                  8 },
 
     [FEATURE_SEVERAL_TOPICS] = {"several-topics",            8 },
     [FEATURE_RECREATED_TOPIC] = {"recreated-topic",           8 },
@@ -227,6 +228,7 @@ void features_draw(bool features[FEATURES], const struct run_options *options)
             chance_percent(&chance, single_node ? single_node_percent(i) : table[i].percent);
     }
     if (with != NULL || !options->may_draw_mistakes) features[FEATURE_MISTAKES] = false;
+    if (!options->may_draw_mistakes) features[FEATURE_REGISTRY] = false; /* A scripted scenario. */
     force(features, with, true);
     force(features, without, false);
     draw_mistakes(features, seed);

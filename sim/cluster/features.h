@@ -29,6 +29,7 @@ enum feature {
     FEATURE_QUOTAS,          /* Of the members of those groups. */
     FEATURE_SHARE_GROUPS,
     FEATURE_OFFSET_LOOKUPS,
+    FEATURE_REGISTRY,
 
     /* Topics and storage. */
     FEATURE_SEVERAL_TOPICS,

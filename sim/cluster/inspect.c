@@ -180,7 +180,7 @@ static struct world_partition *add_partition(struct world *world,
     partition->keyed = view_is(topic->name, KEYED_NAME);
     ledger->compacted = (partition->scratch && !world->unclean) ||
                         (partition->keyed && world->keyed.compacted) ||
-                        topic_is_internal(topic->name);
+                        topic_is_internal(topic->name) || view_is(topic->name, "_schemas");
     ledger->contents = &partition->contents;
     partition->contents = (struct contents){.history = &world->history, .name = ledger->name};
     partition->contents.keeps_tombstones = partition->keyed && world->keyed.keeps_tombstones;

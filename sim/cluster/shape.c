@@ -185,6 +185,8 @@ static void configure(const struct world *world, struct cluster *base)
     cluster_set(base, "transaction.state.log.replication.factor",
                 (uint32_t)world->replication_factor);
     sick_disk_configure(world, base);
+    if (world->features[FEATURE_REGISTRY]) /* Only `dohle start` would listen there. */
+        cluster_set_text(base, "dohle.registry.listener", "127.0.0.1:8081");
     if (world->features[FEATURE_JOURNAL] && !world->unsynced) {
         /* In half of the seeds each run begins without a journal, and creates it under load. */
         sim_world_set_journaled(world->sim);

@@ -11,6 +11,7 @@
 #include "sim/cluster/failover.h"
 #include "sim/cluster/faults.h"
 #include "sim/cluster/inspect.h"
+#include "sim/cluster/registry_clients.h"
 #include "sim/cluster/servers.h"
 #include "sim/cluster/single.h"
 
@@ -42,6 +43,7 @@ void world_tick(struct world *world)
     int64_t until_us = sim_now_us(world->sim) + TICK_US;
     faults_tick(world);
     tiered_tick(world);
+    registry_clients_tick(world);
     for (uint32_t turns = 0; !history_violated(&world->history); turns++) {
         struct io *io = NULL;
         enum sim_next next = sim_step(world->sim, until_us, &io);
@@ -128,6 +130,7 @@ void world_restart(struct world *world)
 static void audit(struct world *world)
 {
     if (world_is_single(world)) world_pass(world, SINGLE_REST_US);
+    registry_clients_audit(world);
     for (uint32_t i = 0; i < world->server_count; i++)
         inspect_forget(world, &world->servers[i]);
     world_await(world, "convergence", inspect_converged);
@@ -157,6 +160,7 @@ static void run_phases(struct world *world)
     if (world->features[FEATURE_LASTING_SICK_DISK]) sick_disk_phase(world, has_topic);
     failover_phases(world, has_topic);
     if (chance_percent(&world->faults, 90)) world_await(world, "startup", has_topic);
+    registry_clients_begin(world);
     world->next_fault_us = sim_now_us(world->sim) + calm_us;
     int64_t end_us = sim_now_us(world->sim) + STORM_US;
     if (chance_percent(&world->faults, 10) || world->features[FEATURE_LONG_ABSENCE])
@@ -231,6 +235,7 @@ void world_free(struct world *world)
     }
     ledger_free(&world->metadata.ledger);
     sim_world_free(world->sim);
+    registry_clients_free(world);
     copies_free(&world->copies);
     history_free(&world->history);
     free(world);

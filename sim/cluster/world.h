@@ -120,6 +120,7 @@ struct world {
     struct tiered tiered;
     struct copies copies;
     struct mistakes mistakes;
+    struct registry_clients *registry; /* NULL until they begin. */
     struct world_partition metadata;
     struct world_partition partitions[WORLD_PARTITIONS_MAX];
     uint32_t partition_count;
