@@ -20,6 +20,7 @@ class Job:
     seconds: float = 0  # Expected wall time; decides only the order.
     cores: float = 1
     background: bool = False
+    quick: bool = False  # Part of ./dev test without --all.
     after: list[str] = field(default_factory=list)  # Names of jobs; those that are not in the run are ignored.
     cases: list[str] = field(default_factory=list)  # Patterns of the selected cases; empty for all.
 
@@ -39,8 +40,9 @@ def weighted(schedule: str, name: str, command: list[str]) -> Job:
         fields = line.partition("#")[0].split()
         if fields and fnmatch(name, fields[0]):
             if len(fields) < 4 or fields[3] not in ("fg", "bg"):
-                raise ValueError(f"test/SCHEDULE: expected `pattern seconds cores fg|bg [job...]`: {line}")
-            return Job(name, command, float(fields[1]), float(fields[2]), fields[3] == "bg", fields[4:])
+                raise ValueError(f"test/SCHEDULE: expected `pattern seconds cores fg|bg [quick] [job...]`: {line}")
+            quick = fields[4:5] == ["quick"]
+            return Job(name, command, float(fields[1]), float(fields[2]), fields[3] == "bg", quick, fields[4 + quick:])
     raise ValueError(f"test/SCHEDULE: no line matches {name}")
 
 

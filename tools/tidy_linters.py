@@ -2,11 +2,14 @@
 """Run clang-tidy on C, ruff on Python, mypy on Python outside test/, and shellcheck on shell scripts.
 
     tools/tidy_linters.py [FILE...]     default: all scripts, no C
+    tools/tidy_linters.py --unchanged   the files that `tools/tidy --lint-changed` leaves out
 
 Files listed in tools/tidy-legacy are exempt. `./dev tidy` installs the linters and runs them on everything.
 """
+import itertools
 import os
 import re
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -21,9 +24,36 @@ C_FILES_PER_PROCESS = 8
 Check = tuple[list[str], list[str]]  # The command, and the files that it checks.
 
 
+def git(*arguments: str) -> str | None:
+    """The command's output. None if it fails, or if this tree is no checkout."""
+    if not (ROOT / ".git").exists() or not shutil.which("git"):
+        return None
+    done = subprocess.run(["git", *arguments], cwd=ROOT, capture_output=True, text=True, check=False)
+    return None if done.returncode else done.stdout
+
+
 def project_files() -> list[str]:
-    listed = subprocess.check_output(["git", "ls-files", "-zco", "--exclude-standard"], cwd=ROOT, text=True)
-    return sorted({name for name in listed.split("\0") if (ROOT / name).is_file()})
+    if listed := git("ls-files", "-zco", "--exclude-standard"):
+        return sorted({name for name in listed.split("\0") if (ROOT / name).is_file()})
+    names = (str(path.relative_to(ROOT)) for top in ROOT.iterdir() if not re.fullmatch(r"build.*|dohle-data|\.git", top.name)
+             for path in (top, *top.rglob("*")) if path.is_file())
+    return sorted(name for name in names if not re.search(r"/(__pycache__|target|node_modules)/", name))
+
+
+def changed_files() -> list[str]:
+    """Files that are untracked, or differ from where this branch left its upstream (else main). None in a fresh clone or without git."""
+    base = git("merge-base", "HEAD", "@{upstream}") or git("merge-base", "HEAD", "main") or "HEAD"
+    listed = (git("diff", "-z", "--name-only", base.strip(), "--") or "") + (git("ls-files", "-zo", "--exclude-standard") or "")
+    present = project_files()
+    changed = set(listed.split("\0")).intersection(present)
+    if any(language(name) == "python" for name in changed):  # mypy checks modules against each other.
+        changed.update(name for name in present if language(name) == "python")
+    legacy = legacy_files()
+    for header in [name for name in changed - legacy if name.endswith(".h")]:  # Checked through one source that includes it.
+        include = f'{header.removeprefix("src/")}"'
+        users = (name for name in present if name.endswith(".c") and name not in legacy and include in (ROOT / name).read_text())
+        changed.update(itertools.islice(users, 1))
+    return sorted(changed)
 
 
 def legacy_files() -> set[str]:
@@ -100,14 +130,18 @@ def lint(names: list[str], build: Path = ROOT / "build") -> dict[str, tuple[int,
 
 
 def main(arguments: list[str]) -> int:
-    for name in arguments:
-        if not os.path.isfile(name):
-            sys.exit(f"{name}: no such file")
-    names = [os.path.relpath(name, ROOT) for name in arguments]
-    results = lint(names or [name for name in project_files() if language(name) != "c"])
+    if arguments == ["--unchanged"]:
+        names = sorted(set(project_files()) - set(changed_files()))
+    elif missing := [name for name in arguments if not os.path.isfile(name)]:
+        sys.exit(f"{missing[0]}: no such file")
+    else:
+        names = [os.path.relpath(name, ROOT) for name in arguments] or [name for name in project_files() if language(name) != "c"]
+    results = lint(names)
     for linter, (count, findings) in results.items():
         print(*findings, f"{linter}: {count} files, {len(findings)} findings", sep="\n")
-    return int(any(findings for _, findings in results.values()))
+    failed = sum(bool(findings) for _, findings in results.values())
+    print(f"{len(results) - failed} passed, {failed} failed")
+    return int(failed > 0)
 
 
 if __name__ == "__main__":
