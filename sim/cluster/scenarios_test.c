@@ -121,6 +121,24 @@ static void all_shards_stop_when_the_disk_fails_during_the_startup(void **state)
     world_free(world);
 }
 
+/* A broker that never joined empties its directories. A guard without its journal must not stay. */
+static void a_failed_first_start_leaves_no_part_of_a_journal(void **state)
+{
+    struct world *world = world_new(&(struct run_options){
+        .seed = 1, .world = RUN_CLUSTER, .voters = 1, .with = "journal", .no_clients = true});
+    struct server *broker = &world->servers[world->server_count - 1];
+    world->storm = false;
+    sim_link(broker->base.machine, world->servers[0].base.machine, false);
+    run_for(world, 1000);
+    assert_true(broker->base.node->state < PROCESS_SERVING);
+    servers_stop(world, broker);
+    while (broker->base.node != NULL)
+        run_for(world, 1);
+    sim_link(broker->base.machine, world->servers[0].base.machine, true);
+    converge(world);
+    world_free(world);
+}
+
 static void a_dead_broker_is_not_dispensable_while_its_heartbeat_is_in_flight(void **state)
 {
     struct world *world = quiet_cluster(1);
@@ -264,6 +282,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_shard_retries_metadata_during_the_startup),
         cmocka_unit_test(all_shards_stop_when_the_disk_fails_during_the_startup),
+        cmocka_unit_test(a_failed_first_start_leaves_no_part_of_a_journal),
         cmocka_unit_test(a_dead_broker_is_not_dispensable_while_its_heartbeat_is_in_flight),
         cmocka_unit_test(a_paused_follower_gets_the_high_watermark_later),
         cmocka_unit_test(an_uncommitted_voter_change_is_not_published_after_a_restart),

@@ -75,7 +75,7 @@ void client_caller_ask(struct client_caller *caller, const char *what, const cha
 {
     struct arena *arena = &caller->request;
     struct json_fault fault;
-    assert(caller_finished(&caller->client));
+    assert(caller->message == NULL);
     arena_reset(arena);
     uint32_t size = view_of_string(json).size;
     char *text = arena_get(arena, size);

@@ -1,4 +1,4 @@
-/* client_caller.h - a client that asks what a test wants, one request at a time.
+/* client_caller.h - a client that asks what a test wants.
  *
  * Requests and answers are Kafka's JSON with ' for ", so that they can stand in a test as they are.
  * A field that is left out of a request has its default. */
@@ -21,7 +21,8 @@ struct client_caller {
 struct client_caller *client_caller_new(const struct client_seat *seat);
 
 /* Ask: "Heartbeat 4" is the API and its version. The answer is in `response` some turns later. JSON
- * that is no such request is a violation, as is a connection that breaks. */
+ * that is no such request is a violation, as is a connection that breaks. Once a request is
+ * sent, the next may be pipelined behind it; only the last answer can then be read. */
 void client_caller_ask(struct client_caller *caller, const char *what, const char *json);
 
 /* The answer that is there, as JSON on one line; stays until the next call. */

@@ -7,6 +7,7 @@ import json
 import socket
 import subprocess
 
+import kmsg
 from dohle import DOHLE
 
 
@@ -33,14 +34,23 @@ class Caller:
     def send(self, api, version, body):
         self.socket.sendall(encode(api, version, body, self.client))
 
-    def receive(self, api, version):
+    def receive_frame(self):
         frame = b""
         while len(frame) < 4 or len(frame) < 4 + int.from_bytes(frame[:4], "big"):
             part = self.socket.recv(1 << 20)
             if not part:
                 raise EOFError("the connection was closed")
             frame += part
-        return decode(api, version, frame)
+        return frame
+
+    def receive(self, api, version):
+        return decode(api, version, self.receive_frame())
+
+    def ask(self, api, version, values):
+        """Like call(), but with the field names and values of kmsg.py."""
+        request = kmsg.request_bytes(api, version, values, client=self.client)
+        self.socket.sendall(len(request).to_bytes(4, "big") + request)
+        return kmsg.response_of(api, version, self.receive_frame()[4:])[1]
 
     def call(self, api, version, body):
         self.send(api, version, body)

@@ -16,6 +16,7 @@ import signal
 import socket
 import subprocess
 import tempfile
+import threading
 import time
 import traceback
 from pathlib import Path
@@ -86,6 +87,27 @@ def segment_bytes(directory):
     return b"".join(path.read_bytes() for path in find_files(directory, "*.log"))
 
 
+def until(condition, what="a condition", seconds=120):
+    """The first true result of condition(). Unlike nodes.wait_for(), it lets every error through. `what` may be a function."""
+    deadline, pause = time.monotonic() + seconds, 0.002
+    while not (result := condition()):
+        assert time.monotonic() < deadline, f"timed out after {seconds} s: {what() if callable(what) else what}"
+        time.sleep(pause := min(2 * pause, 0.05))
+    return result
+
+
+def run_dohle(*arguments, seconds=120, **options):
+    """Run a command to its end and capture its output as text. The caller judges the exit status."""
+    return subprocess.run([DOHLE, *map(str, arguments)], capture_output=True, text=True, timeout=seconds, check=False, **options)
+
+
+def check_not_crashed(process, output):
+    """Fail if a server has died of an assertion or a bad access. Otherwise only a later request would notice."""
+    status = process and process.poll()
+    assert status not in (-signal.SIGABRT, -signal.SIGSEGV, -signal.SIGBUS, -signal.SIGILL, -signal.SIGFPE), \
+        f"the server crashed with signal {-status}:\n{output()}"
+
+
 class Node:
     def __init__(self, settings=None, data=None, options=(), dirs=0):
         self.directory = data or tempfile.mkdtemp(prefix="dohle-test-")
@@ -104,6 +126,7 @@ class Node:
 
     def launch(self):
         """Start the process; do not wait until it serves."""
+        check_not_crashed(self.process, self.said)
         where = () if "log.dirs" in self.settings else ("--data", self.directory)
         command = [DOHLE, "start", *where, *self.options]
         for name, value in self.settings.items():
@@ -141,10 +164,12 @@ class Node:
         self.start()
         return self
 
-    def __exit__(self, *unused):
+    def __exit__(self, failure=None, *unused):
         if self.process is not None and self.process.poll() is None:
             self.process.kill()
             self.process.wait()
+        if not failure:
+            check_not_crashed(self.process, self.said)
         self.log.close()
         os.unlink(self.log.name)
         if self.mine:
@@ -174,6 +199,14 @@ class Suite:
     def __init__(self):
         self.passed = self.failed = 0
         self.skipped = []
+        threading.excepthook = self.thread_failed
+
+    def thread_failed(self, hook):
+        """Python only prints an exception that ends a thread. Daemon threads serve mocks, whose clients may vanish."""
+        if hook.thread.daemon:
+            threading.__excepthook__(hook)
+        else:
+            self.fail(hook.thread.name, hook.exc_value)
 
     def run(self, *tests):
         for test in tests:
@@ -201,4 +234,4 @@ class Suite:
 
     def end(self):
         print(f"{self.passed} passed, {self.failed} failed, {len(self.skipped)} skipped")
-        raise SystemExit(1 if self.failed else 0)
+        raise SystemExit(1 if self.failed or not (self.passed or self.skipped) else 0)

@@ -21,7 +21,8 @@ from pathlib import Path
 
 import kafka
 import kmsg
-from dohle import DOHLE, KCAT, SHARDS, free_port
+import topic_client
+from dohle import DOHLE, KCAT, SHARDS, check_not_crashed, free_port
 
 # Small internal topics and buffers, so that several JVMs fit beside each other.
 SMALL = {
@@ -102,6 +103,7 @@ class Member:
     def launch(self, kind=None):
         """Starts the process without waiting for it. A broker's directory may be missing."""
         assert not self.running
+        self.check_not_crashed()
         self.kind = kind or self.kind
         self.write_config()
         if self.kind == "dohle":
@@ -117,6 +119,10 @@ class Member:
         with open(self.log, "a") as log:
             print(f"=== {time.strftime('%T')} starting {self.kind}", file=log, flush=True)
             self.process = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL, env=os.environ | self.environment)
+
+    def check_not_crashed(self):
+        if self.kind == "dohle":
+            check_not_crashed(self.process, self.output)
 
     def ready(self):
         assert self.running, f"node {self.id} exited with status {self.process.returncode}:\n{self.output()}"
@@ -268,11 +274,7 @@ class Cluster:
 
     def create_topic(self, name, partitions=1, replicas=3, configs=None, assignment=()):
         """`assignment` lists the replicas of each partition. Returns when every running broker has the topic and its leaders serve it."""
-        topic = {"Name": name, "NumPartitions": -1 if assignment else partitions, "ReplicationFactor": -1 if assignment else replicas,
-                 "Assignments": [{"PartitionIndex": i, "BrokerIds": ids} for i, ids in enumerate(assignment)],
-                 "Configs": [{"Name": key, "Value": str(value)} for key, value in (configs or {}).items()]}
-        (result,) = self.request("CreateTopics", 7, {"Topics": [topic], "timeoutMs": 30000})["Topics"]
-        assert result["ErrorCode"] == 0, result
+        result = topic_client.create(self, name, partitions, configs, replicas=replicas, assignment=assignment, timeoutMs=30000)
         wait_for(f"topic {name}", lambda: all(self.partitions(name, node) for node in self.brokers if node.running))
         wait_for(f"the leaders of {name}", lambda: all(
             self.serves_as_leader(name, node) for node in self.brokers if node.running and node.kind != "dohle"))
@@ -319,6 +321,8 @@ class Cluster:
                 print(f"--- node {node.id} ({node.kind}, exit status {node.process and node.process.poll()}):\n{node.output(1500)}")
             if node.running:
                 node.kill()
+        for node in () if failure else self.nodes:
+            node.check_not_crashed()
         if failure and os.environ.get("DOHLE_KEEP"):
             print(f"kept {self.directory}")
         else:

@@ -578,6 +578,23 @@ static void restart_survives_power_cuts(void **state)
     cut_everywhere(begin_restart, restarted, check_restart);
 }
 
+static void begin_restart_below_the_start(struct jobs *jobs)
+{
+    jobs_delete_records(jobs, 1);
+    begin_restart(jobs);
+}
+
+static void check_restart_below_the_start(struct jobs *jobs, bool complete)
+{
+    if (complete || log_end_assigned(jobs->log) == 8) check_restart(jobs, complete);
+}
+
+static void restart_lowers_the_stored_log_start(void **state)
+{
+    (void)state;
+    cut_everywhere(begin_restart_below_the_start, restarted, check_restart_below_the_start);
+}
+
 static void begin_empty_restart(struct jobs *jobs)
 {
     drop_local(jobs, 8);
@@ -617,6 +634,7 @@ int main(void)
         cmocka_unit_test(move_survives_power_cuts),
         cmocka_unit_test(move_waits_for_a_lost_snapshot),
         cmocka_unit_test(restart_survives_power_cuts),
+        cmocka_unit_test(restart_lowers_the_stored_log_start),
         cmocka_unit_test(empty_restart_survives_power_cuts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

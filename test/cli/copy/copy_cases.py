@@ -16,6 +16,7 @@ from certificates import Authority, as_options
 from dohle import DOHLE, Suite
 from metadata import Reader
 from nodes import Cluster, wait_for
+from topic_client import produce_errors
 
 DIRECTORY = tempfile.TemporaryDirectory()
 CA = Authority(DIRECTORY.name)
@@ -65,10 +66,8 @@ def create(cluster, topic, partitions, configs=None):
 
 def write(cluster, topic, partition, records, compress=None):
     encoded = [batches.record(value, key, i, ms, headers) for i, (ms, key, value, headers) in enumerate(records)]
-    data = {"Index": partition, "Records": batches.batch(encoded, first_ms=0, compress=compress)}
-    request = {"TransactionalId": None, "Acks": -1, "TimeoutMs": 30000, "TopicData": [{"Name": topic, "PartitionData": [data]}]}
-    leader = cluster.leader(topic, partition)
-    wait_for("a write", lambda: leader.request("Produce", 9, request)["Responses"][0]["PartitionResponses"][0]["ErrorCode"] == 0)
+    data, leader = batches.batch(encoded, first_ms=0, compress=compress), cluster.leader(topic, partition)
+    wait_for("a write", lambda: produce_errors(leader, topic, data, [partition], TimeoutMs=30000) == [0])
 
 
 def read_batches(cluster, topic, partition=0):

@@ -4,7 +4,6 @@ import os
 import signal
 import subprocess
 import tempfile
-import time
 
 from dohle import DOHLE, KCAT, free_port
 
@@ -80,13 +79,6 @@ def check_all_frames(tap):
             answered[ends] = key[2]
     # A client may go while its last requests on a connection wait.
     assert all(id > answered.get((client, broker), -1) for client, broker, id in open_), open_
-
-
-def wait_for(condition, seconds=10):
-    limit = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < limit, "it did not come to pass"
-        time.sleep(0.02)
 
 
 def size_of(path):

@@ -6,6 +6,7 @@ import batches
 import kafka
 from dohle import retry_if_deleted
 from nodes import wait_for
+from topic_client import try_create, try_produce
 
 TOPIC, BROKER, BROKER_LOGGER = 2, 4, 8
 UNKNOWN_TOPIC, TOPIC_EXISTS, INVALID_ASSIGNMENT, INVALID_REQUEST = 3, 36, 39, 42
@@ -21,8 +22,7 @@ def prepare(cluster):
 
 
 def create(node, name, replicas, version=7, **more):
-    topic = {"Name": name, "NumPartitions": -1, "ReplicationFactor": -1, "Assignments": [{"PartitionIndex": 0, "BrokerIds": replicas}]}
-    return node.request("CreateTopics", version, {"Topics": [topic], "timeoutMs": 30000, **more})["Topics"][0]["ErrorCode"]
+    return try_create(node, name, assignment=[replicas], version=version, **{"timeoutMs": 30000, **more})["ErrorCode"]
 
 
 def alter(node, *changes, api="IncrementalAlterConfigs"):
@@ -33,8 +33,7 @@ def alter(node, *changes, api="IncrementalAlterConfigs"):
 
 
 def produce(node, topic):
-    data = [{"Name": topic, "PartitionData": [{"Index": 0, "Records": batches.batch()}]}]
-    return node.request("Produce", 9, {"Acks": -1, "TimeoutMs": 30000, "TopicData": data})["Responses"][0]["PartitionResponses"][0]
+    return try_produce(node, topic, batches.batch(), TimeoutMs=30000)[0]
 
 
 @retry_if_deleted

@@ -7,6 +7,7 @@ from batches import batch
 from certificates import Authority
 from dohle import free_port
 from nodes import wait_for
+from topic_client import produce_errors
 
 RECORDS = batch(values=[b"a", b"b", b"c"], first_ms=int(time.time() * 1e3))
 ODD_GROUPS = ['q"\\ é', "line\nbreak", "line\rbreak", "é" * 5000 + "a", "é" * 5000 + "b"]
@@ -42,8 +43,7 @@ def expect(node, wanted):
 
 
 def produce(node, topic, partition=0, records=RECORDS):
-    request = {"Acks": -1, "TimeoutMs": 30000, "TopicData": [{"Name": topic, "PartitionData": [{"Index": partition, "Records": records}]}]}
-    wait_for("a write", lambda: node.request("Produce", 8, request)["Responses"][0]["PartitionResponses"][0]["ErrorCode"] == 0)
+    wait_for("a write", lambda: produce_errors(node, topic, records, [partition], version=8, TimeoutMs=30000) == [0])
 
 
 def coordinator(cluster, key, kind=0):

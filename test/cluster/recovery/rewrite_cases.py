@@ -9,14 +9,10 @@ from pathlib import Path
 
 import kafka
 import quorum
-from dohle import DOHLE, free_port
+from dohle import free_port, run_dohle as dohle
 from history_cases import METADATA, QUICK, metadata_files, start_with_a_record
 from nodes import Cluster, wait_for
 from quorum import create, snapshots, topics, view, voters
-
-
-def dohle(*arguments, **options):
-    return subprocess.run([DOHLE, *map(str, arguments)], capture_output=True, text=True, timeout=120, check=False, **options)
 
 
 def rewrite(node, *arguments, status=0, **options):

@@ -7,7 +7,6 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "replication"))
 from batches import batch, record
 from nodes import wait_for
 from replicas import BROKER, TOPIC, Partition, batches_of, configure, produced

@@ -7,7 +7,6 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "replication"))
 from dohle import DOHLE
 from nodes import wait_for
 from replicas import STEADY, TOPIC, Partition, configure, records

@@ -9,7 +9,6 @@ import urllib.request
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "replication"))
 from disks import FAST_DETECTION, SLOW_MS, Disks
 from dohle import DOHLE, segment_bytes
 from nodes import Cluster, wait_for

@@ -1,10 +1,7 @@
 """One tiered partition of a running cluster, and the scenarios that hold for any mix of Dohle and Kafka."""
-import sys
 import time
-from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "replication"))
 from batches import batch
 from nodes import Cluster, wait_for
 from replicas import BROKER, EARLIEST, STEADY, TOPIC, Partition, batches_of, configure, produced

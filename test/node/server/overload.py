@@ -9,20 +9,13 @@ import time
 import urllib.request
 
 from calls import Caller
-from dohle import Node, free_port
+from dohle import Node, free_port, until
 from wire import Raw, fetch, frame, header, metadata
 
 
 def gauge(port, name):
     with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=20) as answer:
         return float(re.search(rf"^{name} (\S+)$", answer.read().decode(), re.M).group(1))
-
-
-def waits_until(state, seconds=30):
-    limit = time.monotonic() + seconds
-    while not state():
-        assert time.monotonic() < limit, "it does not come"
-        time.sleep(0.05)
 
 
 def test_metadata_of_many_partitions_in_a_loop():
@@ -44,7 +37,7 @@ def test_metadata_of_many_partitions_in_a_loop():
         for thread in threads:
             thread.start()
         try:
-            waits_until(lambda: len(answers) >= 3)
+            until(lambda: len(answers) >= 3, seconds=30)
             for _ in range(20):
                 assert caller.call("ApiVersions", 0, {})["errorCode"] == 0
         finally:
@@ -64,12 +57,12 @@ def test_parked_fetches():
             for i in range(200):
                 raws.append(Raw(node.port))
                 raws[-1].send(fetch(i, b"t", offset=1, wait_ms=(1 << 31) - 1, min_bytes=(1 << 31) - 1))
-            waits_until(lambda: gauge(http, "dohle_requests_in_process") >= 200)
+            until(lambda: gauge(http, "dohle_requests_in_process") >= 200, seconds=30)
             assert node.kcat("-C", "-t", "t", "-o", "beginning", "-e", "-q") == b"x\n"
         finally:
             for raw in raws:
                 raw.socket.close()
-        waits_until(lambda: gauge(http, "dohle_requests_in_process") == 0)
+        until(lambda: gauge(http, "dohle_requests_in_process") == 0, seconds=30)
 
 
 def test_fetch_sessions_are_used_up():
@@ -107,7 +100,7 @@ def test_many_members_join_together():
     with Node({"group.initial.rebalance.delay.ms": "2000"}) as node:
         with Caller(node) as caller:
             caller.call("FindCoordinator", 4, {"keyType": 0, "coordinatorKeys": ["g"]})
-            waits_until(lambda: caller.call("DescribeGroups", 0, {"groups": ["g"]})["groups"][0]["errorCode"] == 0)
+            until(lambda: caller.call("DescribeGroups", 0, {"groups": ["g"]})["groups"][0]["errorCode"] == 0, seconds=30)
             group, protocol = b"g", b"p"
 
             def text(data):
@@ -168,7 +161,7 @@ def test_copy_of_a_live_directory():
             thread = threading.Thread(target=feed)
             thread.start()
             try:
-                waits_until(lambda: int(node.kcat("-Q", "-t", "t:0:-1").split()[-1]) > 1500)
+                until(lambda: int(node.kcat("-Q", "-t", "t:0:-1").split()[-1]) > 1500, seconds=30)
                 done = subprocess.run(["cp", "-r", f"{node.directory}/.", copy], stderr=subprocess.PIPE, check=False)
             finally:
                 ended.set()

@@ -14,7 +14,7 @@ import time
 import urllib.error
 import urllib.request
 
-from dohle import DOHLE, Node, Skip, free_port
+from dohle import DOHLE, Node, Skip, free_port, until
 from nodes import wait_for
 from wire import Raw, fetch, metadata
 
@@ -30,13 +30,6 @@ def get(url):
             return answer.status, answer.read().decode()
     except urllib.error.HTTPError as answer:
         return answer.code, answer.read().decode()
-
-
-def wait_until(condition, seconds=10):
-    limit = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < limit, "it did not come to pass"
-        time.sleep(0.02)
 
 
 def test_wrong_settings_are_refused_with_their_place():
@@ -359,7 +352,7 @@ def test_suite_ends_with_its_parent():
     assert "end of standard input" not in told["ends"], told
     parent.kill()
     parent.wait()
-    wait_until(lambda: gone(told))
+    until(lambda: gone(told), seconds=10)
 
 
 def test_suite_outlives_the_thread_that_started_it():

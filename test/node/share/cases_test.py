@@ -1,6 +1,7 @@
 """What Dohle and Apache Kafka must both do. run-test runs CASES against Dohle, run-interop against Kafka."""
 from members import (ACCEPT, BAD_EPOCH, BAD_STATE, GAP, INVALID, NO_SESSION, REJECT, RELEASE, RENEW, Group, Member, acquired, begin, errors,
-                     partitions_of, until)
+                     partitions_of)
+from dohle import until
 
 
 def each_offset(ranges):
@@ -37,7 +38,7 @@ def locks_expire_up_to_the_delivery_limit(client):
     a, b = Member(group, "a"), Member(group, "b")
     group.produce(3)
     assert (a.take(), b.take(), a.fetch()["AcquisitionLockTimeoutMs"]) == ([(0, 2, 1)], [(0, 2, 2)], 1000)
-    until("the records to be archived", lambda: group.finished() == 3)
+    until(lambda: group.finished() == 3, "the records to be archived")
     assert acquired(a.fetch()) == []
 
 
@@ -133,7 +134,7 @@ def dead_letters(client):
         a = Member(group, "a")
         group.produce(3, value=b"payload")
         assert (a.take(), a.ack((0, 2, ACCEPT, REJECT, RELEASE)), a.take(), a.ack((2, 2, RELEASE))) == ([(0, 2, 1)], 0, [(2, 2, 2)], 0)
-        until("two dead letters", lambda topic=topic: client.fetch(topic, 0)["HighWatermark"] == 2)
+        until(lambda topic=topic: client.fetch(topic, 0)["HighWatermark"] == 2, "two dead letters")
         data = client.fetch(topic, 0)["Records"]
         for text in (b"errors.offset\x021", b"errors.offset\x022", b"errors.delivery.count\x022", b"rejected by client.", b"exceeded the threshold."):
             assert data.count(text) == 1, (text, data)
@@ -167,7 +168,7 @@ def join(group):
     def assigned():
         response = group.ask("ShareGroupHeartbeat", 1, GroupId=group.name, MemberId="m", SubscribedTopicNames=[group.name])
         return response["Assignment"]["TopicPartitions"]
-    assert sorted(until("an assignment", assigned)[0]["Partitions"]) == [0, 1, 2]
+    assert sorted(until(assigned, "an assignment")[0]["Partitions"]) == [0, 1, 2]
 
 
 def leave(group):

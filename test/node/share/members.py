@@ -8,7 +8,8 @@ from typing import Any
 sys.path.append(str(Path(__file__).resolve().parents[1] / "transactions"))
 import kmsg
 from batches import batch, record
-from client import GROUP, Client, begin, errors, until
+from client import GROUP, Client, begin, errors
+from dohle import until
 
 __all__ = ["Client", "Group", "Member", "begin", "errors", "until"]
 
@@ -100,7 +101,7 @@ class Member:
 
     def take(self, **fields: Any) -> Any:
         """Waits for records."""
-        return until("records", lambda: acquired(self.fetch(MaxWaitMs=500, **fields)))
+        return until(lambda: acquired(self.fetch(MaxWaitMs=500, **fields)), "records")
 
     def ack(self, *acks: tuple[int, ...], **fields: Any) -> int:
         self.send("ShareAcknowledge", *acks, **fields)

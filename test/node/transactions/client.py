@@ -6,20 +6,14 @@ from typing import Any
 
 import kmsg
 from batches import batch, record
+from dohle import until
+from topic_client import create
 
 SETTINGS = {"transaction.state.log.num.partitions": 3, "offsets.topic.num.partitions": 3, "group.initial.rebalance.delay.ms": 0,
             "transaction.abort.timed.out.transaction.cleanup.interval.ms": 100, "unstable.api.versions.enable": "true"}
 OUT_OF_ORDER, OLD_EPOCH, BAD_STATE, BAD_MAPPING, CONCURRENT, UNSTABLE, FENCED, NOT_FOUND, ABORTABLE = 45, 47, 48, 49, 51, 88, 90, 105, 120
 RETRIABLE = {5, 6, 14, 15, 16, 19, 78, CONCURRENT}
 GROUP, TRANSACTION = 0, 1
-
-
-def until(what: str, condition: Callable[[], Any]) -> Any:
-    deadline, pause = time.monotonic() + 120, 0.002
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(pause := min(2 * pause, 0.2))
-    return result
 
 
 def errors(value: Any) -> list[int]:
@@ -61,7 +55,7 @@ class Client:
         def attempt() -> Any:
             response = self.once(find() if find else self.port, api, version, values)
             return None if RETRIABLE & set(errors(response)) else response
-        return until(f"{api} {values}", attempt)
+        return until(attempt, f"{api} {values}")
 
     def coordinator(self, kind: int, key: str) -> int:
         return int(self.ask("FindCoordinator", 3, {"Key": key, "KeyType": kind})["Port"])
@@ -76,10 +70,8 @@ class Client:
         return self.ask(api, version, values, lambda: self.leader(topic, partition))
 
     def create(self, topic: str, configs: dict[str, str] | None = None) -> None:
-        entry = {"Name": topic, "NumPartitions": 3, "ReplicationFactor": 1,
-                 "Configs": [{"Name": name, "Value": value} for name, value in (configs or {}).items()]}
-        assert errors(self.ask("CreateTopics", 7, {"Topics": [entry], "timeoutMs": 60000})) == [0]
-        until(f"topic {topic}", lambda: all(self.fetch(topic, p)["ErrorCode"] == 0 for p in range(3)))
+        create(self, topic, 3, configs)
+        until(lambda: all(self.fetch(topic, p)["ErrorCode"] == 0 for p in range(3)), f"topic {topic}")
         self.leader(topic, 0)
 
     def await_coordinators(self) -> None:
@@ -89,7 +81,7 @@ class Client:
         change = {"Resources": [{**resource, "Configs": [{"Name": "metrics", "Value": value}]}]}
         assert errors(self.ask("IncrementalAlterConfigs", 1, change)) == [0]
         describe = {"Resources": [{**resource, "ConfigurationKeys": ["metrics"]}]}
-        until("a later change", lambda: self.ask("DescribeConfigs", 4, describe)["Results"][0]["Configs"][0]["Value"] == value)
+        until(lambda: self.ask("DescribeConfigs", 4, describe)["Results"][0]["Configs"][0]["Value"] == value, "a later change")
 
     def fetch(self, topic: str, partition: int, offset: int = 0) -> Any:
         return self.ask_leader(topic, partition, "Fetch", 12, fetch_request(topic, partition, offset))["Responses"][0]["Partitions"][0]
@@ -120,7 +112,7 @@ class Client:
     def set_level(self, level: int) -> None:
         update = {"Feature": "transaction.version", "MaxVersionLevel": level, "UpgradeType": 2 if level < self.level() else 1}
         assert not any(errors(self.ask("UpdateFeatures", 1, {"FeatureUpdates": [update], "timeoutMs": 60000})))
-        until("the feature level", lambda: self.level() == level)
+        until(lambda: self.level() == level, "the feature level")
 
 
 def fetch_request(topic: str, partition: int, offset: int) -> dict[str, Any]:
@@ -185,7 +177,7 @@ class Producer:
     def end(self, commit: bool, version: int = 5, wait: bool = True) -> int:
         error = self.adopt(self.ask("EndTxn", version, {**self.identity(), "Committed": commit}))
         if wait:
-            until("the markers", lambda: not self.state().startswith("Prepare"))
+            until(lambda: not self.state().startswith("Prepare"), "the markers")
         return error
 
     def marker(self, epoch: int, transaction_version: int, coordinator_epoch: int = 0, partition: int = 0) -> int:

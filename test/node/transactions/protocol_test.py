@@ -4,7 +4,8 @@ from copy import copy
 
 import kmsg
 from client import (ABORTABLE, BAD_MAPPING, BAD_STATE, FENCED, GROUP, NOT_FOUND, OLD_EPOCH, OUT_OF_ORDER, UNSTABLE, Producer, begin, errors,
-                    fetch_request, split, until)
+                    fetch_request, split)
+from dohle import until
 
 
 def older_versions(client):
@@ -74,7 +75,7 @@ def fencing_and_timeouts(client):
         assert (new.id, new.epoch, client.log(old.topic)) == (old.id, 2, ["(a)", "ABORT"])
         assert (old.send("b", version=11), old.end(True, 4), old.init(**old.identity()), old.init(3, **old.identity())) == (OLD_EPOCH, FENCED, FENCED, OLD_EPOCH)
         assert new.add(1) == [0]
-        until("the timeout", lambda new=new: new.state() == "CompleteAbort")
+        until(lambda new=new: new.state() == "CompleteAbort", "the timeout")
         assert (new.describe()["ProducerEpoch"], new.end(True, 4), client.log(old.topic, 1)) == (3, FENCED, ["ABORT"])
 
 

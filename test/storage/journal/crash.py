@@ -16,6 +16,7 @@ sys.path.insert(0, str(ROOT / "test/lib"))
 from batches import batch, crc32c  # noqa: E402
 from dohle import DOHLE, Node  # noqa: E402
 from kmsg import Connection  # noqa: E402
+from topic_client import produce_errors  # noqa: E402
 
 JOURNAL = {"dohle.journal.enable": "true", "dohle.journal.bytes": "4194304"}
 TOPIC, PARTITIONS = "birds", 6
@@ -61,10 +62,8 @@ def journals(directory: Path) -> list[Path]:
 
 def produce(connection: Connection, records: Records, partition: int) -> None:
     value = b"record %d" % len(records[partition])
-    request = {"Acks": -1, "TimeoutMs": 120000, "TopicData": [
-        {"Name": TOPIC, "PartitionData": [{"Index": partition, "Records": batch(values=(value,), first_ms=int(time.time() * 1000))}]}]}
-    deadline = time.monotonic() + 120
-    while (error := connection.ask("Produce", 9, request)["Responses"][0]["PartitionResponses"][0]["ErrorCode"]) != 0:
+    data, deadline = batch(values=(value,), first_ms=int(time.time() * 1000)), time.monotonic() + 120
+    while (error := produce_errors(connection, TOPIC, data, [partition], TimeoutMs=120000)[0]) != 0:
         assert error in (3, 6) and time.monotonic() < deadline, error  # The node does not lead it yet.
         time.sleep(0.05)
     records[partition].append(value)

@@ -4,10 +4,10 @@ import runpy
 import sys
 from collections.abc import Callable
 from typing import Any
+from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 from stores import ALL_REMOTE, URL, check, copy_a_large_segment, doctor, dohle, partition_of, properties, tiered_node
-
-# isort: split
 from dohle import ROOT, Suite
 from nodes import wait_for
 from tier_stores import Factory, new_store, selected

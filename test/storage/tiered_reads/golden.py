@@ -2,17 +2,16 @@
 import contextlib
 import shutil
 import struct
-import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "tiering"))
 from dohle import ROOT, Node, free_port
 from kmsg import Connection
 from nodes import wait_for
 from tier_stores import new_store
 from tiering import read_varint
+import topic_client
 
 GOLDEN = ROOT / "test/golden/tiered"
 TOPICS = ("plain", "compressed")
@@ -65,11 +64,8 @@ def batches_of(data: bytes) -> Iterator[Batch]:
 
 def fetch(link: Connection, topic: str, offset: int, version: int = 11, max_bytes: int = 1 << 20, **fields: Any) -> Any:
     """The first response that has records or a lasting error."""
-    request = {"MaxWaitMs": 1000, "MinBytes": 1, **fields,
-               "Topics": [{"Topic": topic, "Partitions": [{"Partition": 0, "FetchOffset": offset, "PartitionMaxBytes": max_bytes}]}]}
-
     def attempt() -> Any:
-        (part,) = link.ask("Fetch", version, request)["Responses"][0]["Partitions"]
+        part = topic_client.fetch(link, topic, 0, offset, version, max_bytes=max_bytes, **{"MaxWaitMs": 1000, **fields})
         return (part["Records"] or part["ErrorCode"] not in (0, *NOT_READY)) and part
     return wait_for(f"records of {topic} at {offset}", attempt)
 

@@ -2,15 +2,15 @@
 import hashlib
 import sys
 import time
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 from batches import batch  # noqa: E402
-from dohle import Node  # noqa: E402
+from dohle import Node, until  # noqa: E402
 from kmsg import Connection  # noqa: E402
 from nodes import Cluster, wait_for  # noqa: E402
+from topic_client import try_produce  # noqa: E402
 
 # Nothing in a fixture may expire, however old it gets.
 SETTINGS = {"log.retention.ms": -1, "offsets.retention.minutes": 2**31 - 1, "offsets.topic.num.partitions": 3,
@@ -59,18 +59,9 @@ def connect(server: Node | Cluster) -> Connection | ClusterClient:
     return ClusterClient(server) if isinstance(server, Cluster) else Connection(server.port)
 
 
-def until(condition: Callable[[], object], what: str) -> None:
-    deadline = time.monotonic() + 30
-    while not condition():
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.05)
-
-
 def produce(client: Connection, topic: str, records: bytes, partition: int = 0, transactional_id: str | None = None) -> tuple[int, int]:
     """Error code and base offset."""
-    data = [{"Name": topic, "PartitionData": [{"Index": partition, "Records": records}]}]
-    request = {"TransactionalId": transactional_id, "Acks": -1, "TimeoutMs": 60000, "TopicData": data}
-    result = client.ask("Produce", 8, request)["Responses"][0]["PartitionResponses"][0]
+    (result,) = try_produce(client, topic, records, [partition], version=8, TransactionalId=transactional_id)
     return result["ErrorCode"], result["BaseOffset"]
 
 
@@ -138,7 +129,7 @@ def topic_state(node: Node, client: Connection, topic: dict[str, Any]) -> dict[s
 
 def committed(client: Connection, group: str) -> dict[str, str]:
     request = ("OffsetFetch", 7, {"GroupId": group, "Topics": None})
-    until(lambda: client.ask(*request)["ErrorCode"] == 0, "the group coordinator")
+    until(lambda: client.ask(*request)["ErrorCode"] == 0, "the group coordinator", 30)
     return {f"{topic['Name']}-{p['PartitionIndex']}": f"{p['CommittedOffset']} {p['Metadata']}"
             for topic in client.ask(*request)["Topics"] for p in topic["Partitions"]}
 
@@ -153,7 +144,7 @@ def acls(client: ClusterClient) -> list[str]:
 def observe(node: Node | Cluster) -> dict[str, Any]:
     with connect(node) as client:
         metadata = client.ask("Metadata", 12, {"Topics": None})
-        until(lambda: client.ask("ListGroups", 5, {})["ErrorCode"] == 0, "the group coordinator")
+        until(lambda: client.ask("ListGroups", 5, {})["ErrorCode"] == 0, "the group coordinator", 30)
         return {
             **({"acls": acls(client)} if isinstance(client, ClusterClient) else {}),
             "cluster_id": metadata["ClusterId"],

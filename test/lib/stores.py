@@ -4,14 +4,11 @@ import json
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tiering"))
 from dohle import DOHLE, ROOT, Node, free_port
 from nodes import wait_for
 from s3_mock import BUCKET, KEY_ID, SECRET, S3Mock

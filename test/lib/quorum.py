@@ -5,6 +5,7 @@ import subprocess
 
 from dohle import DOHLE
 from nodes import Cluster, Member, wait_for
+from topic_client import try_create
 
 REQUEST_TIMED_OUT, NOT_LEADER, TOPIC_EXISTS = 7, 6, 36
 SMALL_SNAPSHOTS = {"metadata.log.max.record.bytes.between.snapshots": 2000, "controller.quorum.fetch.snapshot.max.bytes": 1000}
@@ -49,8 +50,7 @@ def upgrade(via: Member, level: int = 1) -> dict:
 
 def create(cluster: Cluster, name: str, partitions: int = 1) -> None:
     """Creates a topic with one replica, whatever elections happen meanwhile."""
-    request = {"Topics": [{"Name": name, "NumPartitions": partitions, "ReplicationFactor": 1}], "timeoutMs": 30000}
-    wait_for(f"topic {name}", lambda: cluster.request("CreateTopics", 7, request)["Topics"][0]["ErrorCode"] in (0, TOPIC_EXISTS))
+    wait_for(f"topic {name}", lambda: try_create(cluster, name, partitions, timeoutMs=30000)["ErrorCode"] in (0, TOPIC_EXISTS))
 
 
 def topics(node: Member) -> set:

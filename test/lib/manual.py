@@ -6,9 +6,8 @@ import subprocess
 import textwrap
 from pathlib import Path
 
-from dohle import DOHLE
+from dohle import DOHLE, ROOT
 
-ROOT = Path(__file__).resolve().parents[3]
 ENVIRONMENT = dict(os.environ, PATH=f"{Path(DOHLE).resolve().parent}:{os.environ['PATH']}")
 # What varies between runs: times, cluster ids and temporary topic names.
 MASKS = [(r" +\([\d.]+ ms\)", ""), (r"[\d.]+ ms", "N ms"), (r"in \d+\.\d s", "in N s"), (r'"timestamp":\d+', '"timestamp":N'),

@@ -11,6 +11,7 @@ import batches
 import kmsg
 from nodes import wait_for
 from tier_stores import Store
+import topic_client
 
 METADATA = "__remote_log_metadata"
 EARLIEST, LATEST, LOCAL_START, HIGHEST_REMOTE = -2, -1, -4, -5
@@ -67,10 +68,7 @@ class Broker:
         return next(float(line.rpartition(" ")[2]) for line in self.get("/metrics").splitlines() if line.startswith(f"dohle_{series} "))
 
     def create(self, name: str, configs: dict[str, object], partitions: int = 1) -> None:
-        topic = {"Name": name, "NumPartitions": partitions, "ReplicationFactor": 1,
-                 "Configs": [{"Name": key, "Value": str(value)} for key, value in configs.items()]}
-        (result,) = self.ask("CreateTopics", 7, {"Topics": [topic], "timeoutMs": 60000})["Topics"]
-        assert result["ErrorCode"] == 0, result
+        topic_client.create(self, name, partitions, configs)
 
     def delete(self, name: str) -> None:
         (result,) = self.ask("DeleteTopics", 5, {"TopicNames": [name], "TimeoutMs": 60000})["Responses"]

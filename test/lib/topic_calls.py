@@ -1,27 +1,30 @@
 """Builders for requests about the partitions of one topic. Each returns the arguments of Connection.ask()."""
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 Call = tuple[str, int, dict[str, Any]]
 
 
-def create(topic: str, partitions: int, configs: dict[str, str] | None = None) -> Call:
-    wanted = {"Name": topic, "NumPartitions": partitions, "ReplicationFactor": 1,
-              "Configs": [{"Name": name, "Value": value} for name, value in (configs or {}).items()]}
-    return "CreateTopics", 7, {"Topics": [wanted], "timeoutMs": 60000}
+def create(topic: str, partitions: int = 1, configs: dict[str, Any] | None = None, *, replicas: int = 1,
+           assignment: Sequence[list[int]] = (), version: int = 7, **fields: Any) -> Call:
+    """`assignment` lists the replicas of each partition, in place of the two counts."""
+    wanted = {"Name": topic, "NumPartitions": -1 if assignment else partitions, "ReplicationFactor": -1 if assignment else replicas,
+              "Assignments": [{"PartitionIndex": i, "BrokerIds": ids} for i, ids in enumerate(assignment)],
+              "Configs": [{"Name": name, "Value": str(value)} for name, value in (configs or {}).items()]}
+    return "CreateTopics", version, {"Topics": [wanted], "timeoutMs": 60000, **fields}
 
 
 def delete(topic: str) -> Call:
     return "DeleteTopics", 4, {"TopicNames": [topic], "TimeoutMs": 60000}
 
 
-def produce(topic: str, records: dict[int, bytes], acks: int = 1, version: int = 9) -> Call:
+def produce(topic: str, records: dict[int, bytes], acks: int = 1, version: int = 9, **fields: Any) -> Call:
     data = [{"Index": p, "Records": batch} for p, batch in records.items()]
-    return "Produce", version, {"Acks": acks, "TimeoutMs": 60000, "TopicData": [{"Name": topic, "PartitionData": data}]}
+    return "Produce", version, {"Acks": acks, "TimeoutMs": 60000, "TopicData": [{"Name": topic, "PartitionData": data}], **fields}
 
 
-def fetch(topic: str, partitions: Iterable[int], offset: int = 0, version: int = 11, **fields: int) -> Call:
-    wanted = [{"Partition": p, "FetchOffset": offset, "PartitionMaxBytes": 1 << 20} for p in partitions]
+def fetch(topic: str, partitions: Iterable[int], offset: int = 0, version: int = 11, max_bytes: int = 1 << 20, **fields: int) -> Call:
+    wanted = [{"Partition": p, "FetchOffset": offset, "PartitionMaxBytes": max_bytes} for p in partitions]
     return "Fetch", version, {"MaxWaitMs": 0, "MinBytes": 1, "Topics": [{"Topic": topic, "Partitions": wanted}], **fields}
 
 

@@ -1,0 +1,52 @@
+"""Create, delete, write and read topics with single requests. topic_calls.py builds the requests.
+
+`server` is an open Connection or Caller, or a Node, Member or Cluster, which gets a connection for each request.
+"""
+from collections.abc import Iterable
+from typing import Any
+
+import topic_calls
+from kmsg import Connection
+
+
+def ask(server: Any, api: str, version: int, request: dict[str, Any]) -> Any:
+    if send := getattr(server, "ask", None) or getattr(server, "request", None):
+        return send(api, version, request)
+    with Connection(server.port) as connection:
+        return connection.ask(api, version, request)
+
+
+def try_create(server: Any, *arguments: Any, **options: Any) -> Any:
+    """Takes the arguments of topic_calls.create(). Returns the topic's entry in the response."""
+    (result,) = ask(server, *topic_calls.create(*arguments, **options))["Topics"]
+    return result
+
+
+def create(server: Any, *arguments: Any, **options: Any) -> Any:
+    result = try_create(server, *arguments, **options)
+    assert result["ErrorCode"] == 0, result
+    return result
+
+
+def delete(server: Any, topic: str) -> None:
+    (result,) = ask(server, *topic_calls.delete(topic))["Responses"]
+    assert result["ErrorCode"] == 0, result
+
+
+def try_produce(server: Any, topic: str, records: bytes, partitions: Iterable[int] = (0,), acks: int = -1, version: int = 9, **fields: Any) -> Any:
+    """Appends the same records to each partition. Returns the partitions' entries in the response."""
+    data = dict.fromkeys(partitions, records)
+    (result,) = ask(server, *topic_calls.produce(topic, data, acks, version, **fields))["Responses"]
+    assert len(result["PartitionResponses"]) == len(data), result
+    return result["PartitionResponses"]
+
+
+def produce_errors(*arguments: Any, **options: Any) -> list[int]:
+    """Takes the arguments of try_produce(). Returns each partition's error code."""
+    return [partition["ErrorCode"] for partition in try_produce(*arguments, **options)]
+
+
+def fetch(server: Any, topic: str, partition: int = 0, offset: int = 0, version: int = 11, **fields: Any) -> Any:
+    """Returns the partition's entry in the response."""
+    (result,) = ask(server, *topic_calls.fetch(topic, [partition], offset, version, **fields))["Responses"][0]["Partitions"]
+    return result
