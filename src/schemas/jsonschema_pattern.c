@@ -1,5 +1,5 @@
 /* jsonschema_pattern.c - the regular expressions of "pattern" and "patternProperties". */
-#include "broker/regex/regex.h"
+#include "regex/regex.h"
 #include "schemas/jsonschema.h"
 
 enum { STEPS_PER_INSTRUCTION = 20 };

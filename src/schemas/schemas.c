@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "base/utf8.h"
-#include "broker/regex/regex.h"
+#include "regex/regex.h"
 #include "schemas/format.h"
 
 struct schemas_schema {

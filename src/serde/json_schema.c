@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "base/utf8.h"
-#include "broker/regex/regex.h"
+#include "regex/regex.h"
 
 #define QUOTED_BYTES 200
 

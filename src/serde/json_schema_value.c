@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/sort.h"
-#include "broker/regex/regex.h"
+#include "regex/regex.h"
 #include "serde/json_schema.h"
 
 #define PATTERN_SIZE_MAX 100000

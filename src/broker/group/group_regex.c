@@ -4,10 +4,10 @@
 #include "base/view_sort.h"
 #include "broker/broker.h"
 #include "broker/group/group_coordinator.h"
-#include "broker/regex/regex.h"
 #include "broker/security/auth.h"
 #include "core/consumer_group/consumer_group.h"
 #include "gen/consumer_group_heartbeat_request.h"
+#include "regex/regex.h"
 
 /* Work is counted in the units of net/slice.h. */
 #define RUN_UNITS     2000u /* Of one run, on the shard or on a compute thread. */

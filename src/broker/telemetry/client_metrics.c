@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "broker/broker.h"
-#include "broker/regex/regex.h"
 #include "core/config.h"
 #include "core/telemetry/telemetry.h"
 #include "gen/get_telemetry_subscriptions_request.h"
@@ -14,6 +13,7 @@
 #include "gen/push_telemetry_response.h"
 #include "net/connection/connection.h"
 #include "record/compress.h"
+#include "regex/regex.h"
 #include "text/prometheus.h"
 
 #define INTERVAL_USUAL_MS  300000

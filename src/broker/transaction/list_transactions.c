@@ -3,12 +3,12 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "broker/regex/regex.h"
 #include "broker/replica/replica_request.h"
 #include "broker/security/auth.h"
 #include "broker/transaction/transaction_inside.h"
 #include "gen/list_transactions_request.h"
 #include "gen/list_transactions_response.h"
+#include "regex/regex.h"
 
 struct listing {
     struct request *request;

@@ -3,8 +3,8 @@
 
 #include <new>
 
-#include "broker/regex/regex.h"
-#include "broker/regex/regex_syntax.h"
+#include "regex/regex.h"
+#include "regex/regex_syntax.h"
 
 #define REGEX_MEMORY_BYTES       (32 << 20)
 #define REGEX_MEASURED_BYTES_MAX 4096u /* A longer text counts as large without being parsed. */

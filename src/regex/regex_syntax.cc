@@ -1,5 +1,5 @@
 /* regex_syntax.cc - see regex_syntax.h. */
-#include "broker/regex/regex_syntax.h"
+#include "regex/regex_syntax.h"
 
 #include <algorithm>
 #include <set>

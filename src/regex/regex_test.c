@@ -5,7 +5,7 @@
 /* cmocka wants the lines above first. */
 #include <cmocka.h>
 
-#include "broker/regex/regex.h"
+#include "regex/regex.h"
 #include "sys/memory.h"
 
 static const struct {
