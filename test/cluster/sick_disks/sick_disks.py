@@ -173,8 +173,8 @@ def backlog_of_a_hung_directory_spares_the_other(rig):
     alone, spared = rig.partition([1]), rig.partition([1], rig.good_dir)
     others = [rig.partition([1], rig.good_dir) for _ in range(5)]  # Some share its shard.
     rig.spoil("hung", alone)
-    data = records(bytes(200000))
-    assert any(alone.try_produce(1, data, acks=1)["ErrorCode"] == KAFKA_STORAGE_ERROR for _ in range(30))
+    data = records(bytes(200000))  # One shard may use the whole node's limit of unsynced data, 12 MiB.
+    assert any(alone.try_produce(1, data, acks=1)["ErrorCode"] == KAFKA_STORAGE_ERROR for _ in range(70))
     for partition in (spared, *others):
         partition.produce(1, records(b"in the other directory"))
 
