@@ -10,7 +10,7 @@ from kmsg import Connection
 
 
 def ask(server: Any, api: str, version: int, request: dict[str, Any]) -> Any:
-    if send := getattr(server, "ask", None) or getattr(server, "request", None):
+    if send := getattr(server, "request", None) or getattr(server, "ask", None):
         return send(api, version, request)
     with Connection(server.port) as connection:
         return connection.ask(api, version, request)
