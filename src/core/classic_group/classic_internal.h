@@ -172,7 +172,7 @@ bool classic_expire_member(struct group_member *member,
                            struct step *step,
                            enum group_event_kind reason);
 
-/* ---- group_wait.c. Each queues `wait` for groups_answer(), and may replace an earlier
+/* ---- classic_groups_respond.c. Each queues `wait` for groups_answer(), and may replace an earlier
  * response that has not been taken. */
 void classic_respond(struct groups *groups, struct group_wait *wait);
 void classic_respond_join_error(struct groups *groups,

@@ -1,4 +1,4 @@
-/* group_wait.c - the responses to JoinGroup and SyncGroup, and their queue. */
+/* classic_groups_respond.c - the responses to JoinGroup and SyncGroup, and their queue. */
 #include "base/utf8_repair.h"
 #include "core/classic_group/classic_internal.h"
 #include "gen/join_group_response.h"
