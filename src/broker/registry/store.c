@@ -36,7 +36,7 @@ const char *store_explain(int16_t error, bool *final)
         return "may have another registry; a group coordinator that would know is not available";
     case KAFKA_UNKNOWN_SERVER_ERROR:
         return "cannot be used for lack of memory; see dohle.memory.max";
-    default: return "has no leader that responds; try again";
+    default: return "has no leader, or an in-sync replica that does not respond; try again";
     }
 }
 

@@ -71,6 +71,7 @@ struct store_reader {
     struct store_load load;
     struct iovec iov;
     struct rpc_call rpc;
+    int32_t asked_follower; /* The broker that was last asked to confirm the leader. */
     struct list_offsets_request list;
     struct list_offsets_request_list_offsets_topic list_topic;
     struct list_offsets_request_list_offsets_partition list_partition;

@@ -164,18 +164,30 @@ static void load_done(struct io_op *op)
 
 /* ---- ListOffsets ----------------------------------------------------------------------------- */
 
+/* From version 5 on, a new leader does not report an end below its predecessor's. */
+static const struct rpc_type list_offsets_type = {.api_key = API_LIST_OFFSETS,
+                                                  .version_min = 5,
+                                                  .version_max = 7};
+
+/* Returns the partition's error code. */
+static int16_t listed_offset(enum kafka_error error,
+                             const struct list_offsets_response *response,
+                             int64_t *offset)
+{
+    *offset = -1;
+    if (response == NULL || response->topics.count != 1 ||
+        response->topics.items->partitions.count != 1)
+        return (int16_t)(error != KAFKA_NONE ? error : KAFKA_NETWORK_EXCEPTION);
+    *offset = response->topics.items->partitions.items->offset;
+    return response->topics.items->partitions.items->error_code;
+}
+
 static void listed(struct rpc_call *rpc, enum kafka_error error, const void *message)
 {
     struct registry_store *store = container_of(rpc, struct registry_store, reader.rpc);
     struct store_reader *reader = &store->reader;
-    const struct list_offsets_response *response = message;
-    int16_t code = (int16_t)(error != KAFKA_NONE ? error : KAFKA_NETWORK_EXCEPTION);
     int64_t offset = -1;
-    if (response != NULL && response->topics.count == 1 &&
-        response->topics.items->partitions.count == 1) {
-        code = response->topics.items->partitions.items->error_code;
-        offset = response->topics.items->partitions.items->offset;
-    }
+    int16_t code = listed_offset(error, message, &offset);
     if (code == KAFKA_NONE && offset < 0) code = KAFKA_OFFSET_NOT_AVAILABLE;
     if (!returned(store, code)) return;
     if (reader->list_partition.timestamp == EARLIEST_OFFSET) {
@@ -191,14 +203,60 @@ static void listed(struct rpc_call *rpc, enum kafka_error error, const void *mes
 
 static void list_offset(struct registry_store *store, int64_t timestamp)
 {
-    /* From version 5 on, a new leader does not report an end below its predecessor's. */
-    static const struct rpc_type type = {
-        .api_key = API_LIST_OFFSETS, .version_min = 5, .version_max = 7};
     struct store_reader *reader = &store->reader;
     reader->list_partition.current_leader_epoch = reader->load.target.leader_epoch;
     reader->list_partition.timestamp = timestamp;
-    reader->rpc = (struct rpc_call){.type = &type, .request = &reader->list, .done = listed};
+    reader->rpc =
+        (struct rpc_call){.type = &list_offsets_type, .request = &reader->list, .done = listed};
     send_request(store);
+}
+
+/* ---- confirming the leader ------------------------------------------------------------------- */
+
+static void confirm_leader(struct registry_store *store, int32_t after_broker_id);
+
+/* A replica checks the leader epoch before anything else, so these errors mean that it knows no
+ * later one. */
+static void follower_responded(struct rpc_call *rpc, enum kafka_error error, const void *message)
+{
+    struct registry_store *store = container_of(rpc, struct registry_store, reader.rpc);
+    int64_t offset = -1;
+    int16_t code = listed_offset(error, message, &offset);
+    if (code == KAFKA_NOT_LEADER_OR_FOLLOWER || code == KAFKA_UNKNOWN_LEADER_EPOCH ||
+        code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+        code = KAFKA_NONE;
+    if (returned(store, code)) confirm_leader(store, store->reader.asked_follower);
+}
+
+/* A deposed leader that does not know it yet reports an old end. Its successor was in the ISR, so
+ * each other member is asked for the leader epoch, in the order of their ids. Completes the sync.
+ */
+static void confirm_leader(struct registry_store *store, int32_t after_broker_id)
+{
+    struct store_reader *reader = &store->reader;
+    const struct image_topic *topic = image_topic(store->node->image, store->topic);
+    const struct image_partition *state = topic == NULL ? NULL : image_partition(topic, 0);
+    if (state == NULL || state->leader_epoch != reader->load.target.leader_epoch) {
+        retry(store, KAFKA_FENCED_LEADER_EPOCH);
+        return;
+    }
+    struct image_ids isr = image_list(state, IMAGE_ISR);
+    int32_t next = -1;
+    for (uint32_t i = 0; i < isr.count; i++) {
+        int32_t id = isr.items[i];
+        if (id == state->leader || id == store->node->options.node_id) continue;
+        if (id > after_broker_id && (next < 0 || id < next)) next = id;
+    }
+    if (next < 0 || !is_awaited(store)) {
+        complete(store);
+        return;
+    }
+    reader->asked_follower = next;
+    reader->list_partition.timestamp = LATEST_OFFSET;
+    reader->rpc = (struct rpc_call){
+        .type = &list_offsets_type, .request = &reader->list, .done = follower_responded};
+    if (!rpc_send(store->node, (struct rpc_target){.broker_id = next}, &reader->rpc))
+        retry(store, KAFKA_NETWORK_EXCEPTION);
 }
 
 /* ---- Fetch ----------------------------------------------------------------------------------- */
@@ -274,7 +332,7 @@ static void advance(struct registry_store *store)
     const struct store_position *position = &reader->position;
     if (position->loaded && position->next_offset >= reader->load.end_offset &&
         position->leader_epoch == reader->load.target.leader_epoch) {
-        complete(store);
+        confirm_leader(store, -1);
         return;
     }
     reader->fetch_topic.topic_id = position->topic_id;
