@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, closing, contextmanager
 from pathlib import Path
+from typing import Any
 
 from dohle import ROOT, Node
 from kafka import Kafka
@@ -86,7 +87,7 @@ def produce(server: Server, *, flags: tuple[str, ...] = (), prefill: bool = Fals
 
 
 @functools.cache
-def floor_requests_per_s(load: functools.partial[AbstractContextManager[Round]], small: bool) -> float:
+def floor_requests_per_s(load: functools.partial[Any], small: bool) -> float:
     """Measured once, so that all servers get the same rate."""
     with closing(Server("floor", small=small)) as floor:
         floor.start(Setup(), floor_syncs=True)
@@ -94,9 +95,10 @@ def floor_requests_per_s(load: functools.partial[AbstractContextManager[Round]],
             return statistics.median(run_round(0.1 if small else 2)["per_s"] for _ in range(3)) / int(load.keywords["records"])
 
 
-def below_floor(server: Server, *, load: functools.partial[AbstractContextManager[Round]], share: float) -> AbstractContextManager[Round]:
+def below_floor(server: Server, *, load: functools.partial[Any], share: float) -> AbstractContextManager[Round]:
     """A `produce` load at this share of the highest rate of the floor that syncs."""
-    return load(server, rate=max(round(share * floor_requests_per_s(load, server.small)), 1))
+    paced: Load = functools.partial(load, rate=max(round(share * floor_requests_per_s(load, server.small)), 1))
+    return paced(server)
 
 
 @contextmanager
