@@ -173,6 +173,16 @@ bool registry_take_slot(struct registry_call *call, enum registry_slots kind)
     return true;
 }
 
+bool registry_take_parse_slot(struct registry_call *call, size_t text_bytes)
+{
+    bool large = text_bytes > REGISTRY_SMALL_BYTES;
+    if (clock_now_ms() >= call->deadline_ms)
+        return registry_fail(call, REGISTRY_E_TIMEOUT,
+                             "The subject's versions take too long to check; try again");
+    if (large && call->slot == &call->server->slots[SLOTS_SMALL]) registry_release_slot(call);
+    return registry_take_slot(call, large ? SLOTS_LARGE : SLOTS_SMALL);
+}
+
 void registry_release_slot(struct registry_call *call)
 {
     if (call->slot != NULL) sem_post(call->slot);

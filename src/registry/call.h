@@ -86,6 +86,14 @@ void registry_unlock(struct registry_call *call); /* Does nothing if it is not l
 MUST_USE bool registry_take_slot(struct registry_call *call, enum registry_slots kind);
 void registry_release_slot(struct registry_call *call);
 
+/* Before each step of a long request: fails it after its deadline, and moves it to the slots for
+ * large ones if `text_bytes` is large. */
+MUST_USE bool registry_take_parse_slot(struct registry_call *call, size_t text_bytes);
+
+/* http.c. Sets how much the call holds for its client, so that slow clients and waiting requests
+ * together stay within a limit. Up to REGISTRY_SMALL_BYTES always succeeds. */
+bool registry_hold_bulk(struct registry_call *call, size_t size_bytes);
+
 /* ---- login.c and access.c. Not while the image is locked. ------------------------------------ */
 
 /* Sets `call->principal` from the connection and the Authorization header, which may be NULL. */
@@ -110,6 +118,17 @@ MUST_USE bool registry_filter_readable(struct registry_call *call,
 MUST_USE bool registry_authorize_version(struct registry_call *call,
                                          struct view subject,
                                          int32_t version);
+
+/* `*out` is one of the versions that a readable schema refers to, directly or not; or NULL. */
+struct registry_holder {
+    struct view subject;
+    int32_t version, id;
+    bool deleted;
+};
+MUST_USE bool registry_find_referred(struct registry_call *call,
+                                     const struct registry_holder *versions,
+                                     uint32_t count,
+                                     const struct registry_holder **out);
 
 /* ---- routes.c and its handlers --------------------------------------------------------------- */
 

@@ -65,7 +65,7 @@ static struct view target_of(struct registry_call *call, const struct registry_r
         registry_name_resolve(registry_name_split(call->subject).context, reference->subject));
 }
 
-static int compare_references(const void *a, const void *b)
+int registry_compare_references(const void *a, const void *b)
 {
     const struct registry_reference *x = a;
     const struct registry_reference *y = b;
@@ -77,20 +77,26 @@ static int compare_references(const void *a, const void *b)
 static bool resolve_references(struct registry_call *call, struct registry_candidate *out)
 {
     struct registry_content *content = &out->entry.content;
+    struct view context = registry_name_split(call->subject).context;
     uint32_t count = content->reference_count;
     struct registry_reference *references =
         arena_take(&call->scratch, (count + 1) * sizeof(*references));
     out->reference_ids = arena_take(&call->scratch, (count + 1) * sizeof(int32_t));
     if (references == NULL || out->reference_ids == NULL) return registry_fail_memory(call);
     if (count > 0) memcpy(references, content->references, count * sizeof(*references));
-    if (out->normalize) sort_items(references, count, sizeof(*references), compare_references);
+    if (out->normalize)
+        sort_items(references, count, sizeof(*references), registry_compare_references);
     content->references = references;
     for (uint32_t i = 0; i < count; i++) {
+        struct view subject = target_of(call, &references[i]);
         const struct registry_version *target = registry_find_version(
-            registry_find_subject(call->image, target_of(call, &references[i])),
-            references[i].version);
+            registry_find_subject(call->image, subject), references[i].version);
+        /* ":.::.lab:s" finds ":.lab:s", but would not count as a reference to it. */
+        if (!registry_name_equal(registry_name_split(subject),
+                                 registry_name_resolve(context, references[i].subject)))
+            target = NULL;
         out->reference_ids[i] = target == NULL ? -1 : target->schema->id;
-        if (target == NULL) continue; /* The parser reports it. */
+        if (target == NULL) continue;
         if (target->deleted) out->deleted_reference = &references[i];
         references[i].version = target->number;
     }

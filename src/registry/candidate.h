@@ -9,7 +9,7 @@ struct registry_candidate {
     struct registry_entry entry; /* `id` is -1 and `version` 0 unless the request has them. */
     bool has_metadata;
     bool normalize;
-    int32_t *reference_ids;
+    int32_t *reference_ids;                             /* -1: the version does not exist. */
     const struct registry_reference *deleted_reference; /* One that is soft-deleted, or NULL. */
     struct schemas_schema *schema; /* NULL until it is parsed. The caller frees it. */
 
@@ -27,6 +27,9 @@ MUST_USE bool registry_candidate_read(struct registry_call *call, struct registr
 /* Resolves the references again, after the caller has replaced them. */
 MUST_USE bool registry_candidate_resolve(struct registry_call *call,
                                          struct registry_candidate *candidate);
+
+/* Orders two struct registry_reference, for sort_items(). */
+int registry_compare_references(const void *a, const void *b);
 
 /* ---- match.c --------------------------------------------------------------------------------- */
 

@@ -5,7 +5,6 @@
 
 #include "core/join.h"
 #include "security/sasl/text.h"
-#include "sys/clock.h"
 
 struct registry_entry registry_entry_of(const struct registry_version *version)
 {
@@ -176,17 +175,6 @@ bool registry_fail_problem(struct registry_call *call, const struct registry_pro
                          problem->error.message);
 }
 
-/* A request that turns out to be large moves to the slots for those. */
-static bool take_slot(struct registry_call *call, size_t text_bytes)
-{
-    bool large = text_bytes > REGISTRY_SMALL_BYTES;
-    if (clock_now_ms() >= call->deadline_ms)
-        return registry_fail(call, REGISTRY_E_TIMEOUT,
-                             "The subject's versions take too long to check; try again");
-    if (large && call->slot == &call->server->slots[SLOTS_SMALL]) registry_release_slot(call);
-    return registry_take_slot(call, large ? SLOTS_LARGE : SLOTS_SMALL);
-}
-
 bool registry_entry_parse(struct registry_call *call,
                           const struct registry_entry *entry,
                           enum schemas_origin origin,
@@ -204,7 +192,7 @@ bool registry_entry_parse(struct registry_call *call,
     }
     arena_init(&closure.arena, &call->memory.mem, 0);
     if (entry->content.reference_count > 0) {
-        if (!take_slot(call, 0) || !registry_lock(call)) return false;
+        if (!registry_take_parse_slot(call, 0) || !registry_lock(call)) return false;
         closure.image = call->image;
         closure_collect(&closure, entry);
         registry_unlock(call);
@@ -212,7 +200,8 @@ bool registry_entry_parse(struct registry_call *call,
     input.references = closure.sources;
     input.reference_count = closure.source_count;
     if (closure.arena.failed) problem->status = SCHEMAS_NO_MEMORY;
-    bool going = problem->status != SCHEMAS_OK || take_slot(call, closure.text_bytes);
+    bool going =
+        problem->status != SCHEMAS_OK || registry_take_parse_slot(call, closure.text_bytes);
     if (going && problem->status == SCHEMAS_OK)
         problem->status = schemas_parse(&call->memory.mem, &input, out, &problem->error);
     arena_free(&closure.arena);

@@ -19,8 +19,7 @@ static const char *header(const struct registry_server *server,
     return server->http.MHD_lookup_connection_value(connection, MHD_HEADER_KIND, name);
 }
 
-/* Slow clients must not hold more than BULK_BYTES. Small bodies never wait for them. */
-static bool hold_bulk(struct registry_call *call, size_t size_bytes)
+bool registry_hold_bulk(struct registry_call *call, size_t size_bytes)
 {
     uint64_t held = size_bytes > REGISTRY_SMALL_BYTES ? size_bytes : 0;
     uint64_t more = held - call->bulk_bytes; /* Wraps around if it is less. */
@@ -129,11 +128,11 @@ static void receive(struct registry_call *call, const char *bytes, size_t size_b
     if (total > REGISTRY_BODY_BYTES)
         (void)registry_fail(call, REGISTRY_E_TOO_LARGE,
                             "The request is larger than 4 MiB; split the schema with references");
-    else if (hold_bulk(call, total))
+    else if (registry_hold_bulk(call, total))
         out_bytes(&call->body, bytes, size_bytes);
     if (call->status == MHD_HTTP_OK) return;
     out_free(&call->body);
-    (void)hold_bulk(call, 0);
+    (void)registry_hold_bulk(call, 0);
 }
 
 static enum MHD_Result respond(struct registry_call *call, struct MHD_Connection *connection)
@@ -143,7 +142,7 @@ static enum MHD_Result respond(struct registry_call *call, struct MHD_Connection
     out_free(&call->body);
     arena_free(&call->scratch);
     if (call->response.failed) (void)registry_fail_memory(call);
-    if (!hold_bulk(call, call->response.size_bytes)) (void)hold_bulk(call, 0);
+    if (!registry_hold_bulk(call, call->response.size_bytes)) (void)registry_hold_bulk(call, 0);
     registry_store_count_request(call->server->process->registry, call->status);
     struct MHD_Response *response = http->MHD_create_response_from_buffer(
         call->response.failed ? strlen(no_memory) : call->response.size_bytes,
@@ -196,7 +195,7 @@ static void completed(void *server,
 {
     struct registry_call *call = *context;
     if (call == NULL) return;
-    (void)hold_bulk(call, 0);
+    (void)registry_hold_bulk(call, 0);
     out_free(&call->body);
     out_free(&call->response);
     arena_free(&call->request);

@@ -87,21 +87,15 @@ static const struct registry_version *find_by_id(struct registry_call *call)
 
 /* ---- who has it ------------------------------------------------------------------------------ */
 
-struct holder {
-    struct view subject;
-    int32_t version, id;
-    bool deleted;
-};
-
 struct holders {
-    struct holder *items;
+    struct registry_holder *items;
     uint32_t count;
 };
 
 static int compare_holders(const void *a, const void *b)
 {
-    const struct holder *x = a;
-    const struct holder *y = b;
+    const struct registry_holder *x = a;
+    const struct registry_holder *y = b;
     int order = view_compare(x->subject, y->subject);
     return order != 0 ? order : (x->version > y->version) - (x->version < y->version);
 }
@@ -116,6 +110,25 @@ static const struct registry_schema *next_schema(const struct registry_call *cal
     return previous == NULL ? schema : NULL;
 }
 
+/* Keeps only a version that is readable through a schema that refers to it. */
+static bool keep_referred(struct registry_call *call, struct holders *holders)
+{
+    const struct registry_holder *referred = NULL;
+    if (!registry_find_referred(call, holders->items, holders->count, &referred)) return false;
+    holders->count = 1;
+    if (referred != NULL) {
+        holders->items[0] = *referred;
+        return true;
+    }
+    /* This logs the denial. Its message names the topic, which the client may not know of. */
+    if (registry_authorize(call, RIGHT_READ, holders->items->subject)) return true;
+    return call->status == MHD_HTTP_FORBIDDEN &&
+           registry_fail(call, REGISTRY_E_DENIED,
+                         "User:%.*s is denied; this needs Describe on the topic of a subject that "
+                         "has this schema",
+                         REGISTRY_ARG(call->principal.name));
+}
+
 /* The versions that the call may read, sorted. Unlocks the image. */
 static bool find_holders(struct registry_call *call,
                          const struct registry_schema *schema,
@@ -127,12 +140,13 @@ static bool find_holders(struct registry_call *call,
     while ((at = next_schema(call, schema, same_guid, at)) != NULL)
         for (const struct registry_version *v = at->holders; v != NULL; v = v->next_holder)
             count++;
-    *out = (struct holders){arena_take(&call->scratch, (count + 1) * sizeof(struct holder)), 0};
+    *out = (struct holders){
+        arena_take(&call->scratch, (count + 1) * sizeof(struct registry_holder)), 0};
     struct view *readable = arena_take(&call->scratch, (count + 1) * sizeof(*readable));
     if (out->items == NULL || readable == NULL) return registry_fail_memory(call);
     while ((at = next_schema(call, schema, same_guid, at)) != NULL)
         for (const struct registry_version *v = at->holders; v != NULL; v = v->next_holder)
-            out->items[out->count++] = (struct holder){
+            out->items[out->count++] = (struct registry_holder){
                 arena_copy(&call->scratch, v->subject->by_name.key), v->number, at->id, v->deleted};
     registry_unlock(call);
     if (call->scratch.failed) return registry_fail_memory(call);
@@ -144,9 +158,8 @@ static bool find_holders(struct registry_call *call,
     for (uint32_t i = 0; i < out->count; i++)
         if (view_sort_contains(readable, count, out->items[i].subject))
             out->items[kept++] = out->items[i];
-    if (kept == 0 && !registry_authorize_version(call, out->items->subject, out->items->version))
-        return false;
-    out->count = MAX(kept, 1U);
+    if (kept == 0) return keep_referred(call, out);
+    out->count = kept;
     return true;
 }
 
@@ -211,14 +224,15 @@ static bool put_holders(struct registry_call *call, bool with_versions)
     uint32_t count = 0;
     if (version == NULL || !find_holders(call, version->schema, false, &holders)) return false;
     for (uint32_t i = 0; i < holders.count; i++) {
-        const struct holder *holder = &holders.items[i];
+        const struct registry_holder *holder = &holders.items[i];
         bool repeated = count > 0 && view_equal(holders.items[count - 1].subject, holder->subject);
         if ((deleted || !holder->deleted) && (with_versions || !repeated))
             holders.items[count++] = *holder;
     }
     if (!registry_page(call, count, &page)) return false;
     JSON_PUT(&call->json, JSON_ARRAY(NULL));
-    for (const struct holder *at = holders.items + page.from; at < holders.items + page.to; at++)
+    for (const struct registry_holder *at = holders.items + page.from; at < holders.items + page.to;
+         at++)
         if (with_versions)
             JSON_ELEMENT(&call->json, JSON_STRING("subject", at->subject),
                          JSON_INT("version", at->version));
@@ -273,13 +287,13 @@ bool registry_get_guid_ids(struct registry_call *call)
     const struct registry_schema *schema = find_by_guid(call);
     struct holders holders;
     if (schema == NULL || !find_holders(call, schema, true, &holders)) return false;
-    for (struct holder *at = holders.items; at < holders.items + holders.count; at++) {
+    for (struct registry_holder *at = holders.items; at < holders.items + holders.count; at++) {
         at->subject = registry_name_split(at->subject).context;
         at->version = at->id;
     }
     sort_items(holders.items, holders.count, sizeof(*holders.items), compare_holders);
     JSON_PUT(&call->json, JSON_ARRAY(NULL));
-    for (const struct holder *at = holders.items; at < holders.items + holders.count; at++)
+    for (const struct registry_holder *at = holders.items; at < holders.items + holders.count; at++)
         if (at == holders.items || compare_holders(at - 1, at) != 0)
             JSON_ELEMENT(&call->json, JSON_STRING("context", at->subject), JSON_INT("id", at->id));
     return true;

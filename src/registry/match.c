@@ -1,6 +1,7 @@
 /* match.c - finds a request's schema among a subject's versions; see candidate.h.
  *
  * A stored text is parsed once, for its fingerprints, which the image then keeps. */
+#include "base/sort.h"
 #include "registry/candidate.h"
 #include "registry/metadata.h"
 
@@ -24,29 +25,36 @@ struct summaries {
 
 /* ---- summaries ------------------------------------------------------------------------------- */
 
-static bool same_reference(const struct registry_reference *a, const struct registry_reference *b)
+static bool same_references(const struct registry_reference *a,
+                            const struct registry_reference *b,
+                            uint32_t count)
 {
-    return a->version == b->version && view_equal(a->name, b->name) &&
-           view_equal(a->subject, b->subject);
+    uint32_t i = 0;
+    while (i < count && registry_compare_references(&a[i], &b[i]) == 0)
+        i++;
+    return i == count;
 }
 
-/* False: they rule a match out. */
+static void copy_sorted(struct registry_reference *to, const struct registry_content *from)
+{
+    if (from->reference_count == 0) return;
+    memcpy(to, from->references, from->reference_count * sizeof(*to));
+    sort_items(to, from->reference_count, sizeof(*to), registry_compare_references);
+}
+
+/* False: they rule a match out. `sorted` has the given references, and room for as many again. */
 static bool compare_references(const struct registry_content *given,
+                               struct registry_reference *sorted,
                                const struct registry_content *stored,
                                struct version_summary *out)
 {
     uint32_t count = given->reference_count;
     out->references = count == stored->reference_count ? REFERENCES_EQUAL : REFERENCES_WRITTEN_OUT;
     if (count != stored->reference_count) return count == 0 && view_is(given->type, "AVRO");
-    for (uint32_t i = 0; i < count; i++) {
-        if (same_reference(&given->references[i], &stored->references[i])) continue;
-        uint32_t k = 0;
-        while (k < count && !same_reference(&given->references[i], &stored->references[k]))
-            k++;
-        if (k == count) return false;
-        out->references = REFERENCES_REORDERED;
-    }
-    return true;
+    if (same_references(given->references, stored->references, count)) return true;
+    out->references = REFERENCES_REORDERED;
+    copy_sorted(sorted + count, stored);
+    return same_references(sorted, sorted + count, count);
 }
 
 static bool summarize(struct registry_call *call,
@@ -60,7 +68,10 @@ static bool summarize(struct registry_call *call,
     for (const struct registry_version *at = newest; at != NULL; at = at->older)
         room++;
     *out = (struct summaries){arena_take(&call->scratch, room * sizeof(*out->items)), 0};
-    if (out->items == NULL) return registry_fail_memory(call);
+    struct registry_reference *sorted =
+        arena_take(&call->scratch, (2 * given->content.reference_count + 1) * sizeof(*sorted));
+    if (out->items == NULL || sorted == NULL) return registry_fail_memory(call);
+    copy_sorted(sorted, &given->content);
     for (const struct registry_version *at = newest; at != NULL; at = at->older) {
         struct registry_content stored = registry_schema_content(at->schema);
         const struct uuid *prints = registry_schema_fingerprints(at->schema);
@@ -72,7 +83,8 @@ static bool summarize(struct registry_call *call,
         if ((at->deleted && !search.deleted) || (given->id >= 0 && given->id != summary.id) ||
             (search.version != 0 && search.version != at->number) ||
             !view_equal(stored.type, given->content.type) ||
-            !compare_references(&given->content, &stored, &summary))
+            (search.match == MATCH_TEXT && !view_equal(stored.text, given->content.text)) ||
+            !compare_references(&given->content, sorted, &stored, &summary))
             continue;
         summary.same_text =
             summary.references == REFERENCES_EQUAL && view_equal(stored.text, given->content.text);

@@ -31,6 +31,22 @@ struct view registry_metadata_get(struct arena *arena, struct view metadata, str
     return value;
 }
 
+bool registry_metadata_has(struct arena *arena,
+                           struct view metadata,
+                           const struct registry_member *properties,
+                           uint32_t count)
+{
+    struct json_object *root = parse(arena, metadata);
+    struct json_object *stored = json_object_object_get(root, "properties");
+    bool all = true;
+    for (uint32_t i = 0; all && i < count; i++) {
+        const char *name = sasl_string(sasl_copy(arena, properties[i].name));
+        all = view_equal(record_json_string(stored, name, arena), properties[i].value);
+    }
+    json_object_put(root);
+    return all;
+}
+
 /* Arrays are joined, objects merged member by member, and anything else is replaced. Metadata is
  * three levels deep, and json-c limits what a stored config may hold. */
 static bool merge(struct json_object *into, struct json_object *from) // NOLINT(misc-no-recursion)

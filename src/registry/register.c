@@ -188,6 +188,19 @@ static bool is_permitted(struct registry_call *call, const struct registry_candi
                          deleted->version, REGISTRY_ARG(deleted->subject));
 }
 
+/* The parser looks only at the first reference of each name. */
+static bool references_exist(struct registry_call *call, const struct registry_candidate *candidate)
+{
+    const struct registry_content *content = &candidate->entry.content;
+    for (uint32_t i = 0; i < content->reference_count; i++)
+        if (candidate->reference_ids[i] < 0)
+            return registry_fail(
+                call, REGISTRY_E_INVALID_SCHEMA,
+                "Invalid schema: the referenced version %d of subject '%.*s' does not exist",
+                content->references[i].version, REGISTRY_ARG(content->references[i].subject));
+    return true;
+}
+
 static bool is_compatible(struct registry_call *call, const struct registry_candidate *candidate)
 {
     struct registry_messages messages;
@@ -252,7 +265,9 @@ static bool register_candidate(struct registry_call *call, struct registry_candi
         return false;
     if (found.version == 0) {
         if (problem.status != SCHEMAS_OK) return registry_fail_problem(call, &problem);
-        if (!is_permitted(call, candidate) || !add_version(call, candidate)) return false;
+        if (!references_exist(call, candidate) || !is_permitted(call, candidate) ||
+            !add_version(call, candidate))
+            return false;
         found = candidate->entry;
     }
     if (!registry_entry_format(call, &found)) return false;

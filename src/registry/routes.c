@@ -6,8 +6,9 @@
 #include "security/sasl/text.h"
 #include "sys/clock.h"
 
-#define SEGMENTS_MAX 8u
-#define ELEMENTS_MAX 20000u /* In a body, outside its strings. */
+#define SEGMENTS_MAX  8u
+#define ELEMENTS_MAX  20000u /* In a body, outside its strings. */
+#define ELEMENT_BYTES 800u   /* The most that json-c takes for one: an object with its table. */
 
 enum route_kind {
     ROUTE_STATIC,  /* Needs nothing of the topic. */
@@ -253,6 +254,8 @@ static bool parse_body(struct registry_call *call)
     if (elements > ELEMENTS_MAX && elements != UINT32_MAX)
         return registry_fail(call, REGISTRY_E_TOO_LARGE, "The request has more than %u elements",
                              ELEMENTS_MAX);
+    if (elements != UINT32_MAX && !registry_hold_bulk(call, text.size + elements * ELEMENT_BYTES))
+        return false;
     struct json_tokener *tokener = json_tokener_new();
     if (tokener == NULL) return registry_fail_memory(call);
     if (elements != UINT32_MAX && utf8_is_valid(text))

@@ -278,39 +278,81 @@ bool registry_get_referrers(struct registry_call *call)
     return true;
 }
 
-/* The n-th `key` goes with the n-th `value`. */
-static bool has_properties(struct registry_call *call, struct view metadata)
+/* ---- by metadata ----------------------------------------------------------------------------- */
+
+struct tagged_version {
+    struct view metadata;
+    int32_t number, id;
+};
+
+/* The n-th `key` goes with the n-th `value`. Returns their count. */
+static uint32_t read_properties(const struct registry_call *call,
+                                struct registry_member out[REGISTRY_PARAMETERS_MAX])
 {
-    struct arena arena;
-    bool all = metadata.size > 0;
-    uint32_t value = 0;
-    arena_init(&arena, &call->memory.mem, 0);
-    for (uint32_t key = 0; all && key < call->parameter_count; key++) {
-        if (!view_is(call->parameters[key].name, "key")) continue;
-        while (value < call->parameter_count && !view_is(call->parameters[value].name, "value"))
-            value++;
-        if (value == call->parameter_count) break;
-        all = view_equal(registry_metadata_get(&arena, metadata, call->parameters[key].value),
-                         call->parameters[value++].value);
+    uint32_t keys = 0;
+    uint32_t values = 0;
+    for (uint32_t i = 0; i < call->parameter_count; i++) {
+        const struct registry_member *parameter = &call->parameters[i];
+        if (view_is(parameter->name, "key")) out[keys++].name = parameter->value;
+        if (view_is(parameter->name, "value")) out[values++].value = parameter->value;
     }
-    call->scratch.failed = call->scratch.failed || arena.failed;
-    arena_free(&arena);
-    return all;
+    return MIN(keys, values);
+}
+
+/* The versions that have metadata, newest first, up to one with the number 0. It is copied so that
+ * no lock is held while it is parsed. NULL: the call has failed. */
+static const struct tagged_version *copy_metadata(struct registry_call *call, enum filter filter)
+{
+    struct versions versions;
+    uint32_t count = 0;
+    if (!registry_lock(call) || !find_versions(call, call->subject, filter, &versions)) return NULL;
+    struct tagged_version *out = arena_get(&call->scratch, (versions.count + 1) * sizeof(*out));
+    for (uint32_t i = versions.count; !call->scratch.failed && i-- > 0;) {
+        const struct registry_version *version = versions.items[i];
+        struct view metadata = registry_schema_content(version->schema).metadata;
+        if (metadata.size > 0)
+            out[count++] = (struct tagged_version){arena_copy(&call->scratch, metadata),
+                                                   version->number, version->schema->id};
+    }
+    registry_unlock(call);
+    return call->scratch.failed ? NULL : out;
+}
+
+/* The first version with the request's properties, or the list's end. NULL: the call has failed. */
+static const struct tagged_version *find_properties(struct registry_call *call,
+                                                    const struct tagged_version *at)
+{
+    struct registry_member properties[REGISTRY_PARAMETERS_MAX];
+    uint32_t count = read_properties(call, properties);
+    size_t parsed_bytes = 0;
+    for (; at != NULL && at->number != 0; at++) {
+        struct arena arena;
+        parsed_bytes += at->metadata.size;
+        if (!registry_take_parse_slot(call, parsed_bytes)) return NULL;
+        arena_init(&arena, &call->memory.mem, 0);
+        bool found = registry_metadata_has(&arena, at->metadata, properties, count);
+        call->scratch.failed = call->scratch.failed || arena.failed;
+        arena_free(&arena);
+        if (found) break;
+    }
+    return at;
 }
 
 bool registry_get_by_metadata(struct registry_call *call)
 {
     bool deleted = registry_flag(call, "deleted");
     if (!registry_authorize(call, RIGHT_READ, call->subject) ||
-        !registry_take_slot(call, SLOTS_SMALL) || !registry_lock(call))
+        !registry_take_slot(call, SLOTS_SMALL))
         return false;
-    const struct registry_subject *subject = registry_find_subject(call->image, call->subject);
-    const struct registry_version *at = subject == NULL ? NULL : subject->newest;
-    while (at != NULL && ((at->deleted && !deleted) ||
-                          !has_properties(call, registry_schema_content(at->schema).metadata)))
-        at = at->older;
-    if (at == NULL) return registry_fail_missing(call, 0, deleted);
-    struct registry_entry entry = registry_entry_of(at);
+    const struct tagged_version *found =
+        find_properties(call, copy_metadata(call, deleted ? FILTER_ALL : FILTER_LIVE));
+    if (found == NULL || !registry_lock(call)) return false;
+    if (found->number == 0) return registry_fail_missing(call, 0, deleted);
+    const struct registry_version *version =
+        registry_find_version(registry_find_subject(call->image, call->subject), found->number);
+    if (version == NULL || version->schema->id != found->id || (version->deleted && !deleted))
+        return registry_again(call);
+    struct registry_entry entry = registry_entry_of(version);
     if (!registry_entry_copy(call, &call->scratch, &entry)) return false;
     registry_unlock(call);
     if (!registry_entry_format(call, &entry)) return false;

@@ -312,7 +312,6 @@ static bool decode_schema(struct json_object *value,
                                         "metadata", "ruleSet", "schema", "deleted"};
     struct registry_content *content = &out->content;
     struct json_object *rules = json_object_object_get(value, "ruleSet");
-    out->id = -1;
     out->deleted = json_object_get_boolean(json_object_object_get(value, "deleted"));
     content->type = record_json_string(value, "schemaType", arena);
     if (content->type.size == 0) content->type = VIEW("AVRO");
@@ -320,8 +319,7 @@ static bool decode_schema(struct json_object *value,
     content->metadata = record_json_metadata(json_object_object_get(value, "metadata"), arena);
     if (json_object_is_type(rules, json_type_object) && json_object_object_length(rules) > 0)
         content->rule_set = record_json_print(rules, arena);
-    if (!record_json_int(value, "id", &out->id) || out->id < 0 || content->text.null ||
-        content->metadata.null ||
+    if (content->text.null || content->metadata.null ||
         !record_json_references(json_object_object_get(value, "references"), arena, content))
         return false;
     for (size_t i = 0; i < ARRAY_SIZE(known); i++)
@@ -384,14 +382,22 @@ enum record_json_result record_json_decode(struct json_tokener *tokener,
 {
     *out = (struct registry_record){.tombstone = value.null};
     struct json_object *root = record_json_parse(tokener, key);
-    bool valid = root != NULL && decode_key(root, arena, out);
+    if (root == NULL) return RECORD_JSON_INVALID;
+    bool valid = decode_key(root, arena, out);
+    bool has_id = false;
     json_object_put(root);
-    if (valid && out->kind != REGISTRY_OTHER && !out->tombstone) {
+    if (out->kind != REGISTRY_OTHER && !out->tombstone) {
         root = record_json_parse(tokener, value);
-        valid = root != NULL && decode_value(root, arena, out);
+        if (out->kind == REGISTRY_SCHEMA) {
+            out->id = -1;
+            has_id = record_json_int(root, "id", &out->id) && out->id >= 0;
+            valid = valid && has_id;
+        }
+        valid = valid && root != NULL && decode_value(root, arena, out);
         json_object_put(root);
-        note_spelling(key, arena, out);
+        if (valid) note_spelling(key, arena, out);
     }
     if (arena->failed) return RECORD_JSON_NO_MEMORY;
-    return valid ? RECORD_JSON_OK : RECORD_JSON_INVALID;
+    if (valid) return RECORD_JSON_OK;
+    return has_id ? RECORD_JSON_ID_ONLY : RECORD_JSON_INVALID;
 }

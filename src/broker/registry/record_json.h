@@ -9,7 +9,12 @@
 #include "core/registry/registry_record.h"
 #include "text/json_writer.h"
 
-enum record_json_result { RECORD_JSON_OK, RECORD_JSON_INVALID, RECORD_JSON_NO_MEMORY };
+enum record_json_result {
+    RECORD_JSON_OK,
+    RECORD_JSON_INVALID,
+    RECORD_JSON_ID_ONLY, /* An invalid SCHEMA record. Its `subject` and `id` are set. */
+    RECORD_JSON_NO_MEMORY
+};
 
 /* `*out` points into the arena and `key`. An unknown key type is REGISTRY_OTHER. */
 MUST_USE enum record_json_result record_json_decode(struct json_tokener *tokener,

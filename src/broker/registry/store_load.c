@@ -29,6 +29,9 @@ static bool apply_record(struct loading *loading, const struct record *raw)
     enum record_json_result decoded =
         record_json_decode(loading->tokener, raw->key, raw->value, &loading->scratch, &record);
     if (decoded == RECORD_JSON_NO_MEMORY) return false;
+    if (decoded == RECORD_JSON_ID_ONLY &&
+        !registry_image_reserve_id(&store->image, record.subject, record.id))
+        return false;
     record.timestamp_ms = raw->timestamp_ms;
     enum registry_applied applied = decoded == RECORD_JSON_OK
                                         ? registry_image_apply(&store->image, &record)

@@ -115,17 +115,23 @@ void registry_schema_store_fingerprints(const struct registry_image *image,
         mem_put(image->mem, copy, FINGERPRINTS_BYTES);
 }
 
+const struct registry_schema *registry_next_with_references(const struct registry_image *image,
+                                                            const struct registry_schema *previous)
+{
+    struct list *at =
+        previous == NULL ? image->referrers.next : links_of(previous->body)->link.next;
+    return at == &image->referrers ? NULL : container_of(at, struct registry_links, link)->schema;
+}
+
 const struct registry_schema *registry_next_referrer(const struct registry_image *image,
                                                      struct view subject,
                                                      int32_t number,
                                                      const struct registry_schema *previous)
 {
     struct registry_name wanted = registry_name_split(subject);
-    struct list *at =
-        previous == NULL ? image->referrers.next : links_of(previous->body)->link.next;
-    for (; at != &image->referrers; at = at->next) {
-        const struct registry_links *links = container_of(at, struct registry_links, link);
-        const struct registry_schema *schema = links->schema;
+    const struct registry_schema *schema = previous;
+    while ((schema = registry_next_with_references(image, schema)) != NULL) {
+        const struct registry_links *links = links_of(schema->body);
         for (uint32_t i = 0; i < schema->body->reference_count; i++) {
             const struct registry_reference *reference = &links->references[i];
             if ((number == 0 || reference->version == number) &&

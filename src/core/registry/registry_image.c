@@ -456,6 +456,13 @@ enum registry_applied registry_image_apply(struct registry_image *image,
     return REGISTRY_APPLIED;
 }
 
+bool registry_image_reserve_id(struct registry_image *image, struct view subject, int32_t id)
+{
+    struct registry_context *context = context_get(image, registry_name_split(subject).context);
+    if (context != NULL) context->highest_id = MAX(context->highest_id, id);
+    return context != NULL;
+}
+
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void registry_image_init(struct registry_image *image, struct mem *mem, uint64_t seed)

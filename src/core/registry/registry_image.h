@@ -1,6 +1,6 @@
 /* registry_image.h - the schema registry's state: what the records of its topic add up to.
  *
- * Only registry_image_apply() and registry_image_clear() change it, and they invalidate every
+ * Only the functions named registry_image_ change it, and they invalidate every
  * pointer into it. Any number of threads may query it in between. */
 #pragma once
 
@@ -104,6 +104,11 @@ enum registry_applied {
 MUST_USE enum registry_applied registry_image_apply(struct registry_image *image,
                                                     const struct registry_record *record);
 
+/* Keeps new ids above that of a record that cannot be applied. False: out of memory. */
+MUST_USE bool registry_image_reserve_id(struct registry_image *image,
+                                        struct view subject,
+                                        int32_t id);
+
 /* ---- queries. Each returns NULL if there is no such thing, and accepts a NULL subject. --------
  */
 
@@ -133,6 +138,10 @@ const struct registry_schema *registry_next_referrer(const struct registry_image
                                                      struct view subject,
                                                      int32_t number,
                                                      const struct registry_schema *previous);
+
+/* Likewise, all that have references. */
+const struct registry_schema *registry_next_with_references(const struct registry_image *image,
+                                                            const struct registry_schema *previous);
 
 /* Of a USED schema. The views point into the image. */
 struct registry_content registry_schema_content(const struct registry_schema *schema);

@@ -79,6 +79,46 @@ def test_bulk_deletes_and_import():
         registry.ok("PUT", "/mode?force=true", {"mode": "IMPORT"})
 
 
+def test_references_that_would_dangle():
+    with RegistryNode() as node:
+        registry = node.registry
+        registry.register("site", record_schema("Site"))
+        registry.register(":.lab:site", record_schema("Site"))
+        nest = compact({"type": "record", "name": "Nest", "fields": [{"name": "at", "type": "Site"}]})
+
+        def body(*subjects):
+            return {"schema": nest, "references": [{"name": "Site", "subject": subject, "version": 1} for subject in subjects]}
+
+        # With this spelling, the reference would not keep its target from being deleted.
+        registry.refused(42201, "POST", "/subjects/nest/versions", body(":.::.lab:site"))
+        # The parser needs only the first reference of a name.
+        assert "missing" in registry.refused(42201, "POST", "/subjects/nest/versions", body("site", "missing"))
+        registry.ok("POST", "/subjects/nest/versions", body(":.lab:site"))
+        registry.refused(42206, "DELETE", "/subjects/:.lab:site")
+
+
+def test_lookups_by_references_and_by_properties():
+    with RegistryNode() as node:
+        registry = node.registry
+        for name in "XYZ":
+            registry.register(name, record_schema(name))
+
+        def body(names):
+            return {"schema": A, "references": [{"name": name, "subject": name, "version": 1} for name in names]}
+
+        first = registry.ok("POST", "/subjects/s/versions", body("ZX"))["id"]
+        assert registry.ok("POST", "/subjects/s?normalize=true", body("XZ"))["id"] == first
+        for names in ("XY", "XX"):
+            registry.refused(40403, "POST", "/subjects/s?normalize=true", body(names))
+
+        for properties in ({"a": "1", "b": "1"}, {"a": "1", "b": "2"}, {"a": "2", "b": "1"}):
+            registry.register("m", A, metadata={"properties": properties})
+        registry.ok("DELETE", "/subjects/m/versions/3")
+        for query, version in (("key=a&value=1", 2), ("key=a&key=b&value=1&value=1", 1), ("key=b&value=1&deleted=true", 3)):
+            assert registry.get(f"/subjects/m/metadata?{query}")["version"] == version, query
+        registry.refused(40403, "GET", "/subjects/m/metadata?key=a&value=2")
+
+
 def test_refusals_and_limits():
     with RegistryNode() as node:
         registry = node.registry

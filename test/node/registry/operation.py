@@ -4,6 +4,7 @@ import json
 import os
 import re
 import resource
+import select
 import socket
 import subprocess
 import urllib.request
@@ -97,6 +98,25 @@ def test_a_deleted_topic_and_foreign_records():
         delete_topic(node)
         create_topic(node)
         assert registry.get("/subjects") == [] and registry.register("s", B) == 2
+
+
+def test_the_id_of_a_skipped_record_stays_reserved():
+    with RegistryNode() as node:
+        create_topic(node)
+        produce(node, [schema_record("", 1, 1, A), schema_record(":.lab:s", 1, 5, A, references=[{"name": "without a subject"}])])
+        assert [node.registry.register("s", B), node.registry.register(":.lab:t", B)] == [2, 6]
+
+
+def test_waiting_requests_have_a_memory_limit():
+    """The topic cannot be created, so each request waits with its parsed body, which takes 8 MB."""
+    body = b'{"unknown":[' + b"{}," * 9900 + b"{}]}"
+    with RegistryNode({"offsets.topic.replication.factor": "3"}) as node, contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(contextlib.closing(node.registry.connect())) for _ in range(20)]
+        for connection in connections:
+            connection.request("POST", "/subjects/s", body)
+        answered, _, _ = select.select([connection.sock for connection in connections], [], [], 90)
+        first = next(connection for connection in connections if connection.sock in answered)
+        assert "Too much data" in first.getresponse().read().decode()
 
 
 def test_slow_clients_and_a_stop_under_load():
