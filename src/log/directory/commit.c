@@ -13,6 +13,7 @@
 
 #include "log/directory/activity.h"
 #include "log/directory/commit_finish.h"
+#include "log/partition/failure.h"
 #include "log/partition/journaling.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
@@ -51,9 +52,15 @@ static void commit_names_done(struct io_op *op)
     operation_done(container_of(op, struct log_commit, names_op));
 }
 
+/* The witness reports an error only once, and it may be that of any closed segment. So the failure
+ * cannot wait for the rest of this commit: the other commit would find the witness clean. */
 static void commit_closed_done(struct io_op *op)
 {
-    operation_done(container_of(op, struct log_commit, closed_op));
+    struct log_commit *commit = container_of(op, struct log_commit, closed_op);
+    if (op->result < 0 && !io_is_shortage(op->result))
+        log_directory_fail(commit->directory, op->result, "sync the segments in",
+                           commit->directory->path);
+    operation_done(commit);
 }
 
 static int64_t commit_closed_run(struct io *io, void *argument)

@@ -152,10 +152,8 @@ void commit_finish(struct log_commit *commit)
     }
     paths_free(directory->logs->mem, &commit->dirs);
     paths_free(directory->logs->mem, &commit->closed);
-    if (commit->closed_op.result < 0 && !closed_postponed)
-        log_directory_fail(directory, commit->closed_op.result, "sync the segments in",
-                           directory->path);
-    else if (commit->files_op.result < 0 || (commit->names_op.result < 0 && !names_postponed))
+    if (commit->closed_op.result < 0 && !closed_postponed) return; /* See commit_closed_done(). */
+    if (commit->files_op.result < 0 || (commit->names_op.result < 0 && !names_postponed))
         commit_fail(commit);
     else if (names_postponed || closed_postponed)
         commit_postpone(commit);

@@ -3,8 +3,10 @@
 #include "test/storage/rig/journal.h"
 
 #include "log/directory/activity.h"
+#include "log/directory/commit.h"
 #include "log/directory/pace.h"
 #include "log/partition/journaling.h"
+#include "log/partition/segment_list.h"
 #include "log/segment/file_cache.h"
 
 #define PARTITIONS 20
@@ -262,6 +264,36 @@ static void a_write_back_error_of_a_closed_segment_is_not_lost(void **state)
     }
 }
 
+/* The journal's descriptor reports an error only once, and here to the direct commit. */
+static void a_checkpoint_does_not_miss_the_error_of_an_unfinished_commit(void **state)
+{
+    (void)state;
+    struct fixture *f = partitions_new(true, FILES_MAX);
+    for (size_t i = 1; i < PARTITIONS; i++)
+        append_to(f, logs[i], SMALL_BYTES);
+    settle(&f->run);
+    struct log *closed[PARTITIONS] = {0};
+    for (size_t i = 1, count = 0; i < PARTITIONS; i++)
+        if (log_journal_was_closed(logs[i]->segments[0])) closed[count++] = logs[i];
+    assert_non_null(closed[1]);
+    sim_node_fail_writeback(f->run.node, segment_path(closed[0]->segments[0]).text);
+    stall_syncs_of(f, "/tmp/d/u-0/");
+    struct log_directory *directory = logs[0]->directory;
+    directory->commit->retry_ms = io_now_ms(f->run.rig->io) + 50; /* Both writes join one commit. */
+    append_to(f, logs[0], LARGE_BYTES);
+    append_to(f, closed[1], LARGE_BYTES);
+    while (!directory->commit->running || directory->commit->closed_op.in_flight)
+        rig_turn(f->run.rig);
+    assert_true(directory->commit->files_op.in_flight);
+    assert_int_equal(directory->commit->closed_op.result, -EIO);
+    directory->commit_wanted = true;
+    turn_for(f, 6000);
+    expect_said(f, "is offline: could not sync the segments");
+    assert_int_equal(closed[0]->flushed, 1);
+    expect_durable_records(f, 1);
+    fixture_free(f);
+}
+
 /* Appends of both kinds, with a checkpoint among them. False: the fault was not reached. */
 static bool write_with_fault(struct sim_fault fault)
 {
@@ -308,6 +340,7 @@ int main(void)
         cmocka_unit_test(a_roll_waits_only_for_its_own_segment),
         cmocka_unit_test(the_journal_serves_more_partitions_than_may_be_open),
         cmocka_unit_test(a_write_back_error_of_a_closed_segment_is_not_lost),
+        cmocka_unit_test(a_checkpoint_does_not_miss_the_error_of_an_unfinished_commit),
         cmocka_unit_test(closed_segments_survive_a_fault_at_every_call),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
