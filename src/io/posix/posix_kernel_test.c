@@ -193,6 +193,17 @@ static void test_closed_files_need_a_witness(void **state)
     assert_false(io_disk_watches(io, files[3], files[4]));
 }
 
+static void test_an_inaccessible_closed_file_spares_the_others(void **state)
+{
+    assert_int_equal(io_disk_sync_closed(io, files[0], "/dev/null/x\0/dev/null\0"), 0);
+    assert_int_equal(kernel.fdatasync_calls, 1);
+    /* Nothing shows that the file system still works. */
+    assert_int_equal(io_disk_sync_closed(io, files[0], "/dev/null/x\0/tmp/dohle-kernel-gone\0"),
+                     -ENOTDIR);
+    kernel.sync_error = EIO;
+    assert_int_equal(io_disk_sync_closed(io, files[0], "/dev/null/x\0/dev/null\0"), -EIO);
+}
+
 #define PARTS 100
 
 /* Directories, with each file once from index `first_file` on. */
@@ -314,6 +325,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_error_of_any_file_fails_the_commit, setup, teardown),
         cmocka_unit_test_setup_teardown(test_slow_syncs_overlap, setup, teardown),
         cmocka_unit_test_setup_teardown(test_closed_files_need_a_witness, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_an_inaccessible_closed_file_spares_the_others, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_many_parts_share_a_syncfs, setup, teardown),
         cmocka_unit_test_setup_teardown(test_each_part_is_synced_without_a_journal, setup,
                                         teardown),

@@ -188,20 +188,33 @@ static int sync_path_at(const void *paths, uint32_t index)
     return error;
 }
 
+/* As in sync_filesystem(), one file shows that the file system still works. Any will do, so one
+ * that is inaccessible fails the call only if no other can be opened. */
+static int sync_any_path(const char *paths)
+{
+    int inaccessible = 0;
+    for (; *paths != '\0'; paths += strlen(paths) + 1) {
+        int error = sync_path_at(&paths, 0);
+        if (error == -EACCES || error == -EPERM || error == -ENOTDIR || error == -ELOOP)
+            inaccessible = error;
+        else if (error != 0 || access(paths, F_OK) == 0)
+            return error;
+    }
+    return inaccessible;
+}
+
 /* The witness itself is not synced: that would consume an error that its owner must see. */
 int posix_sync_closed(struct io *io, struct io_file *witness, const char *paths)
 {
     if (syncs_are_off(io)) return 0;
     int error = sync_status(syncfs(witness->fd));
-    bool each = witness_method(witness) == POSIX_SYNC_BOTH;
+    if (error == 0 && witness_method(witness) != POSIX_SYNC_BOTH) return sync_any_path(paths);
     while (error == 0 && *paths != '\0') {
         const char *group[REOPENED_MAX];
         uint32_t count = 0;
-        for (; count < (each ? REOPENED_MAX : 1) && *paths != '\0'; paths += strlen(paths) + 1)
+        for (; count < REOPENED_MAX && *paths != '\0'; paths += strlen(paths) + 1)
             group[count++] = paths;
         error = sync_each(sync_path_at, group, count, count);
-        /* As in sync_filesystem(), one file shows that the file system still works. */
-        if (!each && access(group[0], F_OK) == 0) break;
     }
     return error;
 }
