@@ -11,6 +11,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "broker/registry/store.h"
 #include "registry/server_inside.h"
 #include "sys/clock.h"
 #include "sys/descriptors.h"
@@ -326,6 +327,9 @@ bool registry_server_start(struct registry_server *server, struct process *proce
         log_listen_error(server->log, strstr(server->url, "//") + 2, errno);
         return false;
     }
+    struct registry_listener *listener = registry_store_listener(process->registry);
+    listener->security = server->security;
+    (void)snprintf(listener->url, sizeof(listener->url), "%s", server->url);
     server->daemon = registry_http_start(server);
     server->state = SERVER_RUNNING;
     if (server->daemon != NULL && start_thread(&server->acceptor, acceptor_main, server))

@@ -230,6 +230,7 @@ static bool parse(struct serde *serde, struct serde_schema *schema, struct serde
                   write_structure(&text, schema->document, false, error) &&
                   (!text.failed || serde_fail(error, "out of memory"));
     /* libavro's error text and the reference counts of its primitive types are global. */
+    serde = serde->libraries;
     pthread_mutex_lock(&serde->lock);
     parsed = parsed && load(serde, error) && parse_structure(serde->avro, schema, &text, error);
     pthread_mutex_unlock(&serde->lock);

@@ -156,6 +156,7 @@ static bool find_import(void *context, const char *name, struct protobuf_text *o
 
 static bool parse(struct serde *serde, struct serde_schema *schema, struct serde_error *error)
 {
+    serde = serde->libraries;
     pthread_mutex_lock(&serde->lock);
     bool loaded = load(serde, error);
     schema->protobuf = serde->protobuf;

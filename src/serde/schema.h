@@ -21,7 +21,8 @@ struct serde {
     struct arena arena; /* Under the lock. */
     size_t decoded_max_bytes;
     struct registry *registry; /* NULL: none. */
-    pthread_mutex_t lock; /* For the libraries, which are loaded on first use, and the cache. */
+    pthread_mutex_t lock;    /* For the libraries, which are loaded on first use, and the cache. */
+    struct serde *libraries; /* Whose lock, `avro` and `protobuf` apply; by default itself. */
     const void *avro;
     const struct protobuf_adapter *protobuf;
 };

@@ -40,6 +40,7 @@ struct serde *serde_new(const struct serde_options *options, struct serde_error 
         return NULL;
     }
     *serde = (struct serde){.decoded_max_bytes = options->decoded_max_bytes,
+                            .libraries = serde,
                             .lock = PTHREAD_MUTEX_INITIALIZER};
     memory_init(&serde->mem, MEMORY_BYTES);
     arena_init(&serde->arena, &serde->mem, 0);
@@ -54,6 +55,11 @@ void serde_free(struct serde *serde)
     registry_close(serde->registry);
     arena_free(&serde->arena);
     free(serde);
+}
+
+void serde_share_libraries(struct serde *serde, struct serde *first)
+{
+    serde->libraries = first;
 }
 
 bool serde_has_registry(const struct serde *serde)

@@ -34,6 +34,9 @@ MUST_USE struct serde *serde_new(const struct serde_options *options, struct ser
 /* After all schemas are released. Accepts NULL. */
 void serde_free(struct serde *serde);
 bool serde_has_registry(const struct serde *serde);
+/* The format libraries have global state, so every further serde of a process must use those of the
+ * first, which must outlive it. Call this before its first use. */
+void serde_share_libraries(struct serde *serde, struct serde *first);
 
 /* A registry's number for a schema, which is unique only within a context, or its GUID. What is not
  * known is zero. */

@@ -82,8 +82,14 @@ class Registry(ThreadingHTTPServer):
         schema = self.schemas[ids[number - 1] - 1]
         return {"subject": subject, "version": number, "id": ids[number - 1], "guid": guid_of(schema), **schema}
 
-    def route(self, parts: list[str], body: dict[str, Any]) -> dict[str, Any] | None:
+    def route(self, parts: list[str], body: dict[str, Any]) -> object:
         match parts:
+            case ["subjects"]:
+                return list(self.subjects)
+            case ["subjects", subject, "versions"] if not body:
+                return list(range(1, len(self.subjects.get(subject, [])) + 1))
+            case ["config", _]:
+                return {"compatibilityLevel": "BACKWARD"}
             case ["schemas", "ids", number] if 1 <= int(number) <= len(self.schemas):
                 return self.schemas[int(number) - 1]
             case ["schemas", "guids", guid]:

@@ -118,6 +118,11 @@ void registry_store_count_request(struct registry_store *store, int http_status)
     if (http_status >= 500) store->server_errors++;
 }
 
+struct registry_listener *registry_store_listener(struct registry_store *store)
+{
+    return &store->listener;
+}
+
 struct registry_stats registry_store_stats(const struct registry_store *store)
 {
     struct registry_stats stats = store->stats;

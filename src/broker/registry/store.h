@@ -51,6 +51,13 @@ void registry_store_unlock(struct registry_store *store);
 /* Any thread. */
 void registry_store_count_request(struct registry_store *store, int http_status);
 
+/* How this node serves the registry. The HTTP server sets it; `url` is empty before that. */
+struct registry_listener {
+    char url[96];
+    struct node_listener security;
+};
+struct registry_listener *registry_store_listener(struct registry_store *store);
+
 struct registry_stats {
     uint64_t schemas, subjects, writes, write_conflicts, skipped_records, requests, server_errors;
     bool ready;

@@ -30,6 +30,7 @@ static const struct handler {
     {"fetch",           web_fetch,            false},
     {"batch",           web_batch,            false},
     {"topic-schemas",   web_schemas_of_topic, false},
+    {"registry",        web_subjects,         false},
     {"traffic",         web_traffic,          false},
     {"group-timeline",  web_group_timeline,   false},
     {"broker-timeline", web_broker_timeline,  false},
@@ -88,17 +89,24 @@ static void post(void *context, struct console_request *request)
     console_watch(request, -1);
     dial_close(&call.dial);
     tls_context_release(call.security.tls);
+    serde_free(call.serde);
     json_object_put(call.input);
     arena_free(&call.arena);
 }
 
-struct view web_setting(struct settings *settings, const char *listener, const char *name)
+struct view web_listener_setting(struct settings *settings, const char *listener, const char *name)
 {
     char prefixed[NODE_NAME_BYTES + 96];
     (void)snprintf(prefixed, sizeof(prefixed), "listener.name.%s.%s", listener, name);
     for (char *c = prefixed; *c != '\0'; c++)
         *c = (char)tolower((unsigned char)*c);
     struct view value = settings_given(settings, view_of_string(prefixed));
+    return value.null ? value : config_trim(value);
+}
+
+struct view web_setting(struct settings *settings, const char *listener, const char *name)
+{
+    struct view value = web_listener_setting(settings, listener, name);
     if (value.null) value = settings_given(settings, view_of_string(name));
     return value.null ? value : config_trim(value);
 }

@@ -16,7 +16,7 @@
 
 struct web {
     struct settings *settings;
-    struct serde *serde; /* NULL: there is no schema registry. */
+    struct serde *serde; /* For an external schema registry, and the libraries of all others. */
     web_task_handler task;
     _Atomic int task_count;       /* In progress. */
     _Atomic int login_count;      /* In progress. */
@@ -46,6 +46,7 @@ struct web_call {
     struct sasl_login login; /* If route.sasl. */
     struct client_security security;
     struct dial dial;
+    struct serde *serde; /* Owned. For the built-in schema registry, with the user's login. */
 };
 
 /* Members of a JSON object: the null view or -1 if missing or of another type. NUL follows text. */
@@ -57,6 +58,9 @@ MUST_USE bool web_json_fits(struct web_call *call, struct view text);
 
 /* A static setting as it applies to a listener, or null. */
 struct view web_setting(struct settings *settings, const char *listener, const char *name);
+
+/* The same, but only if it has the listener's prefix. */
+struct view web_listener_setting(struct settings *settings, const char *listener, const char *name);
 
 /* Sets `route`. */
 MUST_USE bool web_route(struct web_call *call, int32_t broker_id);
@@ -89,6 +93,7 @@ bool web_logout(struct web_call *call);
 bool web_kafka(struct web_call *call);
 bool web_fetch(struct web_call *call);
 bool web_batch(struct web_call *call);
+bool web_subjects(struct web_call *call);
 bool web_traffic(struct web_call *call);
 bool web_group_timeline(struct web_call *call);
 bool web_broker_timeline(struct web_call *call);

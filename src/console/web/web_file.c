@@ -25,6 +25,8 @@
     X(produce, "produce.js") \
     X(offsets, "offsets.js") \
     X(quotas, "quotas.js") \
+    X(subjects, "subjects.js") \
+    X(diff, "diff.js") \
     X(plot, "vendor/uPlot.iife.min.js") \
     X(plot_style, "vendor/uPlot.min.css") \
     X(plot_license, "vendor/LICENSE")

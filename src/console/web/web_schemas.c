@@ -1,12 +1,13 @@
 /* web_schemas.c - decodes and encodes keys and values, on the call's own thread. */
 #include "console/web/web_schemas.h"
 
+#include "console/web/web_registry.h"
 #include "gen/metadata_request.h"
 #include "gen/metadata_response.h"
 #include "serde/internal_topics.h"
 #include "sys/clock.h"
 
-#define PREFIX           "dohle.console.schema.registry."
+#define PREFIX           WEB_REGISTRY_PREFIX
 #define TIMEOUT_MS       3000
 #define DECODE_MS        3000 /* No more records of a response are decoded after this time. */
 #define DECODED_BYTES    (2u << 20)
@@ -14,30 +15,22 @@
 #define METADATA_VERSION 12
 #define WRITE_OPERATION  4 /* Of Kafka's ACLs. */
 
-static const char *property(void *context, const char *name)
+static struct serde *new_serde(struct web_registry *registry,
+                               const char *prefix,
+                               struct serde_error *error)
 {
-    static const char *const settings[] = {
-        "dohle.console.schema.registry.url",
-        "dohle.console.schema.registry.basic.auth.user.info",
-        "dohle.console.schema.registry.bearer.auth.token",
-        "dohle.console.schema.registry.ssl.ca.location",
-        "dohle.console.schema.registry.ssl.certificate.location",
-        "dohle.console.schema.registry.ssl.key.location",
-    };
-    for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
-        if (strcmp(name, settings[i] + strlen(PREFIX)) == 0)
-            return (const char *)settings_value(context, settings[i]).data;
-    return NULL;
+    struct serde_options options = {web_registry_property, registry, prefix, TIMEOUT_MS,
+                                    DECODED_BYTES};
+    return serde_new(&options, error);
 }
 
 bool web_schemas_configure(struct web *web)
 {
-    struct serde_options options = {property, web->settings, PREFIX, TIMEOUT_MS, DECODED_BYTES};
+    struct web_registry external = {WEB_REGISTRY_EXTERNAL, .settings = web->settings};
     struct serde_error error = {0};
-    const char *url = property(web->settings, "url");
-    if (url == NULL || *url == '\0') return true;
-    bool has_login = strchr(url, '@') != NULL; /* DescribeConfigs would show it. */
-    web->serde = has_login ? NULL : serde_new(&options, &error);
+    const char *url = web_registry_property(&external, "url");
+    bool has_login = url != NULL && strchr(url, '@') != NULL; /* DescribeConfigs would show it. */
+    web->serde = has_login ? NULL : new_serde(&external, PREFIX, &error);
     if (web->serde != NULL) return true;
     say(web->settings->say, SAY_ERROR, SAY_IN_CONSOLE, "%s",
         has_login ? PREFIX "url must not have a login; set " PREFIX "basic.auth.user.info"
@@ -45,10 +38,25 @@ bool web_schemas_configure(struct web *web)
     return false;
 }
 
+/* What the built-in registry returns is cached only for the call, so that it reaches no other user
+ * and a revoked ACL applies at once. NULL: `error` has the reason, or is empty without a registry.
+ */
+static struct serde *serde_of(struct web_call *call, struct serde_error *error)
+{
+    if (call->serde != NULL) return call->serde;
+    struct web_registry registry = web_registry_find(call);
+    if (registry.kind == WEB_REGISTRY_EXTERNAL) return call->web->serde;
+    if (registry.kind == WEB_REGISTRY_REFUSED)
+        (void)snprintf(error->text, sizeof(error->text), "%s", registry.refusal);
+    if (registry.kind == WEB_REGISTRY_BUILT_IN) call->serde = new_serde(&registry, "", error);
+    if (call->serde != NULL) serde_share_libraries(call->serde, call->web->serde);
+    return call->serde;
+}
+
 void web_schemas_begin(struct web_schemas *schemas, struct web_call *call, struct view topic)
 {
     *schemas = (struct web_schemas){
-        .serde = call->web->serde, .topic = topic, .deadline_ms = clock_now_ms() + DECODE_MS};
+        .call = call, .topic = topic, .deadline_ms = clock_now_ms() + DECODE_MS};
     out_init(&schemas->json, &call->http->mem);
     out_init(&schemas->readable, &call->http->mem);
 }
@@ -103,12 +111,16 @@ void web_schemas_decode(struct web_schemas *schemas,
     static const struct serde_choice by_id = {0};
     struct serde_decoded decoded;
     char id[SERDE_ID_BYTES];
+    if (schemas->call != NULL) schemas->serde = serde_of(schemas->call, &schemas->refusal);
+    schemas->call = NULL;
     bool late = schemas->serde != NULL && clock_now_ms() > schemas->deadline_ms;
     if (serde_is_internal_topic(schemas->topic))
         serde_decode_internal(schemas->topic, key, record->is_key ? NULL : &record->bytes,
                               &schemas->json, &decoded);
     else
         serde_decode(late ? NULL : schemas->serde, &by_id, record, &schemas->json, &decoded);
+    if (schemas->refusal.text[0] != '\0' && serde_id_is_set(&decoded.id))
+        decoded.problem = schemas->refusal;
     if (late && serde_id_is_set(&decoded.id))
         (void)snprintf(decoded.problem.text, sizeof(decoded.problem.text),
                        "earlier records or the schema registry took too long; read again");
@@ -143,7 +155,7 @@ void web_schemas_end(struct web_schemas *schemas, struct json_writer *writer)
 
 /* ---- producing ------------------------------------------------------------------------------- */
 
-/* The registry is asked with the node's login, so the user must be allowed to write the topic. */
+/* An external registry gets the node's login, so the user must be allowed to write the topic. */
 static const char *writable_topic(struct web_call *call)
 {
     struct metadata_request_metadata_request_topic topic = {.name = web_text(call->input, "topic")};
@@ -171,14 +183,18 @@ static const char *writable_topic(struct web_call *call)
 bool web_schemas_of_topic(struct web_call *call)
 {
     struct json_writer writer = {.out = call->out};
-    const char *topic = call->web->serde != NULL ? writable_topic(call) : NULL;
-    if (call->web->serde != NULL && topic == NULL) return false;
+    struct serde_error refusal = {0};
+    struct serde *serde = serde_of(call, &refusal);
+    bool has_registry = serde != NULL || refusal.text[0] != '\0';
+    const char *topic = has_registry ? writable_topic(call) : NULL;
+    if (has_registry && topic == NULL) return false;
     JSON_PUT(&writer, JSON_OBJECT(NULL));
     for (int is_key = 0; topic != NULL && is_key <= 1; is_key++) {
         char subject[SERDE_TEXT_BYTES];
-        struct serde_error error = {0};
+        struct serde_error error = refusal;
+        (void)snprintf(subject, sizeof(subject), "%s-%s", topic, is_key ? "key" : "value");
         struct serde_schema *schema =
-            serde_schema_by_topic(call->web->serde, topic, is_key, subject, &error);
+            serde != NULL ? serde_schema_by_topic(serde, topic, is_key, subject, &error) : NULL;
         if (schema == NULL && error.missing) continue;
         JSON_PUT(&writer, JSON_OBJECT(is_key ? "key" : "value"), JSON_TEXT("subject", subject),
                  JSON_IF(schema == NULL, JSON_TEXT("error", error.text)),
@@ -202,14 +218,15 @@ bool web_schemas_encode(struct web_call *call,
     struct json_object *wish =
         json_object_object_get(call->input, is_key ? "keySchema" : "valueSchema");
     if (wish == NULL || bytes->null) return true;
-    if (call->web->serde == NULL)
-        return console_fail(call->http, 400, "there is no schema registry");
+    struct serde *serde = serde_of(call, &error);
+    if (serde == NULL && error.text[0] != '\0')
+        return console_fail(call->http, 403, "%s", error.text);
+    if (serde == NULL) return console_fail(call->http, 400, "there is no schema registry");
     const char *topic = writable_topic(call);
     if (topic == NULL) return false;
     struct view message = web_text(wish, "message");
-    struct serde_choice choice = {
-        serde_schema_by_topic(call->web->serde, topic, is_key, subject, &error),
-        .message = message.size > 0 ? (const char *)message.data : NULL};
+    struct serde_choice choice = {serde_schema_by_topic(serde, topic, is_key, subject, &error),
+                                  .message = message.size > 0 ? (const char *)message.data : NULL};
     if (choice.schema == NULL) return console_fail(call->http, 502, "%s: %s", subject, error.text);
     out_init(&encoded, &call->http->mem);
     bool fits =

@@ -6,7 +6,9 @@
 #include "serde/serde.h"
 
 struct web_schemas {
-    struct serde *serde; /* NULL: there is no registry. */
+    struct web_call *call; /* NULL once the registry has been looked for. */
+    struct serde *serde;   /* NULL: there is no registry, or `refusal` says why it is not used. */
+    struct serde_error refusal;
     struct view topic;
     int64_t deadline_ms;
     struct out json, readable;
@@ -20,7 +22,7 @@ struct web_schemas {
     size_t text_bytes;
 };
 
-/* Sets `serde` if a registry is configured. False: an error was logged. */
+/* Sets `serde`. False: an error was logged. */
 MUST_USE bool web_schemas_configure(struct web *web);
 
 void web_schemas_begin(struct web_schemas *schemas, struct web_call *call, struct view topic);

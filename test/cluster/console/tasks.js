@@ -130,6 +130,49 @@ async function encoding() {
   assert.equal(Buffer.from(dohle("consume", "dated", "--json")[0].value).toString("hex"), "0000000004cebf02");
 }
 
+async function subjects() {
+  const texts = (selector) => page.locator(`main ${selector}`).allTextContents();
+  const follow = (name) => leave(() => page.locator("main").getByRole("link", { name, exact: true }).last().click());
+  await open("subjects", { q: "typed" });
+  assert.deepEqual(await column(1), ["typed-key", "typed-value"]);
+  await follow("typed-value");
+  assert.deepEqual([await tile("Type"), await tile("Schema id")], ["Avro", "2"]);
+  assert.ok((await texts("pre span")).includes(`      "doc": ${JSON.stringify(markup)}`));
+  await open("subjects");
+  await follow(markup);
+  assert.deepEqual(await Promise.all(["Version", "Schema id", "Type", "Compatibility"].map(tile)), ["3", "9", "Protobuf", "BACKWARD"]);
+  assert.deepEqual(await column(2), ["7", "8", "9", "common"]);
+  await shot("subject");
+  await follow("Changes");
+  assert.deepEqual([await texts("del"), await texts("ins")], [1, 2].map((version) => [`Reference common.proto: common, version ${version}`]));
+  await confirm({ from: { label: "1" }, to: { label: "2" } }, "Compare");
+  assert.deepEqual([await texts("del"), await texts("ins")], [["int32 old = 2;"], [`// ${markup}\\u202e`]]);
+  await see("15 unchanged lines", "pre");
+  await shot("differences");
+  await open("subject", { id: "missing" });
+  await see("Not found", ".notice");
+}
+
+/** Over all pairs of short texts: both can be rebuilt, and as many lines are kept as an exhaustive search finds. */
+async function lineDifferences() {
+  const { diff } = await import(`data:text/javascript,${encodeURIComponent(await (await fetch(`http://${options.controller}/console/diff.js`)).text())}`);
+  const texts = [0, 1, 2, 3, 4].flatMap((length) => Array.from({ length: 3 ** length }, (_, n) => [...(3 ** length + n).toString(3).slice(1)]));
+  const best = (a, b) => {
+    if (!a.length || !b.length) return 0;
+    return Math.max(best(a.slice(1), b), best(a, b.slice(1)), a[0] === b[0] ? 1 + best(a.slice(1), b.slice(1)) : 0);
+  };
+  const without = (lines, other) => lines.filter(({ mark }) => mark !== other).map(({ text }) => text).join();
+  for (const a of texts) {
+    for (const b of texts) {
+      const { lines } = diff(a, b);
+      assert.deepEqual([without(lines, "+"), without(lines, "-"), a.length + b.length - lines.length], [a.join(), b.join(), best(a, b)]);
+    }
+  }
+  const [a, b] = ["a", "b"].map((prefix) => Array.from({ length: 5000 }, (_, i) => prefix + i));
+  const { lines, coarse } = diff(a, b);
+  assert.deepEqual([coarse, without(lines, "+"), without(lines, "-")], [true, a.join(), b.join()]);
+}
+
 /** Partition 0 has all the newest records, and more than its share of the first read. */
 async function newest() {
   await open("topic", { id: "uneven" });
@@ -295,5 +338,5 @@ async function denied() {
 }
 
 await login("admin");
-await walk(clusterFigures, groupFigures, filters, decoding, encoding, newest, downloadAndResend, resetOffsets, deleteOffsets, deleteRecords,
-  configs, quotas, tieredStorage, denied);
+await walk(clusterFigures, groupFigures, filters, decoding, encoding, subjects, lineDifferences, newest, downloadAndResend, resetOffsets,
+  deleteOffsets, deleteRecords, configs, quotas, tieredStorage, denied);

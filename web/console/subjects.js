@@ -1,0 +1,142 @@
+// The subjects of the schema registry, one subject, and the differences between two of its versions.
+import { call, gather, incomplete } from "./api.js";
+import { diff, marked } from "./diff.js";
+import { FORMATS, indentJson } from "./fields.js";
+import { card, choice, count, empty, form, go, h, heading, link, notice, table, tabs, tiles, url } from "./ui.js";
+/** @import {Line} from "./diff.js" */
+/** @import {Page} from "./ui.js" */
+/** @typedef {{name: string, subject: string, version: number}} Reference */
+/** @typedef {{subject: string, version: number, id: number, schema: string, schemaType?: string, references?: Reference[],
+ *   metadata?: object, ruleSet?: object}} Version */
+
+const SUBJECTS_MAX = 100000;
+const DETAILED_VERSIONS = 20;
+const CONTEXT_LINES = 8;
+const NO_REGISTRY = "This node has no schema registry. Set dohle.registry.listener on a broker and open its console, or set dohle.console.schema.registry.url.";
+
+/** @param {string} what @param {string} subject @param {number} [version] */
+async function read(what, subject, version) {
+  const { result } = await call("registry", { read: what, subject, version });
+  if (result === null) throw new Error(NO_REGISTRY);
+  return result;
+}
+
+/** @param {Version} version */
+const typeOf = ({ schemaType }) => FORMATS[(schemaType ?? "AVRO").toLowerCase()] ?? String(schemaType);
+/** @param {string} subject */
+const contextOf = (subject) => /^:\.[^:]*:/.exec(subject)?.[0] ?? "";
+/** @param {string} id @param {number} version */
+const versionLink = (id, version) => h("a", { href: url("subject", { id, version: String(version) }) }, String(version));
+/** @param {string} text */
+const linesOf = (text) => (indentJson(text) ?? text).split(/\r?\n/);
+
+/** Each line is an element of its own, so that h() escapes its invisible characters. @param {Line[]} lines */
+function listing(lines, className = "") {
+  const element = h("pre", { className: `lines ${className}`, tabIndex: 0 });
+  for (const { mark, text } of lines) {
+    const shown = text.replaceAll("\t", "    ");
+    element.append(mark === " " ? h("span", "", shown) : h(mark === "+" ? "ins" : "del", mark === "+" ? "good" : "bad", shown));
+  }
+  return element;
+}
+
+/** @param {Page} page */
+export async function subjects(page) {
+  heading(page, "Subjects");
+  /** @type {Set<string>} */
+  const names = new Set();
+  let offset = 0;
+  while (offset < SUBJECTS_MAX) {
+    const { result, next } = await call("registry", { read: "subjects", offset });
+    if (result === null) return page.root.append(card("", empty(NO_REGISTRY)));
+    for (const name of result) names.add(name);
+    offset = next ?? Infinity;
+  }
+  if (offset !== Infinity) page.root.append(notice(`Only the first ${count(SUBJECTS_MAX)} subjects were read.`, "warn"));
+  page.root.append(card("", table([...names], [["Subject", (name) => name, (name) => link("subject", name)]],
+    "There are no subjects that you may read.", page)));
+}
+
+/** @param {Version} version */
+function references(version) {
+  /** A name without a context is in that of the schema that refers to it. @param {Reference} row */
+  const target = (row) => (contextOf(row.subject) ? "" : contextOf(version.subject)) + row.subject;
+  return card("References", table(version.references ?? [], [["Name", (row) => row.name],
+    ["Subject", target, (row) => link("subject", target(row))], ["Version", (row) => row.version, (row) => versionLink(target(row), row.version)],
+  ], "This version refers to no other schema."));
+}
+
+/** @param {Page} page @param {string} id @param {number[]} numbers Ascending. */
+async function versionsTab(page, id, numbers) {
+  /** @type {Version} */
+  const shown = await read("version", id, Number(page.query.get("version") ?? numbers.at(-1)));
+  const others = numbers.slice(-DETAILED_VERSIONS).filter((number) => number !== shown.version);
+  const [[level], loaded] = await Promise.all([gather([read("level", id).then((name) => [name])]),
+    gather(others.map(async (number) => [await read("version", id, number)]))]);
+  /** @type {Map<number, Version>} */
+  const known = new Map([shown, ...loaded].map((version) => [version.version, version]));
+  /** @param {(version: Version) => string} show @returns {(number: number) => string} */
+  const detail = (show) => (number) => {
+    const version = known.get(number);
+    return version ? show(version) : "–";
+  };
+  page.root.append(tiles({ Version: String(shown.version), "Schema id": String(shown.id), Type: typeOf(shown), Compatibility: level ?? "–" }),
+    h("div", "columns", card(`Schema of version ${shown.version}`, listing(marked(" ", linesOf(shown.schema)))), h("div", "",
+      card("Versions", table(numbers, [["Version", (number) => number, (number) => versionLink(id, number)],
+        ["Schema id", detail((version) => String(version.id))], ["Type", detail(typeOf)],
+        ["", () => "", (number) => (number === numbers[0] ? "" : h("a", { href: url("subject", { id, tab: "Differences", to: String(number) }) }, "Changes"))],
+      ], "The versions could not be listed.")), references(shown))));
+}
+
+/** What belongs to a version beside its text. @param {Version} version */
+const propertiesOf = (version) => [`Type: ${typeOf(version)}`,
+  ...(version.references ?? []).map((row) => `Reference ${row.name}: ${row.subject}, version ${row.version}`),
+  ...Object.entries({ Metadata: version.metadata, Rules: version.ruleSet }).flatMap(([name, value]) =>
+    (value ? `${name}: ${JSON.stringify(value, null, 2)}`.split("\n") : []))];
+
+/** Replaces each long run of unchanged lines by a count. @param {Line[]} lines */
+function shortened(lines) {
+  const near = lines.map((_, i) => lines.slice(Math.max(0, i - CONTEXT_LINES), i + CONTEXT_LINES + 1).some(({ mark }) => mark !== " "));
+  return lines.flatMap((line, i) => {
+    if (near[i]) return [line];
+    if (i > 0 && !near[i - 1]) return [];
+    const end = near.indexOf(true, i);
+    const hidden = (end < 0 ? lines.length : end) - i;
+    return hidden === 1 ? [line] : marked(" ", [`⋯ ${count(hidden)} unchanged lines`]);
+  });
+}
+
+/** @param {string} title @param {string[]} before @param {string[]} after */
+function changes(title, before, after) {
+  const { lines, coarse } = diff(before, after);
+  if (lines.every(({ mark }) => mark === " ")) return card(title, empty("No differences."));
+  return card(title, coarse ? notice("The changed part is too long to compare by line, and is shown whole.", "warn") : "", listing(shortened(lines), "diff"));
+}
+
+/** @param {Page} page @param {string} id @param {number[]} numbers Ascending. */
+async function differencesTab(page, id, numbers) {
+  const to = Number(page.query.get("to") ?? numbers.at(-1));
+  const from = Number(page.query.get("from") ?? numbers.findLast((number) => number < to) ?? to);
+  const options = numbers.map(String);
+  page.root.append(card("", h("div", "inline", form([choice("From version", "from", options, String(from)), choice("To version", "to", options, String(to))],
+    "Compare", (values) => go(url("subject", { id, tab: "Differences", ...values }))))));
+  /** @type {Version[]} */
+  const [before, after] = await Promise.all([from, to].map((number) => read("version", id, number)));
+  page.root.append(changes(`Schema, from version ${from} (id ${before.id}) to ${to} (id ${after.id})`, linesOf(before.schema), linesOf(after.schema)),
+    changes("Type, references, metadata and rules", propertiesOf(before), propertiesOf(after)));
+}
+
+/** @param {Page} page */
+export async function subject(page) {
+  const id = page.query.get("id") ?? "";
+  const tab = page.query.get("tab") ?? "Versions";
+  heading(page, id);
+  /** @type {number[]} */
+  const numbers = await read("versions", id).catch((error) => {
+    if (!page.query.has("version")) throw error; // A user may read a version that an own schema refers to, but not its subject.
+    incomplete(error.message);
+    return [];
+  });
+  page.root.append(tabs("subject", id, ["Versions", "Differences"], tab));
+  return (tab === "Differences" ? differencesTab : versionsTab)(page, id, numbers.toSorted((a, b) => a - b));
+}
