@@ -135,8 +135,8 @@ MUST_USE bool registry_find_referred(struct registry_call *call,
 /* Percent-decodes into `call->request`. Null: no memory. */
 struct view registry_unescape(struct registry_call *call, struct view text);
 
-/* Runs the call, and leaves its response. `path` is not decoded. */
-void registry_route(struct registry_call *call, const char *path);
+/* Runs the call, and leaves its response. `text` is its path, not decoded. */
+void registry_route(struct registry_call *call, const char *text);
 
 /* A subject as a client gives it, in its stored spelling. It may stand for a context. */
 MUST_USE bool registry_qualify(struct registry_call *call, struct view given, struct view *out);

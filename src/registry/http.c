@@ -1,6 +1,7 @@
 /* http.c - turns the HTTP library's callbacks into calls, and refuses what browsers send for other
  * sites. */
-#include <arpa/inet.h>
+#include <stdatomic.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #include "registry/call.h"
@@ -24,7 +25,7 @@ bool registry_hold_bulk(struct registry_call *call, size_t size_bytes)
     uint64_t held = size_bytes > REGISTRY_SMALL_BYTES ? size_bytes : 0;
     uint64_t more = held - call->bulk_bytes; /* Wraps around if it is less. */
     call->bulk_bytes = held;
-    uint64_t total = call->server->bulk_bytes += more;
+    uint64_t total = atomic_fetch_add(&call->server->bulk_bytes, more) + more;
     return held == 0 || total <= BULK_BYTES ||
            registry_fail(call, REGISTRY_E_STORE,
                          "Too much data is in transit; try again, or use offset and limit");

@@ -165,7 +165,7 @@ void store_reader_init(struct registry_store *store);
 uint64_t store_reader_sync(struct registry_store *store);
 
 /* ---- store_load.c: the job. Returns an enum store_load_result. */
-int64_t store_load_run(struct io *io, void *store);
+int64_t store_load_run(struct io *io, void *argument);
 
 /* ---- store_writer.c */
 void store_writer_init(struct registry_store *store);
