@@ -36,6 +36,7 @@ type Options struct {
 	Arguments []string          // More arguments for `dohle start`.
 	Ports     []int             // The ports on localhost of the first nodes. The others, and those with 0, get free ones.
 	NodeIDs   []int             // The ids of the first nodes, instead of 1, 2 and so on.
+	Registry  bool              // Serve a schema registry on a free port; RegistryURL then has its URL.
 }
 
 // Security holds the credentials of a secure server.
@@ -47,9 +48,10 @@ type Security struct {
 
 // Dohle is a running server. It ends with Close or with this process, and is safe for concurrent use.
 type Dohle struct {
-	Bootstrap string          // HOST:PORT of each node, separated by commas.
-	Security  *Security       // Nil unless Options.Secure is set.
-	Ready     json.RawMessage // The server's ready line.
+	Bootstrap   string          // HOST:PORT of each node, separated by commas.
+	Security    *Security       // Nil unless Options.Secure is set.
+	RegistryURL string          // Of the first node's schema registry. Empty without one.
+	Ready       json.RawMessage // The server's ready line.
 
 	process *exec.Cmd
 	input   io.Writer
@@ -117,7 +119,7 @@ func start(options Options) (*Dohle, error) {
 	}
 	running.Store(d, nil)
 	if d.Ready, err = d.read("dohle did not start"); err == nil {
-		err = json.Unmarshal(d.Ready, &struct{ Bootstrap, Security any }{&d.Bootstrap, &d.Security})
+		err = json.Unmarshal(d.Ready, &struct{ Bootstrap, Security, Registry any }{&d.Bootstrap, &d.Security, &d.RegistryURL})
 	}
 	if err != nil {
 		_ = d.Close() // err has the reason.
@@ -162,6 +164,9 @@ func (o Options) arguments() []string {
 	}
 	if o.Secure {
 		words = append(words, "--secure")
+	}
+	if o.Registry {
+		words = append(words, "--registry")
 	}
 	return append(words, o.Arguments...)
 }

@@ -15,9 +15,9 @@ const EXIT_MS = 30000;
 const watches = new WeakMap();
 
 /** @param {api.Options} options */
-function startArguments({ nodes, ports = [], nodeIds = [], topics = {}, settings = {}, secure = false, arguments: more = [], ...rest }) {
+function startArguments({ nodes, ports = [], nodeIds = [], topics = {}, settings = {}, secure, registry, arguments: more = [], ...rest }) {
   const [unknown] = Object.keys(rest);
-  if (unknown) throw new DohleError(`unknown option "${unknown}"; use nodes, ports, nodeIds, topics, settings, secure or arguments`);
+  if (unknown) throw new DohleError(`unknown option "${unknown}"; use nodes, ports, nodeIds, topics, settings, secure, registry or arguments`);
   if (typeof topics !== "object" || Array.isArray(topics)) throw new DohleError("topics must map names to partition counts, such as { orders: 1 }");
   if (!Array.isArray(ports) || !Array.isArray(nodeIds)) throw new DohleError("ports and nodeIds must be arrays, such as [9092]");
   if (!Array.isArray(more)) throw new DohleError('arguments must be an array, such as ["--log-level", "warn"]');
@@ -29,6 +29,7 @@ function startArguments({ nodes, ports = [], nodeIds = [], topics = {}, settings
     ...Object.entries(topics).flatMap(([name, partitions]) => ["--topic", `${name}:${partitions}`]),
     ...Object.entries({ "group.initial.rebalance.delay.ms": 0, ...settings }).flatMap(([name, value]) => ["--set", `${name}=${value}`]),
     ...(secure ? ["--secure"] : []),
+    ...(registry ? ["--registry"] : []),
     ...more,
   ];
 }
@@ -58,6 +59,8 @@ class Dohle {
   bootstrap = "";
   /** @type {api.Security | undefined} */
   security;
+  /** @type {string | undefined} */
+  registryUrl;
 
   /** @param {string} program @param {string[]} words */
   constructor(program, words) {
@@ -84,6 +87,7 @@ class Dohle {
     }
     dohle.bootstrap = dohle.ready.bootstrap;
     dohle.security = dohle.ready.security;
+    dohle.registryUrl = dohle.ready.registry;
     watches.set(dohle, await runners.watch(dohle));
     return dohle;
   }

@@ -18,6 +18,8 @@ export interface Options {
   settings?: Record<string, Value>;
   /** Require SASL_SSL and check ACLs; `security` then has the credentials. */
   secure?: boolean;
+  /** Serve a schema registry on a free port; `registryUrl` then has its URL. */
+  registry?: boolean;
   /** More arguments for `dohle start`. */
   arguments?: string[];
 }
@@ -102,6 +104,8 @@ export class Dohle {
   /** HOST:PORT of each node, separated by commas. */
   readonly bootstrap: string;
   readonly security?: Security;
+  /** The URL of the first node's schema registry. */
+  readonly registryUrl?: string;
   /** The server's ready line. */
   readonly ready: Reply;
   /** What the server has logged so far. */

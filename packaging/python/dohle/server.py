@@ -57,6 +57,7 @@ class Dohle:
     topics:    The partition count of each topic to create.
     settings:  Broker settings.
     secure:    Require SASL_SSL and check ACLs; `security` and client_config() then have the credentials.
+    registry:  Serve a schema registry on a free port; `registry_url` then has the first node's URL.
     arguments: More arguments for `dohle start`.
 
     The environment variable DOHLE names a program to run instead of the bundled one.
@@ -64,7 +65,8 @@ class Dohle:
 
     def __init__(self, *, nodes: int | None = None, topics: Mapping[str, int] | None = None,
                  settings: Mapping[str, str | int | float | bool] | None = None, secure: bool = False,
-                 arguments: Sequence[str] = (), ports: Sequence[int] = (), node_ids: Sequence[int] = ()) -> None:
+                 arguments: Sequence[str] = (), ports: Sequence[int] = (), node_ids: Sequence[int] = (),
+                 registry: bool = False) -> None:
         if not isinstance(topics or {}, Mapping):
             raise TypeError('topics must map names to partition counts, such as {"orders": 1}')
         if isinstance(arguments, str):
@@ -81,7 +83,7 @@ class Dohle:
             command += ["--topic", f"{name}:{partitions}"]
         for name, value in {"group.initial.rebalance.delay.ms": 0, **(settings or {})}.items():
             command += ["--set", f"{name}={value if isinstance(value, str) else _word(value)}"]
-        command += ["--secure"] * secure + list(arguments)
+        command += ["--secure"] * secure + ["--registry"] * registry + list(arguments)
         self._lock = threading.Lock()
         self._unread = 0  # Replies to commands that were interrupted.
         self._final_log: str | None = None
@@ -99,6 +101,7 @@ class Dohle:
             raise
         self.bootstrap: str = self.ready["bootstrap"]
         self.security: Security | None = self.ready.get("security")
+        self.registry_url: str | None = self.ready.get("registry")
         running.add(self)
 
     def client_config(self) -> dict[str, str]:

@@ -95,8 +95,8 @@ abstract class SharedBase {
     @RegisterExtension
     static final DohleExtension kept = new DohleExtension(new Options().nodes(1).ports(Cases.PORT).nodeIds(7)).keepUntilExit();
     @RegisterExtension
-    static final DohleExtension perClass = new DohleExtension();
-    static String address, firstCluster, firstAddress;
+    static final DohleExtension perClass = new DohleExtension(new Options().registry());
+    static String address, firstCluster, firstAddress, firstRegistry;
     static int keptPid;
 }
 
@@ -107,6 +107,7 @@ class SharedFirst extends SharedBase {
         keptPid = kept.ready().get("pid").getAsInt();
         firstCluster = perClass.ready().get("cluster").getAsString();
         firstAddress = perClass.bootstrap();
+        firstRegistry = perClass.registryUrl();
         kept.kill(7);
         System.gc();
     }
@@ -119,6 +120,7 @@ class SharedSecond extends SharedBase {
         Cases.connect("localhost:" + Cases.PORT);
         assertNotEquals(firstCluster, perClass.ready().get("cluster").getAsString());
         assertEquals(firstAddress, perClass.bootstrap());
+        assertEquals(firstRegistry, perClass.registryUrl());
         Cases.connect(address);
         Cases.report("done");
     }

@@ -2,6 +2,8 @@ package words
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -51,6 +53,20 @@ func TestErrors(t *testing.T) {
 	t.Setenv("PATH", "")
 	_, err = dohle.New(dohle.Options{})
 	expect(err, "set DOHLE")
+}
+
+func TestRegistry(t *testing.T) {
+	response, err := http.Get(dohle.Start(t, dohle.Options{Nodes: 2, Registry: true}).RegistryURL + "/subjects")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if body, err := io.ReadAll(response.Body); strings.TrimSpace(string(body)) != "[]" {
+		t.Error(err, string(body))
+	}
+	if url := dohle.Start(t, dohle.Options{}).RegistryURL; url != "" {
+		t.Error(url)
+	}
 }
 
 func TestFailsOnPurpose(t *testing.T) {

@@ -6,6 +6,9 @@ import static org.junit.jupiter.api.Assertions.fail;
 import dohle.DohleException;
 import dohle.DohleExtension;
 import dohle.Options;
+import java.io.InputStream;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
 import java.util.Map;
 import java.util.Set;
 import org.apache.kafka.clients.admin.Admin;
@@ -44,9 +47,19 @@ class ApiTest {
     }
 
     @Test
+    void registry() throws Exception {
+        try (dohle.Dohle server = dohle.Dohle.start(new Options().registry());
+                InputStream body = URI.create(server.registryUrl() + "/subjects").toURL().openStream()) {
+            assertEquals("[]", new String(body.readAllBytes(), StandardCharsets.UTF_8).trim());
+        }
+    }
+
+    @Test
     void errors() {
         String message = assertThrows(DohleException.class, () -> shared.fault("Prodcue", Map.of("disconnect", true))).getMessage();
         assertTrue(message.contains("did you mean Produce"), message);
+        message = assertThrows(DohleException.class, shared::registryUrl).getMessage();
+        assertTrue(message.contains("Options.registry()"), message);
         Options bad = new Options().setting("num.partitions", "many");
         message = assertThrows(DohleException.class, () -> dohle.Dohle.start(bad)).getMessage();
         assertTrue(message.contains("num.partitions"), message);

@@ -44,6 +44,7 @@ test("errors", async (t) => {
   assert.throws(() => new Dohle({}), /Dohle.start/);
   const dohle = await Dohle.start({ secure: true });
   assert.equal(dohle.security?.protocol, "SASL_SSL");
+  assert.equal(dohle.registryUrl, undefined);
   await assert.rejects(dohle.fault("Prodcue", { disconnect: true }), /did you mean Produce/);
   const rules = await Promise.all(["a", "b", "c"].map((client) => dohle.fault("Produce", { client, disconnect: true })));
   assert.deepEqual(rules.map((rule) => rule.id), [1, 2, 3]);
@@ -53,6 +54,10 @@ test("errors", async (t) => {
   t.after(() => delete process.env.DOHLE);
   await assert.rejects(Dohle.start(), /could not run dohle.*ENOENT/);
 });
+
+test("the registry", () => withDohle({ registry: true }, async (dohle) => {
+  assert.deepEqual(await (await fetch(`${dohle.registryUrl}/subjects`)).json(), []);
+}));
 
 test("a failure gets the log", () => assert.rejects(withDohle({}, () => assert.fail("on purpose")), /on purpose\n\nDohle log:\n\d{4}-/));
 

@@ -2,6 +2,7 @@ import json
 import os
 import signal
 import subprocess
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -39,6 +40,14 @@ def test_the_closest_marker_wins_and_security_works(dohle):
     assert dohle.security["protocol"] == "SASL_SSL"
     admin = AdminClient(dohle.client_config())
     assert list(admin.list_topics(timeout=60).topics) == ["own"]
+
+
+@pytest.mark.dohle(registry=True)
+def test_registry(dohle):
+    with urllib.request.urlopen(f"{dohle.registry_url}/subjects", timeout=60) as response:
+        assert json.load(response) == []
+    with Dohle() as plain:
+        assert plain.registry_url is None
 
 
 def test_errors(dohle):

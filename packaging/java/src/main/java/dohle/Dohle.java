@@ -39,6 +39,12 @@ public class Dohle implements AutoCloseable {
         return ready().get("bootstrap").getAsString();
     }
 
+    /** The URL of the first node's schema registry. Throws if the server has none. */
+    public String registryUrl() {
+        if (!ready().has("registry")) throw new DohleException("this server has no schema registry; use Options.registry()");
+        return ready().get("registry").getAsString();
+    }
+
     /** The server's ready line. With {@link Options#secure}, its key "security" has the credentials. */
     public JsonObject ready() {
         return server().ready;

@@ -1,6 +1,8 @@
 package dohle;
 
 import java.io.IOException;
+import java.net.URI;
+import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -23,7 +25,7 @@ import org.junit.jupiter.api.extension.ExtensionContext;
  * is running. A failed test's exception gets the server's log.
  */
 public final class DohleExtension extends Dohle implements BeforeAllCallback, BeforeEachCallback, AfterEachCallback {
-    private static final Pattern PORT_IN_USE = Pattern.compile("could not listen on \\S*:(\\d+)");
+    private static final Pattern PORT_IN_USE = Pattern.compile("could not listen on (?:\\S+ = )?\\S*:(\\d+)");
     /** The servers that only a cached Spring context may still use, by the addresses that they hold. */
     private static final Map<DohleExtension, String> IDLE = new ConcurrentHashMap<>();
 
@@ -32,7 +34,8 @@ public final class DohleExtension extends Dohle implements BeforeAllCallback, Be
     private final Set<String> runningTests = new HashSet<>();
     private Lifetime lifetime = Lifetime.TEST;
     private int users;
-    private String lastBootstrap;
+    /** The arguments that give the next server the ports of the previous one. */
+    private List<String> samePorts;
 
     public DohleExtension() {
         this(new Options());
@@ -74,11 +77,11 @@ public final class DohleExtension extends Dohle implements BeforeAllCallback, Be
 
     @Override
     Server launch(List<String> arguments) throws IOException {
-        if (lastBootstrap != null) {
+        if (samePorts != null) {
             try {
-                return super.launch(List.of("--port", lastBootstrap));
+                return super.launch(samePorts);
             } catch (DohleException e) { // A port has been taken since, or the options choose the ports.
-                lastBootstrap = null;
+                samePorts = null;
             }
         }
         while (true) {
@@ -117,11 +120,17 @@ public final class DohleExtension extends Dohle implements BeforeAllCallback, Be
     private synchronized void release() {
         if (--users > 0 || lifetime == Lifetime.JVM || !isStarted()) return;
         if (lifetime == Lifetime.SPRING_CACHE) {
-            IDLE.put(this, bootstrap());
+            IDLE.put(this, ready().has("registry") ? bootstrap() + "," + registryUrl() : bootstrap());
             return;
         }
-        if (lifetime == Lifetime.CLASSES) lastBootstrap = bootstrap();
+        if (lifetime == Lifetime.CLASSES) samePorts = portArguments();
         discard();
+    }
+
+    private List<String> portArguments() {
+        List<String> arguments = new ArrayList<>(List.of("--port", bootstrap()));
+        if (ready().has("registry")) arguments.addAll(List.of("--set", "dohle.registry.listener=" + URI.create(registryUrl()).getAuthority()));
+        return arguments;
     }
 
     /** A class or a test. JUnit closes a CloseableResource up to 5.12, and an AutoCloseable from 5.13 on. */

@@ -43,6 +43,11 @@ public final class Options {
         return arguments("--secure");
     }
 
+    /** Serves a schema registry on a free port; {@link Dohle#registryUrl} then has its URL. */
+    public Options registry() {
+        return arguments("--registry");
+    }
+
     /** More arguments for {@code dohle start}. */
     public Options arguments(String... more) {
         words.addAll(List.of(more));
