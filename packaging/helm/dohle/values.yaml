@@ -45,6 +45,11 @@ external:
   # Unset, hosts without tls admit anybody, with a warning.
   allowAnonymous: null
 
+# The schema registry, at port 8081 of the release's Service. It admits the same clients as port 9092: with tls over HTTPS,
+# and with scram by Basic authentication.
+registry:
+  enabled: false
+
 # Tiered storage, for topics with remote.storage.enable=true.
 tier:
   # s3://BUCKET/PREFIX

@@ -51,6 +51,9 @@ start: | {{- include "dohle.start" . | nindent 2 }}
 {{- $_ := set $all "listener.name.external.ssl.client.auth" (ternary "requested" "required" (not (empty .Values.external.allowAnonymous))) }}
 {{- end }}
 {{- end }}
+{{- if (.Values.registry).enabled }}
+{{- $_ := set $all "dohle.registry.security.listener.name" "CLIENT" }}
+{{- end }}
 {{- if .Values.tier.url }}
 {{- $all = merge $all (dict
     "dohle.tier.url" .Values.tier.url
@@ -91,6 +94,9 @@ else
         KAFKA_PROCESS_ROLES=broker,controller
         KAFKA_LISTENERS=$KAFKA_LISTENERS,CONTROLLER://:9093 KAFKA_ADVERTISED_LISTENERS=$KAFKA_ADVERTISED_LISTENERS,CONTROLLER://$host:9093
     esac
+    {{- if (.Values.registry).enabled }}
+    export KAFKA_DOHLE_REGISTRY_LISTENER=0.0.0.0:8081
+    {{- end }}
     {{- with .Values.external.hosts }}
     external=$(echo {{ join "," . }} | cut -d, -f$((ordinal + 1)))
     KAFKA_LISTENERS=$KAFKA_LISTENERS,EXTERNAL://:9094 KAFKA_ADVERTISED_LISTENERS=$KAFKA_ADVERTISED_LISTENERS,EXTERNAL://$external:9094

@@ -3,6 +3,7 @@
 {{- if and .Values.external.hosts (ne (len .Values.external.hosts) (int .Values.brokers.replicas)) }}{{ fail "external.hosts needs one name for each broker" }}{{ end }}
 {{- if and (not .Values.tier.url) (or .Values.tier.endpoint .Values.tier.region .Values.tier.secretName) }}{{ fail "the other values of tier need tier.url" }}{{ end }}
 {{- $reserved := list "listeners" "advertised.listeners" "listener.security.protocol.map" "controller.listener.names" "inter.broker.listener.name" "node.id" "process.roles" "log.dir" "log.dirs" "controller.quorum.voters" "dohle.http.listener" (ternary "config.providers" "" (ne .Values.tls.secretName "")) }}
+{{- if (.Values.registry).enabled }}{{ $reserved = append $reserved "dohle.registry.listener" }}{{ end }}
 {{- range $name, $value := .Values.settings }}
 {{- if has $name $reserved }}{{ fail (printf "settings: the chart sets %s itself; remove it" $name) }}{{ end }}
 {{- if and (hasSuffix ".replication.factor" $name) (gt (int $value) (int $.Values.brokers.replicas)) }}{{ fail (printf "settings: %s is above brokers.replicas" $name) }}{{ end }}

@@ -53,6 +53,9 @@ spec:
           {{- end }}
           ports:
             - {name: http, containerPort: 9644}
+            {{- if and ($.Values.registry).enabled (eq $role "broker") }}
+            - {name: registry, containerPort: 8081}
+            {{- end }}
           # An empty voter serves no HTTP until all voters have started.
           startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 2, failureThreshold: 1800}
           livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 10, failureThreshold: 6}

@@ -24,6 +24,9 @@ spec:
     app.kubernetes.io/component: broker
   ports:
     - {name: tcp-kafka, port: 9092}
+    {{- if (.Values.registry).enabled }}
+    - {name: tcp-registry, port: 8081}
+    {{- end }}
 {{- range $i, $host := .Values.external.hosts }}
 ---
 apiVersion: v1
