@@ -78,6 +78,12 @@ class Registry:
         self.ok("DELETE", f"/subjects/{subject}?permanent=true")
 
 
+def check_formats(registry: Registry) -> None:
+    """Registers a schema of each format and reads it back."""
+    for kind, text in (("AVRO", '"string"'), ("JSON", '{"type":"string","pattern":"^a+$"}'), ("PROTOBUF", 'syntax = "proto3";\n\nmessage A {}\n')):
+        assert registry.get(f"/schemas/ids/{registry.register(kind, text, schemaType=kind)}")["schema"] == text, kind
+
+
 class RegistryNode(Node):
     def __init__(self, settings: dict[str, str] | None = None, dirs: int = 0) -> None:
         self.registry = Registry(free_port())

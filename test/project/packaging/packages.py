@@ -17,6 +17,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "test/lib"))
 from dohle import Skip, build_lock, free_port  # noqa: E402
 from nodes import wait_for  # noqa: E402
+from registry_client import Registry, check_formats  # noqa: E402
 
 VERSION = re.search(r'DOHLE_VERSION +"(.*)"', (ROOT / "src/cli/version.h").read_text())[1]
 CPU = os.uname().machine
@@ -91,11 +92,13 @@ def maven_tests(project):
 
 
 def check_program(*program):
-    """The console, the client commands, Avro, Protobuf and the reader of captures work, which each load a library."""
+    """The console, the schema registry, the client commands, Avro, Protobuf and the reader of captures work, which each load a library."""
     http, tap = f"127.0.0.1:{free_port()}", f"/tmp/packaging-{os.getpid()}.pcap"
-    with subprocess.Popen([*map(str, program), "start", "--test", "--log-level", "warn", "--set", f"dohle.http.listener={http}", "--tap", tap],
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
-        address = json.loads(server.stdout.readline())["bootstrap"]
+    with subprocess.Popen([*map(str, program), "start", "--test", "--log-level", "warn", "--set", f"dohle.http.listener={http}", "--tap", tap,
+                           "--registry"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
+        ready = json.loads(server.stdout.readline())
+        address = ready["bootstrap"]
+        check_formats(Registry(int(ready["registry"].rpartition(":")[2])))
         with urllib.request.urlopen(f"http://{http}/", timeout=60) as page:
             assert b"<html" in page.read().lower()
         run(*program, "topic", "create", "birds", "-b", address)
