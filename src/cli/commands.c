@@ -48,6 +48,12 @@ extern const struct cli_command command_man;
 extern const struct cli_command command_produce;
 extern const struct cli_command command_ready;
 extern const struct cli_command command_run;
+extern const struct cli_command command_schema_list;
+extern const struct cli_command command_schema_show;
+extern const struct cli_command command_schema_register;
+extern const struct cli_command command_schema_check;
+extern const struct cli_command command_schema_diff;
+extern const struct cli_command command_schema_delete;
 extern const struct cli_command command_start;
 extern const struct cli_command command_completions;
 extern const struct cli_command command_tier_check;
@@ -115,6 +121,12 @@ const struct cli_command *const cli_commands[] = {
     &command_group_reset_offsets,
     &command_group_delete_offsets,
     &command_group_delete,
+    &command_schema_list,
+    &command_schema_show,
+    &command_schema_register,
+    &command_schema_check,
+    &command_schema_diff,
+    &command_schema_delete,
     &command_txn_list,
     &command_txn_describe,
     &command_txn_abort,
@@ -161,6 +173,7 @@ const struct cli_family cli_families[] = {
     {"config", CLI_RUN, "configs: list, explain, describe"},
     {"topic", CLI_TALK, "topics: create, list, describe, alter, usage, delete, delete-records"},
     {"group", CLI_TALK, "groups: list, describe, alter, reset-offsets, delete-offsets, delete"},
+    {"schema", CLI_TALK, "schemas: list, show, register, check, diff, delete"},
     {"txn", CLI_TALK, "transactions: list, describe, abort"},
     {"user", CLI_TALK, "SCRAM users: set, list, delete"},
     {"acl", CLI_TALK, "access control: add, list, remove"},

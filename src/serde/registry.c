@@ -1,4 +1,6 @@
-/* registry.c - a client of Confluent's Schema Registry REST API, and its cache. It only reads. */
+/* registry.c - a client of Confluent's Schema Registry REST API, and its cache. */
+#include "serde/registry.h"
+
 #include <ctype.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -9,14 +11,15 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 
-#define URLS_MAX        8
-#define PEM_BYTES       (1u << 20)
-#define CACHE_ENTRIES   256
-#define CACHE_BYTES     (4u << 20) /* Of schema text. */
-#define CACHE_MS        300000     /* Ids are reused when a registry is reset. */
-#define RETRY_MS        10000      /* How long a failure is remembered. */
-#define VERSIONS_MAX    100
-#define RESPONSES_BYTES (2 * SERDE_SCHEMA_BYTES)
+#define URLS_MAX          8
+#define PEM_BYTES         (1u << 20)
+#define CACHE_ENTRIES     256
+#define CACHE_BYTES       (4u << 20) /* Of schema text. */
+#define CACHE_MS          300000     /* Ids are reused when a registry is reset. */
+#define RETRY_MS          10000      /* How long a failure is remembered. */
+#define VERSIONS_MAX      100
+#define CALL_RESPONSE_MIB 16u
+#define RESPONSES_BYTES   (2 * SERDE_SCHEMA_BYTES)
 
 struct entry {
     struct serde_schema_id id;      /* Not set: free. */
@@ -266,14 +269,13 @@ static const struct json_node *get(struct download *d, const char *path, const c
     return response;
 }
 
-/* Percent-encodes `name` between two other parts. NULL: out of memory. */
-static const char *path_of(struct download *d,
-                           const char *before,
-                           const char *name,
-                           const char *rest)
+const char *serde_registry_path(struct arena *arena,
+                                const char *before,
+                                const char *name,
+                                const char *rest)
 {
     struct out path;
-    out_init(&path, d->arena.mem);
+    out_init(&path, arena->mem);
     out_text(&path, before);
     /* A subject of dots alone would be a step in the path. */
     bool dots = name[strspn(name, ".")] == '\0';
@@ -282,9 +284,42 @@ static const char *path_of(struct download *d,
         out_format(&path, plain ? "%c" : "%%%02X", (uint8_t)*at);
     }
     out_text(&path, rest);
-    struct view copy = path.failed ? VIEW_NULL : sasl_copy(&d->arena, out_so_far(&path));
+    struct view copy = path.failed ? VIEW_NULL : sasl_copy(arena, out_so_far(&path));
     out_free(&path);
-    return d->arena.failed || copy.null ? NULL : sasl_string(copy);
+    return arena->failed || copy.null ? NULL : sasl_string(copy);
+}
+
+struct serde_response serde_registry_call(struct serde *serde,
+                                          const struct serde_request *request,
+                                          struct arena *arena)
+{
+    struct serde_error error = {0};
+    struct download d = {.serde = serde, .error = &error};
+    struct serde_response response = {.problem = error.text};
+    struct view body = VIEW_EMPTY;
+    if (begin_download(&d)) {
+        d.endpoint.method = request->method;
+        d.endpoint.form = request->body;
+        d.endpoint.response_max_mib = CALL_RESPONSE_MIB;
+        response.problem = request->path == NULL
+                               ? "out of memory"
+                               : send_request(&d, request->path, &response.status, &body);
+        response.json = json_tree_parse(body, JSON_TREE_VALUE, arena, &error);
+        pthread_mutex_lock(&serde->lock);
+        serde->registry->preferred_url = d.url;
+        pthread_mutex_unlock(&serde->lock);
+    }
+    if (response.problem == NULL && response.json == NULL)
+        response.problem = "the response is not JSON; check the URL";
+    if (response.problem != NULL) {
+        const char *message = json_tree_text(response.json, "message");
+        struct view text = sasl_format(arena, "%s%s%.4000s", response.problem,
+                                       message != NULL ? ": " : "", message != NULL ? message : "");
+        response.problem = arena->failed ? "out of memory" : sasl_string(text);
+        response.error_code = json_tree_int(response.json, "error_code");
+    }
+    arena_free(&d.arena);
+    return response;
 }
 
 static const char *version_path(struct download *d,
@@ -294,7 +329,7 @@ static const char *version_path(struct download *d,
 {
     char rest[64] = "/versions/latest";
     if (version >= 0) (void)snprintf(rest, sizeof(rest), "/versions/%d%s", version, query);
-    return path_of(d, "/subjects/", subject, rest);
+    return serde_registry_path(&d->arena, "/subjects/", subject, rest);
 }
 
 /* The size of the ":.context:" at the start of a subject, or 0. */
@@ -411,9 +446,10 @@ static const char *id_path(struct download *d,
                            const char *subject)
 {
     char start[80], text[SERDE_ID_BYTES];
-    if (id->number == 0) return path_of(d, "/schemas/guids/", serde_id_text(id, text), "");
+    if (id->number == 0)
+        return serde_registry_path(&d->arena, "/schemas/guids/", serde_id_text(id, text), "");
     (void)snprintf(start, sizeof(start), "/schemas/ids/%d?subject=", id->number);
-    return path_of(d, start, subject, "");
+    return serde_registry_path(&d->arena, start, subject, "");
 }
 
 /* By the id, or if that is NULL by the subject's version. */
@@ -460,7 +496,7 @@ struct serde_schema *serde_schema_by_topic(struct serde *serde,
     if (!begin_download(&d)) return NULL;
     /* Older registries lack this route, and fail in various ways. */
     const struct json_node *list =
-        get(&d, path_of(&d, "/associations/resources/-/", topic, query), NULL);
+        get(&d, serde_registry_path(&d.arena, "/associations/resources/-/", topic, query), NULL);
     const char *associated = json_tree_text(json_tree_first(list, JSON_TREE_ARRAY), "subject");
     bool ambiguous = associated != NULL && list->size > 1;
     if (associated != NULL) (void)snprintf(subject, SERDE_TEXT_BYTES, "%s", associated);

@@ -5,22 +5,7 @@
 
 #include <stdlib.h>
 
-#define DECODED_MAX_BYTES (256u << 20)
-#define NAME_BYTES        1024
-#define PREFIX            "schema.registry."
-
-static const char *property(void *context, const char *name)
-{
-    const struct talk *talk = context;
-    char prefixed[128];
-    if (strcmp(name, "url") == 0 && cli_has(talk->cli, "schema-registry"))
-        return cli_value(talk->cli, "schema-registry");
-    (void)snprintf(prefixed, sizeof(prefixed), PREFIX "%s", name);
-    const char *value = client_config_get(&talk->config, prefixed);
-    /* Without the prefix, ssl.* is for the brokers. */
-    bool login = strstr(name, ".auth.") != NULL;
-    return value == NULL && login ? client_config_get(&talk->config, name) : value;
-}
+#define NAME_BYTES 1024
 
 static bool parse_positive(const char *text, int32_t *out)
 {
@@ -116,7 +101,6 @@ enum cli_exit schemas_open(struct talk *talk, const char *topic, struct schemas 
     bool registry =
         url || (topic == NULL && cli_has(cli, "decode") && !reads_only_internal_topics(cli));
     bool latest = topic != NULL && url && key == NULL && value == NULL;
-    struct serde_error error = {0};
     out_init(&out->key.buffer, cli->mem);
     out_init(&out->value.buffer, cli->mem);
     if (cli_has(cli, "proto-path") && !is_file(key) && !is_file(value))
@@ -125,14 +109,13 @@ enum cli_exit schemas_open(struct talk *talk, const char *topic, struct schemas 
         return (enum cli_exit)cli_fail(
             cli, CLI_USAGE,
             "a schema file is not registered, and its records have no schema id; give a subject or an id, or omit --schema-registry");
-    struct serde_options options = {property, talk, PREFIX, talk->timeout_ms, DECODED_MAX_BYTES};
     if (registry || key != NULL || value != NULL) {
-        out->serde = serde_new(&options, &error);
-        if (out->serde == NULL) return (enum cli_exit)cli_fail(cli, CLI_USAGE, "%s", error.text);
+        out->serde = schema_registry_open(talk);
+        if (out->serde == NULL) return CLI_USAGE;
     }
     if (registry && !serde_has_registry(out->serde))
         return (enum cli_exit)cli_fail(
-            cli, CLI_USAGE, "give --schema-registry URL, or " PREFIX "url with -F or -X");
+            cli, CLI_USAGE, "give --schema-registry URL, or schema.registry.url with -F or -X");
     enum cli_exit code = open_field(cli, out->serde, key, "key-message", &out->key.choice);
     if (code != CLI_OK) return code;
     return latest ? open_latest(cli, out, topic)

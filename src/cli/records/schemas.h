@@ -1,14 +1,11 @@
 /* schemas.h - the options with which `consume` decodes and `produce` encodes keys and values. */
 #pragma once
 
-#include "cli/client/talk.h"
-#include "serde/serde.h"
+#include "cli/client/schema_registry.h"
 
 /* clang-format off */
 #define SCHEMAS_OPTIONS(about) \
-    CLI_OPTION("schema-registry", 0, "URL", \
-               "The schema registry. Its login and TLS are schema.registry.* and basic.auth.* " \
-               "properties of -F or -X."), \
+    SCHEMA_REGISTRY_OPTION, \
     CLI_OPTION("value-schema", 0, "SCHEMA", about), \
     CLI_OPTION("key-schema", 0, "SCHEMA", "As --value-schema, for keys."), \
     CLI_OPTION("value-message", 0, "NAME", "The Protobuf message, if it is not the schema's first."), \

@@ -138,11 +138,16 @@ bool endpoint_open(struct sasl_settings *settings, const char *name, struct endp
     return (!out->https || read_stores(settings, out)) && load_curl(settings, name, out);
 }
 
+struct response {
+    struct out body;
+    size_t max_bytes;
+};
+
 static size_t received(char *bytes, size_t one, size_t size, void *context)
 {
-    struct out *body = context;
-    out_bytes(body, bytes, size);
-    return body->failed || body->size_bytes > SASL_FILE_MAX_BYTES ? 0 : size;
+    struct response *response = context;
+    out_bytes(&response->body, bytes, size);
+    return response->body.failed || response->body.size_bytes > response->max_bytes ? 0 : size;
 }
 
 static CURLcode set_pem(const struct functions *lib, CURL *curl, CURLoption option, struct view pem)
@@ -160,6 +165,8 @@ static CURLcode perform_with_headers(const struct endpoint *endpoint, CURL *curl
     struct curl_slist *headers = lib->curl_slist_append(NULL, "Accept: application/json");
     CURLcode code = CURLE_OUT_OF_MEMORY;
     if (headers != NULL &&
+        (endpoint->method == NULL ||
+         lib->curl_slist_append(headers, "Content-Type: application/json") != NULL) &&
         (endpoint->authorization.size == 0 ||
          lib->curl_slist_append(headers, sasl_string(endpoint->authorization)) != NULL) &&
         lib->curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers) == CURLE_OK &&
@@ -178,7 +185,7 @@ static int progress(void *context, curl_off_t down, curl_off_t got, curl_off_t u
 
 /* libcurl verifies the certificate and host name, and sends credentials to the first host alone. As
  * in Java, a redirect cannot change the scheme. */
-static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct out *body)
+static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct response *body)
 {
     const struct functions *lib = endpoint->curl;
     __typeof__(curl_easy_setopt) *set = lib->curl_easy_setopt;
@@ -191,7 +198,9 @@ static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct out 
         set(curl, CURLOPT_USERAGENT, "dohle") || set(curl, CURLOPT_WRITEFUNCTION, received) ||
         set(curl, CURLOPT_WRITEDATA, body) || set(curl, CURLOPT_NOPROGRESS, 0L) ||
         set(curl, CURLOPT_XFERINFOFUNCTION, progress) ||
-        set(curl, CURLOPT_XFERINFODATA, endpoint) || set(curl, CURLOPT_FOLLOWLOCATION, 1L) ||
+        set(curl, CURLOPT_XFERINFODATA, endpoint) ||
+        set(curl, CURLOPT_FOLLOWLOCATION, (long)(endpoint->method == NULL)) ||
+        set(curl, CURLOPT_CUSTOMREQUEST, endpoint->method) ||
         set(curl, CURLOPT_MAXREDIRS, REDIRECTS_MAX) ||
         set(curl, CURLOPT_REDIR_PROTOCOLS,
             endpoint->https ? (long)CURLPROTO_HTTPS : (long)CURLPROTO_HTTP))
@@ -216,15 +225,18 @@ const char *endpoint_read(const struct endpoint *endpoint, struct arena *arena, 
     const struct functions *lib = endpoint->curl;
     CURL *curl = lib->curl_easy_init();
     if (curl == NULL) return "out of memory";
-    struct out out;
+    struct response response = {
+        .max_bytes = MAX((size_t)endpoint->response_max_mib << 20, SASL_FILE_MAX_BYTES)};
     long status = 0;
-    out_init(&out, arena->mem);
-    CURLcode code = perform(endpoint, curl, &out);
+    out_init(&response.body, arena->mem);
+    CURLcode code = perform(endpoint, curl, &response);
     (void)lib->curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
     lib->curl_easy_cleanup(curl);
     if (endpoint->status != NULL) *endpoint->status = status;
-    *body = sasl_copy(arena, out_so_far(&out));
-    out_free(&out);
+    *body = sasl_copy(arena, out_so_far(&response.body));
+    out_free(&response.body);
+    if (code == CURLE_WRITE_ERROR && endpoint->response_max_mib > 0)
+        return "the response is too large";
     if (code == CURLE_WRITE_ERROR) return "the response exceeds 1 MiB or the available memory";
     if (code == CURLE_UNSUPPORTED_PROTOCOL) return "it redirects to another scheme; use that URL";
     if (code != CURLE_OK) return lib->curl_easy_strerror(code);

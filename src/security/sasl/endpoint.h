@@ -9,10 +9,12 @@
 struct endpoint {
     struct view path; /* Of a file: URL; else null. */
     struct view url;
-    struct view ca;            /* PEM; null: the system's trust store. */
-    struct view key, chain;    /* PEM; empty: no client certificate. */
-    struct view crl_path;      /* Empty: revocation is not checked. */
-    struct view form;          /* The body of a POST; empty: a GET. */
+    struct view ca;         /* PEM; null: the system's trust store. */
+    struct view key, chain; /* PEM; empty: no client certificate. */
+    struct view crl_path;   /* Empty: revocation is not checked. */
+    struct view form;       /* The body of a POST; empty: a GET. */
+    const char *method; /* NULL: see `form`. Else `form` is JSON, and no redirect is followed. */
+    uint32_t response_max_mib; /* 0: 1 MiB. */
     struct view authorization; /* A header line, or empty. */
     long connect_timeout_ms, timeout_ms;
     bool https;

@@ -1,0 +1,31 @@
+/* registry.h - single requests to a schema registry, with the URLs, login and TLS of a serde. */
+#pragma once
+
+#include "base/arena.h"
+#include "serde/json_tree.h"
+#include "serde/serde.h"
+
+struct serde_request {
+    const char *method; /* NULL: GET. */
+    const char *path;   /* With its query. NULL fails as out of memory. */
+    struct view body;   /* JSON, followed by NUL; or empty. */
+};
+
+struct serde_response {
+    const char *problem; /* NULL: success, and `json` is set. May quote the registry's text. */
+    const struct json_node *json;
+    long status;        /* Of HTTP; 0: there was no response. */
+    int32_t error_code; /* The registry's; 0: none. */
+};
+
+/* Blocks. The serde must have a registry. The request may be repeated at each of its URLs, and
+ * bypasses the cache. The result is in the arena. */
+MUST_USE struct serde_response serde_registry_call(struct serde *serde,
+                                                   const struct serde_request *request,
+                                                   struct arena *arena);
+
+/* Percent-encodes `name` between two other parts, in the arena. NULL: out of memory. */
+const char *serde_registry_path(struct arena *arena,
+                                const char *before,
+                                const char *name,
+                                const char *rest);
