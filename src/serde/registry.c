@@ -157,6 +157,25 @@ bool registry_open(struct serde *serde,
            (!o.arena->failed || serde_fail(error, "out of memory"));
 }
 
+bool serde_registry_connect_as_broker(struct serde *serde,
+                                      const struct tls_context *tls,
+                                      const char *crl_path)
+{
+    struct endpoint *endpoint = &serde->registry->endpoint, stores = {.ca = VIEW_NULL};
+    endpoint->direct = true;
+    if (tls == NULL || !endpoint->https) return true;
+    if (!endpoint_copy_stores(&stores, tls, &serde->arena)) return false;
+    if (endpoint->ca.null) {
+        endpoint->ca = stores.ca;
+        endpoint->crl_path = sasl_copy(&serde->arena, view_of_string(crl_path));
+    }
+    if (endpoint->key.size == 0) {
+        endpoint->key = stores.key;
+        endpoint->chain = stores.chain;
+    }
+    return !serde->arena.failed;
+}
+
 void registry_close(struct registry *registry)
 {
     for (int i = 0; registry != NULL && registry->cache != NULL && i < CACHE_ENTRIES; i++)

@@ -24,6 +24,14 @@ MUST_USE struct serde_response serde_registry_call(struct serde *serde,
                                                    const struct serde_request *request,
                                                    struct arena *arena);
 
+/* For a registry inside a broker, before the first request: uses no proxy, follows no redirect, and
+ * takes from `tls` what the registry's properties lack. `tls` and `crl_path` may be NULL and are
+ * copied. False: out of memory or descriptors. */
+struct tls_context;
+MUST_USE bool serde_registry_connect_as_broker(struct serde *serde,
+                                               const struct tls_context *tls,
+                                               const char *crl_path);
+
 /* Percent-encodes `name` between two other parts, in the arena. NULL: out of memory. */
 const char *serde_registry_path(struct arena *arena,
                                 const char *before,

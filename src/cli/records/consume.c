@@ -215,6 +215,11 @@ static enum cli_exit open_schemas(struct consume *consume)
     if (prefix != NULL && *prefix != 'a')
         schemas->key.choice.prefix = schemas->value.choice.prefix =
             *prefix == 'y' ? SERDE_PREFIX_YES : SERDE_PREFIX_NO;
+    /* A script gets the bytes: these formats keep them too, or are for people. */
+    enum consume_format format = consume->printer.format;
+    consume->printer.automatic =
+        schemas->serde == NULL && format != CONSUME_HEX &&
+        (format == CONSUME_JSON || format == CONSUME_FULL || isatty(STDOUT_FILENO) == 1);
     if (consume->printer.schemas.serde != NULL && consume->printer.format == CONSUME_HEX)
         cli_warn(consume->client.cli, "--format hex prints the bytes without decoding them");
     return code;
@@ -324,7 +329,7 @@ static const struct cli_option options[] = {
     CLI_FLAG(
         "decode",
         0,
-        "Decode internal topics, and others with the registry that schema.registry.url of -F or -X names."),
+        "Decode internal topics, and others with the registry that schema.registry.url of -F or -X names, or else with the cluster's built-in one."),
     SCHEMAS_OPTIONS(
         "Decode values with this .avsc, .proto or .json file, or this id or SUBJECT[:VERSION] of the registry. An Avro record that names another schema of the registry is read with that one."),
     CLI_CHOICE(
@@ -350,7 +355,7 @@ const struct cli_command command_consume = {
         "If partitions are unavailable, it prints the others, names them and exits with 1. "
         "`dohle produce --format json` reads the --json output. Progress is shown on the "
         "terminal when the output is redirected.\n\n"
-        "With a registry or a schema file, Avro, Protobuf and JSON Schema records are printed as JSON, and those that cannot be decoded as hex with the reason. Internal topics are decoded with --decode, --json or --format full.\n\n"
+        "With a registry or a schema file, Avro, Protobuf and JSON Schema records are printed as JSON, and those that cannot be decoded as hex with the reason. Internal topics are decoded with --decode, --json or --format full. So are records of the cluster's built-in registry, and those also on a terminal.\n\n"
         "    dohle consume words --tail 10 --format full\n    dohle consume words --from @-1h "
         "--follow\n    dohle consume words --print '%p:%o %k=%v\\n'",
     .options = options,

@@ -37,6 +37,9 @@ struct consume_field {
     struct view bytes;
     struct view json; /* Null: not decoded. */
     struct serde_decoded decoded;
+    /* Of decoding without an option: the last id that failed, and how many did in a row. */
+    struct serde_schema_id missed_id;
+    uint32_t missed_count;
 };
 
 struct consume_printer {
@@ -52,6 +55,8 @@ struct consume_printer {
     uint64_t undecoded_count;
     struct serde_schema_id schema_id; /* The first that was printed as bytes. */
     bool schemas_unavailable;
+    bool automatic; /* The output is decoded without an option if the cluster has a registry. */
+    bool automatic_warned;
 };
 
 /* Decodes the `bytes` of the fields that are printed (consume_decode.c). False: an error was

@@ -220,7 +220,7 @@ bool consume_print(struct consume_printer *printer, const rd_kafka_message_t *me
     struct out *out = &printer->client->cli->out;
     printer->topic = printer->client->rd.topic_name(message->rkt);
     bool with_headers =
-        printer->schemas.serde != NULL || printer->format == CONSUME_FULL ||
+        printer->schemas.serde != NULL || printer->automatic || printer->format == CONSUME_FULL ||
         printer->format == CONSUME_JSON ||
         (printer->format == CONSUME_TEMPLATE && strstr(printer->pattern, "%h") != NULL);
     if (with_headers && !consume_headers_load(printer, message)) return false;

@@ -676,7 +676,7 @@ static const struct cli_option options[] = {
     CLI_CHOICE("acks", 0, "ACKS", "all|-1|1|0", "Required acknowledgments (default: all)."),
     CLI_FLAG("create", 0, "Let the broker auto-create the topic."),
     SCHEMAS_OPTIONS(
-        "Encode values from JSON with this id or SUBJECT[:VERSION] of the registry, or with this .avsc, .proto or .json file. With only --schema-registry: TOPIC-value."),
+        "Encode values from JSON with this id or SUBJECT[:VERSION] of the registry, or with this .avsc, .proto or .json file. With only --schema-registry: TOPIC-value. Without a URL, the registry is the cluster's built-in one."),
     CLIENT_CONFIG_OPTIONS,
     CLI_OPTION(
         "timeout",

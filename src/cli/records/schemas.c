@@ -93,6 +93,19 @@ static bool reads_only_internal_topics(const struct cli *cli)
     return true;
 }
 
+/* Replaces a serde that has no registry, if the cluster has one. */
+static enum cli_exit use_built_in(struct talk *talk, struct schemas *schemas)
+{
+    struct schema_registry_found found = schema_registry_find(talk, REGISTRY_ASK_ALL);
+    if (found.state == REGISTRY_UNUSABLE)
+        return (enum cli_exit)cli_fail(talk->cli, CLI_FAILED, "%s", found.problem);
+    if (found.state == REGISTRY_UNKNOWN) cli_warn(talk->cli, "%s", found.problem);
+    if (found.serde == NULL) return CLI_OK;
+    serde_free(schemas->serde);
+    schemas->serde = found.serde;
+    return CLI_OK;
+}
+
 enum cli_exit schemas_open(struct talk *talk, const char *topic, struct schemas *out)
 {
     struct cli *cli = talk->cli;
@@ -113,6 +126,9 @@ enum cli_exit schemas_open(struct talk *talk, const char *topic, struct schemas 
         out->serde = schema_registry_open(talk);
         if (out->serde == NULL) return CLI_USAGE;
     }
+    if ((registry || is_registered(key) || is_registered(value)) &&
+        !serde_has_registry(out->serde) && use_built_in(talk, out) != CLI_OK)
+        return CLI_FAILED;
     if (registry && !serde_has_registry(out->serde))
         return (enum cli_exit)cli_fail(
             cli, CLI_USAGE, "give --schema-registry URL, or schema.registry.url with -F or -X");
@@ -127,6 +143,7 @@ void schemas_close(struct schemas *schemas)
     serde_schema_release(schemas->key.choice.schema);
     serde_schema_release(schemas->value.choice.schema);
     serde_free(schemas->serde);
+    serde_free(schemas->built_in.serde);
     if (schemas->key.buffer.mem == NULL) return;
     out_free(&schemas->key.buffer);
     out_free(&schemas->value.buffer);

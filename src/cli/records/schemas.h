@@ -22,6 +22,8 @@ struct schemas_field {
 
 struct schemas {
     struct serde *serde; /* NULL: no option asks for a schema. */
+    /* Without `serde`: the cluster's registry, which `consume` seeks when it sees a schema id. */
+    struct schema_registry_found built_in;
     struct schemas_field key, value;
     char warnings[SCHEMAS_WARNINGS_MAX][SERDE_TEXT_BYTES]; /* That were printed. */
     size_t printed_count;

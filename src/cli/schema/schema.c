@@ -11,8 +11,22 @@ static enum cli_exit open_registry(struct talk *talk, struct serde **out)
     *out = schema_registry_open(talk);
     if (*out == NULL) return CLI_USAGE;
     if (serde_has_registry(*out)) return CLI_OK;
-    return (enum cli_exit)cli_fail(talk->cli, CLI_FAILED,
-                                   "no schema registry; give --schema-registry URL");
+    serde_free(*out);
+    *out = NULL;
+    enum cli_exit code = talk_connect(talk, true);
+    if (code != CLI_OK) return code;
+    struct schema_registry_found found = schema_registry_find(talk, REGISTRY_ASK_ALL);
+    *out = found.serde;
+    if (found.serde != NULL) return CLI_OK;
+    if (found.state == REGISTRY_UNUSABLE)
+        return (enum cli_exit)cli_fail(talk->cli, CLI_FAILED, "%s", found.problem);
+    cli_fail(talk->cli, CLI_FAILED, "found no schema registry at %s; give --schema-registry URL",
+             talk->config.bootstrap);
+    cli_hint(talk->cli, "%s",
+             found.state == REGISTRY_UNKNOWN
+                 ? found.problem
+                 : "`dohle start --registry` turns on the built-in one");
+    return CLI_FAILED;
 }
 
 int schema_run(struct cli *cli,

@@ -3,6 +3,7 @@
 
 #include "broker/broker.h"
 #include "security/sasl/text.h"
+#include "sys/host_port.h"
 
 #define SECURITY_SETTING "dohle.registry.security.listener.name"
 
@@ -20,6 +21,25 @@ static const struct node_listener *choose_listener(const struct settings *settin
             best = next;
     }
     return best;
+}
+
+/* Clients find the registry with DescribeConfigs, so the settings must show what the node chose. */
+static bool publish(struct settings *settings,
+                    const struct registry_server *server,
+                    const struct node_listener *security)
+{
+    struct view bound = view_of_string(strstr(registry_server_url(server), "//") + 2);
+    bool any_port =
+        host_port_number(
+            host_port_split(settings_value(settings, "dohle.registry.listener")).port) == 0;
+    if ((!any_port || properties_set(&settings->given, VIEW("dohle.registry.listener"), bound,
+                                     settings->config) == PROPERTIES_OK) &&
+        properties_set(&settings->given, VIEW(SECURITY_SETTING), view_of_string(security->name),
+                       settings->config) == PROPERTIES_OK)
+        return true;
+    say(settings->say, SAY_ERROR, SAY_IN_CONFIG,
+        "out of memory for the schema registry's settings");
+    return false;
 }
 
 enum cli_exit start_registry_open(struct settings *settings, struct registry_server **out)
@@ -43,7 +63,7 @@ enum cli_exit start_registry_open(struct settings *settings, struct registry_ser
         return CLI_USAGE;
     }
     *out = registry_server_open((const char *)address.data, security, settings->say);
-    return *out != NULL ? CLI_OK : CLI_FAILED;
+    return *out != NULL && publish(settings, *out, security) ? CLI_OK : CLI_FAILED;
 }
 
 bool start_registry_serve(struct registry_server *server,

@@ -5,8 +5,9 @@
 #include "cli/cli.h"
 #include "registry/server.h"
 
-/* Checks the registry's settings and binds its address. `*out` stays NULL if it is off. Errors are
- * logged. */
+/* Checks the registry's settings and binds its address, and stores the port and the security
+ * listener that it chose. Call it before other threads read the settings. `*out` stays NULL if the
+ * registry is off. Errors are logged. */
 MUST_USE enum cli_exit start_registry_open(struct settings *settings, struct registry_server **out);
 
 /* Once the node is ready. `server` may be NULL. False: the reason was logged. */

@@ -69,6 +69,15 @@ static bool export_part(const struct tls_context *context,
 }
 
 /* libcurl reads only PEM. */
+bool endpoint_copy_stores(struct endpoint *endpoint,
+                          const struct tls_context *context,
+                          struct arena *arena)
+{
+    return export_part(context, TLS_PART_TRUST, arena, &endpoint->ca) &&
+           export_part(context, TLS_PART_KEY, arena, &endpoint->key) &&
+           export_part(context, TLS_PART_CHAIN, arena, &endpoint->chain);
+}
+
 bool endpoint_set_stores(struct endpoint *endpoint,
                          const struct tls_settings *tls,
                          struct arena *arena,
@@ -76,9 +85,7 @@ bool endpoint_set_stores(struct endpoint *endpoint,
 {
     struct tls_context *context = tls_context_new(tls, error);
     if (context == NULL) return false;
-    bool converted = export_part(context, TLS_PART_TRUST, arena, &endpoint->ca) &&
-                     export_part(context, TLS_PART_KEY, arena, &endpoint->key) &&
-                     export_part(context, TLS_PART_CHAIN, arena, &endpoint->chain);
+    bool converted = endpoint_copy_stores(endpoint, context, arena);
     (void)tls_context_release(context);
     if (converted && (!endpoint->ca.null || !has_trust_store(tls))) return true;
     (void)snprintf(error->text, sizeof(error->text), "%s",
@@ -199,7 +206,8 @@ static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct resp
         set(curl, CURLOPT_WRITEDATA, body) || set(curl, CURLOPT_NOPROGRESS, 0L) ||
         set(curl, CURLOPT_XFERINFOFUNCTION, progress) ||
         set(curl, CURLOPT_XFERINFODATA, endpoint) ||
-        set(curl, CURLOPT_FOLLOWLOCATION, (long)(endpoint->method == NULL)) ||
+        set(curl, CURLOPT_FOLLOWLOCATION, (long)(endpoint->method == NULL && !endpoint->direct)) ||
+        (endpoint->direct && set(curl, CURLOPT_PROXY, "")) ||
         set(curl, CURLOPT_CUSTOMREQUEST, endpoint->method) ||
         set(curl, CURLOPT_MAXREDIRS, REDIRECTS_MAX) ||
         set(curl, CURLOPT_REDIR_PROTOCOLS,

@@ -18,6 +18,7 @@ struct endpoint {
     struct view authorization; /* A header line, or empty. */
     long connect_timeout_ms, timeout_ms;
     bool https;
+    bool direct; /* No proxy of the environment is used, and no redirect is followed. */
     const atomic_bool *cancelled; /* Ends a request within a second; may be NULL. */
     long *status;                 /* Receives the HTTP status, or 0 without one; may be NULL. */
     const void *curl;
@@ -31,6 +32,11 @@ MUST_USE bool endpoint_set_stores(struct endpoint *endpoint,
                                   const struct tls_settings *tls,
                                   struct arena *arena,
                                   struct tls_error *error);
+
+/* The same from a context. False: out of memory or descriptors. */
+MUST_USE bool endpoint_copy_stores(struct endpoint *endpoint,
+                                   const struct tls_context *context,
+                                   struct arena *arena);
 
 /* Blocks. `body` is also set with an HTTP error status. */
 const char *endpoint_read(const struct endpoint *endpoint, struct arena *arena, struct view *body);
