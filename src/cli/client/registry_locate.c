@@ -111,9 +111,9 @@ static struct registry_location locate_in(struct talk *talk, const struct candid
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
-/* Kafka 4.0 removed Fetch v0 to v3, and Kafka 4.1 added v18, so no Kafka offers both. It is not
- * asked, because a denied request would appear in its authorizer's log. */
-static bool may_be_dohle(const struct dial *dial)
+/* Kafka 4.0 removed Fetch v0 to v3, and v18 came later, so no Kafka offers both. With
+ * dohle.legacy.protocols=false, Dohle looks like Kafka. */
+static bool is_surely_dohle(const struct dial *dial)
 {
     struct dial_range fetch = dial->apis[wire_fetch_request.api_key];
     return fetch.min < 4 && fetch.max >= 18;
@@ -167,8 +167,9 @@ static struct registry_location ask(struct talk *talk,
     struct dial dial;
     (void)snprintf(broker.host.name, sizeof(broker.host.name), "%.*s", SASL_ARG(row->host));
     const char *problem = talk_reach(talk, broker.id, &broker.host, &dial);
-    if (problem == NULL && may_be_dohle(&dial)) problem = read_settings(talk, &dial, &broker);
-    if (problem != NULL)
+    bool like_kafka = problem == NULL && !is_surely_dohle(&dial);
+    if (problem == NULL) problem = read_settings(talk, &dial, &broker);
+    if (problem != NULL && !like_kafka)
         location =
             failure(talk, REGISTRY_UNKNOWN,
                     sasl_format(&talk->arena,
@@ -202,7 +203,8 @@ struct registry_location registry_locate(struct talk *talk, enum registry_search
     struct registry_location best = {.state = REGISTRY_ABSENT};
     int32_t first = bootstrap_index(talk), count = talk->metadata->brokers.count;
     int32_t limit = search == REGISTRY_ASK_ONE ? MIN(count, 1) : count;
-    if (search == REGISTRY_ASK_ONE && !may_be_dohle(&talk->boot)) return best;
+    /* Kafka would log a denied request that the user never asked for. */
+    if (search == REGISTRY_ASK_ONE && !is_surely_dohle(&talk->boot)) return best;
     int64_t budget_ms = talk->budget_ms;
     for (int32_t i = 0; i < limit && best.state != REGISTRY_FOUND; i++) {
         struct registry_location next =

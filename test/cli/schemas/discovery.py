@@ -98,6 +98,16 @@ def test_discovery_without_a_registry() -> None:
         assert "dohle start --registry" in commands.run("schema", "list", code=1)[1]
 
 
+def test_discovery_asks_a_broker_like_kafka_only_on_request() -> None:
+    with RegistryNode({"dohle.legacy.protocols": "false"}) as node:
+        commands = Commands(node)
+        commands.run("schema", "register", "orders-value", AVSC)
+        topic = commands.topic(ORDER)
+        for options, asked in ([], False), (["--json"], False), (["--decode"], True):
+            output, errors = commands.run("consume", topic, *options, "-X", "debug=generic")
+            assert ("DescribeConfigs to" in errors) == ('"tea"' in output) == asked, options
+
+
 def test_discovery_under_test() -> None:
     for options in (), ("--secure",), ("--nodes", "3"):
         with started(*options) as ready:
