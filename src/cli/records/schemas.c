@@ -106,6 +106,21 @@ static enum cli_exit use_built_in(struct talk *talk, struct schemas *schemas)
     return CLI_OK;
 }
 
+static enum cli_exit open_serde(struct talk *talk, bool needs_registry, struct schemas *out)
+{
+    const char *key = cli_value(talk->cli, "key-schema"),
+               *value = cli_value(talk->cli, "value-schema");
+    if (!needs_registry && key == NULL && value == NULL) return CLI_OK;
+    out->serde = schema_registry_open(talk);
+    if (out->serde == NULL) return CLI_USAGE;
+    if ((needs_registry || is_registered(key) || is_registered(value)) &&
+        !serde_has_registry(out->serde) && use_built_in(talk, out) != CLI_OK)
+        return CLI_FAILED;
+    if (!needs_registry || serde_has_registry(out->serde)) return CLI_OK;
+    return (enum cli_exit)cli_fail(
+        talk->cli, CLI_USAGE, "give --schema-registry URL, or schema.registry.url with -F or -X");
+}
+
 enum cli_exit schemas_open(struct talk *talk, const char *topic, struct schemas *out)
 {
     struct cli *cli = talk->cli;
@@ -122,17 +137,8 @@ enum cli_exit schemas_open(struct talk *talk, const char *topic, struct schemas 
         return (enum cli_exit)cli_fail(
             cli, CLI_USAGE,
             "a schema file is not registered, and its records have no schema id; give a subject or an id, or omit --schema-registry");
-    if (registry || key != NULL || value != NULL) {
-        out->serde = schema_registry_open(talk);
-        if (out->serde == NULL) return CLI_USAGE;
-    }
-    if ((registry || is_registered(key) || is_registered(value)) &&
-        !serde_has_registry(out->serde) && use_built_in(talk, out) != CLI_OK)
-        return CLI_FAILED;
-    if (registry && !serde_has_registry(out->serde))
-        return (enum cli_exit)cli_fail(
-            cli, CLI_USAGE, "give --schema-registry URL, or schema.registry.url with -F or -X");
-    enum cli_exit code = open_field(cli, out->serde, key, "key-message", &out->key.choice);
+    enum cli_exit code = open_serde(talk, registry, out);
+    if (code == CLI_OK) code = open_field(cli, out->serde, key, "key-message", &out->key.choice);
     if (code != CLI_OK) return code;
     return latest ? open_latest(cli, out, topic)
                   : open_field(cli, out->serde, value, "value-message", &out->value.choice);

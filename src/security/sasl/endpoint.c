@@ -190,8 +190,22 @@ static int progress(void *context, curl_off_t down, curl_off_t got, curl_off_t u
     return endpoint->cancelled != NULL && atomic_load(endpoint->cancelled);
 }
 
-/* libcurl verifies the certificate and host name, and sends credentials to the first host alone. As
- * in Java, a redirect cannot change the scheme. */
+/* libcurl sends credentials to the first host alone. As in Java, a redirect cannot change the
+ * scheme. */
+static bool set_route(const struct endpoint *endpoint, CURL *curl)
+{
+    const struct functions *lib = endpoint->curl;
+    __typeof__(curl_easy_setopt) *set = lib->curl_easy_setopt;
+    long follow = endpoint->method == NULL && !endpoint->direct;
+    long scheme = endpoint->https ? (long)CURLPROTO_HTTPS : (long)CURLPROTO_HTTP;
+    return !(set(curl, CURLOPT_CUSTOMREQUEST, endpoint->method) ||
+             (endpoint->direct && set(curl, CURLOPT_PROXY, "")) ||
+             set(curl, CURLOPT_FOLLOWLOCATION, follow) ||
+             set(curl, CURLOPT_MAXREDIRS, REDIRECTS_MAX) ||
+             set(curl, CURLOPT_REDIR_PROTOCOLS, scheme));
+}
+
+/* libcurl verifies the certificate and host name. */
 static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct response *body)
 {
     const struct functions *lib = endpoint->curl;
@@ -205,13 +219,7 @@ static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct resp
         set(curl, CURLOPT_USERAGENT, "dohle") || set(curl, CURLOPT_WRITEFUNCTION, received) ||
         set(curl, CURLOPT_WRITEDATA, body) || set(curl, CURLOPT_NOPROGRESS, 0L) ||
         set(curl, CURLOPT_XFERINFOFUNCTION, progress) ||
-        set(curl, CURLOPT_XFERINFODATA, endpoint) ||
-        set(curl, CURLOPT_FOLLOWLOCATION, (long)(endpoint->method == NULL && !endpoint->direct)) ||
-        (endpoint->direct && set(curl, CURLOPT_PROXY, "")) ||
-        set(curl, CURLOPT_CUSTOMREQUEST, endpoint->method) ||
-        set(curl, CURLOPT_MAXREDIRS, REDIRECTS_MAX) ||
-        set(curl, CURLOPT_REDIR_PROTOCOLS,
-            endpoint->https ? (long)CURLPROTO_HTTPS : (long)CURLPROTO_HTTP))
+        set(curl, CURLOPT_XFERINFODATA, endpoint) || !set_route(endpoint, curl))
         return CURLE_FAILED_INIT;
     if (!endpoint->ca.null && (set_pem(lib, curl, CURLOPT_CAINFO_BLOB, endpoint->ca) ||
                                set(curl, CURLOPT_CAPATH, NULL) || set(curl, CURLOPT_CAINFO, NULL)))
