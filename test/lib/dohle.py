@@ -101,6 +101,13 @@ def run_dohle(*arguments, seconds=120, **options):
     return subprocess.run([DOHLE, *map(str, arguments)], capture_output=True, text=True, timeout=seconds, check=False, **options)
 
 
+def check_dohle(*arguments, status=0, **options):
+    """Like run_dohle(), but fail unless the command exits with this status."""
+    done = run_dohle(*arguments, **options)
+    assert done.returncode == status, done
+    return done
+
+
 def check_not_crashed(process, output):
     """Fail if a server has died of an assertion or a bad access. Otherwise only a later request would notice."""
     status = process and process.poll()
@@ -109,7 +116,7 @@ def check_not_crashed(process, output):
 
 
 class Node:
-    def __init__(self, settings=None, data=None, options=(), dirs=0):
+    def __init__(self, settings=None, data=None, options=(), dirs=0, http=False):
         self.directory = data or tempfile.mkdtemp(prefix="dohle-test-")
         self.mine = data is None
         self.port = free_port()
@@ -117,6 +124,9 @@ class Node:
         self.dirs = [Path(self.directory) / f"disk{i}" for i in range(dirs)]  # Several log directories, or none: the one.
         if dirs:
             settings = {"log.dirs": ",".join(map(str, self.dirs)), **(settings or {})}
+        if http:
+            self.http = f"127.0.0.1:{free_port()}"
+            settings = {"dohle.http.listener": self.http, **(settings or {})}
         self.settings = {"listeners": f"PLAINTEXT://127.0.0.1:{self.port}", "dohle.http.listener": "", **(settings or {})}
         self.options = options
         if SHARDS:

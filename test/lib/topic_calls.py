@@ -28,9 +28,9 @@ def fetch(topic: str, partitions: Iterable[int], offset: int = 0, version: int =
     return "Fetch", version, {"MaxWaitMs": 0, "MinBytes": 1, "Topics": [{"Topic": topic, "Partitions": wanted}], **fields}
 
 
-def list_offsets(topic: str, partitions: Iterable[int], timestamp: int, version: int = 7) -> Call:
+def list_offsets(topic: str, partitions: Iterable[int], timestamp: int, version: int = 7, **fields: int) -> Call:
     wanted = [{"PartitionIndex": p, "Timestamp": timestamp} for p in partitions]
-    return "ListOffsets", version, {"ReplicaId": -1, "Topics": [{"Name": topic, "Partitions": wanted}]}
+    return "ListOffsets", version, {"ReplicaId": -1, "Topics": [{"Name": topic, "Partitions": wanted}], **fields}
 
 
 def epoch_end(topic: str, partitions: Iterable[int]) -> Call:

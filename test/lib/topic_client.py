@@ -50,3 +50,9 @@ def fetch(server: Any, topic: str, partition: int = 0, offset: int = 0, version:
     """Returns the partition's entry in the response."""
     (result,) = ask(server, *topic_calls.fetch(topic, [partition], offset, version, **fields))["Responses"][0]["Partitions"]
     return result
+
+
+def list_offsets(server: Any, topic: str, partitions: Iterable[int] = (0,), timestamp: int = -1, **options: int) -> list[tuple[int, int]]:
+    """Returns each partition's error code and offset. The default timestamp asks for the end."""
+    (result,) = ask(server, *topic_calls.list_offsets(topic, partitions, timestamp, **options))["Topics"]
+    return [(partition["ErrorCode"], partition["Offset"]) for partition in result["Partitions"]]

@@ -6,11 +6,10 @@ import os
 import re
 import subprocess
 import time
-import urllib.error
-import urllib.request
 from pathlib import Path
 
-from dohle import DOHLE, Node, free_port
+from dohle import DOHLE, Node
+from node_http import try_get
 
 MIB = 1 << 20
 TOLD = ("is full", "has space again", "metadata changes", "accepts changes again")  # Not: slow requests and the like.
@@ -27,9 +26,9 @@ def masked(line):
 
 
 class Story:
-    def __init__(self, node, http):
-        self.node, self.http, self.lines, self.heard = node, http, [], 0
-        self.real = {"HOST": node.address, "HTTP": f"127.0.0.1:{http}", "DATA": node.directory}
+    def __init__(self, node):
+        self.node, self.lines, self.heard = node, [], 0
+        self.real = {"HOST": node.address, "HTTP": node.http, "DATA": node.directory}
 
     def shown(self, text):
         for name, place in PLACES:
@@ -49,11 +48,7 @@ class Story:
         return done.returncode, "\n".join(said)
 
     def get(self, page, keep=None):
-        try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{self.http}/{page}", timeout=10) as answer:
-                said = answer.read().decode().splitlines()
-        except urllib.error.HTTPError as refused:
-            said = refused.read().decode().splitlines()
+        said = try_get(self.node, f"/{page}")[1].splitlines()
         some = f" | grep -E '^({'|'.join(keep)})'" if keep else ""
         self.lines.append(f"$ curl -s 127.0.0.1:9644/{page}{some}")
         self.lines += [self.shown(line) for line in said if keep is None or line.startswith(tuple(keep))]
@@ -86,10 +81,9 @@ def fill(disk, left):
 
 def full_disk(disk):
     """`disk` is a file system of 256 MiB. Returns the transcript."""
-    http = free_port()
-    settings = {"dohle.http.listener": f"127.0.0.1:{http}", "dohle.shards": "1"}
-    with Node(settings, data=os.path.join(disk, "data")) as node:
-        story = Story(node, http)
+    settings = {"dohle.shards": "1"}
+    with Node(settings, data=os.path.join(disk, "data"), http=True) as node:
+        story = Story(node)
         node.kcat("-P", "-t", "old", data=records(90000), seconds=60)
         story.dohle("topic create orders -b HOST")
         story.dohle("produce orders -b HOST", data=b"the first order\n")
@@ -126,11 +120,10 @@ def full_disk(disk):
 
 def memory_cap():
     """64 MiB for all, of which 40 MiB are counted. Returns the transcript."""
-    http = free_port()
     kept = ("dohle_memory_bytes", "process_resident_memory_bytes", "dohle_metadata_refused_total")
-    settings = {"dohle.http.listener": f"127.0.0.1:{http}", "dohle.memory.max": str(64 * MIB), "dohle.shards": "1"}
-    with Node(settings) as node:
-        story = Story(node, http)
+    settings = {"dohle.memory.max": str(64 * MIB), "dohle.shards": "1"}
+    with Node(settings, http=True) as node:
+        story = Story(node)
         story.skip_log()
         node.kcat("-P", "-t", "orders", data=records(1000))
         story.note("topics are created until their partitions reach the memory limit")

@@ -7,10 +7,11 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 from batches import batch  # noqa: E402
+from config_client import BROKER, GROUP, TOPIC, describe  # noqa: E402
 from dohle import Node, until  # noqa: E402
 from kmsg import Connection  # noqa: E402
 from nodes import Cluster, wait_for  # noqa: E402
-from topic_client import try_produce  # noqa: E402
+from topic_client import list_offsets, try_produce  # noqa: E402
 
 # Nothing in a fixture may expire, however old it gets.
 SETTINGS = {"log.retention.ms": -1, "offsets.retention.minutes": 2**31 - 1, "offsets.topic.num.partitions": 3,
@@ -18,7 +19,6 @@ SETTINGS = {"log.retention.ms": -1, "offsets.retention.minutes": 2**31 - 1, "off
 # Producer state expires by record time, after 25 days at most, so the idempotent records are dated 2100.
 FUTURE_MS = 4102444800000
 GROUPS = ("classic", "consumer")
-TOPIC, BROKER, GROUP = 2, 4, 32
 DYNAMIC_SOURCES = (1, 2, 3, 8)
 # A cluster's additions. Leaders stay where they are.
 CLUSTER_SETTINGS = {**SETTINGS, "auto.leader.rebalance.enable": "false", "log.cleaner.backoff.ms": 500, "super.users": "User:ANONYMOUS",
@@ -103,17 +103,13 @@ def transact(client: ClusterClient, transactional_id: str, topic: str, outcome: 
 
 
 def configs(client: Connection, kind: int, name: str) -> dict[str, str]:
-    resource = {"ResourceType": kind, "ResourceName": name, "ConfigurationKeys": None}
-    [result] = client.ask("DescribeConfigs", 4, {"Resources": [resource]})["Results"]
-    assert result["ErrorCode"] == 0, result
-    return {entry["Name"]: entry["Value"] for entry in result["Configs"] if entry["ConfigSource"] in DYNAMIC_SOURCES}
+    return {key: entry["Value"] for key, entry in describe(client, kind, name).items() if entry["ConfigSource"] in DYNAMIC_SOURCES}
 
 
 def list_offset(client: Connection, topic: str, partition: int, timestamp: int) -> int:
-    wanted = [{"Name": topic, "Partitions": [{"PartitionIndex": partition, "Timestamp": timestamp}]}]
-    result = client.ask("ListOffsets", 7, {"ReplicaId": -1, "Topics": wanted})["Topics"][0]["Partitions"][0]
-    assert result["ErrorCode"] == 0, result
-    return int(result["Offset"])
+    ((error, offset),) = list_offsets(client, topic, [partition], timestamp)
+    assert error == 0, (topic, partition, error)
+    return offset
 
 
 def topic_state(node: Node, client: Connection, topic: dict[str, Any]) -> dict[str, Any]:
