@@ -140,7 +140,8 @@ class Node:
         where = () if "log.dirs" in self.settings else ("--data", self.directory)
         command = [DOHLE, "start", *where, *self.options]
         for name, value in self.settings.items():
-            command += ["--set", f"{name}={value}"]
+            if value is not None:  # None leaves the server's default.
+                command += ["--set", f"{name}={value}"]
         self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=self.log, stdin=subprocess.DEVNULL)
 
     def start(self, seconds=120):
