@@ -1,6 +1,6 @@
 /* http.c - turns the HTTP library's callbacks into calls, and refuses what browsers send for other
  * sites. */
-#include <stdatomic.h>
+#include <arpa/inet.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
