@@ -23,7 +23,7 @@ HERE = Path(__file__).resolve().parent
 LIBS = ROOT / "build/apache-libs"
 BUILD = ROOT / "build/apache"
 STREAMS_UNIT_TESTS = "kafka-streams-[0-9]*-test.jar"
-SHARDS = {"main": 8, "one-shard": 1, "connect": 3, "streams": 3, "kerberos": 3}
+SHARDS = {"main": 3, "one-shard": 1, "connect": 3, "streams": 3, "kerberos": 3}
 KERBEROS_CLASSES = re.compile(r"Gssapi|MultipleListenersWith|\.Sasl(MultiMechanismConsumer|PlaintextConsumer|SslConsumer|SslAdminIntegration)Test#")
 # Tests that must run alone although Catalog.java finds no global state: they use static fields, or TLS.
 ALONE = re.compile(r"\.Ssl\w*#|\.ControllerMutationQuotaTest#|#.*(Intercept|ClusterResourceListener)")
