@@ -36,14 +36,19 @@
 
 /* ---- signals --------------------------------------------------------------------------------- */
 
+/* Only the main thread uses `asked` and `node`, so the node is never freed under the handler. */
 static struct {
+    pthread_t main_thread;
     volatile sig_atomic_t asked;
     struct process *volatile node;
 } stopping;
 
 static void on_signal(int number)
 {
-    (void)number;
+    if (!pthread_equal(pthread_self(), stopping.main_thread)) {
+        (void)pthread_kill(stopping.main_thread, number);
+        return;
+    }
     if (stopping.asked++ > 0) _exit(CLI_FAILED);
     struct process *node = stopping.node;
     if (node != NULL) node_stop(node);
@@ -52,6 +57,7 @@ static void on_signal(int number)
 static void catch_signals(void)
 {
     struct sigaction stop = {.sa_handler = on_signal}, ignore = {.sa_handler = SIG_IGN};
+    stopping.main_thread = pthread_self();
     sigaction(SIGTERM, &stop, NULL);
     sigaction(SIGINT, &stop, NULL);
     sigaction(SIGPIPE, &ignore, NULL);
