@@ -128,7 +128,10 @@ static const char *make_preferred(struct admin *admin, const struct goal *goal, 
         return "could not connect to the node";
     const struct metadata_response_metadata_response_partition *now =
         partition_of(&metadata, goal->partition);
-    if (now == NULL) return "no such partition";
+    if (now == NULL) {
+        *retriable = true; /* The caller has seen it on another node; this one may lag. */
+        return "no such partition";
+    }
     for (int32_t i = 0; i < MIN(now->replica_nodes.count, START_NODES_MAX); i++)
         if (now->replica_nodes.items[i] != goal->leader)
             replicas[count++] = now->replica_nodes.items[i];
