@@ -4,7 +4,7 @@
  * caller sorts them by id. Racks play no part, as in Kafka. */
 #pragma once
 
-#include "core/group_engine/partition_set.h"
+#include "core/group_assignment/partition_set.h"
 
 struct assignor_topic {
     struct uuid id;

@@ -1,4 +1,4 @@
-/* consumer_group.h - consumer groups (KIP-848), a type of core/group_engine.
+/* consumer_group.h - consumer groups (KIP-848), a type of core/group_assignment.
  *
  * A partition has one owner at a time: it is free for another member only when no member has it
  * assigned or pending revocation. The states of a member (consumer_reconcile.c):

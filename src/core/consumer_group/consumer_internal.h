@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/consumer_group/consumer_group.h"
-#include "core/group_engine/engine_internal.h"
+#include "core/group_assignment/engine_internal.h"
 #include "gen/consumer_group_member_metadata_value.h"
 
 /* Its topic names are sorted. A null or empty regular expression is none. */

@@ -5,7 +5,7 @@
  * one. Topics are names there and ids here; names that the image has not are left out. Pure. */
 #pragma once
 
-#include "core/group_engine/partition_set.h"
+#include "core/group_assignment/partition_set.h"
 
 struct image;
 

@@ -1,7 +1,7 @@
 /* share_assignor.h - the "simple" assignor of share groups. Pure. */
 #pragma once
 
-#include "core/group_engine/partition_set.h"
+#include "core/group_assignment/partition_set.h"
 
 /* The caller sets the first two fields and zeroes the rest. */
 struct share_assignee {

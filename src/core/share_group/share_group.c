@@ -2,7 +2,7 @@
 #include "core/share_group/share_group.h"
 
 #include "base/view_sort.h"
-#include "core/group_engine/engine_internal.h"
+#include "core/group_assignment/engine_internal.h"
 #include "core/metadata/image.h"
 #include "core/share_group/share_assignor.h"
 #include "gen/share_group_current_member_assignment_key.h"

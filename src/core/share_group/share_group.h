@@ -1,10 +1,10 @@
-/* share_group.h - membership of share groups (KIP-932), a type of core/group_engine.
+/* share_group.h - membership of share groups (KIP-932), a type of core/group_assignment.
  *
  * Several members may have a partition, so each moves to its target at once, without revocation.
  * Only partitions listed as initialized in ShareGroupStatePartitionMetadata are assigned. Pure. */
 #pragma once
 
-#include "core/group_engine/engine_heartbeat.h"
+#include "core/group_assignment/engine_heartbeat.h"
 #include "gen/share_group_state_partition_metadata_value.h"
 
 struct image_topic;

@@ -1,10 +1,10 @@
-/* streams_group.h - streams groups (KIP-1071), a type of core/group_engine.
+/* streams_group.h - streams groups (KIP-1071), a type of core/group_assignment.
  *
  * The unit of assignment is a task: a subtopology and a partition number. A task is active on at
  * most one member, and a process has it on at most one of its members. Pure. */
 #pragma once
 
-#include "core/group_engine/engine_heartbeat.h"
+#include "core/group_assignment/engine_heartbeat.h"
 
 /* Limits that bound the work of one heartbeat. */
 #define STREAMS_TOPOLOGY_ITEMS_MAX 20000 /* Subtopologies and their references to topics. */

@@ -2,7 +2,7 @@
  * arena->failed, as in engine_internal.h. */
 #pragma once
 
-#include "core/group_engine/engine_internal.h"
+#include "core/group_assignment/engine_internal.h"
 #include "core/streams_group/streams_topology.h"
 #include "gen/streams_group_current_member_assignment_value.h"
 #include "gen/streams_group_heartbeat_request.h"

@@ -3,7 +3,7 @@
 #include "core/streams_group/streams_topology.h"
 
 #include "base/view_sort.h"
-#include "core/group_engine/engine_internal.h"
+#include "core/group_assignment/engine_internal.h"
 #include "core/join.h"
 #include "core/metadata/image.h"
 

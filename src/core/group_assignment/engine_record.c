@@ -2,7 +2,7 @@
  *
  * After compaction the keys of a group can appear in any order, so any value creates its group and
  * its member, and a member exists for as long as it has a record. */
-#include "core/group_engine/engine_internal.h"
+#include "core/group_assignment/engine_internal.h"
 #include "gen/consumer_group_member_metadata_key.h"
 #include "gen/consumer_group_metadata_value.h"
 #include "gen/consumer_group_target_assignment_metadata_value.h"

@@ -1,5 +1,5 @@
 /* engine_member.c - the members of consumer, share and streams groups: their timers and removal. */
-#include "core/group_engine/engine_internal.h"
+#include "core/group_assignment/engine_internal.h"
 
 struct engine_member *engine_member_add(struct engine_group *group, struct view id)
 {

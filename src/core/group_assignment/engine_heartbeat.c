@@ -1,6 +1,6 @@
 /* engine_heartbeat.c - runs the stages of a heartbeat, and their common checks. */
 #include "core/config.h"
-#include "core/group_engine/engine_internal.h"
+#include "core/group_assignment/engine_internal.h"
 #include "core/join.h"
 
 bool engine_heartbeat_fail(struct engine_heartbeat *h, enum kafka_error error, struct view message)

@@ -1,5 +1,5 @@
 /* engine_partitions.c - sets of partitions to and from the lists of requests and records. */
-#include "core/group_engine/engine_internal.h"
+#include "core/group_assignment/engine_internal.h"
 #include "core/metadata/image.h"
 #include "gen/consumer_group_describe_response.h"
 #include "gen/share_group_describe_response.h"

@@ -5,8 +5,8 @@
 #pragma once
 
 #include "core/group/group_internal.h"
-#include "core/group_engine/engine_heartbeat.h"
-#include "core/group_engine/partition_set.h"
+#include "core/group_assignment/engine_heartbeat.h"
+#include "core/group_assignment/partition_set.h"
 
 struct image_topic;
 

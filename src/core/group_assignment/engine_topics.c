@@ -6,7 +6,7 @@
 #include "base/utf8.h"
 #include "base/view_sort.h"
 #include "base/xxh3.h"
-#include "core/group_engine/engine_internal.h"
+#include "core/group_assignment/engine_internal.h"
 #include "core/metadata/image.h"
 
 struct view *engine_topics_sort_names(struct arena *arena, const struct view *names, int32_t *count)

@@ -1,7 +1,7 @@
 /* engine_group.c - the state, settings and offset fencing of consumer, share and streams groups. */
 #include "core/config.h"
 #include "core/group/offsets.h"
-#include "core/group_engine/engine_internal.h"
+#include "core/group_assignment/engine_internal.h"
 #include "core/metadata/image.h"
 
 void engine_group_init(struct group *base)

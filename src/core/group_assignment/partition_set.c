@@ -1,5 +1,5 @@
 /* partition_set.c - see partition_set.h. */
-#include "core/group_engine/partition_set.h"
+#include "core/group_assignment/partition_set.h"
 
 #include "base/sort.h"
 
