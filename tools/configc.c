@@ -118,20 +118,6 @@ static void check_keys(struct json_object *entry)
     }
 }
 
-static void write_text(FILE *out, const char *text)
-{
-    if (text == NULL) {
-        fputs("NULL", out);
-        return;
-    }
-    fputc('"', out);
-    for (; *text != '\0'; text++) {
-        if (*text == '"' || *text == '\\') fputc('\\', out);
-        fputc(*text, out);
-    }
-    fputc('"', out);
-}
-
 /* A list of texts as a NULL-terminated compound literal. */
 static void write_list(FILE *out, struct json_object *entry, const char *key)
 {
@@ -142,7 +128,7 @@ static void write_list(FILE *out, struct json_object *entry, const char *key)
     }
     fputs("(const char *const[]){", out);
     for (size_t i = 0; i < json_object_array_length(list); i++) {
-        write_text(out, json_object_get_string(json_object_array_get_idx(list, i)));
+        emit_string(out, json_object_get_string(json_object_array_get_idx(list, i)));
         fputs(", ", out);
     }
     fputs("NULL}", out);
@@ -175,11 +161,11 @@ static void write_entry(FILE *out, struct json_object *entry)
         fail(name_of(entry), "`except` can only be 0");
 
     fputs("    {.name = ", out);
-    write_text(out, name_of(entry));
+    emit_string(out, name_of(entry));
     fputs(", .default_text = ", out);
-    write_text(out, text_or(entry, "default", NULL));
+    emit_string(out, text_or(entry, "default", NULL));
     fputs(",\n     .meaning = ", out);
-    write_text(out, meaning);
+    emit_string(out, meaning);
     fputs(",\n     .synonyms = ", out);
     write_list(out, entry, "synonyms");
     fputs(", .values = ", out);

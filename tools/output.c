@@ -47,3 +47,17 @@ void output_close(struct output *output)
     check(!ferror(output->file) && fclose(output->file) == 0, output);
     check((same ? unlink(output->fresh) : rename(output->fresh, output->path)) == 0, output);
 }
+
+void emit_string(FILE *out, const char *text)
+{
+    if (text == NULL) {
+        fprintf(out, "NULL");
+        return;
+    }
+    fputc('"', out);
+    for (; *text != '\0'; text++) {
+        if (*text == '"' || *text == '\\') fputc('\\', out);
+        fputc(*text, out);
+    }
+    fputc('"', out);
+}

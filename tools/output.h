@@ -13,3 +13,6 @@ struct output {
 /* Begin to write the file of that name. What cannot be done ends the program, with the reason. */
 struct output output_open(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void output_close(struct output *output);
+
+/* A string literal, or NULL. */
+void emit_string(FILE *out, const char *text);

@@ -182,8 +182,5 @@ void emit_shared(struct message **messages, int count, const char *path);
 /* C text that a table of operations needs before it. */
 extern const char span_macro[];
 
-/* A string literal, or NULL. */
-void emit_string(FILE *out, const char *text);
-
 /* Error codes: schema/errors.json -> DIR/errors.h and DIR/errors.c. */
 void emit_errors(const char *schema_dir, const char *dir);

@@ -141,20 +141,6 @@ static bool emit_default(const struct field *f, FILE *out)
 
 /* ---- tables ---------------------------------------------------------------------------------- */
 
-void emit_string(FILE *out, const char *text)
-{
-    if (text == NULL) {
-        fprintf(out, "NULL");
-        return;
-    }
-    fputc('"', out);
-    for (; *text != '\0'; text++) {
-        if (*text == '"' || *text == '\\') fputc('\\', out);
-        fputc(*text, out);
-    }
-    fputc('"', out);
-}
-
 static void emit_versions(FILE *out, struct versions v)
 {
     fprintf(out, "{%d, %d}", v.min, v.max);

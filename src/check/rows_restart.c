@@ -18,12 +18,6 @@ static void connect_again(struct classic *m)
     m->beats = run_peer_patiently(m->run, START_MS);
 }
 
-static bool loads(int16_t error)
-{
-    return error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS || error == KAFKA_NOT_COORDINATOR ||
-           error == KAFKA_COORDINATOR_NOT_AVAILABLE;
-}
-
 /* A beat of nobody, again and again from the first moment on, until the group is known. */
 static void while_it_loads(struct check_run *run)
 {
@@ -37,7 +31,8 @@ static void while_it_loads(struct check_run *run)
     restart_wait(run);
     connect_again(&a);
     int64_t limit_ms = peer_now_ms() + START_MS;
-    while (!run->over && peer_now_ms() < limit_ms && (error == KAFKA_NONE || loads(error))) {
+    while (!run->over && peer_now_ms() < limit_ms &&
+           (error == KAFKA_NONE || run_coordinator_not_ready(error))) {
         error = classic_beat_as(&a, 1, &nobody);
         run_need_true(run, "a heartbeat never returns COORDINATOR_LOAD_IN_PROGRESS",
                       error != KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
@@ -57,8 +52,8 @@ static int16_t state_of(struct classic *m)
     int16_t error;
     do {
         error = classic_sync(m);
-        if (loads(error)) run_wait(m->run, 50);
-    } while (loads(error) && !m->run->over && peer_now_ms() < limit_ms);
+        if (run_coordinator_not_ready(error)) run_wait(m->run, 50);
+    } while (run_coordinator_not_ready(error) && !m->run->over && peer_now_ms() < limit_ms);
     return error;
 }
 
@@ -122,7 +117,7 @@ static void modern_goes_on(struct check_run *run)
     m.peer = run_peer_patiently(run, START_MS);
     int64_t limit_ms = peer_now_ms() + START_MS;
     int16_t error = KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
-    while (loads(error) && !run->over && peer_now_ms() < limit_ms)
+    while (run_coordinator_not_ready(error) && !run->over && peer_now_ms() < limit_ms)
         error = modern_full(&m, epoch);
     run_expect(run, "full heartbeat", KAFKA_NONE, error);
     run_expect_number(run, "epoch", epoch, m.epoch);

@@ -327,7 +327,7 @@ static void find(struct check_run *run, int64_t limit_ms)
     run->node_id = answer->node_id;
 }
 
-static bool loads(int16_t error)
+bool run_coordinator_not_ready(int16_t error)
 {
     return error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS || error == KAFKA_NOT_COORDINATOR ||
            error == KAFKA_COORDINATOR_NOT_AVAILABLE;
@@ -347,7 +347,9 @@ void run_find_group(struct check_run *run)
     while (!run->over && peer_now_ms() < limit_ms) {
         const struct describe_groups_response *answer =
             run_call(run, peer, &wire_describe_groups_request, 0, ask);
-        if (answer->groups.count != 1 || !loads(answer->groups.items[0].error_code)) return;
+        if (answer->groups.count != 1 ||
+            !run_coordinator_not_ready(answer->groups.items[0].error_code))
+            return;
         run_wait(run, FIND_PAUSE_MS);
     }
     run_fail(run, "the coordinator has not loaded the group in %d s", FIND_LIMIT_MS / 1000);

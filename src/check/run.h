@@ -120,6 +120,9 @@ bool run_hung_up(struct check_run *run, struct check_peer *peer, int64_t ms);
  * has loaded what it knows of such groups. */
 void run_find_group(struct check_run *run);
 
+/* Whether this error code means that the coordinator is loading, elsewhere or not available. */
+bool run_coordinator_not_ready(int16_t error);
+
 /* Delete the topic that has the run's name, and wait for the answer whatever it is. */
 void run_delete_topic(struct check_run *run, struct check_peer *peer);
 

@@ -7,6 +7,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "schemas/proto_builtin.h"
 #include "serde/logical.h"
 #include "serde/protobuf_adapter.h"
 #include "serde/schema.h"
@@ -18,70 +19,22 @@ _Static_assert(PROTOBUF_DECIMAL_BYTES == LOGICAL_TEXT_BYTES, "the adapter has th
 
 EMBED(adapter, "protobuf_adapter.so"); /* The Makefile names its directory. */
 
-#define PROTO3      "syntax = \"proto3\"; "
-#define GOOGLE_TYPE PROTO3 "package google.type; "
-
-/* A registry knows these files, so schemas import them without a reference. */
-/* clang-format off */
-static const char *const builtin[][2] = {
-    {"confluent/meta.proto", PROTO3}, /* It has only custom options, which are dropped. */
-    {"confluent/type/decimal.proto", PROTO3 "package confluent.type; "
-     "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }"},
-    {"confluent/type/variant.proto", PROTO3 "package confluent.type; "
-     "message Variant { bytes metadata = 1; bytes value = 2; }"},
-    {"google/protobuf/cpp_features.proto", PROTO3}, /* These three also have only options. */
-    {"google/protobuf/go_features.proto", PROTO3},
-    {"google/protobuf/java_features.proto", PROTO3},
-    {"google/type/calendar_period.proto", GOOGLE_TYPE
-     "enum CalendarPeriod { CALENDAR_PERIOD_UNSPECIFIED = 0; DAY = 1; WEEK = 2; FORTNIGHT = 3; "
-     "MONTH = 4; QUARTER = 5; HALF = 6; YEAR = 7; }"},
-    {"google/type/color.proto", GOOGLE_TYPE "import 'google/protobuf/wrappers.proto'; "
-     "message Color { float red = 1; float green = 2; float blue = 3; "
-     "google.protobuf.FloatValue alpha = 4; }"},
-    {"google/type/date.proto", GOOGLE_TYPE
-     "message Date { int32 year = 1; int32 month = 2; int32 day = 3; }"},
-    {"google/type/datetime.proto", GOOGLE_TYPE "import 'google/protobuf/duration.proto'; "
-     "message DateTime { int32 year = 1; int32 month = 2; int32 day = 3; int32 hours = 4; "
-     "int32 minutes = 5; int32 seconds = 6; int32 nanos = 7; "
-     "oneof time_offset { google.protobuf.Duration utc_offset = 8; TimeZone time_zone = 9; } } "
-     "message TimeZone { string id = 1; string version = 2; }"},
-    {"google/type/dayofweek.proto", GOOGLE_TYPE
-     "enum DayOfWeek { DAY_OF_WEEK_UNSPECIFIED = 0; MONDAY = 1; TUESDAY = 2; WEDNESDAY = 3; "
-     "THURSDAY = 4; FRIDAY = 5; SATURDAY = 6; SUNDAY = 7; }"},
-    {"google/type/decimal.proto", GOOGLE_TYPE "message Decimal { string value = 1; }"},
-    {"google/type/expr.proto", GOOGLE_TYPE "message Expr { "
-     "string expression = 1; string title = 2; string description = 3; string location = 4; }"},
-    {"google/type/fraction.proto", GOOGLE_TYPE
-     "message Fraction { int64 numerator = 1; int64 denominator = 2; }"},
-    {"google/type/interval.proto", GOOGLE_TYPE "import 'google/protobuf/timestamp.proto'; "
-     "message Interval { google.protobuf.Timestamp start_time = 1; "
-     "google.protobuf.Timestamp end_time = 2; }"},
-    {"google/type/latlng.proto", GOOGLE_TYPE
-     "message LatLng { double latitude = 1; double longitude = 2; }"},
-    {"google/type/localized_text.proto", GOOGLE_TYPE
-     "message LocalizedText { string text = 1; string language_code = 2; }"},
-    {"google/type/money.proto", GOOGLE_TYPE
-     "message Money { string currency_code = 1; int64 units = 2; int32 nanos = 3; }"},
-    {"google/type/month.proto", GOOGLE_TYPE
-     "enum Month { MONTH_UNSPECIFIED = 0; JANUARY = 1; FEBRUARY = 2; MARCH = 3; APRIL = 4; "
-     "MAY = 5; JUNE = 6; JULY = 7; AUGUST = 8; SEPTEMBER = 9; OCTOBER = 10; NOVEMBER = 11; "
-     "DECEMBER = 12; }"},
-    {"google/type/phone_number.proto", GOOGLE_TYPE
-     "message PhoneNumber { message ShortCode { string region_code = 1; string number = 2; } "
-     "oneof kind { string e164_number = 1; ShortCode short_code = 2; } string extension = 3; }"},
-    {"google/type/postal_address.proto", GOOGLE_TYPE
-     "message PostalAddress { int32 revision = 1; string region_code = 2; "
-     "string language_code = 3; string postal_code = 4; string sorting_code = 5; "
-     "string administrative_area = 6; string locality = 7; string sublocality = 8; "
-     "repeated string address_lines = 9; repeated string recipients = 10; "
-     "string organization = 11; }"},
-    {"google/type/quaternion.proto", GOOGLE_TYPE
-     "message Quaternion { double x = 1; double y = 2; double z = 3; double w = 4; }"},
-    {"google/type/timeofday.proto", GOOGLE_TYPE
-     "message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; "
-     "int32 nanos = 4; }"},
-};
-/* clang-format on */
+/* The text of a file that schemas import without a reference, or NULL. */
+static const char *builtin_import(const char *name)
+{
+    /* These declare only options, which are dropped. */
+    static const char *const only_options[] = {
+        "confluent/meta.proto",
+        "google/protobuf/cpp_features.proto",
+        "google/protobuf/go_features.proto",
+        "google/protobuf/java_features.proto",
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(only_options); i++)
+        if (strcmp(only_options[i], name) == 0) return "syntax = 'proto3';";
+    /* proto_builtin() has the well-known types without fields; libprotobuf has them whole. */
+    static const char well_known[] = "google/protobuf/";
+    return strncmp(name, well_known, strlen(well_known)) == 0 ? NULL : proto_builtin(name);
+}
 
 struct functions {
     const struct protobuf_adapter *dohle_protobuf_adapter;
@@ -141,9 +94,9 @@ static bool find_import(void *context, const char *name, struct protobuf_text *o
         text = schema->references[i].text;
         if (strcmp(schema->references[i].name, name) == 0) result = 0;
     }
-    for (size_t i = 0; result == -ENOENT && i < ARRAY_SIZE(builtin); i++) {
-        text = view_of_string(builtin[i][1]);
-        if (strcmp(builtin[i][0], name) == 0) result = 0;
+    if (result == -ENOENT) {
+        text = view_of_string(builtin_import(name));
+        if (text.data != NULL) result = 0;
     }
     *out = text_of(text);
     if (result == 0) return true;

@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "io/posix/object/pool.h"
+#include "sys/clock.h"
 
 #define POSIX_EVENTS_PER_TURN 256
 
@@ -33,13 +34,6 @@ static struct posix *posix_of(struct io *io)
 }
 
 /* ---- clocks and randomness ------------------------------------------------------------------- */
-
-static int64_t clock_us(clockid_t clock)
-{
-    struct timespec t;
-    clock_gettime(clock, &t);
-    return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
-}
 
 int64_t posix_monotonic_us(void)
 {
