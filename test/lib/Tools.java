@@ -1,4 +1,5 @@
 import java.io.BufferedReader;
+import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
@@ -12,6 +13,7 @@ import org.apache.kafka.common.utils.internals.Exit;
 /**
  * Runs Apache Kafka's tools one after the other in one JVM: a line "class TAB argument TAB ..." in, its exit code and output (base64) out.
  * After "& TAB", the class runs in the background, and the exit code is 0.
+ * After "< TAB input (base64) TAB", it reads that input, and its standard error is left out of the output unless it fails.
  */
 public class Tools {
     /** What ends a tool that wants to exit. Some catch it and exit once more: the first code is the tool's. */
@@ -38,19 +40,29 @@ public class Tools {
     }
 
     public static void main(String[] unused) throws Exception {
-        Exit.setExitProcedure((status, message) -> {
+        Exit.Procedure end = (status, message) -> {
             if (code == null)
                 code = status;
             throw new Ended();
-        });
+        };
+        Exit.setExitProcedure(end);
+        Exit.setHaltProcedure(end);
         PrintStream out = System.out, err = System.err;
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line = in.readLine(); line != null; line = in.readLine()) {
-            ByteArrayOutputStream said = new ByteArrayOutputStream();
+            ByteArrayOutputStream said = new ByteArrayOutputStream(), errors = new ByteArrayOutputStream();
             System.setOut(new PrintStream(said, true));
             System.setErr(System.out);
-            int code = run(line.split("\t", -1));
+            String[] words = line.split("\t", -1);
+            if (words[0].equals("<")) {
+                System.setIn(new ByteArrayInputStream(Base64.getDecoder().decode(words[1])));
+                System.setErr(new PrintStream(errors, true));
+                words = Arrays.copyOfRange(words, 2, words.length);
+            }
+            int code = run(words);
             System.out.flush();
+            if (code != 0)
+                errors.writeTo(said);
             System.setOut(out);
             System.setErr(err);
             out.println(code + " " + Base64.getEncoder().encodeToString(said.toByteArray()));

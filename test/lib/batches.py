@@ -1,7 +1,11 @@
-"""Record batches of magic 2 made by hand, right ones and wrong ones, and message sets of the formats before."""
+"""Record batches of magic 2 made by hand, right ones and wrong ones, and message sets of the formats before. Also reads batches."""
 import gzip
 import struct
 import zlib
+from collections.abc import Iterator
+from typing import NamedTuple
+
+import kmsg
 
 TABLE = []
 for byte in range(256):
@@ -18,12 +22,7 @@ def crc32c(data):
 
 
 def varint(value):
-    value = (value << 1) ^ (value >> 63)
-    out = b""
-    while value > 127:
-        out += bytes([value & 127 | 128])
-        value >>= 7
-    return out + bytes([value])
+    return kmsg.uvarint((value << 1) ^ (value >> 63))
 
 
 def sized(data):
@@ -66,3 +65,57 @@ def message(value=b"v", key=None, magic=1, ms=1700000000000, attributes=0, offse
     body = bytes([magic, attributes]) + (struct.pack(">q", ms) if magic == 1 else b"") + blob(key) + blob(value)
     crc = zlib.crc32(body) if crc is None else crc
     return struct.pack(">qi", offset, 4 + len(body)) + struct.pack(">I", crc) + body
+
+
+class Reader:
+    def __init__(self, data):
+        self.data, self.at = data, 0
+
+    def take(self, size):
+        self.at += size
+        return self.data[self.at - size:self.at]
+
+    def unsigned(self):
+        return kmsg.read_uvarint(self.take)
+
+    def signed(self):
+        value = self.unsigned()
+        return value >> 1 ^ -(value & 1)
+
+    def blob(self):
+        size = self.signed()
+        return None if size < 0 else self.take(size)
+
+
+class Record(NamedTuple):
+    offset: int
+    timestamp: int
+    key: bytes | None
+    value: bytes | None
+    headers: list[tuple[bytes, bytes | None]]
+
+
+class Batch:
+    """The header fields of one batch of magic 2. `first` and `last` are offsets."""
+
+    def __init__(self, data: bytes) -> None:
+        (self.first, self.epoch, self.magic, self.attributes, last_delta, self.first_ms, self.producer,
+         self.count) = struct.unpack_from(">q4xib4xhiq8xq6xi", data)
+        self.last, self.body = self.first + last_delta, data[61:]
+
+    def records(self) -> Iterator[Record]:
+        """The batch must be whole, and uncompressed or gzip. Timestamps wrap like Java's long."""
+        reader = Reader(gzip.decompress(self.body) if self.attributes & 7 else self.body)
+        for _ in range(self.count):
+            body = Reader(reader.take(reader.signed())[1:])
+            ms, offset = (self.first_ms + body.signed() + 2**63) % 2**64 - 2**63, self.first + body.signed()
+            yield Record(offset, ms, body.blob(), body.blob(), [(body.blob(), body.blob()) for _ in range(body.signed())])
+        assert reader.at == len(reader.data), "the records do not end where the batch does"
+
+
+def split(data: bytes, min_bytes: int = 1) -> Iterator[bytes]:
+    """The bytes of each batch or message. The last may be cut off, and is left out if it has fewer than `min_bytes`."""
+    at = 0
+    while at + min_bytes <= len(data):
+        start, at = at, at + 12 + int.from_bytes(data[at + 8:at + 12], "big")
+        yield data[start:at]

@@ -108,6 +108,17 @@ def check_dohle(*arguments, status=0, **options):
     return done
 
 
+def need_toolchain(name):
+    """Installs a toolchain of test/toolchains if need be. Returns None, or why it is missing."""
+    done = subprocess.run([ROOT / "test/toolchains/need", name], stdout=subprocess.PIPE, text=True, check=False)
+    return None if done.returncode == 0 else done.stdout.strip() or f"no {name}"
+
+
+def process_status(process, field):
+    """A number from /proc/PID/status, such as VmRSS. Sizes are in KiB."""
+    return int(re.search(rf"^{field}:\s*(\d+)", Path(f"/proc/{process.pid}/status").read_text(), re.M)[1])
+
+
 def check_not_crashed(process, output):
     """Fail if a server has died of an assertion or a bad access. Otherwise only a later request would notice."""
     status = process and process.poll()

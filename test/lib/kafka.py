@@ -1,6 +1,7 @@
 """Apache Kafka 4.4 from Maven: its jars, its tools, a broker of its own."""
 import base64
 import os
+import select
 import shutil
 import signal
 import subprocess
@@ -9,7 +10,7 @@ import time
 from pathlib import Path
 
 import class_archive
-from dohle import ROOT, build_lock, free_port
+from dohle import ROOT, build_lock, free_port, need_toolchain
 
 LIBS = ROOT / "build/kafka-libs"
 POM = ROOT / "test/ecosystem/interop/pom.xml"
@@ -22,15 +23,14 @@ def libs_of(version):
 
 def jars(pom, libs, *options, mark="complete"):
     """None if Java is here and what `pom` names is in the folder `libs`, fetched if need be; else why not."""
-    need = subprocess.run([str(ROOT / "test/toolchains/need"), "java"], stdout=subprocess.PIPE, text=True)
-    if need.returncode != 0:
-        return need.stdout.strip() or "no Java"
+    if reason := need_toolchain("java"):
+        return reason
     with build_lock(libs.name):
         return fetch_jars(pom, libs, options, mark)
 
 
 def fetch_jars(pom, libs, options, mark):
-    if (libs / mark).exists() and (libs / "pom.xml").read_bytes() == Path(pom).read_bytes():
+    if all((libs / name).exists() for name in (mark, "pom.xml")) and (libs / "pom.xml").read_bytes() == Path(pom).read_bytes():
         return None
     libs.mkdir(parents=True, exist_ok=True)
     shutil.copy(pom, libs / "pom.xml")
@@ -73,13 +73,18 @@ def new_uuid():
 class Tools:
     """The tools in one JVM, for suites that call many: a JVM of its own costs each two seconds."""
 
-    def __init__(self):
-        self.process = subprocess.Popen(["java", "-Xmx256m", "-cp", f"{LIBS}/*", str(ROOT / "test/lib/Tools.java")],
+    def __init__(self, heap="256m"):
+        self.process = subprocess.Popen(["java", f"-Xmx{heap}", "-cp", f"{LIBS}/*", str(ROOT / "test/lib/Tools.java")],
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
 
-    def __call__(self, name, *arguments, check=True):
-        self.process.stdin.write(("\t".join(["org.apache.kafka.tools." + name, *arguments]) + "\n").encode())
+    def __call__(self, name, *arguments, check=True, data=None, seconds=None):
+        """Returns both outputs. With `data` as standard input, only standard output."""
+        redirect = [] if data is None else ["<", base64.b64encode(data).decode()]
+        self.process.stdin.write(("\t".join([*redirect, "org.apache.kafka.tools." + name, *arguments]) + "\n").encode())
         self.process.stdin.flush()
+        if seconds and not select.select([self.process.stdout], [], [], seconds)[0]:
+            self.process.kill()
+            raise RuntimeError(f"{name} did not end")
         code, _, text = self.process.stdout.readline().decode().strip().partition(" ")
         text = base64.b64decode(text).decode(errors="replace")
         if check and code != "0":

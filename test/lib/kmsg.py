@@ -239,9 +239,9 @@ class Connection:
     def exactly(self, size):
         got = b""
         while len(got) < size:
-            piece = self.socket.recv(size - len(got))
+            piece = self.socket.recv(min(size - len(got), 1 << 20))
             if not piece:
-                raise EOFError("the server closed the connection")
+                raise EOFError(f"the server closed the connection after {len(got)} of {size} bytes")
             got += piece
         return got
 

@@ -3,9 +3,9 @@
     two = Neighbour(broker_connection.ask, controller_connection.ask)
     two.register(); two.until(lambda answer: not answer["IsFenced"])
 """
-import time
 from pathlib import Path
 
+from dohle import until
 from metadata import records
 
 ID = 2
@@ -38,10 +38,7 @@ class Neighbour:
 
     def until(self, done, **more):
         """Beat until the answer is as wanted."""
-        limit = time.monotonic() + 60
-        while not done(self.beat(**more)):
-            assert time.monotonic() < limit, "the controller's answer is not as it is waited for"
-            time.sleep(0.05)
+        until(lambda: done(self.beat(**more)), "the expected response from the controller", 60)
 
     def in_sync(self, directory, topic):
         """What broker 1, leader of the topic's only partition, would ask its controller for when the neighbour had all."""
@@ -53,7 +50,4 @@ class Neighbour:
                 {"PartitionIndex": 0, "LeaderEpoch": known()["Partitions"][0]["LeaderEpoch"], "PartitionEpoch": partition_epoch, "NewIsrWithEpochs": isr}]}]})
             if answer["ErrorCode"] == 0 and answer["Topics"][0]["Partitions"][0]["ErrorCode"] == 0:
                 break
-        limit = time.monotonic() + 60
-        while sorted(known()["Partitions"][0]["IsrNodes"]) != [1, ID]:
-            assert time.monotonic() < limit, (answer, known())
-            time.sleep(0.05)
+        until(lambda: sorted(known()["Partitions"][0]["IsrNodes"]) == [1, ID], lambda: (answer, known()), 60)

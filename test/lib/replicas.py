@@ -2,7 +2,7 @@
 import struct
 import time
 
-from batches import batch, record
+from batches import batch, record, split
 from dohle import segment_bytes
 from nodes import wait_for
 
@@ -21,12 +21,7 @@ def records(*values, **header):
 
 def batches_of(data):
     """Maps base offsets to whole batches."""
-    found, at = {}, 0
-    while at + 12 <= len(data):
-        base, size = struct.unpack_from(">qi", data, at)
-        found[base] = data[at:at + 12 + size]
-        at += 12 + size
-    return found
+    return {struct.unpack_from(">q", raw)[0]: raw for raw in split(data, 12)}
 
 
 def configure(node, kind, name, settings):

@@ -1,6 +1,5 @@
 """A tiered topic as its clients, its operator and the store see it."""
 import json
-import struct
 import time
 import urllib.request
 import uuid
@@ -29,27 +28,10 @@ def settings(store: Store) -> dict[str, object]:
             "log.initial.task.delay.ms": 0, "rlmm.config.remote.log.metadata.topic.num.partitions": 1}
 
 
-def read_varint(data: bytes, at: int) -> tuple[int, int]:
-    value = shift = 0
-    while True:
-        value, shift, at = value | (data[at] & 127) << shift, shift + 7, at + 1
-        if data[at - 1] < 128:
-            return (value >> 1) ^ -(value & 1), at
-
-
 def values_of(records: bytes) -> Iterator[tuple[int, bytes]]:
     """The offset and value of each record of uncompressed batches."""
-    while len(records) >= 12:
-        base, length = struct.unpack_from(">qi", records)
-        end = 61
-        while end < 12 + length:
-            size, at = read_varint(records, end)
-            end = at + size
-            delta, at = read_varint(records, read_varint(records, at + 1)[1])
-            size, at = read_varint(records, at)
-            size, at = read_varint(records, at + max(size, 0))
-            yield base + delta, records[at:at + max(size, 0)]
-        records = records[12 + length:]
+    for batch in map(batches.Batch, batches.split(records, 12)):
+        yield from ((record.offset, record.value or b"") for record in batch.records())
 
 
 class Broker:

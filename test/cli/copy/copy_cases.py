@@ -1,9 +1,7 @@
 """Copies of unusual records. Each case takes a started cluster."""
 import functools
-import gzip
 import itertools
 import json
-import struct
 import subprocess
 import sys
 import tempfile
@@ -14,7 +12,6 @@ import batches
 import sasl
 from certificates import Authority, as_options
 from dohle import DOHLE, Suite
-from metadata import Reader
 from nodes import Cluster, wait_for
 from topic_client import produce_errors
 
@@ -74,14 +71,9 @@ def read_batches(cluster, topic, partition=0):
     """Yields (codec, producer id, records)."""
     request = {"Topics": [{"Topic": topic, "Partitions": [{"Partition": partition, "PartitionMaxBytes": 1 << 24}]}]}
     while data := cluster.leader(topic, partition).request("Fetch", 12, request)["Responses"][0]["Partitions"][0]["Records"]:
-        offset, size, codec, base_ms, producer, count = struct.unpack(">qi9xh4xq8xq6xi", data[:61])
-        reader, records = Reader(gzip.decompress(data[61:12 + size]) if codec else data[61:12 + size]), []
-        for _ in range(count):
-            body = Reader(reader.take(reader.signed())[1:])
-            ms, _ = (base_ms + body.signed() + 2**63) % 2**64 - 2**63, body.signed()
-            records.append((ms, body.blob(), body.blob(), [(body.blob(), body.blob()) for _ in range(body.signed())]))
-        yield codec, producer, records
-        request["Topics"][0]["Partitions"][0]["FetchOffset"] = offset + count
+        batch = batches.Batch(next(batches.split(data)))
+        yield batch.attributes, batch.producer, [(each.timestamp, each.key, each.value, each.headers) for each in batch.records()]
+        request["Topics"][0]["Partitions"][0]["FetchOffset"] = batch.first + batch.count
 
 
 def read(cluster, topic, partition=0):

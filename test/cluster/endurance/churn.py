@@ -8,7 +8,8 @@ import time
 import kafka
 import kmsg
 from certificates import Authority
-from client import GROUP, RETRIABLE, TIMEOUT_MS, TIMEOUT_SECONDS, Client, Producer, errors_of, until
+from client import GROUP, RETRIABLE, TIMEOUT_MS, TIMEOUT_SECONDS, Client, Producer, until
+from topic_calls import errors_of
 from dohle import SEED
 
 ROTATIONS = [[1, 2, 3], [2, 3, 1], [3, 1, 2]]

@@ -1,10 +1,8 @@
 """A small client that routes requests to leaders and coordinators, and retries them."""
-import io
-import struct
 import time
 
 import batches
-import kmsg
+from topic_calls import errors_of
 
 TIMEOUT_SECONDS = 240
 TIMEOUT_MS = 120000
@@ -43,43 +41,24 @@ def until(what, condition):
             return result
 
 
-def errors_of(response):
-    """The error codes at all levels of a response."""
-    codes = {response.get("ErrorCode", 0)}
-    for value in response.values():
-        if isinstance(value, list):
-            codes.update(*(errors_of(item) for item in value if isinstance(item, dict)))
-    return codes - {0}
-
-
-def decode_records(data, count):
-    """The (key, value) pairs of an uncompressed batch without headers."""
-    take = io.BytesIO(data).read
-
-    def field():
-        size = kmsg.read_uvarint(take)
-        return None if size == 1 else take(size >> 1)
-
-    for _ in range(count):
-        for _ in ("length", "attributes", "timestamp", "offset"):
-            kmsg.read_uvarint(take)
-        yield field(), field()
-        assert take(1) == b"\0"
+def decode_records(batch):
+    """The (key, value) pairs of a batch without headers."""
+    for record in batch.records():
+        assert not record.headers
+        yield record.key, record.value
 
 
 def committed_batches(partition):
     """Yields the next offset and the committed records for each batch of a fetched partition."""
-    data, aborting = partition["Records"], set()
+    aborting = set()
     aborted = sorted((entry["FirstOffset"], entry["ProducerId"]) for entry in partition["AbortedTransactions"] or ())
-    while data:
-        base, size, attributes, last, producer, count = struct.unpack_from(">qi9xhi16xq6xi", data)
-        while aborted and aborted[0][0] <= base + last:
+    for batch in map(batches.Batch, batches.split(partition["Records"] or b"")):
+        while aborted and aborted[0][0] <= batch.last:
             aborting.add(aborted.pop(0)[1])
-        visible = not attributes & CONTROL and producer not in aborting
-        if attributes & CONTROL:
-            aborting.discard(producer)
-        yield base + last + 1, decode_records(data[61:12 + size], count) if visible else ()
-        data = data[12 + size:]
+        visible = not batch.attributes & CONTROL and batch.producer not in aborting
+        if batch.attributes & CONTROL:
+            aborting.discard(batch.producer)
+        yield batch.last + 1, decode_records(batch) if visible else ()
 
 
 class Client:

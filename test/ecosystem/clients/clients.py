@@ -12,7 +12,7 @@ import threading
 from pathlib import Path
 
 import kafka
-from dohle import ROOT, build_lock
+from dohle import ROOT, build_lock, need_toolchain
 
 HERE = Path(__file__).resolve().parent
 BUILD = ROOT / "build/clients"
@@ -117,8 +117,7 @@ def missing_toolchain(kind):
         return kafka.available()
     if kind in ("python", "kcat"):
         return None
-    need = subprocess.run([str(ROOT / "test/toolchains/need"), kind], stdout=subprocess.PIPE, text=True, check=False)
-    return need.stdout.strip() or f"no {kind}" if need.returncode != 0 else None
+    return need_toolchain(kind)
 
 
 def install_kind(kind, reasons):

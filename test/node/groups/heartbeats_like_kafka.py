@@ -4,8 +4,6 @@ import base64
 import difflib
 import json
 import re
-import socket
-import struct
 import sys
 import time
 from pathlib import Path
@@ -14,7 +12,7 @@ HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[1] / "lib"))
 import kafka  # noqa: E402
 import kmsg  # noqa: E402
-import metadata  # noqa: E402
+import topic_client  # noqa: E402
 from dohle import Node  # noqa: E402
 from nodes import wait_for  # noqa: E402
 
@@ -26,82 +24,14 @@ TOPICS = {"foo": 6, "bar": 3, "foobar": 2}
 ANSWERED_LATER = (14, 15, 16)
 
 
-def uvarint(value):
-    out = bytearray()
-    while value > 127:
-        out.append(value & 127 | 128)
-        value >>= 7
-    return bytes(out) + bytes([value])
-
-
-def text(value):
-    return b"\0" if value is None else uvarint(len(value.encode()) + 1) + value.encode()
-
-
-def array(items):
-    return b"\0" if items is None else uvarint(len(items) + 1) + b"".join(items)
-
-
-class Reader(metadata.Reader):
-    def text(self):
-        size = self.unsigned()
-        return None if size == 0 else self.take(size - 1).decode()
-
-    def number(self, form):
-        return struct.unpack(">" + form, self.take(struct.calcsize(form)))[0]
-
-    def many(self, one):
-        return [one() for _ in range(self.unsigned() - 1)]
-
-
-class Client:
-    """Flexible requests alone."""
-
-    def __init__(self, port):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=60)
-        self.next = 0
-
-    def exactly(self, size):
-        got = b""
-        while len(got) < size:
-            piece = self.socket.recv(size - len(got))
-            assert piece, "the connection was closed"
-            got += piece
-        return got
-
-    def call(self, key, version, body):
-        self.next += 1
-        message = struct.pack(">hhih", key, version, self.next, 3) + b"raw\0" + body
-        self.socket.sendall(struct.pack(">i", len(message)) + message)
-        answer = Reader(self.exactly(struct.unpack(">i", self.exactly(4))[0]))
-        answer.take(4)
-        answer.unsigned()
-        return answer
-
-    def create_topics(self):
-        topics = [text(name) + struct.pack(">ih", count, 1) + b"\1\1\0" for name, count in TOPICS.items()]
-        answer = self.call(19, 7, array(topics) + struct.pack(">i", 30000) + b"\0\0")
-        answer.take(4)
-        ids = {}
-        for _ in range(answer.unsigned() - 1):
-            name, ids_bytes = answer.text(), answer.take(16)
-            assert answer.number("h") == 0
-            answer.text()
-            answer.take(6)
-            answer.many(lambda: (answer.text(), answer.text(), answer.take(3), answer.unsigned()))
-            answer.unsigned()
-            ids[name] = ids_bytes
-        return ids
-
-
 class Group:
     """Sends heartbeats and notes each answer beside its question."""
 
     def __init__(self, port):
-        self.client = Client(port)
-        self.ids = self.client.create_topics()
+        self.client = kmsg.Connection(port, 60)
+        self.ids = {name: topic_client.create(self.client, name, count)["TopicId"] for name, count in TOPICS.items()}
         self.names = {value: name for name, value in self.ids.items()}
-        self.client.call(10, 4, b"\0" + array([text("g")]) + b"\0")
+        self.client.ask("FindCoordinator", 4, {"CoordinatorKeys": ["g"]})
         self.epochs, self.told = {}, []
         self.admin = kmsg.Connection(port, 60)
         self.due_after = None  # The assignment epoch, while the interval counts as passed.
@@ -126,24 +56,16 @@ class Group:
 
     def ask(self, member, epoch, version=1, group="g", **more):
         owned = more.get("owned")
-        partitions = None if owned is None else [
-            self.ids[topic] + array([struct.pack(">i", p) for p in numbers]) + b"\0" for topic, numbers in owned.items()]
-        names = more.get("names")
-        body = (text(group) + text(member) + struct.pack(">i", epoch) + text(more.get("instance")) + text(more.get("rack"))
-                + struct.pack(">i", more.get("rebalance", -1)) + array(None if names is None else [text(n) for n in names])
-                + (text(more.get("regex")) if version > 0 else b"") + text(more.get("assignor")) + array(partitions) + b"\0")
-        answer = self.client.call(68, version, body)
-        answer.take(4)
-        error, message, who, at, interval = (answer.number("h"), answer.text(), answer.text(), answer.number("i"), answer.number("i"))
-        assignment = None
-        if answer.number("b") == 1:
-            assignment = {}
-            for _ in range(answer.unsigned() - 1):
-                topic = self.names[answer.take(16)]
-                assignment[topic] = sorted(answer.many(lambda: answer.number("i")))
-                answer.unsigned()
-        assignment = assignment and dict(sorted(assignment.items()))
-        return error, message, who if version > 0 or who is None else len(who), at, interval, assignment
+        partitions = None if owned is None else [{"TopicId": self.ids[topic], "Partitions": numbers} for topic, numbers in owned.items()]
+        answer = self.client.ask("ConsumerGroupHeartbeat", version, {
+            "GroupId": group, "MemberId": member, "MemberEpoch": epoch, "InstanceId": more.get("instance"), "RackId": more.get("rack"),
+            "RebalanceTimeoutMs": more.get("rebalance", -1), "SubscribedTopicNames": more.get("names"),
+            "SubscribedTopicRegex": more.get("regex"), "ServerAssignor": more.get("assignor"), "TopicPartitions": partitions})
+        who, assignment = answer["MemberId"], answer["Assignment"]
+        if assignment is not None:
+            assignment = dict(sorted((self.names[topic["TopicId"]], sorted(topic["Partitions"])) for topic in assignment["TopicPartitions"]))
+        return (answer["ErrorCode"], answer["ErrorMessage"], who if version > 0 or who is None else len(who), answer["MemberEpoch"],
+                answer["HeartbeatIntervalMs"], assignment)
 
     def say(self, member, epoch="=", **more):
         """`=`: the epoch that the member was told last."""

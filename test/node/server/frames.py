@@ -4,7 +4,7 @@ import socket
 import struct
 import time
 
-from dohle import SEED, Node
+from dohle import SEED, Node, process_status
 from nodes import wait_for
 from wire import Raw, api_versions, fetch, frame, header, metadata
 
@@ -45,13 +45,6 @@ def alive(node):
     with Raw(node.port) as raw:
         raw.send(metadata(ALIVE))
         assert raw.reply()[0] == ALIVE
-
-
-def resident(node):
-    for line in open(f"/proc/{node.process.pid}/status"):
-        if line.startswith("VmRSS"):
-            return int(line.split()[1])
-    raise RuntimeError("no VmRSS")
 
 
 def test_refused_frames():
@@ -177,10 +170,10 @@ def test_new_names_all_the_time():
                     raw.send(frame(header(12, 0, i, client=name) + heartbeat))
                     assert raw.reply()[0] == i and raw.reply()[0] == i
         some(0)
-        before = resident(node)
+        before = process_status(node.process, "VmRSS")
         some(4000)
         some(8000)
-        assert resident(node) - before < 512, f"{resident(node) - before} KiB"
+        assert process_status(node.process, "VmRSS") - before < 512, f"{process_status(node.process, 'VmRSS') - before} KiB"
 
 
 def test_order_behind_a_fetch():
@@ -203,12 +196,12 @@ def test_promised_length():
     """W4: a length that promises 100 MB costs what arrives."""
     with Node() as node:
         alive(node)
-        before = resident(node)
+        before = process_status(node.process, "VmRSS")
         raws = [Raw(node.port) for _ in range(300)]
         for raw in raws:
             raw.send(struct.pack(">i", 104857600) + b"\0" * 20)
         time.sleep(0.3)
-        grown = resident(node) - before
+        grown = process_status(node.process, "VmRSS") - before
         assert grown < 2048, f"{grown} KiB for 300 promises"
         alive(node)
         for raw in raws:
@@ -242,14 +235,14 @@ def test_client_that_does_not_read():
     """W22: output stays bounded, others are unhurt."""
     with Node() as node:
         node.kcat("-P", "-t", "t", data=b"".join(b"%0200d\n" % i for i in range(20000)))
-        before = resident(node)
+        before = process_status(node.process, "VmRSS")
         raws = [Raw(node.port) for _ in range(20)]
         for raw in raws:
             for i in range(50):
                 raw.send(fetch(i, b"t"))
         time.sleep(1)
         alive(node)
-        grown = resident(node) - before
+        grown = process_status(node.process, "VmRSS") - before
         assert grown < 20 * 2048, f"{grown} KiB"
         for raw in raws:
             raw.close()

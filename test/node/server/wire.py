@@ -2,6 +2,8 @@
 import socket
 import struct
 
+from kmsg import Connection
+
 
 def frame(payload):
     return struct.pack(">i", len(payload)) + payload
@@ -42,24 +44,14 @@ def fetch(correlation, topic, offset=0, wait_ms=500, min_bytes=1, limit=1 << 20)
     return frame(header(1, 4, correlation) + body)
 
 
-class Raw:
+class Raw(Connection):
     """One connection that sends and receives bytes."""
 
     def __init__(self, port, seconds=10):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=seconds)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        super().__init__(port, seconds)
 
     def send(self, data):
         self.socket.sendall(data)
-
-    def exactly(self, size):
-        data = b""
-        while len(data) < size:
-            part = self.socket.recv(min(size - len(data), 1 << 20))
-            if not part:
-                raise EOFError(f"closed after {len(data)} of {size} bytes")
-            data += part
-        return data
 
     def reply(self):
         """The next reply: correlation id and what follows it."""
@@ -87,12 +79,3 @@ class Raw:
             return True
         finally:
             self.socket.settimeout(10)
-
-    def close(self):
-        self.socket.close()
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *unused):
-        self.close()

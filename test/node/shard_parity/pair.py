@@ -6,6 +6,7 @@ import re
 import struct
 import time
 
+import batches
 import sasl
 from cases import Ref
 from dohle import Node, free_port
@@ -47,11 +48,7 @@ RANDOM_ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|(?<![\w-])[\w
 
 def batches_of(records):
     """Offset and size of each batch. Transaction markers hold times and producer ids."""
-    found, at = [], 0
-    while at + 12 <= len(records):
-        found.append(struct.unpack_from(">qi", records, at))
-        at += 12 + found[-1][1]
-    return [*found, len(records)]
+    return [*(struct.unpack_from(">qi", raw) for raw in batches.split(records, 12)), len(records)]
 
 
 def errors_of(value):

@@ -1,9 +1,9 @@
 """A transactional client made of single requests, for Dohle and Apache Kafka, one node or several."""
-import struct
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import batches
 import kmsg
 from batches import batch, record
 from dohle import until
@@ -25,13 +25,11 @@ def errors(value: Any) -> list[int]:
 
 def split(data: bytes) -> Iterator[tuple[int, int, str]]:
     """The offset, producer id and content of batches that Producer.send() or a coordinator wrote."""
-    while data:
-        offset, size, attributes, producer_id, count = struct.unpack_from(">qi9xh20xq6xi", data)
-        body, data = data[61:12 + size], data[12 + size:]
-        if count and attributes & 32:
-            yield offset, producer_id, "COMMIT" if body[-9] else "ABORT"
-        elif count:
-            yield offset, producer_id, body[body.rindex(b"=") + 1:-1].decode()
+    for each in map(batches.Batch, batches.split(data or b"")):
+        if each.count and each.attributes & 32:
+            yield each.first, each.producer, "COMMIT" if each.body[-9] else "ABORT"
+        elif each.count:
+            yield each.first, each.producer, each.body[each.body.rindex(b"=") + 1:-1].decode()
 
 
 class Client:

@@ -15,7 +15,7 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "test/lib"))
-from dohle import Skip, build_lock, free_port  # noqa: E402
+from dohle import Skip, build_lock, free_port, need_toolchain  # noqa: E402
 from nodes import wait_for  # noqa: E402
 from registry_client import Registry, check_formats  # noqa: E402
 
@@ -38,9 +38,8 @@ def run(*command, cwd=ROOT, code=0, seconds=900, **variables):
 
 
 def need(toolchain):
-    done = subprocess.run([ROOT / "test/toolchains/need", toolchain], stdout=subprocess.PIPE, text=True)
-    if done.returncode != 0:
-        raise Skip(done.stdout.strip())
+    if reason := need_toolchain(toolchain):
+        raise Skip(reason)
 
 
 def blocks(heading, language, page="docs/testing.md"):

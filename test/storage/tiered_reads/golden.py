@@ -1,16 +1,15 @@
 """A node on a copy of test/golden/tiered, and a consumer made of single requests."""
 import contextlib
 import shutil
-import struct
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import batches
 from dohle import ROOT, Node, free_port
 from kmsg import Connection
 from nodes import wait_for
 from tier_stores import new_store
-from tiering import read_varint
 import topic_client
 
 GOLDEN = ROOT / "test/golden/tiered"
@@ -42,24 +41,9 @@ def expected(topic: str, *outcomes: str) -> list[Record]:
 
 def batches_of(data: bytes) -> Iterator[Batch]:
     """The batches must be whole and not compressed."""
-    while data:
-        base, length, epoch, _, _, attributes, delta, first_ms, _, producer, _, _, count = struct.unpack_from(">qiibIhiqqqhii", data)
-        records, at = [], 61
-        for _ in range(count):
-            size, at = read_varint(data, at)
-            end = at + size
-            ms, at = read_varint(data, at + 1)
-            offset, at = read_varint(data, at)
-            fields = []
-            for _ in range(2):
-                size, at = read_varint(data, at)
-                fields.append(data[at:at + max(size, 0)])
-                at += max(size, 0)
-            records.append(Record(base + offset, epoch, first_ms + ms, *fields))
-            at = end
-        assert at == 12 + length
-        yield Batch(base, base + delta, attributes, producer, records)
-        data = data[at:]
+    for batch in map(batches.Batch, batches.split(data)):
+        records = [Record(each.offset, batch.epoch, each.timestamp, each.key or b"", each.value or b"") for each in batch.records()]
+        yield Batch(batch.first, batch.last, batch.attributes, batch.producer, records)
 
 
 def fetch(link: Connection, topic: str, offset: int, version: int = 11, max_bytes: int = 1 << 20, **fields: Any) -> Any:
