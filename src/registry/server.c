@@ -128,7 +128,8 @@ void registry_peer_ended(struct registry_peer *peer)
 }
 
 /* Without memory, the library closes a connection and does not tell. Its descriptor's next use
- * does. The lock keeps the library from stopping meanwhile. */
+ * does. The lock keeps the library from stopping meanwhile. Its callbacks take the lock too, but
+ * since version 0.9.72 this call only queues the connection for the library's own thread. */
 void registry_peer_serve(struct registry_peer *peer, int fd)
 {
     struct registry_server *server = peer->server;

@@ -274,7 +274,7 @@ void record_json_value(struct out *out, const struct registry_record *record)
         break;
     case REGISTRY_RETIRED_ID:
         schemas_guid_format(record->content.guid, guid);
-        JSON_PUT(&writer, JSON_TEXT("guid", guid));
+        JSON_PUT(&writer, JSON_TEXT("guid", guid), JSON_STRING("schemaType", record->content.type));
         break;
     case REGISTRY_CLEAR_SUBJECT:
     case REGISTRY_OTHER: break;
@@ -358,6 +358,7 @@ static bool decode_value(struct json_object *value,
         return out->mode != REGISTRY_MODE_UNSET;
     case REGISTRY_DELETE_SUBJECT: return record_json_int(value, "version", &out->version);
     case REGISTRY_RETIRED_ID:
+        out->content.type = record_json_string(value, "schemaType", arena);
         return schemas_guid_parse(string_of(json_object_object_get(value, "guid")),
                                   &out->content.guid);
     default: return true;

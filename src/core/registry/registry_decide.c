@@ -89,6 +89,7 @@ static void add_retired_id(struct deciding *d, const struct registry_schema *sch
     add(d, (struct registry_record){.kind = REGISTRY_RETIRED_ID,
                                     .subject = schema->context->by_name.key,
                                     .id = schema->id,
+                                    .content.type = view_of_string(schema->type),
                                     .content.guid = schema->guid});
 }
 
@@ -181,7 +182,7 @@ static bool is_current(const struct deciding *d)
 static bool has_content(const struct deciding *d, const struct registry_schema *schema)
 {
     if (!uuid_equal(schema->guid, d->command->content.guid)) return false;
-    if (schema->state != REGISTRY_ID_USED) return true;
+    if (schema->state != REGISTRY_ID_USED) return view_is(d->command->content.type, schema->type);
     struct registry_content content = registry_schema_content(schema);
     return registry_content_equal(&content, &d->command->content);
 }

@@ -159,12 +159,20 @@ static struct registry_schema *schema_get(struct registry_image *image,
     return schema;
 }
 
+static void schema_identify(struct registry_schema *schema, const struct registry_content *content)
+{
+    size_t size = MIN((size_t)content->type.size, sizeof(schema->type) - 1);
+    if (size > 0) memcpy(schema->type, content->type.data, size);
+    schema->type[size] = '\0';
+    schema->guid = content->guid;
+}
+
 static bool schema_use(struct registry_image *image,
                        struct registry_schema *schema,
                        const struct registry_content *content)
 {
     if (schema->state == REGISTRY_ID_USED) return true;
-    schema->guid = content->guid;
+    schema_identify(schema, content);
     schema->body = registry_body_new(image, schema, content);
     if (schema->body == NULL) return false;
     if (!map_insert_duplicate(&image->guids, &schema->by_guid)) {
@@ -410,18 +418,20 @@ static void apply_clear(struct registry_image *image, const struct registry_reco
     }
 }
 
-/* A version that still has the id is one whose tombstone was compacted away during the load. */
+/* A version that still has the id is one whose tombstone was compacted away during the load,
+ * unless the record's writer had skipped that version. */
 static enum registry_applied apply_retired_id(struct registry_image *image,
                                               const struct registry_record *record)
 {
     struct registry_schema *schema = schema_get(image, record->subject, record->id);
     if (schema == NULL) return REGISTRY_NO_MEMORY;
+    if (schema->holders != NULL && uuid_is_zero(record->content.guid)) return REGISTRY_APPLIED;
     while (schema->holders != NULL) {
         struct registry_subject *subject = schema->holders->subject;
         version_remove(image, version_place(subject, schema->holders->number));
         subject_changed(image, subject);
     }
-    schema->guid = record->content.guid;
+    schema_identify(schema, &record->content);
     schema->state = REGISTRY_ID_RETIRED;
     return REGISTRY_APPLIED;
 }
@@ -458,9 +468,10 @@ enum registry_applied registry_image_apply(struct registry_image *image,
 
 bool registry_image_reserve_id(struct registry_image *image, struct view subject, int32_t id)
 {
-    struct registry_context *context = context_get(image, registry_name_split(subject).context);
-    if (context != NULL) context->highest_id = MAX(context->highest_id, id);
-    return context != NULL;
+    struct registry_schema *schema = schema_get(image, registry_name_split(subject).context, id);
+    if (schema != NULL && schema->state != REGISTRY_ID_USED)
+        schema_identify(schema, &(struct registry_content){0});
+    return schema != NULL;
 }
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */

@@ -37,11 +37,12 @@ enum registry_id_state {
 /* An id. It stays for the life of the image. */
 struct registry_schema {
     struct map_node by_id, by_guid;
-    struct uuid guid;
+    struct uuid guid;                 /* Zero: its record was skipped, so no schema may have it. */
     struct registry_context *context; /* `id` and `context_index` are the key of `by_id`. */
     int32_t id;
     uint32_t context_index;
     enum registry_id_state state;
+    char type[12]; /* Cut to fit. It outlives `body`, because the GUID does not cover it. */
     struct registry_version *holders; /* Newest first. These two are set only while it is USED. */
     struct registry_body *body;
 };
@@ -104,7 +105,7 @@ enum registry_applied {
 MUST_USE enum registry_applied registry_image_apply(struct registry_image *image,
                                                     const struct registry_record *record);
 
-/* Keeps new ids above that of a record that cannot be applied. False: out of memory. */
+/* Keeps the id of a record that cannot be applied from being given out. False: out of memory. */
 MUST_USE bool registry_image_reserve_id(struct registry_image *image,
                                         struct view subject,
                                         int32_t id);

@@ -54,7 +54,7 @@ struct registry_record {
     int32_t version, id;
     int64_t timestamp_ms;
 
-    /* SCHEMA. RETIRED_ID has only the GUID. */
+    /* SCHEMA. RETIRED_ID has only the GUID and the type. */
     struct registry_content content;
     bool deleted;
     struct view extra; /* A JSON object with the members that Dohle does not know; or empty. */

@@ -107,6 +107,35 @@ def test_the_id_of_a_skipped_record_stays_reserved():
         assert [node.registry.register("s", B), node.registry.register(":.lab:t", B)] == [2, 6]
 
 
+def test_an_import_cannot_claim_the_id_of_a_skipped_record():
+    with RegistryNode() as node:
+        create_topic(node)
+        produce(node, [schema_record("old", version, 5 * version, A, references=[{"name": "without a subject"}]) for version in (1, 2)])
+        node.registry.ok("PUT", "/mode", {"mode": "IMPORT"})
+        assert node.registry.register("s", C, id=7) == 7
+        for _ in range(2):
+            for taken in (5, 10):
+                assert "another schema" in node.registry.refused(42205, "POST", "/subjects/t/versions", {"schema": B, "id": taken})
+            node.restart()
+        # The highest id is kept in case compaction removes its record. That does not delete a version that can be read after all.
+        retired, = [(key, value) for key, value in records(node) if "retiredId" in key]
+        produce(node, [schema_record("old", 2, 10, A), retired])
+        assert json.loads(retired[0])["retiredId"] == 10 and node.registry.get("/schemas/ids/10")["schema"] == A
+
+
+def test_an_import_gives_a_deleted_id_only_to_the_same_schema():
+    both = '{"type":"string","logicalType":"uuid"}'  # Valid as Avro and as JSON Schema.
+    with RegistryNode() as node:
+        assert node.registry.register("s", both) == 1
+        node.registry.erase("s")
+        node.registry.ok("PUT", "/mode", {"mode": "IMPORT"})
+        for _ in range(2):
+            for other in ({"schema": B}, {"schema": both, "schemaType": "JSON"}):
+                assert "another schema" in node.registry.refused(42205, "POST", "/subjects/t/versions", {**other, "id": 1})
+            node.restart()
+        assert node.registry.register("t", both, id=1) == 1
+
+
 def test_waiting_requests_have_a_memory_limit():
     """The topic cannot be created, so each request waits with its parsed body, which takes 8 MB."""
     body = b'{"unknown":[' + b"{}," * 9900 + b"{}]}"
