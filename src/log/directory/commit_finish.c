@@ -123,7 +123,9 @@ static void commit_succeed(struct log_commit *commit)
     list_foreach (node, &commit->logs)
         commit_names(directory, container_of(node, struct log, names));
     small = totals->total_small - small;
-    if (small > IO_SYNCS_AT_ONCE) totals->total_crowded += small;
+    /* A low limit of open files keeps commits small, and the other writes wait for a slot. */
+    if (small > IO_SYNCS_AT_ONCE || !list_empty(&logs->queues->write_queue))
+        totals->total_crowded += small;
     pace_ended(&commit->pace, commit->started_us, io_now_us(logs->io), !list_empty(commit->queue));
     if (totals->unmarked_bytes > LOG_UNMARKED_MAX && !logs->changed.recovery_points)
         logs->changed.recovery_points = logs->flusher->resume_points_wanted = true;

@@ -3,6 +3,7 @@
 
 #include "log/format/clean_shutdown.h"
 #include "log/partition/journaling.h"
+#include "log/segment/file_cache.h"
 
 /* As with dohle.journal.enable=auto: there is no journal yet. */
 static struct fixture *automatic_new(enum io_filesystem filesystem)
@@ -72,11 +73,12 @@ static void only_frequent_small_appends_create_a_journal(void **state)
     }
 }
 
-static void crowded_commits_create_a_journal_on_a_plain_file_system(void **state)
+static void expect_a_journal_after_crowded_commits(uint32_t open_files_max)
 {
-    (void)state;
     struct fixture *f = automatic_new(IO_FILESYSTEM_PLAIN);
     struct rig *rig = f->run.rig;
+    rig->logs->options.open_files_max = open_files_max;
+    log_files_resize(rig->logs);
     struct log *logs[2 * IO_SYNCS_AT_ONCE];
     for (size_t i = 0; i < ARRAY_SIZE(logs); i++) {
         struct logs_replica replica = {
@@ -91,6 +93,13 @@ static void crowded_commits_create_a_journal_on_a_plain_file_system(void **state
     }
     assert_non_null(f->run.log->directory->journal);
     fixture_free(f);
+}
+
+static void crowded_commits_create_a_journal_on_a_plain_file_system(void **state)
+{
+    (void)state;
+    expect_a_journal_after_crowded_commits(0);
+    expect_a_journal_after_crowded_commits(16); /* A commit has at most eight segments. */
 }
 
 /* It is created as soon as the load shows, with half of its ring, and used beyond the first wrap.
