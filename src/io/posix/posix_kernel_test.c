@@ -195,13 +195,19 @@ static void test_closed_files_need_a_witness(void **state)
 
 static void test_an_inaccessible_closed_file_spares_the_others(void **state)
 {
-    assert_int_equal(io_disk_sync_closed(io, files[0], "/dev/null/x\0/dev/null\0"), 0);
-    assert_int_equal(kernel.fdatasync_calls, 1);
-    /* Nothing shows that the file system still works. */
-    assert_int_equal(io_disk_sync_closed(io, files[0], "/dev/null/x\0/tmp/dohle-kernel-gone\0"),
-                     -ENOTDIR);
-    kernel.sync_error = EIO;
-    assert_int_equal(io_disk_sync_closed(io, files[0], "/dev/null/x\0/dev/null\0"), -EIO);
+    const uint32_t filesystems[] = {XFS_SUPER_MAGIC, EXT4_SUPER_MAGIC};
+    kernel.release = "6.6.0";
+    for (size_t i = 0; i < ARRAY_SIZE(filesystems); i++) {
+        kernel.filesystem = filesystems[i];
+        kernel.fdatasync_calls = 0;
+        files[i]->device = 0;                      /* An ext4 has no journal. */
+        kernel.writeback_failed_fd = files[i]->fd; /* That error is for the witness's owner. */
+        assert_int_equal(io_disk_sync_closed(io, files[i], "/dev/null/x\0"), 0);
+        assert_int_equal(kernel.fdatasync_calls, 1);
+        assert_int_equal(io_disk_sync_closed(io, files[i], "/dev/null/x\0/dev/null\0"), 0);
+        kernel.sync_error = EIO;
+        assert_int_equal(io_disk_sync_closed(io, files[i], "/dev/null/x\0"), -EIO);
+    }
 }
 
 #define PARTS 100

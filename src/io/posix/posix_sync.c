@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -177,44 +178,49 @@ bool posix_watches(struct io *io, struct io_file *witness, const struct io_file 
            (witness->device == file->device && witness_method(witness) != POSIX_SYNC_EACH_FILE);
 }
 
-static int sync_path_at(const void *paths, uint32_t index)
+struct closed_files {
+    const struct io_file *witness;
+    const char *paths[REOPENED_MAX];
+};
+
+static int open_for_sync(const char *path)
 {
-    const char *path = ((const char *const *)paths)[index];
-    struct io_file file = {0};
-    file.fd = (int)TEMP_FAILURE_RETRY(open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC));
-    if (file.fd < 0) return errno == ENOENT ? 0 : -errno;
+    int fd = (int)TEMP_FAILURE_RETRY(open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+    return fd < 0 ? -errno : fd;
+}
+
+/* The syncfs has written an inaccessible file too. A new descriptor of the witness then serves to
+ * flush the device's cache and to show that the file system still works. */
+static int sync_path_at(const void *argument, uint32_t index)
+{
+    const struct closed_files *closed = argument;
+    struct io_file file = {.fd = open_for_sync(closed->paths[index])};
+    if (file.fd == -ENOENT) return 0;
+    if (file.fd == -EACCES || file.fd == -EPERM || file.fd == -ENOTDIR || file.fd == -ELOOP) {
+        char path[32];
+        (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", closed->witness->fd);
+        file.fd = open_for_sync(path);
+    }
+    if (file.fd < 0) return file.fd;
     int error = sync_file(&file);
     close(file.fd);
     return error;
 }
 
-/* As in sync_filesystem(), one file shows that the file system still works. Any will do, so one
- * that is inaccessible fails the call only if no other can be opened. */
-static int sync_any_path(const char *paths)
-{
-    int inaccessible = 0;
-    for (; *paths != '\0'; paths += strlen(paths) + 1) {
-        int error = sync_path_at(&paths, 0);
-        if (error == -EACCES || error == -EPERM || error == -ENOTDIR || error == -ELOOP)
-            inaccessible = error;
-        else if (error != 0 || access(paths, F_OK) == 0)
-            return error;
-    }
-    return inaccessible;
-}
-
-/* The witness itself is not synced: that would consume an error that its owner must see. */
+/* The witness's descriptor is not synced: that would consume an error that its owner must see. */
 int posix_sync_closed(struct io *io, struct io_file *witness, const char *paths)
 {
     if (syncs_are_off(io)) return 0;
     int error = sync_status(syncfs(witness->fd));
-    if (error == 0 && witness_method(witness) != POSIX_SYNC_BOTH) return sync_any_path(paths);
+    bool each = witness_method(witness) == POSIX_SYNC_BOTH;
     while (error == 0 && *paths != '\0') {
-        const char *group[REOPENED_MAX];
+        struct closed_files group = {.witness = witness};
         uint32_t count = 0;
-        for (; count < REOPENED_MAX && *paths != '\0'; paths += strlen(paths) + 1)
-            group[count++] = paths;
-        error = sync_each(sync_path_at, group, count, count);
+        for (; count < (each ? REOPENED_MAX : 1) && *paths != '\0'; paths += strlen(paths) + 1)
+            group.paths[count++] = paths;
+        error = sync_each(sync_path_at, &group, count, count);
+        /* As in sync_filesystem(), one file shows that the file system still works. */
+        if (!each && access(group.paths[0], F_OK) == 0) break;
     }
     return error;
 }
