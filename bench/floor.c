@@ -3,8 +3,8 @@
  *   floor PORT DIRECTORY SEGMENT_BYTES RETENTION_BYTES [sync]
  *
  * Produce is recv, a CRC, write and send; with `sync`, one fdatasync precedes the responses to all
- * requests that arrived together. Fetch is recv, send and sendfile. A full segment is synced, and
- * an expired one deleted, on another thread.
+ * requests that arrived together. Fetch is recv, then pread and send, or send and sendfile. A full
+ * segment is synced, and an expired one deleted, on another thread.
  *
  * It serves only replay.c: one topic, equal batches, and fetches from the active segment. */
 #include <errno.h>
@@ -28,6 +28,7 @@
 #define INPUT_BYTES     (2u << 20)
 #define READ_BYTES      (128u << 10) /* While the size of the request is unknown. */
 #define RESPONSE_BYTES  128u         /* Without records. Zeros mean success. */
+#define COPY_BYTES_MAX  (120u << 10) /* Up to here, one send costs less than send and sendfile. */
 
 struct partition {
     int fd; /* The active segment; 0 before the first append. */
@@ -138,6 +139,12 @@ static bool fetch(struct connection *client, struct view request)
     uint32_t size = (uint32_t)MIN(limit - limit % log->batch_bytes, log->size_bytes - position);
     uint8_t *response = add_response(client, request, size);
     store_be64(response + 4 + REQUESTS_HIGH_WATERMARK_AT + topic_bytes, (uint64_t)log->end_offset);
+    if (size <= COPY_BYTES_MAX) {
+        uint8_t *records = sink_room(&client->out, size);
+        require(records != NULL && pread(log->fd, records, size, position) == size, "pread");
+        sink_used(&client->out, size);
+        return true;
+    }
     send_responses(client, MSG_MORE);
     (void)sendfile(client->fd, log->fd, &position, size);
     return true;
