@@ -123,8 +123,10 @@ static void commit_succeed(struct log_commit *commit)
     list_foreach (node, &commit->logs)
         commit_names(directory, container_of(node, struct log, names));
     small = totals->total_small - small;
-    /* A low limit of open files keeps commits small, and the other writes wait for a slot. */
-    if (small > IO_SYNCS_AT_ONCE || !list_empty(&logs->queues->write_queue))
+    /* The shards share the device. A low limit of open files keeps commits small, and the other
+     * writes wait for a slot. */
+    if (small * (logs_other_shards(logs) + 1) > IO_SYNCS_AT_ONCE ||
+        !list_empty(&logs->queues->write_queue))
         totals->total_crowded += small;
     pace_ended(&commit->pace, commit->started_us, io_now_us(logs->io), !list_empty(commit->queue));
     if (totals->unmarked_bytes > LOG_UNMARKED_MAX && !logs->changed.recovery_points)

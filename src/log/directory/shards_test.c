@@ -5,6 +5,7 @@
 #include "log/directory/commit.h"
 #include "log/format/checkpoint.h"
 #include "log/format/clean_shutdown.h"
+#include "log/partition/partition.h"
 #include "log/shard/shard.h"
 
 enum { PARTS = 3 };
@@ -327,6 +328,30 @@ static void one_shard_uses_what_the_others_leave(void **state)
     rig_end(&parts);
 }
 
+/* That count decides whether `auto` creates a journal on ext4 without one of its own. */
+static void a_commit_is_crowded_above_its_share_of_the_syncs(void **state)
+{
+    (void)state;
+    struct parts parts;
+    struct log *logs[IO_SYNCS_AT_ONCE / PARTS + 1];
+    rig_begin(&parts);
+    start(&parts);
+    for (size_t i = 0; i < ARRAY_SIZE(logs); i++) {
+        logs[i] = open_log(&parts, (int32_t)i * PARTS, true);
+        append(&parts, logs[i], 1);
+    }
+    for (size_t count = ARRAY_SIZE(logs) - 1; count <= ARRAY_SIZE(logs); count++) {
+        assert_int_equal(logs[0]->directory->commit->total_crowded, 0);
+        for (size_t i = 0; i < count; i++)
+            rig_append(&parts.rig, logs[i], &(struct rig_batch){.count = 1, .value_bytes = 10});
+        for (size_t i = 0; i < count; i++)
+            append(&parts, logs[i], 0);
+    }
+    assert_int_equal(logs[0]->directory->commit->total_crowded, ARRAY_SIZE(logs));
+    stop(&parts);
+    rig_end(&parts);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -336,6 +361,7 @@ int main(void)
         cmocka_unit_test(one_part_not_opened),
         cmocka_unit_test(metadata_log_not_asked_for),
         cmocka_unit_test(one_shard_uses_what_the_others_leave),
+        cmocka_unit_test(a_commit_is_crowded_above_its_share_of_the_syncs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
