@@ -132,7 +132,12 @@ static struct wheel_entry *wheel_take(struct wheel *wheel, int64_t now_ms)
 
 struct wheel_entry *wheel_expired(struct wheel *wheel, int64_t now_ms)
 {
-    if (now_ms < wheel->at_ms) { /* wheel_take() would relink a later deadline to the same slot. */
+    /* The usual case, in most iterations of an event loop. */
+    bool nothing_due = wheel->next_known && wheel->next_ms > now_ms &&
+                       !(wheel->occupied[0] & (uint64_t)1 << slot_of(wheel->at_ms, 0));
+    /* Before `at_ms`, wheel_take() would relink a later deadline to the same slot. */
+    if (nothing_due || now_ms < wheel->at_ms) {
+        wheel->at_ms = MAX(wheel->at_ms, now_ms);
         wheel->floor_ms = INT64_MIN;
         return NULL;
     }

@@ -239,7 +239,10 @@ int64_t log_checkpoint_turn(struct log_directory *directory, int64_t now_ms)
 {
     if (directory->error != 0) return INT64_MAX;
     int64_t next_ms = barrier_turn(directory, now_ms);
-    for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++)
-        next_ms = sooner_ms(next_ms, file_turn(&directory->checkpointer->files[kind], now_ms));
+    for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++) {
+        struct checkpointer_file *file = &directory->checkpointer->files[kind];
+        if (directory->checkpoints.due[kind] || file->sweep.active)
+            next_ms = sooner_ms(next_ms, file_turn(file, now_ms));
+    }
     return next_ms;
 }
