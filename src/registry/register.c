@@ -245,7 +245,11 @@ static bool complete_text(struct registry_call *call, struct registry_candidate 
     const struct registry_content *latest = &candidate->latest.content;
     if (!is_blank(content->text)) return true;
     if (candidate->latest.version == 0 || candidate->mode == REGISTRY_IMPORT)
-        return registry_fail(call, REGISTRY_E_INVALID_SCHEMA, "Invalid schema: it is empty");
+        return registry_fail(
+            call, REGISTRY_E_INVALID_SCHEMA, "Invalid schema: %s",
+            content->text.null
+                ? "the request has no member \"schema\"; send {\"schema\": \"TEXT\"}, with the schema as a JSON string"
+                : "it is empty");
     content->type = latest->type;
     content->text = latest->text;
     content->references = latest->references;

@@ -138,4 +138,6 @@ def test_refusals_and_limits():
             (42201, *register, {"schemaType": "JSON", "schema": '{"$ref":"http://site.invalid/s.json"}'}),
         ):
             registry.refused(code, *request)
+        assert 'no member "schema"' in registry.refused(42201, *register, json.loads(A))
+        assert "empty" in registry.refused(42201, *register, {"schema": ""})
         assert registry.get("/subjects?deleted=true") == [] and records(node) == []
