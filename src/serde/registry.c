@@ -33,6 +33,7 @@ struct entry {
 /* What follows `timeout_ms` is under the lock of the `struct serde`. */
 struct registry {
     struct view urls[URLS_MAX];
+    struct view prefix; /* Of the properties' names. */
     int url_count, timeout_ms;
     struct endpoint endpoint;
     int preferred_url;
@@ -152,6 +153,7 @@ bool registry_open(struct serde *serde,
     o.registry = serde->registry = arena_get(o.arena, sizeof(*o.registry));
     if (o.registry == NULL) return serde_fail(error, "out of memory");
     o.registry->timeout_ms = options->timeout_ms;
+    o.registry->prefix = sasl_copy(o.arena, view_of_string(options->prefix));
     o.registry->endpoint = (struct endpoint){.path = VIEW_NULL, .ca = VIEW_NULL};
     return read_urls(&o, urls) && read_login(&o) && (!o.registry->endpoint.https || read_tls(&o)) &&
            (!o.arena->failed || serde_fail(error, "out of memory"));
@@ -189,6 +191,8 @@ struct download {
     struct serde *serde;
     struct endpoint endpoint;
     int url;
+    int tried_url;  /* By the last request. */
+    bool untrusted; /* Its certificate was rejected. */
     int64_t deadline_ms;
     struct arena arena;
     struct serde_schema *schema;
@@ -215,7 +219,8 @@ static bool begin_download(struct download *d)
         d->error->unavailable = !usable;
     }
     d->endpoint = registry->endpoint;
-    d->url = registry->preferred_url;
+    d->endpoint.untrusted = &d->untrusted;
+    d->tried_url = d->url = registry->preferred_url;
     pthread_mutex_unlock(&d->serde->lock);
     d->deadline_ms = now_ms + registry->timeout_ms;
     return usable;
@@ -236,12 +241,38 @@ static const char *send_request(struct download *d,
         d->endpoint.timeout_ms = d->endpoint.connect_timeout_ms = (long)MAX(left_ms / left, 1);
         d->endpoint.url = sasl_format(&d->arena, "%s%s", sasl_string(registry->urls[d->url]), path);
         if (d->arena.failed) return "out of memory";
+        d->tried_url = d->url;
         problem = endpoint_read(&d->endpoint, &d->arena, body);
         if (problem == NULL || *status / 100 == 4) break;
         d->url = (d->url + 1) % registry->url_count;
     }
     d->endpoint.status = NULL;
     return d->arena.failed ? "out of memory" : problem;
+}
+
+/* What to add to the problem of the last request if no registry seems to have answered, or "". */
+static const char *advice(struct download *d, long status, const struct json_node *response)
+{
+    const struct registry *registry = d->serde->registry;
+    if (status == 401 || status == 403 || status > 405 ||
+        json_tree_get(response, "error_code") != NULL)
+        return "";
+    /* The broker named this URL, and the caller prints it. */
+    if (d->endpoint.direct && !d->untrusted) return "";
+    const char *scheme = d->endpoint.https ? "https://" : "http://";
+    const char *url = sasl_string(registry->urls[d->tried_url]);
+    const char *login_end = strrchr(url, '@'); /* A password must not be printed. */
+    const char *address = login_end != NULL ? login_end + 1 : url + strlen(scheme);
+    struct view text =
+        d->untrusted
+            ? sasl_format(
+                  &d->arena,
+                  "; the certificate of %s%s must name that host, and its CA must be in %sssl.ca.location",
+                  scheme, address, sasl_string(registry->prefix))
+            : sasl_format(&d->arena,
+                          "; check that %s%s is a schema registry (the usual port is 8081)", scheme,
+                          address);
+    return d->arena.failed ? "" : sasl_string(text);
 }
 
 /* The result is in the download's arena. `member`: the response must have this string. */
@@ -264,13 +295,14 @@ static const struct json_node *get(struct download *d, const char *path, const c
     const struct json_node *response = json_tree_parse(body, JSON_TREE_SCHEMA, &d->arena, d->error);
     d->error->text[0] = '\0';
     if (problem == NULL && member != NULL && json_tree_text(response, member) == NULL)
-        problem = "the response has no schema; check the URL";
+        problem = "the response has no schema";
     const char *message = json_tree_text(response, "message");
     if (problem != NULL) {
         serde_fail(d->error, "schema registry: GET %.*s: %s%s%.200s%s",
                    (int)MIN(strcspn(path, "?"), 200u), path, problem, message != NULL ? ": " : "",
                    message != NULL ? message : "",
-                   status == 401 ? "; check basic.auth.user.info or bearer.auth.token" : "");
+                   status == 401 ? "; check basic.auth.user.info or bearer.auth.token"
+                                 : advice(d, status, response));
         d->error->unavailable = status != 404 || message == NULL;
         d->error->missing = !d->error->unavailable;
         response = NULL;
@@ -316,7 +348,8 @@ struct serde_response serde_registry_call(struct serde *serde,
     struct download d = {.serde = serde, .error = &error};
     struct serde_response response = {.problem = error.text};
     struct view body = VIEW_EMPTY;
-    if (begin_download(&d)) {
+    bool usable = begin_download(&d);
+    if (usable) {
         d.endpoint.method = request->method;
         d.endpoint.form = request->body;
         d.endpoint.response_max_mib = CALL_RESPONSE_MIB;
@@ -329,11 +362,12 @@ struct serde_response serde_registry_call(struct serde *serde,
         pthread_mutex_unlock(&serde->lock);
     }
     if (response.problem == NULL && response.json == NULL)
-        response.problem = "the response is not JSON; check the URL";
+        response.problem = "the response is not JSON";
     if (response.problem != NULL) {
         const char *message = json_tree_text(response.json, "message");
-        struct view text = sasl_format(arena, "%s%s%.4000s", response.problem,
-                                       message != NULL ? ": " : "", message != NULL ? message : "");
+        struct view text = sasl_format(arena, "%s%s%.4000s%s", response.problem,
+                                       message != NULL ? ": " : "", message != NULL ? message : "",
+                                       usable ? advice(&d, response.status, response.json) : "");
         response.problem = arena->failed ? "out of memory" : sasl_string(text);
         response.error_code = json_tree_int(response.json, "error_code");
     }

@@ -9,6 +9,8 @@
         "schema-registry", 0, "URL",                                                               \
         "The schema registry, if it is not the cluster's built-in one. Its login and TLS are schema.registry.* and basic.auth.* properties of -F or -X.")
 
+#define SCHEMA_REGISTRY_START_HINT "`dohle start --registry` turns on the built-in schema registry"
+
 /* Whether the options or properties have a URL. */
 bool schema_registry_is_named(struct talk *talk);
 

@@ -41,6 +41,7 @@ struct produce {
     int32_t partition;
     bool null_empty, raw;
     bool warned_separator, warned_windows, warned_blank, warned_cr, warned_unit;
+    bool warned_decoded[2]; /* For values and for keys. */
     uint64_t line_number;
     uint64_t input_bytes;    /* 0: not known. */
     uint64_t size_max_bytes; /* Of a line, or of the whole input. */

@@ -158,6 +158,18 @@ static bool take_original(struct json_record *r,
     return true;
 }
 
+/* Without a schema, an edited line cannot be told from one that `consume` printed. */
+static void warn_about_decoded(struct produce *produce, enum field field)
+{
+    const char *name = field_names[field];
+    if (produce->warned_decoded[field == KEY]) return;
+    produce->warned_decoded[field == KEY] = true;
+    cli_warn(
+        produce->client.cli,
+        "line %llu: \"%sDecoded\" is ignored, here and in later lines, and the bytes of \"%s\" or \"%sBase64\" are stored; if you edited it, encode it with --%s-schema",
+        (unsigned long long)produce->line_number, name, name, name, name);
+}
+
 /* With a schema, the bytes are the JSON to encode, unless they are encoded already. A string that
  * holds an object or an array is JSON text, as `consume` prints it for a topic of JSON. */
 static bool take_field(struct json_record *r,
@@ -174,6 +186,7 @@ static bool take_field(struct json_record *r,
     if (!has_schema && fields->present[decoded] && !as_bytes)
         return fail_field(r, field_names[decoded], "needs a schema");
     if (!take_bytes(r, fields, field, out)) return false;
+    if (!has_schema && fields->present[decoded]) warn_about_decoded(r->produce, field);
     if (!has_schema) return true;
     struct produce_bytes bytes =
         value->string || value[1].string ? *out : (struct produce_bytes){0};

@@ -32,6 +32,13 @@ static struct serde_schema *from_registry(struct serde *serde,
     return serde_schema_by_subject(serde, subject, number, error);
 }
 
+static enum cli_exit fail_schema(struct cli *cli, const char *name, const struct serde_error *error)
+{
+    cli_fail(cli, CLI_FAILED, "schema \"%s\": %s", name, error->text);
+    if (error->missing) cli_hint(cli, "`dohle schema list` lists the subjects");
+    return CLI_FAILED;
+}
+
 static enum cli_exit open_field(struct cli *cli,
                                 struct serde *serde,
                                 const char *name,
@@ -55,13 +62,15 @@ static enum cli_exit open_field(struct cli *cli,
                                       .is_key = *message_option == 'k'};
         out->schema = from_registry(serde, name, &record, &error);
     } else {
-        return (enum cli_exit)cli_fail(
+        cli_fail(
             cli, CLI_USAGE,
             "a schema is an .avsc, .proto or .json file, or with --schema-registry an id or a subject; not \"%.200s\"",
             name);
+        if (!serde_has_registry(serde)) cli_hint(cli, SCHEMA_REGISTRY_START_HINT);
+        return CLI_USAGE;
     }
     if (out->schema != NULL && serde_choice_check(out, &error)) return CLI_OK;
-    return (enum cli_exit)cli_fail(cli, CLI_FAILED, "schema \"%s\": %s", name, error.text);
+    return fail_schema(cli, name, &error);
 }
 
 static enum cli_exit open_latest(struct cli *cli, struct schemas *schemas, const char *topic)
@@ -73,7 +82,7 @@ static enum cli_exit open_latest(struct cli *cli, struct schemas *schemas, const
         (struct serde_choice){serde_schema_by_topic(schemas->serde, topic, false, subject, &error),
                               cli_value(cli, "value-message"), .any_version = true};
     if (choice->schema != NULL && serde_choice_check(choice, &error)) return CLI_OK;
-    return (enum cli_exit)cli_fail(cli, CLI_FAILED, "schema \"%s\": %s", subject, error.text);
+    return fail_schema(cli, subject, &error);
 }
 
 static bool is_file(const char *name)
@@ -117,8 +126,10 @@ static enum cli_exit open_serde(struct talk *talk, bool needs_registry, struct s
         !serde_has_registry(out->serde) && use_built_in(talk, out) != CLI_OK)
         return CLI_FAILED;
     if (!needs_registry || serde_has_registry(out->serde)) return CLI_OK;
-    return (enum cli_exit)cli_fail(
-        talk->cli, CLI_USAGE, "give --schema-registry URL, or schema.registry.url with -F or -X");
+    cli_fail(talk->cli, CLI_USAGE,
+             "give --schema-registry URL, or schema.registry.url with -F or -X");
+    cli_hint(talk->cli, SCHEMA_REGISTRY_START_HINT);
+    return CLI_USAGE;
 }
 
 enum cli_exit schemas_open(struct talk *talk, const char *topic, struct schemas *out)

@@ -23,9 +23,7 @@ static enum cli_exit open_registry(struct talk *talk, struct serde **out)
     cli_fail(talk->cli, CLI_FAILED, "found no schema registry at %s; give --schema-registry URL",
              talk->config.bootstrap);
     cli_hint(talk->cli, "%s",
-             found.state == REGISTRY_UNKNOWN
-                 ? found.problem
-                 : "`dohle start --registry` turns on the built-in one");
+             found.state == REGISTRY_UNKNOWN ? found.problem : SCHEMA_REGISTRY_START_HINT);
     return CLI_FAILED;
 }
 
@@ -115,6 +113,20 @@ bool schema_get_versions(struct schema_session *session, bool deleted, struct sc
         if (out->items[0] > 0) return true;
     }
     schema_fail(session, response);
+    return false;
+}
+
+bool schema_ask_live_versions(struct schema_session *session, struct serde_response *out)
+{
+    *out = schema_call(
+        session, (struct serde_request){.path = schema_path(session, "/subjects/", "/versions")});
+    return out->problem == NULL || out->error_code == SCHEMA_E_NO_SUBJECT;
+}
+
+bool schema_is_listed(const struct json_node *versions, int32_t version)
+{
+    JSON_TREE_ELEMENTS (listed, versions)
+        if (schema_number(listed) == version) return true;
     return false;
 }
 

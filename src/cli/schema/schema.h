@@ -56,6 +56,13 @@ MUST_USE bool schema_get_versions(struct schema_session *session,
                                   bool deleted,
                                   struct schema_versions *out);
 
+/* Asks for the versions that are not deleted, and prints nothing. True also if the subject has
+ * none, which is SCHEMA_E_NO_SUBJECT. */
+MUST_USE bool schema_ask_live_versions(struct schema_session *session, struct serde_response *out);
+
+/* Whether the JSON of that response has the version. Accepts NULL. */
+bool schema_is_listed(const struct json_node *versions, int32_t version);
+
 /* An object that has a "schema", or NULL after an error was printed. */
 MUST_USE const struct json_node *schema_get(struct schema_session *session, const char *path);
 MUST_USE const struct json_node *schema_get_version(struct schema_session *session,
@@ -72,6 +79,9 @@ void schema_put_text(struct out *out, const struct json_node *entry, struct aren
 
 /* Appends lines for its references, metadata and rules. */
 void schema_put_details(struct out *out, const struct json_node *entry);
+
+/* Appends a line for each of the `messages` of a compatibility check. Accepts NULL. */
+void schema_put_reasons(struct out *out, const struct json_node *messages);
 
 /* Appends JSON on one line. */
 void schema_put_json(struct out *out, const struct json_node *node);

@@ -8,8 +8,9 @@
 #define FILE_BYTES (4u << 20)
 
 struct candidate {
-    struct out body; /* Of the request, with NUL at its end. */
-    int32_t version; /* To check against; 0: those that the compatibility level names. */
+    struct out body;   /* Of the request, with NUL at its end. */
+    int32_t version;   /* To check against; 0: those that the compatibility level names. */
+    bool misread_avro; /* The file is sent as a JSON Schema, but looks like Avro. */
 };
 
 /* ---- the request ----------------------------------------------------------------------------- */
@@ -43,7 +44,21 @@ static bool put_reference(struct cli *cli, struct json_writer *w, const char *te
     return true;
 }
 
-static enum cli_exit put_file(struct cli *cli, struct json_writer *w)
+/* No JSON Schema is an array or has one of these types. */
+static bool looks_like_avro(struct cli *cli, struct view text)
+{
+    struct arena arena;
+    struct serde_error error;
+    arena_init(&arena, cli->mem, 0);
+    const struct json_node *root = json_tree_parse(text, JSON_TREE_SCHEMA, &arena, &error);
+    const struct json_node *type = json_tree_get(root, "type");
+    bool avro = json_tree_is(root, JSON_TREE_ARRAY) || json_tree_spells(type, "record") ||
+                json_tree_spells(type, "enum") || json_tree_spells(type, "fixed");
+    arena_free(&arena);
+    return avro;
+}
+
+static enum cli_exit put_file(struct cli *cli, struct json_writer *w, bool *like_avro)
 {
     size_t room_bytes = 0;
     struct view text = cli_read_text(cli, cli->words[1], FILE_BYTES, &room_bytes);
@@ -57,12 +72,14 @@ static enum cli_exit put_file(struct cli *cli, struct json_writer *w)
         code = (enum cli_exit)cli_fail(cli, CLI_FAILED, "\"%s\" is %s", cli->words[1],
                                        blanks == text.size ? "empty" : "not UTF-8");
     if (code == CLI_OK) JSON_PUT(w, JSON_STRING("schema", text));
+    *like_avro = code == CLI_OK && looks_like_avro(cli, text);
     if (room_bytes > 0) mem_put(cli->mem, (void *)(uintptr_t)text.data, room_bytes);
     return code;
 }
 
-static enum cli_exit build_body(struct cli *cli, struct out *body)
+static enum cli_exit build_body(struct cli *cli, struct candidate *candidate)
 {
+    struct out *body = &candidate->body;
     const struct serde_format *format = choose_format(cli);
     struct json_writer w = {.out = body};
     const char *reference;
@@ -72,7 +89,9 @@ static enum cli_exit build_body(struct cli *cli, struct out *body)
     for (int at = 0; (reference = cli_next(cli, "reference", &at)) != NULL;)
         if (!put_reference(cli, &w, reference)) return CLI_USAGE;
     JSON_PUT(&w, JSON_END);
-    enum cli_exit code = put_file(cli, &w);
+    bool like_avro = false;
+    enum cli_exit code = put_file(cli, &w, &like_avro);
+    candidate->misread_avro = like_avro && format == &serde_json_schema;
     json_writer_end(&w);
     out_char(body, '\0');
     return body->failed ? (enum cli_exit)cli_fail(cli, CLI_FAILED, "out of memory") : code;
@@ -84,8 +103,11 @@ static int run_with_file(struct cli *cli,
 {
     struct candidate candidate = {.version = version};
     out_init(&candidate.body, cli->mem);
-    int code = build_body(cli, &candidate.body);
+    int code = build_body(cli, &candidate);
     if (code == CLI_OK) code = schema_run(cli, run, &candidate);
+    if (code == CLI_FAILED && candidate.misread_avro)
+        cli_hint(cli,
+                 "the file is taken for a JSON Schema but looks like Avro; give --format avro");
     out_free(&candidate.body);
     return code;
 }
@@ -96,39 +118,6 @@ static struct serde_response post(struct schema_session *session,
 {
     return schema_call(session, (struct serde_request){"POST", path, out_so_far(&candidate->body)});
 }
-
-/* ---- register -------------------------------------------------------------------------------- */
-
-static int register_schema(struct schema_session *session, void *candidate)
-{
-    struct cli *cli = session->cli;
-    const char *query = cli_has(cli, "normalize") ? "?normalize=true" : "";
-    struct serde_response response =
-        post(session, schema_path(session, "/subjects/", "/versions%s", query), candidate);
-    int32_t id = schema_number(json_tree_get(response.json, "id"));
-    if (response.problem != NULL || id == 0) return schema_fail(session, response);
-    /* Older registries return only the id. */
-    if (json_tree_get(response.json, "version") == NULL)
-        response = post(session, schema_path(session, "/subjects/", "%s", query), candidate);
-    int32_t version = schema_number(json_tree_get(response.json, "version"));
-    if (cli_has(cli, "json")) {
-        JSON_LINE(&cli->out, JSON_TEXT("subject", session->subject),
-                  JSON_INT_OR_NULL("version", version > 0 ? version : -1), JSON_INT("id", id));
-        return CLI_OK;
-    }
-    out_text(&cli->out, "registered ");
-    out_literal(&cli->out, view_of_string(session->subject));
-    if (version > 0) out_format(&cli->out, " version %d", version);
-    out_format(&cli->out, " with id %d\n", id);
-    return CLI_OK;
-}
-
-static int run_register(struct cli *cli)
-{
-    return run_with_file(cli, register_schema, 0);
-}
-
-/* ---- check ----------------------------------------------------------------------------------- */
 
 static struct serde_response ask_verdict(struct schema_session *session,
                                          const struct candidate *candidate,
@@ -143,44 +132,104 @@ static struct serde_response ask_verdict(struct schema_session *session,
                 candidate);
 }
 
+/* ---- register -------------------------------------------------------------------------------- */
+
+/* A check returns the reasons one by one, which the refusal has in a single sentence. */
+static int fail_incompatible(struct schema_session *session,
+                             const struct candidate *candidate,
+                             struct serde_response refusal)
+{
+    struct cli *cli = session->cli;
+    struct serde_response verdict = ask_verdict(session, candidate, 0);
+    const struct json_node *messages = json_tree_get(verdict.json, "messages");
+    if (json_tree_first(messages, JSON_TREE_ARRAY) == NULL) return schema_fail(session, refusal);
+    cli_fail(cli, CLI_FAILED, "the schema is not compatible with the subject \"%s\"",
+             session->subject);
+    struct out text;
+    out_init(&text, cli->mem);
+    schema_put_reasons(&text, messages);
+    if (!text.failed && text.size_bytes > 0)
+        (void)fwrite(text.text, 1, text.size_bytes, cli->errors);
+    out_free(&text);
+    return CLI_FAILED;
+}
+
+static int register_schema(struct schema_session *session, void *candidate)
+{
+    struct cli *cli = session->cli;
+    const char *query = cli_has(cli, "normalize") ? "?normalize=true" : "";
+    /* The response to a registration does not tell whether the version is new. */
+    struct serde_response before;
+    bool known = schema_ask_live_versions(session, &before);
+    if (before.status == 0) return schema_fail(session, before);
+    struct serde_response response =
+        post(session, schema_path(session, "/subjects/", "/versions%s", query), candidate);
+    int32_t id = schema_number(json_tree_get(response.json, "id"));
+    if (response.status == 409) return fail_incompatible(session, candidate, response);
+    if (response.problem != NULL || id == 0) return schema_fail(session, response);
+    /* Older registries return only the id. */
+    if (json_tree_get(response.json, "version") == NULL)
+        response = post(session, schema_path(session, "/subjects/", "%s", query), candidate);
+    int32_t version = schema_number(json_tree_get(response.json, "version"));
+    bool existed = version > 0 && schema_is_listed(before.json, version);
+    int32_t latest = version;
+    JSON_TREE_ELEMENTS (listed, before.json)
+        latest = MAX(latest, schema_number(listed));
+    if (cli_has(cli, "json")) {
+        JSON_LINE(&cli->out, JSON_TEXT("subject", session->subject),
+                  JSON_INT_OR_NULL("version", version > 0 ? version : -1), JSON_INT("id", id),
+                  JSON_IF(known && version > 0, JSON_BOOL("created", !existed)));
+        return CLI_OK;
+    }
+    out_text(&cli->out, existed ? "nothing registered: the schema is already " : "registered ");
+    out_literal(&cli->out, view_of_string(session->subject));
+    if (version > 0) out_format(&cli->out, " version %d", version);
+    out_format(&cli->out, " with id %d", id);
+    if (existed && latest > version) out_format(&cli->out, "; version %d stays the latest", latest);
+    out_char(&cli->out, '\n');
+    return CLI_OK;
+}
+
+static int run_register(struct cli *cli)
+{
+    return run_with_file(cli, register_schema, 0);
+}
+
+/* ---- check ----------------------------------------------------------------------------------- */
+
 static int print_verdict(struct schema_session *session,
                          bool compatible,
                          const struct json_node *messages)
 {
     struct out *out = &session->cli->out;
     struct json_writer w = {.out = out};
-    bool json = cli_has(session->cli, "json");
-    if (json)
+    if (cli_has(session->cli, "json")) {
         JSON_PUT(&w, JSON_OBJECT(NULL), JSON_TEXT("subject", session->subject),
                  JSON_BOOL("compatible", compatible), JSON_ARRAY("messages"));
-    else
+        JSON_TREE_ELEMENTS (message, messages)
+            if (message->kind == JSON_TREE_STRING)
+                JSON_PUT(&w, JSON_STRING(NULL, json_tree_view(message)));
+        json_writer_end_line(&w);
+    } else {
         out_text(out, compatible ? "compatible\n" : "not compatible\n");
-    JSON_TREE_ELEMENTS (message, messages) {
-        if (message->kind != JSON_TREE_STRING) continue;
-        if (json) {
-            JSON_PUT(&w, JSON_STRING(NULL, json_tree_view(message)));
-            continue;
-        }
-        out_text(out, "  ");
-        out_escaped(out, json_tree_view(message));
-        out_char(out, '\n');
+        schema_put_reasons(out, messages);
     }
-    if (json) json_writer_end_line(&w);
     return compatible ? CLI_OK : CLI_FAILED;
 }
 
 static int check(struct schema_session *session, void *context)
 {
     const struct candidate *candidate = context;
-    struct serde_response versions = schema_call(
-        session, (struct serde_request){.path = schema_path(session, "/subjects/", "/versions")});
+    struct serde_response versions;
+    bool known = schema_ask_live_versions(session, &versions);
     bool is_new = versions.error_code == SCHEMA_E_NO_SUBJECT;
-    if (versions.problem != NULL && !(is_new && candidate->version <= 0))
-        return schema_fail(session, versions);
+    if (!known || (is_new && candidate->version > 0)) return schema_fail(session, versions);
     /* A misspelled subject would pass unnoticed. */
     if (is_new)
-        cli_warn(session->cli, "the subject \"%s\" has no version to compare with",
-                 session->subject);
+        cli_warn(
+            session->cli,
+            "the subject \"%s\" has no version to compare with; `dohle schema list` lists the subjects",
+            session->subject);
     struct serde_response response = ask_verdict(session, candidate, candidate->version);
     if (is_new && response.status == 404) return print_verdict(session, true, NULL);
     const struct json_node *verdict = json_tree_get(response.json, "is_compatible");

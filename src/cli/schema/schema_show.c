@@ -29,24 +29,30 @@ static int list_subjects(struct schema_session *session)
 static int list_versions(struct schema_session *session)
 {
     static const struct table_column columns[] = {TABLE_RIGHT("version", 7), TABLE_RIGHT("id", 16),
-                                                  TABLE_LEFT("format", 18)};
+                                                  TABLE_LEFT("format", 18), TABLE_LEFT("", 28)};
     struct cli *cli = session->cli;
     struct schema_versions versions;
-    if (!schema_get_versions(session, cli_has(cli, "deleted"), &versions)) return CLI_FAILED;
+    struct serde_response live = {0};
+    bool with_deleted = cli_has(cli, "deleted");
+    if (!schema_get_versions(session, with_deleted, &versions)) return CLI_FAILED;
+    if (with_deleted && !schema_ask_live_versions(session, &live))
+        return schema_fail(session, live);
     if (!cli_has(cli, "json")) TABLE_HEADINGS(&cli->out, columns);
     for (int32_t i = 0; i < versions.count; i++) {
         int32_t version = versions.items[i];
-        const struct json_node *entry =
-            schema_get_version(session, version, cli_has(cli, "deleted"));
+        const struct json_node *entry = schema_get_version(session, version, with_deleted);
+        bool deleted = with_deleted && !schema_is_listed(live.json, version);
         if (entry == NULL) return CLI_FAILED;
         int32_t id = schema_number(json_tree_get(entry, "id"));
         if (cli_has(cli, "json"))
             JSON_LINE(&cli->out, JSON_TEXT("subject", session->subject),
                       JSON_INT("version", version), JSON_INT("id", id),
-                      JSON_TEXT("format", schema_format(entry)));
+                      JSON_TEXT("format", schema_format(entry)),
+                      JSON_IF(with_deleted, JSON_BOOL("deleted", deleted)));
         else
             TABLE_ROW(&cli->out, columns, TABLE_CELL("%d", version), TABLE_CELL("%d", id),
-                      view_of_string(schema_format(entry)));
+                      view_of_string(schema_format(entry)),
+                      view_of_string(deleted ? "deleted" : ""));
     }
     return CLI_OK;
 }

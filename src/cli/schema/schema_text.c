@@ -1,5 +1,6 @@
 /* schema_text.c - a registered schema as lines of text. See schema.h. */
 #include "cli/schema/schema.h"
+#include "security/sasl/text.h"
 #include "serde/schema.h"
 
 #define ONE_LINE       (-1) /* In place of a depth. */
@@ -100,4 +101,41 @@ void schema_put_details(struct out *out, const struct json_node *entry)
         put_detail(out, "reference", reference);
     put_detail(out, "metadata", json_tree_get(entry, "metadata"));
     put_detail(out, "rules", json_tree_get(entry, "ruleSet"));
+}
+
+/* False: the text does not have this start and end, and is unchanged. */
+static bool unwrap(struct view *text, const char *start, const char *end)
+{
+    struct view rest = *text;
+    uint32_t size = (uint32_t)strlen(end);
+    if (!sasl_skip(&rest, start) || rest.size < size ||
+        !view_is(view_of(rest.data + rest.size - size, size), end))
+        return false;
+    *text = view_of(rest.data, rest.size - size);
+    return true;
+}
+
+/* A message in another form than the built-in registry's is printed as it is. */
+static void put_reason(struct out *out, struct view text)
+{
+    struct view rest = text;
+    if (unwrap(&text, "{oldSchemaVersion: ", "}")) {
+        out_text(out, "compared with version ");
+    } else if (unwrap(&text, "{compatibility: '", "'}")) {
+        out_text(out, "compatibility level ");
+    } else if (sasl_skip(&rest, "{errorType:'") && !sasl_contains(rest, "additionalInfo:")) {
+        (void)sasl_until(&rest, '\'');
+        if (!rest.null && unwrap(&rest, ", description:'", "'}")) text = rest;
+    }
+    out_escaped(out, text);
+}
+
+void schema_put_reasons(struct out *out, const struct json_node *messages)
+{
+    JSON_TREE_ELEMENTS (message, messages) {
+        if (message->kind != JSON_TREE_STRING) continue;
+        out_text(out, "  ");
+        put_reason(out, json_tree_view(message));
+        out_char(out, '\n');
+    }
 }

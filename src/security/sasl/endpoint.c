@@ -249,6 +249,7 @@ const char *endpoint_read(const struct endpoint *endpoint, struct arena *arena, 
     (void)lib->curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
     lib->curl_easy_cleanup(curl);
     if (endpoint->status != NULL) *endpoint->status = status;
+    if (endpoint->untrusted != NULL) *endpoint->untrusted = code == CURLE_PEER_FAILED_VERIFICATION;
     *body = sasl_copy(arena, out_so_far(&response.body));
     out_free(&response.body);
     if (code == CURLE_WRITE_ERROR && endpoint->response_max_mib > 0)

@@ -21,6 +21,7 @@ struct endpoint {
     bool direct; /* No proxy of the environment is used, and no redirect is followed. */
     const atomic_bool *cancelled; /* Ends a request within a second; may be NULL. */
     long *status;                 /* Receives the HTTP status, or 0 without one; may be NULL. */
+    bool *untrusted; /* Receives whether the server's certificate was rejected; may be NULL. */
     const void *curl;
 };
 

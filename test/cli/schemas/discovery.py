@@ -79,7 +79,16 @@ def test_discovery_changes_no_record() -> None:
         commands.run("produce", copy, "--format", "json", data=commands.run("consume", topic, "--json")[0])
         assert commands.stored(copy) == values
 
+        edited, line = commands.topic(), json.dumps(decoded[0] | {"valueDecoded": {"id": 2, "item": "tea"}, "keyDecoded": "j"}) + "\n"
+        errors = commands.run("produce", edited, "--format", "json", data=line * 2)[1]
+        for field in "key", "value":
+            assert errors.count(f'"{field}Decoded" is ignored') == errors.count(f"--{field}-schema") == 1, errors
+        assert "warning" not in commands.run("produce", edited, "--format", "json", data=json.dumps(plain[0]))[1]
+        assert '"valueDecoded"' not in commands.run("produce", edited, "--format", "json", "--value-schema", "orders-value", data=line)[1]
+        assert commands.stored(edited) == [ORDER] * 3 + [framed(1, b"\x04\x06tea\x00")]
+
         orders = commands.topic()
+        assert "dohle schema list" in commands.run("produce", orders, "--value-schema", "ordres-value", code=1)[1]
         commands.run("produce", orders, "--value-schema", "orders-value", data=ORDER_JSON)
         commands.run("produce", orders, data=ORDER_JSON)
         assert commands.stored(orders) == [ORDER, ORDER_JSON.encode()]
@@ -94,7 +103,10 @@ def test_discovery_without_a_registry() -> None:
         assert commands.run("consume", topic)[1] == "hint: a value seems to have schema id 1; --schema-registry URL decodes it\n"
         output, errors = commands.run("consume", topic, "--json")
         assert "valueDecoded" not in output and errors == ""
-        assert commands.run("consume", topic, "--decode", code=2)[1] == "dohle consume: give --schema-registry URL, or schema.registry.url with -F or -X\n"
+        assert commands.run("consume", topic, "--decode", code=2)[1] == (
+            "dohle consume: give --schema-registry URL, or schema.registry.url with -F or -X\n"
+            "hint: `dohle start --registry` turns on the built-in schema registry\n")
+        assert "dohle start --registry" in commands.run("produce", topic, "--value-schema", "orders-value", code=2)[1]
         assert "dohle start --registry" in commands.run("schema", "list", code=1)[1]
 
 

@@ -34,9 +34,10 @@ class Subjects:
 
     def test_schema_register_list_show(self) -> None:
         assert self.run("list") == ("", "no subjects\n")
-        for _ in range(2):
-            assert self.run("register", "orders-value", AVSC)[0] == 'registered "orders-value" version 1 with id 1\n'
-        assert self.json("register", "refunds", PROTO) == [{"subject": "refunds", "version": 1, "id": 2}]
+        for outcome in "registered", "nothing registered: the schema is already":
+            assert self.run("register", "orders-value", AVSC)[0] == f'{outcome} "orders-value" version 1 with id 1\n'
+        for created in True, False:
+            assert self.json("register", "refunds", PROTO) == [{"subject": "refunds", "version": 1, "id": 2, "created": created}]
         assert self.run("list")[0] == "orders-value\nrefunds\n"
         assert self.json("list") == [{"subject": "orders-value"}, {"subject": "refunds"}]
         assert self.run("list", "refunds")[0].split() == ["version", "id", "format", "1", "2", "protobuf"]
@@ -69,7 +70,11 @@ class Subjects:
         [verdict] = self.json(*check, data=required, code=1)
         assert not verdict["compatible"] and "wings" in verdict["messages"][0]
         assert self.json(*check, "--version", 1, data=required) == [{"subject": "checked", "compatible": True, "messages": []}]
-        assert "wings" in self.run("register", *check[1:], data=required, code=1)[1]
+        reasons = self.run(*check, data=required, code=1)[0].splitlines()[1:]
+        assert f"description:'{reasons[0].strip()}'}}" in verdict["messages"][0]
+        assert reasons[1:] == ["  compared with version 2", "  compatibility level BACKWARD"]
+        assert self.run("register", *check[1:], data=required, code=1)[1].splitlines()[1:] == reasons
+        assert self.run("register", *check[1:], data=record_schema("R", "wings"))[0].endswith("; version 2 stays the latest\n")
         assert self.registry.get("/subjects/checked/versions") == [1, 2]
 
     def test_schema_diff(self) -> None:
@@ -100,11 +105,13 @@ class Subjects:
             assert done.returncode == code and self.registry.get("/subjects/doomed/versions") == left, done
         assert "no version 4" in self.run("delete", "doomed", 4, "--yes", code=1)[1]
         assert len(self.json("list", "doomed", "--deleted")) == 4 and self.json("show", "doomed", 4, "--deleted")[0]["id"] == ids[3]
+        assert [line.split()[3:] for line in self.run("list", "doomed", "--deleted")[0].splitlines()] == [[]] * 4 + [["deleted"]]
         assert self.run("delete", "doomed", "latest", "--permanent", "--yes")[0] == 'deleted "doomed" version 3 permanently\n'
         self.run("show", "--id", ids[2], code=1)
         self.run("delete", "doomed", 4, "--permanent", "--yes")
         assert self.run("delete", "doomed", "--yes")[0] == 'deleted "doomed" versions 1, 2\n'
         self.run("show", "--id", ids[0])
+        assert [version["deleted"] for version in self.json("list", "doomed", "--deleted")] == [True, True]
         assert self.json("delete", "doomed", "--permanent", "--yes") == [{"subject": "doomed", "versions": [1, 2], "permanent": True, "executed": True}]
         assert {"subject": "doomed"} not in self.json("list", "--deleted")
 
@@ -115,6 +122,9 @@ class Subjects:
             (["delete", "s", "", "--yes"], "", 2, "positive"), (["show", "s", "1", "--id", "1"], "", 2, "--id"), (["show", "absent"], "", 1, "not found"),
             (stdin[:3], "{}", 2, "--format"), ([*stdin, "-r", "a=b"], "{}", 2, "NAME=SUBJECT:VERSION"), (stdin, "", 1, "empty"), (stdin, " \n", 1, "empty"),
             (stdin, b'{"title":"\xe4"}', 1, "UTF-8"), (stdin, "{}".encode("utf-16"), 1, "UTF-16"), (["register", "s", "absent.avsc"], "", 1, "could not open"),
+            (stdin, AVSC.read_text(), 1, "--format avro"), (["check", *stdin[1:]], AVSC.read_text(), 1, "--format avro"),
+            (["check", "absent", AVSC], "", 0, "dohle schema list"), (["show", "absent"], "", 1, "dohle schema list"),
+            (["diff", "absent"], "", 1, "dohle schema list"), (["delete", "absent", "--yes"], "", 1, "dohle schema list"),
         ]:
             assert error in self.run(*words, data=data, code=code)[1], words
         assert "connect" in schema(f"http://127.0.0.1:{free_port()}", "list", code=1)[1]
