@@ -62,9 +62,15 @@ def settings() -> str:
     return "\n\n".join(f"**{title}:**\n{name_list(c['name'] for c in section)}" for title, section in sections.items())
 
 
+def own_default(config: Entry) -> str:
+    if config["name"] == "dohle.shards":  # `dohle start` replaces the listed default.
+        return "Depends on the CPUs"
+    return f"`{config['default']}`" if config["default"] else ""
+
+
 def own_settings() -> str:
     return table(["Setting", "Default", "Description"],
-                 ([f"`{c['name']}`", f"`{c['default']}`" if c["default"] else "", c["meaning"]]
+                 ([f"`{c['name']}`", own_default(c), c["meaning"]]
                   for c in load(SCHEMA / "configs.json") if c.get("own")))
 
 

@@ -55,6 +55,13 @@ def manual_commands(heading, node):
             ["sh", "-ec", command], env=environment, capture_output=True, text=True, check=True, timeout=60).stdout
 
 
+def test_the_manual_sets_a_level():
+    with RegistryNode() as node:
+        set_level, = manual_commands("Compatibility", node)
+        set_level()
+        assert node.registry.get("/config/orders-value")["compatibilityLevel"] == "FULL"
+
+
 def test_taking_over_and_handing_back():
     with RegistryNode({"dohle.shards": "3"}) as node, kmsg.Connection(node.port) as other:
         create_topic(node)
