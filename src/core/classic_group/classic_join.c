@@ -181,7 +181,7 @@ static enum step_result join_replace(const struct joining *j,
         classic_member_free(fresh);
         return STEP_E_MEMORY;
     }
-    group_timer_set(&group->base, &fresh->base.session, j->groups->now_ms + old->session_ms);
+    group_timer_set(&group->base, &fresh->base.session, j->groups->now_ms + fresh->session_ms);
     classic_member_event(old, GROUP_EVENT_REPLACED);
     classic_member_event(fresh, GROUP_EVENT_TAKES_OVER);
     if (group->state == CLASSIC_STABLE &&
