@@ -156,9 +156,9 @@ public class Load {
                 default -> stream(nanoseconds(words[1]), Integer.parseInt(words[2]), words[0].equals("share"));
             }
             Histogram round = latencies.getIntervalHistogram();
-            System.out.printf(Locale.ROOT, "{\"seconds\": %f, \"count\": %d, \"mean_ms\": %f, \"p99_ms\": %f, \"max_ms\": %f}%n",
+            System.out.printf(Locale.ROOT, "{\"seconds\": %f, \"count\": %d, \"mean_ms\": %f, \"p50_ms\": %f, \"p99_ms\": %f, \"max_ms\": %f}%n",
                 (System.nanoTime() - start) / 1e9, round.getTotalCount(), round.getMean() / 1e6,
-                round.getValueAtPercentile(99) / 1e6, round.getMaxValue() / 1e6);
+                round.getValueAtPercentile(50) / 1e6, round.getValueAtPercentile(99) / 1e6, round.getMaxValue() / 1e6);
         }
         System.exit(0);
     }
