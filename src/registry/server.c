@@ -283,10 +283,17 @@ static bool load_library(struct registry_server *server)
     static const char *const files[] = {"libmicrohttpd.so.12", "libmicrohttpd.so", NULL};
     static const struct library_symbol symbols[] = {REGISTRY_HTTP_FUNCTIONS(LIBRARY_SYMBOL)};
     const char *error = library_load_any(files, symbols, ARRAY_SIZE(symbols), &server->http);
-    if (error != NULL)
+    if (error != NULL) {
         say(server->log, SAY_ERROR, SAY_IN_NET,
             "dohle.registry.listener needs libmicrohttpd, which cannot be loaded: %s", error);
-    return error == NULL;
+        return false;
+    }
+    const char *version = server->http.MHD_get_version();
+    if (strverscmp(version, "0.9.72") >= 0) return true; /* See registry_peer_serve(). */
+    say(server->log, SAY_ERROR, SAY_IN_NET,
+        "dohle.registry.listener needs libmicrohttpd 0.9.72 or later, but %s is installed",
+        version);
+    return false;
 }
 
 struct registry_server *registry_server_open(const char *address,

@@ -17,6 +17,7 @@
 #define REGISTRY_SUBJECT_LOCKS 64u
 
 #define REGISTRY_HTTP_FUNCTIONS(X)                                                                 \
+    X(MHD_get_version)                                                                             \
     X(MHD_start_daemon)                                                                            \
     X(MHD_stop_daemon)                                                                             \
     X(MHD_add_connection)                                                                          \

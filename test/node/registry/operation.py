@@ -7,6 +7,7 @@ import resource
 import select
 import socket
 import subprocess
+import tempfile
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
@@ -43,6 +44,16 @@ def test_ready_lines_and_bad_settings():
                               ("topic=a/b", "topic"), ("security.listener.name=NONE", "broker listener")):
             done = dohle("start", "--test", "--registry", "--set", f"dohle.registry.{setting}")
             assert done.returncode != 0 and hint in done.stderr, done.stderr
+
+
+def test_an_old_http_library_is_refused():
+    functions = set(re.findall(r"X\((MHD_\w+)\)", (ROOT / "src/registry/server_inside.h").read_text()))
+    source = "".join(f'const char *{name}(void) {{ return "0.9.9"; }}\n' for name in functions)
+    with tempfile.TemporaryDirectory() as folder:
+        subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-", "-o", f"{folder}/libmicrohttpd.so.12"], input=source, text=True, check=True)
+        done = subprocess.run([DOHLE, "start", "--test", "--registry"], env=os.environ | {"LD_LIBRARY_PATH": folder},
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, timeout=60)
+    assert done.returncode == 1 and "0.9.72 or later, but 0.9.9 is installed" in done.stderr, done
 
 
 def manual_commands(heading, node):
