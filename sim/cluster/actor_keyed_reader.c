@@ -96,9 +96,8 @@ static void consume(struct consumer *self, const struct fetch_response_partition
         world->counts[COUNT_KEYED_READ] += (uint64_t)header.record_count;
         *position = batch_last_offset(&header) + 1;
     }
-    /* Compaction may have removed everything between the position and the end. */
-    if (data->records.size == 0 && data->last_stable_offset == partition->ledger.end)
-        *position = MAX(*position, data->last_stable_offset);
+    /* Only batches advance the position, as in Kafka's consumer. A response is also empty when the
+     * disk has kept the Fetch waiting too long, and compaction keeps the last committed batch. */
     from = MAX(from, data->log_start_offset);
     uint32_t missing = contents_check_range(&partition->contents, witness, from, *position);
     if (missing > 0 && !partition->ledger.compacted)

@@ -1,4 +1,5 @@
 /* single_node_test.c - failures that seeds of the single-node world have found, as scripts. */
+#include "broker/replica/replica.h"
 #include "sim/clients/actor.h"
 #include "sim/cluster/servers.h"
 #include "sim/scenarios/stage.h"
@@ -184,6 +185,31 @@ static void a_shutdown_waits_for_lookups_by_time(void **state)
     }
 }
 
+/* A Fetch that has waited too long for the disk returns no records and no error. The consumer keeps
+ * its position, and reads the records later. */
+static void an_empty_fetch_skips_no_records(void **state)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct world *world = single_node(seed, 1, 0);
+        struct sim_node *machine = world->servers[0].base.machine;
+        world->features[FEATURE_KEYED_TOPIC] = world->features[FEATURE_COMPACTION] = true;
+        world->features[FEATURE_IDLE_PARTITIONS] = false;
+        actor_admin_add(world);
+        keyed_plan(world);
+        actor_storage_add(world);
+        for (uint32_t round = 0; round < 5; round++) {
+            uint64_t read = world->counts[COUNT_KEYED_READ];
+            run_for(world, 3000);
+            assert_true(world->counts[COUNT_KEYED_READ] > read);
+            impair(world, 3 * REPLICA_WAIT_MS);
+            sim_node_slow_disk(machine, 0, SIM_DISK_HANGS);
+            run_for(world, 2 * REPLICA_WAIT_MS);
+            sim_node_heal(machine);
+        }
+        world_free(world);
+    }
+}
+
 static void a_shutdown_without_an_end_is_a_violation(void **state)
 {
     struct world *world = single_node(7, 1, 0);
@@ -205,6 +231,7 @@ int main(void)
         cmocka_unit_test(batches_keep_their_order_while_a_log_opens),
         cmocka_unit_test(a_recreated_topic_survives_a_crash),
         cmocka_unit_test(a_shutdown_waits_for_lookups_by_time),
+        cmocka_unit_test(an_empty_fetch_skips_no_records),
         cmocka_unit_test(a_shutdown_without_an_end_is_a_violation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
