@@ -5,6 +5,7 @@
 
 #include "broker/broker.h"
 #include "log/format/names.h"
+#include "log/format/partition_metadata.h"
 #include "log/journal/journal_directory.h"
 #include "log/segment/file_cache.h"
 #include "sim/cluster/inspect.h"
@@ -28,6 +29,49 @@ void servers_crash(struct world *world, struct server *server, enum sim_crash ki
     schedule_start(world, server);
 }
 
+/* Zero if it is not known. */
+static struct uuid topic_id_of(const struct server *server, uint32_t directory, const char *name)
+{
+    struct disk_path path =
+        disk_join(disk_join(cluster_log_dirs[directory], name).text, PARTITION_METADATA_NAME);
+    struct uuid id;
+    return partition_metadata_parse(sim_node_peek(server->base.machine, path.text), &id)
+               ? id
+               : (struct uuid){{0}};
+}
+
+/* Whether one of the directories `others` has a copy that may be of the same topic. */
+static bool is_ambiguous(const struct server *server,
+                         uint32_t directory,
+                         const char *name,
+                         uint32_t others)
+{
+    struct uuid id = topic_id_of(server, directory, name);
+    for (uint32_t i = 0; others >> i != 0; i++)
+        if ((others & 1U << i) != 0 &&
+            !partition_metadata_ids_differ(id, topic_id_of(server, i, name)))
+            return true;
+    return false;
+}
+
+static bool note_refusal(void *context, const struct journal_replay *replay, int error)
+{
+    *(bool *)context |= error == 0 && journal_is_refused(replay);
+    return true;
+}
+
+/* The manual asks for this before a partition's files are touched. The next start reports a journal
+ * that is refused. */
+static void replay_journals(const struct world *world, struct io *io, uint32_t directory)
+{
+    bool refused = false;
+    struct journals_request request = {.directories = cluster_log_dirs,
+                                       .directory_count = world->log_dir_count,
+                                       .report = note_refusal,
+                                       .context = &refused};
+    (void)!journals_replay(io, &request, directory);
+}
+
 static void remove_if_duplicate(struct world *world,
                                 struct server *server,
                                 const char *name,
@@ -40,8 +84,11 @@ static void remove_if_duplicate(struct world *world,
     for (uint32_t i = 0; i < world->log_dir_count; i++)
         if (io_disk_stat(io, disk_join(cluster_log_dirs[i], name).text, &stat) == 0)
             present |= 1U << i;
-    for (uint32_t i = 0; i < world->log_dir_count && (present & ~suspects) != 0; i++) {
-        if ((present & suspects & 1U << i) == 0) continue;
+    for (uint32_t i = 0; i < world->log_dir_count; i++) {
+        if ((present & suspects & 1U << i) == 0 ||
+            !is_ambiguous(server, i, name, present & ~suspects))
+            continue;
+        replay_journals(world, io, i);
         char aside[32];
         (void)snprintf(aside, sizeof(aside), "/outdated%u", server->removed_copies++);
         int result = io_disk_rename(io, disk_join(cluster_log_dirs[i], name).text, aside);
@@ -52,7 +99,8 @@ static void remove_if_duplicate(struct world *world,
 }
 
 /* A failed directory can return with a replica that was assigned again meanwhile, or whose move was
- * undone. It then stays offline until the operator removes that copy; Kafka would not start. */
+ * undone. It then stays offline until the operator removes that copy; Kafka would not start.
+ * The copy of a deleted topic is left to the server. */
 static void remove_outdated_copies(struct world *world, struct server *server)
 {
     for (uint32_t i = 0; i < world->partition_count; i++) {
@@ -189,12 +237,6 @@ bool servers_lose_indexes(struct world *world, struct server *server)
     servers_crash(world, server, SIM_CRASH_ALL);
     if (lost) world_trace(world, "%s has lost %s/*%s", server->name, directory.text, files.suffix);
     return lost;
-}
-
-static bool note_refusal(void *context, const struct journal_replay *replay, int error)
-{
-    *(bool *)context |= error == 0 && journal_is_refused(replay);
-    return true;
 }
 
 /* As the manual says, if the damage has hit a partition that has entries in a journal. */

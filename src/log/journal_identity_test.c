@@ -287,6 +287,132 @@ static void entries_follow_a_moved_partition(void **state)
     fixture_free(f);
 }
 
+/* ---- a topic that was created again while its log directory was offline ---------------------- */
+
+static const struct uuid successor_id = {
+    {9, 9, 9, 9}
+};
+
+static int open_as(struct fixture *f, struct uuid topic_id)
+{
+    struct rig *rig = f->run.rig;
+    struct logs_replica replica = {.topic = VIEW("t"),
+                                   .topic_id = topic_id,
+                                   .config = &rig->config,
+                                   .directory = LOG_DIRECTORY_ANY};
+    int result = logs_replica(rig->logs, &replica, &f->run.log);
+    while (result == LOG_OK && (result = log_open(f->run.log)) == LOG_LATER) {
+        rig_turn(rig);
+        result = LOG_OK;
+    }
+    return result;
+}
+
+/* After a power cut. The first directory has four records, three of them only in its journal. The
+ * second has two records of `topic_id`, and the log start offset 1. */
+static struct fixture *with_second_copy(struct uuid topic_id)
+{
+    struct fixture *f = fixture_new(true);
+    struct fixture *cut = power_cut(f);
+    assert_int_equal(io_disk_mkdir(io_of(cut), "/tmp/e/t-0"), 0);
+    struct disk_bytes bytes = read_file(f, SEGMENT);
+    write_file(cut, "/tmp/e/t-0/00000000000000000000.log",
+               view_of(bytes.data, bytes.size_bytes / 2));
+    disk_free(io_mem(io_of(f)), &bytes);
+    char text[PARTITION_METADATA_BYTES];
+    write_file(
+        cut, "/tmp/e/t-0/" PARTITION_METADATA_NAME,
+        view_of(text, uuid_is_zero(topic_id) ? 0 : partition_metadata_print(topic_id, text)));
+    write_file(cut, "/tmp/e/" CHECKPOINT_START, VIEW("0\n1\nt 0 1\n"));
+    assert_int_equal(io_disk_sync_dir(io_of(cut), "/tmp/e/t-0"), 0);
+    assert_int_equal(io_disk_sync_dir(io_of(cut), "/tmp/e"), 0);
+    fixture_free(f);
+    return cut;
+}
+
+static void the_copies_of_other_topics_are_set_aside(void **state)
+{
+    (void)state;
+    const struct {
+        struct uuid topic_id;
+        int64_t start, end;
+        uint64_t set_aside;
+    } cases[] = {
+        {successor_id,      1, 2, 1},
+        {{{0, 17, 34, 51}}, 0, 4, 1},
+        {{{7, 7, 7, 7}},    0, 0, 2},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct fixture *f = with_second_copy(successor_id);
+        for (int run = 0; run < 2; run++) {
+            assert_true(start(&f->run));
+            assert_int_equal(open_as(f, cases[i].topic_id), LOG_OK);
+            assert_int_equal(f->run.log->start, cases[i].start);
+            assert_int_equal(log_end_assigned(f->run.log), cases[i].end);
+            settle(&f->run);
+            assert_int_equal(logs_removal_count(f->run.rig->logs, LOG_REMOVAL_OTHER_TOPIC),
+                             run == 0 ? cases[i].set_aside : 0);
+            stop(&f->run);
+            assert_true(size_of(f, "/tmp/e/" LOG_MARK_NAME) >= 0);
+        }
+        assert_null(strstr(f->run.rig->said, "offline"));
+        fixture_free(f);
+    }
+}
+
+static void setting_a_copy_aside_survives_a_crash_at_every_call(void **state)
+{
+    (void)state;
+    bool crashed = true;
+    for (uint64_t nth = 1; crashed; nth++) {
+        struct fixture *f = with_second_copy(successor_id);
+        assert_true(start(&f->run));
+        sim_node_fault(f->run.node, &(struct sim_fault){.kind = SIM_FAULT_CRASH, .nth = nth});
+        struct logs_replica replica = {
+            .topic = VIEW("t"), .topic_id = successor_id, .directory = LOG_DIRECTORY_ANY};
+        assert_int_equal(logs_replica(f->run.rig->logs, &replica, &f->run.log), LOG_OK);
+        stop(&f->run);
+        crashed = dead(&f->run);
+        struct fixture *cut = crash_as(f, SIM_CRASH_RANDOM, nth);
+        assert_true(start(&cut->run));
+        assert_int_equal(open_as(cut, successor_id), LOG_OK);
+        assert_int_equal(cut->run.log->start, 1);
+        assert_int_equal(log_end_assigned(cut->run.log), 2);
+        fixture_free(cut);
+        fixture_free(f);
+    }
+}
+
+/* The second copy has the same id, one with a corrupt character, or none. */
+static void copies_that_may_be_of_one_topic_stay_offline(void **state)
+{
+    (void)state;
+    const struct uuid ids[] = {{{0, 17, 34, 51}}, {{0, 17, 35, 51}}, {{0}}};
+    for (size_t i = 0; i < ARRAY_SIZE(ids); i++) {
+        struct fixture *f = with_second_copy(ids[i]);
+        assert_true(start(&f->run));
+        assert_false(open_log(&f->run, false));
+        expect_said(f, "exists in both \"/tmp/d\" and \"/tmp/e\"");
+        stop(&f->run);
+        assert_int_equal(size_of(f, "/tmp/e/" LOG_MARK_NAME), -1);
+        assert_int_equal(io_disk_rename(io_of(f), "/tmp/e/t-0", "/tmp/away"), 0);
+        expect_log(f, 4, LOG_OK);
+    }
+}
+
+/* Told to put "the original" back there, an operator would overwrite the successor. */
+static void a_successor_is_not_taken_for_the_moved_partition(void **state)
+{
+    (void)state;
+    struct fixture *f = with_second_copy(successor_id);
+    assert_int_equal(io_disk_rename(io_of(f), FOLDER, "/tmp/away"), 0);
+    assert_true(start(&f->run));
+    expect_said(f, "needs the missing segment \"" SEGMENT);
+    fixture_free(f);
+}
+
+/* ---- interrupted writes ---------------------------------------------------------------------- */
+
 /* The entry was never acknowledged, so nothing is refused and the replica is not damaged. */
 static void an_entry_after_a_lost_direct_write_is_kept(void **state)
 {
@@ -536,6 +662,10 @@ int main(void)
         cmocka_unit_test(version_1_is_replayed_with_the_proof_that_it_has),
         cmocka_unit_test(the_journal_waits_for_missing_files),
         cmocka_unit_test(entries_follow_a_moved_partition),
+        cmocka_unit_test(the_copies_of_other_topics_are_set_aside),
+        cmocka_unit_test(setting_a_copy_aside_survives_a_crash_at_every_call),
+        cmocka_unit_test(copies_that_may_be_of_one_topic_stay_offline),
+        cmocka_unit_test(a_successor_is_not_taken_for_the_moved_partition),
         cmocka_unit_test(an_entry_after_a_lost_direct_write_is_kept),
         cmocka_unit_test(a_crash_during_a_deletion_blocks_no_replay),
         cmocka_unit_test(if_no_segment_was_written_the_operator_decides),

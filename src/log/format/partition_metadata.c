@@ -34,3 +34,8 @@ bool partition_metadata_ids_similar(struct uuid a, struct uuid b)
         differing += texts[0][i] != texts[1][i];
     return differing <= 1;
 }
+
+bool partition_metadata_ids_differ(struct uuid a, struct uuid b)
+{
+    return !uuid_is_zero(a) && !uuid_is_zero(b) && !partition_metadata_ids_similar(a, b);
+}

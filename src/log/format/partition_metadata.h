@@ -18,3 +18,6 @@ MUST_USE bool partition_metadata_parse(struct view text, struct uuid *out);
 /* Whether the IDs differ in at most one character, which means a corrupt file and not another
  * topic. */
 MUST_USE bool partition_metadata_ids_similar(struct uuid a, struct uuid b);
+
+/* Whether the IDs prove two different topics. A zero ID is unknown, and proves nothing. */
+MUST_USE bool partition_metadata_ids_differ(struct uuid a, struct uuid b);

@@ -128,23 +128,6 @@ static bool search_name(void *context, const char *name)
     return !search->found;
 }
 
-/* Sets `directory` and `next_base`, or else `fit`. An operator may have moved the partition to
- * another log directory. A broken link, which only a listing shows, may get its files back. */
-static int find_folder(struct journal_targets *targets, struct journal_target *target)
-{
-    struct io *io = targets->io;
-    for (uint32_t i = 0; i <= targets->other_count; i++) {
-        target->directory = i == 0 ? targets->directory : targets->others[i - 1];
-        int error = io_disk_list(io, journal_target_folder(target).text, note_next_segment, target);
-        if (!is_absent(error)) return error;
-    }
-    target->directory = targets->directory;
-    struct name_search search = {.name = folder_name_of(target)};
-    int error = io_disk_list(io, targets->directory, search_name, &search);
-    target->fit = search.found ? JOURNAL_FIT_NO_SEGMENT : JOURNAL_FIT_NO_FOLDER;
-    return error;
-}
-
 /* Loading a log replaces a file that is missing or torn, so such a one proves nothing. */
 static int read_topic_id(struct journal_targets *targets, struct journal_target *target)
 {
@@ -159,12 +142,42 @@ static int read_topic_id(struct journal_targets *targets, struct journal_target 
     return 0;
 }
 
-static int inspect_target(struct journal_targets *targets, struct journal_target *target)
+static bool is_other_topic(const struct journal_target *target, const struct journal_entry *entry)
 {
-    int error = find_folder(targets, target);
+    return partition_metadata_ids_differ(entry->topic_id, target->topic_id);
+}
+
+/* Sets `directory`, `topic_id` and `next_base`, or else `fit`. An operator may have moved the
+ * partition to another log directory, where a later topic may also use its name. A broken link,
+ * which only a listing shows, may get its files back. */
+static int find_folder(struct journal_targets *targets,
+                       struct journal_target *target,
+                       const struct journal_entry *entry)
+{
+    struct io *io = targets->io;
+    for (uint32_t i = 0; i <= targets->other_count; i++) {
+        target->directory = i == 0 ? targets->directory : targets->others[i - 1];
+        int error = io_disk_list(io, journal_target_folder(target).text, note_next_segment, target);
+        if (is_absent(error)) continue;
+        if (error == 0) error = read_topic_id(targets, target);
+        if (error < 0 || i == 0 || !is_other_topic(target, entry)) return error;
+        target->topic_id = (struct uuid){{0}};
+        target->next_base = INT64_MAX;
+    }
+    target->directory = targets->directory;
+    struct name_search search = {.name = folder_name_of(target)};
+    int error = io_disk_list(io, targets->directory, search_name, &search);
+    target->fit = search.found ? JOURNAL_FIT_NO_SEGMENT : JOURNAL_FIT_NO_FOLDER;
+    return error;
+}
+
+static int inspect_target(struct journal_targets *targets,
+                          struct journal_target *target,
+                          const struct journal_entry *entry)
+{
+    int error = find_folder(targets, target, entry);
     if (error < 0 || target->fit != JOURNAL_FIT_OK) return error;
-    error = read_topic_id(targets, target);
-    if (error == 0) error = open_target(targets, target);
+    error = open_target(targets, target);
     if (is_absent(error)) target->fit = JOURNAL_FIT_NO_SEGMENT;
     if (error < 0) return is_absent(error) ? 0 : error;
     int64_t size = io_disk_size(targets->io, target->file);
@@ -312,12 +325,6 @@ static int compare_predecessor_v1(struct journal_targets *targets,
                                                                    : JOURNAL_FIT_OTHER_BYTES;
 }
 
-static bool is_other_topic(const struct journal_target *target, const struct journal_entry *entry)
-{
-    return !uuid_is_zero(entry->topic_id) && !uuid_is_zero(target->topic_id) &&
-           !partition_metadata_ids_similar(entry->topic_id, target->topic_id);
-}
-
 static int compare_entry(struct journal_targets *targets,
                          struct journal_target *target,
                          const struct journal_entry *entry)
@@ -339,7 +346,7 @@ int journal_targets_compare(struct journal_targets *targets,
     if (target == NULL) {
         target = *out = add_target(targets, entry);
         if (target == NULL) return -ENOMEM;
-        fit = inspect_target(targets, target);
+        fit = inspect_target(targets, target, entry);
         if (fit == 0 && is_other_topic(target, entry)) target->fit = JOURNAL_FIT_OTHER_TOPIC;
     }
     if (target->fit == JOURNAL_FIT_GAP && entry->durable_bytes >= target->unfit_at)

@@ -15,6 +15,7 @@
 #include "log/journal/journal_messages.h"
 #include "log/manager/manager.h"
 #include "log/partition/failure.h"
+#include "log/replica/duplicates.h"
 #include "log/replica/strays.h"
 
 /* ---- meta.properties ------------------------------------------------------------------------- */
@@ -220,19 +221,14 @@ struct listing {
     struct journal_set journals;
 };
 
-static bool list_partition(struct listing *listing, const struct dir_name *parsed)
+static bool list_partition(struct listing *listing, const struct dir_name *parsed, const char *name)
 {
     struct log_directory *directory = listing->directory;
     struct logs *logs = directory->logs;
     struct log *there = logs_find(logs, parsed->topic, parsed->partition);
     if (there != NULL) {
-        log_report(
-            there,
-            "is offline: it exists in both \"%s\" and \"%s\"; move the outdated copy away and restart the node",
-            there->directory->path, directory->path);
-        directory->missing.offline = true;
-        log_fail(there, -EEXIST);
-        return true;
+        if (!log_duplicates_add(there, directory, name)) listing->result = LOGS_E_MEMORY;
+        return listing->result == LOGS_OK;
     }
     struct log *log = log_new(directory, parsed->topic, parsed->partition);
     if (log == NULL) {
@@ -312,7 +308,8 @@ static bool list_name(void *context, const char *name)
     if (!logs_is_first_shard(logs) && !replica) return true;
     switch (parsed.kind) {
     case NAMES_PARTITION:
-        return !logs_owns(logs, parsed.topic, parsed.partition) || list_partition(listing, &parsed);
+        return !logs_owns(logs, parsed.topic, parsed.partition) ||
+               list_partition(listing, &parsed, name);
     case NAMES_DELETE:
         if (!log_removal_add(directory, name, io_now_ms(logs->io))) listing->result = LOGS_E_MEMORY;
         return listing->result == LOGS_OK;
@@ -352,10 +349,7 @@ static bool checkpoint_take(struct log_directory *directory,
         view_is(entry->topic, "__cluster_metadata") ||
         !logs_owns(logs, entry->topic, entry->number))
         return true;
-    /* At startup, only a partition that is in two directories is offline. */
-    enum log_elsewhere elsewhere = log == NULL ? LOG_ELSEWHERE_NO : LOG_ELSEWHERE_YES;
-    if (log != NULL && log->state == LOG_OFFLINE) elsewhere = LOG_ELSEWHERE_DUPLICATE;
-    return log_missing_take(directory, kind, entry, elsewhere);
+    return log_missing_take(directory, kind, entry, log != NULL);
 }
 
 static int open_checkpoint(struct log_directory *directory, enum checkpoint_kind kind)

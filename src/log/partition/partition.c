@@ -24,7 +24,7 @@ static const uint32_t transitions[LOG_STATES] = {
     [LOG_FROZEN] = TO(LOG_READY) | TO(LOG_SWAPPING) | TO_END,
     [LOG_SWAPPING] = TO(LOG_READY) | TO_END,
     [LOG_TRUNCATING] = TO(LOG_READY) | TO(LOG_CLOSED) | TO_END,
-    [LOG_OFFLINE] = TO_END,
+    [LOG_OFFLINE] = TO(LOG_CLOSED) | TO_END, /* Closed: only by replica/duplicates.c. */
     [LOG_DELETED] = 0,
 };
 

@@ -9,6 +9,7 @@
 #include "log/partition/jobs.h"
 #include "log/partition/partition_dir.h"
 #include "log/recovery/recovery.h"
+#include "log/replica/duplicates.h"
 #include "log/replica/move.h"
 #include "log/replica/strays.h"
 #include "log/retention/retention.h"
@@ -218,9 +219,8 @@ static int replica_new(struct logs *logs, const struct logs_replica *in, struct 
 static bool replica_set_stray_aside(struct log *log, struct uuid topic_id)
 {
     bool open = log->state != LOG_CLOSED && log->state != LOG_LOADING;
-    if (!open || log->directory->error != 0 || uuid_is_zero(topic_id) ||
-        uuid_is_zero(log->topic_id) || uuid_equal(topic_id, log->topic_id) ||
-        partition_metadata_ids_similar(topic_id, log->topic_id))
+    if (!open || log->directory->error != 0 ||
+        !partition_metadata_ids_differ(topic_id, log->topic_id))
         return false;
     assert(list_empty(&log->watches)); /* A user would have deleted it. */
     logs_remove(log->logs, log, LOG_REMOVAL_OTHER_TOPIC, NULL);
@@ -235,7 +235,8 @@ int logs_replica(struct logs *logs, const struct logs_replica *in, struct log **
     assert(in->partition >= 0);
     struct log *log = logs_find(logs, in->topic, in->partition);
     if (log != NULL && replica_set_stray_aside(log, in->topic_id)) log = NULL;
-    int result = log == NULL ? replica_promote(logs, in, &log) : LOG_OK;
+    int result = log_duplicates_resolve(logs, in, &log);
+    if (result == LOG_OK && log == NULL) result = replica_promote(logs, in, &log);
     if (result == LOG_OK && log == NULL) result = replica_new(logs, in, &log);
     if (result != LOG_OK) return result;
     if (log->directory->error != 0) return log->directory->error;

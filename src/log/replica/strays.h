@@ -40,6 +40,12 @@ bool logs_outdated_review(struct logs *logs,
 
 /* ---- private to src/log ---------------------------------------------------------------------- */
 
+/* Read the topic ID of the partition directory `name`. `*out` stays zero if the file cannot be
+ * read. False: no memory or descriptors. Blocks. */
+MUST_USE bool log_read_topic_id(struct log_directory *directory,
+                                const char *name,
+                                struct uuid *out);
+
 /* Register the -stray directory `name` if it is of either kind. With a zero `topic_id`, its
  * partition.metadata is read, which blocks. False: no memory. */
 MUST_USE bool log_strays_add(struct log_directory *directory,

@@ -1,6 +1,8 @@
 /* missing.c - see missing.h. */
 #include "log/shard/missing.h"
 
+#include <string.h>
+
 #include "log/format/names.h"
 #include "log/shard/shard.h"
 #include "log/sweep.h"
@@ -12,6 +14,8 @@ struct entry {
     uint64_t barrier;                  /* Removed. */
     int64_t offsets[CHECKPOINT_KINDS]; /* Lost; -1: no line. */
     bool reported;                     /* Lost. */
+    bool duplicate;                    /* Lost. */
+    struct uuid topic_id;              /* Of a duplicate. */
     uint8_t key[];
 };
 
@@ -115,16 +119,15 @@ void log_missing_turn(struct log_directory *directory)
 bool log_missing_take(struct log_directory *directory,
                       enum checkpoint_kind kind,
                       const struct checkpoint_entry *line,
-                      enum log_elsewhere elsewhere)
+                      bool elsewhere)
 {
     struct map *lost = &directory->missing.lost;
     struct entry *entry = entry_find(lost, line->topic, line->number);
     if (entry == NULL) {
         bool durable = kind == CHECKPOINT_OF_RECOVERY ||
                        (kind == CHECKPOINT_OF_WATERMARKS && directory->durable_watermarks);
-        bool keep = durable && line->offset > 0 &&
+        bool keep = !elsewhere && durable && line->offset > 0 &&
                     removed_find(directory, line->topic, line->number) == NULL;
-        if (elsewhere != LOG_ELSEWHERE_NO) keep = elsewhere == LOG_ELSEWHERE_DUPLICATE;
         if (!keep) { /* Not by name: a shortened name could match a lost partition. */
             directory->missing.unnamed_barrier = log_checkpoint_barrier(directory);
             return true;
@@ -160,6 +163,7 @@ void logs_forget_missing(struct logs *logs, struct view topic, int32_t partition
         struct log_directory *directory = &logs->directories[i];
         struct entry *entry = entry_find(&directory->missing.lost, topic, partition);
         if (entry == NULL) continue;
+        directory->missing.offline |= entry->duplicate;
         entry_free(&directory->missing.lost, &entry->node);
         (void)log_missing_removed(directory, topic, partition);
     }
@@ -183,5 +187,44 @@ uint32_t log_missing_lines(const struct log_directory *directory,
 
 bool log_missing_unrecovered(const struct log_directory *directory)
 {
-    return directory->missing.offline && !directory->clean;
+    bool offline = directory->missing.offline;
+    map_foreach (node, &directory->missing.lost)
+        offline |= container_of(node, struct entry, node)->duplicate;
+    return offline && !directory->clean;
+}
+
+/* ---- duplicates ------------------------------------------------------------------------------ */
+
+bool log_missing_add_duplicate(struct log_directory *directory,
+                               struct view topic,
+                               int32_t partition,
+                               struct uuid topic_id)
+{
+    struct entry *entry = entry_get(&directory->missing.lost, topic, partition);
+    if (entry == NULL) return false;
+    entry->duplicate = true;
+    entry->topic_id = topic_id;
+    return true;
+}
+
+bool log_missing_find_duplicate(const struct log_directory *directory,
+                                struct view topic,
+                                int32_t partition,
+                                struct log_duplicate *out)
+{
+    const struct entry *entry = entry_find(&directory->missing.lost, topic, partition);
+    if (entry == NULL || !entry->duplicate) return false;
+    out->topic_id = entry->topic_id;
+    memcpy(out->offsets, entry->offsets, sizeof(out->offsets));
+    return true;
+}
+
+void log_missing_drop_duplicate(struct log_directory *directory,
+                                struct view topic,
+                                int32_t partition)
+{
+    struct entry *entry = entry_find(&directory->missing.lost, topic, partition);
+    assert(entry != NULL && entry->duplicate);
+    entry_free(&directory->missing.lost, &entry->node);
+    log_checkpoint_restart(directory);
 }

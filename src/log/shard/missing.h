@@ -6,27 +6,32 @@
  *
  * A *lost* partition had records, and its directory vanished while the node was down. It is
  * offline, and its lines are carried from checkpoint to checkpoint, so that every start treats it
- * the same and a restored directory gets its offsets back. So are the lines of a duplicate
- * directory.
+ * the same and a restored directory gets its offsets back.
+ *
+ * A *duplicate* is a partition directory whose name an earlier log directory has too
+ * (replica/duplicates.h). It counts as lost until it gets a log.
  *
  * Thread: the shard's. Topic names are copied. */
 #pragma once
 
 #include "base/list.h"
 #include "base/map.h"
+#include "base/view.h"
 #include "log/format/checkpoint.h"
 
 struct logs;
 struct log_directory;
 
-/* Whether another log directory has the partition. */
-enum log_elsewhere { LOG_ELSEWHERE_NO, LOG_ELSEWHERE_YES, LOG_ELSEWHERE_DUPLICATE };
+struct log_duplicate {
+    struct uuid topic_id;              /* Zero if it could not be read. */
+    int64_t offsets[CHECKPOINT_KINDS]; /* -1: no line. */
+};
 
 struct log_missing {
     struct map lost;
     struct map removed;        /* By the topic name as shortened for a -delete directory. */
     struct list removed_order; /* Oldest barrier first. */
-    bool offline;              /* A partition here is offline as lost or duplicate. */
+    bool offline;              /* A partition here is lost, or a duplicate was left behind. */
     uint64_t unnamed_barrier;  /* Of a removal that could not be recorded: applies to all names. */
 };
 
@@ -45,11 +50,29 @@ bool log_missing_is_stale(const struct log_directory *directory,
 void log_missing_turn(struct log_directory *directory);
 
 /* At start, after all directories are listed, recovery points first: take a checkpoint line that no
- * log in this directory matches. False: no memory. */
+ * log in this directory matches. `elsewhere`: another log directory has the partition. False: no
+ * memory. */
 MUST_USE bool log_missing_take(struct log_directory *directory,
                                enum checkpoint_kind kind,
                                const struct checkpoint_entry *line,
-                               enum log_elsewhere elsewhere);
+                               bool elsewhere);
+
+/* At start, before the checkpoint lines are taken. False: no memory. */
+MUST_USE bool log_missing_add_duplicate(struct log_directory *directory,
+                                        struct view topic,
+                                        int32_t partition,
+                                        struct uuid topic_id);
+
+/* False: the directory has no such duplicate. */
+MUST_USE bool log_missing_find_duplicate(const struct log_directory *directory,
+                                         struct view topic,
+                                         int32_t partition,
+                                         struct log_duplicate *out);
+
+/* The duplicate has got a log, which writes its lines from now on. */
+void log_missing_drop_duplicate(struct log_directory *directory,
+                                struct view topic,
+                                int32_t partition);
 
 /* Is the partition lost? Reports it the first time. */
 bool log_missing_is_lost(struct logs *logs, struct view topic, int32_t partition);

@@ -1,0 +1,94 @@
+/* duplicates.c - see duplicates.h. */
+#include "log/replica/duplicates.h"
+
+#include <errno.h>
+
+#include "log/format/partition_metadata.h"
+#include "log/partition/failure.h"
+#include "log/recovery/recovery.h"
+#include "log/replica/replica.h"
+#include "log/replica/strays.h"
+
+bool log_duplicates_add(struct log *first, struct log_directory *directory, const char *name)
+{
+    struct uuid topic_id = {{0}};
+    log_fail(first, -EEXIST);
+    return log_read_topic_id(first->directory, name, &first->topic_id) &&
+           log_read_topic_id(directory, name, &topic_id) &&
+           log_missing_add_duplicate(directory, first->topic, first->partition, topic_id);
+}
+
+/* Give a duplicate the log that a start gives to an only copy. NULL: no memory. */
+static struct log *adopt(struct log_directory *directory,
+                         const struct logs_replica *in,
+                         const struct log_duplicate *copy)
+{
+    struct log *log = log_new(directory, in->topic, in->partition);
+    if (log == NULL) return NULL;
+    log->has_dir = true;
+    log->checkpoint.recovery_point = MAX(copy->offsets[CHECKPOINT_OF_RECOVERY], 0);
+    log->checkpoint.watermark = MAX(copy->offsets[CHECKPOINT_OF_WATERMARKS], 0);
+    log->checkpoint.start = copy->offsets[CHECKPOINT_OF_STARTS];
+    log->checkpoint.cleaner = copy->offsets[CHECKPOINT_OF_CLEANER];
+    if (!directory->clean) log_recovery_require(log);
+    log_missing_drop_duplicate(directory, in->topic, in->partition);
+    return log;
+}
+
+/* The duplicate borrows the key of `first`, which may be NULL. False: no memory. */
+static bool set_aside(struct log_directory *directory,
+                      const struct logs_replica *in,
+                      const struct log_duplicate *copy,
+                      struct log *first)
+{
+    struct logs *logs = directory->logs;
+    if (first != NULL) map_remove(&logs->map, &first->node);
+    struct log *log = adopt(directory, in, copy);
+    if (log != NULL) logs_remove(logs, log, LOG_REMOVAL_OTHER_TOPIC, NULL);
+    bool there =
+        first == NULL || map_insert(&logs->map, &first->node); /* Its room is still free. */
+    assert(there);
+    return log != NULL;
+}
+
+/* The first log directory with a duplicate of the partition, or NULL. */
+static struct log_directory *find_duplicate(struct logs *logs,
+                                            const struct logs_replica *in,
+                                            struct log_duplicate *out)
+{
+    for (uint32_t i = 0; i < logs->directory_count; i++)
+        if (log_missing_find_duplicate(&logs->directories[i], in->topic, in->partition, out))
+            return &logs->directories[i];
+    return NULL;
+}
+
+int log_duplicates_resolve(struct logs *logs, const struct logs_replica *in, struct log **log)
+{
+    struct log_duplicate copy;
+    if (find_duplicate(logs, in, &copy) == NULL) return LOG_OK;
+    assert(*log == NULL || (*log)->state == LOG_OFFLINE);
+    for (uint32_t i = 0; i < logs->directory_count; i++) {
+        struct log_directory *directory = &logs->directories[i];
+        if (log_missing_find_duplicate(directory, in->topic, in->partition, &copy) &&
+            partition_metadata_ids_differ(copy.topic_id, in->topic_id) &&
+            !set_aside(directory, in, &copy, *log))
+            return LOG_E_MEMORY;
+    }
+    struct log_directory *other = find_duplicate(logs, in, &copy);
+    if (*log == NULL) {
+        if (other == NULL || in->is_new) return LOG_OK; /* A new replica has no copy yet. */
+        *log = adopt(other, in, &copy);
+        if (*log == NULL) return LOG_E_MEMORY;
+        other = find_duplicate(logs, in, &copy);
+    } else if (other == NULL) {
+        log_set_state(*log, LOG_CLOSED);
+        (*log)->error = LOG_OK;
+    }
+    if (other == NULL) return LOG_OK;
+    log_report(
+        *log,
+        "is offline: it exists in both \"%s\" and \"%s\"; move the outdated copy away and restart the node",
+        (*log)->directory->path, other->path);
+    log_fail(*log, -EEXIST);
+    return LOG_OK;
+}
