@@ -12,6 +12,7 @@
 #include "gen/metadata_response.h"
 #include "gen/produce_response.h"
 #include "sim/clients/calls.h"
+#include "sim/cluster/inspect.h"
 
 #define TOPICS_MAX  24U
 #define BATCHES_MAX 8U
@@ -27,6 +28,7 @@ struct recreator {
     struct uuid ids[TOPICS_MAX];
     uint32_t topics;
     bool late_create; /* A CreateTopics that was given up may still create the next topic. */
+    bool maybe_stale; /* A deposed controller may have responded to the last CreateTopics. */
     bool deleting;    /* An earlier DeleteTopics may have succeeded. */
     bool leads;       /* The request in flight went to the newest leader. */
     int32_t leader;   /* The last one of the deleted topic. */
@@ -68,6 +70,12 @@ static void send_fetch(struct recreator *self, int32_t node_id, int64_t offset, 
     request.topics.items = &topic;
     request.topics.count = 1;
     actor_send(&self->actor, node_id, API_FETCH, by_id ? 13 : 12, &request);
+}
+
+static void send_create(struct recreator *self)
+{
+    self->maybe_stale = inspect_has_deposed_controller(self->actor.world);
+    calls_create_topic(&self->actor, WORLD_RECREATED_TOPIC);
 }
 
 static void send_look_up(struct recreator *self, int32_t node_id)
@@ -112,7 +120,7 @@ static void step(struct actor *actor)
     uint32_t topics_max = world_is_single(world) ? TOPICS_MAX : 3;
     if (self->state == IDLE && world->storm && self->topics < topics_max) self->state = DELETE;
     switch (self->state) {
-    case CREATE: calls_create_topic(actor, WORLD_RECREATED_TOPIC); break;
+    case CREATE: send_create(self); break;
     case LOOK_UP: send_look_up(self, node_id); break;
     case USE: write_or_read(self); break;
     case IDLE: actor->finished = true; break;
@@ -150,13 +158,15 @@ static void begin_topic(struct recreator *self, struct uuid id)
     actor->world->counts[COUNT_TOPICS_RECREATED] += self->topics > 1;
 }
 
+/* As in Kafka, a deposed controller may return TOPIC_ALREADY_EXISTS for the deleted topic, so the
+ * client asks again. From any other controller, that error means that the next topic exists. */
 static void on_create(struct recreator *self, const struct create_topics_response *in)
 {
     int16_t error = in->topics.items[0].error_code;
     self->late_create |= error != KAFKA_NONE || self->actor.unanswered > 0;
     if (error == KAFKA_NONE)
         begin_topic(self, in->topics.items[0].topic_id);
-    else if (calls_created(&self->actor, in))
+    else if (calls_created(&self->actor, in) && !self->maybe_stale)
         self->state = LOOK_UP;
 }
 

@@ -362,6 +362,18 @@ bool inspect_has_applied(const struct world *world, int32_t node_id, int64_t off
     return process != NULL;
 }
 
+bool inspect_has_deposed_controller(const struct world *world)
+{
+    for (uint32_t i = 0; i < world->controller_count; i++) {
+        const struct process *process = running(&world->servers[i]);
+        if (world->servers[i].id != world->metadata.leader && process != NULL &&
+            process->raft != NULL && raft_loaded(process->raft) &&
+            quorum_leads(raft_quorum(process->raft)))
+            return true;
+    }
+    return false;
+}
+
 const struct quorum *inspect_quorum(const struct world *world)
 {
     if (world->metadata.leader <= 0) return NULL;

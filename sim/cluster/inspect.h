@@ -31,5 +31,8 @@ bool inspect_has_applied(const struct world *world, int32_t node_id, int64_t off
 /* The quorum state of the newest Raft leader, or NULL. Borrowed until a node runs. */
 const struct quorum *inspect_quorum(const struct world *world);
 
+/* Whether a node still takes itself for the Raft leader although it has a successor. */
+bool inspect_has_deposed_controller(const struct world *world);
+
 /* The ledger of a partition of the data topic, which must exist. */
 struct ledger *inspect_ledger(struct world *world, uint32_t log);

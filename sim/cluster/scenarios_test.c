@@ -237,6 +237,40 @@ static void a_node_becomes_the_sole_voter_while_it_registers(void **state)
     try_with_three_voters(remove_leader_during_registration);
 }
 
+/* A paused controller misses the topic's deletion, and resumes when the client asks it for the
+ * next topic. It responds with TOPIC_ALREADY_EXISTS before it learns of its successor. */
+static bool create_topic_at_deposed_controller(struct world *world)
+{
+    world->next_fault_us = world->absence_us = INT64_MAX;
+    converge(world);
+    actor_recreator_add(world);
+    struct actor *client = world->actors[world->actor_count - 1];
+    client->next_ms = 0;
+    io_wake(world->client_io);
+    struct server *deposed = &world->servers[world->metadata.leader - 1];
+    while (image_topic(deposed->base.node->peers[0]->image, VIEW("recreated")) == NULL)
+        run_for(world, 1);
+    bool reached = false;
+    for (uint32_t i = 0; i < 1000 && !reached; i++) {
+        sim_node_pause(deposed->base.machine, 20);
+        run_for(world, 10);
+        const struct node *active = world->servers[world->metadata.leader - 1].base.node->peers[0];
+        reached = image_topic(active->image, VIEW("recreated")) == NULL && client->in_flight > 0 &&
+                  client->node_id == deposed->id;
+    }
+    world->storm = false;
+    for (uint32_t i = 0; !client->finished; i++) {
+        assert_true(i < 3000);
+        run_for(world, 10);
+    }
+    return reached;
+}
+
+static void a_client_repeats_create_topics_after_a_stale_response(void **state)
+{
+    try_with_three_voters(create_topic_at_deposed_controller);
+}
+
 static void replace_setting(struct world *world, const char *name, const char *value)
 {
     for (uint32_t i = 0; i < world->server_count; i++) {
@@ -287,6 +321,7 @@ int main(void)
         cmocka_unit_test(a_paused_follower_gets_the_high_watermark_later),
         cmocka_unit_test(an_uncommitted_voter_change_is_not_published_after_a_restart),
         cmocka_unit_test(a_node_becomes_the_sole_voter_while_it_registers),
+        cmocka_unit_test(a_client_repeats_create_topics_after_a_stale_response),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

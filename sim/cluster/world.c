@@ -86,6 +86,7 @@ static bool clients_finished(struct world *world, bool required)
     for (uint32_t i = 0; i < world->actor_count; i++) {
         const struct actor *actor = world->actors[i];
         if (actor->finished) continue;
+        if (required) world_trace(world, "%s has not finished", actor->name);
         if (required && inspect_converged(world, true))
             history_violation(&world->history, "I23: %s makes no progress; last error %d",
                               actor->name, actor->last_error);
