@@ -7,6 +7,7 @@
 #include "log/partition/jobs.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
+#include "sim/cluster/storage.h"
 
 #define LOOKAHEAD_MS    3500
 #define INTERVAL_MS_MAX 5000
@@ -27,7 +28,7 @@ struct segment_age {
 static struct batch_scan scan_segment(const struct subject *subject, uint32_t i)
 {
     return batch_scan_of(
-        sim_node_peek(subject->machine, segment_path(subject->log->segments[i]).text));
+        storage_peek_segment(subject->machine, subject->log, subject->log->segments[i]->base));
 }
 
 static int64_t segment_end(const struct log *log, uint32_t i)

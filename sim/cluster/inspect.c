@@ -5,7 +5,6 @@
 
 #include "broker/raft/raft.h"
 #include "broker/replica/replica.h"
-#include "log/format/names.h"
 #include "log/partition/partition_dir.h"
 #include "log/replica/replica.h"
 #include "sim/cluster/storage.h"
@@ -45,8 +44,7 @@ static void verify_segment(struct world *world,
 {
     struct ledger *ledger = &partition->ledger;
     struct world_replica *replica = &partition->replicas[server->id - 1];
-    struct disk_path path = log_path(log, names_segment_file(base, ".log").text);
-    struct batch_scan scan = batch_scan_of(sim_node_peek(server->base.machine, path.text));
+    struct batch_scan scan = batch_scan_of(storage_peek_segment(server->base.machine, log, base));
     struct batch_header header;
     struct view batch;
     replica->segment_base = base;

@@ -3,9 +3,19 @@
 
 #include "broker/broker.h"
 #include "broker/replica/directory.h"
+#include "log/format/names.h"
+#include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/replica/move.h"
 #include "log/replica/replica.h"
+
+struct view storage_peek_segment(struct sim_node *machine, const struct log *log, int64_t base)
+{
+    struct segment_name name = names_segment_file(base, ".log");
+    struct view file = sim_node_peek(machine, log_path(log, name.text).text);
+    if (file.size > 0 || log->state != LOG_SWAPPING) return file;
+    return sim_node_peek(machine, disk_join(log_suffixed_path(log, "delete").text, name.text).text);
+}
 
 /* Whether a job is replacing the log's files, so that their names do not match its segments. */
 static bool is_swapping(const struct log *log)
@@ -22,7 +32,7 @@ static void check_keys(struct world *world,
 {
     contents_pass(&partition->contents);
     for (uint32_t i = 0; i < log->segment_count; i++) {
-        struct view file = sim_node_peek(server->base.machine, segment_path(log->segments[i]).text);
+        struct view file = storage_peek_segment(server->base.machine, log, log->segments[i]->base);
         struct batch_scan scan = batch_scan_of(file);
         struct batch_header header;
         struct view batch;

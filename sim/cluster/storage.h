@@ -11,6 +11,10 @@
 #include "broker/replica/replica.h"
 #include "sim/cluster/world.h"
 
+/* The file of the segment at this base offset, also while a move has renamed the log's directory.
+ * Empty if there is none. Borrowed until the disk changes. */
+struct view storage_peek_segment(struct sim_node *machine, const struct log *log, int64_t base);
+
 /* The replica's log is ready, and has been compared with the ledger up to its high watermark. */
 void storage_inspect(struct world *world,
                      const struct server *server,

@@ -280,5 +280,9 @@ void logs_move_go(struct log *log, bool recorded);
 /* The target directory of its move, or LOG_DIRECTORY_ANY. */
 uint32_t log_move_target(const struct log *log);
 
+/* Whether its move is renaming the directories. The target has been recorded, the move can no
+ * longer be cancelled, and appends wait for both disks. */
+bool log_move_is_swapping(const struct log *log);
+
 /* How many offsets a future replica is behind its log; -1 if there is no such log. */
 int64_t log_future_lag(const struct log *future);

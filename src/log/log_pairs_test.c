@@ -28,7 +28,7 @@ struct job {
 
 static bool takes_changes(const struct pair_run *run)
 {
-    return log_is_ready(run->jobs->log) && run->jobs->log->state != LOG_FROZEN;
+    return log_is_ready(run->jobs->log) && !log_is_frozen(run->jobs->log);
 }
 
 /* ---- the jobs -------------------------------------------------------------------------------- */

@@ -68,13 +68,22 @@ static bool must_pause(struct replica *replica, const struct image_partition *st
            !image_replica_online(node->image, state, node->options.node_id);
 }
 
+/* The directory that its appends depend on. At the end of a move, that is the worse of two. */
+static struct disk_report own_disk(const struct replica *replica)
+{
+    struct disk_report source = disks_report(replica->node, log_directory(replica->log));
+    if (!log_move_is_swapping(replica->log)) return source;
+    struct disk_report target = disks_report(replica->node, log_move_target(replica->log));
+    return target.symptom > source.symptom ? target : source;
+}
+
 static enum disk_condition wanted_by(struct replica *replica, const struct image_partition *state)
 {
     struct node *node = replica->node;
     if (disks_worst(node) == DISK_HEALTHY || by_fencing(node) || replica->log == NULL ||
         directory_is_in_doubt(replica))
         return DISK_HEALTHY;
-    struct disk_report own = disks_report(node, log_directory(replica->log));
+    struct disk_report own = own_disk(replica);
     const struct image_topic *topic = image_topic_by_id(node->image, replica->topic_id);
     /* After a restart, only the metadata knows that it is aside. */
     struct uuid recorded = directory_recorded(node, topic, replica->partition);

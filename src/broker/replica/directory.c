@@ -74,6 +74,7 @@ static struct directory_facts facts_of(const struct replica *replica,
         .caught_up = replica->caught_up,
         .aside = replica->aside != DISK_HEALTHY,
         .move_ready = replica->assignment.move_ready,
+        .move_swapping = replica->log != NULL && log_move_is_swapping(replica->log),
     };
     facts.registered = facts.replicated && replicas_registered(node);
     facts.has_successor =

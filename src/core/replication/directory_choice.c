@@ -42,5 +42,7 @@ enum directory_choice directory_choice_of(const struct directory_facts *facts)
     if (facts->log == LOCAL_LOG_ABSENT) return DIRECTORY_NONE;
     /* A move is a way out of a bad directory, and needs its destination recorded. */
     if (facts->move_ready) return DIRECTORY_FUTURE;
-    return facts->aside ? DIRECTORY_ASIDE : DIRECTORY_REAL;
+    if (facts->aside) return DIRECTORY_ASIDE;
+    /* After a crash between the renames, the copy is used only if the metadata names it. */
+    return facts->move_swapping ? DIRECTORY_FUTURE : DIRECTORY_REAL;
 }

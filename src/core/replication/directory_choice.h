@@ -51,14 +51,15 @@ struct directory_facts {
     bool has_other_leader; /* Another broker leads. */
     bool has_successor;    /* Another replica is in the ISR or ELR, or elections may be unclean. */
     bool in_isr, in_elr;
-    bool had_files;  /* Its partition directory existed when the replica was created. */
-    bool caught_up;  /* As a follower, it has reached a leader's high watermark. */
-    bool aside;      /* It is to step aside. */
-    bool move_ready; /* Its copy in another log directory is complete. */
+    bool had_files;     /* Its partition directory existed when the replica was created. */
+    bool caught_up;     /* As a follower, it has reached a leader's high watermark. */
+    bool aside;         /* It is to step aside. */
+    bool move_ready;    /* Its copy in another log directory is complete. */
+    bool move_swapping; /* That directory has been recorded, and the copy is replacing the log. */
 };
 
 /* Whether the replica may lack committed records, or that cannot be told yet. Such a replica
- * neither steps aside nor gets its real directory. Ignores `aside` and `move_ready`. */
+ * neither steps aside nor gets its real directory. Ignores `aside` and the move. */
 bool directory_choice_is_in_doubt(const struct directory_facts *facts);
 
 enum directory_choice directory_choice_of(const struct directory_facts *facts);

@@ -19,7 +19,8 @@ enum {
     CAUGHT_UP = 1 << 7,
     ASIDE = 1 << 8,
     MOVED = 1 << 9,
-    FLAGS_END = 1 << 10,
+    SWAPPING = 1 << 10,
+    FLAGS_END = 1 << 11,
 };
 
 static struct directory_facts facts_of(enum directory_log log,
@@ -39,6 +40,7 @@ static struct directory_facts facts_of(enum directory_log log,
         .caught_up = flags & CAUGHT_UP,
         .aside = flags & ASIDE,
         .move_ready = flags & MOVED,
+        .move_swapping = flags & SWAPPING,
     };
 }
 
@@ -52,6 +54,8 @@ static const struct row {
     {LOCAL_LOG_OPENED,   RECORDED_ONLINE,      UNREGISTERED,         DIRECTORY_RECORDED},
     {LOCAL_LOG_OPENED,   RECORDED_ONLINE,      ASIDE,                DIRECTORY_ASIDE   },
     {LOCAL_LOG_OPENED,   RECORDED_ASIDE,       ASIDE | MOVED,        DIRECTORY_FUTURE  },
+    {LOCAL_LOG_OPENED,   RECORDED_ONLINE,      ISR | SWAPPING,       DIRECTORY_FUTURE  },
+    {LOCAL_LOG_OPENED,   RECORDED_ONLINE,      ASIDE | SWAPPING,     DIRECTORY_ASIDE   },
     {LOCAL_LOG_UNOPENED, RECORDED_ASIDE,       ELR,                  DIRECTORY_REAL    },
     {LOCAL_LOG_FAILED,   RECORDED_ONLINE,      ISR | SUCCESSOR,      DIRECTORY_RESIGNED},
     {LOCAL_LOG_FAILED,   RECORDED_ONLINE,      ISR,                  DIRECTORY_RECORDED},

@@ -186,8 +186,9 @@ static bool close_log(void *context, struct log *log)
 {
     struct closing *closing = context;
     if (log->directory != closing->directory || !log->has_dir) return true;
-    if (!log_is_readable(log) && log->state != LOG_CLOSED) closing->broken = true;
-    if (!log_is_readable(log) || !log->modified) return true;
+    bool closable = log_is_readable(log) && log->state != LOG_SWAPPING;
+    if (!closable && log->state != LOG_CLOSED) closing->broken = true;
+    if (!closable || !log->modified) return true;
     if (log->flushed < log->end || !list_empty(&log->writes)) {
         closing->broken = true;
         return true;

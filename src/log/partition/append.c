@@ -328,8 +328,8 @@ static int append_admit(struct log *log, const struct log_append *in)
 {
     int usable = log_open_for_change(log);
     /* A coordinator does not wait: its client retries. */
-    bool moving = log->state == LOG_FROZEN || log->state == LOG_SWAPPING;
-    if (usable == LOG_LATER && moving && in->origin == LOG_COORDINATOR) usable = LOG_E_BUSY;
+    if (usable == LOG_LATER && log_is_frozen(log) && in->origin == LOG_COORDINATOR)
+        usable = LOG_E_BUSY;
     if (usable != LOG_OK) return usable;
     struct log_directory *directory = log->directory;
     if (log->logs->stopping) return LOG_E_BUSY;

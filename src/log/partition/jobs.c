@@ -14,7 +14,7 @@
 #define JOB(name) (1u << LOG_JOB_##name)
 #define IN(name)  (1u << LOG_##name)
 
-#define READABLE  (IN(READY) | IN(FROZEN))
+#define READABLE  (IN(READY) | IN(FROZEN)) /* By path, which excludes SWAPPING. */
 #define ANY_STATE ((1u << LOG_STATES) - 1)
 #define USABLE    (ANY_STATE & ~(IN(OFFLINE) | IN(DELETED)))
 
@@ -39,7 +39,7 @@ static const struct job_rule rules[LOG_JOB_KINDS] = {
     [LOG_JOB_RESEAL]          = {IN(READY),      0},
     [LOG_JOB_STORE_EPOCHS]    = {IN(READY),      JOB(STORE_EPOCHS)},
     [LOG_JOB_RESUME_POINT]    = {IN(READY),      JOB(RESUME_POINT)},
-    [LOG_JOB_READ_TIMES]      = {ANY_STATE,      JOB(READ_TIMES)},
+    [LOG_JOB_READ_TIMES]      = {~IN(SWAPPING),  JOB(READ_TIMES)},
     [LOG_JOB_LOOKUP]          = {READABLE,       JOB(LOOKUP)},
     [LOG_JOB_RETENTION]       = {IN(READY),      JOB(COMPACTION)},
     [LOG_JOB_EXPORT]          = {IN(READY),      JOB(COMPACTION)},

@@ -34,13 +34,13 @@ enum log_job_kind {
     LOG_JOB_COMPACTION,
     LOG_JOB_MOVE_COPY,   /* A move has begun to copy it. */
     LOG_JOB_MOVE_TARGET, /* A move fills this future replica. */
+    LOG_JOB_MOVE_SWAP,   /* A move renames its directory. */
     LOG_JOB_DELETION,    /* Until its directory is renamed. */
 
     /* These are steps that only have to wait for others. */
     LOG_JOB_RESEAL, /* A periodic sweep queues the seals that have failed. */
     LOG_JOB_COMPACTION_STEP,
     LOG_JOB_MOVE_PREPARE,
-    LOG_JOB_MOVE_SWAP,
     LOG_JOB_CLOSE,    /* Closing an unused log. */
     LOG_JOB_SHUTDOWN, /* Closing it at shutdown. */
     LOG_JOB_KINDS,

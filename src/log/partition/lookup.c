@@ -17,12 +17,22 @@ struct lookup {
     bool load;
 };
 
-int lookup_admit(struct log *log, const struct segment *segment)
+/* A read-only lookup uses no path, so it may run while a move renames the directory. It does not
+ * start before the renames, which wait for lookups. */
+static int admit(struct log *log, const struct segment *segment, bool read_only)
 {
-    if (!log_job_may_start(log, LOG_JOB_LOOKUP) || segment->swapping) return LOG_LATER;
+    bool beside_swap = read_only && log_job_is_running(log, LOG_JOB_MOVE_SWAP) &&
+                       !log_job_is_running(log, LOG_JOB_LOOKUP);
+    if (!beside_swap && !log_job_may_start(log, LOG_JOB_LOOKUP)) return LOG_LATER;
+    if (segment->swapping) return LOG_LATER;
     int error = log->lookup_error;
     log->lookup_error = 0;
     return error == -ENOMEM ? LOG_E_MEMORY : error;
+}
+
+int lookup_admit(struct log *log, const struct segment *segment)
+{
+    return admit(log, segment, false);
 }
 
 void lookup_begin(struct lookup_job *job,
@@ -132,7 +142,7 @@ static void lookup_done(struct io_op *op)
 int lookup_start(struct log *log, struct segment *segment, const struct batch_search *find)
 {
     struct logs *logs = log->logs;
-    int result = lookup_admit(log, segment);
+    int result = admit(log, segment, segment->offsets.loaded);
     if (result == LOG_OK) result = segment_file(segment, false);
     if (result != LOG_OK) return result;
     struct lookup *lookup = mem_get(logs->mem, sizeof(*lookup));

@@ -97,7 +97,7 @@ int log_open(struct log *log)
 int log_open_for_change(struct log *log)
 {
     int result = log_open(log);
-    return result == LOG_OK && log->state == LOG_FROZEN ? LOG_LATER : result;
+    return result == LOG_OK && log_is_frozen(log) ? LOG_LATER : result;
 }
 
 bool log_is_ready(const struct log *log)

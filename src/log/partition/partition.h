@@ -21,7 +21,7 @@ enum log_state {
     LOG_LOADING,    /* A job reads its files; callers wait. */
     LOG_READY,      /* Serves reads and appends. */
     LOG_FROZEN,     /* A move copies its last records: it serves reads, and changes wait. */
-    LOG_SWAPPING,   /* A move renames its directory; callers wait. */
+    LOG_SWAPPING,   /* The same while the move renames its directory, so paths are unstable. */
     LOG_TRUNCATING, /* Callers wait, and then it is loaded again. */
     LOG_OFFLINE,    /* Failed with `error`, until the node restarts. */
     LOG_DELETED,    /* Freed as soon as nothing uses it. */
@@ -175,9 +175,16 @@ static inline bool log_is_loaded(const struct log *log)
     return log->state >= LOG_READY && log->state <= LOG_TRUNCATING;
 }
 
+/* Whether changes wait for a move. Reads do not: a hung disk can stall the move for any time, and
+ * followers must still be able to catch up and take over. */
+static inline bool log_is_frozen(const struct log *log)
+{
+    return log->state == LOG_FROZEN || log->state == LOG_SWAPPING;
+}
+
 static inline bool log_is_readable(const struct log *log)
 {
-    return log->state == LOG_READY || log->state == LOG_FROZEN;
+    return log->state == LOG_READY || log_is_frozen(log);
 }
 
 /* Whether its log start offset may be below its first segment. Recovery can load a replica before

@@ -1,6 +1,8 @@
 /* segment_list.c - see segment_list.h. */
 #include "log/partition/segment_list.h"
 
+#include <errno.h>
+
 #include "log/format/names.h"
 #include "log/partition/file_slots.h"
 #include "log/partition/partition_dir.h"
@@ -72,11 +74,22 @@ struct disk_path segment_path(const struct segment *segment)
     return log_path(segment->log, names_segment_file(segment->base, ".log").text);
 }
 
+/* A move has renamed the log's directory. LOG_LATER: it has failed and renamed it back. */
+static int open_in_renamed_directory(struct segment *segment)
+{
+    struct disk_path path = disk_join(log_suffixed_path(segment->log, "delete").text,
+                                      names_segment_file(segment->base, ".log").text);
+    int result = log_file_open(segment->log->directory, segment, path.text, false);
+    return result == -ENOENT ? LOG_LATER : result;
+}
+
 int segment_file(struct segment *segment, bool create)
 {
     struct log *log = segment->log;
     if (segment->file == NULL && !log_files_admit_read(log)) return LOG_LATER;
     int result = segment_file_now(segment, create);
+    if (result == -ENOENT && log->state == LOG_SWAPPING)
+        result = open_in_renamed_directory(segment);
     if (result < 0) log_warn(log->logs, result, "open", segment_path(segment).text);
     return result;
 }

@@ -42,8 +42,8 @@ int64_t segment_jitter(struct log *log);
 /* The path of its .log file. */
 struct disk_path segment_path(const struct segment *segment);
 
-/* Open its file. LOG_OK, LOG_E_MEMORY, -errno, or LOG_LATER: jobs hold the whole file cache, and
- * LOG_EVENT_READY follows. */
+/* Open its file. LOG_OK, LOG_E_MEMORY, -errno, or LOG_LATER: jobs hold the whole file cache or a
+ * move is renaming the directory, and LOG_EVENT_READY follows. */
 MUST_USE int segment_file(struct segment *segment, bool create);
 
 /* The same for callers that limit their own files: never LOG_LATER. */

@@ -152,7 +152,7 @@ int log_delete_records(struct log *log, int64_t offset)
     int result = log_open(log);
     if (result != LOG_OK) return result;
     if (offset > log->watermark) return LOG_E_OUT_OF_RANGE;
-    if (log->state == LOG_FROZEN) return LOG_LATER;
+    if (log_is_frozen(log)) return LOG_LATER;
     log_raise_start(log, offset);
     return LOG_OK;
 }

@@ -43,7 +43,7 @@ void log_move_free(struct log_move *move)
 
 void log_unfreeze(struct log *log)
 {
-    if (log->state != LOG_FROZEN && log->state != LOG_SWAPPING) return;
+    if (!log_is_frozen(log)) return;
     log_set_state(log, LOG_READY);
     log_notify(log, LOG_EVENT_READY);
 }
@@ -230,6 +230,11 @@ bool log_move_is_filling(const struct log *future)
 uint32_t log_move_target(const struct log *log)
 {
     return log->move == NULL ? LOG_DIRECTORY_ANY : log->move->future->directory->index;
+}
+
+bool log_move_is_swapping(const struct log *log)
+{
+    return log->move != NULL && log->move->state == MOVE_SWAPPING;
 }
 
 int64_t log_future_lag(const struct log *future)

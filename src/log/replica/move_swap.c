@@ -2,8 +2,8 @@
  *
  * The first job writes what the future replica lacks: the file of an empty active segment, the
  * log's producer snapshot and its leader epochs. The listener then records the new directory. The
- * second job renames the log's directory to -delete and then the -future directory to the plain
- * name, and syncs after each rename.
+ * second job renames the log's directory to -delete, and the third the -future directory to the
+ * plain name. Each syncs, and runs on its own disk's threads, so that a hang is seen on that disk.
  *
  * After a crash before the renames, the next start continues the move. After one between them, only
  * the future replica exists and the metadata names its directory, so the next start renames it. Two
@@ -12,6 +12,7 @@
 
 #include "log/format/names.h"
 #include "log/partition/failure.h"
+#include "log/partition/jobs.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"
@@ -188,14 +189,20 @@ static int rename_once(struct io *io,
     return error < 0 ? error : io_disk_sync_dir(io, directory->text);
 }
 
-/* Repeated after a temporary error. If the source fails, the future replica keeps its name, because
- * the log may return with that disk. If the target fails, both renames are undone. */
-static int64_t swap_run(struct io *io, void *argument)
+/* Both jobs are repeated after a temporary error. If the source fails, the future replica keeps its
+ * name, because the log may return with that disk. */
+static int64_t swap_source_run(struct io *io, void *argument)
 {
     struct move_paths *paths = argument;
     if (!paths->bare)
         paths->from_error = rename_once(io, &paths->from, &paths->aside, &paths->from_directory);
-    if (paths->from_error < 0) return paths->from_error;
+    return paths->from_error;
+}
+
+/* If the target fails, both renames are undone. */
+static int64_t swap_target_run(struct io *io, void *argument)
+{
+    struct move_paths *paths = argument;
     int error = rename_once(io, &paths->copy, &paths->to, &paths->to_directory);
     bool occupied = error == -ENOTEMPTY || error == -EEXIST || error == -ENOTDIR;
     if (occupied && disk_set_aside(io, paths->to.text) == 0)
@@ -268,6 +275,7 @@ static void swap_done(struct io_op *op)
     struct log_directory *target = move->future->directory;
     logs->in_flight--;
     move->busy = false;
+    log_job_end(log, LOG_JOB_MOVE_SWAP);
     if (disk_is_temporary(result)) {
         bool source = paths->from_error < 0;
         log_directory_error(source ? old : target, result, "rename",
@@ -297,12 +305,25 @@ static void swap_done(struct io_op *op)
     log_move_done(move);
 }
 
+static void swap_source_done(struct io_op *op)
+{
+    struct move_paths *paths = container_of(op, struct move_paths, op);
+    if (op->result < 0) {
+        swap_done(op);
+        return;
+    }
+    op->done = swap_done;
+    log_directory_job(paths->move->future->directory, op, swap_target_run, paths);
+}
+
 void move_swap(struct log_move *move)
 {
     struct log *log = move->log;
     paths_fill(move->paths, move);
     move->busy = true;
-    move->paths->op.done = swap_done;
+    move->paths->op.done = swap_source_done;
     log->logs->in_flight++;
-    log_directory_job(log->directory, &move->paths->op, swap_run, move->paths);
+    log_job_begin(log, LOG_JOB_MOVE_SWAP);
+    log_notify(log, LOG_EVENT_READY); /* Read-only lookups may start again. */
+    log_directory_job(log->directory, &move->paths->op, swap_source_run, move->paths);
 }

@@ -492,7 +492,7 @@ static void truncation_request(struct log *log, struct log_task *task)
     list_init(&task->link);
     task->result = LOG_LATER;
     int usable = log_open(log);
-    if (usable == LOG_OK && log->state == LOG_FROZEN) usable = LOG_E_BUSY;
+    if (usable == LOG_OK && log_is_frozen(log)) usable = LOG_E_BUSY;
     if (usable != LOG_OK) { /* The caller has opened it to read its offsets. */
         task->result = usable;
         task->done(task);

@@ -62,7 +62,7 @@ static inline void jobs_turns(struct jobs *jobs, int count)
 
 static inline bool jobs_writable(struct jobs *jobs)
 {
-    return log_open(jobs->log) == LOG_OK && jobs->log->state != LOG_FROZEN &&
+    return log_open(jobs->log) == LOG_OK && !log_is_frozen(jobs->log) &&
            !jobs->log->directory->full;
 }
 
