@@ -225,15 +225,24 @@ static bool is_being_deleted(const struct world *world, const char *key)
     return false;
 }
 
+static void read_object(void *context, const char *key, struct view bytes)
+{
+    struct search *search = context;
+    if (is_data_segment(key) && !(search->durable && is_being_deleted(search->world, key)))
+        read_batches(search, bytes);
+}
+
 static void read_store(struct search *search)
 {
     struct world *world = search->world;
     search->node_id = 0;
     for (uint32_t i = 0; i < sim_object_count(world->sim) && world->copies.wanted_count > 0; i++) {
         const char *key = sim_object_key(world->sim, i);
-        if (is_data_segment(key) && !(search->durable && is_being_deleted(world, key)))
-            read_batches(search, sim_object_peek(world->sim, key));
+        read_object(search, key, sim_object_peek(world->sim, key));
     }
+    if (sim_object_count(world->sim) > 0) return;
+    for (uint32_t i = world->first_broker; i < world->server_count; i++)
+        sim_object_walk_mount_point(world->servers[i].base.machine, read_object, search);
 }
 
 /* Afterwards, only the batches that have no copy are wanted. */

@@ -116,6 +116,39 @@ static void a_copy_elsewhere_counts_until_it_is_the_last(void **state)
     expect(rig, "deletes the object");
 }
 
+static void put_done(struct io_object_op *op)
+{
+    assert_true(op->result >= 0);
+}
+
+static void a_mount_point_counts_only_in_place_of_an_unused_store(void **state)
+{
+    struct rig *rig = *state;
+    struct sim_node *machine = rig->first->base.machine;
+    struct io_object_store *store = NULL;
+    struct io_object_op op = {.done = put_done};
+    char error[IO_OBJECT_ERROR_BYTES];
+    sim_object_mount(machine, false);
+    assert_int_equal(io_object_open(rig->io, &(struct io_object_config){0}, &store, error), 0);
+    io_object_put(store, &op, OBJECT, rig->batch.data, rig->batch.size);
+    while (op.in_flight) {
+        struct io *turn_of = NULL;
+        assert_int_equal(sim_step(rig->world->sim, INT64_MAX, &turn_of), SIM_TURN);
+        io_turn(turn_of, INT64_MAX);
+    }
+    io_object_close(store);
+    assert_int_equal(io_disk_unlink(rig->io, SEGMENT), 0);
+    copies_audit(rig->world);
+    expect(rig, "");
+    sim_object_mount(machine, true);
+    copies_audit(rig->world);
+    expect(rig, "is not served");
+    sim_object_mount(machine, false);
+    sim_object_write(rig->world->sim, "marker", VIEW("text"));
+    copies_audit(rig->world);
+    expect(rig, "is not served");
+}
+
 static void a_stray_copy_is_kept_but_not_served(void **state)
 {
     struct rig *rig = *state;
@@ -159,6 +192,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(each_destructive_call_is_found),
         TEST(a_copy_elsewhere_counts_until_it_is_the_last),
+        TEST(a_mount_point_counts_only_in_place_of_an_unused_store),
         TEST(a_stray_copy_is_kept_but_not_served),
         TEST(deleted_records_may_be_unlinked_but_not_overwritten),
         TEST(an_operator_excuses_only_the_last_copy),

@@ -350,12 +350,23 @@ static void remove_open_journal(struct world *world)
 
 /* ---- tiered storage -------------------------------------------------------------------------- */
 
+static void copy_object(void *context, const char *key, struct view bytes)
+{
+    struct world *world = context;
+    world_trace(world, "operator: copies %s from the mount point to the store", key);
+    sim_object_write(world->sim, key, bytes);
+}
+
+/* If the cluster has never written to the real store, the mount point may have become its store.
+ * The operator then copies all objects, as the manual says. */
 static void leave_store_unmounted(struct world *world)
 {
     struct server *server = choose_broker(world);
     for (uint32_t starts = 0; starts < 2; starts++) {
         operator_stop(world, server, any_stop(world));
         note(world, server, starts == 0 ? "unmounted store" : "the store is mounted again");
+        if (sim_object_count(world->sim) == 0)
+            sim_object_walk_mount_point(server->base.machine, copy_object, world);
         sim_object_mount(server->base.machine, starts == 1);
         operator_start(world, server);
         if (starts == 0) pass_ms(world, 1000, 2500);

@@ -399,6 +399,19 @@ void sim_object_mount(struct sim_node *node, bool mounted)
     objects->unmounted = mounted ? objects->unmounted & ~bit : objects->unmounted | bit;
 }
 
+void sim_object_walk_mount_point(struct sim_node *node,
+                                 void (*visit)(void *context, const char *key, struct view bytes),
+                                 void *context)
+{
+    const struct sim_objects *objects = objects_of(node->world);
+    const struct bucket *bucket = &objects->mount_points[node->id];
+    if ((objects->unmounted >> node->id & 1) == 0) return;
+    for (uint32_t i = 0; i < bucket->count; i++) {
+        const struct object *object = &bucket->items[i];
+        visit(context, object->key, view_of(object->bytes, (uint32_t)object->size));
+    }
+}
+
 /* ---- the methods ----------------------------------------------------------------------------- */
 
 static void borrow_bytes(struct io_object_call *call)

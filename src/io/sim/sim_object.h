@@ -26,8 +26,14 @@ void sim_object_set_faults(struct sim_world *world, const struct sim_object_faul
 void sim_object_link(struct sim_node *node, bool up);
 
 /* While the store is not mounted, the node's new operations reach its mount point instead: a store
- * of its own, which is empty at first and which the calls below do not see. */
+ * of its own, which is empty at first and which only the next call sees. */
 void sim_object_mount(struct sim_node *node, bool mounted);
+
+/* Call `visit` for each object in the node's mount point, unless the mounted store hides them. The
+ * arguments are borrowed for the call. No fault, delay or trace. */
+void sim_object_walk_mount_point(struct sim_node *node,
+                                 void (*visit)(void *context, const char *key, struct view bytes),
+                                 void *context);
 
 /* For checkers and set-up: no fault, delay or trace. What they return is borrowed until the store
  * changes. */
