@@ -98,6 +98,15 @@ static void remove_if_duplicate(struct world *world,
     cluster_crash(&server->base, SIM_CRASH_ALL, 0);
 }
 
+/* Whether a later topic has taken the partition's name. */
+static bool has_successor(const struct world *world, uint32_t index)
+{
+    for (uint32_t i = index + 1; i < world->partition_count; i++)
+        if (strcmp(world->partitions[i].ledger.name, world->partitions[index].ledger.name) == 0)
+            return true;
+    return false;
+}
+
 /* A failed directory can return with a replica that was assigned again meanwhile, or whose move was
  * undone. It then stays offline until the operator removes that copy; Kafka would not start.
  * The copy of a deleted topic is left to the server. */
@@ -105,7 +114,7 @@ static void remove_outdated_copies(struct world *world, struct server *server)
 {
     for (uint32_t i = 0; i < world->partition_count; i++) {
         uint8_t *suspects = &world->partitions[i].maybe_outdated[server->id - 1];
-        if (*suspects != 0 && server->impaired)
+        if (*suspects != 0 && server->impaired && !has_successor(world, i))
             remove_if_duplicate(world, server, world->partitions[i].ledger.name, *suspects);
         *suspects = 0;
     }

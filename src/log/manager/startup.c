@@ -15,6 +15,7 @@
 #include "log/journal/journal_messages.h"
 #include "log/manager/manager.h"
 #include "log/partition/failure.h"
+#include "log/partition/partition_dir.h"
 #include "log/replica/duplicates.h"
 #include "log/replica/strays.h"
 
@@ -429,6 +430,27 @@ static int open_offsets(struct log_directory *directory)
     return error < 0 ? open_failed(directory, error, "create a journal in", NULL) : LOGS_OK;
 }
 
+static bool read_topic_id(void *context, struct log *log)
+{
+    bool *enough = context;
+    if (log->kind == LOG_KIND_REPLICA && log->state == LOG_CLOSED && log->directory->error == 0)
+        *enough = log_read_topic_id(log->logs, log_dir_path(log), &log->topic_id);
+    return *enough;
+}
+
+/* A replica may be in a log directory that is offline or unmounted, while another one has a
+ * directory of a deleted topic with its name. logs_replica() must not take that for the replica,
+ * which would then start empty. False: no memory or descriptors. */
+static bool open_topic_ids(struct logs *logs)
+{
+    bool incomplete = false;
+    bool enough = true;
+    for (uint32_t i = 0; i < logs->directory_count; i++)
+        incomplete |= logs->directories[i].error != 0 || logs->directories[i].auto_formatted;
+    if (incomplete) logs_each(logs, read_topic_id, &enough);
+    return enough;
+}
+
 static int open_all(struct logs *logs)
 {
     int result = logs_is_first_shard(logs) ? open_identity(logs) : LOGS_OK;
@@ -443,6 +465,7 @@ static int open_all(struct logs *logs)
         online += directory->error == 0 && i < logs_dir_count(logs);
     }
     if (result != LOGS_OK) return result;
+    if (!open_topic_ids(logs)) return LOGS_E_MEMORY;
     if (!logs_is_first_shard(logs) && !shards_hand_over_lines(logs)) return LOGS_E_MEMORY;
     return online == 0 ? LOGS_E_DIRECTORIES : LOGS_OK;
 }

@@ -13,8 +13,9 @@ bool log_duplicates_add(struct log *first, struct log_directory *directory, cons
 {
     struct uuid topic_id = {{0}};
     log_fail(first, -EEXIST);
-    return log_read_topic_id(first->directory, name, &first->topic_id) &&
-           log_read_topic_id(directory, name, &topic_id) &&
+    return log_read_topic_id(first->logs, disk_join(first->directory->path, name),
+                             &first->topic_id) &&
+           log_read_topic_id(first->logs, disk_join(directory->path, name), &topic_id) &&
            log_missing_add_duplicate(directory, first->topic, first->partition, topic_id);
 }
 

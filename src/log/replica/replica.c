@@ -213,13 +213,13 @@ static int replica_new(struct logs *logs, const struct logs_replica *in, struct 
     return LOG_OK;
 }
 
-/* Background recovery may load a log before its topic ID is known. If it belongs to another topic
- * of this name, set it aside and return true. load_must_repeat() covers a log that is still
- * loading. */
+/* Background recovery or the startup may have read a log's topic ID before the metadata is known.
+ * If it belongs to another topic of this name, set it aside and return true. Loading does that for
+ * a log whose ID has not been read yet. */
 static bool replica_set_stray_aside(struct log *log, struct uuid topic_id)
 {
     bool open = log->state != LOG_CLOSED && log->state != LOG_LOADING;
-    if (!open || log->directory->error != 0 ||
+    if ((!open && log->configured) || log->directory->error != 0 ||
         !partition_metadata_ids_differ(topic_id, log->topic_id))
         return false;
     assert(list_empty(&log->watches)); /* A user would have deleted it. */

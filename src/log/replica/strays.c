@@ -37,11 +37,9 @@ static bool stray_is_of(const struct stray *stray, struct uuid topic_id, int32_t
            uuid_equal(stray->copy.topic_id, topic_id);
 }
 
-bool log_read_topic_id(struct log_directory *directory, const char *name, struct uuid *out)
+bool log_read_topic_id(struct logs *logs, struct disk_path dir, struct uuid *out)
 {
-    struct logs *logs = directory->logs;
-    struct disk_path path =
-        disk_join(disk_join(directory->path, name).text, PARTITION_METADATA_NAME);
+    struct disk_path path = disk_join(dir.text, PARTITION_METADATA_NAME);
     struct disk_bytes bytes;
     int error = disk_read_whole(logs->io, logs->mem, path.text, 4096, &bytes);
     if (error < 0) return !io_is_shortage(error);
@@ -57,7 +55,9 @@ bool log_strays_add(struct log_directory *directory, const char *name, struct uu
     struct dir_name parsed = names_parse(name);
     bool outdated = is_of_kind(parsed.suffix_id, OUTDATED);
     if (!outdated && !is_of_kind(parsed.suffix_id, UNASSIGNED)) return true;
-    if (uuid_is_zero(topic_id) && !log_read_topic_id(directory, name, &topic_id)) return false;
+    if (uuid_is_zero(topic_id) &&
+        !log_read_topic_id(directory->logs, disk_join(directory->path, name), &topic_id))
+        return false;
     size_t size = strlen(name) + 1;
     struct stray *stray = mem_get(directory->logs->mem, sizeof(*stray) + size);
     if (stray == NULL) return false;

@@ -11,6 +11,7 @@
  * Memory: the node's. Thread: the shard's. */
 #pragma once
 
+#include "log/format/disk.h"
 #include "log/log_manager.h"
 
 struct log_directory;
@@ -40,11 +41,9 @@ bool logs_outdated_review(struct logs *logs,
 
 /* ---- private to src/log ---------------------------------------------------------------------- */
 
-/* Read the topic ID of the partition directory `name`. `*out` stays zero if the file cannot be
+/* Read the topic ID of the partition directory `dir`. `*out` stays zero if the file cannot be
  * read. False: no memory or descriptors. Blocks. */
-MUST_USE bool log_read_topic_id(struct log_directory *directory,
-                                const char *name,
-                                struct uuid *out);
+MUST_USE bool log_read_topic_id(struct logs *logs, struct disk_path dir, struct uuid *out);
 
 /* Register the -stray directory `name` if it is of either kind. With a zero `topic_id`, its
  * partition.metadata is read, which blocks. False: no memory. */
