@@ -576,6 +576,8 @@ static void move_copy(struct log_move *move)
 static bool move_check_offline(struct log_move *move)
 {
     const struct log *log = move->log, *future = move->future;
+    /* If only the target has failed, move_swap() must give the log its name back. */
+    if (move->renames && log_is_ready(log)) return false;
     int error = future->directory->error;
     if (error == 0) error = log->directory->error;
     if (error == 0 && (log->state == LOG_OFFLINE || future->state == LOG_OFFLINE)) error = -EIO;

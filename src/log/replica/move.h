@@ -28,6 +28,7 @@ struct log_move {
     bool dropped; /* The move has ended meanwhile. */
     bool resumed; /* The future replica was found at startup. */
     bool skips;   /* After the copied end there are offsets but no batches. */
+    bool renames; /* move_swap() has run, so the log's directory may have its -delete name. */
     struct log_range range;
     struct buf *buf; /* The slice that is being read or appended. */
     struct iovec iov;

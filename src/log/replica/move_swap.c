@@ -199,11 +199,12 @@ static int64_t swap_source_run(struct io *io, void *argument)
     return paths->from_error;
 }
 
-/* If the target fails, both renames are undone. */
+/* If the target fails or is already offline, both renames are undone. */
 static int64_t swap_target_run(struct io *io, void *argument)
 {
     struct move_paths *paths = argument;
-    int error = rename_once(io, &paths->copy, &paths->to, &paths->to_directory);
+    int error = paths->to_error;
+    if (error == 0) error = rename_once(io, &paths->copy, &paths->to, &paths->to_directory);
     bool occupied = error == -ENOTEMPTY || error == -EEXIST || error == -ENOTDIR;
     if (occupied && disk_set_aside(io, paths->to.text) == 0)
         error = rename_once(io, &paths->copy, &paths->to, &paths->to_directory);
@@ -253,8 +254,9 @@ static void swap_take(struct log_move *move)
     log_epochs_storing(log);
     log_epochs_stored(log, log->end);
     log_snapshot_stored(log, log->end);
-    /* It may move back while the -delete directory exists. */
-    log->suffix_id = io_random_uuid(logs->io);
+    /* It may move back while the -delete directory exists. The UUID of a removed log tells why it
+     * is set aside (strays.h). */
+    if (log->state != LOG_DELETED) log->suffix_id = io_random_uuid(logs->io);
     logs->changed.start_offsets = logs->changed.high_watermarks = logs->changed.cleaner_offsets =
         true;
     logs->changed.recovery_points = true;
@@ -312,15 +314,17 @@ static void swap_source_done(struct io_op *op)
         swap_done(op);
         return;
     }
+    struct log_directory *target = paths->move->future->directory;
+    if (target->error != 0) paths->to_error = -EIO;
     op->done = swap_done;
-    log_directory_job(paths->move->future->directory, op, swap_target_run, paths);
+    log_directory_job(target, op, swap_target_run, paths);
 }
 
 void move_swap(struct log_move *move)
 {
     struct log *log = move->log;
     paths_fill(move->paths, move);
-    move->busy = true;
+    move->busy = move->renames = true;
     move->paths->op.done = swap_source_done;
     log->logs->in_flight++;
     log_job_begin(log, LOG_JOB_MOVE_SWAP);

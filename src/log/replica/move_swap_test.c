@@ -1,6 +1,7 @@
 /* move_swap_test.c - a log serves reads, and changes wait, while a move renames its directory. */
 #include "log/partition/roll.h"
 #include "log/replica/move.h"
+#include "log/replica/strays.h"
 #include "test/storage/rig/jobs.h"
 
 /* The segment's file is closed, so the read opens it under the directory's present name. */
@@ -44,8 +45,63 @@ static void test_read_while_swap_hangs(void **state)
     jobs_free(jobs);
 }
 
+static struct jobs *about_to_swap(void)
+{
+    struct jobs *jobs = jobs_new(1, LOG_ACK_SYNC, false);
+    jobs_fill(jobs, 3);
+    jobs_commit(jobs);
+    jobs_move_begin(jobs);
+    jobs_await(jobs, jobs->log->state == LOG_SWAPPING);
+    return jobs;
+}
+
+/* The log must not take appends in its -delete directory, which the next start removes. */
+static void test_target_fails_before_swap_is_repeated(void **state)
+{
+    const struct sim_fault faults[] = {
+        {.calls = SIM_CALL_RENAME,   .under = "/tmp/e", .error = -ENOSPC},
+        {.calls = SIM_CALL_SYNC_DIR, .under = "/tmp/d", .error = -EMFILE},
+        {.calls = SIM_CALL_SYNC_DIR, .under = "/tmp/e", .error = -EMFILE},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(faults); i++) {
+        struct jobs *jobs = about_to_swap();
+        sim_node_fault(jobs->node, &faults[i]);
+        jobs_await(jobs, jobs->log->move->pause_until_ms > io_now_ms(jobs->rig->io));
+        logs_dir_fail(jobs->rig->logs, 1, -EIO);
+        jobs_fill(jobs, 2);
+        jobs_commit(jobs);
+        assert_int_equal(log_directory(jobs->log), 0);
+        jobs_crash_and_start(jobs, SIM_CRASH_RANDOM, 1);
+        assert_int_equal(jobs->log->end, 5);
+        jobs_free(jobs);
+    }
+}
+
+static enum log_stray_verdict keep_copy(void *context, const struct log_stray *copy, bool disk_full)
+{
+    return LOG_STRAY_NEEDED;
+}
+
+/* The name of a -stray directory tells why it was set aside. */
+static void test_set_aside_during_swap(void **state)
+{
+    struct jobs *jobs = about_to_swap();
+    struct logs *logs = jobs->rig->logs;
+    sim_node_slow_disk(jobs->node, 1, SIM_DISK_HANGS);
+    jobs_await(jobs, jobs->log->move->busy);
+    logs_outdate(logs, jobs->log);
+    sim_node_heal(jobs->node);
+    jobs_await(jobs, logs_removal_count(logs, LOG_REMOVAL_OUTDATED) == 1);
+    assert_true(logs_outdated_review(logs, keep_copy, NULL));
+    jobs_free(jobs);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_read_while_swap_hangs)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_read_while_swap_hangs),
+        cmocka_unit_test(test_target_fails_before_swap_is_repeated),
+        cmocka_unit_test(test_set_aside_during_swap),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
