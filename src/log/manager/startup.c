@@ -350,7 +350,7 @@ static bool checkpoint_take(struct log_directory *directory,
         view_is(entry->topic, "__cluster_metadata") ||
         !logs_owns(logs, entry->topic, entry->number))
         return true;
-    return log_missing_take(directory, kind, entry, log != NULL);
+    return log_missing_take(directory, kind, entry);
 }
 
 static int open_checkpoint(struct log_directory *directory, enum checkpoint_kind kind)
@@ -430,24 +430,32 @@ static int open_offsets(struct log_directory *directory)
     return error < 0 ? open_failed(directory, error, "create a journal in", NULL) : LOGS_OK;
 }
 
+/* Whether the replica of this name may be another one than `log`: in a log directory that is
+ * offline or unmounted, lost, or the future replica of an interrupted move. */
+static bool replica_may_be_elsewhere(const struct log *log)
+{
+    const struct logs *logs = log->logs;
+    for (uint32_t i = 0; i < logs->directory_count; i++)
+        if (logs->directories[i].error != 0 || logs->directories[i].auto_formatted) return true;
+    return log_missing_has(logs, log->topic, log->partition) ||
+           logs_find_future(logs, log->topic, log->partition) != NULL;
+}
+
 static bool read_topic_id(void *context, struct log *log)
 {
     bool *enough = context;
-    if (log->kind == LOG_KIND_REPLICA && log->state == LOG_CLOSED && log->directory->error == 0)
+    if (log->kind == LOG_KIND_REPLICA && log->state == LOG_CLOSED && log->directory->error == 0 &&
+        replica_may_be_elsewhere(log))
         *enough = log_read_topic_id(log->logs, log_dir_path(log), &log->topic_id);
     return *enough;
 }
 
-/* A replica may be in a log directory that is offline or unmounted, while another one has a
- * directory of a deleted topic with its name. logs_replica() must not take that for the replica,
+/* logs_replica() must not take a directory of a deleted topic for the replica of the same name,
  * which would then start empty. False: no memory or descriptors. */
 static bool open_topic_ids(struct logs *logs)
 {
-    bool incomplete = false;
     bool enough = true;
-    for (uint32_t i = 0; i < logs->directory_count; i++)
-        incomplete |= logs->directories[i].error != 0 || logs->directories[i].auto_formatted;
-    if (incomplete) logs_each(logs, read_topic_id, &enough);
+    logs_each(logs, read_topic_id, &enough);
     return enough;
 }
 

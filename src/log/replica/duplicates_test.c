@@ -205,6 +205,66 @@ static void the_replica_is_in_an_offline_log_directory(void **state)
     assert_int_equal(rig_read_all(rig, log, 0), NEW_RECORDS);
 }
 
+static void rename_in(struct rig *rig, uint32_t index, const char *from, const char *to)
+{
+    struct disk_path dir = dir_path(rig, index);
+    assert_int_equal(
+        io_disk_rename(rig->io, disk_join(dir.text, from).text, disk_join(dir.text, to).text), 0);
+}
+
+static void the_replica_is_missing(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = NULL;
+    write_log(rig, 0, old_id, OLD_RECORDS);
+    write_log(rig, 1, new_id, NEW_RECORDS);
+    rename_in(rig, 1, "t-0", "../away");
+    start(rig, 0, DIRS);
+    rig_stop(rig); /* Before the metadata is known. */
+    for (int run = 0; run < 2; run++) {
+        start(rig, 0, DIRS);
+        assert_int_equal(open_log(rig, new_id, 1, &log), LOG_E_DAMAGED);
+        assert_non_null(strstr(rig->said, "b/t-0\" is missing"));
+        assert_int_equal(strays(rig, 0), 1);
+        rig_stop(rig);
+    }
+    rename_in(rig, 1, "../away", "t-0");
+    start(rig, 0, DIRS);
+    assert_int_equal(open_log(rig, new_id, 1, &log), LOG_OK);
+    assert_int_equal(rig_read_all(rig, log, 0), NEW_RECORDS);
+    assert_int_equal(log_high_watermark(log), NEW_RECORDS);
+}
+
+static void a_replica_that_the_operator_moved_is_not_missing(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = NULL;
+    write_log(rig, 1, new_id, NEW_RECORDS);
+    rename_in(rig, 1, "t-0", "../a/t-0");
+    start(rig, 0, DIRS);
+    assert_int_equal(open_log(rig, new_id, 1, &log), LOG_OK);
+    assert_int_equal(rig_read_all(rig, log, 0), NEW_RECORDS);
+    logs_remove(rig->logs, log, LOG_REMOVAL_TOPIC_DELETED, NULL);
+    rig_settle(rig);
+    rig_stop(rig);
+    start(rig, 0, DIRS);
+    assert_int_equal(open_log(rig, old_id, 1, &log), LOG_OK);
+}
+
+/* After a crash between the two renames of a move. */
+static void the_replica_is_a_future_replica(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = NULL;
+    write_log(rig, 0, old_id, OLD_RECORDS);
+    write_log(rig, 1, new_id, NEW_RECORDS);
+    rename_in(rig, 1, "t-0", "t-0.0123456789abcdef0123456789abcdef-future");
+    start(rig, 0, DIRS);
+    assert_int_equal(open_log(rig, new_id, 1, &log), LOG_OK);
+    assert_int_equal(rig_read_all(rig, log, 0), NEW_RECORDS);
+    assert_int_equal(strays(rig, 0), 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, rig_close)
 
 int main(void)
@@ -215,6 +275,9 @@ int main(void)
         TEST(no_copy_has_the_topic_id),
         TEST(copies_that_may_be_of_one_topic_stay_offline),
         TEST(the_replica_is_in_an_offline_log_directory),
+        TEST(the_replica_is_missing),
+        TEST(a_replica_that_the_operator_moved_is_not_missing),
+        TEST(the_replica_is_a_future_replica),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -240,6 +240,8 @@ int logs_replica(struct logs *logs, const struct logs_replica *in, struct log **
     if (result == LOG_OK && log == NULL) result = replica_new(logs, in, &log);
     if (result != LOG_OK) return result;
     if (log->directory->error != 0) return log->directory->error;
+    /* It is not lost, but was moved here. An offline log may still have duplicates. */
+    if (log->state != LOG_OFFLINE) logs_forget_missing(logs, in->topic, in->partition);
     if (!uuid_is_zero(in->topic_id)) log->topic_id = in->topic_id;
     bool uncounted = !log->configured && logs_counts_space(logs) && log->has_dir;
     if (uncounted) log_retention_schedule(log); /* That opens it. */

@@ -118,15 +118,14 @@ void log_missing_turn(struct log_directory *directory)
 
 bool log_missing_take(struct log_directory *directory,
                       enum checkpoint_kind kind,
-                      const struct checkpoint_entry *line,
-                      bool elsewhere)
+                      const struct checkpoint_entry *line)
 {
     struct map *lost = &directory->missing.lost;
     struct entry *entry = entry_find(lost, line->topic, line->number);
     if (entry == NULL) {
         bool durable = kind == CHECKPOINT_OF_RECOVERY ||
                        (kind == CHECKPOINT_OF_WATERMARKS && directory->durable_watermarks);
-        bool keep = !elsewhere && durable && line->offset > 0 &&
+        bool keep = durable && line->offset > 0 &&
                     removed_find(directory, line->topic, line->number) == NULL;
         if (!keep) { /* Not by name: a shortened name could match a lost partition. */
             directory->missing.unnamed_barrier = log_checkpoint_barrier(directory);
@@ -137,6 +136,13 @@ bool log_missing_take(struct log_directory *directory,
     }
     entry->offsets[kind] = line->offset;
     return true;
+}
+
+bool log_missing_has(const struct logs *logs, struct view topic, int32_t partition)
+{
+    for (uint32_t i = 0; i < logs->directory_count; i++)
+        if (entry_find(&logs->directories[i].missing.lost, topic, partition) != NULL) return true;
+    return false;
 }
 
 bool log_missing_is_lost(struct logs *logs, struct view topic, int32_t partition)

@@ -6,7 +6,8 @@
  *
  * A *lost* partition had records, and its directory vanished while the node was down. It is
  * offline, and its lines are carried from checkpoint to checkpoint, so that every start treats it
- * the same and a restored directory gets its offsets back.
+ * the same and a restored directory gets its offsets back. A directory of its name in another log
+ * directory may be a deleted topic's, so it stays lost until logs_replica() accepts that one.
  *
  * A *duplicate* is a partition directory whose name an earlier log directory has too
  * (replica/duplicates.h). It counts as lost until it gets a log.
@@ -50,12 +51,10 @@ bool log_missing_is_stale(const struct log_directory *directory,
 void log_missing_turn(struct log_directory *directory);
 
 /* At start, after all directories are listed, recovery points first: take a checkpoint line that no
- * log in this directory matches. `elsewhere`: another log directory has the partition. False: no
- * memory. */
+ * log in this directory matches. False: no memory. */
 MUST_USE bool log_missing_take(struct log_directory *directory,
                                enum checkpoint_kind kind,
-                               const struct checkpoint_entry *line,
-                               bool elsewhere);
+                               const struct checkpoint_entry *line);
 
 /* At start, before the checkpoint lines are taken. False: no memory. */
 MUST_USE bool log_missing_add_duplicate(struct log_directory *directory,
@@ -73,6 +72,9 @@ MUST_USE bool log_missing_find_duplicate(const struct log_directory *directory,
 void log_missing_drop_duplicate(struct log_directory *directory,
                                 struct view topic,
                                 int32_t partition);
+
+/* Whether the partition is lost or has a duplicate. Reports nothing. */
+bool log_missing_has(const struct logs *logs, struct view topic, int32_t partition);
 
 /* Is the partition lost? Reports it the first time. */
 bool log_missing_is_lost(struct logs *logs, struct view topic, int32_t partition);
