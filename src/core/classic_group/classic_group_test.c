@@ -489,20 +489,6 @@ static void static_leader_returns(void **state)
     assert_true(view_is(synced->sync.assignment, "mine"));
 }
 
-/* A returning static member has the session timeout that it asked for, not its predecessor's. */
-static void returning_static_member_has_its_own_session(void **state)
-{
-    struct rig *rig = *state;
-    (void)stable(rig, "i1");
-    int64_t joined_ms = rig->now;
-    struct call *call = join(rig, (struct wish){.instance = "i1", .version = 9, .session = 7000});
-    assert_int_equal(call->join.error_code, KAFKA_NONE);
-    rig_until(rig, joined_ms + 6999);
-    assert_int_equal(group_of(rig)->state, CLASSIC_STABLE);
-    rig_until(rig, joined_ms + 7000);
-    assert_int_equal(group_of(rig)->state, CLASSIC_EMPTY);
-}
-
 /* T56, T60, T69: nobody syncs; a pending id never comes; too many. */
 static void members_that_stay_away(void **state)
 {
@@ -799,7 +785,6 @@ int main(void)
         TEST(failed_append),
         TEST(failed_creation),
         TEST(static_leader_returns),
-        TEST(returning_static_member_has_its_own_session),
         TEST(members_that_stay_away),
         TEST(commits),
         TEST(expiry),

@@ -597,6 +597,24 @@ static void static_members_in_a_rebalance(void **state)
                     "  6000 H: generation 3, rr, follows M\n");
 }
 
+/* A returning static member has the session timeout that it asked for, not its predecessor's. */
+static void returning_static_member_has_its_own_session(void **state)
+{
+    struct teller *t = *state;
+    joins(t, 'A', (struct teller_wish){.instance = "i1", .version = 9, .session = 10000});
+    teller_until(t, 3000);
+    syncs(t, 'A', 1, "A=x");
+    joins(t, 'B', (struct teller_wish){.instance = "i1", .version = 9, .session = 20000});
+    t->story[0] = '\0';
+    teller_until(t, 22999);
+    tell_state(t);
+    teller_until(t, 23000);
+    tell_state(t);
+    assert_story(t, " 22999 Stable, generation 1, members 1\n"
+                    "       log: generation 2, empty\n"
+                    " 23000 Empty, generation 2, members 0\n");
+}
+
 /* T81, T82, bug row 12: static members are kept over a rebalance, and removed when their session
  * ends. */
 static void static_members_stay_away(void **state)
@@ -684,6 +702,7 @@ int main(void)
         TEST(grown_too_large),
         TEST(silent_after_a_load),
         TEST(static_members_in_a_rebalance),
+        TEST(returning_static_member_has_its_own_session),
         TEST(static_members_stay_away),
         TEST(groups_of_other_kinds),
     };
