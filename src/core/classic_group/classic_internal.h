@@ -131,10 +131,11 @@ MUST_USE enum kafka_error classic_identify(const struct classic_group *group,
 MUST_USE struct classic_member *classic_member_new(struct classic_group *group,
                                                    const struct classic_member_spec *spec);
 void classic_member_free(struct classic_member *member);
-/* False: no memory, and no change. */
-MUST_USE bool classic_member_link(struct classic_member *member);
-/* It must have no waiting request. */
+/* The member must have no waiting request. */
 void classic_member_unlink(struct classic_member *member);
+/* Link `fresh` in place of the static member `old`, also as the leader. `old` is not freed, and
+ * keeps its waiting requests. False: no memory, and no change. */
+MUST_USE bool classic_member_replace(struct classic_member *old, struct classic_member *fresh);
 /* Create and link it. NULL: no memory. */
 MUST_USE struct classic_member *classic_member_add(struct classic_group *group,
                                                    const struct classic_member_spec *spec);

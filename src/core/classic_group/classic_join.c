@@ -96,21 +96,10 @@ static bool replace_swap(const struct joining *j,
                          struct classic_member *old,
                          struct classic_member *fresh)
 {
-    struct classic_group *group = j->group;
     struct group_wait *join = old->join, *sync = old->sync;
-    bool led = group->leader == old;
+    if (!classic_member_replace(old, fresh)) return false;
     classic_member_set_join(old, NULL);
     old->sync = NULL;
-    classic_member_unlink(old);
-    if (!classic_member_link(fresh)) {
-        bool back = classic_member_link(old); /* Its memory has just been freed. */
-        assert(back);
-        if (led) group->leader = old;
-        classic_member_set_join(old, join);
-        old->sync = sync;
-        return false;
-    }
-    if (led) group->leader = fresh;
     if (join != NULL)
         classic_respond_join_error(j->groups, join, KAFKA_FENCED_INSTANCE_ID, old->base.id);
     if (sync != NULL) classic_respond_sync_error(j->groups, sync, KAFKA_FENCED_INSTANCE_ID);
@@ -129,14 +118,13 @@ static enum groups_result replace_applied(struct group_followup *followup,
 static void replace_failed(struct group_followup *followup, enum kafka_error error)
 {
     const struct join_followup *f = container_of(followup, struct join_followup, base);
-    classic_member_unlink(f->fresh);
-    classic_member_free(f->fresh);
-    if (classic_member_link(f->old)) {
-        if (f->old_was_leader) f->group->leader = f->old;
+    if (classic_member_replace(f->fresh, f->old)) {
         classic_member_renew(f->old);
-    } else {
-        classic_member_free(f->old); /* No memory: it has to join as a new member. */
+    } else { /* No memory: it has to join as a new member. */
+        classic_member_unlink(f->fresh);
+        classic_member_free(f->old);
     }
+    classic_member_free(f->fresh);
     if (list_empty(&f->wait->link)) return; /* The step has failed, so its caller responds. */
     classic_respond_join_error(f->group->base.groups, f->wait, error, VIEW_EMPTY);
     f->wait->join->generation_id = f->group->base.epoch;

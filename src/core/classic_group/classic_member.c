@@ -177,7 +177,8 @@ void classic_member_free(struct classic_member *member)
     mem_put(mem, member, member->size_bytes);
 }
 
-bool classic_member_link(struct classic_member *member)
+/* False: no memory, and no change. */
+static bool classic_member_link(struct classic_member *member)
 {
     struct classic_group *group = classic_group_of(member->base.group);
     if (!votes_add(group, member->protocols)) return false;
@@ -202,6 +203,21 @@ void classic_member_unlink(struct classic_member *member)
     group_member_unlink(&member->base);
     if (group->leader == member)
         group->leader = list_empty(members) ? NULL : classic_member_at(members->next);
+}
+
+bool classic_member_replace(struct classic_member *old, struct classic_member *fresh)
+{
+    struct classic_group *group = classic_group_of(old->base.group);
+    assert(view_equal(old->base.instance, fresh->base.instance));
+    if (!votes_add(group, fresh->protocols)) return false;
+    votes_remove(group, old->protocols, old->protocols->count);
+    classic_member_synced(old);
+    group_member_unlink(&old->base);
+    /* A map does not allocate for an insertion that follows a removal. */
+    bool linked = group_member_link(&fresh->base) && group_member_claim_instance(&fresh->base);
+    assert(linked);
+    if (group->leader == old) group->leader = fresh;
+    return true;
 }
 
 struct classic_member *classic_member_add(struct classic_group *group,

@@ -1,6 +1,7 @@
 /* classic_procedures_test.c - every procedure of a classic group told line by line
  * (group_teller.h): joins, votes, syncs, leaves, limits, loads, static members, offsets. The
  * numbers are cases of the conformance list (test/cases/groups.md). */
+#include "core/classic_group/classic_internal.h"
 #include "test/rig/group_teller.h"
 
 /* A, who leads, and B: in a new generation, not synced. */
@@ -615,6 +616,33 @@ static void returning_static_member_has_its_own_session(void **state)
                     " 23000 Empty, generation 2, members 0\n");
 }
 
+/* The old member keeps its place and its session if the new one's protocols do not fit. */
+static void returning_static_member_without_memory(void **state)
+{
+    struct teller *t = *state;
+    joins(t, 'A', (struct teller_wish){.instance = "i1", .version = 9});
+    teller_until(t, 3000);
+    syncs(t, 'A', 1, "A=x");
+    struct classic_group *group = classic_group_of(groups_find(t->groups, VIEW("g")));
+    struct classic_member *old = group->leader;
+    classic_protocol protocols[] = {{.name = VIEW("range")}, {.name = VIEW("rr")}};
+    struct classic_member_spec spec = {
+        .id = VIEW("new"), .instance = VIEW("i1"), .protocols = protocols, .protocol_count = 2};
+    struct classic_member *fresh = classic_member_new(group, &spec);
+    t->heap.fail_in = 0;
+    assert_false(classic_member_replace(old, fresh));
+    t->heap.fail_in = -1;
+    assert_ptr_equal(group->leader, old);
+    assert_true(wheel_armed(&old->base.session.entry));
+    assert_true(classic_member_replace(old, fresh));
+    assert_ptr_equal(group->leader, fresh);
+    t->heap.fail_in = 0; /* The way back needs no new protocol. */
+    assert_true(classic_member_replace(fresh, old));
+    t->heap.fail_in = -1;
+    assert_ptr_equal(group_find_instance(&group->base, VIEW("i1")), &old->base);
+    classic_member_free(fresh);
+}
+
 /* T81, T82, bug row 12: static members are kept over a rebalance, and removed when their session
  * ends. */
 static void static_members_stay_away(void **state)
@@ -702,6 +730,7 @@ int main(void)
         TEST(grown_too_large),
         TEST(silent_after_a_load),
         TEST(static_members_in_a_rebalance),
+        TEST(returning_static_member_without_memory),
         TEST(returning_static_member_has_its_own_session),
         TEST(static_members_stay_away),
         TEST(groups_of_other_kinds),
