@@ -64,7 +64,7 @@ def replication(name: str, title: str, tls: bool) -> dict[str, Workload]:
         "peak_rss_mib": Row("peak RSS of a node", "MiB"),
     }, setup=Setup(3, tls), java=True, warmup_s=90)
     light = replace(fixed, load=partial(load, amount=500), warmup_s=12, round_s=4, rows={
-        "p50_ms": Row("end-to-end median at 500/s", "ms"), "p99_ms": Row("end-to-end p99 at 500/s", "ms", both(1, "kafka"))})
+        "p99_ms": Row("end-to-end p99 at 500/s", "ms", both(1, "kafka"))})
     return {name: fixed, **({f"{name}-light": light} if tls else {}), f"{name}-max": replace(fixed, load=partial(load, amount=0), warmup_s=12, rows={
         "mb_per_s": Row("highest throughput", "MB/s", both(1.5, "kafka"), higher_is_better=True)})}
 
