@@ -6,10 +6,13 @@
 
 #include "broker/broker.h"
 #include "broker/node/reused_id.h"
+#include "broker/raft/metadata_loss.h"
 #include "broker/raft/raft.h"
 #include "broker/raft/raft_format.h"
 #include "core/config.h"
 #include "log/journal/journal_files.h"
+
+#define NAME_ROOM_BYTES 96U /* Of a path, for the metadata log and a file in it. */
 
 struct directories_path {
     char text[4096];
@@ -191,9 +194,7 @@ static int directories_read(struct node *node, const char *path, bool optional, 
         memcpy(node->process->cluster_id, meta.cluster_id, sizeof(meta.cluster_id));
     if (*missing && directories_was_used(node, path)) {
         /* With a new directory id, the metadata would assign none of its replicas to it. */
-        say(node->say, SAY_ERROR, SAY_IN_NODE,
-            "log directory \"%s\" contains data but no meta.properties; restore that file. Only if other nodes have all of its data, move the directory aside instead",
-            path);
+        say(node->say, SAY_ERROR, SAY_IN_NODE, DIRECTORIES_NO_IDENTITY, path);
         return -ENOENT;
     }
     return *missing ? directories_stranger(node, path) : 0;
@@ -212,16 +213,47 @@ static bool directories_joins_quorum(const struct node_options *options)
     return count > 1;
 }
 
-/* Has such a controller lost __cluster_metadata-0 from its formatted directory? Before 4.4, Kafka's
- * format may write only bootstrap.checkpoint. */
+/* False if the path is too long, which logs_open() reports. */
+static bool directories_metadata_log(const struct node *node, struct disk_path *out)
+{
+    const char *path = node->options.log_dirs[node->options.metadata_dir];
+    if (strlen(path) + NAME_ROOM_BYTES > DISK_PATH_MAX) return false;
+    *out = disk_join(path, QUORUM_TOPIC "-0");
+    return true;
+}
+
+static struct metadata_loss_files directories_metadata_files(struct node *node)
+{
+    struct disk_path log;
+    if (!directories_metadata_log(node, &log)) return (struct metadata_loss_files){0};
+    return metadata_loss_list_files(node->io, log.text);
+}
+
+/* Has such a controller lost __cluster_metadata-0, or all segments in it, from its formatted
+ * directory? Before 4.4, Kafka's format may write only bootstrap.checkpoint. */
 static bool directories_lost_metadata_log(struct node *node)
 {
     const char *path = node->options.log_dirs[node->options.metadata_dir];
     struct directories_path log;
     (void)snprintf(log.text, sizeof(log.text), "%s/" QUORUM_TOPIC "-0", path);
-    return directories_joins_quorum(&node->options) && directories_is_empty(node, log.text) &&
+    if (!directories_joins_quorum(&node->options)) return false;
+    if (directories_metadata_files(node).lacks_segments) return true;
+    return directories_is_empty(node, log.text) &&
            (!directories_has(node, path, "bootstrap.checkpoint") ||
             directories_has(node, path, ".lock") || directories_was_used(node, path));
+}
+
+/* The only voter would begin a new cluster from its bootstrap checkpoint. With a later snapshot,
+ * the gap is found when the log is opened. */
+static bool directories_lost_only_metadata_log(struct node *node)
+{
+    const struct node_options *options = &node->options;
+    if (options->broker_only || directories_joins_quorum(options)) return false;
+    struct metadata_loss_files files = directories_metadata_files(node);
+    if (files.has_segment || files.has_snapshot || !files.has_quorum_state) return false;
+    for (uint32_t i = 0; i < options->log_dir_count; i++)
+        if (log_dir_has_partitions(node->io, options->log_dirs[i]) == 1) return true;
+    return files.lacks_segments;
 }
 
 /* A voter with an empty log votes for any candidate, even one that lacks committed records. Only a
@@ -245,6 +277,11 @@ static int directories_check_voter(struct node *node, bool missing)
             is_static ? "wait until the other voters have a leader"
                       : "remove this voter with `dohle cluster remove-controller`",
             node->process->cluster_id, join, join);
+    else if (!missing && directories_lost_only_metadata_log(node))
+        say(node->say, SAY_ERROR, SAY_IN_NODE,
+            "the metadata log \"%s/" QUORUM_TOPIC
+            "-0\" has lost its .log files, and this node is the only voter. Restore them from a backup, or take another broker's copy; see \"A leader lacks committed metadata\" in docs/troubleshooting.md. To begin a new cluster without the old topics, run `dohle start --data DIR` with an empty directory",
+            path);
     else
         return 0;
     return -ENOENT;
@@ -304,6 +341,31 @@ static int directories_check(struct node *node, const char *path)
     return -EINVAL;
 }
 
+/* Has the last start refused a metadata log that this node can fetch again? */
+static bool directories_refused_metadata_log(struct node *node)
+{
+    struct disk_path log;
+    return (node->options.broker_only || directories_joins_quorum(&node->options)) &&
+           directories_metadata_log(node, &log) && metadata_loss_was_refused(node->io, log.text);
+}
+
+static int directories_set_metadata_log_aside(struct node *node)
+{
+    const char *path = node->options.log_dirs[node->options.metadata_dir];
+    struct disk_path log;
+    struct disk_path stray;
+    struct io_file *lock = NULL;
+    if (!directories_metadata_log(node, &log) || directories_is_empty(node, log.text)) return 0;
+    int result = io_disk_lock(node->io, disk_join(path, ".lock").text, &lock);
+    if (result != 0) return result == -EWOULDBLOCK ? -EBUSY : result;
+    result = metadata_loss_set_aside(node->io, path, &stray);
+    io_disk_close(node->io, lock);
+    if (result == 0)
+        say(node->say, SAY_WARN, SAY_IN_NODE, "the incomplete metadata log is kept in \"%s\"",
+            stray.text);
+    return result;
+}
+
 /* The directory keeps its id, because the metadata assigns partitions to it. */
 static int directories_format_metadata_log(struct node *node)
 {
@@ -312,6 +374,8 @@ static int directories_format_metadata_log(struct node *node)
     int result = log_meta_read(node->io, node->options.log_dirs[index], &meta);
     if (result != LOG_META_OK) return result < 0 ? result : -EINVAL;
     if (uuid_is_zero(meta.directory_id)) meta.directory_id = directories_new_id(node, index);
+    result = directories_set_metadata_log_aside(node);
+    if (result != 0 || node->options.broker_only) return result;
     return directories_format(node, index, meta.directory_id);
 }
 
@@ -323,7 +387,8 @@ static int directories_format_missing(struct node *node, bool *missing)
         uint32_t i = directories_index(options, step);
         if (missing[i]) {
             result = directories_format(node, i, directories_new_id(node, i));
-        } else if (i == options->metadata_dir && directories_lost_metadata_log(node)) {
+        } else if (i == options->metadata_dir && (directories_lost_metadata_log(node) ||
+                                                  directories_refused_metadata_log(node))) {
             missing[i] = true;
             result = directories_format_metadata_log(node);
         }

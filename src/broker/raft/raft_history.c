@@ -11,6 +11,7 @@
  * broker removes it before it fetches metadata, and writes it again once it has registered. */
 #include <errno.h>
 
+#include "broker/raft/metadata_loss.h"
 #include "broker/raft/raft_inside.h"
 #include "core/raft/quorum_voters.h"
 #include "gen/register_broker_record.h"
@@ -192,7 +193,8 @@ static int64_t write_run(struct io *io, void *argument)
     if (result != 0) return result;
     result = io_disk_write(io, file, bytes, sizeof(bytes), 0);
     io_disk_close(io, file);
-    return result;
+    if (result < 0 || raft->history.synced_end == 0) return result;
+    return metadata_loss_write_synced_end(io, raft->dir, raft->history.synced_end);
 }
 
 /* After a failure, the next committed batch tries again; the log itself reports a bad disk. */
@@ -267,12 +269,16 @@ int64_t raft_history_turn(struct raft *raft)
     store_broker_epoch(raft, now_ms);
     /* A bypass publishes batches that the log lacks. A sole voter's whole log is committed. */
     if (history->writing || history->committed.end == 0 || history->committed.from_snapshot ||
-        is_stored(history, history->committed) || history->committed.end > raft->committed ||
-        quorum_sole_voter(raft->quorum))
+        history->committed.end > raft->committed || quorum_sole_voter(raft->quorum))
+        return INT64_MAX;
+    int64_t synced_end =
+        raft->listener == NULL ? 0 : MIN(history->committed.end, log_end_durable(raft->log));
+    if (is_stored(history, history->committed) && synced_end <= history->synced_end)
         return INT64_MAX;
     if (now_ms < history->write_ms) return history->write_ms;
     history->write_ms = now_ms + WRITE_INTERVAL_MS;
     history->stored = history->committed;
+    history->synced_end = MAX(history->synced_end, synced_end);
     history->writing = true;
     history->op.done = write_done;
     log_job(raft->log, &history->op, write_run, raft);

@@ -80,6 +80,7 @@ struct raft_history {
     struct quorum_batch committed;   /* The latest that is known. */
     struct quorum_batch stored;      /* In the file; the job's while `writing`. */
     struct quorum_batch epoch_start; /* Of the scan at startup. */
+    int64_t synced_end;              /* See metadata_loss.h; the job's while `writing`. */
     int32_t scanned_epoch;
     struct io_op op;
     bool writing;

@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <errno.h>
 
+#include "broker/raft/metadata_loss.h"
 #include "broker/raft/raft_format.h"
 #include "broker/raft/raft_inside.h"
 
@@ -14,6 +15,14 @@
 
 #define GAP                                                                                        \
     "its segments do not continue its newest snapshot; restore the missing .log or .checkpoint files"
+
+#define SHORTENED                                                                                  \
+    "it has lost committed records at its end, and voting without them can lose metadata; restore the missing .log files"
+
+#define CORRUPT_VOTE "quorum-state is corrupt, so this node could vote twice; restore the file"
+
+#define FETCH_AGAIN                                                                                \
+    ", or wait until the other voters have a leader and run `dohle format --config FILE --cluster-id ID --ignore-formatted`, so that the node fetches the log again. For a voter of a dynamic quorum, run `dohle cluster remove-controller` first and add --no-initial-controllers; see \"Replace a voter's disk\" in docs/troubleshooting.md"
 
 #define NO_METADATA                                                                                \
     "it is missing or empty; the directory with the cluster's metadata must be the first of log.dirs, or metadata.log.dir"
@@ -211,6 +220,35 @@ static bool log_reaches_snapshot(const struct raft *raft)
     return epoch < 0 || epoch == raft->newest.epoch || quorum_sole_voter(raft->quorum);
 }
 
+/* Stops a node that can fetch the log again, and allows `dohle format` to replace this copy. */
+static void refuse_log(struct raft *raft, const char *reason)
+{
+    int result = metadata_loss_set_refused(raft->node->io, raft->dir, true);
+    raft_fail(raft, reason);
+    if (result != 0)
+        say(raft->node->say, SAY_ERROR, SAY_IN_CONTROLLER,
+            "could not write to \"%s\": %s; correct that and start the node once more before you format it",
+            raft->dir, say_errno(result));
+}
+
+/* Whether no other voter is known to have the log. */
+static bool is_only_copy(const struct raft *raft)
+{
+    return quorum_sole_voter(raft->quorum) ||
+           (raft->listener != NULL && !raft->stored_with_others &&
+            raft->node->options.quorum == NODE_QUORUM_STANDALONE && voter_count(raft) <= 1);
+}
+
+/* With a gap, topics would be missing from the image and their partitions taken for strays. */
+static int refuse_gap(struct raft *raft)
+{
+    if (is_only_copy(raft))
+        raft_fail(raft, GAP);
+    else
+        refuse_log(raft, GAP FETCH_AGAIN);
+    return -EBADMSG;
+}
+
 static int open_log(struct raft *raft)
 {
     struct node *node = raft->node;
@@ -220,15 +258,9 @@ static int open_log(struct raft *raft)
     if (result == LOG_OK) result = open_quorum(raft);
     if (result == LOG_OK) result = load_snapshots(raft);
     if (result != LOG_OK) return result;
-    /* With a gap, topics would be missing from the image and their partitions taken for strays. */
     bool complete = log_reaches_snapshot(raft);
-    bool alone = raft->listener != NULL && !raft->stored_with_others &&
-                 node->options.quorum == NODE_QUORUM_STANDALONE && voter_count(raft) <= 1;
-    if (raft->newest.end < log_start(raft->log) ||
-        (!complete && (alone || quorum_sole_voter(raft->quorum)))) {
-        raft_fail(raft, GAP);
-        return -EBADMSG;
-    }
+    if (raft->newest.end < log_start(raft->log) || (!complete && is_only_copy(raft)))
+        return refuse_gap(raft);
     raft->scan_offset = raft->committed = raft->newest.end;
     raft->published_epoch = raft->newest.epoch;
     int64_t end = node->process->disk_metadata_end = log_end_assigned(raft->log);
@@ -255,7 +287,8 @@ static int scan(struct raft *raft)
     int result = raft_batches_read(raft, raft->scan_offset, INT64_MAX, &batches);
     if (result != LOG_OK) return result;
     struct view bytes = view_of(batches->buf->data, batches->buf->size_bytes);
-    result = raft_read_control(raft, bytes, -1);
+    bool gap = (int64_t)load_be64(bytes.data) > raft->scan_offset;
+    result = gap ? refuse_gap(raft) : raft_read_control(raft, bytes, -1);
     if (result == LOG_OK) raft_history_scan(raft, bytes);
     raft->scan_offset = batches->offset_end;
     raft_batches_free(raft, batches);
@@ -303,15 +336,29 @@ static const char *admit_controller(struct raft *raft)
         return OTHER_VOTERS;
     if (voter_count(raft) > 1 && options->quorum == NODE_QUORUM_STANDALONE)
         return RAFT_FORMAT_UNLISTED_VOTERS;
-    return raft->stored_invalid
-               ? "quorum-state is corrupt, so this node could vote twice; delete the file once the other voters have a leader"
-               : NULL;
+    return NULL;
+}
+
+/* Why this controller has too little of its former state to vote, or NULL. */
+static const char *find_loss(struct raft *raft)
+{
+    if (quorum_sole_voter(raft->quorum)) return NULL;
+    if (raft->stored_invalid) return CORRUPT_VOTE FETCH_AGAIN;
+    raft->history.synced_end = metadata_loss_read_synced_end(raft->node->io, raft->dir);
+    return raft->history.synced_end > raft->scan_offset ? SHORTENED FETCH_AGAIN : NULL;
 }
 
 static void finish_scan(struct raft *raft)
 {
     const char *reason = raft->listener != NULL ? admit_controller(raft) : NULL;
+    const char *loss = reason == NULL && raft->listener != NULL ? find_loss(raft) : NULL;
+    if (loss != NULL) {
+        refuse_log(raft, loss);
+        return;
+    }
     int result = reason == NULL ? raft_history_take_broker_epoch(raft) : 0;
+    if (reason == NULL && result == 0 && metadata_loss_was_refused(raft->node->io, raft->dir))
+        result = metadata_loss_set_refused(raft->node->io, raft->dir, false);
     if (result != 0) reason = raft_error_text(result);
     if (reason != NULL) {
         raft_fail(raft, reason);

@@ -5,7 +5,7 @@
 #include <poll.h>
 #include <stdio.h>
 
-#include "cli/server/directory_data.h"
+#include "broker/provision/directory_data.h"
 #include "cli/server/empty_voters_probe.h"
 #include "core/config.h"
 #include "core/raft/quorum_voters.h"

@@ -3,8 +3,8 @@
 #include <unistd.h>
 
 #include "broker/node/directories.h"
+#include "broker/provision/lost_identity.h"
 #include "broker/raft/raft_format.h"
-#include "cli/server/directory_data.h"
 #include "cli/server/initial_voters.h"
 #include "cli/server/start.h"
 #include "core/config.h"
@@ -21,6 +21,7 @@ struct format {
     struct settings settings;
     struct node_options options;
     struct node_format contents;
+    struct lost_identity identity;
     struct initial_voters initial;
     struct node_feature features[CLI_GIVEN_MAX];
     struct user_scram_credential_record credentials[CREDENTIALS_MAX];
@@ -58,6 +59,7 @@ static bool keeps_metadata_log(const struct format *format)
     char log[DISK_PATH_MAX];
     if (snprintf(log, sizeof(log), "%s/" QUORUM_TOPIC "-0", path) < (int)sizeof(log))
         (void)io_disk_list(options->io, log, note_entry, &has_files);
+    if (has_files && format->identity.lost[options->metadata_dir]) return true;
     return has_files && cli_has(format->cli, "ignore-formatted") &&
            log_meta_read(options->io, path, &meta) == LOG_META_OK;
 }
@@ -94,6 +96,7 @@ static int read_quorum(struct format *format)
                         mode);
     }
     if (initial != NULL) return read_initial_voters(format);
+    if (mode == NULL && format->identity.lost_count > 0) return CLI_OK;
     if (standalone && settings->broker_only)
         return cli_fail(cli, CLI_USAGE, "--standalone requires the controller role");
     if (mode == NULL && !settings->broker_only)
@@ -208,6 +211,20 @@ static int require_cluster_id(struct format *format)
     return CLI_USAGE;
 }
 
+static int diagnose_identity(struct format *format)
+{
+    const struct node_options *options = &format->options;
+    int result = lost_identity_diagnose(options, &format->identity);
+    /* The format itself reports a directory that cannot be read. */
+    if (result == LOST_IDENTITY_RESTORABLE || format->identity.lost_count == 0) return CLI_OK;
+    uint32_t first = 0;
+    while (!format->identity.lost[first])
+        first++;
+    return cli_fail(format->cli, CLI_FAILED,
+                    "log directory \"%s\" contains data but no meta.properties, and %s",
+                    options->log_dirs[first], lost_identity_text(result));
+}
+
 static int read_options(struct format *format, struct io *io, const struct say *say)
 {
     struct cli *cli = format->cli;
@@ -223,6 +240,7 @@ static int read_options(struct format *format, struct io *io, const struct say *
     format->contents =
         (struct node_format){.voters = format->initial.voters, .features = format->features};
     format->options.format = &format->contents;
+    if (code == CLI_OK) code = diagnose_identity(format);
     if (code == CLI_OK) code = read_quorum(format);
     if (code == CLI_OK) code = read_features(format);
     if (code == CLI_OK) code = read_credentials(format);
@@ -233,25 +251,48 @@ static int read_options(struct format *format, struct io *io, const struct say *
     return code;
 }
 
+/* Formats nothing else: a directory beside these that is empty may be a disk that is not mounted.
+ */
+static int restore_identity(struct format *format)
+{
+    const struct node_options *node = &format->options;
+    int result = lost_identity_restore(node, &format->identity);
+    if (result != 0)
+        return cli_fail(format->cli, CLI_FAILED, "could not restore meta.properties: %s",
+                        say_errno(result));
+    for (uint32_t i = 0; i < node_dir_count(node); i++)
+        if (format->identity.lost[i])
+            out_format(&format->cli->out,
+                       "%s: restored meta.properties for node %d of cluster %s\n",
+                       node->log_dirs[i], node->node_id, node->cluster_id);
+    return CLI_OK;
+}
+
+static int format_new(struct format *format)
+{
+    struct cli *cli = format->cli;
+    const struct node_options *node = &format->options;
+    bool formatted[LOG_DIRS_MAX] = {false};
+    if (directories_format_all(node, cli_has(cli, "ignore-formatted"), formatted) != 0)
+        return CLI_FAILED;
+    for (uint32_t i = 0; i < node_dir_count(node); i++)
+        out_format(&cli->out, "%s: %sformatted for node %d of cluster %s\n", node->log_dirs[i],
+                   formatted[i] ? "" : "already ", node->node_id, node->cluster_id);
+    if (cli_has(cli, "add-scram") && !formatted[node->metadata_dir])
+        cli_warn(cli, "--add-scram has no effect on a formatted node; use `dohle user set`");
+    return CLI_OK;
+}
+
 static int format_directories(struct cli *cli, struct io *io)
 {
     struct format format = {.cli = cli};
     struct say_levels levels;
     struct say say = {.fd = STDERR_FILENO, .levels = &levels};
-    const struct node_options *node = &format.options;
-    bool formatted[LOG_DIRS_MAX] = {false};
     say_levels_init(&levels, SAY_WARN);
     arena_init(&format.arena, cli->mem, 0);
     int code = read_options(&format, io, &say);
-    if (code == CLI_OK && !directory_data_check(node)) code = CLI_FAILED;
-    if (code == CLI_OK &&
-        directories_format_all(node, cli_has(cli, "ignore-formatted"), formatted) != 0)
-        code = CLI_FAILED;
-    for (uint32_t i = 0; code == CLI_OK && i < node_dir_count(node); i++)
-        out_format(&cli->out, "%s: %sformatted for node %d of cluster %s\n", node->log_dirs[i],
-                   formatted[i] ? "" : "already ", node->node_id, node->cluster_id);
-    if (code == CLI_OK && cli_has(cli, "add-scram") && !formatted[node->metadata_dir])
-        cli_warn(cli, "--add-scram has no effect on a formatted node; use `dohle user set`");
+    if (code == CLI_OK)
+        code = format.identity.lost_count > 0 ? restore_identity(&format) : format_new(&format);
     settings_close(&format.settings);
     arena_free(&format.arena);
     return code;
@@ -307,7 +348,8 @@ const struct cli_command command_format = {
     .about =
         "Takes the options of `kafka-storage.sh format`, and never overwrites data. `dohle "
         "start` formats the empty directories of a standalone node, a broker or an observer; use "
-        "this command for the voters of a cluster, feature levels and SCRAM users.\n\n"
+        "this command for the voters of a cluster, feature levels and SCRAM users. "
+        "It also restores a lost meta.properties.\n\n"
         "A new cluster of one controller, and a node that joins a cluster or has a new disk:\n\n"
         "    dohle format -c server.properties -t $(dohle format --random-uuid) --standalone\n"
         "    dohle format -c server.properties -t $CLUSTER_ID --no-initial-controllers",

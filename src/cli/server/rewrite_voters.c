@@ -4,8 +4,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "broker/provision/voter_log.h"
 #include "cli/server/start.h"
-#include "cli/server/voter_log.h"
 #include "client/dial.h"
 #include "io/posix/posix.h"
 #include "log/format/meta_properties.h"

@@ -6,9 +6,9 @@
 
 #include "base/sort.h"
 #include "base/uuid.h"
+#include "broker/provision/stored_metadata.h"
 #include "cli/log/log_journals.h"
 #include "cli/server/start.h"
-#include "cli/server/stored_metadata.h"
 #include "cli/tier/restore_history.h"
 #include "cli/tier/restore_log.h"
 #include "log/format/clean_shutdown.h"

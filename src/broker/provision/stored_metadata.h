@@ -9,9 +9,11 @@ struct stored_metadata {
     /* Set by the caller, who owns them; the rest starts as zero. */
     struct io *io;
     struct image *image;
+    int32_t node_id; /* Only for `voter_directory`. */
 
     char log[METADATA_PATH_BYTES];
-    int32_t voter_count; /* Of the latest voter set; 0 in a static quorum. */
+    int32_t voter_count;         /* Of the latest voter set; 0 in a static quorum. */
+    struct uuid voter_directory; /* Of `node_id` in that set; zero if it is not there. */
 
     /* Private: */
     struct arena scratch;

@@ -1,5 +1,5 @@
 /* stored_metadata.c - see stored_metadata.h. */
-#include "cli/server/stored_metadata.h"
+#include "broker/provision/stored_metadata.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -16,6 +16,10 @@ static bool read_control(struct stored_metadata *m, struct view key, struct view
         return true;
     if (!wire_decode(&in, wire_form(&wire_voters_record, 0), &m->scratch, &record)) return false;
     m->voter_count = record.voters.count;
+    m->voter_directory = (struct uuid){{0}};
+    for (int32_t i = 0; i < record.voters.count; i++)
+        if (record.voters.items[i].voter_id == m->node_id)
+            m->voter_directory = record.voters.items[i].voter_directory_id;
     return true;
 }
 

@@ -1,10 +1,11 @@
 /* voter_log.c - see voter_log.h. */
-#include "cli/server/voter_log.h"
+#include "broker/provision/voter_log.h"
 
 #include <errno.h>
 #include <stdio.h>
 
 #include "broker/raft/metadata_log.h"
+#include "broker/raft/metadata_loss.h"
 #include "core/metadata/feature.h"
 #include "gen/feature_level_record.h"
 #include "gen/k_raft_version_record.h"
@@ -373,6 +374,7 @@ int voter_log_make_sole(struct voter_log *log, const struct quorum_voter *self, 
     sink_init(&out, log->mem, FILE_BYTES_MAX);
     int result = put_sole_voter(log, self, epoch, &out) ? drop_torn_bytes(log) : -ENOMEM;
     if (result == 0) result = remove_file(log, "leader-epoch-checkpoint");
+    if (result == 0) result = metadata_loss_forget(log->io, log->dir.text);
     if (result == 0) result = replace_file(log, name, sink_view(&out));
     sink_free(&out);
     return result;

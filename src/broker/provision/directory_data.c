@@ -1,9 +1,11 @@
 /* directory_data.c - see directory_data.h. */
-#include "cli/server/directory_data.h"
+#include "broker/provision/directory_data.h"
 
 #include <errno.h>
 
+#include "broker/node/directories.h"
 #include "core/raft/quorum.h"
+#include "log/format/checkpoint.h"
 #include "log/format/disk.h"
 #include "log/format/meta_properties.h"
 
@@ -35,17 +37,23 @@ int directory_data_find(struct io *io, const char *path)
     return result == 0 || result == -ENOENT ? found : result;
 }
 
+int directory_data_lacks_identity(struct io *io, const char *path)
+{
+    struct log_meta meta;
+    struct io_stat stat;
+    if (strlen(path) + sizeof(CHECKPOINT_RECOVERY) >= DISK_PATH_MAX) return -ENAMETOOLONG;
+    int result = log_meta_read(io, path, &meta);
+    if (result != LOG_META_MISSING) return MIN(result, 0);
+    if (io_disk_stat(io, disk_join(path, CHECKPOINT_RECOVERY).text, &stat) == 0) return 1;
+    return directory_data_find(io, path);
+}
+
 bool directory_data_check(const struct node_options *options)
 {
     for (uint32_t i = 0; i < node_dir_count(options); i++) {
-        struct log_meta meta;
         const char *path = options->log_dirs[i];
-        if (directory_data_find(options->io, path) != 1 ||
-            log_meta_read(options->io, path, &meta) != LOG_META_MISSING)
-            continue;
-        say(options->say, SAY_ERROR, SAY_IN_NODE,
-            "log directory \"%s\" contains data but no meta.properties; restore that file. Only if other nodes have all of its data, move the directory aside instead",
-            path);
+        if (directory_data_lacks_identity(options->io, path) != 1) continue;
+        say(options->say, SAY_ERROR, SAY_IN_NODE, DIRECTORIES_NO_IDENTITY, path);
         return false;
     }
     return true;
