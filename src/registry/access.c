@@ -78,6 +78,15 @@ bool registry_authorize(struct registry_call *call, enum registry_right right, s
                          cluster ? "cluster" : "topic ", REGISTRY_ARG(topic));
 }
 
+bool registry_probe_cluster_right(struct registry_call *call, bool *out)
+{
+    struct view cluster = VIEW("");
+    struct check check = {.operation = AUTH_ALTER_CONFIGS, .subjects = &cluster, .count = 1};
+    if (registry_has_acls(call) && !check_all(call, &check)) return false;
+    *out = !registry_has_acls(call) || check.allowed[0];
+    return true;
+}
+
 bool registry_filter_readable(struct registry_call *call, struct view *subjects, uint32_t *count)
 {
     uint32_t kept = 0;

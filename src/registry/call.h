@@ -108,6 +108,9 @@ MUST_USE bool registry_authorize(struct registry_call *call,
                                  enum registry_right right,
                                  struct view subject);
 
+/* Whether the call has AlterConfigs on the cluster. A denial is neither logged nor a failure. */
+MUST_USE bool registry_probe_cluster_right(struct registry_call *call, bool *out);
+
 /* Removes the subjects that the call may not read, keeping the order. */
 MUST_USE bool registry_filter_readable(struct registry_call *call,
                                        struct view *subjects,

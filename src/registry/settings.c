@@ -271,18 +271,24 @@ bool registry_get_mode(struct registry_call *call)
     return true;
 }
 
-/* A subject's own mode overrides its context's. Unless it only restricts the subject, it is
- * therefore the cluster's business. */
-static bool authorize_mode(struct registry_call *call, enum registry_mode mode)
+/* A subject's own mode overrides its context's. Unless it only restricts the subject, that needs
+ * the right to the cluster. Without that right, READWRITE yields to any later mode of the context.
+ */
+static bool authorize_mode(struct registry_call *call, struct registry_command *command)
 {
     struct registry_name context = {registry_name_split(call->subject).context, VIEW("")};
     struct view scope = registry_name_join(&call->scratch, context);
-    if (!registry_authorize(call, RIGHT_CONFIGURE, call->subject) || !registry_lock(call))
-        return false;
+    bool may_exempt = false;
+    if (!registry_authorize(call, RIGHT_CONFIGURE, call->subject)) return false;
+    if (command->mode != REGISTRY_READWRITE && command->mode != REGISTRY_IMPORT) return true;
+    if (!registry_lock(call)) return false;
     bool frozen = registry_mode_in_scope(call->image, scope) != REGISTRY_READWRITE;
     registry_unlock(call);
-    return (mode != REGISTRY_IMPORT && (mode != REGISTRY_READWRITE || !frozen)) ||
-           registry_authorize(call, RIGHT_CONFIGURE, VIEW(""));
+    if (frozen || command->mode == REGISTRY_IMPORT)
+        return registry_authorize(call, RIGHT_CONFIGURE, VIEW(""));
+    if (!registry_probe_cluster_right(call, &may_exempt)) return false;
+    command->mode_yields = !may_exempt;
+    return true;
 }
 
 bool registry_put_mode(struct registry_call *call)
@@ -300,7 +306,7 @@ bool registry_put_mode(struct registry_call *call)
     if (command.mode == REGISTRY_MODE_UNSET || command.mode == REGISTRY_FORWARD)
         return registry_fail(call, REGISTRY_E_INVALID_MODE,
                              "Invalid mode; use READWRITE, READONLY, READONLY_OVERRIDE or IMPORT");
-    if (!authorize_mode(call, command.mode) || !registry_execute(call, &command, &decision))
+    if (!authorize_mode(call, &command) || !registry_execute(call, &command, &decision))
         return false;
     JSON_ELEMENT(&call->json, JSON_STRING("mode", given));
     return true;

@@ -267,7 +267,10 @@ void record_json_value(struct out *out, const struct registry_record *record)
         out_bytes(out, record->extra.data + 1, record->extra.size - 2);
         break;
     case REGISTRY_CONFIG: put_config(&writer, record); break;
-    case REGISTRY_MODE: JSON_PUT(&writer, JSON_TEXT("mode", mode_names[record->mode])); break;
+    case REGISTRY_MODE:
+        JSON_PUT(&writer, JSON_TEXT("mode", mode_names[record->mode]),
+                 JSON_IF(record->mode_yields, JSON_BOOL("yields", true)));
+        break;
     case REGISTRY_DELETE_SUBJECT: JSON_PUT(&writer, JSON_INT("version", record->version)); break;
     case REGISTRY_CONTEXT:
         JSON_PUT(&writer, JSON_TEXT("tenant", "default"), JSON_STRING("context", record->subject));
@@ -355,6 +358,7 @@ static bool decode_value(struct json_object *value,
     case REGISTRY_CONFIG: return decode_config(value, arena, out);
     case REGISTRY_MODE:
         out->mode = record_json_mode_of(string_of(json_object_object_get(value, "mode")));
+        out->mode_yields = json_object_get_boolean(json_object_object_get(value, "yields"));
         return out->mode != REGISTRY_MODE_UNSET;
     case REGISTRY_DELETE_SUBJECT: return record_json_int(value, "version", &out->version);
     case REGISTRY_RETIRED_ID:

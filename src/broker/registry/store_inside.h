@@ -131,6 +131,7 @@ struct registry_store {
     struct store_reader reader;
     struct store_writer writer;
     struct store_others others;
+    struct say_limit ignored_group_log;
     struct registry_listener listener;
     struct registry_stats stats;
     _Atomic uint64_t requests, server_errors;

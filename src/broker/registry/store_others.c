@@ -1,9 +1,11 @@
 /* store_others.c - looks for another active schema registry before a write.
  *
  * Confluent's and Karapace's instances are members of a group with the protocol type "sr". Nothing
- * in the group names their topic, so any such group counts unless a setting names one. */
+ * in the group names their topic, so any such group counts unless a setting names one. With an
+ * authorizer only one group counts, because any consumer can join its own with that type. */
 #include "broker/group/group_coordinator.h"
 #include "broker/registry/store_inside.h"
+#include "broker/security/auth.h"
 #include "gen/list_groups_response.h"
 
 #define USUAL_GROUP VIEW("schema-registry")
@@ -39,21 +41,36 @@ static bool next_coordinator(const struct registry_store *store, struct rpc_targ
     return found;
 }
 
+/* Whether the members of a group with the protocol type "sr" stop this registry's writes. */
+static bool stops_writes(struct registry_store *store, struct view group)
+{
+    char name[256];
+    uint32_t dropped = 0;
+    if (named_group(store).size > 0) return view_equal(group, named_group(store));
+    if (!auth_enabled(store->node) || view_equal(group, USUAL_GROUP)) return true;
+    if (say_allowed(&store->ignored_group_log, io_now_ms(store->node->io), &dropped))
+        say(store->node->say, SAY_WARN, SAY_IN_BROKER,
+            "schema registry: writing although the group \"%s\" has the protocol type of a registry; "
+            "if that registry uses the topic %.*s, stop it, or name its group in "
+            "dohle.registry.other.group.id",
+            say_bytes(group, name, sizeof(name)), (int)store->topic.size,
+            (const char *)store->topic.data);
+    return false;
+}
+
 static void ask_next(struct registry_store *store);
 
 static void listed(struct rpc_call *rpc, enum kafka_error error, const void *message)
 {
     struct registry_store *store = container_of(rpc, struct registry_store, others.rpc);
     const struct list_groups_response *response = message;
-    struct view named = named_group(store);
     if (response == NULL || response->error_code != KAFKA_NONE) {
         store_writer_checked(store, KAFKA_COORDINATOR_NOT_AVAILABLE, VIEW_NULL);
         return;
     }
     for (int32_t i = 0; i < response->groups.count; i++) {
         const struct list_groups_response_listed_group *group = &response->groups.items[i];
-        if (view_is(group->protocol_type, "sr") &&
-            (named.size == 0 || view_equal(group->group_id, named))) {
+        if (view_is(group->protocol_type, "sr") && stops_writes(store, group->group_id)) {
             store_writer_checked(store, KAFKA_NONE, group->group_id);
             return;
         }

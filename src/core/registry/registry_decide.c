@@ -478,8 +478,10 @@ static void decide_set_mode(struct deciding *d)
     bool entering = command->mode == REGISTRY_IMPORT && !command->force &&
                     registry_mode_in_scope(d->image, command->subject) != REGISTRY_IMPORT;
     if (entering && !clear_for_import(d)) return;
-    add(d, (struct registry_record){
-               .kind = REGISTRY_MODE, .subject = command->subject, .mode = command->mode});
+    add(d, (struct registry_record){.kind = REGISTRY_MODE,
+                                    .subject = command->subject,
+                                    .mode = command->mode,
+                                    .mode_yields = command->mode_yields});
 }
 
 struct registry_decision registry_decide(const struct registry_image *image,

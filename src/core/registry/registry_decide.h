@@ -68,6 +68,7 @@ struct registry_command {
     const struct registry_member *members; /* SET_CONFIG: merged into the present ones. */
     uint32_t member_count;
     enum registry_mode mode; /* SET_MODE */
+    bool mode_yields;
     bool force;
 };
 

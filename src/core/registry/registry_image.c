@@ -94,7 +94,8 @@ enum registry_mode registry_mode_in_scope(const struct registry_image *image, st
     const struct registry_settings *scopes[REGISTRY_SCOPES];
     registry_scopes(image, subject, scopes);
     for (size_t i = 0; i < REGISTRY_SCOPES; i++)
-        if (scopes[i] != NULL && scopes[i]->mode != REGISTRY_MODE_UNSET) return scopes[i]->mode;
+        if (scopes[i] != NULL && scopes[i]->mode != REGISTRY_MODE_UNSET && !scopes[i]->mode_yields)
+            return scopes[i]->mode;
     return REGISTRY_READWRITE;
 }
 
@@ -362,7 +363,10 @@ static bool settings_put(struct mem *mem,
 {
     bool config = record->kind == REGISTRY_CONFIG;
     struct registry_note **keys = config ? &settings->config_keys : &settings->mode_keys;
-    if (!config) settings->mode = record->tombstone ? REGISTRY_MODE_UNSET : record->mode;
+    if (!config) {
+        settings->mode = record->tombstone ? REGISTRY_MODE_UNSET : record->mode;
+        settings->mode_yields = record->mode_yields && settings->mode == REGISTRY_READWRITE;
+    }
     if (!record->tombstone)
         return note_add(mem, keys, REGISTRY_NOTE_KEY, record->key) &&
                (!config || config_put(mem, settings, record));

@@ -62,6 +62,7 @@ struct registry_settings {
     struct registry_member *members; /* NULL: it has no config. */
     uint32_t member_count, members_bytes;
     enum registry_mode mode;
+    bool mode_yields; /* A READWRITE that does not override the mode of a wider scope. */
     struct registry_note *config_keys, *mode_keys;
 };
 
@@ -164,5 +165,5 @@ void registry_scopes(const struct registry_image *image,
                      struct view subject,
                      const struct registry_settings *out[REGISTRY_SCOPES]);
 
-/* The mode of the first of those that has one. Never UNSET. */
+/* The mode of the first of those that has one which does not yield. Never UNSET. */
 enum registry_mode registry_mode_in_scope(const struct registry_image *image, struct view subject);

@@ -62,4 +62,5 @@ struct registry_record {
     const struct registry_member *members; /* CONFIG */
     uint32_t member_count;
     enum registry_mode mode; /* MODE */
+    bool mode_yields;        /* MODE: see struct registry_settings. */
 };
