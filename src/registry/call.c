@@ -30,7 +30,8 @@ bool registry_fail(struct registry_call *call, enum registry_error error, const 
 bool registry_fail_memory(struct registry_call *call)
 {
     return registry_fail(call, REGISTRY_E_STORE,
-                         "Not enough memory; use offset and limit, or see dohle.memory.max");
+                         "Not enough memory for the registry's requests; try again, use offset and "
+                         "limit, or raise dohle.memory.max");
 }
 
 bool registry_again(struct registry_call *call)

@@ -8,7 +8,6 @@
 #include "security/sasl/text.h"
 #include "sys/clock.h"
 
-#define MEDIA_TYPE        "application/vnd.schemaregistry.v1+json"
 #define CALL_MEMORY_BYTES (384u * 1024u * 1024u)
 #define BULK_BYTES        (256u * 1024u * 1024u)
 #define HEAD_BYTES        (64u * 1024u)
@@ -26,7 +25,8 @@ bool registry_hold_bulk(struct registry_call *call, size_t size_bytes)
     uint64_t more = held - call->bulk_bytes; /* Wraps around if it is less. */
     call->bulk_bytes = held;
     uint64_t total = atomic_fetch_add(&call->server->bulk_bytes, more) + more;
-    return held == 0 || total <= BULK_BYTES ||
+    uint64_t limit = call->server->memory.mem.limit_bytes;
+    return held == 0 || total <= (limit > 0 ? MIN(limit, BULK_BYTES) : BULK_BYTES) ||
            registry_fail(call, REGISTRY_E_STORE,
                          "Too much data is in transit; try again, or use offset and limit");
 }
@@ -46,7 +46,8 @@ static bool is_local_host(struct view host)
 
 static bool is_json(struct view type)
 {
-    static const char *const accepted[] = {MEDIA_TYPE, "application/vnd.schemaregistry+json",
+    static const char *const accepted[] = {REGISTRY_MEDIA_TYPE,
+                                           "application/vnd.schemaregistry+json",
                                            "application/json", "application/octet-stream"};
     if (type.size == 0) return true;
     type = sasl_until(&type, ';');
@@ -72,7 +73,7 @@ static bool check_head(struct registry_call *call, struct MHD_Connection *connec
     if (!registry_login(call, header(server, connection, "Authorization"))) return false;
     return call->method[0] != 'P' ||
            is_json(view_of_string(header(server, connection, "Content-Type"))) ||
-           registry_fail(call, REGISTRY_E_MEDIA_TYPE, "Send Content-Type: " MEDIA_TYPE);
+           registry_fail(call, REGISTRY_E_MEDIA_TYPE, "Send Content-Type: " REGISTRY_MEDIA_TYPE);
 }
 
 static enum MHD_Result add_parameter(void *context,
@@ -107,7 +108,7 @@ static struct registry_call *begin(struct registry_server *server,
                                    .method = method,
                                    .status = MHD_HTTP_OK,
                                    .json.out = &call->response};
-    memory_share(&call->memory, server->process->peers[0]->mem, CALL_MEMORY_BYTES);
+    memory_share(&call->memory, &server->memory.mem, CALL_MEMORY_BYTES);
     arena_init(&call->request, &call->memory.mem, 0);
     arena_init(&call->scratch, &call->memory.mem, 0);
     out_init(&call->body, &call->memory.mem);
@@ -150,7 +151,7 @@ static enum MHD_Result respond(struct registry_call *call, struct MHD_Connection
         call->response.failed ? no_memory : call->response.text,
         call->response.failed ? MHD_RESPMEM_MUST_COPY : MHD_RESPMEM_PERSISTENT);
     if (response == NULL) return MHD_NO;
-    (void)http->MHD_add_response_header(response, "Content-Type", MEDIA_TYPE);
+    (void)http->MHD_add_response_header(response, "Content-Type", REGISTRY_MEDIA_TYPE);
     (void)http->MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
     if (call->status == MHD_HTTP_UNAUTHORIZED)
         (void)http->MHD_add_response_header(response, "WWW-Authenticate",

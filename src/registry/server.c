@@ -1,7 +1,8 @@
 /* server.c - listens, accepts and limits connections; see server.h.
  *
  * Each connection has a thread of the HTTP library, so a request may block. At the limit, a new
- * connection replaces the one that has kept the server waiting for the longest time. */
+ * connection replaces the one that has kept the server waiting for the longest time. If all are
+ * busy, it waits for a while and is then refused. */
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
@@ -20,6 +21,10 @@
 #define CONNECTIONS_MAX 1024u
 #define BACKLOG         1024
 #define RETRY_MS        10
+#define EVICT_AFTER_MS  250 /* A client has this long to send its request. */
+#define REFUSE_AFTER_MS 5000
+/* Of dohle.memory.max. A connection's buffers and stack take about an eighth of this. */
+#define NODE_BYTES_PER_CONNECTION (1024U * 1024U)
 
 /* ---- tasks ----------------------------------------------------------------------------------- */
 
@@ -69,6 +74,7 @@ void registry_peer_set_state(struct registry_peer *peer, enum registry_peer_stat
 {
     pthread_mutex_lock(&peer->server->lock);
     if (peer->state != PEER_EVICTED) peer->state = state;
+    peer->state_since_ms = clock_now_ms();
     list_remove(&peer->link);
     list_append(&peer->server->peers, &peer->link);
     pthread_mutex_unlock(&peer->server->lock);
@@ -154,11 +160,15 @@ static void evict(struct registry_peer *peer)
     if (peer->client_fd >= 0) shutdown(peer->client_fd, SHUT_RDWR);
 }
 
-/* A TLS connection takes three descriptors. All together get an eighth of the process's. */
+/* All together get an eighth of the process's descriptors and memory. A TLS connection takes three
+ * descriptors and two threads. */
 static uint32_t connections_max(const struct registry_server *server)
 {
-    uint32_t share = descriptors_limit() / (listener_uses_tls(server->security.protocol) ? 24 : 8);
-    return MIN(MAX(share, 4U), CONNECTIONS_MAX);
+    bool tls = listener_uses_tls(server->security.protocol);
+    uint64_t count = descriptors_limit() / (tls ? 24 : 8);
+    if (server->node_max_bytes > 0)
+        count = MIN(count, server->node_max_bytes / NODE_BYTES_PER_CONNECTION / (tls ? 2 : 1));
+    return (uint32_t)MIN(MAX(count, 4U), CONNECTIONS_MAX);
 }
 
 /* False: no connection has ended yet. */
@@ -167,15 +177,17 @@ static bool make_room(struct registry_server *server)
     uint32_t limit = connections_max(server);
     pthread_mutex_lock(&server->lock);
     if (server->peer_count >= limit) {
-        struct timespec until;
+        int64_t now_ms = clock_now_ms();
+        int64_t until_ms = now_ms + RETRY_MS;
         list_foreach (link, &server->peers) {
             struct registry_peer *peer = container_of(link, struct registry_peer, link);
             if (peer->state != PEER_WAITING) continue;
+            if (now_ms - peer->state_since_ms < EVICT_AFTER_MS) break;
             evict(peer);
+            until_ms = now_ms + 1000;
             break;
         }
-        clock_gettime(CLOCK_MONOTONIC, &until);
-        until.tv_sec++;
+        struct timespec until = {until_ms / 1000, until_ms % 1000 * 1000000};
         (void)pthread_cond_clockwait(&server->peer_closed, &server->lock, CLOCK_MONOTONIC, &until);
     }
     bool room = server->peer_count < limit;
@@ -199,8 +211,11 @@ static bool accept_one(struct registry_server *server)
     const int one = 1;
     struct registry_peer *peer = malloc(sizeof(*peer));
     if (peer == NULL) return false;
-    *peer = (struct registry_peer){
-        .server = server, .address_size = sizeof(peer->address), .references = 1, .http_fd = -1};
+    *peer = (struct registry_peer){.server = server,
+                                   .address_size = sizeof(peer->address),
+                                   .state_since_ms = clock_now_ms(),
+                                   .references = 1,
+                                   .http_fd = -1};
     int fd = accept4(server->listen_fd, (struct sockaddr *)&peer->address, &peer->address_size,
                      SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd < 0) {
@@ -228,6 +243,32 @@ static bool accept_one(struct registry_server *server)
     return true;
 }
 
+/* A TLS client only sees its connection end, because a handshake would need a thread. */
+static void refuse_one(struct registry_server *server)
+{
+    static const char response[] =
+        "HTTP/1.1 503 Service Unavailable\r\nContent-Type: " REGISTRY_MEDIA_TYPE
+        "\r\nRetry-After: 1\r\nConnection: close\r\n\r\n"
+        "{\"error_code\":503,\"message\":\"All of the registry's connections are busy; try again\"}";
+    char request[16 * 1024];
+    uint32_t dropped = 0;
+    int fd = accept4(server->listen_fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    if (fd < 0) return;
+    (void)recv(fd, request, sizeof(request), 0); /* Unread data would reset the connection. */
+    if (!listener_uses_tls(server->security.protocol))
+        (void)send(fd, response, strlen(response), MSG_NOSIGNAL);
+    close(fd);
+    registry_store_count_request(server->process->registry, MHD_HTTP_SERVICE_UNAVAILABLE);
+    pthread_mutex_lock(&server->lock);
+    bool allowed = say_allowed(&server->failure_log, clock_now_ms(), &dropped);
+    pthread_mutex_unlock(&server->lock);
+    if (allowed)
+        say(server->log, SAY_WARN, SAY_IN_NET,
+            "schema registry: refused a connection, because all %u are busy; dohle.memory.max and "
+            "the limit of open files set that number",
+            connections_max(server));
+}
+
 static void *acceptor_main(void *argument)
 {
     struct registry_server *server = argument;
@@ -235,10 +276,19 @@ static void *acceptor_main(void *argument)
         {.fd = server->listen_fd, .events = POLLIN},
         {.fd = server->stop_fd,   .events = POLLIN}
     };
+    int64_t full_since_ms = INT64_MAX; /* Since when a new connection has found no room. */
     for (;;) {
-        if (poll(fds, ARRAY_SIZE(fds), -1) < 0) continue;
+        int ready = poll(fds, ARRAY_SIZE(fds), full_since_ms == INT64_MAX ? -1 : 0);
+        if (ready == 0) full_since_ms = INT64_MAX;
+        if (ready <= 0) continue;
         if (fds[1].revents != 0) return NULL;
-        if (make_room(server) && !accept_one(server)) (void)poll(&fds[1], 1, RETRY_MS);
+        if (make_room(server)) {
+            full_since_ms = INT64_MAX;
+            if (!accept_one(server)) (void)poll(&fds[1], 1, RETRY_MS);
+            continue;
+        }
+        full_since_ms = MIN(full_since_ms, clock_now_ms());
+        if (clock_now_ms() - full_since_ms >= REFUSE_AFTER_MS) refuse_one(server);
     }
 }
 
@@ -331,6 +381,8 @@ bool registry_server_start(struct registry_server *server, struct process *proce
 {
     assert(process->registry != NULL);
     server->process = process;
+    server->node_max_bytes = (uint64_t)broker_setting_number(process->peers[0], "dohle.memory.max");
+    memory_share(&server->memory, process->peers[0]->mem, server->node_max_bytes / 4);
     if (listen(server->listen_fd, BACKLOG) != 0) {
         log_listen_error(server->log, strstr(server->url, "//") + 2, errno);
         return false;

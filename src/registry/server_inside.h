@@ -11,7 +11,9 @@
 #include "registry/server.h"
 #include "security/tls/tls.h"
 #include "sys/library.h"
+#include "sys/memory.h"
 
+#define REGISTRY_MEDIA_TYPE    "application/vnd.schemaregistry.v1+json"
 #define REGISTRY_IDLE_S        120
 #define REGISTRY_STACK_BYTES   (1024u * 1024u)
 #define REGISTRY_SUBJECT_LOCKS 64u
@@ -46,7 +48,8 @@ struct registry_peer {
     struct sockaddr_storage address;
     socklen_t address_size;
     char host[64];
-    enum registry_peer_state state; /* These four: under the server's lock. */
+    enum registry_peer_state state; /* These five: under the server's lock. */
+    int64_t state_since_ms;
     uint32_t references;
     int client_fd; /* -1 once it is closed. */
     int http_fd;   /* The library's: `client_fd`, or one end of the relay's socket pair; or -1. */
@@ -69,6 +72,8 @@ struct registry_server {
     pthread_t acceptor;
     sem_t slots[SLOTS_KINDS];
     pthread_mutex_t subject_locks[REGISTRY_SUBJECT_LOCKS];
+    uint64_t node_max_bytes;     /* dohle.memory.max; 0: unlimited. */
+    struct memory_share memory;  /* Of all requests together. */
     _Atomic uint64_t bulk_bytes; /* Of large bodies that are being received or sent. */
 
     pthread_mutex_t lock; /* For the rest. */

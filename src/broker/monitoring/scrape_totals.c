@@ -123,6 +123,7 @@ static void collect_registry(struct scrape *scrape, const struct registry_store 
     struct registry_stats stats = registry_store_stats(store);
     scrape_add(scrape, COLLECTED_REGISTRY_SCHEMAS, stats.schemas);
     scrape_add(scrape, COLLECTED_REGISTRY_SUBJECTS, stats.subjects);
+    scrape_add(scrape, COLLECTED_REGISTRY_STORED_BYTES, stats.stored_bytes);
     scrape_add(scrape, COLLECTED_REGISTRY_READY, stats.ready);
     scrape_add(scrape, COLLECTED_REGISTRY_REQUESTS, stats.requests);
     scrape_add(scrape, COLLECTED_REGISTRY_SERVER_ERRORS, stats.server_errors);

@@ -4,6 +4,8 @@
 #include "broker/registry/store_inside.h"
 #include "core/join.h"
 
+#define DEFAULT_BUDGET_BYTES (1ULL << 30) /* Without dohle.memory.max. */
+
 const char *store_explain(int16_t error, bool *final)
 {
     *final = true;
@@ -15,6 +17,9 @@ const char *store_explain(int16_t error, bool *final)
     case STORE_TOPIC_DELETED:
         return "was deleted; create it again with one partition and cleanup.policy=compact, and "
                "restore its records if you have a copy";
+    case STORE_IMAGE_FULL:
+        return "has more schemas than this node may keep in memory; raise dohle.memory.max, and "
+               "restart the node";
     case KAFKA_TOPIC_AUTHORIZATION_FAILED:
         return "is denied to this broker; give the brokers' principal Read and Write on it";
     case KAFKA_INVALID_RECORD:
@@ -126,6 +131,7 @@ struct registry_listener *registry_store_listener(struct registry_store *store)
 struct registry_stats registry_store_stats(const struct registry_store *store)
 {
     struct registry_stats stats = store->stats;
+    stats.stored_bytes = mem_used(&store->image_memory.mem);
     stats.requests = store->requests;
     stats.server_errors = store->server_errors;
     stats.ready = (store->reader.completed > 0 && store->reader.error == KAFKA_NONE) ||
@@ -141,6 +147,20 @@ static struct registry_store *store_of(const struct node *node)
     return node->index == 0 ? node->process->registry : NULL;
 }
 
+/* The image may outgrow the budget through records that other nodes or registries have written. */
+static void open_image(struct registry_store *store)
+{
+    struct node *node = store->node;
+    uint64_t node_bytes = (uint64_t)broker_setting_number(node, "dohle.memory.max");
+    uint64_t budget = (uint64_t)broker_setting_number(node, "dohle.registry.schemas.max.bytes");
+    if (budget == 0) budget = node_bytes > 0 ? node_bytes / 8 : DEFAULT_BUDGET_BYTES;
+    memory_share(&store->image_memory, node->mem, 0);
+    registry_image_init(&store->image, &store->image_memory.mem,
+                        io_random(node->io, IO_RANDOM_HASH));
+    store->image.budget_bytes = budget;
+    store->image_max_bytes = node_bytes > 0 ? MAX(node_bytes / 3, budget + budget / 8) : UINT64_MAX;
+}
+
 int registry_store_open(struct node *first)
 {
     if (first->options.controller_only ||
@@ -151,7 +171,7 @@ int registry_store_open(struct node *first)
     store->node = first;
     store->topic = broker_setting(first, VIEW("dohle.registry.topic"));
     pthread_rwlock_init(&store->lock, NULL);
-    registry_image_init(&store->image, first->mem, io_random(first->io, IO_RANDOM_HASH));
+    open_image(store);
     store_reader_init(store);
     store_writer_init(store);
     first->process->registry = store;

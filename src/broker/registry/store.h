@@ -60,6 +60,7 @@ struct registry_listener *registry_store_listener(struct registry_store *store);
 
 struct registry_stats {
     uint64_t schemas, subjects, writes, write_conflicts, skipped_records, requests, server_errors;
+    uint64_t stored_bytes;
     bool ready;
 };
 struct registry_stats registry_store_stats(const struct registry_store *store);

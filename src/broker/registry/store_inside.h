@@ -12,11 +12,13 @@
 #include "gen/list_groups_request.h"
 #include "gen/list_offsets_request.h"
 #include "gen/produce_request.h"
+#include "sys/memory.h"
 
 #define STORE_LANE IO_COMPUTE_REMOTE
 
-/* Stands for a problem that has no error code in Kafka. */
+/* These stand for problems that have no error code in Kafka. */
 #define STORE_TOPIC_DELETED KAFKA_RESOURCE_NOT_FOUND
+#define STORE_IMAGE_FULL    KAFKA_POLICY_VIOLATION
 
 /* How much of the topic the image holds. */
 struct store_position {
@@ -35,7 +37,7 @@ struct store_attempt {
     uint64_t hash, seen_hash;
 };
 
-enum store_load_result { LOAD_OK, LOAD_LOCKED, LOAD_GAP, LOAD_CORRUPT, LOAD_NO_MEMORY };
+enum store_load_result { LOAD_OK, LOAD_LOCKED, LOAD_GAP, LOAD_CORRUPT, LOAD_NO_MEMORY, LOAD_FULL };
 
 /* The input and output of the job that applies one Fetch response. */
 struct store_load {
@@ -139,6 +141,9 @@ struct registry_store {
     /* The jobs'. */
     pthread_rwlock_t lock; /* For `image` and `position`. */
     struct registry_image image;
+    struct memory_share image_memory;
+    uint64_t
+        image_max_bytes; /* No record is applied beyond this, so that Kafka keeps its memory. */
     struct store_position position;
     struct store_attempt attempt;
 };

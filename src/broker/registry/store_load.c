@@ -19,29 +19,29 @@ static void watch_attempt(struct store_attempt *attempt, const struct record *re
     attempt->seen_hash = store_hash(attempt->seen_hash, record->key, record->value);
 }
 
-/* False: out of memory. */
-static bool apply_record(struct loading *loading, const struct record *raw)
+static enum store_load_result apply_record(struct loading *loading, const struct record *raw)
 {
     struct registry_store *store = loading->store;
     struct store_load *load = &store->reader.load;
     struct registry_record record;
+    if (mem_used(store->image.mem) > store->image_max_bytes && !raw->value.null) return LOAD_FULL;
     arena_reset(&loading->scratch);
     enum record_json_result decoded =
         record_json_decode(loading->tokener, raw->key, raw->value, &loading->scratch, &record);
-    if (decoded == RECORD_JSON_NO_MEMORY) return false;
+    if (decoded == RECORD_JSON_NO_MEMORY) return LOAD_NO_MEMORY;
     if (decoded == RECORD_JSON_ID_ONLY &&
         !registry_image_reserve_id(&store->image, record.subject, record.id))
-        return false;
+        return LOAD_NO_MEMORY;
     record.timestamp_ms = raw->timestamp_ms;
     enum registry_applied applied = decoded == RECORD_JSON_OK
                                         ? registry_image_apply(&store->image, &record)
                                         : REGISTRY_ID_TAKEN;
-    if (applied == REGISTRY_NO_MEMORY) return false;
+    if (applied == REGISTRY_NO_MEMORY) return LOAD_NO_MEMORY;
     if (applied != REGISTRY_APPLIED && load->skipped_count++ == 0)
         load->skipped_offset = raw->offset;
     watch_attempt(&store->attempt, raw);
     store->position.next_offset = raw->offset + 1;
-    return true;
+    return LOAD_OK;
 }
 
 static enum store_load_result apply_batch(struct loading *loading,
@@ -59,12 +59,13 @@ static enum store_load_result apply_batch(struct loading *loading,
     if ((header->attributes & BATCH_CONTROL) == 0) {
         struct record_iter iter;
         struct record record;
-        bool applied = true;
+        enum store_load_result result = LOAD_OK;
         record_iter_begin(&iter, &loading->work, header, bytes);
-        while (applied && record_next(&iter, &record))
-            applied = record.offset < position->next_offset || apply_record(loading, &record);
+        while (result == LOAD_OK && record_next(&iter, &record))
+            if (record.offset >= position->next_offset) result = apply_record(loading, &record);
         enum record_fault fault = record_iter_end(&iter);
-        if (!applied || fault == RECORD_MEMORY) return LOAD_NO_MEMORY;
+        if (result != LOAD_OK) return result;
+        if (fault == RECORD_MEMORY) return LOAD_NO_MEMORY;
         if (fault != RECORD_OK) return LOAD_CORRUPT;
     }
     position->next_offset = batch_last_offset(header) + 1;
@@ -80,8 +81,8 @@ static enum store_load_result apply_batches(struct registry_store *store, struct
     struct batch_header header;
     struct view bytes;
     enum store_load_result result = LOAD_OK;
-    compress_work_init(&loading.work, store->image.mem);
-    arena_init(&loading.scratch, store->image.mem, 0);
+    compress_work_init(&loading.work, store->node->mem);
+    arena_init(&loading.scratch, store->node->mem, 0);
     while (result == LOAD_OK && batch_next(&scan, &header, &bytes))
         result = apply_batch(&loading, &header, bytes);
     arena_free(&loading.scratch);

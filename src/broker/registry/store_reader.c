@@ -154,6 +154,7 @@ static void load_done(struct io_op *op)
     int16_t error = KAFKA_NONE;
     if (op->result == LOAD_CORRUPT) error = KAFKA_CORRUPT_MESSAGE;
     if (op->result == LOAD_NO_MEMORY) error = KAFKA_UNKNOWN_SERVER_ERROR;
+    if (op->result == LOAD_FULL) error = STORE_IMAGE_FULL;
     if (op->result == LOAD_OK && stuck) error = KAFKA_OFFSET_NOT_AVAILABLE;
     if (!returned(store, error)) return;
     if (op->result == LOAD_GAP)

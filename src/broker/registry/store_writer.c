@@ -216,7 +216,7 @@ void store_writer_checked(struct registry_store *store, enum kafka_error error, 
 static bool build_batch(struct registry_store *store)
 {
     struct store_writer *writer = &store->writer;
-    struct mem *mem = store->image.mem;
+    struct mem *mem = store->node->mem;
     struct batch_build build;
     struct sink sink;
     struct out text;

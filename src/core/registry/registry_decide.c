@@ -2,6 +2,7 @@
 #include "core/registry/registry_decide.h"
 
 #include "core/join.h"
+#include "core/registry/registry_budget.h"
 
 /* A bulk delete ends its batch at the first version beyond either, to fit max.message.bytes. */
 #define BATCH_RECORDS    256u
@@ -503,6 +504,8 @@ struct registry_decision registry_decide(const struct registry_image *image,
     case REGISTRY_REMOVE_MODE: (void)decide_remove_settings(&d, false); break;
     case REGISTRY_REMOVE_CONTEXT: (void)decide_remove_context(&d); break;
     }
+    struct view full = d.out.record_count > 0 ? registry_budget_refusal(image, command) : VIEW_NULL;
+    if (!full.null) (void)refuse(&d, REGISTRY_E_NOT_PERMITTED, full);
     if (d.out.record_count > 0) keep_highest_id(&d);
     return d.out;
 }

@@ -77,6 +77,7 @@ struct registry_subject {
 
 struct registry_image {
     struct mem *mem;
+    uint64_t budget_bytes; /* Of `mem`, for new decisions; records apply regardless. 0: none. */
     struct map subjects, contexts, ids, guids;
     struct list referrers;    /* The schemas that have references. */
     uint64_t sequence;        /* Counts changes. */
