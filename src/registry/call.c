@@ -9,7 +9,7 @@
 #include "security/sasl/text.h"
 #include "sys/clock.h"
 
-#define STALE_AFTER_MS 500
+#define STALE_AFTER_MS 1500
 #define MESSAGE_BYTES  8192
 
 bool registry_fail(struct registry_call *call, enum registry_error error, const char *format, ...)
@@ -129,17 +129,23 @@ static struct registry_decision run(struct registry_call *call,
                                       .message = VIEW("The node is stopping; use another one")};
 }
 
-bool registry_sync(struct registry_call *call, bool may_be_stale)
+bool registry_sync(struct registry_call *call)
 {
-    struct registry_decision result = run(call, NULL, may_be_stale);
-    if (result.verdict == REGISTRY_DONE) return true;
-    return !may_be_stale && registry_fail(call, result.error, "%.*s", REGISTRY_ARG(result.message));
+    struct registry_decision result = run(call, NULL, false);
+    return result.verdict == REGISTRY_DONE ||
+           registry_fail(call, result.error, "%.*s", REGISTRY_ARG(result.message));
+}
+
+enum registry_error registry_try_sync(struct registry_call *call)
+{
+    return run(call, NULL, true).error;
 }
 
 bool registry_execute(struct registry_call *call,
                       const struct registry_command *command,
                       struct registry_decision *out)
 {
+    assert(!call->stale);
     if (call->scratch.failed) return registry_fail_memory(call);
     *out = run(call, command, false);
     if (out->verdict == REGISTRY_STALE) return registry_again(call);

@@ -39,6 +39,7 @@ struct registry_call {
     const struct registry_image *image; /* Not NULL while it is locked. */
     sem_t *slot;
     bool again;
+    bool stale; /* The image may lack changes, so the call must not write. */
 
     int status;
     struct out response;
@@ -69,9 +70,12 @@ MUST_USE bool registry_page(struct registry_call *call, uint32_t count, struct r
 /* The version in the path: a number or REGISTRY_LATEST. */
 MUST_USE bool registry_version_argument(struct registry_call *call, int32_t *out);
 
-/* Waits until the image has all that was committed before. With `may_be_stale` it gives up soon,
- * and returns false without failing the call. */
-MUST_USE bool registry_sync(struct registry_call *call, bool may_be_stale);
+/* Waits until the image has all that was committed before. */
+MUST_USE bool registry_sync(struct registry_call *call);
+
+/* The same, but gives up soon, and does not fail the call. Returns REGISTRY_OK, REGISTRY_E_TIMEOUT
+ * during an outage, or REGISTRY_E_STORE for a problem that waiting does not cure. */
+MUST_USE enum registry_error registry_try_sync(struct registry_call *call);
 
 /* Runs a command to its end. A stale one starts the call again. */
 MUST_USE bool registry_execute(struct registry_call *call,

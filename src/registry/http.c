@@ -153,6 +153,10 @@ static enum MHD_Result respond(struct registry_call *call, struct MHD_Connection
     if (response == NULL) return MHD_NO;
     (void)http->MHD_add_response_header(response, "Content-Type", REGISTRY_MEDIA_TYPE);
     (void)http->MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
+    if (call->stale && call->status == MHD_HTTP_OK) {
+        (void)http->MHD_add_response_header(response, "Dohle-Stale", "true");
+        registry_store_count_stale(call->server->process->registry);
+    }
     if (call->status == MHD_HTTP_UNAUTHORIZED)
         (void)http->MHD_add_response_header(response, "WWW-Authenticate",
                                             "Basic realm=\"schema registry\"");

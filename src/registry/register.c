@@ -257,39 +257,64 @@ static bool complete_text(struct registry_call *call, struct registry_candidate 
     return registry_candidate_resolve(call, candidate);
 }
 
-static bool register_candidate(struct registry_call *call, struct registry_candidate *candidate)
+/* `found->version` is 0 if the subject lacks the candidate, which is then parsed and valid. */
+static bool find_known(struct registry_call *call,
+                       struct registry_candidate *candidate,
+                       struct registry_entry *found)
 {
-    struct registry_entry found;
     struct registry_problem problem = {SCHEMAS_OK};
-    if (!complete_text(call, candidate) || !find_registered(call, candidate, MATCH_TEXT, &found))
+    if (!complete_text(call, candidate) || !find_registered(call, candidate, MATCH_TEXT, found))
         return false;
-    if (found.version == 0 &&
+    if (found->version == 0 &&
         (!parse(call, candidate, origin_of(candidate), &problem) ||
-         (candidate->schema != NULL && !find_registered(call, candidate, MATCH_PARSED, &found))))
+         (candidate->schema != NULL && !find_registered(call, candidate, MATCH_PARSED, found))))
         return false;
-    if (found.version == 0) {
-        if (problem.status != SCHEMAS_OK) return registry_fail_problem(call, &problem);
-        if (!references_exist(call, candidate) || !is_permitted(call, candidate) ||
-            !add_version(call, candidate))
-            return false;
-        found = candidate->entry;
-    }
-    if (!registry_entry_format(call, &found)) return false;
-    registry_entry_put(call, &found, FIELD_ID | FIELD_VERSION);
+    return found->version > 0 || problem.status == SCHEMAS_OK ||
+           registry_fail_problem(call, &problem);
+}
+
+static bool put_registered(struct registry_call *call, struct registry_entry *entry)
+{
+    if (!registry_entry_format(call, entry)) return false;
+    registry_entry_put(call, entry, FIELD_ID | FIELD_VERSION);
     return true;
 }
 
-/* Registrations under one subject take turns, or each would make the others' checks stale. */
+/* Leaves the response empty if the schema is new. */
+static bool answer_if_known(struct registry_call *call, struct registry_candidate *candidate)
+{
+    struct registry_entry found;
+    return find_known(call, candidate, &found) &&
+           (found.version == 0 || put_registered(call, &found));
+}
+
+static bool register_candidate(struct registry_call *call, struct registry_candidate *candidate)
+{
+    struct registry_entry found;
+    if (!find_known(call, candidate, &found)) return false;
+    if (found.version > 0) return put_registered(call, &found);
+    return references_exist(call, candidate) && is_permitted(call, candidate) &&
+           add_version(call, candidate) && put_registered(call, &candidate->entry);
+}
+
+/* Registrations under one subject take turns, or each would make the others' checks stale. A known
+ * schema needs no turn, because the write that has it may be waiting for a replica or a disk. */
 bool registry_register(struct registry_call *call)
 {
     pthread_mutex_t *turn =
         &call->server->subject_locks[map_hash(0, call->subject) % REGISTRY_SUBJECT_LOCKS];
     struct timespec until = {call->deadline_ms / 1000, call->deadline_ms % 1000 * 1000000};
     if (!registry_authorize(call, RIGHT_REGISTER, call->subject)) return false;
-    bool waited = pthread_mutex_trylock(turn) != 0;
-    if (waited && pthread_mutex_clocklock(turn, CLOCK_MONOTONIC, &until) != 0)
-        return registry_fail(call, REGISTRY_E_TIMEOUT, "The subject is busy; try again");
-    bool done = (!waited || registry_sync(call, false)) && with_candidate(call, register_candidate);
+    bool must_wait = call->stale || pthread_mutex_trylock(turn) != 0;
+    if (must_wait) {
+        if (!with_candidate(call, answer_if_known)) return false;
+        if (call->response.size_bytes > 0) return true;
+        if (call->stale) return registry_again(call);
+        registry_release_slot(call);
+        if (pthread_mutex_clocklock(turn, CLOCK_MONOTONIC, &until) != 0)
+            return registry_fail(call, REGISTRY_E_TIMEOUT, "The subject is busy; try again");
+    }
+    bool done = (!must_wait || registry_sync(call)) && with_candidate(call, register_candidate);
     pthread_mutex_unlock(turn);
     return done;
 }

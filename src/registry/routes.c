@@ -14,7 +14,9 @@ enum route_kind {
     ROUTE_STATIC,  /* Needs nothing of the topic. */
     ROUTE_PLAIN,   /* Runs after a sync. */
     ROUTE_SUBJECT, /* The same, with a subject that may be an alias. */
-    ROUTE_ID,      /* If it finds the id, it is answered even while the topic is unavailable. */
+    /* What the next two find is served from memory, whatever is wrong with the topic. */
+    ROUTE_SCHEMA, /* As ROUTE_SUBJECT, and serializers need it. */
+    ROUTE_ID,
 };
 
 struct route {
@@ -71,14 +73,14 @@ static const struct route routes[] = {
     {"GET",    "schemas",                             registry_list_schemas,       ROUTE_PLAIN  },
     {"GET",    "schemas/types",                       get_types,                   ROUTE_STATIC },
     {"GET",    "subjects",                            registry_list_subjects,      ROUTE_PLAIN  },
-    {"POST",   "subjects/S",                          registry_look_up,            ROUTE_SUBJECT},
+    {"POST",   "subjects/S",                          registry_look_up,            ROUTE_SCHEMA },
     {"DELETE", "subjects/S",                          registry_delete_subject,     ROUTE_SUBJECT},
-    {"GET",    "subjects/S/metadata",                 registry_get_by_metadata,    ROUTE_SUBJECT},
+    {"GET",    "subjects/S/metadata",                 registry_get_by_metadata,    ROUTE_SCHEMA },
     {"GET",    "subjects/S/versions",                 registry_list_versions,      ROUTE_SUBJECT},
-    {"POST",   "subjects/S/versions",                 registry_register,           ROUTE_SUBJECT},
-    {"GET",    "subjects/S/versions/A",               registry_get_version,        ROUTE_SUBJECT},
+    {"POST",   "subjects/S/versions",                 registry_register,           ROUTE_SCHEMA },
+    {"GET",    "subjects/S/versions/A",               registry_get_version,        ROUTE_SCHEMA },
     {"DELETE", "subjects/S/versions/A",               registry_delete_version,     ROUTE_SUBJECT},
-    {"GET",    "subjects/S/versions/A/schema",        registry_get_version_text,   ROUTE_SUBJECT},
+    {"GET",    "subjects/S/versions/A/schema",        registry_get_version_text,   ROUTE_SCHEMA },
     {"GET",    "subjects/S/versions/A/referencedby",  registry_get_referrers,      ROUTE_SUBJECT},
     {"POST",   "subjects/S/versions/A/tags",          refuse_feature,              ROUTE_STATIC },
     {"POST",   "compatibility/subjects/S/versions",   registry_test_compatibility, ROUTE_SUBJECT},
@@ -268,7 +270,7 @@ static bool parse_body(struct registry_call *call)
 static bool find_subject(struct registry_call *call, const struct route *route, struct view given)
 {
     if (!registry_qualify(call, given, &call->subject)) return false;
-    if (route->kind != ROUTE_SUBJECT) return true;
+    if (route->kind != ROUTE_SUBJECT && route->kind != ROUTE_SCHEMA) return true;
     if (!registry_follow_alias(call, &call->subject)) return false;
     return registry_name_split(call->subject).local.size > 0 ||
            registry_fail(call, REGISTRY_E_INVALID_SUBJECT, "The subject is only a context");
@@ -287,20 +289,34 @@ static void attempt(struct registry_call *call, const struct route *route, struc
     if (call->scratch.failed) (void)registry_fail_memory(call);
 }
 
+/* Answers a read without a long wait. False: it needs a current image. What a stale image lacks may
+ * well exist, so that gives only successful responses. */
+static bool answer_promptly(struct registry_call *call,
+                            const struct route *route,
+                            struct view subject)
+{
+    bool for_serializers = route->kind == ROUTE_SCHEMA || route->kind == ROUTE_ID;
+    if (route->kind != ROUTE_STATIC) {
+        if (!for_serializers && strcmp(route->method, "GET") != 0) return false;
+        enum registry_error error = registry_try_sync(call);
+        if (error == REGISTRY_E_STORE && !for_serializers) return false;
+        call->stale = error != REGISTRY_OK;
+    }
+    attempt(call, route, subject);
+    if (!call->again && (!call->stale || call->status == MHD_HTTP_OK)) return true;
+    call->stale = false;
+    return false;
+}
+
 static void run(struct registry_call *call, const struct route *route, struct view subject)
 {
-    bool synced = route->kind == ROUTE_STATIC;
-    if (route->kind == ROUTE_ID) synced = registry_sync(call, true);
-    if (route->kind == ROUTE_ID || synced) {
-        attempt(call, route, subject);
-        if (!call->again && (synced || call->status == MHD_HTTP_OK)) return;
-    }
+    if (answer_promptly(call, route, subject)) return;
     do {
         if (clock_now_ms() >= call->deadline_ms) {
             (void)registry_fail(call, REGISTRY_E_TIMEOUT, "The subject keeps changing; try again");
             return;
         }
-        if (!registry_sync(call, false)) return;
+        if (!registry_sync(call)) return;
         attempt(call, route, subject);
     } while (call->again);
 }

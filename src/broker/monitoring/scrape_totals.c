@@ -127,6 +127,7 @@ static void collect_registry(struct scrape *scrape, const struct registry_store 
     scrape_add(scrape, COLLECTED_REGISTRY_READY, stats.ready);
     scrape_add(scrape, COLLECTED_REGISTRY_REQUESTS, stats.requests);
     scrape_add(scrape, COLLECTED_REGISTRY_SERVER_ERRORS, stats.server_errors);
+    scrape_add(scrape, COLLECTED_REGISTRY_STALE_RESPONSES, stats.stale_responses);
     scrape_add(scrape, COLLECTED_REGISTRY_WRITES, stats.writes);
     scrape_add(scrape, COLLECTED_REGISTRY_WRITE_CONFLICTS, stats.write_conflicts);
     scrape_add(scrape, COLLECTED_REGISTRY_SKIPPED_RECORDS, stats.skipped_records);

@@ -4,6 +4,7 @@
 #include "broker/registry/store_inside.h"
 #include "core/join.h"
 
+#define OVERDUE_WAIT_MS      100          /* Lets a sync complete if the outage has just ended. */
 #define DEFAULT_BUDGET_BYTES (1ULL << 30) /* Without dohle.memory.max. */
 
 const char *store_explain(int16_t error, bool *final)
@@ -73,6 +74,7 @@ static void expired(struct shard *shard, struct shard_timer *timer)
     int16_t error = store->reader.error;
     bool final = false;
     if (error == KAFKA_NONE && operation->command != NULL) error = store->writer.error;
+    if (operation->fail_fast) store->reader.overdue = true;
     if (operation == store->writer.current)
         store_writer_abandon(store);
     else
@@ -82,7 +84,9 @@ static void expired(struct shard *shard, struct shard_timer *timer)
 void registry_store_submit(struct registry_store *store, struct registry_operation *operation)
 {
     struct node *node = store->node;
-    bool final = false;
+    int32_t timeout_ms = operation->timeout_ms;
+    if (operation->fail_fast && store->reader.overdue)
+        timeout_ms = MIN(timeout_ms, OVERDUE_WAIT_MS);
     operation->store = store;
     operation->result = (struct registry_decision){0};
     list_init(&operation->link);
@@ -91,12 +95,10 @@ void registry_store_submit(struct registry_store *store, struct registry_operati
         store_fail(operation, REGISTRY_E_STORE, "is not available while this node starts or stops");
         return;
     }
-    shard_timer_set(node->shard, &operation->timer, io_now_ms(node->io) + operation->timeout_ms);
+    shard_timer_set(node->shard, &operation->timer, io_now_ms(node->io) + timeout_ms);
     if (operation->command != NULL) {
         list_append(&store->writer.queue, &operation->link);
         store_writer_next(store);
-    } else if (operation->fail_fast && store->reader.error != KAFKA_NONE) {
-        store_fail(operation, REGISTRY_E_STORE, store_explain(store->reader.error, &final));
     } else {
         operation->sync = store->reader.started + 1;
         list_append(&store->reader.waiting, &operation->link);
@@ -123,6 +125,11 @@ void registry_store_count_request(struct registry_store *store, int http_status)
     if (http_status >= 500) store->server_errors++;
 }
 
+void registry_store_count_stale(struct registry_store *store)
+{
+    store->stale_responses++;
+}
+
 struct registry_listener *registry_store_listener(struct registry_store *store)
 {
     return &store->listener;
@@ -133,6 +140,7 @@ struct registry_stats registry_store_stats(const struct registry_store *store)
     struct registry_stats stats = store->stats;
     stats.stored_bytes = mem_used(&store->image_memory.mem);
     stats.requests = store->requests;
+    stats.stale_responses = store->stale_responses;
     stats.server_errors = store->server_errors;
     stats.ready = (store->reader.completed > 0 && store->reader.error == KAFKA_NONE) ||
                   (store->reader.error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&

@@ -26,11 +26,13 @@ struct registry_operation {
     const struct registry_command *command;
     struct arena *arena; /* For the result. A worker thread may use it. */
     int32_t timeout_ms;
-    bool fail_fast; /* Without a command: do not wait while the topic is known to be unreadable. */
+    /* Without a command: the caller can use a stale image. After one such operation has timed out,
+     * the next ones hardly wait, until the topic is readable again. */
+    bool fail_fast;
     void (*done)(struct registry_operation *operation);
 
-    /* Never REGISTRY_MORE, and without records. After REGISTRY_E_STORE or REGISTRY_E_TIMEOUT the
-     * command may still take effect. */
+    /* Never REGISTRY_MORE, and without records. After REGISTRY_E_STORE, which waiting does not
+     * cure, or REGISTRY_E_TIMEOUT, the command may still take effect. */
     struct registry_decision result;
 
     /* Private. */
@@ -50,6 +52,7 @@ void registry_store_unlock(struct registry_store *store);
 
 /* Any thread. */
 void registry_store_count_request(struct registry_store *store, int http_status);
+void registry_store_count_stale(struct registry_store *store);
 
 /* How this node serves the registry. The HTTP server sets it; `url` is empty before that. */
 struct registry_listener {
@@ -60,7 +63,7 @@ struct registry_listener *registry_store_listener(struct registry_store *store);
 
 struct registry_stats {
     uint64_t schemas, subjects, writes, write_conflicts, skipped_records, requests, server_errors;
-    uint64_t stored_bytes;
+    uint64_t stored_bytes, stale_responses;
     bool ready;
 };
 struct registry_stats registry_store_stats(const struct registry_store *store);

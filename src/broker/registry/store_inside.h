@@ -63,6 +63,7 @@ struct store_reader {
     enum reader_state state;
     uint64_t started, completed;
     bool wanted;                    /* Another sync is to follow. */
+    bool overdue;                   /* A `fail_fast` operation has timed out since the last sync. */
     struct list waiting;            /* Operations without a command. */
     struct store_position position; /* A copy, as of the last job. */
     struct shard_timer timer;
@@ -136,7 +137,7 @@ struct registry_store {
     struct say_limit ignored_group_log;
     struct registry_listener listener;
     struct registry_stats stats;
-    _Atomic uint64_t requests, server_errors;
+    _Atomic uint64_t requests, server_errors, stale_responses;
 
     /* The jobs'. */
     pthread_rwlock_t lock; /* For `image` and `position`. */

@@ -51,7 +51,7 @@ static void retry(struct registry_store *store, int16_t error)
     }
     list_foreach (link, &reader->waiting) {
         struct registry_operation *operation = container_of(link, struct registry_operation, link);
-        if (operation->fail_fast || (final && operation->sync <= reader->started))
+        if (final && operation->sync <= reader->started)
             store_fail(operation, REGISTRY_E_STORE, problem);
     }
     if (final) store_writer_synced(store, problem);
@@ -64,6 +64,7 @@ static void complete(struct registry_store *store)
         say(store->node->say, SAY_INFO, SAY_IN_BROKER,
             "schema registry: the topic is usable again");
     reader->completed = reader->started;
+    reader->overdue = false;
     reader->error = KAFKA_NONE;
     reader->logged = NULL;
     list_foreach (link, &reader->waiting) {
@@ -248,7 +249,7 @@ static void confirm_leader(struct registry_store *store, int32_t after_broker_id
         if (id == state->leader || id == store->node->options.node_id) continue;
         if (id > after_broker_id && (next < 0 || id < next)) next = id;
     }
-    if (next < 0 || !is_awaited(store)) {
+    if (next < 0 || (!is_awaited(store) && !reader->overdue)) {
         complete(store);
         return;
     }
