@@ -54,6 +54,8 @@ extern const struct cli_command command_schema_register;
 extern const struct cli_command command_schema_check;
 extern const struct cli_command command_schema_diff;
 extern const struct cli_command command_schema_delete;
+extern const struct cli_command command_schema_level;
+extern const struct cli_command command_schema_mode;
 extern const struct cli_command command_start;
 extern const struct cli_command command_completions;
 extern const struct cli_command command_tier_check;
@@ -127,6 +129,8 @@ const struct cli_command *const cli_commands[] = {
     &command_schema_check,
     &command_schema_diff,
     &command_schema_delete,
+    &command_schema_level,
+    &command_schema_mode,
     &command_txn_list,
     &command_txn_describe,
     &command_txn_abort,

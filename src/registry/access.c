@@ -63,6 +63,10 @@ bool registry_authorize(struct registry_call *call, enum registry_right right, s
         [RIGHT_CONFIGURE] = {AUTH_ALTER_CONFIGS, "AlterConfigs"},
     };
     bool cluster = is_context(subject);
+    if (call->read_only && right != RIGHT_READ)
+        return registry_fail(
+            call, REGISTRY_E_UNAUTHENTICATED,
+            "To write, send a Kafka user and password (Basic), or a token (Bearer)");
     if (!registry_has_acls(call) || (cluster && right == RIGHT_READ)) return true;
     if (cluster) right = RIGHT_CONFIGURE;
     struct check check = {.operation = operations[right].operation,

@@ -32,7 +32,10 @@ struct registry_call {
     struct out body;
     struct json_object *input; /* The body of a POST or PUT. */
     struct principal principal;
+    bool read_only;       /* It has no credentials, which the listener demands for writes. */
+    const char *origin;   /* Of a web page that may read the response; or NULL. */
     struct view context;  /* Of the path prefix /contexts/NAME, else the default one. */
+    bool has_context;     /* The path has that prefix. */
     struct view subject;  /* In the path, as it is stored, after aliases; else the context's. */
     struct view argument; /* The version, id, GUID or context in the path. */
 

@@ -1,4 +1,6 @@
 /* compatibility.c - checks a schema against the versions that a level names; see candidate.h. */
+#include "base/view_sort.h"
+#include "core/config.h"
 #include "registry/candidate.h"
 #include "registry/metadata.h"
 #include "security/sasl/text.h"
@@ -79,6 +81,53 @@ static bool check_version(struct registry_call *call,
     return going;
 }
 
+struct reserved_names {
+    struct view *items; /* Sorted. */
+    uint32_t count;
+};
+
+/* The names in the metadata property confluent:reserved. Empty if the scratch arena has failed. */
+static struct reserved_names reserved_names(struct registry_call *call, struct view metadata)
+{
+    struct view text = registry_metadata_get(&call->scratch, metadata, VIEW("confluent:reserved"));
+    struct reserved_names out = {
+        arena_take(&call->scratch, (text.size / 2 + 1) * sizeof(struct view)), 0};
+    struct view rest = config_list(text);
+    struct view name;
+    while (out.items != NULL && config_list_next(&rest, &name))
+        if (name.size > 0) out.items[out.count++] = name;
+    view_sort(out.items, out.count);
+    return out;
+}
+
+/* For validateFields, at every level: a name stays reserved, and no top-level field has it. The
+ * previous version is the newest one below `below`. */
+static bool check_reserved(struct registry_call *call,
+                           const struct registry_candidate *candidate,
+                           int64_t below,
+                           struct registry_messages *out)
+{
+    struct registry_entry old;
+    if (!next_version(call, &call->scratch, &below, &old)) return false;
+    struct reserved_names now = reserved_names(call, candidate->entry.content.metadata);
+    struct reserved_names before = reserved_names(call, old.content.metadata);
+    for (uint32_t i = 0; i < before.count && out->count < SCHEMAS_REASONS_MAX; i++)
+        if (!view_sort_contains(now.items, now.count, before.items[i]))
+            add_reason(
+                call, out, "RESERVED_FIELD_REMOVED",
+                sasl_string(sasl_format(&call->scratch,
+                                        "The reserved field %.*s was removed; keep it in the "
+                                        "metadata property confluent:reserved",
+                                        SASL_ARG(before.items[i]))));
+    struct view used = schemas_find_field(candidate->schema, now.items, now.count);
+    if (!used.null)
+        add_reason(
+            call, out, "FIELD_CONFLICTS_WITH_RESERVED_FIELD",
+            sasl_string(sasl_format(&call->scratch, "The field %.*s has a reserved name; rename it",
+                                    SASL_ARG(used))));
+    return !call->scratch.failed || registry_fail_memory(call);
+}
+
 bool registry_check(struct registry_call *call,
                     const struct registry_candidate *candidate,
                     int32_t version,
@@ -95,13 +144,14 @@ bool registry_check(struct registry_call *call,
     struct arena arena;
     arena_init(&arena, &call->memory.mem, 0);
     out->count = 0;
+    if (config->validate_fields) going = check_reserved(call, candidate, below, out);
     for (bool more = !view_is(config->level, "NONE"); going && more && out->count == 0;) {
         struct registry_entry old;
         arena_reset(&arena);
         going = next_version(call, &arena, &below, &old);
         if (!going || old.version == 0) break;
         bool counts =
-            group.null ||
+            config->group.size == 0 ||
             view_equal(group, registry_metadata_get(&arena, old.content.metadata, config->group));
         if (arena.failed) going = registry_fail_memory(call);
         if (going && counts) going = check_version(call, candidate, &old, out);

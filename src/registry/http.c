@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "core/config.h"
 #include "registry/call.h"
 #include "security/sasl/text.h"
 #include "sys/clock.h"
@@ -57,19 +58,50 @@ static bool is_json(struct view type)
     return false;
 }
 
+static bool is_allowed_origin(const struct registry_server *server, const char *origin)
+{
+    struct view rest = config_list(server->origins);
+    struct view allowed;
+    while (config_list_next(&rest, &allowed))
+        if (view_is(allowed, "*") || sasl_is_ignoring_case(allowed, origin)) return true;
+    return false;
+}
+
+/* A browser asks without credentials whether a page may send its request. */
+static bool is_preflight(const struct registry_call *call)
+{
+    return call->origin != NULL && strcmp(call->method, "OPTIONS") == 0;
+}
+
+static bool check_site(struct registry_call *call, struct MHD_Connection *connection)
+{
+    const struct registry_server *server = call->server;
+    const char *origin = header(server, connection, "Origin");
+    const char *site = header(server, connection, "Sec-Fetch-Site");
+    bool open = server->security.protocol == LISTENER_PLAINTEXT ||
+                (server->security.protocol == LISTENER_SASL_PLAINTEXT && server->anonymous_reads);
+    if (origin != NULL && is_allowed_origin(server, origin))
+        call->origin = origin;
+    else if (origin != NULL ||
+             (site != NULL && strcmp(site, "none") != 0 && strcmp(site, "same-origin") != 0))
+        return registry_fail(call, REGISTRY_E_FOREIGN_SITE,
+                             "The registry does not serve this web page; use the web console, or "
+                             "set dohle.registry.access.control.allow.origin");
+    return !server->loopback || !open ||
+           is_local_host(view_of_string(header(server, connection, "Host"))) ||
+           registry_fail(call, REGISTRY_E_FOREIGN_SITE,
+                         "On a loopback address, the Host header must be localhost or an IP "
+                         "address; see dohle.registry.listener");
+}
+
 static bool check_head(struct registry_call *call, struct MHD_Connection *connection)
 {
     const struct registry_server *server = call->server;
-    const char *site = header(server, connection, "Sec-Fetch-Site");
-    if (header(server, connection, "Origin") != NULL ||
-        (site != NULL && strcmp(site, "none") != 0 && strcmp(site, "same-origin") != 0))
-        return registry_fail(call, REGISTRY_E_FOREIGN_SITE,
-                             "The registry does not serve web pages; use the web console");
-    if (server->loopback && server->security.protocol == LISTENER_PLAINTEXT &&
-        !is_local_host(view_of_string(header(server, connection, "Host"))))
-        return registry_fail(call, REGISTRY_E_FOREIGN_SITE,
-                             "On a loopback address, the Host header must be localhost or an IP "
-                             "address; see dohle.registry.listener");
+    if (!check_site(call, connection)) return false;
+    if (is_preflight(call)) {
+        call->status = MHD_HTTP_NO_CONTENT;
+        return false;
+    }
     if (!registry_login(call, header(server, connection, "Authorization"))) return false;
     return call->method[0] != 'P' ||
            is_json(view_of_string(header(server, connection, "Content-Type"))) ||
@@ -137,6 +169,24 @@ static void receive(struct registry_call *call, const char *bytes, size_t size_b
     (void)registry_hold_bulk(call, 0);
 }
 
+static void add_cors_headers(const struct registry_call *call,
+                             struct MHD_Connection *connection,
+                             struct MHD_Response *response)
+{
+    const struct functions *http = &call->server->http;
+    if (call->server->origins.size > 0)
+        (void)http->MHD_add_response_header(response, "Vary", "Origin");
+    if (call->origin == NULL) return;
+    (void)http->MHD_add_response_header(response, "Access-Control-Allow-Origin", call->origin);
+    (void)http->MHD_add_response_header(response, "Access-Control-Expose-Headers", "Dohle-Stale");
+    if (!is_preflight(call)) return;
+    const char *wanted = header(call->server, connection, "Access-Control-Request-Headers");
+    (void)http->MHD_add_response_header(response, "Access-Control-Allow-Methods",
+                                        "GET, HEAD, POST, PUT, DELETE");
+    if (wanted != NULL)
+        (void)http->MHD_add_response_header(response, "Access-Control-Allow-Headers", wanted);
+}
+
 static enum MHD_Result respond(struct registry_call *call, struct MHD_Connection *connection)
 {
     char no_memory[] = "{\"error_code\":50001,\"message\":\"Not enough memory\"}";
@@ -153,6 +203,7 @@ static enum MHD_Result respond(struct registry_call *call, struct MHD_Connection
     if (response == NULL) return MHD_NO;
     (void)http->MHD_add_response_header(response, "Content-Type", REGISTRY_MEDIA_TYPE);
     (void)http->MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
+    add_cors_headers(call, connection, response);
     if (call->stale && call->status == MHD_HTTP_OK) {
         (void)http->MHD_add_response_header(response, "Dohle-Stale", "true");
         registry_store_count_stale(call->server->process->registry);

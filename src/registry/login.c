@@ -172,6 +172,11 @@ bool registry_login(struct registry_call *call, const char *authorization)
         sasl_node_profile(call->server->process, view_of_string(security->name));
     if (profile == NULL)
         return registry_fail(call, REGISTRY_E_STORE, "The listener %s is closed", security->name);
+    if (authorization == NULL && call->server->anonymous_reads) {
+        call->principal.name = PRINCIPAL_ANONYMOUS;
+        call->read_only = true;
+        return true;
+    }
     if (authorization == NULL)
         return registry_fail(call, REGISTRY_E_UNAUTHENTICATED,
                              "Send a Kafka user and password (Basic), or a token (Bearer)");

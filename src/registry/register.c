@@ -62,7 +62,8 @@ static bool look_up(struct registry_call *call, struct registry_candidate *candi
     if (found.version == 0) {
         bool exists =
             candidate->latest.version > 0 || (search.deleted && candidate->next_version > 1);
-        if (exists && problem.status == SCHEMAS_TOO_LARGE)
+        if ((exists && problem.status == SCHEMAS_TOO_LARGE) ||
+            (problem.status == SCHEMAS_INVALID && !is_blank(candidate->entry.content.text)))
             return registry_fail_problem(call, &problem);
         return registry_lock(call) && registry_fail_missing(call, 0, search.deleted);
     }

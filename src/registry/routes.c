@@ -57,6 +57,13 @@ static bool get_cluster_id(struct registry_call *call)
     return true;
 }
 
+static bool get_version(struct registry_call *call)
+{
+    JSON_ELEMENT(&call->json, JSON_TEXT("version", call->server->version),
+                 JSON_TEXT("commitId", "unknown"));
+    return true;
+}
+
 static bool refuse_feature(struct registry_call *call)
 {
     return registry_fail(call, REGISTRY_E_NOT_PERMITTED,
@@ -105,6 +112,7 @@ static const struct route routes[] = {
     {"POST",   "associations",                        refuse_feature,              ROUTE_STATIC },
     {"PUT",    "associations",                        refuse_feature,              ROUTE_STATIC },
     {"GET",    "v1/metadata/id",                      get_cluster_id,              ROUTE_STATIC },
+    {"GET",    "v1/metadata/version",                 get_version,                 ROUTE_STATIC },
     {"GET",    "",                                    get_root,                    ROUTE_STATIC },
     {"POST",   "",                                    get_root,                    ROUTE_STATIC },
 };
@@ -185,6 +193,7 @@ static bool split(struct registry_call *call, const char *text, struct path *pat
     call->context = REGISTRY_DEFAULT_CONTEXT;
     if (path->count < 2 || !view_is(path->segments[0], "contexts")) return true;
     call->context = context_of(call, path->segments[1]);
+    call->has_context = true;
     if (path->count > 2) path->first = 2;
     return true;
 }

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "broker/registry/store.h"
+#include "core/config.h"
 #include "registry/server_inside.h"
 #include "sys/clock.h"
 #include "sys/descriptors.h"
@@ -348,6 +349,7 @@ static bool load_library(struct registry_server *server)
 
 struct registry_server *registry_server_open(const char *address,
                                              const struct node_listener *security,
+                                             const char *version,
                                              const struct say *log)
 {
     static const unsigned slots[SLOTS_KINDS] = {4, 2, 2};
@@ -358,6 +360,7 @@ struct registry_server *registry_server_open(const char *address,
     }
     *server = (struct registry_server){.log = log,
                                        .security = *security,
+                                       .version = version,
                                        .listen_fd = -1,
                                        .stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
                                        .lock = PTHREAD_MUTEX_INITIALIZER,
@@ -377,11 +380,20 @@ const char *registry_server_url(const struct registry_server *server)
     return server->url;
 }
 
+static void read_settings(struct registry_server *server, const struct node *node)
+{
+    server->node_max_bytes = (uint64_t)broker_setting_number(node, "dohle.memory.max");
+    server->origins = broker_setting(node, VIEW("dohle.registry.access.control.allow.origin"));
+    if (!config_parse_bool(broker_setting(node, VIEW("dohle.registry.anonymous.read.enable")),
+                           &server->anonymous_reads))
+        server->anonymous_reads = false;
+}
+
 bool registry_server_start(struct registry_server *server, struct process *process)
 {
     assert(process->registry != NULL);
     server->process = process;
-    server->node_max_bytes = (uint64_t)broker_setting_number(process->peers[0], "dohle.memory.max");
+    read_settings(server, process->peers[0]);
     memory_share(&server->memory, process->peers[0]->mem, server->node_max_bytes / 4);
     if (listen(server->listen_fd, BACKLOG) != 0) {
         log_listen_error(server->log, strstr(server->url, "//") + 2, errno);

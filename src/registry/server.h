@@ -9,10 +9,11 @@ struct process;
 struct registry_server;
 
 /* Binds `address` without listening yet, so that a port in use is found before the node starts.
- * `security` is the broker listener whose TLS settings and users apply; it is copied. `log` is
- * borrowed. NULL: the reason was logged. */
+ * `security` is the broker listener whose TLS settings and users apply; it is copied. `version`,
+ * the program's, and `log` are borrowed. NULL: the reason was logged. */
 MUST_USE struct registry_server *registry_server_open(const char *address,
                                                       const struct node_listener *security,
+                                                      const char *version,
                                                       const struct say *log);
 
 /* "http://127.0.0.1:8081", with the real port. Lives as long as the server. */

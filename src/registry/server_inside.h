@@ -63,6 +63,9 @@ enum registry_slots { SLOTS_SMALL, SLOTS_LARGE, SLOTS_LOGIN, SLOTS_KINDS };
 struct registry_server {
     const struct say *log;
     struct node_listener security;
+    const char *version;
+    struct view origins; /* The web pages that may call, as a list. */
+    bool anonymous_reads;
     char url[96];
     bool loopback;
     int listen_fd, stop_fd;

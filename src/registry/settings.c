@@ -1,31 +1,27 @@
-/* settings.c - /config and /mode; see settings.h. A setting that a subject lacks is inherited from
- * its context, and then from REGISTRY_GLOBAL_SCOPE. */
+/* settings.c - /config and /mode; see settings.h. As in Confluent, a config is inherited as a
+ * whole: see registry_config_in_scope(). */
 #include "registry/settings.h"
 
 #include <ctype.h>
 
 #include "security/sasl/text.h"
 
-#define LEVEL         "compatibilityLevel"
-#define DEFAULT_LEVEL VIEW("\"BACKWARD\"")
-#define VALUE_BYTES   (64u * 1024u)
+#define LEVEL       REGISTRY_LEVEL
+#define VALUE_BYTES (64u * 1024u)
 
 /* ---- lookups --------------------------------------------------------------------------------- */
 
-static struct view own_value(const struct registry_settings *settings, struct view name)
+static struct view value_of(const struct registry_settings *config, const char *name)
 {
-    for (uint32_t i = 0; settings != NULL && i < settings->member_count; i++)
-        if (view_equal(settings->members[i].name, name)) return settings->members[i].value;
-    return VIEW_NULL;
+    return registry_config_value(config, view_of_string(name));
 }
 
-static struct view value_of(const struct registry_settings *const scopes[REGISTRY_SCOPES],
-                            const char *name)
+/* As JSON. */
+static struct view level_of(const struct registry_call *call,
+                            const struct registry_settings *config)
 {
-    struct view value = VIEW_NULL;
-    for (size_t i = 0; i < REGISTRY_SCOPES && value.null; i++)
-        value = own_value(scopes[i], view_of_string(name));
-    return value;
+    struct view level = value_of(config, LEVEL);
+    return level.null ? registry_store_default_level(call->server->process->registry) : level;
 }
 
 /* The content of a JSON string; null for anything else. */
@@ -50,27 +46,25 @@ void registry_config_of(struct registry_call *call,
                         struct registry_config *out)
 {
     static const char *const rules[] = {"defaultRuleSet", "overrideRuleSet"};
-    const struct registry_settings *scopes[REGISTRY_SCOPES];
-    registry_scopes(call->image, subject, scopes);
-    struct view level = value_of(scopes, LEVEL);
+    const struct registry_settings *config = registry_config_in_scope(call->image, subject);
     *out = (struct registry_config){
-        .level = unquote(call, level.null ? DEFAULT_LEVEL : level),
-        .group = unquote(call, value_of(scopes, "compatibilityGroup")),
-        .default_metadata = arena_copy(&call->scratch, value_of(scopes, "defaultMetadata")),
-        .override_metadata = arena_copy(&call->scratch, value_of(scopes, "overrideMetadata")),
-        .lenient = view_is(value_of(scopes, "compatibilityPolicy"), "\"LENIENT\""),
-        .normalize = view_is(value_of(scopes, "normalize"), "true"),
-        .validate = !view_is(value_of(scopes, "validateNewSchemas"), "false"),
+        .level = unquote(call, level_of(call, config)),
+        .group = unquote(call, value_of(config, "compatibilityGroup")),
+        .default_metadata = arena_copy(&call->scratch, value_of(config, "defaultMetadata")),
+        .override_metadata = arena_copy(&call->scratch, value_of(config, "overrideMetadata")),
+        .lenient = view_is(value_of(config, "compatibilityPolicy"), "\"LENIENT\""),
+        .normalize = view_is(value_of(config, "normalize"), "true"),
+        .validate = !view_is(value_of(config, "validateNewSchemas"), "false"),
+        .validate_fields = view_is(value_of(config, "validateFields"), "true"),
     };
-    if (view_is(value_of(scopes, "validateFields"), "true")) out->unsupported = "validateFields";
     for (size_t i = 0; i < ARRAY_SIZE(rules); i++)
-        if (value_of(scopes, rules[i]).size > 2) out->unsupported = rules[i];
+        if (value_of(config, rules[i]).size > 2) out->unsupported = rules[i];
 }
 
 struct view registry_alias_of(struct registry_call *call, const struct registry_subject *subject)
 {
     if (subject == NULL) return VIEW_NULL;
-    struct view alias = unquote(call, own_value(subject->settings, VIEW("alias")));
+    struct view alias = unquote(call, value_of(subject->settings, "alias"));
     struct registry_name name = registry_name_split(subject->by_name.key);
     if (alias.size == 0 || name.local.size == 0) return VIEW_NULL;
     return registry_name_join(&call->scratch, registry_name_resolve(name.context, alias));
@@ -94,7 +88,8 @@ bool registry_follow_alias(struct registry_call *call, struct view *subject)
 /* Whether the request is for inherited settings too. */
 static bool inherits(const struct registry_call *call)
 {
-    return call->subject.size == 0 || registry_flag(call, "defaultToGlobal");
+    return call->subject.size == 0 || view_equal(call->subject, REGISTRY_GLOBAL_SCOPE) ||
+           registry_flag(call, "defaultToGlobal");
 }
 
 bool registry_get_config(struct registry_call *call)
@@ -106,18 +101,14 @@ bool registry_get_config(struct registry_call *call)
         return registry_fail(call, REGISTRY_E_NO_CONFIG,
                              "Subject '%.*s' does not have subject-level compatibility configured",
                              REGISTRY_ARG(call->subject));
-    struct view level = value_of(scopes, LEVEL);
-    JSON_PUT(&call->json, JSON_OBJECT(NULL), JSON_RAW(LEVEL, level.null ? DEFAULT_LEVEL : level));
-    for (size_t depth = 0; depth < (inherits(call) ? REGISTRY_SCOPES : 1); depth++)
-        for (uint32_t i = 0; scopes[depth] != NULL && i < scopes[depth]->member_count; i++) {
-            const struct registry_member *member = &scopes[depth]->members[i];
-            bool hidden =
-                view_is(member->name, LEVEL) || (depth > 0 && view_is(member->name, "alias"));
-            for (size_t nearer = 0; nearer < depth; nearer++)
-                hidden = hidden || !own_value(scopes[nearer], member->name).null;
-            if (!hidden)
-                JSON_PUT(&call->json, JSON_KEY(member->name), JSON_RAW(NULL, member->value));
-        }
+    const struct registry_settings *config = registry_config_in_scope(call->image, call->subject);
+    JSON_PUT(&call->json, JSON_OBJECT(NULL), JSON_RAW(LEVEL, level_of(call, config)));
+    for (uint32_t i = 0; config != NULL && i < config->member_count; i++) {
+        const struct registry_member *member = &config->members[i];
+        if (!view_is(member->name, LEVEL) &&
+            (config == scopes[0] || !view_is(member->name, "alias")))
+            JSON_PUT(&call->json, JSON_KEY(member->name), JSON_RAW(NULL, member->value));
+    }
     return true;
 }
 
@@ -136,7 +127,7 @@ static const struct setting {
 } settings[] = {
     {"alias",               SETTING_TEXT,     NULL                                      },
     {"normalize",           SETTING_SWITCH,   NULL                                      },
-    {"validateFields",      SETTING_ABSENT,   NULL                                      },
+    {"validateFields",      SETTING_SWITCH,   NULL                                      },
     {"validateNewSchemas",  SETTING_SWITCH,   NULL                                      },
     {"validateRules",       SETTING_SWITCH,   NULL                                      },
     {"compatibility",       SETTING_CHOICE,
@@ -220,7 +211,6 @@ bool registry_put_config(struct registry_call *call)
         .verb = REGISTRY_SET_CONFIG, .subject = call->subject, .members = members};
     struct registry_decision decision;
     if (!registry_authorize(call, RIGHT_CONFIGURE, call->subject)) return false;
-    JSON_PUT(&call->json, JSON_OBJECT(NULL));
     for (const struct setting *at = settings; at < settings + ARRAY_SIZE(settings); at++) {
         struct json_object *value = NULL;
         struct registry_member *member = &members[command.member_count];
@@ -228,13 +218,18 @@ bool registry_put_config(struct registry_call *call)
         if (!read_setting(call, at, value, &member->value)) return false;
         member->name = view_of_string(strcmp(at->name, "compatibility") == 0 ? LEVEL : at->name);
         command.member_count++;
-        if (value != NULL)
-            JSON_PUT(&call->json, JSON_RAW(at->name, record_json_print(value, &call->scratch)));
     }
     if (command.member_count == 0 && json_object_object_get(call->input, LEVEL) != NULL)
         return registry_fail(call, REGISTRY_E_INVALID_LEVEL,
                              "A PUT takes \"compatibility\", not \"" LEVEL "\"");
-    return authorize_alias(call) && registry_execute(call, &command, &decision);
+    if (!authorize_alias(call) || !registry_execute(call, &command, &decision)) return false;
+    JSON_PUT(&call->json, JSON_OBJECT(NULL));
+    for (uint32_t i = 0; i < decision.member_count; i++) {
+        struct view name = decision.members[i].name;
+        JSON_PUT(&call->json, JSON_KEY(view_is(name, LEVEL) ? VIEW("compatibility") : name),
+                 JSON_RAW(NULL, decision.members[i].value));
+    }
+    return true;
 }
 
 bool registry_delete_config(struct registry_call *call)
@@ -251,7 +246,7 @@ bool registry_delete_config(struct registry_call *call)
         has_level = has_level || view_is(member->name, LEVEL);
         JSON_PUT(&call->json, JSON_KEY(member->name), JSON_RAW(NULL, member->value));
     }
-    JSON_PUT(&call->json, JSON_IF(!has_level, JSON_RAW(LEVEL, DEFAULT_LEVEL)));
+    JSON_PUT(&call->json, JSON_IF(!has_level, JSON_RAW(LEVEL, level_of(call, NULL))));
     return true;
 }
 
@@ -314,11 +309,10 @@ bool registry_put_mode(struct registry_call *call)
 
 bool registry_delete_mode(struct registry_call *call)
 {
-    struct registry_command command = {.verb = REGISTRY_REMOVE_MODE, .subject = call->subject};
+    struct registry_command command = {.verb = REGISTRY_REMOVE_MODE,
+                                       .subject = call->subject,
+                                       .recursive = registry_flag(call, "recursive")};
     struct registry_decision decision;
-    if (registry_flag(call, "recursive"))
-        return registry_fail(call, REGISTRY_E_NOT_PERMITTED,
-                             "Dohle does not support recursive=true; delete each subject's mode");
     if (!registry_authorize(call, RIGHT_CONFIGURE, call->subject) ||
         !registry_execute(call, &command, &decision))
         return false;

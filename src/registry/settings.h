@@ -8,7 +8,7 @@ struct registry_config {
     struct view level; /* "BACKWARD", "FULL_TRANSITIVE", ... */
     struct view group; /* The metadata property of compatibilityGroup; or null. */
     struct view default_metadata, override_metadata; /* JSON; or null. */
-    bool lenient, normalize, validate;
+    bool lenient, normalize, validate, validate_fields;
     const char *unsupported; /* The name of a setting from another registry that Dohle cannot keep
                                 to when it registers; or NULL. */
 };

@@ -26,10 +26,22 @@ struct names {
     uint32_t count;
 };
 
-/* The subjects that `subjectPrefix` selects and the call may read, sorted. */
+static void add_subject(struct registry_call *call,
+                        const struct registry_subject *subject,
+                        enum filter filter,
+                        struct names *out)
+{
+    if (subject != NULL && subject->newest != NULL &&
+        passes(filter, registry_find_version(subject, REGISTRY_LATEST) == NULL))
+        out->items[out->count++] = arena_copy(&call->scratch, subject->by_name.key);
+}
+
+/* The subjects that `subjectPrefix` selects and the call may read, sorted. `by_alias`: it also
+ * selects the targets of the aliases that it matches. */
 static bool find_subjects(struct registry_call *call,
                           struct view default_context,
                           enum filter filter,
+                          bool by_alias,
                           struct names *out)
 {
     struct view given = registry_parameter(call, "subjectPrefix");
@@ -37,19 +49,26 @@ static bool find_subjects(struct registry_call *call,
         registry_name_resolve(given.null ? default_context : call->context, given);
     if (!registry_take_slot(call, SLOTS_LARGE) || !registry_lock(call)) return false;
     const struct map *subjects = &call->image->subjects;
-    *out =
-        (struct names){arena_take(&call->scratch, (subjects->count + 1) * sizeof(struct view)), 0};
+    size_t room = (by_alias ? 2 : 1) * (size_t)subjects->count + 1;
+    *out = (struct names){arena_take(&call->scratch, room * sizeof(struct view)), 0};
     if (out->items == NULL) return registry_fail_memory(call);
     map_foreach (node, subjects) {
         const struct registry_subject *subject =
             container_of(node, struct registry_subject, by_name);
-        if (subject->newest != NULL && registry_name_has_prefix(node->key, prefix) &&
-            passes(filter, registry_find_version(subject, REGISTRY_LATEST) == NULL))
-            out->items[out->count++] = arena_copy(&call->scratch, node->key);
+        if (!registry_name_has_prefix(node->key, prefix)) continue;
+        add_subject(call, subject, filter, out);
+        struct view target = by_alias ? registry_alias_of(call, subject) : VIEW_NULL;
+        if (!target.null)
+            add_subject(call, registry_find_subject(call->image, target), filter, out);
     }
     registry_unlock(call);
     if (call->scratch.failed) return registry_fail_memory(call);
     view_sort(out->items, out->count);
+    uint32_t distinct = 0;
+    for (uint32_t i = 0; i < out->count; i++)
+        if (distinct == 0 || !view_equal(out->items[distinct - 1], out->items[i]))
+            out->items[distinct++] = out->items[i];
+    out->count = distinct;
     return registry_filter_readable(call, out->items, &out->count);
 }
 
@@ -66,8 +85,8 @@ static bool put_names(struct registry_call *call, struct names names)
 bool registry_list_subjects(struct registry_call *call)
 {
     struct names names;
-    struct view context = call->subject.size > 0 ? call->context : REGISTRY_ANY_CONTEXT;
-    return find_subjects(call, context, filter_of(call), &names) && put_names(call, names);
+    struct view context = call->has_context ? call->context : REGISTRY_ANY_CONTEXT;
+    return find_subjects(call, context, filter_of(call), false, &names) && put_names(call, names);
 }
 
 bool registry_list_contexts(struct registry_call *call)
@@ -181,6 +200,7 @@ static void put_aliases(struct registry_call *call, struct aliases *aliases, str
 bool registry_list_schemas(struct registry_call *call)
 {
     enum filter filter = registry_flag(call, "deleted") ? FILTER_ALL : FILTER_LIVE;
+    bool with_aliases = registry_flag(call, "aliases");
     bool latest_only = registry_flag(call, "latestOnly");
     struct names names;
     struct aliases aliases = {0};
@@ -189,8 +209,8 @@ bool registry_list_schemas(struct registry_call *call)
     if (registry_parameter(call, "ruleType").size > 0)
         return registry_fail(call, REGISTRY_E_NOT_PERMITTED, "Dohle does not support ruleType");
     if (!registry_page(call, UINT32_MAX, &page) ||
-        !find_subjects(call, call->context, filter, &names) || !registry_lock(call) ||
-        (registry_flag(call, "aliases") && !find_aliases(call, &aliases)))
+        !find_subjects(call, call->context, filter, with_aliases, &names) || !registry_lock(call) ||
+        (with_aliases && !find_aliases(call, &aliases)))
         return false;
     JSON_PUT(&call->json, JSON_ARRAY(NULL));
     for (uint32_t i = 0; i < names.count && index < page.to && !call->response.failed; i++) {
@@ -264,6 +284,7 @@ bool registry_get_referrers(struct registry_call *call)
     struct registry_entry entry = {0};
     struct registry_page page;
     const struct registry_schema *schema = NULL;
+    bool deleted = registry_flag(call, "deleted");
     uint32_t count = 0;
     if (!find_entry(call, true, &entry) || !registry_take_slot(call, SLOTS_SMALL) ||
         !registry_lock(call))
@@ -271,7 +292,7 @@ bool registry_get_referrers(struct registry_call *call)
     int32_t *ids = arena_take(&call->scratch, (call->image->schema_count + 1) * sizeof(*ids));
     if (ids == NULL) return registry_fail_memory(call);
     while ((schema = registry_next_referrer(call->image, entry.subject, entry.version, schema)))
-        if (is_live(schema)) ids[count++] = schema->id;
+        if (deleted || is_live(schema)) ids[count++] = schema->id;
     sort_items(ids, count, sizeof(*ids), compare_ids);
     if (!registry_page(call, count, &page)) return false;
     JSON_PUT(&call->json, JSON_INTS(NULL, ids + page.from, (int32_t)(page.to - page.from)));

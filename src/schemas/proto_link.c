@@ -8,6 +8,7 @@ struct linker {
     const struct schemas_input *input;
     struct work_table *files;              /* The import paths that were seen. */
     struct work_table *types, *extensions; /* By full name. */
+    struct view missing_import; /* The first one without a text; it may only define options. */
 };
 
 /* Only a new schema must pass. */
@@ -78,6 +79,10 @@ static void resolve_type(struct linker *l, const struct proto_node *node, struct
 {
     if (type->name.size == 0 || type->scalar != PROTO_TYPE_NAMED || type->target != NULL) return;
     type->target = look_up(l->work, l->types, scope_of(node), type->name);
+    REQUIRE(l->work, type->target != NULL || l->missing_import.size == 0, node,
+            "the type '%.*s' is unknown, and the import '%.*s' is not built in; register it, and "
+            "add a reference with this name",
+            SHOW(type->name), SHOW(l->missing_import));
     REQUIRE(l->work, type->target != NULL, node,
             "the type '%.*s' is unknown; define it, or import its file and add a reference",
             SHOW(type->name));
@@ -188,11 +193,8 @@ static struct proto_node *load(struct linker *l, struct view path, struct view t
         void **loaded = work_slot(work, &l->files, import->name);
         if (*loaded != NULL) continue;
         struct view source = find_import(l, import->name);
-        if (source.null && origin == SCHEMAS_NEW)
-            work_invalid(
-                work,
-                "the import '%.*s' is not built in; register it, and add a reference with this name",
-                SHOW(import->name));
+        if (source.null && path.null && l->missing_import.size == 0)
+            l->missing_import = import->name;
         if (source.null) continue;
         *loaded = l;
         load(l, import->name, source, depth + 1);

@@ -5,8 +5,11 @@
 #include <stdio.h>
 
 #include "base/utf8.h"
+#include "base/view_sort.h"
 #include "regex/regex.h"
-#include "schemas/format.h"
+#include "schemas/avro.h"
+#include "schemas/jsonschema.h"
+#include "schemas/proto.h"
 
 struct schemas_schema {
     struct arena arena;
@@ -122,6 +125,42 @@ void schemas_free(struct schemas_schema *schema)
     struct mem *mem = schema->arena.mem;
     arena_free(&schema->arena);
     mem_put(mem, schema, sizeof(*schema));
+}
+
+static struct view find_proto_field(const struct proto_node *file,
+                                    const struct view *names,
+                                    uint32_t count)
+{
+    work_foreach (struct proto_node, message, file->children) {
+        if (message->kind != PROTO_MESSAGE) continue;
+        work_foreach (struct proto_node, field, message->children) {
+            if (field->kind == PROTO_FIELD && view_sort_contains(names, count, field->name))
+                return field->name;
+        }
+    }
+    return VIEW_NULL;
+}
+
+struct view schemas_find_field(const struct schemas_schema *schema,
+                               const struct view *names,
+                               uint32_t count)
+{
+    if (schema->type == SCHEMAS_PROTOBUF) return find_proto_field(schema->parsed, names, count);
+    if (schema->type == SCHEMAS_AVRO) {
+        const struct avro_node *record = schema->parsed;
+        if (record->kind != AVRO_RECORD) return VIEW_NULL;
+        work_foreach (struct avro_field, field, record->members) {
+            if (view_sort_contains(names, count, field->name)) return field->name;
+        }
+        return VIEW_NULL;
+    }
+    const struct jsonschema_node *root = schema->parsed;
+    const struct value *properties = value_get(root->json, "properties");
+    if (!value_is(properties, VALUE_OBJECT)) return VIEW_NULL;
+    work_foreach (struct value, property, properties->items) {
+        if (view_sort_contains(names, count, property->key)) return property->key;
+    }
+    return VIEW_NULL;
 }
 
 struct printing {

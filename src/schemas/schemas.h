@@ -74,6 +74,12 @@ MUST_USE enum schemas_status schemas_parse(struct mem *mem,
 /* NULL is allowed. */
 void schemas_free(struct schemas_schema *schema);
 
+/* The first top-level field whose name is among `names`, which view_sort() has sorted; the null
+ * view if there is none. It lives as long as the schema. In Protobuf, each outer message counts. */
+struct view schemas_find_field(const struct schemas_schema *schema,
+                               const struct view *names,
+                               uint32_t count);
+
 /* A form that does not apply to a type is SCHEMAS_STORED. */
 enum schemas_form {
     SCHEMAS_STORED,     /* What Confluent stores, byte for byte. */

@@ -84,9 +84,17 @@ static int read_import(struct serde_schema *schema,
     return serde_schema_read(schema, path, out, error);
 }
 
+struct importer {
+    struct serde_schema *schema;
+    char missing[200]; /* The first import of a registered schema that has no reference. */
+};
+
+/* A registry needs no reference for an import that only defines options, so that is an empty file.
+ */
 static bool find_import(void *context, const char *name, struct protobuf_text *out, char *problem)
 {
-    struct serde_schema *schema = context;
+    struct importer *importer = context;
+    struct serde_schema *schema = importer->schema;
     struct serde_error error;
     struct view text = VIEW_NULL;
     int result = schema->directories != NULL ? read_import(schema, name, &text, &error) : -ENOENT;
@@ -98,12 +106,16 @@ static bool find_import(void *context, const char *name, struct protobuf_text *o
         text = view_of_string(builtin_import(name));
         if (text.data != NULL) result = 0;
     }
+    if (result == -ENOENT && schema->directories == NULL) {
+        if (importer->missing[0] == '\0')
+            (void)snprintf(importer->missing, sizeof(importer->missing), "%s", name);
+        text = VIEW("syntax = \"proto3\";");
+        result = 0;
+    }
     *out = text_of(text);
     if (result == 0) return true;
     (void)snprintf(problem, PROTOBUF_ERROR_BYTES, "%s",
-                   result != -ENOENT             ? error.text
-                   : schema->directories != NULL ? "not found; name its root with --proto-path"
-                                                 : "it is not among the schema's references");
+                   result != -ENOENT ? error.text : "not found; name its root with --proto-path");
     return false;
 }
 
@@ -115,8 +127,12 @@ static bool parse(struct serde *serde, struct serde_schema *schema, struct serde
     schema->protobuf = serde->protobuf;
     pthread_mutex_unlock(&serde->lock);
     if (!loaded) return false;
-    struct protobuf_imports imports = {find_import, schema};
+    struct importer importer = {.schema = schema};
+    struct protobuf_imports imports = {find_import, &importer};
     schema->parsed = schema->protobuf->parse(text_of(schema->source.text), &imports, error->text);
+    if (schema->parsed == NULL && importer.missing[0] != '\0')
+        serde_warn(error, "import \"%s\": it is not among the schema's references",
+                   importer.missing);
     return schema->parsed != NULL;
 }
 

@@ -4,6 +4,7 @@
  * which other registries skip, with further members that give it a key of its own. */
 #include "broker/registry/record_json.h"
 
+#include "base/decimal.h"
 #include "base/view_sort.h"
 #include "core/registry/registry_name.h"
 #include "schemas/schemas.h"
@@ -57,10 +58,21 @@ struct view record_json_string(struct json_object *object, const char *name, str
     return arena_copy(arena, string_of(json_object_object_get(object, name)));
 }
 
+/* Confluent also takes a number in quotes. */
+static bool quoted_int(struct json_object *value, int32_t *out)
+{
+    struct view text = string_of(value);
+    uint32_t sign = text.size > 0 && text.data[0] == '-';
+    int64_t number = decimal_parse(view_of(text.data + sign, text.size - sign), INT32_MAX);
+    if (number >= 0) *out = (int32_t)(sign > 0 ? -number : number);
+    return number >= 0;
+}
+
 bool record_json_int(struct json_object *object, const char *name, int32_t *out)
 {
     struct json_object *value = json_object_object_get(object, name);
     if (value == NULL) return true;
+    if (json_object_is_type(value, json_type_string)) return quoted_int(value, out);
     int64_t number = json_object_get_int64(value);
     if (!json_object_is_type(value, json_type_int) || number < INT32_MIN || number > INT32_MAX)
         return false;

@@ -1,5 +1,6 @@
 /* store.c - the store's lifecycle and its operations; see store.h. */
 #include <errno.h>
+#include <stdio.h>
 
 #include "broker/registry/store_inside.h"
 #include "core/join.h"
@@ -119,6 +120,11 @@ void registry_store_unlock(struct registry_store *store)
     pthread_rwlock_unlock(&store->lock);
 }
 
+struct view registry_store_default_level(const struct registry_store *store)
+{
+    return view_of_string(store->default_level);
+}
+
 void registry_store_count_request(struct registry_store *store, int http_status)
 {
     store->requests++;
@@ -178,6 +184,9 @@ int registry_store_open(struct node *first)
     if (store == NULL) return -ENOMEM;
     store->node = first;
     store->topic = broker_setting(first, VIEW("dohle.registry.topic"));
+    struct view level = broker_setting(first, VIEW("dohle.registry.schema.compatibility.level"));
+    (void)snprintf(store->default_level, sizeof(store->default_level), "\"%.*s\"", (int)level.size,
+                   (const char *)level.data);
     pthread_rwlock_init(&store->lock, NULL);
     open_image(store);
     store_reader_init(store);

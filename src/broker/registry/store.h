@@ -50,6 +50,9 @@ void registry_store_submit(struct registry_store *store, struct registry_operati
 const struct registry_image *registry_store_lock(struct registry_store *store);
 void registry_store_unlock(struct registry_store *store);
 
+/* Any thread. The level of a subject whose config names none, as a JSON string. */
+struct view registry_store_default_level(const struct registry_store *store);
+
 /* Any thread. */
 void registry_store_count_request(struct registry_store *store, int http_status);
 void registry_store_count_stale(struct registry_store *store);

@@ -130,6 +130,7 @@ struct store_others {
 struct registry_store {
     struct node *node;
     struct view topic;
+    char default_level[32]; /* In quotes. */
     enum { STORE_OPEN, STORE_STARTED, STORE_STOPPED } state;
     struct store_reader reader;
     struct store_writer writer;

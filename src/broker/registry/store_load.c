@@ -3,6 +3,8 @@
 #include "broker/registry/store_inside.h"
 #include "record/batch.h"
 
+#define LOGGED_SUBJECTS_MAX 1000U
+
 struct loading {
     struct registry_store *store;
     struct json_tokener *tokener;
@@ -91,6 +93,43 @@ static enum store_load_result apply_batches(struct registry_store *store, struct
     return result == LOAD_OK && scan.fault != RECORD_OK ? LOAD_CORRUPT : result;
 }
 
+/* The level of a wider scope that a config without a level hides; null if it hides none. */
+static struct view hidden_level(const struct registry_image *image, struct view subject)
+{
+    const struct registry_settings *scopes[REGISTRY_SCOPES];
+    struct view level = VIEW_NULL;
+    registry_scopes(image, subject, scopes);
+    if (scopes[0] == NULL || scopes[0]->members == NULL ||
+        !registry_config_value(scopes[0], VIEW(REGISTRY_LEVEL)).null ||
+        !registry_config_value(scopes[0], VIEW("alias")).null)
+        return VIEW_NULL;
+    for (size_t i = 1; i < REGISTRY_SCOPES && level.null; i++)
+        level = registry_config_value(scopes[i], VIEW(REGISTRY_LEVEL));
+    return level;
+}
+
+/* Earlier releases, and other versions of Confluent, apply the hidden level. */
+static void log_hidden_levels(const struct registry_store *store)
+{
+    uint32_t count = 0;
+    char name[512];
+    char other[40];
+    map_foreach (node, &store->image.subjects) {
+        struct view level = hidden_level(&store->image, node->key);
+        if (level.size < 2 || view_is(level, store->default_level) || ++count > LOGGED_SUBJECTS_MAX)
+            continue;
+        say(store->node->say, SAY_WARN, SAY_IN_BROKER,
+            "schema registry: \"%s\" has a config without a compatibility level, so its level is %s "
+            "and it does not inherit \"%s\"; set its level with `dohle schema level`",
+            say_bytes(node->key, name, sizeof(name)), store->default_level,
+            say_bytes(view_of(level.data + 1, level.size - 2), other, sizeof(other)));
+    }
+    if (count > LOGGED_SUBJECTS_MAX)
+        say(store->node->say, SAY_WARN, SAY_IN_BROKER,
+            "schema registry: %u more subjects do not inherit a compatibility level",
+            count - LOGGED_SUBJECTS_MAX);
+}
+
 int64_t store_load_run(struct io *io, void *argument)
 {
     struct registry_store *store = argument;
@@ -109,7 +148,10 @@ int64_t store_load_run(struct io *io, void *argument)
         if (load->batches != NULL)
             result = apply_batches(store, view_of(load->batches->data, load->batches->size_bytes));
         if (result == LOAD_OK) position->leader_epoch = load->target.leader_epoch;
-        if (result == LOAD_OK && position->next_offset >= load->end_offset) position->loaded = true;
+        if (result == LOAD_OK && position->next_offset >= load->end_offset && !position->loaded) {
+            position->loaded = true;
+            log_hidden_levels(store);
+        }
     }
     pthread_rwlock_unlock(&store->lock);
     return result;

@@ -65,10 +65,11 @@ static int run_server(struct cli *cli, int fd)
 {
     static char *const fixed[] = {"--test", "--strict", "--log-level",
                                   "warn",   "--set",    "group.initial.rebalance.delay.ms=0"};
-    char *words[ARRAY_SIZE(fixed) + 2 * (size_t)CLI_GIVEN_MAX + 3] = {0};
+    char *words[ARRAY_SIZE(fixed) + 2 * (size_t)CLI_GIVEN_MAX + 4] = {0};
     int count = ARRAY_SIZE(fixed);
     memcpy(words, fixed, sizeof(fixed));
     if (cli_has(cli, "secure")) words[count++] = "--secure";
+    if (cli_has(cli, "registry")) words[count++] = "--registry";
     if (!has_own_address(cli)) words[count++] = "--port=9092";
     for (int i = 0; i < cli->given_count; i++)
         if (asprintf(&words[count++], "--%s=%s", cli->command->options[cli->given[i].option].name,
@@ -113,6 +114,8 @@ static bool export_ready_line(int fd)
     /* Only a secure server has this file. Otherwise, an inherited one is for another cluster. */
     if (ready && !export_key(line, "\"client_config\":\"", "DOHLE_CLIENT_CONFIG"))
         (void)unsetenv("DOHLE_CLIENT_CONFIG");
+    if (ready && !export_key(line, "\"registry\":\"", "DOHLE_REGISTRY"))
+        (void)unsetenv("DOHLE_REGISTRY");
     free(line);
     (void)fclose(input);
     return ready;
@@ -217,6 +220,7 @@ static const struct cli_option options[] = {
     CLI_OPTION("topic", 0, "NAME:PARTITIONS", "create this topic; may be repeated"),
     CLI_OPTION("set", 's', "NAME=VALUE", "a broker setting; may be repeated"),
     CLI_FLAG("secure", 0, "SASL_SSL and ACLs; DOHLE_CLIENT_CONFIG has a new CA and user"),
+    CLI_FLAG("registry", 0, "a schema registry on a free port; DOHLE_REGISTRY has its URL"),
     CLI_CHOICE("log-level", 0, "LEVEL", "debug|info|warn|error", "minimum level to log (warn)"),
     CLI_OPTIONS_END,
 };

@@ -2,6 +2,7 @@
 #include "cli/server/start_registry.h"
 
 #include "broker/broker.h"
+#include "cli/version.h"
 #include "security/sasl/text.h"
 #include "sys/host_port.h"
 
@@ -62,7 +63,7 @@ enum cli_exit start_registry_open(struct settings *settings, struct registry_ser
         settings_fault(settings, SECURITY_SETTING, "it must name a broker listener of this node");
         return CLI_USAGE;
     }
-    *out = registry_server_open((const char *)address.data, security, settings->say);
+    *out = registry_server_open((const char *)address.data, security, DOHLE_VERSION, settings->say);
     return *out != NULL && publish(settings, *out, security) ? CLI_OK : CLI_FAILED;
 }
 

@@ -101,14 +101,19 @@ static bool is_removed(const struct deciding *d, const struct registry_version *
     return false;
 }
 
-/* False: the batch is full, and the version is left for the next one. */
+/* False: the batch is full, and the rest is left for the next one. */
+static bool batch_has_room(struct deciding *d)
+{
+    if (d->out.record_count < BATCH_RECORDS && d->name_bytes < BATCH_NAME_BYTES)
+        return !d->arena->failed;
+    d->out.verdict = REGISTRY_MORE;
+    return false;
+}
+
+/* False: see batch_has_room(). */
 static bool hard_delete(struct deciding *d, const struct registry_version *version)
 {
-    if (d->out.record_count >= BATCH_RECORDS || d->name_bytes >= BATCH_NAME_BYTES) {
-        d->out.verdict = REGISTRY_MORE;
-        return false;
-    }
-    if (d->arena->failed) return false;
+    if (!batch_has_room(d)) return false;
     add_version_tombstones(d, version);
     d->removed[d->removed_count++] = version;
     const struct registry_version *holder = version->schema->holders;
@@ -415,6 +420,16 @@ static bool decide_remove_context(struct deciding *d)
 
 /* ---- configs and modes ----------------------------------------------------------------------- */
 
+static void report_members(struct deciding *d,
+                           const struct registry_member *members,
+                           uint32_t count)
+{
+    d->out.members = arena_take(d->arena, (count + 1) * sizeof(*members));
+    for (uint32_t i = 0; d->out.members != NULL && i < count; i++)
+        d->out.members[d->out.member_count++] = (struct registry_member){
+            arena_copy(d->arena, members[i].name), arena_copy(d->arena, members[i].value)};
+}
+
 static void decide_set_config(struct deciding *d)
 {
     const struct registry_command *command = d->command;
@@ -436,6 +451,7 @@ static void decide_set_config(struct deciding *d)
                                     .subject = command->subject,
                                     .members = merged,
                                     .member_count = count});
+    report_members(d, merged, count);
 }
 
 static bool decide_remove_settings(struct deciding *d, bool config)
@@ -443,16 +459,27 @@ static bool decide_remove_settings(struct deciding *d, bool config)
     const struct registry_settings *old = d->subject == NULL ? NULL : d->subject->settings;
     if (config && !is_writable(d)) return false;
     if (old == NULL || (config ? old->members == NULL : old->mode == REGISTRY_MODE_UNSET))
-        return d->command->subject.size == 0 ||
+        return d->command->subject.size == 0 || d->command->recursive ||
                refuse_subject(d, REGISTRY_E_NO_SUBJECT, VIEW("' not found."));
     d->out.mode = old->mode;
-    d->out.members = arena_take(d->arena, (old->member_count + 1) * sizeof(*old->members));
-    for (uint32_t i = 0; d->out.members != NULL && i < old->member_count; i++)
-        d->out.members[d->out.member_count++] =
-            (struct registry_member){arena_copy(d->arena, old->members[i].name),
-                                     arena_copy(d->arena, old->members[i].value)};
+    report_members(d, old->members, old->member_count);
     remove_settings(d, config, !config);
     return true;
+}
+
+/* The scope's own mode goes last, so that the last decision reports it. */
+static void decide_remove_mode(struct deciding *d)
+{
+    const struct registry_subject *at = NULL;
+    while (d->command->recursive && (at = next_in_scope(d, at)) != NULL) {
+        if (at == d->subject || at->settings == NULL || at->settings->mode == REGISTRY_MODE_UNSET)
+            continue;
+        if (!batch_has_room(d)) return;
+        add_tombstones(d,
+                       (struct registry_record){.kind = REGISTRY_MODE, .subject = at->by_name.key},
+                       at->settings->mode_keys);
+    }
+    (void)decide_remove_settings(d, false);
 }
 
 /* CLEAR_SUBJECT alone would leave the records of soft-deleted versions in the topic. */
@@ -501,7 +528,7 @@ struct registry_decision registry_decide(const struct registry_image *image,
     case REGISTRY_SET_CONFIG: decide_set_config(&d); break;
     case REGISTRY_REMOVE_CONFIG: (void)decide_remove_settings(&d, true); break;
     case REGISTRY_SET_MODE: decide_set_mode(&d); break;
-    case REGISTRY_REMOVE_MODE: (void)decide_remove_settings(&d, false); break;
+    case REGISTRY_REMOVE_MODE: decide_remove_mode(&d); break;
     case REGISTRY_REMOVE_CONTEXT: (void)decide_remove_context(&d); break;
     }
     struct view full = d.out.record_count > 0 ? registry_budget_refusal(image, command) : VIEW_NULL;

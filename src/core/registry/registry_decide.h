@@ -70,6 +70,7 @@ struct registry_command {
     enum registry_mode mode; /* SET_MODE */
     bool mode_yields;
     bool force;
+    bool recursive; /* REMOVE_MODE of a context: also those of its subjects. */
 };
 
 enum registry_verdict {
@@ -90,7 +91,7 @@ struct registry_decision {
     int32_t id, version;
     int32_t *versions; /* REMOVE_SUBJECT: ascending, including those left for a later decision. */
     uint32_t version_count;
-    struct registry_member *members; /* REMOVE_CONFIG: the removed ones. */
+    struct registry_member *members; /* SET_CONFIG: the result. REMOVE_CONFIG: the removed ones. */
     uint32_t member_count;
     enum registry_mode mode; /* REMOVE_MODE: the removed one. */
 };

@@ -89,6 +89,23 @@ void registry_scopes(const struct registry_image *image,
     }
 }
 
+const struct registry_settings *registry_config_in_scope(const struct registry_image *image,
+                                                         struct view subject)
+{
+    const struct registry_settings *scopes[REGISTRY_SCOPES];
+    registry_scopes(image, subject, scopes);
+    for (size_t i = 0; i < REGISTRY_SCOPES; i++)
+        if (scopes[i] != NULL && scopes[i]->members != NULL) return scopes[i];
+    return NULL;
+}
+
+struct view registry_config_value(const struct registry_settings *settings, struct view name)
+{
+    for (uint32_t i = 0; settings != NULL && i < settings->member_count; i++)
+        if (view_equal(settings->members[i].name, name)) return settings->members[i].value;
+    return VIEW_NULL;
+}
+
 enum registry_mode registry_mode_in_scope(const struct registry_image *image, struct view subject)
 {
     const struct registry_settings *scopes[REGISTRY_SCOPES];

@@ -11,6 +11,7 @@
 
 #define REGISTRY_LATEST       (-1)
 #define REGISTRY_FINGERPRINTS 4
+#define REGISTRY_LEVEL        "compatibilityLevel" /* The name of that setting in a config. */
 
 /* Bytes that a later write must repeat. */
 struct registry_note {
@@ -165,6 +166,13 @@ struct registry_stamp registry_stamp_of(const struct registry_image *image, stru
 void registry_scopes(const struct registry_image *image,
                      struct view subject,
                      const struct registry_settings *out[REGISTRY_SCOPES]);
+
+/* The first of those that has a config. It applies alone, and inherits nothing from the others. */
+const struct registry_settings *registry_config_in_scope(const struct registry_image *image,
+                                                         struct view subject);
+
+/* One setting, as JSON; null if it is not set. `settings` may be NULL. */
+struct view registry_config_value(const struct registry_settings *settings, struct view name);
 
 /* The mode of the first of those that has one which does not yield. Never UNSET. */
 enum registry_mode registry_mode_in_scope(const struct registry_image *image, struct view subject);
