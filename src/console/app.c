@@ -118,10 +118,15 @@ static bool is_api(const struct console_request *request)
     return strncmp(request->path, CONSOLE_API, strlen(CONSOLE_API)) == 0;
 }
 
-static bool validate(struct console_call *call, const char *method, bool tls)
+static bool validate(struct console_call *call, const char *method, struct view authority, bool tls)
 {
     struct console_request *request = &call->request;
-    const char *host = header(call, "Host"), *origin = header(call, "Origin");
+    char named[320];
+    if (!authority.null)
+        (void)snprintf(named, sizeof(named), "%.*s", (int)authority.size,
+                       (const char *)authority.data);
+    const char *host = authority.null ? header(call, "Host") : named;
+    const char *origin = header(call, "Origin");
     const char *scheme = tls ? "https://" : "http://";
     if (!tls && (request->remote || !is_local_host(host)))
         return console_fail(
@@ -142,14 +147,14 @@ static bool validate(struct console_call *call, const char *method, bool tls)
 struct console_call *app_begin(const struct console_endpoint *endpoint,
                                struct MHD_Connection *connection,
                                const char *method,
-                               const char *path)
+                               struct http_target target)
 {
     struct console_call *call = calloc(1, sizeof(*call));
     if (call == NULL) return NULL;
     struct console_request *request = &call->request;
     *call = (struct console_call){.http = endpoint->http, .connection = connection, .fd = -1};
     *request = (struct console_request){.console = call->http->console,
-                                        .path = path,
+                                        .path = target.path,
                                         .authorization = header(call, "Authorization"),
                                         .status = 200,
                                         .type = "application/json"};
@@ -157,7 +162,7 @@ struct console_call *app_begin(const struct console_endpoint *endpoint,
     out_init(&request->body, &request->mem);
     out_init(&request->response, &request->mem);
     identify_peer(call);
-    (void)validate(call, method, endpoint->kind == CONSOLE_TLS);
+    (void)validate(call, method, target.authority, endpoint->kind == CONSOLE_TLS);
     return call;
 }
 
@@ -216,6 +221,8 @@ static enum MHD_Result respond(struct console_call *call)
     enum MHD_Result result = MHD_YES;
     for (size_t i = 0; i < ARRAY_SIZE(headers) && result == MHD_YES; i++)
         result = call->http->header(response, headers[i][0], headers[i][1]);
+    if (result == MHD_YES && request->status == 405)
+        result = call->http->header(response, "Allow", is_api(request) ? "POST" : "GET, HEAD");
     if (result == MHD_YES)
         result = call->http->queue(call->connection, (unsigned)request->status, response);
     call->http->response_free(response);

@@ -7,6 +7,7 @@
 #include "console/http.h"
 #include "sys/library.h"
 #include "sys/memory.h"
+#include "text/http_target.h"
 
 #include "sys/descriptors.h"
 
@@ -21,6 +22,7 @@ static enum MHD_Result answer(struct console_http *http,
         http->response_new(reply->body.size_bytes, reply->body.text, MHD_RESPMEM_MUST_COPY);
     if (response == NULL) return MHD_NO;
     (void)http->header(response, "Content-Type", reply->type);
+    if (reply->status == 405) (void)http->header(response, "Allow", "GET, HEAD");
     enum MHD_Result result = http->queue(connection, (unsigned)reply->status, response);
     http->response_free(response);
     return result;
@@ -61,10 +63,12 @@ static enum MHD_Result asked(void *context,
     struct console_http *http = endpoint->http;
     struct console_reply reply = {.restricted = endpoint->kind == CONSOLE_TCP &&
                                                 http->console->options.address_restricted};
+    struct http_target target = http_target_split(url);
     (void)version;
     if (*request == NULL) { /* The first call has the head only. */
         *request = http;
-        if (is_for_app(endpoint, url)) *request = app_begin(endpoint, connection, method, url);
+        if (is_for_app(endpoint, target.path))
+            *request = app_begin(endpoint, connection, method, target);
         return *request != NULL ? MHD_YES : MHD_NO;
     }
     if (*request != http) return app_continue(*request, upload, upload_size);
@@ -75,7 +79,7 @@ static enum MHD_Result asked(void *context,
     struct mem mem;
     memory_init(&mem, HTTP_BODY_MAX);
     if (strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0) {
-        page_make(http->console, url, &mem, &reply);
+        page_make(http->console, target.path, &mem, &reply);
     } else {
         out_init(&reply.body, &mem);
         reply.status = 405;

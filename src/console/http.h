@@ -6,6 +6,7 @@
 
 #include "console/inside.h"
 #include "sys/descriptors.h"
+#include "text/http_target.h"
 
 #define CONSOLE_CALLS_MAX DESCRIPTORS_CONSOLE_CALLS_MAX
 
@@ -39,7 +40,7 @@ struct console_http {
 struct console_call *app_begin(const struct console_endpoint *endpoint,
                                struct MHD_Connection *connection,
                                const char *method,
-                               const char *path);
+                               struct http_target target);
 enum MHD_Result app_continue(struct console_call *call, const char *upload, size_t *size_bytes);
 void app_end(struct console_call *call);
 

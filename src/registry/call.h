@@ -45,6 +45,7 @@ struct registry_call {
     bool stale; /* The image may lack changes, so the call must not write. */
 
     int status;
+    char allowed_methods[48]; /* Of the path, with the status 405. */
     struct out response;
     struct json_writer json; /* To `response`. */
     uint64_t bulk_bytes;     /* Its part of the server's. */

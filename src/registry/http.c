@@ -8,6 +8,7 @@
 #include "registry/call.h"
 #include "security/sasl/text.h"
 #include "sys/clock.h"
+#include "text/http_target.h"
 
 #define CALL_MEMORY_BYTES (384u * 1024u * 1024u)
 #define BULK_BYTES        (256u * 1024u * 1024u)
@@ -73,7 +74,9 @@ static bool is_preflight(const struct registry_call *call)
     return call->origin != NULL && strcmp(call->method, "OPTIONS") == 0;
 }
 
-static bool check_site(struct registry_call *call, struct MHD_Connection *connection)
+static bool check_site(struct registry_call *call,
+                       struct MHD_Connection *connection,
+                       struct view authority)
 {
     const struct registry_server *server = call->server;
     const char *origin = header(server, connection, "Origin");
@@ -88,16 +91,19 @@ static bool check_site(struct registry_call *call, struct MHD_Connection *connec
                              "The registry does not serve this web page; use the web console, or "
                              "set dohle.registry.access.control.allow.origin");
     return !server->loopback || !open ||
-           is_local_host(view_of_string(header(server, connection, "Host"))) ||
+           is_local_host(authority.null ? view_of_string(header(server, connection, "Host"))
+                                        : authority) ||
            registry_fail(call, REGISTRY_E_FOREIGN_SITE,
                          "On a loopback address, the Host header must be localhost or an IP "
                          "address; see dohle.registry.listener");
 }
 
-static bool check_head(struct registry_call *call, struct MHD_Connection *connection)
+static bool check_head(struct registry_call *call,
+                       struct MHD_Connection *connection,
+                       struct view authority)
 {
     const struct registry_server *server = call->server;
-    if (!check_site(call, connection)) return false;
+    if (!check_site(call, connection, authority)) return false;
     if (is_preflight(call)) {
         call->status = MHD_HTTP_NO_CONTENT;
         return false;
@@ -127,7 +133,8 @@ static enum MHD_Result add_parameter(void *context,
 
 static struct registry_call *begin(struct registry_server *server,
                                    struct MHD_Connection *connection,
-                                   const char *method)
+                                   const char *method,
+                                   struct view authority)
 {
     struct registry_peer *peer =
         server->http.MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)
@@ -145,7 +152,7 @@ static struct registry_call *begin(struct registry_server *server,
     arena_init(&call->scratch, &call->memory.mem, 0);
     out_init(&call->body, &call->memory.mem);
     out_init(&call->response, &call->memory.mem);
-    if (check_head(call, connection))
+    if (check_head(call, connection, authority))
         (void)server->http.MHD_get_connection_values(connection, MHD_GET_ARGUMENT_KIND,
                                                      add_parameter, call);
     registry_release_slot(call);
@@ -208,6 +215,8 @@ static enum MHD_Result respond(struct registry_call *call, struct MHD_Connection
         (void)http->MHD_add_response_header(response, "Dohle-Stale", "true");
         registry_store_count_stale(call->server->process->registry);
     }
+    if (call->status == MHD_HTTP_METHOD_NOT_ALLOWED)
+        (void)http->MHD_add_response_header(response, "Allow", call->allowed_methods);
     if (call->status == MHD_HTTP_UNAUTHORIZED)
         (void)http->MHD_add_response_header(response, "WWW-Authenticate",
                                             "Basic realm=\"schema registry\"");
@@ -228,7 +237,7 @@ static enum MHD_Result requested(void *server,
 {
     struct registry_call *call = *context;
     if (call == NULL) {
-        *context = begin(server, connection, method);
+        *context = begin(server, connection, method, http_target_split(path).authority);
         return *context != NULL ? MHD_YES : MHD_NO;
     }
     if (*upload_bytes > 0) {
@@ -239,7 +248,7 @@ static enum MHD_Result requested(void *server,
     if (call->status == MHD_HTTP_OK) {
         registry_peer_set_state(call->peer, PEER_WORKING);
         call->deadline_ms = clock_now_ms() + REGISTRY_CALL_TIMEOUT_MS;
-        registry_route(call, path);
+        registry_route(call, http_target_split(path).path);
         registry_peer_set_state(call->peer, PEER_WAITING);
     }
     return respond(call, connection);

@@ -1,4 +1,6 @@
 /* routes.c - finds a request's handler, checks its subject, and runs it. */
+#include <stdio.h>
+
 #include "base/utf8.h"
 #include "core/join.h"
 #include "registry/call.h"
@@ -222,7 +224,7 @@ static const struct route *find_route(struct registry_call *call,
 {
     const char *method = strcmp(call->method, "HEAD") == 0 ? "GET" : call->method;
     bool short_enough = split(call, text, path);
-    bool known = false;
+    char *allowed = call->allowed_methods;
     if (call->request.failed || call->body.failed) {
         (void)registry_fail_memory(call);
         return NULL;
@@ -230,10 +232,14 @@ static const struct route *find_route(struct registry_call *call,
     for (size_t i = 0; short_enough && i < ARRAY_SIZE(routes); i++) {
         if (!matches(call, routes[i].pattern, path)) continue;
         if (strcmp(routes[i].method, method) == 0) return &routes[i];
-        known = true;
+        size_t size = strlen(allowed);
+        (void)snprintf(allowed + size, sizeof(call->allowed_methods) - size, "%s%s",
+                       size > 0 ? ", " : "",
+                       strcmp(routes[i].method, "GET") == 0 ? "GET, HEAD" : routes[i].method);
     }
-    (void)(known ? registry_fail(call, REGISTRY_E_METHOD, "HTTP 405 Method Not Allowed")
-                 : registry_fail(call, REGISTRY_E_NO_ROUTE, "HTTP 404 Not Found"));
+    (void)(allowed[0] != '\0'
+               ? registry_fail(call, REGISTRY_E_METHOD, "HTTP 405 Method Not Allowed")
+               : registry_fail(call, REGISTRY_E_NO_ROUTE, "HTTP 404 Not Found"));
     return NULL;
 }
 
