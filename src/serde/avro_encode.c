@@ -18,6 +18,10 @@ struct encoder {
     bool in_default;
     bool probing;
     bool literal;   /* Neither 1.0 for an integer nor text for a time; a union tries this first. */
+    bool first_fit; /* SERDE_UNION_FIRST applies to the current value. */
+    size_t branch;  /* That was last written. */
+    /* The types that the two rules for a union chose where they first differed; or NULL. */
+    const char *exact_choice, *first_choice;
     bool exhausted; /* A limit was reached, and `error` says which. */
 };
 
@@ -142,7 +146,9 @@ static bool encode_decimal(struct encoder *e, const struct avro_node *node, stru
     uint8_t bytes[LOGICAL_DECIMAL_BYTES];
     struct json_number given;
     BIGNUM *number = NULL;
-    if (!json_number_of(value.json, &given)) return mismatch(e, node, value);
+    if (!json_number_of(value.json, &given) ||
+        (e->first_fit && strpbrk(value.json->text, "eE") != NULL))
+        return mismatch(e, node, value);
     const char *problem = unscale(&given, node, digits);
     if (problem != NULL)
         return json_text_fail(e->error, value.path, "%.*s %s", (int)MIN(value.json->size, 80u),
@@ -292,9 +298,14 @@ static bool try_branch(struct encoder *e,
 {
     size_t size_bytes = e->out->size_bytes;
     char warned = e->warning.text[0];
+    const char *first_choice = e->first_choice;
     write_long(e->out, (int64_t)index);
-    if (encode(e, node->members[index].type, value)) return true;
+    if (encode(e, node->members[index].type, value)) {
+        e->branch = index;
+        return true;
+    }
     e->out->size_bytes = size_bytes;
+    e->first_choice = first_choice;
     e->warning.text[0] = warned;
     e->steps += 4 * (size_t)e->depth; /* The cost of the error's path. */
     return false;
@@ -381,6 +392,48 @@ static bool choose_branch(struct encoder *e, const struct avro_node *node, struc
     return try_branches(e, node, value, false);
 }
 
+/* The first branch that takes a scalar as it is written, even if that rounds it or makes bytes of
+ * text. */
+static bool try_first_fit(struct encoder *e, const struct avro_node *node, struct value value)
+{
+    bool literal = e->literal;
+    e->literal = e->first_fit = true;
+    bool encoded = try_branches(e, node, value, false);
+    e->literal = literal;
+    e->first_fit = false;
+    return encoded;
+}
+
+/* Notes if try_first_fit() would not have taken the branch that was just written. */
+static void compare_with_first_fit(struct encoder *e,
+                                   const struct avro_node *node,
+                                   struct value value)
+{
+    size_t size_bytes = e->out->size_bytes;
+    size_t steps = e->steps;
+    size_t chosen = e->branch;
+    e->probing = true;
+    if (try_first_fit(e, node, value) && e->branch != chosen) {
+        e->exact_choice = node->members[chosen].type->name;
+        e->first_choice = node->members[e->branch].type->name;
+    }
+    e->probing = e->exhausted = false;
+    e->steps = steps;
+    e->out->size_bytes = size_bytes;
+}
+
+/* The two rules differ only for scalars. */
+static bool encode_plain(struct encoder *e, const struct avro_node *node, struct value value)
+{
+    bool scalar = value.json->kind < JSON_TREE_ARRAY;
+    enum serde_union_rule rule = e->job->union_rule;
+    if (scalar && rule == SERDE_UNION_FIRST && try_first_fit(e, node, value)) return true;
+    if (!choose_branch(e, node, value)) return false;
+    if (scalar && rule == SERDE_UNION_DEFAULT && !e->probing && e->first_choice == NULL)
+        compare_with_first_fit(e, node, value);
+    return true;
+}
+
 static bool encode_union(struct encoder *e, const struct avro_node *node, struct value value)
 {
     size_t named = named_branch(node, value);
@@ -389,7 +442,7 @@ static bool encode_union(struct encoder *e, const struct avro_node *node, struct
     if (in_order && try_branches(e, node, value, false)) return true;
     if (named < node->count)
         return try_branch(e, node, named, (struct value){value.json + 2, value.path});
-    if (!in_order && choose_branch(e, node, value)) return true;
+    if (!in_order && encode_plain(e, node, value)) return true;
     return !optional && !e->exhausted &&
            json_text_fail(e->error, value.path,
                           "the value fits no branch of the union; name one as {\"%s\": ...}",
@@ -442,5 +495,13 @@ bool serde_avro_encode(const struct serde_job *job)
     struct encoder e = {.job = job, .out = job->output, .error = job->error};
     if (!encode(&e, root->type, (struct value){job->tree, NULL})) return false;
     *job->error = e.warning;
+    /* Without a path, so that it is printed once. */
+    if (e.first_choice != NULL)
+        serde_warn(
+            job->error,
+            "a plain value is stored in the union branch %.80s, although %.80s comes first and "
+            "earlier releases chose that; name the branch, or give `dohle produce` "
+            "--union-branch exact or first",
+            e.exact_choice, e.first_choice);
     return true;
 }

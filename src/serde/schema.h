@@ -63,6 +63,7 @@ struct serde_job {
     const char *message;
     bool framed;   /* The record names its schema. That prefix is not part of input or output. */
     bool readable; /* See struct serde_choice. */
+    enum serde_union_rule union_rule;
     struct view input;
     const struct json_node *tree; /* Encoding: the parsed input. */
     struct out *output;

@@ -87,13 +87,21 @@ const char *serde_schema_format(const struct serde_schema *schema);
 /* Whether records begin with a schema id. */
 enum serde_prefix { SERDE_PREFIX_AUTO, SERDE_PREFIX_YES, SERDE_PREFIX_NO };
 
+/* Which branch of an Avro union a plain JSON value takes. */
+enum serde_union_rule {
+    SERDE_UNION_DEFAULT, /* As EXACT, with a warning where FIRST differs. */
+    SERDE_UNION_EXACT,   /* One that keeps a number's digits, and keeps text as text. */
+    SERDE_UNION_FIRST,   /* The first that fits. */
+};
+
 /* A schema that the user chose. */
 struct serde_choice {
     struct serde_schema *schema; /* NULL: records name theirs. */
     const char *message; /* Protobuf. NULL: the one that the record names, or else the first. */
     enum serde_prefix prefix; /* For decoding with `schema`. */
     bool readable; /* Decode dates and decimals for people; Protobuf cannot be encoded from that. */
-    bool any_version; /* A copy may keep any version of the schema's subject. */
+    enum serde_union_rule union_rule; /* For encoding. */
+    bool any_version;                 /* A copy may keep any version of the schema's subject. */
 };
 
 /* Checks that the schema has the message. */

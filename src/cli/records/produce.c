@@ -617,6 +617,17 @@ static int finish(struct produce *produce)
     return produce->failed == 0 ? CLI_OK : report_failure(produce);
 }
 
+static enum cli_exit read_union_rule(struct schemas *schemas, struct cli *cli)
+{
+    const char *rule = cli_value(cli, "union-branch");
+    if (rule == NULL) return CLI_OK;
+    if (schemas->serde == NULL)
+        return (enum cli_exit)cli_fail(cli, CLI_USAGE, "--union-branch needs a schema");
+    schemas->key.choice.union_rule = schemas->value.choice.union_rule =
+        strcmp(rule, "first") == 0 ? SERDE_UNION_FIRST : SERDE_UNION_EXACT;
+    return CLI_OK;
+}
+
 static int run(struct cli *cli)
 {
     struct produce produce = {0};
@@ -628,6 +639,7 @@ static int run(struct cli *cli)
     if (code == CLI_OK) code = read_headers(&produce);
     if (code == CLI_OK) code = open_topic(&produce);
     if (code == CLI_OK) code = schemas_open(&produce.client.talk, produce.topic, &produce.schemas);
+    if (code == CLI_OK) code = read_union_rule(&produce.schemas, cli);
     int result = (int)code;
     if (code == CLI_OK) {
         sigaction(SIGINT, &stop, NULL);
@@ -677,6 +689,12 @@ static const struct cli_option options[] = {
     CLI_FLAG("create", 0, "Let the broker auto-create the topic."),
     SCHEMAS_OPTIONS(
         "Encode values from JSON with this id or SUBJECT[:VERSION] of the registry, or with this .avsc, .proto or .json file. With only --schema-registry: TOPIC-value. Without a URL, the registry is the cluster's built-in one."),
+    CLI_CHOICE(
+        "union-branch",
+        0,
+        "RULE",
+        "exact|first",
+        "The Avro union branch of a plain value: one that keeps its digits or its text (exact, the default), or the first that fits. Without this option, there is a warning where the two differ."),
     CLIENT_CONFIG_OPTIONS,
     CLI_OPTION(
         "timeout",
