@@ -1,4 +1,5 @@
 """A client of the built-in schema registry, and direct access to its topic."""
+import contextlib
 import http.client
 import json
 import ssl
@@ -56,6 +57,15 @@ class Registry:
         finally:
             connection.close()
 
+    def head_of(self, method: str, target: str, body: object = None, **headers: str) -> tuple[int, http.client.HTTPMessage]:
+        """The status and the headers. In the request's header names, _ stands for -."""
+        with contextlib.closing(self.connect()) as connection:
+            connection.request(method, target, None if body is None else json.dumps(body),
+                               {**self.headers, **{name.replace("_", "-"): value for name, value in headers.items()}})
+            response = connection.getresponse()
+            response.read()
+            return response.status, response.headers
+
     def ok(self, method: str, path: str, body: object = None) -> Any:
         status, text = self.raw(method, path, body)
         assert status == 200, f"{method} {path}: {status} {text}"
@@ -85,10 +95,10 @@ def check_formats(registry: Registry) -> None:
 
 
 class RegistryNode(Node):
-    def __init__(self, settings: dict[str, str] | None = None, dirs: int = 0) -> None:
+    def __init__(self, settings: dict[str, str] | None = None, dirs: int = 0, http: bool = False) -> None:
         self.registry = Registry(free_port())
         super().__init__({"dohle.registry.listener": f"127.0.0.1:{self.registry.port}", "offsets.topic.num.partitions": "3",
-                          "group.initial.rebalance.delay.ms": "0", **QUICK_CLEANER, **(settings or {})}, dirs=dirs)
+                          "group.initial.rebalance.delay.ms": "0", **QUICK_CLEANER, **(settings or {})}, dirs=dirs, http=http)
 
     def request(self, api: str, version: int, values: dict[str, Any]) -> Any:
         with kmsg.Connection(self.port) as connection:

@@ -20,7 +20,7 @@ static const char *path_of(struct schema_session *session,
 /* Without force, entering IMPORT would delete the soft-deleted versions permanently. */
 static struct serde_response change(struct schema_session *session, const struct setting *setting)
 {
-    const char *value = cli_value(session->cli, "set");
+    const char *value = cli_value(session->cli, "to");
     struct serde_request request = {
         "PUT", path_of(session, setting, strcmp(value, "IMPORT") == 0 ? "?force=true" : ""),
         VIEW_NULL};
@@ -33,7 +33,7 @@ static int show_or_set(struct schema_session *session, void *context)
 {
     const struct setting *setting = context;
     struct cli *cli = session->cli;
-    bool sets = cli_has(cli, "set");
+    bool sets = cli_has(cli, "to");
     struct serde_response response =
         sets
             ? change(session, setting)
@@ -45,7 +45,7 @@ static int show_or_set(struct schema_session *session, void *context)
         JSON_LINE(&cli->out, JSON_NULLABLE("subject", view_of_string(session->subject)),
                   JSON_TEXT(setting->name, value));
     } else {
-        out_literal(&cli->out, view_of_string(value));
+        out_escaped(&cli->out, view_of_string(value));
         out_char(&cli->out, '\n');
     }
     return CLI_OK;
@@ -64,7 +64,7 @@ static int run_mode(struct cli *cli)
 }
 
 static const struct cli_option level_options[] = {
-    CLI_CHOICE("set",
+    CLI_CHOICE("to",
                0,
                "LEVEL",
                "NONE|BACKWARD|BACKWARD_TRANSITIVE|FORWARD|FORWARD_TRANSITIVE|FULL|FULL_TRANSITIVE",
@@ -74,7 +74,7 @@ static const struct cli_option level_options[] = {
 };
 
 static const struct cli_option mode_options[] = {
-    CLI_CHOICE("set", 0, "MODE", "READWRITE|READONLY|READONLY_OVERRIDE|IMPORT", "The new mode."),
+    CLI_CHOICE("to", 0, "MODE", "READWRITE|READONLY|READONLY_OVERRIDE|IMPORT", "The new mode."),
     SCHEMA_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -84,7 +84,7 @@ const struct cli_command command_schema_level = {
     .name = "schema level",
     .group = CLI_TALK,
     .summary = "show or set a compatibility level",
-    .arguments = "[SUBJECT] [--set LEVEL]",
+    .arguments = "[SUBJECT] [--to LEVEL]",
     .about = "Prints the level that applies to the subject. Without a subject, it is the level of "
              "the default context. A context is named like :.lab:.",
     .options = level_options,
@@ -97,7 +97,7 @@ const struct cli_command command_schema_mode = {
     .name = "schema mode",
     .group = CLI_TALK,
     .summary = "show or set whether schemas can be changed",
-    .arguments = "[SUBJECT] [--set MODE]",
+    .arguments = "[SUBJECT] [--to MODE]",
     .about =
         "Prints the mode that applies to the subject. Without a subject, it is the mode of the "
         "default context. A context is named like :.lab:, and :.__GLOBAL: stands for all. "

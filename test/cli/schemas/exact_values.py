@@ -54,6 +54,22 @@ class ExactValues:
         errors = self.dohle.run("produce", topic, *option, data=line, code=code)[1]
         return [value.hex() for value in self.dohle.stored(topic)], errors
 
+    def test_avro_union_rules(self):
+        """Each case has a union, a value, and the branch that the rules "exact" and "first" take."""
+        code, day = {"type": "fixed", "name": "Code", "size": 2}, {"type": "int", "logicalType": "date"}
+        for branches, value, exact, first in [
+            (["bytes", "string"], '"abc"', 1, 0), ([code, "string"], '"ab"', 1, 0), ([DECIMAL, "string"], '"1.50"', 1, 0),
+            (["float", "double"], "0.1", 1, 0), (["double", "long"], "9007199254740993", 1, 0), (["double", "string"], '"NaN"', 1, 0),
+            ([DECIMAL, "double"], "1e2", 0, 1), ([code, "string"], '"abc"', 1, 1), (["long", "double"], "1.0", 1, 1),
+            ([day, "long"], '"1970-01-01"', 0, 0), (["string", "bytes"], '"a"', 0, 0),
+        ]:
+            option, lines = self.file("avsc", {"type": "array", "items": branches}), f"[{value}]\n[{value},{value}]\n"
+            stored, errors = self.encode(option, lines)
+            assert errors.count("--union-branch") == (exact != first), (branches, errors)
+            assert self.encode((*option, "--union-branch", "exact"), lines) == (stored, "") and stored[0][2:4] == f"{2 * exact:02x}", branches
+            assert self.encode((*option, "--union-branch", "first"), lines)[0][0][2:4] == f"{2 * first:02x}", branches
+        assert "needs a schema" in self.encode(("--union-branch", "first"), "a", code=2)[1]
+
     def test_avro_input(self):
         stamp, day = {"type": "long", "logicalType": "timestamp-millis"}, {"type": "int", "logicalType": "date"}
         cases = [
@@ -66,7 +82,7 @@ class ExactValues:
         ]
         option = self.file("avsc", record("R", **{f"f{i}": case[0] for i, case in enumerate(cases)}))
         line = "{" + ",".join(f'"f{i}": {case[1]}' for i, case in enumerate(cases)) + "}"
-        assert self.encode(option, line) == (["".join(case[2] for case in cases)], "")
+        assert self.encode((*option, "--union-branch", "exact"), line) == (["".join(case[2] for case in cases)], "")
         for kind, text, code, message in [
             ("string", '"a\\ud83d"', 1, "surrogate"), ({"type": "array", "items": "long"}, f"[{-2**63}, {-10**20}]", 1, "[1]: out of range"),
             (record("R", a="int"), '{"a": 1, "a": 2}', 1, "twice"), ({"type": "map", "values": "int"}, '{"a": 1, "a": 2}', 1, "twice"),

@@ -134,6 +134,19 @@ class Subjects:
             self.run("delete", name, "--yes")
             assert name not in self.registry.get("/subjects")
 
+    def test_schema_level_and_mode(self) -> None:
+        assert (self.run("level")[0], self.run("mode", "a/b")[0]) == ("BACKWARD\n", "READWRITE\n")
+        assert self.json("level", "a/b", "--to", "FULL") == self.json("level", "a/b") == [{"subject": "a/b", "level": "FULL"}]
+        self.run("mode", "--to", "READONLY")
+        assert self.json("mode") == [{"subject": None, "mode": "READONLY"}]
+        assert "read-only" in self.run("level", "--to", "NONE", code=1)[1]
+        self.run("mode", "--to", "READWRITE")
+        self.run("level", "--to", "SIDEWAYS", code=2)
+        self.registry.register("imported", record_schema("Old"))
+        self.registry.ok("DELETE", "/subjects/imported")
+        assert self.run("mode", "imported", "--to", "IMPORT")[0] == "IMPORT\n"
+        assert self.registry.get("/subjects/imported/versions?deleted=true") == [1]
+
 
 def test_schema_with_an_older_registry() -> None:
     """Its text may hold anything, and it returns only the id of a new schema."""

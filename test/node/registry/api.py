@@ -131,7 +131,7 @@ def test_refusals_and_limits():
             (42208, "POST", "/subjects/a%00b/versions", {"schema": A}), (42208, "POST", "/subjects/:.:%3A.lab:s/versions", {"schema": A}),
             (42208, "POST", "/subjects/:.lab:/versions", {"schema": A}), (42208, "GET", f"/subjects/{'s' * 5000}/versions"),
             (42210, *register, {"schema": A, "ruleSet": {"domainRules": [{"name": "encrypt"}]}}),
-            (42205, "PUT", "/config", {"validateFields": True}), (42203, "PUT", "/config", {"compatibilityLevel": "NONE"}),
+            (42205, "PUT", "/config", {"defaultRuleSet": {"domainRules": []}}), (42203, "PUT", "/config", {"compatibilityLevel": "NONE"}),
             (42209, *register, {"schema": " " * (5 << 20)}), (42209, *register, {"schema": A, "unknown": [[]] * 20000}),
             (42209, *register, {"schemaType": "JSON", "schema": '{"not":' * 5000 + "{}" + "}" * 5000}),
             (42209, *register, {"schemaType": "JSON", "schema": compact({"title": '"' * 400000})}),

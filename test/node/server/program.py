@@ -224,7 +224,11 @@ def test_health_and_readiness():
             urllib.request.urlopen(request, timeout=10)
             raise AssertionError("a POST was taken")
         except urllib.error.HTTPError as answer:
-            assert answer.code == 405
+            assert (answer.code, answer.headers["Allow"]) == (405, "GET, HEAD")
+        request = urllib.request.Request("http://localhost/healthz")
+        request.set_proxy(f"127.0.0.1:{port}", "http")  # Sends the target in absolute form.
+        with urllib.request.urlopen(request, timeout=10) as answer:
+            assert answer.read() == b"ok\n"
         assert run("ready", "--data", node.directory).returncode == 0
         assert run("ready", "--http", f"127.0.0.1:{port}").stdout.startswith("ready: ")
         assert (os.stat(node.directory + "/dohle.sock").st_mode & 0o777) == 0o600
