@@ -24,8 +24,12 @@ static struct serde_response change(struct schema_session *session, const struct
     struct serde_request request = {
         "PUT", path_of(session, setting, strcmp(value, "IMPORT") == 0 ? "?force=true" : ""),
         VIEW_NULL};
-    request.body = sasl_format(session->arena, "{\"%s\":\"%s\"}", setting->written, value);
-    if (session->arena->failed) request.path = NULL;
+    struct out body;
+    out_init(&body, session->cli->mem);
+    JSON_LINE(&body, JSON_TEXT(setting->written, value));
+    request.body = sasl_copy(session->arena, out_so_far(&body));
+    if (body.failed || session->arena->failed) request.path = NULL;
+    out_free(&body);
     return schema_call(session, request);
 }
 
