@@ -82,6 +82,7 @@ static void choose_roles(struct world *world,
     const struct layout *layout;
     uint32_t voters = options->voters;
     if (voters == 0 && world->features[FEATURE_RESTORED_CONTROLLER]) voters = 1;
+    if (voters == 0 && world->features[FEATURE_LOST_METADATA_SEGMENTS]) voters = 3;
     do
         layout = &layouts[chance_below(chance, ARRAY_SIZE(layouts))];
     while (voters != 0 && layout->controllers != voters);

@@ -52,6 +52,8 @@ void world_tick(struct world *world)
             faults_crash_point(world, server_of(io));
         else if (io == world->client_io)
             actor_turn_all(world);
+        else if (io == world->mistakes.command.io)
+            world->mistakes.command.turn(world->mistakes.command.context);
         else if (turns >= TICK_TURNS_MAX)
             history_violation(&world->history, "I23: %s spins", server_of(io)->name);
         else

@@ -89,7 +89,7 @@ static void cluster_listener(const struct cluster *cluster,
     listener->inter_broker = !controller;
 }
 
-static struct node_options cluster_node_options(struct cluster *cluster)
+struct node_options cluster_node_options(struct cluster *cluster)
 {
     struct node_options options = {
         .io = cluster->io,

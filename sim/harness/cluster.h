@@ -82,6 +82,9 @@ void cluster_set_text(struct cluster *cluster, const char *name, const char *val
 /* The machine, without a process. The world was made with cluster_options(). */
 void cluster_init(struct cluster *cluster, struct sim_world *world, struct history *history);
 
+/* What the node starts with. `io` is NULL while no process runs. */
+struct node_options cluster_node_options(struct cluster *cluster);
+
 /* Start the process. False: it crashed on the way (an arranged crash point), or it would not open
  * (`refused`): to be settled by cluster_crash(). */
 bool cluster_start(struct cluster *cluster);

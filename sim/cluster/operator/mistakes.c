@@ -12,6 +12,7 @@
 #include "sim/clients/actor.h"
 #include "sim/cluster/faults.h"
 #include "sim/cluster/operator/operator_tools.h"
+#include "sim/cluster/operator/provisioning.h"
 #include "sim/cluster/operator/repairs.h"
 
 #define CHANCE_STREAM 0x0be7
@@ -217,8 +218,9 @@ static void wipe_volume(struct world *world)
     bool loses_vote = first == 0 && server->base.shape.controller;
     for (uint32_t i = first; i < count; i++) {
         (void)sim_files_remove(server->base.machine, cluster_log_dirs[i]);
-        if (loses_vote) operator_form_cluster(world, server);
+        if (loses_vote) provisioning_form_cluster(world, server);
     }
+    if (loses_vote) provisioning_format(world, server);
     world->mistakes.metadata_destroyed |= loses_vote;
     copies_changed_by_hand(world);
     end_outage(world, server);
@@ -534,6 +536,9 @@ void mistakes_run(struct world *world)
         [FEATURE_RESTORED_CONTROLLER] = restore_controller,
         [FEATURE_RESTORE_UNDER_JOURNAL] = restore_under_journal,
         [FEATURE_WIPED_VOLUME] = wipe_volume,
+        [FEATURE_LOST_META_PROPERTIES] = provisioning_lose_meta_properties,
+        [FEATURE_LOST_METADATA_SEGMENTS] = provisioning_lose_metadata_segments,
+        [FEATURE_ONLY_VOTER] = provisioning_make_only_voter,
         [FEATURE_COPY_WITHOUT_HIDDEN_FILES] = copy_without_hidden_files,
         [FEATURE_MOVED_PARTITION] = move_partition,
         [FEATURE_REMOVED_JOURNAL] = remove_open_journal,

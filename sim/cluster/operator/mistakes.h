@@ -24,11 +24,17 @@ struct mistakes {
     int32_t partition_epochs[MISTAKES_TOPICS];
     uint32_t starts[COPIES_NODES_MAX]; /* Of each server, when it was last looked at. */
     struct actor *client;              /* The operator's. */
-    bool begun;                        /* From now on a node may exit with an error. */
-    bool metadata_destroyed;           /* A controller has been restored or wiped. */
-    bool tiering_off;                  /* The latest metadata says so. */
-    bool forces_replay;                /* With a refused journal, --force is tried first. */
-    bool prefers_older_metadata;       /* If a node refuses the leader, the leader is right. */
+    struct mistakes_command {
+        struct io *io; /* On a node that is down; NULL: no command is waiting for the network. */
+        void (*turn)(void *context);
+        void *context;
+    } command;
+    bool begun;                  /* From now on a node may exit with an error. */
+    bool metadata_destroyed;     /* A controller has been restored or wiped. */
+    bool voters_rewritten;       /* The quorum has become dynamic, with one voter. */
+    bool tiering_off;            /* The latest metadata says so. */
+    bool forces_replay;          /* With a refused journal, --force is tried first. */
+    bool prefers_older_metadata; /* If a node refuses the leader, the leader is right. */
     struct mistakes_move {
         struct server *server;
         struct disk_path from, to;

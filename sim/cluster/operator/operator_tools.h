@@ -77,7 +77,3 @@ void operator_delete_topic(struct world *world, const struct image_topic *topic)
 
 /* `dohle tier check --delete-orphans` (orphans.c). */
 void operator_delete_orphans(struct world *world);
-
-/* Check that `dohle start --form-cluster` would not format this voter while a running node, or one
- * of its own directories, has the cluster (auto_format.c). */
-void operator_form_cluster(struct world *world, const struct server *server);

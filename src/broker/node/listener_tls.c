@@ -327,6 +327,20 @@ int listener_tls_open(struct node *first)
     return load_all(first) ? 0 : -EINVAL;
 }
 
+struct tls_context *listener_tls_static_context(const struct node_options *options,
+                                                const struct node_listener *listener)
+{
+    struct node node = {
+        .options = *options, .io = options->io, .mem = io_mem(options->io), .say = options->say};
+    struct entry entry = {.sasl = listener->protocol == LISTENER_SASL_SSL, .server = true};
+    struct tls_error error;
+    memcpy(entry.name, listener->name, sizeof(entry.name));
+    struct tls_context *context = context_of(&(struct source){.node = &node}, &entry, NULL, &error);
+    if (context == NULL)
+        say(options->say, SAY_ERROR, SAY_IN_CONFIG, "listener %s: %s", entry.name, error.text);
+    return context;
+}
+
 /* False: logged. */
 static bool trusts_itself(const struct node *node, const struct entry *entry)
 {

@@ -18,6 +18,11 @@ void listener_tls_close(struct node *first);
  * listener trusts itself. 0, or -EINVAL, which was logged. */
 MUST_USE int listener_tls_start(struct node *first);
 
+/* The context of a listener with TLS from the static settings, for a node that has not started.
+ * The caller releases it. NULL after an error, which was logged. Blocks. */
+MUST_USE struct tls_context *listener_tls_static_context(const struct node_options *options,
+                                                         const struct node_listener *listener);
+
 /* For `dohle check migration`: logs an error for each listener that could not open, and for each
  * store with which Kafka would accept other peers. */
 void listener_tls_audit(struct node *node);

@@ -21,6 +21,7 @@ struct search {
     struct uuid candidates[CANDIDATES_MAX];
     uint32_t partition_counts[CANDIDATES_MAX]; /* In the directory that is being listed. */
     uint32_t candidate_count;
+    const char *path; /* Of that directory. */
     bool has_partitions;
 };
 
@@ -105,7 +106,11 @@ static bool count_partition(void *context, const char *entry)
 {
     struct search *search = context;
     struct dir_name name = names_parse(entry);
-    if (name.kind != NAMES_PARTITION) return true;
+    struct io_stat stat;
+    if (name.kind != NAMES_PARTITION ||
+        (io_disk_stat(search->options->io, disk_join(search->path, entry).text, &stat) == 0 &&
+         !stat.is_directory))
+        return true;
     search->has_partitions = true;
     const struct image_topic *topic = image_topic(search->stored.image, name.topic);
     const struct image_partition *state =
@@ -124,8 +129,9 @@ static bool count_partition(void *context, const char *entry)
 static int ask_partitions(struct search *search, uint32_t index)
 {
     memset(search->partition_counts, 0, sizeof(search->partition_counts));
-    int result = io_disk_list(search->options->io, search->options->log_dirs[index],
-                              count_partition, search);
+    search->path = search->options->log_dirs[index];
+    if (strlen(search->path) + sizeof(struct dir_name_text) >= DISK_PATH_MAX) return -ENAMETOOLONG;
+    int result = io_disk_list(search->options->io, search->path, count_partition, search);
     struct uuid best = {{0}};
     uint32_t most = 0;
     for (uint32_t i = 0; i < search->candidate_count; i++) {
@@ -174,11 +180,11 @@ static int find_ids(struct search *search)
 {
     const struct node_options *options = search->options;
     const struct image *image = search->stored.image;
-    if (!stored_metadata_load(&search->stored, options->log_dirs[options->metadata_dir], true,
-                              options->say) ||
-        image_metadata_version(image) <= 0)
-        return LOST_IDENTITY_NO_METADATA;
-    search->broker = image_broker(image, options->node_id);
+    bool has_metadata =
+        stored_metadata_load(&search->stored, options->log_dirs[options->metadata_dir], true,
+                             options->say) &&
+        image_metadata_version(image) > 0;
+    search->broker = has_metadata ? image_broker(image, options->node_id) : NULL;
     for (uint32_t i = 0; i < node_dir_count(options); i++)
         if (search->found->lost[i]) ask_journals(search, i);
     for (uint32_t i = 0; search->broker != NULL && i < search->broker->directory_count; i++)
@@ -187,7 +193,8 @@ static int find_ids(struct search *search)
         int result = search->found->lost[i] ? ask_partitions(search, i) : 0;
         if (result != 0) return result;
     }
-    if (search->has_partitions && search->broker == NULL) return LOST_IDENTITY_UNKNOWN_NODE;
+    if (search->has_partitions && search->broker == NULL)
+        return has_metadata ? LOST_IDENTITY_UNKNOWN_NODE : LOST_IDENTITY_NO_METADATA;
     ask_voter_set(search);
     ask_registration(search);
     search->found->single_node = search->broker != NULL && image_count(image, IMAGE_BROKER) == 1 &&

@@ -23,7 +23,7 @@ enum lost_identity_result {
     LOST_IDENTITY_NONE,             /* Every directory with data has the file. */
     LOST_IDENTITY_RESTORABLE,       /* lost_identity_restore() may be called. */
     LOST_IDENTITY_NEEDS_CLUSTER_ID, /* It would be, with options.cluster_id. */
-    LOST_IDENTITY_NO_METADATA,      /* The node's metadata log is missing, empty or unreadable. */
+    LOST_IDENTITY_NO_METADATA,      /* There are partitions, but no readable metadata log. */
     LOST_IDENTITY_UNKNOWN_NODE,     /* There are partitions, but the metadata has no such broker. */
     LOST_IDENTITY_FOREIGN,          /* Another directory has another node id or cluster id. */
 };

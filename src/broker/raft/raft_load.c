@@ -19,6 +19,9 @@
 #define SHORTENED                                                                                  \
     "it has lost committed records at its end, and voting without them can lose metadata; restore the missing .log files"
 
+#define CORRUPT_LOG                                                                                \
+    "a segment or snapshot is corrupt or missing; see `dohle log check`. Restore the file"
+
 #define CORRUPT_VOTE "quorum-state is corrupt, so this node could vote twice; restore the file"
 
 #define FETCH_AGAIN                                                                                \
@@ -234,6 +237,7 @@ static void refuse_log(struct raft *raft, const char *reason)
 /* Whether no other voter is known to have the log. */
 static bool is_only_copy(const struct raft *raft)
 {
+    if (raft->quorum == NULL) return raft->node->options.quorum == NODE_QUORUM_STANDALONE;
     return quorum_sole_voter(raft->quorum) ||
            (raft->listener != NULL && !raft->stored_with_others &&
             raft->node->options.quorum == NODE_QUORUM_STANDALONE && voter_count(raft) <= 1);
@@ -376,6 +380,9 @@ bool raft_load(struct raft *raft)
     int result = raft->state == RAFT_OPENING ? open_log(raft) : LOG_OK;
     if (result == LOG_OK && raft->scan_offset < log_end_assigned(raft->log)) result = scan(raft);
     if (result == LOG_OK && raft->scan_offset >= log_end_assigned(raft->log)) finish_scan(raft);
+    if ((result == LOG_E_DAMAGED || result == -EBADMSG) && raft->failed == NULL &&
+        !is_only_copy(raft))
+        refuse_log(raft, CORRUPT_LOG FETCH_AGAIN);
     if (result != LOG_OK && result != LOG_LATER) raft_fail(raft, raft_error_text(result));
     return result == LOG_OK;
 }

@@ -2,15 +2,13 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "broker/node/directories.h"
-#include "broker/provision/lost_identity.h"
+#include "broker/provision/provision_format.h"
 #include "broker/raft/raft_format.h"
 #include "cli/server/initial_voters.h"
 #include "cli/server/start.h"
 #include "core/config.h"
 #include "core/metadata/feature.h"
 #include "io/posix/posix.h"
-#include "log/format/disk.h"
 #include "security/sasl/scram_argument.h"
 
 #define CREDENTIALS_MAX 48u /* With the features, they must fit RAFT_BOOTSTRAP_RECORDS. */
@@ -19,9 +17,8 @@ struct format {
     struct cli *cli;
     struct arena arena;
     struct settings settings;
-    struct node_options options;
+    struct provision_format job;
     struct node_format contents;
-    struct lost_identity identity;
     struct initial_voters initial;
     struct node_feature features[CLI_GIVEN_MAX];
     struct user_scram_credential_record credentials[CREDENTIALS_MAX];
@@ -29,42 +26,17 @@ struct format {
 
 /* ---- voters ---------------------------------------------------------------------------------- */
 
-static int read_initial_voters(struct format *format)
+static int refuse_identity(struct format *format)
 {
-    if (initial_voters_read(format->cli, &format->settings, &format->initial) != CLI_OK)
-        return CLI_USAGE;
-    format->contents.voter_count = format->initial.count;
-    format->options.quorum = NODE_QUORUM_INITIAL;
-    bool listed = initial_voters_contain(&format->initial, format->options.node_id);
-    if (listed != format->settings.broker_only) return CLI_OK;
-    return cli_fail(format->cli, CLI_USAGE, "--initial-controllers: node.id %d is %s",
-                    format->options.node_id,
-                    listed ? "listed, but process.roles is broker"
-                           : "not listed; use --no-initial-controllers to add it later");
+    uint32_t first = 0;
+    while (!format->job.identity.lost[first])
+        first++;
+    return cli_fail(format->cli, CLI_FAILED,
+                    "log directory \"%s\" contains data but no meta.properties, and %s",
+                    format->job.options.log_dirs[first],
+                    lost_identity_text(format->job.identity_result));
 }
 
-static bool note_entry(void *context, const char *name)
-{
-    *(bool *)context = true;
-    return false;
-}
-
-/* Will this format leave the metadata log as it is? */
-static bool keeps_metadata_log(const struct format *format)
-{
-    const struct node_options *options = &format->options;
-    const char *path = options->log_dirs[options->metadata_dir];
-    struct log_meta meta;
-    bool has_files = false;
-    char log[DISK_PATH_MAX];
-    if (snprintf(log, sizeof(log), "%s/" QUORUM_TOPIC "-0", path) < (int)sizeof(log))
-        (void)io_disk_list(options->io, log, note_entry, &has_files);
-    if (has_files && format->identity.lost[options->metadata_dir]) return true;
-    return has_files && cli_has(format->cli, "ignore-formatted") &&
-           log_meta_read(options->io, path, &meta) == LOG_META_OK;
-}
-
-/* A voter that has lost its disk would become a second, empty cluster with the same id. */
 static int refuse_standalone(struct cli *cli)
 {
     (void)cli_fail(
@@ -77,64 +49,84 @@ static int refuse_standalone(struct cli *cli)
     return CLI_USAGE;
 }
 
-static int read_quorum(struct format *format)
+/* `mode` is the name of the option that was given, or NULL. */
+static int report_verdict(struct format *format,
+                          enum provision_format_verdict verdict,
+                          const char *mode)
 {
-    static const char *const modes[] = {"standalone", "initial-controllers",
-                                        "no-initial-controllers", NULL};
     struct cli *cli = format->cli;
-    const struct settings *settings = &format->settings;
-    const char *mode, *initial = cli_value(cli, "initial-controllers");
-    bool standalone = cli_has(cli, "standalone");
-    if (cli_only_one(cli, modes, &mode) != CLI_OK) return CLI_USAGE;
-    if (settings->voter_count > 0) {
-        format->options.quorum = NODE_QUORUM_STATIC;
-        if (!standalone && initial == NULL) return CLI_OK;
+    switch (verdict) {
+    case FORMAT_ALLOWED: break;
+    case FORMAT_E_IDENTITY: return refuse_identity(format);
+    case FORMAT_E_STATIC_QUORUM:
         return cli_fail(cli, CLI_USAGE,
                         "--%s creates a dynamic quorum; omit it. For a new cluster with a dynamic "
                         "quorum, replace controller.quorum.voters with "
                         "controller.quorum.bootstrap.servers",
                         mode);
-    }
-    if (initial != NULL) return read_initial_voters(format);
-    if (mode == NULL && format->identity.lost_count > 0) return CLI_OK;
-    if (standalone && settings->broker_only)
+    case FORMAT_E_INITIAL_ROLE:
+        return cli_fail(cli, CLI_USAGE, "--initial-controllers: node.id %d is %s",
+                        format->job.options.node_id,
+                        format->settings.broker_only
+                            ? "listed, but process.roles is broker"
+                            : "not listed; use --no-initial-controllers to add it later");
+    case FORMAT_E_NOT_CONTROLLER:
         return cli_fail(cli, CLI_USAGE, "--standalone requires the controller role");
-    if (mode == NULL && !settings->broker_only)
+    case FORMAT_E_MODE_NEEDED:
         return cli_fail(
             cli, CLI_USAGE, "a controller without controller.quorum.voters needs %s",
-            settings->quorum == NODE_QUORUM_JOIN
+            format->settings.quorum == NODE_QUORUM_JOIN
                 ? "--no-initial-controllers to join a cluster or to replace a disk, or "
                   "--initial-controllers for a cluster that has never run"
                 : "--standalone or --initial-controllers for a new cluster; to join one, "
                   "list its controllers in controller.quorum.bootstrap.servers");
-    if (standalone && settings->quorum == NODE_QUORUM_JOIN && !keeps_metadata_log(format))
-        return refuse_standalone(cli);
-    if (!standalone && settings->quorum != NODE_QUORUM_JOIN)
+    case FORMAT_E_SECOND_CLUSTER: return refuse_standalone(cli);
+    case FORMAT_E_NOTHING_TO_JOIN:
         return cli_fail(cli, CLI_USAGE,
                         "--no-initial-controllers needs another node in "
                         "controller.quorum.bootstrap.servers");
-    format->options.quorum = standalone ? NODE_QUORUM_STANDALONE : NODE_QUORUM_JOIN;
+    }
     return CLI_OK;
+}
+
+static int read_quorum(struct format *format)
+{
+    static const char *const modes[] = {"standalone", "initial-controllers",
+                                        "no-initial-controllers", NULL};
+    struct cli *cli = format->cli;
+    struct provision_format *job = &format->job;
+    const char *mode;
+    if (cli_only_one(cli, modes, &mode) != CLI_OK) return CLI_USAGE;
+    if (cli_has(cli, "standalone")) job->mode = FORMAT_MODE_STANDALONE;
+    if (cli_has(cli, "initial-controllers")) job->mode = FORMAT_MODE_INITIAL;
+    if (cli_has(cli, "no-initial-controllers")) job->mode = FORMAT_MODE_JOIN;
+    job->ignore_formatted = cli_has(cli, "ignore-formatted");
+    if (job->mode == FORMAT_MODE_INITIAL && format->settings.voter_count == 0 &&
+        initial_voters_read(cli, &format->settings, &format->initial) != CLI_OK)
+        return CLI_USAGE;
+    format->contents.voter_count = format->initial.count;
+    return report_verdict(format, provision_format_plan(job), mode);
 }
 
 /* ---- features -------------------------------------------------------------------------------- */
 
 static int16_t metadata_version(const struct format *format)
 {
-    if (format->options.metadata_version == 0) return FEATURE_METADATA_MAX;
-    return format->options.metadata_version;
+    if (format->job.options.metadata_version == 0) return FEATURE_METADATA_MAX;
+    return format->job.options.metadata_version;
 }
 
 /* Returns why the level cannot be used, or NULL. */
 static const char *add_feature(struct format *format, struct view name, int16_t level)
 {
     if (view_is(name, FEATURE_KRAFT))
-        return level == (format->options.quorum != NODE_QUORUM_STATIC)
+        return level == (format->job.options.quorum != NODE_QUORUM_STATIC)
                    ? NULL
                    : "it is 0 with controller.quorum.voters and 1 without";
     if (view_is(name, FEATURE_METADATA)) {
-        if (format->options.metadata_version != 0) return "the release version is already given";
-        format->options.metadata_version = level;
+        if (format->job.options.metadata_version != 0)
+            return "the release version is already given";
+        format->job.options.metadata_version = level;
         return NULL;
     }
     for (uint32_t i = 0; i < format->contents.feature_count; i++)
@@ -211,20 +203,6 @@ static int require_cluster_id(struct format *format)
     return CLI_USAGE;
 }
 
-static int diagnose_identity(struct format *format)
-{
-    const struct node_options *options = &format->options;
-    int result = lost_identity_diagnose(options, &format->identity);
-    /* The format itself reports a directory that cannot be read. */
-    if (result == LOST_IDENTITY_RESTORABLE || format->identity.lost_count == 0) return CLI_OK;
-    uint32_t first = 0;
-    while (!format->identity.lost[first])
-        first++;
-    return cli_fail(format->cli, CLI_FAILED,
-                    "log directory \"%s\" contains data but no meta.properties, and %s",
-                    options->log_dirs[first], lost_identity_text(result));
-}
-
 static int read_options(struct format *format, struct io *io, const struct say *say)
 {
     struct cli *cli = format->cli;
@@ -236,11 +214,10 @@ static int read_options(struct format *format, struct io *io, const struct say *
         set[source.set_count++] = text;
     int code = (int)start_load_settings(cli, source, &format->settings, &format->arena, say);
     if (code == CLI_OK) code = require_cluster_id(format);
-    if (code == CLI_OK) code = (int)start_options(cli, &format->settings, io, &format->options);
+    if (code == CLI_OK) code = (int)start_options(cli, &format->settings, io, &format->job.options);
     format->contents =
         (struct node_format){.voters = format->initial.voters, .features = format->features};
-    format->options.format = &format->contents;
-    if (code == CLI_OK) code = diagnose_identity(format);
+    format->job.options.format = &format->contents;
     if (code == CLI_OK) code = read_quorum(format);
     if (code == CLI_OK) code = read_features(format);
     if (code == CLI_OK) code = read_credentials(format);
@@ -251,36 +228,18 @@ static int read_options(struct format *format, struct io *io, const struct say *
     return code;
 }
 
-/* Formats nothing else: a directory beside these that is empty may be a disk that is not mounted.
- */
-static int restore_identity(struct format *format)
+static void print_result(struct cli *cli, const struct provision_format *job)
 {
-    const struct node_options *node = &format->options;
-    int result = lost_identity_restore(node, &format->identity);
-    if (result != 0)
-        return cli_fail(format->cli, CLI_FAILED, "could not restore meta.properties: %s",
-                        say_errno(result));
-    for (uint32_t i = 0; i < node_dir_count(node); i++)
-        if (format->identity.lost[i])
-            out_format(&format->cli->out,
-                       "%s: restored meta.properties for node %d of cluster %s\n",
-                       node->log_dirs[i], node->node_id, node->cluster_id);
-    return CLI_OK;
-}
-
-static int format_new(struct format *format)
-{
-    struct cli *cli = format->cli;
-    const struct node_options *node = &format->options;
-    bool formatted[LOG_DIRS_MAX] = {false};
-    if (directories_format_all(node, cli_has(cli, "ignore-formatted"), formatted) != 0)
-        return CLI_FAILED;
-    for (uint32_t i = 0; i < node_dir_count(node); i++)
-        out_format(&cli->out, "%s: %sformatted for node %d of cluster %s\n", node->log_dirs[i],
-                   formatted[i] ? "" : "already ", node->node_id, node->cluster_id);
-    if (cli_has(cli, "add-scram") && !formatted[node->metadata_dir])
+    const struct node_options *node = &job->options;
+    for (uint32_t i = 0; i < node_dir_count(node); i++) {
+        const char *done = job->formatted[i] ? "formatted" : "already formatted";
+        if (job->identity.lost_count > 0 && !job->identity.lost[i]) continue;
+        out_format(&cli->out, "%s: %s for node %d of cluster %s\n", node->log_dirs[i],
+                   job->identity.lost[i] ? "restored meta.properties" : done, node->node_id,
+                   node->cluster_id);
+    }
+    if (cli_has(cli, "add-scram") && !job->formatted[node->metadata_dir])
         cli_warn(cli, "--add-scram has no effect on a formatted node; use `dohle user set`");
-    return CLI_OK;
 }
 
 static int format_directories(struct cli *cli, struct io *io)
@@ -291,8 +250,8 @@ static int format_directories(struct cli *cli, struct io *io)
     say_levels_init(&levels, SAY_WARN);
     arena_init(&format.arena, cli->mem, 0);
     int code = read_options(&format, io, &say);
-    if (code == CLI_OK)
-        code = format.identity.lost_count > 0 ? restore_identity(&format) : format_new(&format);
+    if (code == CLI_OK && provision_format_run(&format.job) != 0) code = CLI_FAILED;
+    if (code == CLI_OK) print_result(cli, &format.job);
     settings_close(&format.settings);
     arena_free(&format.arena);
     return code;

@@ -1,40 +1,25 @@
 /* rewrite_voters.c - `dohle cluster rewrite-voters`: changes the voter set without a leader. */
 #include <errno.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "broker/provision/voter_log.h"
+#include "broker/provision/voter_rewrite.h"
 #include "cli/server/start.h"
 #include "client/dial.h"
 #include "io/posix/posix.h"
-#include "log/format/meta_properties.h"
-
-/* The lost voters and the brokers may have seen elections that this node missed. */
-#define EPOCH_MARGIN            1000
-#define METADATA_DYNAMIC_QUORUM 21 /* 3.9-IV0 */
-#define CONNECT_MS              2000
-#define NAME_ROOM_BYTES         160u /* Of a path, for the copy's name and a file in it. */
 
 struct rewrite {
     struct cli *cli;
     struct arena arena;
     struct settings settings;
-    const char *log_dir; /* That of the metadata log. */
-    struct log_meta meta;
-    struct io_file *lock;
-    struct voter_log log;
-    struct view listener; /* The first of controller.listener.names. */
-    struct quorum_voter *moved;
-    uint32_t moved_count;
-    struct quorum_voter self;
+    struct node_options options;
     char host_name[256];
-    struct quorum_endpoint endpoints[NODE_LISTENERS_MAX];
+    struct voter_rewrite job;
 };
 
 static int fail_on_file(struct rewrite *r, const char *action, int error)
 {
-    return cli_fail(r->cli, CLI_FAILED, "could not %s \"%s\": %s", action, r->log.path.text,
+    return cli_fail(r->cli, CLI_FAILED, "could not %s \"%s\": %s", action, r->job.log.path.text,
                     error == -EBADMSG ? "records are corrupt or missing; see `dohle log check`"
                                       : say_errno(error));
 }
@@ -44,50 +29,61 @@ static int fail_on_file(struct rewrite *r, const char *action, int error)
 static int load_settings(struct rewrite *r, const struct say *say)
 {
     struct cli *cli = r->cli;
+    struct settings *settings = &r->settings;
     struct settings_source source = {.file = cli_value(cli, "config"),
                                      .data = cli_value(cli, "data")};
     if (source.file == NULL) return cli_fail(cli, CLI_USAGE, "--config FILE is required");
-    int code = (int)start_load_settings(cli, source, &r->settings, &r->arena, say);
+    int code = (int)start_load_settings(cli, source, settings, &r->arena, say);
     if (code != CLI_OK) return code;
-    r->listener = settings_controller_listener(&r->settings);
-    if (r->listener.null) return cli_fail(cli, CLI_FAILED, "controller.listener.names is not set");
-    r->log_dir = r->settings.log_dirs[r->settings.metadata_dir];
-    if (strlen(r->log_dir) + NAME_ROOM_BYTES > DISK_PATH_MAX)
-        return cli_fail(cli, CLI_FAILED, "the path \"%s\" is too long", r->log_dir);
+    r->job.listener = settings_controller_listener(settings);
+    if (r->job.listener.null)
+        return cli_fail(cli, CLI_FAILED, "controller.listener.names is not set");
+    (void)gethostname(r->host_name, sizeof(r->host_name) - 1);
+    r->options = (struct node_options){.io = r->options.io,
+                                       .say = say,
+                                       .node_id = settings->node_id,
+                                       .log_dirs = settings->log_dirs,
+                                       .log_dir_count = settings->log_dir_count,
+                                       .metadata_dir = settings->metadata_dir,
+                                       .listener_count = settings->listener_count,
+                                       .host_name = r->host_name,
+                                       .setting = settings_given,
+                                       .setting_context = settings};
+    memcpy(r->options.listeners, settings->listeners, sizeof(r->options.listeners));
     return CLI_OK;
 }
 
 static int open_log(struct rewrite *r)
 {
-    struct io *io = r->log.io;
-    int result = log_meta_read(io, r->log_dir, &r->meta);
-    if (result == LOG_META_MISSING)
+    const struct voter_rewrite *job = &r->job;
+    switch (voter_rewrite_open(&r->job)) {
+    case REWRITE_OK: return CLI_OK;
+    case REWRITE_E_PATH_TOO_LONG:
+        return cli_fail(r->cli, CLI_FAILED, "the path \"%s\" is too long", job->log_dir);
+    case REWRITE_E_NOT_FORMATTED:
         return cli_fail(
             r->cli, CLI_FAILED,
             "\"%s\" has no meta.properties; mount its disk, or use a node that still has "
             "its metadata log",
-            r->log_dir);
-    if (result != LOG_META_OK)
-        return cli_fail(r->cli, CLI_FAILED, "\"%s/meta.properties\": %s", r->log_dir,
-                        result < 0 ? say_errno(result) : "missing or invalid");
-    if (r->settings.node_id >= 0 && r->meta.node_id != r->settings.node_id)
-        return cli_fail(r->cli, CLI_FAILED, "\"%s\" belongs to node %d, not to node %d", r->log_dir,
-                        r->meta.node_id, r->settings.node_id);
-    r->log.dir = disk_join(r->log_dir, QUORUM_TOPIC "-0");
-    r->log.path = disk_join(r->log_dir, ".lock");
-    result = io_disk_lock(io, r->log.path.text, &r->lock);
-    if (result == -EWOULDBLOCK)
+            job->log_dir);
+    case REWRITE_E_META_PROPERTIES:
+        return cli_fail(r->cli, CLI_FAILED, "\"%s/meta.properties\": %s", job->log_dir,
+                        job->error < 0 ? say_errno(job->error) : "missing or invalid");
+    case REWRITE_E_OTHER_NODE:
+        return cli_fail(r->cli, CLI_FAILED, "\"%s\" belongs to node %d, not to node %d",
+                        job->log_dir, job->meta.node_id, r->settings.node_id);
+    case REWRITE_E_LOCKED:
         return cli_fail(r->cli, CLI_FAILED, "node %d is running on \"%s\"; stop it first",
-                        r->meta.node_id, r->log_dir);
-    if (result != 0) return fail_on_file(r, "lock", result);
-    result = voter_log_read(&r->log);
-    return result == 0 ? CLI_OK : fail_on_file(r, "read", result);
+                        job->meta.node_id, job->log_dir);
+    case REWRITE_E_LOCK: return fail_on_file(r, "lock", job->error);
+    default: return fail_on_file(r, "read", job->error);
+    }
 }
 
 static void show_voter(struct rewrite *r, const struct quorum_voter *voter)
 {
     struct out *out = &r->cli->out;
-    const struct quorum_endpoint *endpoint = quorum_voter_endpoint(voter, r->listener);
+    const struct quorum_endpoint *endpoint = quorum_voter_endpoint(voter, r->job.listener);
     char directory_id[23];
     log_uuid_print(voter->directory, directory_id);
     out_format(out, "  voter %d", voter->id);
@@ -102,199 +98,127 @@ static void show_voter(struct rewrite *r, const struct quorum_voter *voter)
 static void show_log(struct rewrite *r)
 {
     struct out *out = &r->cli->out;
-    const struct voter_log *log = &r->log;
+    const struct voter_log *log = &r->job.log;
     char when[32] = "";
     struct tm parts;
     time_t seconds = (time_t)(log->last_wall_ms / 1000);
     if (log->end > 0 && gmtime_r(&seconds, &parts) != NULL)
         (void)strftime(when, sizeof(when), ", %Y-%m-%dT%H:%M:%SZ", &parts);
     out_format(out, "node %d of cluster %s\n  last record in epoch %d, log end offset %lld%s\n",
-               r->meta.node_id, r->meta.cluster_id, log->last_epoch, (long long)log->end, when);
+               r->job.meta.node_id, r->job.meta.cluster_id, log->last_epoch, (long long)log->end,
+               when);
     if (log->voters == NULL) out_text(out, "  the log has no voter set\n");
     for (uint32_t i = 0; log->voters != NULL && i < log->voters->count; i++)
         show_voter(r, &log->voters->voters[i]);
 }
 
-/* ---- plans; each sets `*changes` ------------------------------------------------------------- */
+/* ---- plans ----------------------------------------------------------------------------------- */
 
-/* Whether this node has `port` for clients or brokers, and not for controllers. */
-static bool is_broker_port(const struct settings *settings, uint16_t port)
+static int refuse_entry(struct rewrite *r,
+                        enum voter_rewrite_result result,
+                        const struct quorum_voter *voter)
 {
-    bool found = false;
-    for (uint32_t i = 0; i < settings->listener_count; i++) {
-        const struct node_listener *listener = &settings->listeners[i];
-        if (listener->port != port && listener->advertised_port != port) continue;
-        if (listener->controller) return false;
-        found = true;
-    }
-    return found;
-}
-
-static int check_moved(struct rewrite *r, uint32_t index)
-{
-    const struct quorum_voter *voter = &r->moved[index];
-    if (voter->id < 0 || voter->endpoints->host.size == 0 || voter->endpoints->port == 0)
-        return cli_fail(r->cli, CLI_USAGE, "--addresses: entry %u is not ID@HOST:PORT", index + 1);
-    for (uint32_t i = 0; i < index; i++)
-        if (r->moved[i].id == voter->id ||
-            (r->moved[i].endpoints->port == voter->endpoints->port &&
-             view_equal(r->moved[i].endpoints->host, voter->endpoints->host)))
-            return cli_fail(r->cli, CLI_USAGE, "--addresses: entry %u repeats an id or an address",
-                            index + 1);
-    if (voter->id == r->meta.node_id && is_broker_port(&r->settings, voter->endpoints->port))
+    uint32_t number = r->job.failed_index + 1;
+    switch (result) {
+    case REWRITE_E_INCOMPLETE_ENTRY:
+        return cli_fail(r->cli, CLI_USAGE, "--addresses: entry %u is not ID@HOST:PORT", number);
+    case REWRITE_E_REPEATED_ENTRY:
+        return cli_fail(r->cli, CLI_USAGE, "--addresses: entry %u repeats an id or an address",
+                        number);
+    case REWRITE_E_BROKER_PORT:
         return cli_fail(r->cli, CLI_USAGE,
                         "--addresses: port %u is a broker listener of node %d; use the "
                         "controller listeners of the voters",
                         voter->endpoints->port, voter->id);
-    const struct quorum_voter *listed = quorum_voters_find(r->log.voters, voter->id);
-    if (listed == NULL)
+    case REWRITE_E_NOT_A_VOTER:
         return cli_fail(r->cli, CLI_FAILED, "--addresses: node %d is not a voter", voter->id);
-    if (quorum_voter_endpoint(listed, r->listener) == NULL)
+    default:
         return cli_fail(r->cli, CLI_FAILED,
                         "voter %d has no listener %.*s; controller.listener.names must not change",
-                        voter->id, (int)r->listener.size, (const char *)r->listener.data);
-    return CLI_OK;
+                        voter->id, (int)r->job.listener.size, (const char *)r->job.listener.data);
+    }
 }
 
-static int plan_move(struct rewrite *r, bool *changes)
+static int plan_move(struct rewrite *r)
 {
     struct out *out = &r->cli->out;
-    if (r->log.voters == NULL)
+    uint32_t count = 0;
+    struct quorum_voter *voters = quorum_voters_parse(
+        view_of_string(cli_value(r->cli, "addresses")), r->job.listener, &r->arena, &count);
+    enum voter_rewrite_result result =
+        voter_rewrite_plan_move(&r->job, voters, voters != NULL ? count : 0);
+    if (result == REWRITE_E_STATIC_QUORUM)
         return cli_fail(
             r->cli, CLI_FAILED,
             "the addresses of a static quorum are not stored; change controller.quorum.voters on every node");
-    r->moved = quorum_voters_parse(view_of_string(cli_value(r->cli, "addresses")), r->listener,
-                                   &r->arena, &r->moved_count);
-    if (r->moved == NULL || r->moved_count == 0)
+    if (voters == NULL || count == 0)
         return cli_fail(r->cli, CLI_USAGE, "--addresses: expected ID@HOST:PORT,...");
-    for (uint32_t i = 0; i < r->moved_count; i++) {
-        int code = check_moved(r, i);
-        if (code != CLI_OK) return code;
-    }
-    for (uint32_t i = 0; i < r->moved_count; i++) {
-        const struct quorum_voter *listed = quorum_voters_find(r->log.voters, r->moved[i].id);
-        const struct quorum_endpoint *from = quorum_voter_endpoint(listed, r->listener);
-        const struct quorum_endpoint *to = r->moved[i].endpoints;
-        if (from->port == to->port && view_equal(from->host, to->host)) continue;
-        if (!*changes) out_text(out, "new addresses:\n");
-        *changes = true;
-        r->moved[i].directory = listed->directory;
-        show_voter(r, &r->moved[i]);
-    }
-    if (*changes)
-        out_text(
-            out,
-            "No metadata is lost. Repeat this on every node.\n"
-            "The brokers still connect to their old addresses at first. If this is a copy of a\n"
-            "running cluster, block those addresses, or the original can lose records.\n");
+    if (result != REWRITE_OK) return refuse_entry(r, result, &voters[r->job.failed_index]);
+    if (!r->job.changes) return CLI_OK;
+    out_text(out, "new addresses:\n");
+    for (uint32_t i = 0; i < r->job.moved_count; i++)
+        show_voter(r, &r->job.moved[i]);
+    out_text(out,
+             "No metadata is lost. Repeat this on every node.\n"
+             "The brokers still connect to their old addresses at first. If this is a copy of a\n"
+             "running cluster, block those addresses, or the original can lose records.\n");
     return CLI_OK;
 }
 
-/* As the leader, the node corrects its entry if it differs from what it then listens on. */
-static void describe_self(struct rewrite *r)
+static const char *sole_refusal_text(enum voter_rewrite_result result)
 {
-    (void)gethostname(r->host_name, sizeof(r->host_name) - 1);
-    r->self = (struct quorum_voter){.id = r->meta.node_id,
-                                    .directory = r->meta.directory_id,
-                                    .endpoints = r->endpoints,
-                                    .kraft_max = 1};
-    for (uint32_t i = 0; i < r->settings.listener_count; i++) {
-        const struct node_listener *listener = &r->settings.listeners[i];
-        const char *host = listener->advertised_host;
-        if (host[0] == '\0') host = listener->named;
-        if (host[0] == '\0') host = r->host_name;
-        if (listener->controller)
-            r->endpoints[r->self.endpoint_count++] = (struct quorum_endpoint){
-                view_of_string(listener->name), view_of_string(host),
-                listener->advertised_port != 0 ? listener->advertised_port : listener->port};
-    }
-}
-
-/* Why this node cannot become the only voter, or NULL. */
-static const char *check_sole(const struct rewrite *r)
-{
-    if (r->self.endpoint_count == 0) return "it has no controller listener";
-    if (r->log.end == 0)
+    switch (result) {
+    case REWRITE_E_NO_LISTENER: return "it has no controller listener";
+    case REWRITE_E_EMPTY_LOG:
         return "its metadata log is empty, so the cluster would lose every topic; use the node with the longest log";
-    if (uuid_is_zero(r->meta.directory_id)) return "its meta.properties has no directory.id";
-    if (r->log.metadata_version < METADATA_DYNAMIC_QUORUM)
+    case REWRITE_E_NO_DIRECTORY_ID: return "its meta.properties has no directory.id";
+    case REWRITE_E_METADATA_VERSION:
         return "a stored voter set needs metadata.version 3.9-IV0; see docs/troubleshooting.md for a static quorum";
-    if (r->settings.voter_count > 0)
+    case REWRITE_E_STATIC_SETTINGS:
         return "the quorum becomes dynamic; replace controller.quorum.voters with controller.quorum.bootstrap.servers on every node";
-    if (MAX(r->log.last_epoch, r->log.stored_epoch) > INT32_MAX / 2 - EPOCH_MARGIN)
-        return "its epoch is too high";
-    return NULL;
-}
-
-/* A connection needs no credentials, and any running controller is a reason to stop. */
-static bool accepts_connections(const struct quorum_endpoint *endpoint, char text[DIAL_TEXT_BYTES])
-{
-    struct dial_host host = {.port = endpoint->port};
-    struct dial_addresses addresses;
-    (void)snprintf(host.name, sizeof(host.name), "%.*s", (int)endpoint->host.size,
-                   (const char *)endpoint->host.data);
-    dial_host_text(&host, text);
-    if (dial_resolve(&host, &addresses) != 0) return false;
-    for (uint32_t i = 0; i < addresses.count; i++) {
-        int fd = dial_connect(&addresses.items[i], CONNECT_MS);
-        if (fd < 0) continue;
-        (void)close(fd);
-        return true;
+    default: return "its epoch is too high";
     }
-    return false;
 }
 
-static int check_stopped(struct rewrite *r, const struct quorum_voter *voters, uint32_t count)
-{
-    char text[DIAL_TEXT_BYTES];
-    for (uint32_t i = 0; voters != NULL && i < count; i++) {
-        const struct quorum_endpoint *endpoint = quorum_voter_endpoint(&voters[i], r->listener);
-        if (voters[i].id != r->self.id && endpoint != NULL && accepts_connections(endpoint, text))
-            return cli_fail(
-                r->cli, CLI_FAILED,
-                "a controller seems to be running at %s, so this would split the cluster in two; stop all "
-                "controllers first, or add --ignore-running if something else listens there",
-                text);
-    }
-    return CLI_OK;
-}
-
-/* The log of a static quorum has no addresses. */
 static int check_others_stopped(struct rewrite *r)
 {
-    uint32_t count = 0;
     if (cli_has(r->cli, "ignore-running")) return CLI_OK;
-    if (r->log.voters != NULL) return check_stopped(r, r->log.voters->voters, r->log.voters->count);
-    const struct quorum_voter *servers =
-        quorum_voters_parse(settings_value(&r->settings, "controller.quorum.bootstrap.servers"),
-                            r->listener, &r->arena, &count);
-    return check_stopped(r, servers, count);
+    const struct quorum_endpoint *running = voter_rewrite_find_running(&r->job, &r->arena);
+    if (r->arena.failed) return cli_fail(r->cli, CLI_FAILED, "out of memory");
+    if (running == NULL) return CLI_OK;
+    struct dial_host host = {.port = running->port};
+    char text[DIAL_TEXT_BYTES];
+    (void)snprintf(host.name, sizeof(host.name), "%.*s", (int)running->host.size,
+                   (const char *)running->host.data);
+    dial_host_text(&host, text);
+    return cli_fail(
+        r->cli, CLI_FAILED,
+        "a controller seems to be running at %s, so this would split the cluster in two; stop all "
+        "controllers first, or add --ignore-running if something else listens there",
+        text);
 }
 
-static int plan_sole(struct rewrite *r, bool *changes)
+static int plan_sole(struct rewrite *r)
 {
     struct out *out = &r->cli->out;
-    const struct voter_set *set = r->log.voters;
-    describe_self(r);
-    const char *reason = check_sole(r);
-    if (reason != NULL)
-        return cli_fail(r->cli, CLI_FAILED, "node %d cannot become the only voter: %s", r->self.id,
-                        reason);
-    *changes = set == NULL || set->count > 1 ||
-               !quorum_voter_matches(set->voters, r->self.id, r->self.directory);
-    if (!*changes) return CLI_OK;
+    const struct voter_log *log = &r->job.log;
+    enum voter_rewrite_result result = voter_rewrite_plan_sole(&r->job);
+    if (result != REWRITE_OK)
+        return cli_fail(r->cli, CLI_FAILED, "node %d cannot become the only voter: %s",
+                        r->job.self.id, sole_refusal_text(result));
+    if (!r->job.changes) return CLI_OK;
     if (check_others_stopped(r) != CLI_OK) return CLI_FAILED;
     out_text(out, "new voter set:\n");
-    show_voter(r, &r->self);
-    if (r->log.torn_bytes > 0)
-        out_format(out, "%u bytes of an incomplete write are dropped from %s.\n", r->log.torn_bytes,
-                   r->log.last_segment);
+    show_voter(r, &r->job.self);
+    if (log->torn_bytes > 0)
+        out_format(out, "%u bytes of an incomplete write are dropped from %s.\n", log->torn_bytes,
+                   log->last_segment);
     out_format(
         out,
         "Metadata from offset %lld on is lost, if other nodes have any: later topics, partition\n"
         "leaders, configs, ACLs and credentials. Do this on one node only, the one with the highest\n"
         "epoch and then offset, and only while all other controllers are stopped.\n",
-        (long long)r->log.end);
+        (long long)log->end);
     return CLI_OK;
 }
 
@@ -303,14 +227,12 @@ static int plan_sole(struct rewrite *r, bool *changes)
 static int execute(struct rewrite *r)
 {
     struct disk_path copy;
-    int result = voter_log_copy(&r->log, r->log_dir, &copy);
+    int result = voter_rewrite_copy(&r->job, &copy);
     if (result != 0) return fail_on_file(r, "make a copy, and changed nothing:", result);
-    start_restore_owner(r->log.io, r->log_dir, copy.text);
+    start_restore_owner(r->options.io, r->job.log_dir, copy.text);
     out_format(&r->cli->out, "The previous metadata log is kept in %s\n", copy.text);
     if (cli_flush(r->cli) != CLI_OK) return CLI_FAILED;
-    int32_t epoch = MAX(r->log.last_epoch, r->log.stored_epoch);
-    result = r->moved != NULL ? voter_log_move(&r->log, r->moved, r->moved_count)
-                              : voter_log_make_sole(&r->log, &r->self, epoch + EPOCH_MARGIN);
+    result = voter_rewrite_execute(&r->job);
     if (result != 0) return fail_on_file(r, "write", result);
     out_text(&r->cli->out, "rewrote the voter set\n");
     return CLI_OK;
@@ -319,14 +241,14 @@ static int execute(struct rewrite *r)
 static int plan_and_execute(struct rewrite *r)
 {
     struct cli *cli = r->cli;
-    bool changes = false, moves = cli_has(cli, "addresses");
+    bool moves = cli_has(cli, "addresses");
     show_log(r);
     if (!moves && !cli_has(cli, "only-voter")) return CLI_OK;
-    int code = moves ? plan_move(r, &changes) : plan_sole(r, &changes);
+    int code = moves ? plan_move(r) : plan_sole(r);
     if (code != CLI_OK) return code;
-    if (changes && cli_has(cli, "execute")) return execute(r);
-    out_text(&cli->out, changes ? "Nothing was changed; --execute does it.\n"
-                                : "The voter set needs no change.\n");
+    if (r->job.changes && cli_has(cli, "execute")) return execute(r);
+    out_text(&cli->out, r->job.changes ? "Nothing was changed; --execute does it.\n"
+                                       : "The voter set needs no change.\n");
     return CLI_OK;
 }
 
@@ -341,7 +263,7 @@ static int run(struct cli *cli)
         return cli_fail(cli, CLI_USAGE, "--ignore-running needs --only-voter");
     struct io *io = posix_new(cli->mem);
     if (io == NULL) return cli_fail(cli, CLI_FAILED, "could not set up I/O: %s", strerror(errno));
-    struct rewrite r = {.cli = cli, .log.io = io, .log.mem = cli->mem};
+    struct rewrite r = {.cli = cli, .options.io = io, .job.options = &r.options};
     struct say_levels levels;
     struct say say = {.fd = STDERR_FILENO, .levels = &levels};
     say_levels_init(&levels, SAY_ERROR);
@@ -349,9 +271,8 @@ static int run(struct cli *cli)
     int code = load_settings(&r, &say);
     if (code == CLI_OK) code = open_log(&r);
     if (code == CLI_OK) code = plan_and_execute(&r);
-    if (r.lock != NULL) start_restore_owner(r.log.io, r.log_dir, r.log.dir.text);
-    io_disk_close(io, r.lock);
-    voter_log_free(&r.log);
+    if (r.job.lock != NULL) start_restore_owner(io, r.job.log_dir, r.job.log.dir.text);
+    voter_rewrite_close(&r.job);
     settings_close(&r.settings);
     arena_free(&r.arena);
     io_free(io);

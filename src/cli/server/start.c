@@ -21,8 +21,8 @@
 #include "broker/monitoring/explain.h"
 #include "broker/monitoring/explain_partition.h"
 #include "broker/monitoring/stats.h"
+#include "broker/provision/empty_voters.h"
 #include "broker/raft/raft.h"
-#include "cli/server/empty_voters.h"
 #include "cli/server/initial_voters.h"
 #include "cli/server/start_cluster.h"
 #include "cli/server/start_registry.h"
@@ -184,18 +184,24 @@ static enum cli_exit read_initial_voters(struct start *start, int32_t node_id)
     return CLI_OK;
 }
 
-/* Sets what an empty voter is formatted with, if it may form a new cluster. */
+/* Sets what an empty voter is formatted with, if it may form a new cluster. After a signal, the
+ * result is EMPTY_VOTERS_WAITING. */
 static enum empty_voters_result await_voters(struct start *start, struct node_options *options)
 {
     const struct initial_voters *initial = &start->initial;
-    enum empty_voters_result result = empty_voters_await(
-        &(struct empty_voters_request){.settings = &start->settings,
-                                       .options = options,
-                                       .form_cluster = cli_has(start->cli, "form-cluster"),
-                                       .brokers = cli_value(start->cli, "await-brokers"),
-                                       .initial = initial->count > 0 ? initial->addresses : NULL,
-                                       .initial_count = initial->count,
-                                       .stop = &stopping.asked});
+    struct empty_voters *waiting = empty_voters_new(&(struct empty_voters_request){
+        .options = options,
+        .form_cluster = cli_has(start->cli, "form-cluster"),
+        .brokers = cli_value(start->cli, "await-brokers"),
+        .initial = initial->count > 0 ? initial->addresses : NULL,
+        .initial_count = initial->count,
+        .registration_timeout_ms =
+            settings_number(&start->settings, "initial.broker.registration.timeout.ms")});
+    if (waiting == NULL) return EMPTY_VOTERS_FAILED;
+    enum empty_voters_result result = empty_voters_turn(waiting);
+    while (result == EMPTY_VOTERS_WAITING && stopping.asked == 0)
+        result = empty_voters_turn(waiting);
+    empty_voters_free(waiting);
     if (result != EMPTY_VOTERS_ALL) return result;
     start->new_cluster = (struct node_format){
         .voters = initial->voters, .voter_count = initial->count, .new_cluster = true};
@@ -217,9 +223,11 @@ static enum cli_exit open_node(struct start *start)
     if (start->secure != NULL && !start->cluster.formatted) options.format = &start->secure->format;
     if (!start->test.on && options.format == NULL) {
         enum empty_voters_result voters = await_voters(start, &options);
-        if (voters == EMPTY_VOTERS_STOPPED) return CLI_OK;
+        if (voters == EMPTY_VOTERS_WAITING) return CLI_OK;
         if (voters == EMPTY_VOTERS_FAILED) return CLI_FAILED;
     }
+    for (uint32_t i = 0; i < start->shard_count; i++)
+        start_tap_add(&start->tap, start->ios[i]);
     options.faults = start->test.faults;
     options.fault_index = (uint32_t)start->cluster.index;
     options.ios = start->ios;
@@ -482,8 +490,6 @@ static enum cli_exit run_node(struct start *start)
         if (start->ios[i] == NULL)
             code = (enum cli_exit)cli_fail(start->cli, CLI_FAILED,
                                            "could not create the event loop: %s", strerror(errno));
-        else
-            start_tap_add(&start->tap, start->ios[i]);
         if (code == CLI_OK) posix_set_log(start->ios[i], &start->say);
         if (code == CLI_OK) posix_set_buffers(start->ios[i], buffers);
         if (code == CLI_OK && start->test.on)

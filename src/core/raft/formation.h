@@ -20,7 +20,7 @@ enum formation_voter {
  * one. */
 enum formation_callers {
     FORMATION_CALLERS_EMPTY,   /* Also if there was none. */
-    FORMATION_CALLERS_UNKNOWN, /* One has started TLS or SASL, so its state cannot be read. */
+    FORMATION_CALLERS_UNKNOWN, /* TLS or SASL could not be completed with one. */
     FORMATION_CALLERS_MEMBER,  /* One has a metadata log or a registration. */
 };
 
