@@ -156,7 +156,9 @@ int log_dir_stranger(struct io *io, const char *path, char name[256])
 static bool note_partition(void *context, const char *name)
 {
     bool *found = context;
-    *found = names_parse(name).kind == NAMES_PARTITION;
+    /* The ballast file of any shard but the first has the name of a partition. */
+    *found = names_parse(name).kind == NAMES_PARTITION &&
+             strncmp(name, LOG_BALLAST_NAME, strlen(LOG_BALLAST_NAME)) != 0;
     return !*found;
 }
 
