@@ -1,6 +1,6 @@
 // Settings, transactions and ACLs.
-import { brokerIds, check, gather, kafka, propagated } from "./api.js";
-import { button, card, choice, deleteButton, dialog, field, form, h, heading, pill, refresh, section, table, time } from "./ui.js";
+import { brokerIds, check, gather, kafka, propagated, task } from "./api.js";
+import { button, card, choice, confirmation, deleteButton, dialog, field, form, h, heading, notice, pill, refresh, section, table, time } from "./ui.js";
 /** @import {Message} from "./api.js" */
 /** @import {Page} from "./ui.js" */
 
@@ -33,6 +33,18 @@ function precedence(config) {
     ["Value", (s) => shown(config, s.value)]], "") : "";
 }
 
+/** What the cluster loses with the topic's records, or by a change of its config; "" for an ordinary topic.
+ * @param {string} topic @param {Message} change @returns {Promise<string>} */
+const lossOf = async (topic, change = {}) => (await task("topic-loss", { topic, ...change })).result.loss;
+
+/** Gets a warning if the cluster needs the topic. @param {string} topic */
+export function lossNotice(topic) {
+  const element = h("div");
+  lossOf(topic).then((loss) => loss && element.append(notice(`The cluster needs ${topic}. Without its records, ${loss}.`, "warn")),
+    (error) => element.append(notice(error)));
+  return element;
+}
+
 /** @param {Page} page @param {keyof typeof CONFIG_RESOURCES} kind @param {string} resourceName */
 export function configs(page, kind, resourceName) {
   const resource = { resourceType: CONFIG_RESOURCES[kind], resourceName };
@@ -48,9 +60,15 @@ export function configs(page, kind, resourceName) {
   ], "Save", async ({ value, all, unset }) => {
     const change = { name: config.name, configOperation: unset ? 1 : 0, value: unset ? null : value };
     const resources = [{ ...resource, resourceName: all ? "" : resourceName, configs: [change] }];
-    check((await kafka("IncrementalAlterConfigs", { resources }, broker)).responses[0]);
-    await propagated(async () => JSON.stringify(await describe([config.name])) !== JSON.stringify([config]));
-    refresh();
+    const save = async () => {
+      check((await kafka("IncrementalAlterConfigs", { resources }, broker)).responses[0]);
+      await propagated(async () => JSON.stringify(await describe([config.name])) !== JSON.stringify([config]));
+      refresh();
+    };
+    const loss = kind === "Topic" && await lossOf(resourceName, { config: config.name, value, unset: Boolean(unset) });
+    if (!loss) return save();
+    return dialog("Change an internal topic", notice(`With this change, ${resourceName} can delete its records. Then ${loss}.`, "warn"),
+      confirmation(resourceName, "Save", save));
   }));
   return section(page, "Settings", async () => table(await describe(null), [
     ["Name", (c) => c.name, (c) => h("span", { title: c.documentation ?? "" }, c.name)], ["Value", (c) => shown(c, c.value)],

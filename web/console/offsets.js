@@ -1,4 +1,5 @@
 // Resetting and deleting a group's offsets, and deleting records. The node plans each with the code of its command; exactly that preview is applied.
+import { lossNotice } from "./admin.js";
 import { TIMEOUT_MS, byLeader, check, errorNames, flatten, groupBy, kafka, sum, task } from "./api.js";
 import { nameOf } from "./figures.js";
 import { choice, confirmation, count, field, h, notice, parseInteger, parseTime, previewDialog, refresh, table, time } from "./ui.js";
@@ -143,7 +144,7 @@ async function deleteRecords(rows) {
 /** @param {string} topic */
 export function deleteRecordsDialog(topic) {
   previewDialog("Delete records", [
-    partitionsField(), choice("Delete", "to", ["Before an offset", "Before a time", "All records"]),
+    lossNotice(topic), partitionsField(), choice("Delete", "to", ["Before an offset", "Before a time", "All records"]),
     field("Offset or time", "value", { placeholder: "1200 or 2026-03-01 14:30" }),
   ], async ({ partitions, to, value }) => {
     if (to === "All records" && value.trim()) throw new Error("All records takes no offset or time. Clear the value, or change the choice.");

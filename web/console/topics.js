@@ -1,12 +1,12 @@
 // The list of topics, and one topic.
-import { configs } from "./admin.js";
+import { configs, lossNotice } from "./admin.js";
 import { EARLIEST, LATEST, TIMEOUT_MS, check, kafka, metadata, offsets, propagated, sum } from "./api.js";
 import { healthOf, replication, sizes } from "./figures.js";
 import { consumers } from "./groups.js";
 import { deleteRecordsDialog } from "./offsets.js";
 import { produceDialog } from "./produce.js";
 import { records } from "./records.js";
-import { area, button, card, deleteButton, dialog, field, form, go, h, heading, link, pairs, pill, size, table, tabs, tiles, url } from "./ui.js";
+import { area, button, card, confirmation, dialog, field, form, go, h, heading, link, pairs, pill, size, table, tabs, tiles, url } from "./ui.js";
 /** @import {Partition, Topic} from "./api.js" */
 /** @import {Remote} from "./figures.js" */
 /** @import {Column, Page} from "./ui.js" */
@@ -101,11 +101,12 @@ export async function topic(page) {
   heading(page, id, actions);
   const entry = check((await metadata([id])).topics[0]);
   actions.append(button("Produce a record", () => produceDialog(id), "primary"), button("Delete records", () => deleteRecordsDialog(id), "danger"),
-    deleteButton("topic", `All records of ${id} will be deleted. This cannot be undone.`, id, async () => {
-      check((await kafka("DeleteTopics", { topicNames: [id], timeoutMs: TIMEOUT_MS })).responses[0]);
-      await propagated(async () => !(await exists(id)));
-      go("#/topics");
-    }));
+    button("Delete topic", () => dialog("Delete topic", h("p", "", `All records of ${id} will be deleted. This cannot be undone.`), lossNotice(id),
+      confirmation(id, "Delete", async () => {
+        check((await kafka("DeleteTopics", { topicNames: [id], timeoutMs: TIMEOUT_MS })).responses[0]);
+        await propagated(async () => !(await exists(id)));
+        go("#/topics");
+      })), "danger"));
   page.root.append(tabs("topic", id, ["Records", "Partitions", "Consumers", "Settings"], tab));
   if (tab === "Settings") return configs(page, "Topic", id);
   if (tab === "Consumers") return consumers(page, id);

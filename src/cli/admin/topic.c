@@ -1,5 +1,8 @@
 /* topic.c - `dohle topic create`, `delete`, `alter`. topic_show.c lists and describes. */
+#include <unistd.h>
+
 #include "cli/admin/config_options.h"
+#include "cli/tasks/topic_guard.h"
 #include "gen/create_partitions_request.h"
 #include "gen/create_partitions_response.h"
 #include "gen/create_topics_request.h"
@@ -55,6 +58,98 @@ static void await_partitions(struct talk *talk, struct view name, int32_t count)
         if (talk_find_partition(talk, name, count - 1) != NULL) return;
 }
 
+/* ---- topics that the cluster needs ----------------------------------------------------------- */
+
+/* Returns whether there is a loss. */
+static bool warn_of_loss(struct cli *cli, const char *topic, const char *cause, const char *loss)
+{
+    if (loss != NULL)
+        cli_warn(cli, "the cluster needs the topic \"%s\"; %s, %s", topic, cause, loss);
+    return loss != NULL;
+}
+
+static bool warn_of_config(struct cli *cli,
+                           const char *topic,
+                           struct view registry,
+                           const configs_change *change)
+{
+    char cause[96];
+    (void)snprintf(cause, sizeof(cause), "%s %.*s it can delete its records. Then",
+                   change->config_operation == CONFIGS_SET ? "with this" : "without its own",
+                   (int)MIN(change->name.size, 32U), (const char *)change->name.data);
+    return warn_of_loss(cli, topic, cause,
+                        topic_guard_config_loss(view_of_string(topic), registry, change));
+}
+
+static bool warn_of_configs(struct cli *cli,
+                            const char *topic,
+                            struct view registry,
+                            const struct config_options *configs)
+{
+    for (int32_t i = 0; i < configs->count; i++)
+        if (warn_of_config(cli, topic, registry, &configs->items[i])) return true;
+    return false;
+}
+
+/* A new topic has the broker's default for each config that is not given. */
+static bool warn_of_defaults(struct cli *cli,
+                             const char *topic,
+                             struct view registry,
+                             const struct config_options *configs)
+{
+    static const char *const names[] = {"cleanup.policy", "retention.ms"};
+    for (size_t k = 0; k < ARRAY_SIZE(names); k++) {
+        configs_change unset = {.name = view_of_string(names[k]),
+                                .config_operation = CONFIGS_DELETE};
+        bool given = false;
+        for (int32_t i = 0; i < configs->count; i++)
+            given |= view_equal(configs->items[i].name, unset.name);
+        if (!given && warn_of_config(cli, topic, registry, &unset)) return true;
+    }
+    return false;
+}
+
+/* After a warning. Without a terminal the command goes on, so that scripts keep working. */
+static bool is_confirmed(struct cli *cli)
+{
+    return isatty(STDIN_FILENO) != 1 || cli_confirm(cli, "Go on?") == CLI_OK;
+}
+
+static bool may_create(struct talk *talk, const struct config_options *configs)
+{
+    struct cli *cli = talk->cli;
+    struct view registry = topic_guard_registry_topic(talk);
+    bool warned = false;
+    for (int i = 0; i < cli->word_count; i++)
+        if (talk_find_topic(talk, view_of_string(cli->words[i])) == NULL)
+            warned |= warn_of_configs(cli, cli->words[i], registry, configs) ||
+                      warn_of_defaults(cli, cli->words[i], registry, configs);
+    return !warned || is_confirmed(cli);
+}
+
+static bool may_delete(struct talk *talk, const struct view *names, int32_t count)
+{
+    struct view registry = topic_guard_registry_topic(talk);
+    bool warned = false;
+    for (int32_t i = 0; i < count; i++)
+        warned |= warn_of_loss(talk->cli, (const char *)names[i].data, "without it",
+                               topic_guard_loss(names[i], registry));
+    return !warned || is_confirmed(talk->cli);
+}
+
+static bool may_alter(struct talk *talk,
+                      const topic_metadata *topic,
+                      const struct topic_options *options)
+{
+    struct cli *cli = talk->cli;
+    struct view registry = topic_guard_registry_topic(talk);
+    bool warned = warn_of_configs(cli, cli->words[0], registry, &options->configs);
+    if (options->partitions > topic->partitions.count)
+        warned |= warn_of_loss(cli, cli->words[0], "with more partitions",
+                               topic_guard_growth_loss(topic->name, registry));
+    return !warned || is_confirmed(cli);
+}
+
 /* ---- create ---------------------------------------------------------------------------------- */
 
 static int create_topics(struct talk *talk, void *context)
@@ -67,6 +162,7 @@ static int create_topics(struct talk *talk, void *context)
                                             .topics.count = cli->word_count,
                                             .timeout_ms =
                                                 talk_server_timeout_ms(talk, &talk->boot)};
+    if (!may_create(talk, &options->configs)) return CLI_FAILED;
     for (int32_t i = 0; i < options->configs.count; i++)
         configs[i] = (struct create_topics_request_creatable_topic_config){
             .name = options->configs.items[i].name, .value = options->configs.items[i].value};
@@ -125,15 +221,21 @@ static int delete_topics(struct talk *talk, void *unused)
         names[request.topic_names.count++] = name;
     }
     if (request.topic_names.count == 0) return CLI_OK;
+    if (!may_delete(talk, names, request.topic_names.count)) return CLI_FAILED;
     const struct delete_topics_response *response =
         talk_ask(talk, &talk->boot,
                  &(struct talk_question){&wire_delete_topics_request, &request,
                                          DELETE_TOPICS_VERSION, NULL});
     int code = response == NULL ? CLI_FAILED : CLI_OK;
-    for (int32_t i = 0; response != NULL && i < response->responses.count; i++)
-        if (!report(talk, response->responses.items[i].name,
-                    response->responses.items[i].error_code, VIEW_NULL, "deleted"))
+    for (int32_t i = 0; response != NULL && i < response->responses.count; i++) {
+        int16_t error = response->responses.items[i].error_code;
+        if (!report(talk, response->responses.items[i].name, error, VIEW_NULL, "deleted"))
             code = CLI_FAILED;
+        if (error == KAFKA_POLICY_VIOLATION)
+            cli_hint(
+                cli,
+                "if dohle.protected.topics lists it, set the other names with `dohle cluster set dohle.protected.topics=LIST`");
+    }
     return code;
 }
 
@@ -170,7 +272,7 @@ static int alter_topic(struct talk *talk, void *context)
     struct configs_resource resource = {CONFIGS_TOPIC, talk->cli->words[0]};
     const topic_metadata *topic = talk_topic(talk, resource.name);
     bool done =
-        topic != NULL &&
+        topic != NULL && may_alter(talk, topic, options) &&
         (options->configs.count == 0 || config_options_apply(talk, resource, &options->configs)) &&
         (options->partitions < 0 ||
          add_partitions(talk, topic->name, (int32_t)options->partitions));
@@ -193,6 +295,8 @@ static int run_alter(struct cli *cli)
 
 /* ---- the tables ------------------------------------------------------------------------------ */
 
+#define YES_OPTION CLI_FLAG("yes", 'y', "Do not ask before harming an internal topic.")
+
 static const struct cli_option create_options[] = {
     CLI_OPTION("partitions",
                'p',
@@ -204,6 +308,7 @@ static const struct cli_option create_options[] = {
                "Replication factor (default: the broker's default.replication.factor)."),
     CLI_OPTION("config", 'c', "NAME=VALUE", "A topic config; may be repeated."),
     CLI_FLAG("if-not-exists", 0, "Succeed if the topic already exists."),
+    YES_OPTION,
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -223,6 +328,7 @@ const struct cli_command command_topic_create = {
 
 static const struct cli_option delete_options[] = {
     CLI_FLAG("if-exists", 0, "Skip topics that do not exist."),
+    YES_OPTION,
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -248,6 +354,7 @@ static const struct cli_option alter_options[] = {
                "Increase the partition count to N; it cannot be decreased."),
     CLI_OPTION("config", 'c', "NAME=VALUE", "Set a topic config; may be repeated."),
     CLI_OPTION("unset", 'u', "NAME", "Reset a topic config to its default; may be repeated."),
+    YES_OPTION,
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };

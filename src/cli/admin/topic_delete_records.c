@@ -1,5 +1,6 @@
 /* topic_delete_records.c - `dohle topic delete-records`. */
 #include "cli/client/offsets.h"
+#include "cli/tasks/topic_guard.h"
 #include "cli/timestamp.h"
 #include "sys/clock.h"
 #include "text/json_writer.h"
@@ -46,6 +47,11 @@ static int delete_records(struct talk *talk, void *deletion)
         cli_hint(cli, "nothing was deleted; --partition selects other partitions");
         return CLI_FAILED;
     }
+    const char *loss =
+        topic_guard_loss(view_of_string(cli->words[0]), topic_guard_registry_topic(talk));
+    if (loss != NULL)
+        cli_warn(cli, "the cluster needs the topic \"%s\"; without its records, %s", cli->words[0],
+                 loss);
     if (cli_has(cli, "dry-run")) return CLI_OK;
     code = cli_confirm(cli, "Delete these records for good?");
     if (code != CLI_OK) return (int)code;

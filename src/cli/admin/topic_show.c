@@ -5,6 +5,7 @@
 #include "cli/client/progress.h"
 #include "cli/tasks/configs.h"
 #include "cli/tasks/replication.h"
+#include "cli/tasks/topic_guard.h"
 #include "cli/tasks/topic_usage.h"
 #include "text/json_writer.h"
 #include "text/table.h"
@@ -24,8 +25,10 @@ static bool is_listed(struct cli *cli, const topic_metadata *topic)
 
 static void list_one(struct replication *replication,
                      const topic_metadata *topic,
+                     struct view registry,
                      const struct table_column (*columns)[3])
 {
+    bool internal = topic->is_internal || topic_guard_loss(topic->name, registry) != NULL;
     struct cli *cli = replication->talk->cli;
     struct out *out = &cli->out;
     struct replication_counts counts = {0};
@@ -34,7 +37,8 @@ static void list_one(struct replication *replication,
         JSON_LINE(out, JSON_STRING("topic", topic->name), JSON_INT("partitions", counts.partitions),
                   JSON_INT("replicas", replica_count(topic)),
                   JSON_INT("underReplicated", counts.under_replicated),
-                  JSON_IF(counts.offline > 0, JSON_INT("offline", counts.offline)));
+                  JSON_IF(counts.offline > 0, JSON_INT("offline", counts.offline)),
+                  JSON_IF(internal, JSON_BOOL("internal", true)));
         return;
     }
     TABLE_CELLS(out, *columns, topic->name, TABLE_CELL("%d", counts.partitions),
@@ -42,6 +46,7 @@ static void list_one(struct replication *replication,
     if (counts.under_replicated > 0)
         out_format(out, "  %d under-replicated", counts.under_replicated);
     if (counts.offline > 0) out_format(out, "  %d offline", counts.offline);
+    if (internal) out_text(out, "  internal");
     out_char(out, '\n');
 }
 
@@ -60,9 +65,10 @@ static int list_all(struct talk *talk, void *unused)
     const struct table_column columns[] = {TABLE_LEFT("topic", 0),
                                            TABLE_RIGHT("partitions", width + 12),
                                            TABLE_RIGHT("replicas", width + 22)};
+    struct view registry = count > 0 ? topic_guard_registry_topic(talk) : VIEW_NULL;
     if (!cli_has(cli, "json") && count > 0) TABLE_HEADINGS(&cli->out, columns);
     for (int32_t i = 0; i < total; i++)
-        if (is_listed(cli, &topics[i])) list_one(&replication, &topics[i], &columns);
+        if (is_listed(cli, &topics[i])) list_one(&replication, &topics[i], registry, &columns);
     if (count == 0 && !cli_has(cli, "json"))
         (void)fputs("no topics; create one with `dohle topic create NAME`\n", cli->errors);
     return CLI_OK;

@@ -3,9 +3,11 @@
 
 #include <stdlib.h>
 
+#include "broker/settings/settings.h"
 #include "cli/admin/cluster_health.h"
 #include "cli/tasks/group.h"
 #include "cli/tasks/group_offsets.h"
+#include "cli/tasks/topic_guard.h"
 #include "console/web/web_call.h"
 #include "gen/list_partition_reassignments_response.h"
 #include "sys/clock.h"
@@ -55,6 +57,11 @@ static bool health(struct task *task)
     return true;
 }
 
+static struct view registry_topic(const struct task *task)
+{
+    return settings_value(task->call->web->settings, "dohle.registry.topic");
+}
+
 static bool topics(struct task *task)
 {
     static const char *const states[] = {[REPLICATION_IN_SYNC] = "In sync",
@@ -70,8 +77,10 @@ static bool topics(struct task *task)
     for (int32_t t = 0; t < metadata->topics.count; t++) {
         const topic_metadata *topic = &metadata->topics.items[t];
         if (!only.null && !view_equal(only, topic->name)) continue;
+        bool internal =
+            topic->is_internal || topic_guard_loss(topic->name, registry_topic(task)) != NULL;
         JSON_PUT(w, JSON_OBJECT(NULL), JSON_STRING("name", topic->name),
-                 JSON_BOOL("isInternal", topic->is_internal), JSON_ARRAY("partitions"));
+                 JSON_BOOL("isInternal", internal), JSON_ARRAY("partitions"));
         for (int32_t i = 0; i < topic->partitions.count; i++) {
             const partition_metadata *p = &topic->partitions.items[i];
             JSON_ELEMENT(w, JSON_STRING("topic", topic->name),
@@ -87,6 +96,22 @@ static bool topics(struct task *task)
              JSON_BOOL("denied", replication.reassignments != NULL &&
                                      replication.reassignments->error_code ==
                                          KAFKA_CLUSTER_AUTHORIZATION_FAILED));
+    return true;
+}
+
+/* What is lost with the input's topic or, if it names a config, by that change. */
+static bool topic_loss(struct task *task)
+{
+    struct json_object *input = task->call->input;
+    struct view topic = web_text(input, "topic");
+    configs_change change = {.name = web_text(input, "config"),
+                             .value = web_text(input, "value"),
+                             .config_operation =
+                                 flag_of(input, "unset") ? CONFIGS_DELETE : CONFIGS_SET};
+    const char *loss = change.name.size == 0
+                           ? topic_guard_loss(topic, registry_topic(task))
+                           : topic_guard_config_loss(topic, registry_topic(task), &change);
+    JSON_PUT(&task->result, JSON_OBJECT(NULL), JSON_TEXT("loss", loss != NULL ? loss : ""));
     return true;
 }
 
@@ -279,6 +304,7 @@ bool console_tasks_run(struct web_call *call)
     } tasks[] = {
         {"health",        health       },
         {"topics",        topics       },
+        {"topic-loss",    topic_loss   },
         {"groups",        groups       },
         {"plan-reset",    plan_reset   },
         {"plan-deletion", plan_deletion}

@@ -360,6 +360,21 @@ static void deletion_fail(struct deletion *deletion, int16_t error, struct view 
     deletion->out->error_message = message;
 }
 
+/* An entry of dohle.protected.topics that ends in an asterisk is a prefix. */
+static bool is_protected(const struct cluster *cluster, struct view topic)
+{
+    struct cluster_config_context context = cluster_configs(cluster);
+    const struct config_def *def = config_find(CONFIG_BROKER, VIEW("dohle.protected.topics"));
+    struct view rest = config_list(cluster_config_value(&context, VIEW_NULL, def).value);
+    for (struct view entry; config_list_next(&rest, &entry);) {
+        bool prefix = entry.size > 0 && entry.data[entry.size - 1] == '*';
+        entry.size -= prefix;
+        if (view_equal(entry, prefix ? view_of(topic.data, MIN(topic.size, entry.size)) : topic))
+            return true;
+    }
+    return false;
+}
+
 static void deletion_run(struct deletion *deletion)
 {
     struct step *step = deletion->step;
@@ -388,6 +403,12 @@ static void deletion_run(struct deletion *deletion)
     deletion->out->name = arena_copy(step->arena, topic->name); /* The topic goes first. */
     if (!all && !cluster_allows(step, CLUSTER_OP_DELETE, CLUSTER_ON_TOPIC, name)) {
         deletion_fail(deletion, KAFKA_TOPIC_AUTHORIZATION_FAILED, VIEW_NULL);
+        return;
+    }
+    if (is_protected(deletion->cluster, topic->name)) {
+        deletion_fail(
+            deletion, KAFKA_POLICY_VIOLATION,
+            VIEW("dohle.protected.topics lists the topic; remove it from that setting first"));
         return;
     }
     if (step_room(step) == 0) {

@@ -1,0 +1,63 @@
+"""The commands warn or ask before they harm a topic that the cluster needs, and dohle.protected.topics refuses deletions."""
+import json
+import os
+import subprocess
+
+from dohle import DOHLE, Node
+from kmsg import Connection
+
+
+def run(node, *arguments, answer=None):
+    """With an `answer`, standard input is a terminal on which it has been typed."""
+    command = [DOHLE, *arguments, "-b", node.address, "--timeout", "60"]
+    if answer is None:
+        return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120, check=False)
+    ours, theirs = os.openpty()
+    try:
+        os.write(ours, answer + b"\n")
+        return subprocess.run(command, stdin=theirs, capture_output=True, text=True, timeout=120, check=False)
+    finally:
+        os.close(ours)
+        os.close(theirs)
+
+
+def listed(node):
+    return {topic["topic"]: topic.get("internal", False) for topic in map(json.loads, run(node, "topic", "list", "-i", "--json").stdout.splitlines())}
+
+
+def test_topics_that_the_cluster_needs_are_guarded():
+    with Node({"dohle.registry.topic": "catalog"}) as node:
+        safe = run(node, "topic", "create", "catalog", "_schemas", "__consumer_offsets", "plain", "-c", "cleanup.policy=compact", answer=b"n")
+        assert (safe.returncode, safe.stderr) == (0, ""), safe
+        assert run(node, "topic", "create", "__remote_log_metadata", "-c", "retention.ms=-1", answer=b"n").returncode == 0
+        everything = {"catalog": True, "_schemas": True, "__consumer_offsets": True, "__remote_log_metadata": True, "plain": False}
+        assert listed(node) == everything
+        assert [line.split()[0] for line in run(node, "topic", "list").stdout.splitlines() if line.endswith("internal")] == ["_schemas", "catalog"]
+        for words, loss in (("delete plain catalog", "all its schemas"), ("delete __consumer_offsets", "committed offsets"),
+                            ("alter _schemas -c cleanup.policy=compact,delete", "all its schemas"), ("alter catalog -u cleanup.policy", "all its schemas"),
+                            ("alter catalog -p 2", "exactly one partition"), ("alter __remote_log_metadata -c retention.bytes=5", "remote segments"),
+                            ("create __transaction_state", "transactional producers"), ("delete-records __remote_log_metadata --all", "remote segments")):
+            refused = run(node, "topic", *words.split(), answer=b"n")
+            assert refused.returncode == 1 and loss in refused.stderr and "nothing was changed" in refused.stderr, refused
+        assert listed(node) == everything and "cleanup.policy=compact\n" in run(node, "topic", "describe", "catalog").stdout
+        for words in ("alter _schemas -c retention.ms=5", "alter plain -c cleanup.policy=delete", "delete plain"):
+            harmless = run(node, "topic", *words.split(), answer=b"n")
+            assert (harmless.returncode, harmless.stderr) == (0, ""), harmless
+        for words, answer in (("delete catalog", None), ("delete _schemas", b"y"), ("delete __consumer_offsets --yes", b"n")):
+            done = run(node, "topic", *words.split(), answer=answer)
+            assert done.returncode == 0 and "warning" in done.stderr and "deleted" in done.stdout, done
+
+
+def test_protected_topics_cannot_be_deleted():
+    with Node({"dohle.protected.topics": "kept, audit-*"}) as node:
+        assert run(node, "topic", "create", "kept", "audit-1", "kept2").returncode == 0
+        done = run(node, "topic", "delete", "kept", "audit-1", "kept2")
+        assert done.returncode == 1 and done.stderr.count("POLICY_VIOLATION") == 2 and "dohle.protected.topics" in done.stderr, done
+        with Connection(node.port) as connection:
+            (topic,) = connection.ask("Metadata", 12, {"Topics": [{"Name": "kept"}]})["Topics"]
+            request = {"Topics": [{"Name": None, "TopicId": topic["TopicId"]}], "TimeoutMs": 30000}
+            (result,) = connection.ask("DeleteTopics", 6, request)["Responses"]
+        assert result["ErrorCode"] == 44 and "dohle.protected.topics" in result["ErrorMessage"], result
+        assert run(node, "cluster", "set", "dohle.protected.topics=audit-*").returncode == 0
+        assert run(node, "topic", "delete", "kept").returncode == 0
+        assert run(node, "topic", "delete", "audit-1").returncode == 1
