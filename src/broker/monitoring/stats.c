@@ -61,7 +61,7 @@ void stats_fill(struct shard *shard, struct stats *out)
 
 void stats_client_metrics(struct shard *shard, struct out *out)
 {
-    client_metrics_print(shard, out, shard->index == 0);
+    client_metrics_print(shard, out);
 }
 
 void stats_client_quotas(struct shard *shard, struct out *out)

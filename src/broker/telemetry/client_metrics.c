@@ -12,6 +12,7 @@
 #include "gen/push_telemetry_request.h"
 #include "gen/push_telemetry_response.h"
 #include "net/connection/connection.h"
+#include "net/subrequest.h"
 #include "record/compress.h"
 #include "regex/regex.h"
 #include "text/prometheus.h"
@@ -26,13 +27,28 @@ struct client_metrics {
     int64_t expire_ms;
 };
 
+/* Replaces the message of a request, because the first shard cannot read the connection. */
+struct client_request {
+    union {
+        struct get_telemetry_subscriptions_request get;
+        struct push_telemetry_request push;
+    } message;
+    struct view software, software_version; /* Empty if the client has not named them. */
+};
+
+static const struct client_request *client_of(const struct request *request)
+{
+    return request->message;
+}
+
 /* ---- subscriptions --------------------------------------------------------------------------- */
 
 void client_metrics_follow(struct node *node, const struct image_change *change)
 {
     const struct image_configs *configs =
         (const struct image_configs *)(change->now != NULL ? change->now : change->before);
-    if (configs->type == IMAGE_RESOURCE_CLIENT_METRICS) node->client_metrics->version++;
+    if (node->index == 0 && configs->type == IMAGE_RESOURCE_CLIENT_METRICS)
+        node->client_metrics->version++;
 }
 
 struct view client_metrics_pattern_fault(struct arena *arena, struct view pattern)
@@ -47,7 +63,6 @@ struct view client_metrics_pattern_fault(struct arena *arena, struct view patter
 /* One attribute of the client as text; null: it has not told. */
 static struct view attribute_of(struct request *request, struct view selector, struct uuid id)
 {
-    const struct connection *connection = request->connection;
     if (view_is(selector, "client_id")) return request->client_id;
     if (view_is(selector, "client_source_address")) return view_of_string(request->peer.host);
     if (view_is(selector, "client_source_port"))
@@ -61,10 +76,8 @@ static struct view attribute_of(struct request *request, struct view selector, s
         return copy;
     }
     struct view told = VIEW_NULL;
-    if (connection != NULL && view_is(selector, "client_software_name"))
-        told = connection_software(connection);
-    if (connection != NULL && view_is(selector, "client_software_version"))
-        told = connection_software_version(connection);
+    if (view_is(selector, "client_software_name")) told = client_of(request)->software;
+    if (view_is(selector, "client_software_version")) told = client_of(request)->software_version;
     return told.size == 0 ? VIEW_NULL : told;
 }
 
@@ -168,13 +181,12 @@ static struct telemetry_instance *instance_of(struct request *request, struct uu
 {
     struct node *node = node_of(request->shard);
     bool stale;
-    if (request->connection == NULL) return NULL;
     struct telemetry_who who = {
         .id = id,
         .connection = map_hash(request->peer.port, view_of_string(request->peer.host)),
         .client_id = request->client_id,
-        .software = connection_software(request->connection),
-        .software_version = connection_software_version(request->connection),
+        .software = client_of(request)->software,
+        .software_version = client_of(request)->software_version,
         .now_ms = io_now_ms(node->io),
     };
     expire(node);
@@ -214,7 +226,7 @@ static bool fill_wishes(struct request *request,
     return !request->arena.failed;
 }
 
-void handle_get_telemetry_subscriptions(struct shard *shard, struct request *request)
+static void answer_get(struct shard *shard, struct request *request)
 {
     const struct get_telemetry_subscriptions_request *in = request->message;
     struct node *node = node_of(shard);
@@ -306,7 +318,6 @@ static int16_t push(struct request *request)
     static const struct uuid one = {.bytes = {[15] = 1}};
     struct uuid id = in->client_instance_id;
     if (uuid_is_zero(id) || uuid_equal(id, one)) return KAFKA_INVALID_REQUEST;
-    connection_pin(request->connection); /* Two shards would both report its values. */
     struct telemetry_instance *instance = instance_of(request, id);
     if (instance == NULL) return KAFKA_UNKNOWN_SERVER_ERROR;
     struct telemetry_push asked = {
@@ -321,7 +332,7 @@ static int16_t push(struct request *request)
     return error == KAFKA_NONE ? take_report(request, instance) : error;
 }
 
-void handle_push_telemetry(struct shard *shard, struct request *request)
+static void answer_push(struct shard *shard, struct request *request)
 {
     struct node *node = node_of(shard);
     struct push_telemetry_response *out = broker_response(request);
@@ -333,17 +344,46 @@ void handle_push_telemetry(struct shard *shard, struct request *request)
     request_reply(request, out);
 }
 
-/* ---- telling --------------------------------------------------------------------------------- */
+static void answer_on_first_shard(struct request *request,
+                                  size_t message_bytes,
+                                  void (*answer)(struct shard *shard, struct request *request))
+{
+    const struct connection *connection = request->connection;
+    if (connection == NULL) {
+        request_finish(request);
+        return;
+    }
+    struct client_request *client = arena_get(&request->arena, sizeof(*client));
+    if (client != NULL) {
+        memcpy(&client->message, request->message, message_bytes);
+        client->software = arena_copy(&request->arena, connection_software(connection));
+        client->software_version =
+            arena_copy(&request->arena, connection_software_version(connection));
+        request->message = client;
+    }
+    struct shard *shard = request->shard;
+    bool copied = client != NULL && !request->arena.failed;
+    if (copied && shard->index == 0)
+        answer(shard, request);
+    else if (!copied || !subrequest_forward(request, shard->peers[0], answer))
+        request_close(request, "not enough memory for the request");
+}
 
-struct printing {
-    struct out *out;
-    const struct node *node;
-};
+void handle_get_telemetry_subscriptions(struct shard *shard, struct request *request)
+{
+    answer_on_first_shard(request, sizeof(struct get_telemetry_subscriptions_request), answer_get);
+}
+
+void handle_push_telemetry(struct shard *shard, struct request *request)
+{
+    answer_on_first_shard(request, sizeof(struct push_telemetry_request), answer_push);
+}
+
+/* ---- telling --------------------------------------------------------------------------------- */
 
 static void print_one(void *context, const struct telemetry_series *series)
 {
-    const struct printing *printing = context;
-    struct out *out = printing->out;
+    struct out *out = context;
     bool printable = out_is_utf8(series->labels) && out_is_utf8(series->client_id) &&
                      out_is_utf8(series->software);
     if (!printable) return;
@@ -355,28 +395,27 @@ static void print_one(void *context, const struct telemetry_series *series)
     broker_put_label(out, "client", series->client_id);
     broker_put_label(out, "software", series->software);
     broker_put_label(out, "software_version", series->software_version);
-    if (printing->node->count > 1) out_format(out, ",shard=\"%u\"", printing->node->index);
     out_format(out, "} %.17g\n", series->value);
 }
 
-void client_metrics_print(struct shard *shard, struct out *out, bool first)
+void client_metrics_print(struct shard *shard, struct out *out)
 {
     struct node *node = node_of(shard);
-    struct printing printing = {out, node};
+    if (node->index != 0) return;
     expire(node);
-    if (first)
-        prometheus_family(out, "dohle_client_metric", "untyped",
-                          "Latest client telemetry values, by client metric name (KIP-714).");
-    telemetry_each(node->client_metrics->telemetry, print_one, &printing);
+    prometheus_family(out, "dohle_client_metric", "untyped",
+                      "Latest client telemetry values, by client metric name (KIP-714).");
+    telemetry_each(node->client_metrics->telemetry, print_one, out);
 }
 
 /* ---- life ------------------------------------------------------------------------------------ */
 
 int client_metrics_open(struct node *node)
 {
+    if (node->index != 0) return 0;
     struct client_metrics *metrics = mem_get(node->mem, sizeof(*metrics));
     if (metrics == NULL) return -ENOMEM;
-    metrics->telemetry = telemetry_new(node->mem, io_random(node->io, IO_RANDOM_HASH), node->count);
+    metrics->telemetry = telemetry_new(node->mem, io_random(node->io, IO_RANDOM_HASH));
     compress_work_init(&metrics->work, node->mem);
     node->client_metrics = metrics;
     return metrics->telemetry == NULL ? -ENOMEM : 0;

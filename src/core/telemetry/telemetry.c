@@ -45,8 +45,6 @@ struct telemetry {
     struct map instances;
     struct map series;
     struct list used;
-    uint32_t instances_max;
-    uint32_t series_max;
     uint8_t scratch[sizeof(struct uuid) + TELEMETRY_LABELS_MAX];
 };
 
@@ -95,7 +93,7 @@ static void instance_begin(struct telemetry_instance *instance, uint64_t connect
 static struct telemetry_instance *instance_new(struct telemetry *telemetry,
                                                const struct telemetry_who *who)
 {
-    if (telemetry->instances.count >= telemetry->instances_max)
+    if (telemetry->instances.count >= TELEMETRY_INSTANCES_MAX)
         instance_drop(telemetry,
                       container_of(telemetry->used.next, struct telemetry_instance, used));
     struct telemetry_instance *instance = mem_get(telemetry->mem, sizeof(*instance));
@@ -324,7 +322,7 @@ static struct series *series_new(struct telemetry *telemetry,
                                  struct telemetry_instance *instance,
                                  struct view key)
 {
-    if (telemetry->series.count >= telemetry->series_max ||
+    if (telemetry->series.count >= TELEMETRY_SERIES_MAX ||
         instance->series_count >= TELEMETRY_INSTANCE_SERIES_MAX)
         return NULL;
     struct series *series = mem_get(telemetry->mem, sizeof(*series) + key.size);
@@ -411,13 +409,11 @@ void telemetry_each(const struct telemetry *telemetry,
     }
 }
 
-struct telemetry *telemetry_new(struct mem *mem, uint64_t seed, uint32_t share)
+struct telemetry *telemetry_new(struct mem *mem, uint64_t seed)
 {
     struct telemetry *telemetry = mem_get(mem, sizeof(*telemetry));
     if (telemetry == NULL) return NULL;
     telemetry->mem = mem;
-    telemetry->instances_max = MAX(TELEMETRY_INSTANCES_MAX / share, 1u);
-    telemetry->series_max = MAX(TELEMETRY_SERIES_MAX / share, 1u);
     map_init(&telemetry->instances, mem, seed);
     map_init(&telemetry->series, mem, seed);
     list_init(&telemetry->used);

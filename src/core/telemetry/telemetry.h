@@ -20,8 +20,8 @@
 struct telemetry;
 struct telemetry_instance;
 
-/* `share`: of so many of these the caps are shared (a node's shards). NULL: no memory. */
-MUST_USE struct telemetry *telemetry_new(struct mem *mem, uint64_t seed, uint32_t share);
+/* NULL: no memory. */
+MUST_USE struct telemetry *telemetry_new(struct mem *mem, uint64_t seed);
 struct telemetry *telemetry_free(struct telemetry *telemetry); /* Returns NULL. NULL is fine. */
 
 /* Who asks. Views are copied where they are kept, cut at TELEMETRY_NAME_MAX bytes. */

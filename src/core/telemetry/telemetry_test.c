@@ -26,7 +26,7 @@ static void rig_open(struct rig *rig)
         .wanted = {.interval_ms = 1000, .metrics = two, .metric_count = 2}
     };
     rig_mem_init(&rig->heap);
-    rig->telemetry = telemetry_new(&rig->heap.mem, 7, 1);
+    rig->telemetry = telemetry_new(&rig->heap.mem, 7);
     assert_non_null(rig->telemetry);
 }
 
