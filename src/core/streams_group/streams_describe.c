@@ -1,7 +1,5 @@
 /* streams_describe.c - StreamsGroupDescribe. The response is built from copies of the records,
  * because it is sent after later steps. */
-#include "base/sort.h"
-#include "base/view_sort.h"
 #include "core/streams_group/streams_internal.h"
 #include "gen/streams_group_describe_response.h"
 
@@ -31,7 +29,6 @@ static void finish_topics(const struct streams_topology *topology,
                           described_topic *topics,
                           int32_t count)
 {
-    sort_items(topics, (size_t)count, sizeof(*topics), streams_group_compare_keys);
     for (int32_t i = 0; topology->ready && i < count; i++)
         topics[i].partitions = streams_topology_topic(topology, topics[i].name)->wanted;
 }
@@ -52,14 +49,10 @@ static void describe_topology(const struct streams_topology *topology,
         COPY_ARRAY(arena, to->repartition_sink_topics, from->repartition_sink_topics);
         COPY_ARRAY(arena, to->repartition_source_topics, from->repartition_source_topics);
         COPY_ARRAY(arena, to->state_changelog_topics, from->state_changelog_topics);
-        view_sort(to->source_topics.items, (uint32_t)to->source_topics.count);
-        view_sort(to->repartition_sink_topics.items, (uint32_t)to->repartition_sink_topics.count);
         finish_topics(topology, to->repartition_source_topics.items,
                       to->repartition_source_topics.count);
         finish_topics(topology, to->state_changelog_topics.items, to->state_changelog_topics.count);
     }
-    sort_items(out->subtopologies.items, (size_t)count, sizeof(*out->subtopologies.items),
-               streams_group_compare_keys);
 }
 
 static void describe_member(const struct engine_member *member,
@@ -115,8 +108,7 @@ bool streams_group_describe(const struct groups *groups,
     out->group_state = group->base.type->state(&group->base);
     out->group_epoch = group->base.epoch;
     out->assignment_epoch = group->assignment_epoch;
-    const void *value = engine_record_copy(arena, &wire_streams_group_topology_value,
-                                           engine_record_of_group(group, ENGINE_TOPICS));
+    const void *value = engine_record_of_group(group, ENGINE_TOPICS);
     const struct streams_topology *topology =
         value == NULL ? NULL : streams_topology_configure(groups, arena, value);
     out->topology = topology == NULL ? NULL : arena_get(arena, sizeof(*out->topology));

@@ -86,9 +86,12 @@ static struct view state(const struct group *base)
 
 static bool subscribed(const struct group *group, struct view topic)
 {
-    return group->members.count > 0 &&
-           streams_topology_reader(engine_record_of_group(engine_group_of(group), ENGINE_TOPICS),
-                                   topic) != NULL;
+    const struct streams_group_topology_value *topology =
+        engine_record_of_group(engine_group_of(group), ENGINE_TOPICS);
+    if (group->members.count == 0 || topology == NULL) return false;
+    for (int32_t s = 0; s < topology->subtopologies.count; s++)
+        if (streams_topology_reads(&topology->subtopologies.items[s], topic)) return true;
+    return false;
 }
 
 /* Does the list have the task, assigned at task->epoch or before? */
@@ -112,15 +115,20 @@ static bool owned_since(const struct engine_member *member,
                         int32_t epoch)
 {
     const streams_current *current = engine_record_of_member(member, ENGINE_CURRENT);
-    const streams_subtopology *reader =
-        streams_topology_reader(engine_record_of_group(member->group, ENGINE_TOPICS), put->topic);
-    if (reader == NULL) return false;
-    struct streams_task task = {.subtopology = reader->subtopology_id,
-                                .partition = put->in->partition_index,
-                                .epoch = epoch};
-    return listed_since(current->active_tasks.items, current->active_tasks.count, &task) ||
-           listed_since(current->active_tasks_pending_revocation.items,
-                        current->active_tasks_pending_revocation.count, &task);
+    const struct streams_group_topology_value *topology =
+        engine_record_of_group(member->group, ENGINE_TOPICS);
+    for (int32_t s = 0; topology != NULL && s < topology->subtopologies.count; s++) {
+        const streams_subtopology *sub = &topology->subtopologies.items[s];
+        struct streams_task task = {.subtopology = sub->subtopology_id,
+                                    .partition = put->in->partition_index,
+                                    .epoch = epoch};
+        if (streams_topology_reads(sub, put->topic) &&
+            (listed_since(current->active_tasks.items, current->active_tasks.count, &task) ||
+             listed_since(current->active_tasks_pending_revocation.items,
+                          current->active_tasks_pending_revocation.count, &task)))
+            return true;
+    }
+    return false;
 }
 
 static const streams_metadata initial_group = {

@@ -117,6 +117,26 @@ void *streams_tasks_write(const struct streams_tasks *tasks,
 /* The current tasks of the heartbeat's member and those that it reports, sorted. */
 struct streams_tasks streams_tasks_reported(const struct engine_heartbeat *h);
 
+/* ---- streams_canonical.c */
+/* A deep copy with all lists sorted, except the topics' configs. NULL on failure. */
+struct streams_group_topology_value *streams_canonical(
+    struct arena *arena,
+    const struct streams_group_topology_value *value);
+/* Do they differ at most in the order of their lists? */
+bool streams_canonical_equal(struct arena *arena,
+                             const struct streams_group_topology_value *a,
+                             const struct streams_group_topology_value *b);
+
+/* ---- streams_topology.c. These two set the topology's problem, and return false. */
+bool streams_topology_invalid(struct streams_topology *t, struct view problem);
+bool streams_topology_not_ready(struct streams_topology *t,
+                                enum streams_status status,
+                                struct view problem);
+
+/* ---- streams_repartition.c */
+/* Set `wanted` of all repartition topics. False: the topology has a problem, or no memory. */
+MUST_USE bool streams_repartition_decide(struct streams_topology *t);
+
 /* ---- streams_group.c */
 extern const struct engine_setting streams_group_standby_replicas, streams_group_required_tags;
 /* Orders structs whose first field is a view. */

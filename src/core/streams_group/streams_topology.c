@@ -3,14 +3,11 @@
 #include "core/streams_group/streams_topology.h"
 
 #include "base/view_sort.h"
-#include "core/group_assignment/engine_internal.h"
 #include "core/join.h"
 #include "core/metadata/image.h"
+#include "core/streams_group/streams_internal.h"
 
 #define SUMMARY_NAMES_MAX 3u
-#define RESOLVE_WORK_MAX  1000000 /* Topic lookups to derive the repartition topics' counts. */
-
-typedef struct streams_group_topology_value_copartition_group copartition_group;
 
 struct streams_topic *streams_topology_topic(const struct streams_topology *topology,
                                              struct view name)
@@ -38,16 +35,12 @@ struct view streams_topology_input(const streams_subtopology *subtopology, int32
     return subtopology->repartition_source_topics.items[index].name;
 }
 
-const streams_subtopology *streams_topology_reader(const struct streams_group_topology_value *value,
-                                                   struct view topic)
+bool streams_topology_reads(const streams_subtopology *subtopology, struct view topic)
 {
-    for (int32_t s = 0; value != NULL && s < value->subtopologies.count; s++) {
-        const streams_subtopology *sub = &value->subtopologies.items[s];
-        struct view name;
-        for (int32_t i = 0; !(name = streams_topology_input(sub, i)).null; i++)
-            if (view_equal(name, topic)) return sub;
-    }
-    return NULL;
+    struct view name;
+    for (int32_t i = 0; !(name = streams_topology_input(subtopology, i)).null; i++)
+        if (view_equal(name, topic)) return true;
+    return false;
 }
 
 struct view streams_topology_summary(struct arena *arena, struct view *names, uint32_t count)
@@ -61,14 +54,16 @@ struct view streams_topology_summary(struct arena *arena, struct view *names, ui
                 VIEW(" additional topics"));
 }
 
-static bool invalid(struct streams_topology *t, struct view problem)
+bool streams_topology_invalid(struct streams_topology *t, struct view problem)
 {
     t->invalid = true;
     t->problem = problem;
     return false;
 }
 
-static bool not_ready(struct streams_topology *t, enum streams_status status, struct view problem)
+bool streams_topology_not_ready(struct streams_topology *t,
+                                enum streams_status status,
+                                struct view problem)
 {
     t->status = status;
     t->problem = problem;
@@ -104,9 +99,13 @@ static bool allocate(struct streams_topology *t, uint64_t seed)
     int64_t items = item_count(t->value);
     uint32_t subtopologies = (uint32_t)t->value->subtopologies.count;
     if (items > STREAMS_TOPOLOGY_ITEMS_MAX)
-        return invalid(t, JOIN(t->arena, VIEW("The topology has more than "),
-                               join_number(t->arena, STREAMS_TOPOLOGY_ITEMS_MAX),
-                               VIEW(" subtopologies, topics and copartition groups.")));
+        return streams_topology_invalid(
+            t, JOIN(t->arena, VIEW("The topology has more than "),
+                    join_number(t->arena, STREAMS_TOPOLOGY_ITEMS_MAX),
+                    VIEW(" subtopologies, topics and copartition groups.")));
+    const struct streams_group_topology_value *sorted = streams_canonical(t->arena, t->value);
+    if (sorted == NULL) return streams_topology_invalid(t, VIEW("The topology cannot be stored."));
+    t->value = sorted;
     t->topics = group_array(t->arena, items, sizeof(*t->topics));
     t->first_task = group_array(t->arena, subtopologies + 1, sizeof(*t->first_task));
     return t->topics != NULL && t->first_task != NULL &&
@@ -145,11 +144,12 @@ static bool index_subtopology(struct streams_topology *t, const streams_subtopol
         struct streams_topic *topic = add_topic(t, sub->repartition_source_topics.items[i].name);
         topic->internal = &sub->repartition_source_topics.items[i];
         topic->wanted = MAX(topic->wanted, topic->internal->partitions);
+        topic->repartition = true;
         topic->fixed = topic->wanted > 0;
         if (topic->internal->partitions < 0) problem = VIEW(" has a negative partition count.");
     }
     for (int32_t i = 0; i < sub->copartition_groups.count; i++) {
-        const copartition_group *group = &sub->copartition_groups.items[i];
+        const streams_copartition_group *group = &sub->copartition_groups.items[i];
         if (!indexes_valid(group->source_topics.items, group->source_topics.count,
                            sub->source_topics.count) ||
             !indexes_valid(group->repartition_source_topics.items,
@@ -157,8 +157,8 @@ static bool index_subtopology(struct streams_topology *t, const streams_subtopol
                            sub->repartition_source_topics.count))
             problem = VIEW(" has a copartition group with an invalid topic index.");
     }
-    return problem.null ||
-           invalid(t, JOIN(t->arena, VIEW("Subtopology "), sub->subtopology_id, problem));
+    return problem.null || streams_topology_invalid(t, JOIN(t->arena, VIEW("Subtopology "),
+                                                            sub->subtopology_id, problem));
 }
 
 static bool look_up_topics(struct streams_topology *t, const struct groups *groups)
@@ -192,10 +192,11 @@ static bool check_missing(struct streams_topology *t, bool sources)
     if (count == 0) return true;
     struct view list = streams_topology_summary(t->arena, names, count);
     if (sources)
-        return not_ready(t, STREAMS_MISSING_SOURCE_TOPICS,
-                         JOIN(t->arena, VIEW("Source topics "), list, VIEW(" are missing.")));
-    return not_ready(t, STREAMS_MISSING_INTERNAL_TOPICS,
-                     JOIN(t->arena, VIEW("Internal topics are missing: "), list));
+        return streams_topology_not_ready(
+            t, STREAMS_MISSING_SOURCE_TOPICS,
+            JOIN(t->arena, VIEW("Source topics "), list, VIEW(" are missing.")));
+    return streams_topology_not_ready(t, STREAMS_MISSING_INTERNAL_TOPICS,
+                                      JOIN(t->arena, VIEW("Internal topics are missing: "), list));
 }
 
 static int32_t partitions_of(const struct streams_topic *topic)
@@ -203,7 +204,7 @@ static int32_t partitions_of(const struct streams_topic *topic)
     return topic->source ? topic->existing : topic->wanted;
 }
 
-/* The largest partition count among the inputs that is known so far. */
+/* The largest partition count among the inputs. */
 static int32_t task_count(const struct streams_topology *t, const streams_subtopology *sub)
 {
     int32_t count = 0;
@@ -213,89 +214,6 @@ static int32_t task_count(const struct streams_topology *t, const streams_subtop
         count = MAX(count, partitions);
     }
     return count;
-}
-
-/* True: it decided a topic. */
-static bool decide_sinks(struct streams_topology *t, const streams_subtopology *sub)
-{
-    int32_t count = task_count(t, sub);
-    bool decided = false;
-    for (int32_t i = 0; count > 0 && i < sub->repartition_sink_topics.count; i++) {
-        struct streams_topic *topic =
-            streams_topology_topic(t, sub->repartition_sink_topics.items[i]);
-        if (topic == NULL || topic->wanted > 0) continue;
-        topic->wanted = count;
-        decided = true;
-    }
-    return decided;
-}
-
-static bool check_decided(struct streams_topology *t, const streams_subtopology *sub)
-{
-    for (int32_t i = 0; i < sub->repartition_source_topics.count; i++) {
-        struct view name = sub->repartition_source_topics.items[i].name;
-        if (streams_topology_topic(t, name)->wanted == 0)
-            return invalid(t, JOIN(t->arena,
-                                   VIEW("Cannot derive the partition count of repartition topic "),
-                                   name, VIEW(": no source topic leads to it.")));
-    }
-    return true;
-}
-
-static bool decide_repartition_topics(struct streams_topology *t)
-{
-    bool progress = true;
-    for (int64_t work = 0; progress; work += item_count(t->value)) {
-        if (work > RESOLVE_WORK_MAX)
-            return invalid(t, VIEW("The chain of repartition topics is too long."));
-        progress = false;
-        for (int32_t s = 0; s < t->value->subtopologies.count; s++)
-            progress |= decide_sinks(t, &t->value->subtopologies.items[s]);
-    }
-    return each_subtopology(t, check_decided);
-}
-
-static struct streams_topic *copartitioned(const struct streams_topology *t,
-                                           const streams_subtopology *sub,
-                                           const copartition_group *group,
-                                           int32_t i)
-{
-    int32_t sources = group->source_topics.count;
-    int32_t input = i < sources ? group->source_topics.items[i]
-                                : sub->source_topics.count +
-                                      group->repartition_source_topics.items[i - sources];
-    return streams_topology_topic(t, streams_topology_input(sub, input));
-}
-
-/* Source topics and fixed repartition topics must agree, and the rest follow them. */
-static bool copartition(struct streams_topology *t,
-                        const streams_subtopology *sub,
-                        const copartition_group *group)
-{
-    int32_t size = group->source_topics.count + group->repartition_source_topics.count, largest = 0;
-    const struct streams_topic *first = NULL;
-    for (int32_t i = 0; i < size; i++) {
-        const struct streams_topic *topic = copartitioned(t, sub, group, i);
-        largest = MAX(largest, topic->existing > 0 ? topic->existing : topic->wanted);
-        if (!topic->source && !topic->fixed) continue;
-        if (first == NULL) first = topic;
-        if (partitions_of(topic) == partitions_of(first)) continue;
-        return not_ready(
-            t, STREAMS_INCORRECTLY_PARTITIONED_TOPICS,
-            JOIN(t->arena, VIEW("Copartitioned topics differ in their number of partitions: "),
-                 first->name, VIEW("="), join_number(t->arena, partitions_of(first)), VIEW(", "),
-                 topic->name, VIEW("="), join_number(t->arena, partitions_of(topic))));
-    }
-    for (int32_t i = group->source_topics.count; i < size; i++)
-        copartitioned(t, sub, group, i)->wanted = first != NULL ? partitions_of(first) : largest;
-    return true;
-}
-
-static bool copartition_all(struct streams_topology *t, const streams_subtopology *sub)
-{
-    for (int32_t i = 0; i < sub->copartition_groups.count; i++)
-        if (!copartition(t, sub, &sub->copartition_groups.items[i])) return false;
-    return true;
 }
 
 static bool decide_tasks(struct streams_topology *t, const streams_subtopology *sub)
@@ -310,11 +228,13 @@ static bool decide_tasks(struct streams_topology *t, const streams_subtopology *
     t->task_inputs +=
         (int64_t)count * (sub->source_topics.count + sub->repartition_source_topics.count);
     if (t->task_inputs > STREAMS_TASK_INPUTS_MAX)
-        return invalid(t, VIEW("The tasks of the topology have too many input partitions."));
+        return streams_topology_invalid(
+            t, VIEW("The tasks of the topology have too many input partitions."));
     first[1] = first[0] + (uint32_t)count;
     return first[1] <= STREAMS_TASKS_MAX ||
-           invalid(t, JOIN(t->arena, VIEW("The topology has more than "),
-                           join_number(t->arena, STREAMS_TASKS_MAX), VIEW(" tasks.")));
+           streams_topology_invalid(t, JOIN(t->arena, VIEW("The topology has more than "),
+                                            join_number(t->arena, STREAMS_TASKS_MAX),
+                                            VIEW(" tasks.")));
 }
 
 static bool check_existing(struct streams_topology *t)
@@ -323,11 +243,12 @@ static bool check_existing(struct streams_topology *t)
         const struct streams_topic *topic = &t->topics[i];
         if (topic->internal == NULL || topic->existing == 0 || topic->existing == topic->wanted)
             continue;
-        return not_ready(t, STREAMS_INCORRECTLY_PARTITIONED_TOPICS,
-                         JOIN(t->arena, VIEW("Existing topic "), topic->name,
-                              VIEW(" has different number of partitions: expected "),
-                              join_number(t->arena, topic->wanted), VIEW(", found "),
-                              join_number(t->arena, topic->existing)));
+        return streams_topology_not_ready(
+            t, STREAMS_INCORRECTLY_PARTITIONED_TOPICS,
+            JOIN(t->arena, VIEW("Existing topic "), topic->name,
+                 VIEW(" has different number of partitions: expected "),
+                 join_number(t->arena, topic->wanted), VIEW(", found "),
+                 join_number(t->arena, topic->existing)));
     }
     return true;
 }
@@ -343,7 +264,7 @@ const struct streams_topology *streams_topology_configure(
     t->arena = arena;
     t->ready = allocate(t, groups->seed) && each_subtopology(t, index_subtopology) &&
                look_up_topics(t, groups) && check_missing(t, true) &&
-               decide_repartition_topics(t) && each_subtopology(t, copartition_all) &&
-               each_subtopology(t, decide_tasks) && check_existing(t) && check_missing(t, false);
+               streams_repartition_decide(t) && each_subtopology(t, decide_tasks) &&
+               check_existing(t) && check_missing(t, false);
     return arena->failed ? NULL : t;
 }

@@ -7,18 +7,21 @@
 #include "gen/streams_group_topology_value.h"
 
 typedef struct streams_group_topology_value_subtopology streams_subtopology;
+typedef struct streams_group_topology_value_copartition_group streams_copartition_group;
 
 struct streams_topic {
     struct view name;
     const struct streams_group_topology_value_topic_info *internal; /* NULL: only a source. */
     int32_t existing; /* Its partitions; 0: it does not exist. */
     int32_t wanted;   /* The partitions that an internal topic needs; 0: undecided. */
-    bool source, fixed;
+    bool source, repartition;
+    bool fixed; /* The topology sets its partition count. */
 };
 
-/* In an arena; it points into `value`. */
+/* In an arena. */
 struct streams_topology {
-    const struct streams_group_topology_value *value;
+    const struct streams_group_topology_value
+        *value;                 /* A sorted copy, unless it is too large to be stored. */
     bool ready;                 /* Tasks can be assigned. */
     bool invalid;               /* No change of topics would make it ready. */
     enum streams_status status; /* If it is neither. */
@@ -51,9 +54,7 @@ int32_t streams_topology_task(const struct streams_topology *topology,
 /* The source topics and then the repartition source topics; null past the last. */
 struct view streams_topology_input(const streams_subtopology *subtopology, int32_t index);
 
-/* The subtopology that reads a topic, or NULL. O(topics). */
-const streams_subtopology *streams_topology_reader(const struct streams_group_topology_value *value,
-                                                   struct view topic);
+bool streams_topology_reads(const streams_subtopology *subtopology, struct view topic);
 
 /* "a, b, c and 2 additional topics". Sorts `names`. */
 struct view streams_topology_summary(struct arena *arena, struct view *names, uint32_t count);

@@ -24,6 +24,7 @@ static bool invalid(struct engine_heartbeat *h, struct view message)
 static bool validate_join(struct engine_heartbeat *h)
 {
     const streams_request *in = h->request;
+    bool has_regex = false;
     if (in->rebalance_timeout_ms == -1)
         return invalid(h, VIEW("RebalanceTimeoutMs is required to join."));
     if (in->active_tasks.count != 0 || in->standby_tasks.count != 0 || in->warmup_tasks.count != 0)
@@ -32,8 +33,7 @@ static bool validate_join(struct engine_heartbeat *h)
     for (int32_t s = 0; s < in->topology->subtopologies.count; s++) {
         const struct streams_group_heartbeat_request_subtopology *sub =
             &in->topology->subtopologies.items[s];
-        if (sub->source_topic_regex.count > 0)
-            return invalid(h, VIEW("Regular expressions for source topics are not supported."));
+        has_regex |= sub->source_topic_regex.count > 0;
         for (int32_t i = 0; i < sub->state_changelog_topics.count; i++)
             if (sub->state_changelog_topics.items[i].partitions != 0)
                 return engine_heartbeat_fail(h, KAFKA_STREAMS_INVALID_TOPOLOGY,
@@ -41,7 +41,8 @@ static bool validate_join(struct engine_heartbeat *h)
                                                   sub->state_changelog_topics.items[i].name,
                                                   VIEW(" must not set a partition count.")));
     }
-    return true;
+    return !has_regex ||
+           invalid(h, VIEW("Regular expressions for source topics are not supported."));
 }
 
 /* Tasks with an overlong id count several times, because they cost more to sort. */
@@ -179,6 +180,13 @@ static void replace_member(struct engine_heartbeat *h, const streams_member *met
     engine_record_put(h->group, h->step, ENGINE_CURRENT, h->member_id, &current);
 }
 
+static int compare_tags(const void *left, const void *right)
+{
+    const struct streams_group_member_metadata_value_key_value *a = left, *b = right;
+    int order = view_compare(a->key, b->key);
+    return order != 0 ? order : view_compare(a->value, b->value);
+}
+
 static void update_tags(struct arena *arena, const streams_request *in, streams_member *value)
 {
     value->client_tags.count = 0;
@@ -188,7 +196,7 @@ static void update_tags(struct arena *arena, const streams_request *in, streams_
         tags[i].key = in->client_tags.items[i].key;
         tags[i].value = in->client_tags.items[i].value;
     }
-    sort_items(tags, (size_t)in->client_tags.count, sizeof(*tags), streams_group_compare_keys);
+    sort_items(tags, (size_t)in->client_tags.count, sizeof(*tags), compare_tags);
     for (int32_t i = 0; i < in->client_tags.count; i++) /* Kafka cannot load duplicate keys. */
         if (i == 0 || !view_equal(tags[i].key, tags[i - 1].key))
             tags[value->client_tags.count++] = tags[i];
@@ -259,38 +267,22 @@ _Static_assert(sizeof(struct streams_group_topology_value_topic_info) ==
                    sizeof(struct streams_group_heartbeat_request_topic_info),
                "same layout");
 
-/* `topology` is of a request or of a record. */
-static topology_value *copy_topology(struct arena *arena, const void *topology)
-{
-    return engine_record_copy(arena, &wire_streams_group_topology_value, topology);
-}
-
-/* An encoding that does not depend on the order of the subtopologies. */
-static struct view canonical_topology(struct arena *arena, const void *topology)
-{
-    topology_value *copy = copy_topology(arena, topology);
-    if (copy == NULL) return VIEW_NULL;
-    sort_items(copy->subtopologies.items, (size_t)copy->subtopologies.count,
-               sizeof(streams_subtopology), streams_group_compare_keys);
-    return engine_record_encode(arena, &wire_streams_group_topology_value, copy);
-}
-
 static bool update_topology(struct engine_heartbeat *h)
 {
     const streams_request *in = h->request;
     const topology_value *stored = engine_record_of_group(h->group, ENGINE_TOPICS);
     struct arena *arena = h->step->arena;
     if (in->topology == NULL) return true;
+    if (stored != NULL && in->topology->epoch < stored->epoch) return true;
+    const topology_value *value =
+        engine_record_copy(arena, &wire_streams_group_topology_value, in->topology);
+    if (value == NULL) return invalid(h, VIEW("The topology cannot be stored."));
     if (stored != NULL)
-        return in->topology->epoch < stored->epoch ||
-               view_equal(canonical_topology(arena, stored),
-                          canonical_topology(arena, in->topology)) ||
+        return streams_canonical_equal(arena, stored, value) ||
                invalid(
                    h,
                    VIEW(
                        "Topology updates are not supported. Delete the group or use another application.id."));
-    const topology_value *value = copy_topology(arena, in->topology);
-    if (value == NULL) return invalid(h, VIEW("The topology cannot be stored."));
     engine_record_put(h->group, h->step, ENGINE_TOPICS, VIEW_NULL, value);
     h->topology = streams_topology_configure(h->groups, arena, value);
     return h->topology != NULL && streams_group_configure(h);
