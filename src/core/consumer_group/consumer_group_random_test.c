@@ -3,7 +3,7 @@
  * is loaded anew. After each step must hold:
  *
  *   one owner        no two members work on the same partition, by what the clients themselves know
- *   holders are true each partition that a member has or is to give up is held in its epoch, and no
+ *   holders are true each partition that a member has or is to give up is held once, and no
  *                    other is held
  *   replay           a machine that loads the log is as the one that wrote it (now and then)
  *
@@ -143,13 +143,11 @@ static void check_owners(struct world *w)
     }
 }
 
-static uint32_t check_set(const struct consumer_group *group,
-                          const struct consumer_member *member,
-                          const struct partition_set *set)
+static uint32_t check_set(const struct consumer_group *group, const struct partition_set *set)
 {
     for (uint32_t i = 0; i < set->count; i++)
-        assert_int_equal(consumer_owner_epoch(group, set->items[i].topic, set->items[i].partition),
-                         member->current.epoch);
+        assert_int_equal(consumer_owners_count(group, set->items[i].topic, set->items[i].partition),
+                         1);
     return set->count;
 }
 
@@ -159,15 +157,14 @@ static void check_holders(const struct consumer_group *group)
     if (group == NULL) return;
     list_foreach (link, &group->engine.base.member_list) {
         const struct consumer_member *member = consumer_member_of(engine_member_at(link));
-        held += check_set(group, member, &member->current.assigned);
-        held += check_set(group, member, &member->current.pending);
+        held += check_set(group, &member->current.assigned);
+        held += check_set(group, &member->current.pending);
         assert_true(member->current.epoch <= group->engine.base.epoch);
         assert_false(partition_set_intersect(&member->current.assigned, &member->current.pending));
     }
     for (int t = 0; t < 2; t++)
         for (int32_t p = 0; p < PARTITIONS; p++)
-            counted +=
-                consumer_owner_epoch(group, crig_topic_id(topic_names[t]), p) != CONSUMER_FREE;
+            counted += consumer_owners_count(group, crig_topic_id(topic_names[t]), p);
     assert_int_equal(held, counted);
 }
 

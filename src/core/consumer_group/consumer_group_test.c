@@ -524,7 +524,7 @@ static void reload(void **state)
     const struct consumer_group *group = crig_consumer(rig);
     assert_int_equal(group->engine.base.epoch, 3);
     assert_int_equal(group->engine.assignment_epoch, 3);
-    assert_int_equal(consumer_owner_epoch(group, crig_topic_id("foo"), 3), 2);
+    assert_int_equal(consumer_owners_count(group, crig_topic_id("foo"), 3), 1);
     assert_non_null(group_find_instance(&group->engine.base, VIEW("i")));
     /* The rebalance timer runs anew, and so do sessions. */
     assert_trace(crig_beat(rig, "m1", (struct crig_beat){.epoch = 2}), "2 |");

@@ -48,7 +48,7 @@ struct consumer_table {
 struct consumer_group {
     struct engine_group engine;
     struct consumer_table targets, regexes;
-    struct map owners; /* By topic id; see consumer_owner_epoch(). */
+    struct map owners; /* By topic id; see consumer_owners_count(). */
     /* Not logged. */
     int64_t regex_ms;     /* When the expressions were last matched; INT64_MIN: never. */
     uint32_t regex_users; /* Members that have an expression. */
@@ -131,11 +131,10 @@ void consumer_record_release_member(struct engine_member *member);
 void consumer_record_free_table(struct consumer_table *table);
 
 /* ---- consumer_owners.c */
-#define CONSUMER_FREE INT32_MIN
-/* The epoch of the member that owns the partition, or CONSUMER_FREE. */
-int32_t consumer_owner_epoch(const struct consumer_group *group,
-                             struct uuid topic,
-                             int32_t partition);
+/* How many members have the partition assigned or pending revocation. */
+uint32_t consumer_owners_count(const struct consumer_group *group,
+                               struct uuid topic,
+                               int32_t partition);
 /* False: no memory. */
 MUST_USE bool consumer_owners_add(struct consumer_group *group, const struct consumer_current *of);
 void consumer_owners_remove(struct consumer_group *group, const struct consumer_current *of);

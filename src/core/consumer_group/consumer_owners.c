@@ -1,15 +1,15 @@
-/* consumer_owners.c - which partitions have an owner, and at which member epoch.
+/* consumer_owners.c - which partitions have an owner.
  *
- * After compaction a partition can appear in the records of two members. The higher epoch is that
- * of the later owner. */
+ * While a compacted log is loaded, a partition can appear in the records of several members, at any
+ * epochs. So owners are counted, and the result does not depend on which records were skipped. */
 #include "core/consumer_group/consumer_internal.h"
 
 struct topic_owners {
     struct map_node node;
     struct uuid topic;
-    int32_t *epochs; /* By partition. */
+    uint32_t *members; /* How many own each partition. */
     uint32_t room;
-    uint32_t count; /* Epochs other than CONSUMER_FREE. It is freed with the last one. */
+    uint32_t count; /* Their sum. It is freed when that is 0. */
 };
 
 static struct topic_owners *topic_find(const struct consumer_group *group, struct uuid topic)
@@ -33,33 +33,31 @@ static struct topic_owners *topic_make(struct consumer_group *group, struct uuid
 static void topic_free(struct consumer_group *group, struct topic_owners *owners)
 {
     map_remove(&group->owners, &owners->node);
-    mem_put(group->owners.mem, owners->epochs, owners->room * sizeof(*owners->epochs));
+    mem_put(group->owners.mem, owners->members, owners->room * sizeof(*owners->members));
     mem_put(group->owners.mem, owners, sizeof(*owners));
 }
 
 static bool topic_grow(struct mem *mem, struct topic_owners *owners, uint32_t least)
 {
     uint32_t room = MAX(owners->room * 2, (least + 7) & ~7u);
-    int32_t *epochs = mem_get(mem, room * sizeof(*epochs));
-    if (epochs == NULL) return false;
-    for (uint32_t i = 0; i < room; i++)
-        epochs[i] = i < owners->room ? owners->epochs[i] : CONSUMER_FREE;
-    mem_put(mem, owners->epochs, owners->room * sizeof(*owners->epochs));
-    owners->epochs = epochs;
+    uint32_t *members = mem_get(mem, room * sizeof(*members));
+    if (members == NULL) return false;
+    if (owners->room > 0) memcpy(members, owners->members, owners->room * sizeof(*members));
+    mem_put(mem, owners->members, owners->room * sizeof(*members));
+    owners->members = members;
     owners->room = room;
     return true;
 }
 
-int32_t consumer_owner_epoch(const struct consumer_group *group,
-                             struct uuid topic,
-                             int32_t partition)
+uint32_t consumer_owners_count(const struct consumer_group *group,
+                               struct uuid topic,
+                               int32_t partition)
 {
     const struct topic_owners *owners = topic_find(group, topic);
-    return owners != NULL && (uint32_t)partition < owners->room ? owners->epochs[partition]
-                                                                : CONSUMER_FREE;
+    return owners != NULL && (uint32_t)partition < owners->room ? owners->members[partition] : 0;
 }
 
-static bool add_set(struct consumer_group *group, const struct partition_set *set, int32_t epoch)
+static bool add_set(struct consumer_group *group, const struct partition_set *set)
 {
     for (uint32_t i = 0; i < set->count; i++) {
         struct topic_owners *owners = topic_make(group, set->items[i].topic);
@@ -67,32 +65,33 @@ static bool add_set(struct consumer_group *group, const struct partition_set *se
         if (owners == NULL) return false;
         if (index >= owners->room && !topic_grow(group->owners.mem, owners, index + 1))
             return false;
-        owners->count += owners->epochs[index] == CONSUMER_FREE && epoch > CONSUMER_FREE;
-        owners->epochs[index] = MAX(owners->epochs[index], epoch);
+        owners->members[index]++;
+        owners->count++;
     }
     return true;
 }
 
-static void remove_set(struct consumer_group *group, const struct partition_set *set, int32_t epoch)
+/* A set is only partly counted if memory ran out as it was added. */
+static void remove_set(struct consumer_group *group, const struct partition_set *set)
 {
-    for (uint32_t i = 0; epoch != CONSUMER_FREE && i < set->count; i++) {
+    for (uint32_t i = 0; i < set->count; i++) {
         const struct partition_item *item = &set->items[i];
-        if (consumer_owner_epoch(group, item->topic, item->partition) != epoch) continue;
+        if (consumer_owners_count(group, item->topic, item->partition) == 0) continue;
         struct topic_owners *owners = topic_find(group, item->topic);
-        owners->epochs[item->partition] = CONSUMER_FREE;
+        owners->members[item->partition]--;
         if (--owners->count == 0) topic_free(group, owners);
     }
 }
 
 bool consumer_owners_add(struct consumer_group *group, const struct consumer_current *of)
 {
-    return add_set(group, &of->assigned, of->epoch) && add_set(group, &of->pending, of->epoch);
+    return add_set(group, &of->assigned) && add_set(group, &of->pending);
 }
 
 void consumer_owners_remove(struct consumer_group *group, const struct consumer_current *of)
 {
-    remove_set(group, &of->assigned, of->epoch);
-    remove_set(group, &of->pending, of->epoch);
+    remove_set(group, &of->assigned);
+    remove_set(group, &of->pending);
 }
 
 void consumer_owners_free(struct consumer_group *group)

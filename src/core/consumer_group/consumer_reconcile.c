@@ -61,8 +61,7 @@ static bool free_part(const struct consumer_update *u,
     for (uint32_t i = 0; i < set->count; i++) {
         struct partition_item item = set->items[i];
         bool own = partition_set_find(&u->current.pending, item.topic, item.partition) != NULL;
-        if (!own && consumer_owner_epoch(group, item.topic, item.partition) != CONSUMER_FREE)
-            continue;
+        if (!own && consumer_owners_count(group, item.topic, item.partition) > 0) continue;
         item.epoch = u->target_epoch;
         out->items[out->count++] = item;
     }

@@ -1,7 +1,5 @@
 /* consumer_record.c - writes and applies what the engine does not store for a consumer group: the
- * assignments, which it keeps as sets, and the regular expressions.
- *
- * As in Kafka, a tombstone is invalid while what depends on its key still exists. */
+ * assignments, which it keeps as sets, and the regular expressions. */
 #include "core/consumer_group/consumer_internal.h"
 #include "core/metadata/image.h"
 #include "gen/consumer_group_current_member_assignment_value.h"
@@ -197,8 +195,6 @@ static enum groups_result apply_member(struct consumer_group *group, const struc
     bool is_new = member == NULL;
     if (c->value.null) {
         if (is_new) return GROUPS_OK;
-        if (member->base.epoch != -1 || consumer_entry(&group->targets, c->member_id) != NULL)
-            return GROUPS_E_FAULT;
         if (!group_history_has_removal(&member->base))
             group_history_add_member(&member->base, GROUP_EVENT_LEFT);
         engine_member_free(member);
@@ -278,22 +274,11 @@ static enum groups_result apply_current(struct consumer_group *group, const stru
 enum groups_result consumer_record_apply(const struct engine_change *c)
 {
     struct consumer_group *group = consumer_group_of(c->group);
-    struct group *base = &c->group->base;
     switch (c->key) {
     case ENGINE_MEMBER: return apply_member(group, c);
     case ENGINE_TARGET: return apply_target(group, c);
     case ENGINE_CURRENT: return apply_current(group, c);
     case ENGINE_REGEX: return apply_regex(group, c);
-    default: break;
+    default: return engine_record_apply_to_group(c);
     }
-    if (!c->value.null || c->key == ENGINE_TOPICS) return engine_record_apply_to_group(c);
-    if (group->targets.map.count > 0) return GROUPS_E_FAULT;
-    if (c->key == ENGINE_GROUP) {
-        if (base->members.count > 0 || c->group->assignment_epoch != -1) return GROUPS_E_FAULT;
-        base->groups->converted = group_id_hash(base->id);
-        return engine_record_apply_to_group(c);
-    }
-    enum groups_result result = engine_record_apply_to_group(c);
-    c->group->assignment_epoch = -1;
-    return result;
 }

@@ -92,6 +92,7 @@ struct groups {
     int64_t loaded_wall_ms; /* -1: still loading. */
     size_t history_bytes;   /* Of all groups. */
     uint64_t converted; /* While loading: a hash of the id if the last record began a downgrade. */
+    int64_t loaded_end; /* Past that record. A gap after it means that the downgrade is over. */
     /* Offsets: see offsets_internal.h. */
     struct offset *expiring_offset; /* Where expiry resumes in its group; NULL: at the first. */
     struct map topic_index;         /* Of struct topic_entry, by name. */

@@ -376,8 +376,10 @@ enum groups_result offsets_load_marker(struct groups *groups, int64_t producer_i
         struct group *group = groups_find(groups, pending->group);
         struct offset *offset = NULL;
         bool had = group != NULL && offset_find(group, pending->topic, pending->partition) != NULL;
-        if (committed && group != NULL && !pending->topic_deleted) {
-            offset = offset_make(group, pending->topic, pending->partition);
+        if (committed && !pending->topic_deleted) {
+            /* It is missing if it changed its type, and the new type's records were compacted. */
+            if (group == NULL) group = group_new(groups, pending->group);
+            if (group != NULL) offset = offset_make(group, pending->topic, pending->partition);
             if (offset == NULL) return GROUPS_E_MEMORY;
         }
         if (offset != NULL &&

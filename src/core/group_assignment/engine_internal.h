@@ -97,9 +97,8 @@ struct engine_type {
     size_t member_bytes; /* Of the type's struct, which begins with the struct engine_member. */
     struct engine_setting session, heartbeat, assignment_interval;
     const char *max_size_setting;
-    bool replaces_classic;        /* It can take the id of an empty classic group. */
-    bool needs_classic_tombstone; /* Its records are invalid if they directly follow a classic one.
-                                   */
+    bool replaces_classic; /* It can take the id of an empty classic group. */
+    bool downgrades; /* A classic record directly after its group tombstone continues the group. */
 
     /* Optional: replaces the default, which stores every record. */
     enum groups_result (*apply)(const struct engine_change *change);

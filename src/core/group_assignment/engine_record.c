@@ -1,7 +1,9 @@
 /* engine_record.c - writes, stores and applies the records of consumer, share and streams groups.
  *
  * After compaction the keys of a group can appear in any order, so any value creates its group and
- * its member, and a member exists for as long as it has a record. */
+ * its member, and a member exists for as long as it has a record. A log that is compacted while it
+ * is loaded also shows old values without the tombstones that followed them. So no order of records
+ * is invalid: only the last record of each key is sure to be seen, and it alone decides. */
 #include "core/group_assignment/engine_internal.h"
 #include "gen/consumer_group_member_metadata_key.h"
 #include "gen/consumer_group_metadata_value.h"
@@ -169,10 +171,7 @@ enum groups_result engine_record_apply_to_group(const struct engine_change *c)
 {
     struct engine_group *group = c->group;
     assert(c->key < ENGINE_MEMBER);
-    if (c->key == ENGINE_GROUP && c->value.null) {
-        group_forget(&group->base);
-        return GROUPS_OK;
-    }
+    assert(c->key != ENGINE_GROUP || !c->value.null);
     enum groups_result result = engine_record_replace(c, &group->records[c->key]);
     if (result != GROUPS_OK) return result;
     const void *value = group->records[c->key].value;
@@ -228,12 +227,17 @@ static enum groups_result create_group(struct groups *groups,
     struct group *group = groups_find(groups, id);
     if (group == NULL) group = group_new(groups, id);
     if (group == NULL) return GROUPS_E_MEMORY;
-    bool classic = group->type == groups->types->initial &&
-                   (!group->protocol_type.null || group->members.count > 0);
-    if (classic && type->needs_classic_tombstone) return GROUPS_E_FAULT;
     group_reset(group, &type->base);
     *out = engine_group_of(group);
     return GROUPS_OK;
+}
+
+/* If the group's values were compacted, it has another type here, or only offsets. It ends too. */
+static void delete_group(struct groups *groups, const struct engine_type *type, struct view id)
+{
+    struct group *group = groups_find(groups, id);
+    if (type->downgrades) groups->converted = group_id_hash(id);
+    if (group != NULL) group_forget(group);
 }
 
 enum groups_result engine_record_apply(struct groups *groups,
@@ -256,6 +260,11 @@ enum groups_result engine_record_apply(struct groups *groups,
     if (result != GROUPS_OK) return result;
     assert(message->size_bytes <= sizeof(ids));
     memcpy(&ids, decoded, message->size_bytes);
+    if (c.key == ENGINE_GROUP && c.value.null) {
+        assert(draft == NULL);
+        delete_group(groups, type, ids.group_id);
+        return GROUPS_OK;
+    }
     c.member_id = ids.member_id;
     c.group = draft != NULL ? draft : engine_group_find(groups, type, ids.group_id);
     if (c.group == NULL && !c.value.null)

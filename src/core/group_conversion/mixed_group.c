@@ -37,7 +37,7 @@ static bool target_is_free(const struct consumer_group *group, const struct cons
     for (uint32_t i = 0; i < target->count; i++) {
         const struct partition_item *item = &target->items[i];
         if (partition_set_find(&member->current.assigned, item->topic, item->partition) == NULL &&
-            consumer_owner_epoch(group, item->topic, item->partition) != CONSUMER_FREE)
+            consumer_owners_count(group, item->topic, item->partition) > 0)
             return false;
     }
     return true;

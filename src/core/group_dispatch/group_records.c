@@ -48,7 +48,8 @@ enum groups_result groups_load(struct groups *groups,
                                struct groups_place place)
 {
     struct step_record record = {.key.bytes = key, .value.bytes = value};
-    uint64_t converted = groups->converted;
+    uint64_t converted = place.offset == groups->loaded_end ? groups->converted : 0;
+    groups->loaded_end = place.offset + 1;
     groups->converted = 0;
     if (key.size < 2) return GROUPS_E_FAULT;
     if (load_be16(key.data) == KEY_CLASSIC_GROUP)

@@ -318,6 +318,52 @@ static void many_ids_are_small_and_expire_in_one_check(void **state)
     assert_int_equal(f->live.by_id.count, 0);
 }
 
+#define HISTORY_RECORDS 14
+
+/* Compaction can remove any records but the last, also while they are loaded. */
+static void any_compacted_history_loads(void **state)
+{
+    struct fixture *f = *state;
+    struct step_record log[HISTORY_RECORDS];
+    uint32_t count = 0;
+    for (int action = 0; count < HISTORY_RECORDS; action++) {
+        switch (action % 8) {
+        case 0: assert_int_equal(init(f, new_instance), KAFKA_NONE); break;
+        case 1:
+        case 4: assert_int_equal(add(f, "t", action), KAFKA_NONE); break;
+        case 2:
+        case 5: assert_int_equal(end(f, f->producer, action % 8 == 2, 2), KAFKA_NONE); break;
+        case 7:
+            advance_to(f, f->now_ms + EXPIRATION_MS + 1);
+            assert_true(f->value.null);
+            break;
+        default: complete(f);
+        }
+        log[count].key.bytes = rig_heap(f->key);
+        log[count].value.bytes = rig_heap(f->value);
+        for (uint32_t kept = 1u << count; kept < 2u << count; kept++) {
+            struct transactions loaded;
+            transactions_init(&loaded, &f->spare_heap.mem, &f->live.options, 3);
+            arena_reset(&f->scratch);
+            for (uint32_t i = 0; i <= count; i++)
+                if (kept >> i & 1)
+                    assert_int_equal(transactions_load(&loaded, &f->scratch, log[i].key.bytes,
+                                                       log[i].value.bytes),
+                                     TRANSACTIONS_OK);
+            assert_memory_equal(loaded.counts, f->live.counts, sizeof(loaded.counts));
+            assert_int_equal(transactions_next_prepared(&loaded) == NULL,
+                             transactions_next_prepared(&f->live) == NULL);
+            if (loaded.by_id.count > 0) compare(stored(f), &transactions_find(&loaded, ID)->now);
+            assert_true(transactions_release(&loaded, UINT32_MAX));
+        }
+        count++;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        free((void *)(uintptr_t)log[i].key.bytes.data);
+        free((void *)(uintptr_t)log[i].value.bytes.data);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -331,6 +377,7 @@ int main(void)
         TEST(a_timeout_waits_for_a_producer_id),
         TEST(timeout_and_expiration),
         TEST(records),
+        TEST(any_compacted_history_loads),
         TEST(every_allocation_may_fail),
         TEST(many_ids_are_small_and_expire_in_one_check),
     };
