@@ -69,8 +69,28 @@ static void partition_changed(struct coordinator *c, const struct image_change *
         part->leader_epoch = now->leader_epoch;
 }
 
+static void remember_deletion(struct coordinator *c, const struct image_topic *topic)
+{
+    if (c->deleted_topics == NULL)
+        c->deleted_topics =
+            mem_get(c->node->mem, COORDINATOR_DELETED_TOPICS_MAX * sizeof(struct uuid));
+    if (c->deleted_topics != NULL)
+        c->deleted_topics[c->deleted_count++ % COORDINATOR_DELETED_TOPICS_MAX] = topic->id;
+}
+
+bool coordinator_saw_deletion(const struct node *node, struct uuid topic_id)
+{
+    const struct coordinator *c = node->coordinator;
+    if (image_topic_by_id(node->image, topic_id) != NULL) return false;
+    for (uint64_t i = 0; i < MIN(c->deleted_count, COORDINATOR_DELETED_TOPICS_MAX); i++)
+        if (uuid_equal(c->deleted_topics[i], topic_id)) return true;
+    return false;
+}
+
 void coordinator_follow(struct node *node, const struct image_change *change)
 {
+    if (change->kind == IMAGE_TOPIC && change->now == NULL)
+        remember_deletion(node->coordinator, (const struct image_topic *)change->before);
     rpc_follow(node, change);
     for (struct coordinator *c = node->coordinator; c != NULL; c = c->next) {
         if (!c->started || c->stopped) continue;
@@ -246,6 +266,7 @@ void coordinator_close(struct node *node)
         for (uint32_t i = 0; i < c->part_count; i++)
             mem_put(node->mem, c->parts[i], sizeof(*c->parts[i]));
         mem_put(node->mem, c->parts, c->part_count * sizeof(struct coordinator_part *));
+        mem_put(node->mem, c->deleted_topics, COORDINATOR_DELETED_TOPICS_MAX * sizeof(struct uuid));
         arena_free(&c->arena);
         sink_free(&c->sink);
         mem_put(node->mem, c, sizeof(*c) + c->type->shared_bytes);

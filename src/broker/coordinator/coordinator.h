@@ -100,6 +100,11 @@ void coordinator_close(struct node *node);
 /* The metadata image changed. */
 void coordinator_follow(struct node *node, const struct image_change *change);
 
+/* Is the topic among the last 1,024 whose deletion this process has applied, also at startup? A
+ * machine that was not loaded then can catch up. That the image lacks a topic proves nothing: the
+ * metadata may be an older, restored copy. */
+bool coordinator_saw_deletion(const struct node *node, struct uuid topic_id);
+
 /* Call at the end of each iteration: loading starts when the broker is registered. */
 void coordinator_turn(struct node *node);
 

@@ -10,9 +10,10 @@
 
 #define COORDINATOR_BATCH_BYTES_MAX (8u * 1024u * 1024u)
 /* Caps the load buffer setting: all partitions may copy a read in the same iteration. */
-#define COORDINATOR_READ_BYTES_MAX (128 * 1024)
-#define COORDINATOR_BACKOFF_MIN_MS 10
-#define COORDINATOR_BACKOFF_MAX_MS 1000
+#define COORDINATOR_READ_BYTES_MAX     (128 * 1024)
+#define COORDINATOR_DELETED_TOPICS_MAX 1024u
+#define COORDINATOR_BACKOFF_MIN_MS     10
+#define COORDINATOR_BACKOFF_MAX_MS     1000
 
 enum part_state { PART_UNLOADED, PART_LOADING, PART_ACTIVE, PART_UNLOADING };
 
@@ -49,6 +50,9 @@ struct coordinator {
     struct arena arena; /* For loading and for steps without a request. */
     struct sink sink;   /* The batch being built. */
     struct setting_number commit_timeout_ms;
+    /* Only in a shard's first coordinator: a ring of the latest deleted topics, or NULL. */
+    struct uuid *deleted_topics;
+    uint64_t deleted_count;
     max_align_t shared[];
 };
 

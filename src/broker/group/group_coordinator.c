@@ -11,6 +11,7 @@
 #include "core/config.h"
 #include "core/consumer_group/consumer_group.h"
 #include "core/group/offsets.h"
+#include "core/share_group/share_group.h"
 
 /* One for each shard. */
 struct group_shared {
@@ -27,7 +28,8 @@ struct group_machine {
     struct groups *groups;
     struct shard_timer expiry_timer;
     bool expiry_due;
-    bool unloaded; /* No request waits any more; the groups are being freed. */
+    struct share_group_purge purge; /* Due while it has `was_deleted`. */
+    bool unloaded;                  /* No request waits any more; the groups are being freed. */
 };
 
 static void charge_work(struct group_machine *m)
@@ -124,6 +126,26 @@ static bool metadata_relevant(const struct image_change *change)
     return changes_topics(change) || changes_settings(change);
 }
 
+static bool saw_deletion(void *node, struct uuid topic_id)
+{
+    return coordinator_saw_deletion(node, topic_id);
+}
+
+/* After a deletion in this term, the metadata is not a copy that a newer one will replace. */
+static bool is_missing(void *node, struct uuid topic_id)
+{
+    return image_topic_by_id(((const struct node *)node)->image, topic_id) == NULL;
+}
+
+static void start_purge(struct group_machine *m,
+                        bool (*was_deleted)(void *node, struct uuid topic_id))
+{
+    groups_cursor_close(&m->purge.cursor);
+    m->purge.was_deleted = was_deleted;
+    m->purge.context = m->node;
+    coordinator_maintain(m->part);
+}
+
 static void metadata_changed(void *machine, const struct image_change *change)
 {
     struct group_machine *m = machine;
@@ -131,7 +153,8 @@ static void metadata_changed(void *machine, const struct image_change *change)
     if (changes_settings(change)) configure(m);
     if (change->kind != IMAGE_TOPIC || change->now != NULL) return;
     const struct image_topic *deleted = (const struct image_topic *)change->before;
-    if (offsets_topic_deleted(m->groups, deleted->name, deleted->id)) coordinator_maintain(m->part);
+    (void)!offsets_topic_deleted(m->groups, deleted->name, deleted->id);
+    start_purge(m, is_missing);
 }
 
 /* ---- offset cleanup -------------------------------------------------------------------------- */
@@ -154,6 +177,10 @@ static enum step_result maintain(void *machine, struct step *step)
 {
     struct group_machine *m = machine;
     enum step_result result = offsets_purge(m->groups, step);
+    if (result == STEP_DONE && m->purge.was_deleted != NULL) {
+        result = share_group_purge(m->groups, step, &m->purge);
+        if (result == STEP_DONE) m->purge.was_deleted = NULL;
+    }
     if (result != STEP_DONE || !m->expiry_due) return result;
     result = offsets_expire(m->groups, step);
     m->expiry_due = result != STEP_DONE;
@@ -220,6 +247,7 @@ static bool loaded(void *machine, const struct step *step)
     charge_work(m);
     if (!done) return false;
     expiry_schedule(m);
+    if (m->purge.was_deleted == NULL && groups_count(m->groups) > 0) start_purge(m, saw_deletion);
     return true;
 }
 

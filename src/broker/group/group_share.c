@@ -138,7 +138,9 @@ bool group_share_add_topic(struct group_share_change *change, struct uuid topic_
 
 void group_share_start(struct group_share_change *change, enum kafka_error error)
 {
-    if (error != KAFKA_NONE)
+    /* As in Kafka, a deletion in a group that has never had share state leaves no record. */
+    bool needless = change->bulk.operation == SHARE_DELETE && change->info.partitions == NULL;
+    if (error != KAFKA_NONE || needless)
         finish(&change->hold, error);
     else
         commit_draft(change, announced);

@@ -98,7 +98,8 @@ void handle_share_group_heartbeat(struct shard *shard, struct request *request)
             h->error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
     struct coordinator_part *part = run(call, in->group_id);
     if (part == NULL) return;
-    if (h->error == KAFKA_NONE) group_share_initialize(part, in->group_id, &request->arena);
+    if (h->error == KAFKA_NONE && in->member_epoch >= 0)
+        group_share_initialize(part, in->group_id, &request->arena);
     coordinator_hold(part, &call->hold);
 }
 

@@ -99,10 +99,16 @@ static int load(void *machine, struct arena *scratch, const struct coordinator_r
         share_states_load(machine, scratch, record->key, record->value, record->offset));
 }
 
-/* The state of a topic that the image lacks stays: the metadata may be an older, restored copy. */
+static bool saw_deletion(void *node, struct uuid topic_id)
+{
+    return coordinator_saw_deletion(node, topic_id);
+}
+
 static bool loaded(void *machine, const struct step *step)
 {
-    if (step->offset_next > 0) arm_cleanup(machine);
+    struct machine *m = machine;
+    if (step->offset_next > 0) arm_cleanup(m);
+    if (share_states_find_deleted(&m->all, saw_deletion, m->node)) coordinator_maintain(m->part);
     return true;
 }
 
@@ -132,11 +138,16 @@ static bool is_topic_deletion(const struct image_change *change)
     return change->kind == IMAGE_TOPIC && change->now == NULL;
 }
 
+static bool is_topic(void *wanted, struct uuid topic_id)
+{
+    return uuid_equal(*(const struct uuid *)wanted, topic_id);
+}
+
 static void topic_deleted(void *machine, const struct image_change *change)
 {
     struct machine *m = machine;
-    if (share_states_topic_deleted(&m->all, ((const struct image_topic *)change->before)->id))
-        coordinator_maintain(m->part);
+    struct uuid id = ((const struct image_topic *)change->before)->id;
+    if (share_states_find_deleted(&m->all, is_topic, &id)) coordinator_maintain(m->part);
 }
 
 static void stop(void *shared)

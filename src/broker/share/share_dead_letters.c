@@ -267,7 +267,8 @@ static void produce(struct share_partition *p, struct view source)
 static void read_source(struct share_partition *p)
 {
     struct share_dead_letters *job = p->dead_letters;
-    struct log_read read = {.offset = job->letters[0].offset,
+    /* Retention may have removed the first records, and not the others. */
+    struct log_read read = {.offset = MAX(job->letters[0].offset, log_start(p->wait.replica->log)),
                             .offset_end = INT64_MAX,
                             .max_bytes = BATCH_BYTES,
                             .min_one = true};

@@ -54,6 +54,9 @@ void share_codec_store(enum share_operation operation,
                        enum share_side side,
                        const struct share_state *in,
                        void *item);
+/* share_request.continues is an empty tagged field of the request, which Kafka ignores. */
+struct view share_codec_continues_tags(void);
+bool share_codec_continues(struct view tags);
 
 /* ---- share_persister.c */
 
@@ -76,6 +79,7 @@ struct share_item {
     uint32_t owner; /* The partition's shard. */
     bool named;     /* In this request, not only in its session. */
     bool fetch;
+    bool checked; /* share_partition_check() was called for it. */
     struct share_acks acks;
     struct share_fetch_response_partition_data out;
     struct share_visit *visit;
@@ -186,6 +190,15 @@ enum share_partition_state {
     SHARE_PARTITION_DROPPED, /* Freed with its last reference. */
 };
 
+#define SHARE_START_UNKNOWN INT64_MIN
+
+/* Whether the cached state is to be compared with the share coordinator's. */
+enum share_check {
+    SHARE_CHECK_NONE,
+    SHARE_CHECK_BACKGROUND,
+    SHARE_CHECK_BLOCKING, /* Nothing is acquired until then. */
+};
+
 struct share_partition {
     struct map_node by_key;
     struct list link;
@@ -209,9 +222,14 @@ struct share_partition {
     struct tier_search search; /* Of the first start offset; timestamp_ms is 0 before. */
     int64_t sync_offset;       /* The replica's acked_end at the first fetch. */
     struct share_dead_letters *dead_letters; /* Being produced, or NULL. */
-    bool writing;
-    bool reading; /* A read from the disk is in flight. */
-    bool unused;  /* The group has no session here: drop it when it is idle. */
+    enum share_check check;
+    int64_t checked_ms; /* When the last load, check or successful write ended. */
+    int64_t
+        stored_start;  /* The start offset that it has; SHARE_START_UNKNOWN after a failed write. */
+    bool calling;      /* A write or a check is in flight. */
+    bool end_compared; /* The start offset was compared with the end of the log. */
+    bool reading;      /* A read from the disk is in flight. */
+    bool unused;       /* The group has no session here: drop it when it is idle. */
 };
 
 /* Find a share partition that this shard leads, or with `create` begin to load it. Returns Kafka's
@@ -221,6 +239,14 @@ MUST_USE int16_t share_partition_get(struct node *node,
                                      struct share_key key,
                                      bool create,
                                      struct share_partition **out);
+
+/* A fetch begins. If the group may have been reset or deleted unnoticed, ask the share coordinator.
+ */
+void share_partition_check(struct share_partition *p, const struct share_fetch_request *fetch);
+
+/* This node's share coordinator has initialized or deleted the state: drop what the node has
+ * cached. */
+void share_partition_invalidate(struct node *node, struct view group, struct share_key key);
 
 /* Something has changed: write, serve waiting fetches and set the lock timer in this iteration. */
 void share_partition_schedule(struct share_partition *p);

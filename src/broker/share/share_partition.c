@@ -1,16 +1,27 @@
 /* share_partition.c - connects a share window to the replica, the share coordinator and requests.
  *
  * It is loaded by the first fetch, and dropped when leadership ends, the share coordinator fences
- * it, or the group's last session here ends. Requests that wait on it are resumed only from its
- * task or from the end of a call, never from inside another request. */
+ * it, its state is reset or deleted, or the group's last session here ends. Requests that wait on
+ * it are resumed only from its task or from the end of a call, never from inside another request.
+ */
+#include "broker/shard/shards.h"
 #include "broker/share/share_inside.h"
 
-#define SEARCH_RETRY_MS 1000
+#define SEARCH_RETRY_MS   1000
+#define CHECK_INTERVAL_MS 2000
 
 static struct share_cache *cache_find(const struct share_shard *share, struct view group)
 {
     struct map_node *node = map_find(&share->groups, group);
     return node == NULL ? NULL : container_of(node, struct share_cache, by_id);
+}
+
+/* `cache` may be NULL. */
+static struct share_partition *partition_find(const struct share_cache *cache, struct share_key key)
+{
+    struct map_node *node =
+        cache == NULL ? NULL : map_find(&cache->partitions, view_of(&key, sizeof(key)));
+    return node == NULL ? NULL : container_of(node, struct share_partition, by_key);
 }
 
 static struct share_cache *cache_new(struct share_shard *share, struct view group)
@@ -85,7 +96,8 @@ static void acks_end(struct list *acks, int16_t error)
         share_visit_acknowledged(container_of(link, struct share_item, link), error);
 }
 
-/* Acknowledgements that were sent get the result of their write. */
+/* Acknowledgements that were sent get the result of their write. With NONE, waiting fetches end
+ * without an error, and the next one loads the state again. */
 static void drop(struct share_partition *p, int16_t error)
 {
     if (p->state == SHARE_PARTITION_DROPPED) return;
@@ -94,7 +106,7 @@ static void drop(struct share_partition *p, int16_t error)
     replica_wait_end(&p->wait);
     slice_cancel(&p->task);
     shard_timer_cancel(&p->lock_timer);
-    acks_end(&p->acks_queued, error);
+    acks_end(&p->acks_queued, (int16_t)(error != KAFKA_NONE ? error : KAFKA_INVALID_RECORD_STATE));
     while (p->fetcher_count > 0) {
         struct share_item *item = container_of(p->fetchers.next, struct share_item, link);
         item->out.error_code = error;
@@ -182,7 +194,9 @@ static int16_t client_error(struct share_partition *p, const struct share_state 
 
 static bool call_wanted(struct share_call *call)
 {
-    return container_of(call, struct share_partition, call)->state != SHARE_PARTITION_DROPPED;
+    const struct share_partition *p = container_of(call, struct share_partition, call);
+    bool checking = p->calling && call->request.operation == SHARE_READ;
+    return p->state != SHARE_PARTITION_DROPPED && !checking; /* A check is not retried. */
 }
 
 static void call_start(struct share_partition *p)
@@ -196,6 +210,9 @@ static void state_read(struct share_call *call, const struct share_state *result
     struct share_partition *p = container_of(call, struct share_partition, call);
     int16_t error = client_error(p, result);
     call->request.state.state_epoch = result->state_epoch;
+    call->request.continues = true;
+    p->stored_start = result->start_offset;
+    p->checked_ms = io_now_ms(p->node->io);
     if (error == KAFKA_NONE && result->start_offset >= 0) {
         struct share_batches batches = share_batches_merge(
             &p->arena, result->state_batches, (struct share_batches){0}, result->start_offset);
@@ -225,9 +242,13 @@ static void state_written(struct share_call *call, const struct share_state *res
     struct share_partition *p = container_of(call, struct share_partition, call);
     int16_t error = client_error(p, result);
     bool resetting = p->state == SHARE_PARTITION_RESETTING;
-    p->writing = false;
+    p->calling = false;
     arena_free(&p->arena);
     share_window_write_end(&p->window, error == KAFKA_NONE);
+    p->stored_start = error == KAFKA_NONE && p->stored_start != SHARE_START_UNKNOWN
+                          ? MAX(p->stored_start, call->request.state.start_offset)
+                          : SHARE_START_UNKNOWN;
+    if (error == KAFKA_NONE) p->checked_ms = io_now_ms(p->node->io);
     p->share->totals.write_failures += error != KAFKA_NONE;
     if (error != KAFKA_NONE && (resetting || error != KAFKA_COORDINATOR_NOT_AVAILABLE))
         drop(p, error);
@@ -248,12 +269,92 @@ static void write_state(struct share_partition *p)
     share_window_write_begin(&p->window, &p->arena, &p->call.request.state);
     p->call.request.operation = SHARE_WRITE;
     p->call.done = state_written;
-    p->writing = true;
+    p->calling = true;
     p->references++;
     if (p->arena.failed)
         state_written(&p->call, &no_memory);
     else
         call_start(p);
+}
+
+/* ---- resets and deletions -------------------------------------------------------------------- */
+
+/* A share coordinator of Kafka does not fence a check, so the result is compared too. */
+static bool is_stale(const struct share_partition *p, const struct share_state *result)
+{
+    if (result->error_code != KAFKA_NONE)
+        return result->error_code != KAFKA_COORDINATOR_NOT_AVAILABLE;
+    return result->state_epoch != p->call.request.state.state_epoch ||
+           (p->stored_start != SHARE_START_UNKNOWN && result->start_offset != p->stored_start);
+}
+
+/* Without a coordinator the cache stays in use: no acknowledgement is confirmed meanwhile. */
+static void state_checked(struct share_call *call, const struct share_state *result)
+{
+    struct share_partition *p = container_of(call, struct share_partition, call);
+    p->calling = false;
+    p->check = SHARE_CHECK_NONE;
+    p->checked_ms = io_now_ms(p->node->io);
+    if (is_stale(p, result))
+        drop(p, KAFKA_NONE);
+    else if (result->error_code == KAFKA_NONE)
+        p->stored_start = result->start_offset;
+    if (p->state == SHARE_PARTITION_ACTIVE && p->window.dirty)
+        write_state(p); /* Before any new check. */
+    share_partition_schedule(p);
+    share_partition_unref(p);
+}
+
+static void check_state(struct share_partition *p)
+{
+    p->call.request.operation = SHARE_READ;
+    p->call.done = state_checked;
+    p->calling = true;
+    p->references++;
+    call_start(p);
+}
+
+static bool check_is_due(const struct share_partition *p)
+{
+    return p->state == SHARE_PARTITION_ACTIVE &&
+           io_now_ms(p->node->io) - p->checked_ms >= CHECK_INTERVAL_MS;
+}
+
+void share_partition_check(struct share_partition *p, const struct share_fetch_request *fetch)
+{
+    if (p->state != SHARE_PARTITION_ACTIVE || (fetch->share_session_epoch != 0 && !check_is_due(p)))
+        return;
+    p->check =
+        MAX(p->check, fetch->max_wait_ms > 0 ? SHARE_CHECK_BLOCKING : SHARE_CHECK_BACKGROUND);
+    share_partition_schedule(p);
+}
+
+struct invalidation {
+    struct letter letter;
+    struct view group; /* Follows the struct. */
+    struct share_key key;
+};
+
+static void invalidation_received(void *shard, struct letter *letter)
+{
+    struct invalidation *in = container_of(letter, struct invalidation, letter);
+    struct node *node = node_of(shard);
+    struct share_partition *p = partition_find(cache_find(share_shard(node), in->group), in->key);
+    if (p != NULL) drop(p, KAFKA_NONE);
+    mem_put(node->mem, in, sizeof(*in) + in->group.size);
+}
+
+/* Without memory the next check finds the change. */
+void share_partition_invalidate(struct node *node, struct view group, struct share_key key)
+{
+    const struct image_topic *topic = image_topic_by_id(node->image, key.topic_id);
+    if (topic == NULL || process_closing(node->process)) return;
+    struct invalidation *out = mem_get(node->mem, sizeof(*out) + group.size);
+    if (out == NULL) return;
+    out->letter.open = invalidation_received;
+    out->group = view_of(memcpy(out + 1, group.data, group.size), group.size);
+    out->key = key;
+    shard_post(node->process->shards[shards_owner(node, topic->name, key.partition)], &out->letter);
 }
 
 /* ---- the first start offset ------------------------------------------------------------------ */
@@ -310,6 +411,18 @@ static void choose_start(struct share_partition *p, struct log *log)
 
 /* ---- the task -------------------------------------------------------------------------------- */
 
+/* The group may also have been reset to a future offset, so the start offset stays. */
+static void report_truncation(struct share_partition *p, const struct log *log)
+{
+    p->end_compared = true;
+    if (p->window.start <= log_end_assigned(log)) return;
+    share_partition_warn(
+        p, &p->share->state_log,
+        "the start offset is beyond the end of the log, as after an unclean election",
+        VIEW(
+            "new records below it are skipped; to get them, stop the consumers and run `dohle group reset-offsets GROUP --topic TOPIC:PARTITION --to-offset N`"));
+}
+
 static void run(struct shard *shard, struct slice_task *task)
 {
     struct share_partition *p = container_of(task, struct share_partition, task);
@@ -323,16 +436,22 @@ static void run(struct shard *shard, struct slice_task *task)
     if (log == NULL || p->state == SHARE_PARTITION_LOADING) return;
     if (window->start < 0) choose_start(p, log);
     if (p->state == SHARE_PARTITION_ACTIVE) {
-        share_window_skip_to(window, log_start(log));
+        if (!p->end_compared) report_truncation(p, log);
         share_window_expire(window, watermark_of_node(shard));
+        share_window_follow_log_start(window, log_start(log));
         share_dead_letters_run(p);
         serve_fetchers(p);
     }
     slice_spend(shard, 1 + (uint32_t)window->range_count / 64);
     if (window->deadline_ms < INT64_MAX)
         shard_session_set(shard, &p->lock_timer, window->deadline_ms);
-    if (p->writing) return;
-    if (window->dirty)
+    if (p->calling) return;
+    /* Kafka's share coordinator would accept a write for a group that was deleted and created
+     * again. */
+    if (window->dirty && check_is_due(p)) p->check = MAX(p->check, SHARE_CHECK_BACKGROUND);
+    if (p->check != SHARE_CHECK_NONE)
+        check_state(p);
+    else if (window->dirty)
         write_state(p);
     else if (p->unused && p->fetcher_count == 0 && !share_window_busy(window))
         drop(p, KAFKA_NONE);
@@ -395,10 +514,8 @@ int16_t share_partition_get(struct node *node,
     struct share_shard *share = share_shard(node);
     if (share->stopped) return KAFKA_NOT_LEADER_OR_FOLLOWER;
     struct share_cache *cache = cache_find(share, group);
-    struct map_node *found =
-        cache == NULL ? NULL : map_find(&cache->partitions, view_of(&key, sizeof(key)));
-    if (found != NULL) {
-        *out = container_of(found, struct share_partition, by_key);
+    *out = partition_find(cache, key);
+    if (*out != NULL) {
         (*out)->unused &= !create;
         return (int16_t)(share_partition_log(*out) != NULL ? KAFKA_NONE : check_leader(*out));
     }

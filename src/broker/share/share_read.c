@@ -68,10 +68,9 @@ static void warmed(struct share_partition *p, struct view bytes)
 /* The log and the offsets to read; NULL: nothing can be acquired now. */
 static struct log *plan(struct share_partition *p, struct log_read *read)
 {
-    struct log *log =
-        p->state == SHARE_PARTITION_ACTIVE && !p->reading ? share_partition_log(p) : NULL;
-    if (log == NULL) return NULL;
-    share_window_skip_to(&p->window, log_start(log));
+    bool idle = !p->reading && p->check != SHARE_CHECK_BLOCKING;
+    struct log *log = p->state == SHARE_PARTITION_ACTIVE && idle ? share_partition_log(p) : NULL;
+    if (log == NULL || !share_window_follow_log_start(&p->window, log_start(log))) return NULL;
     int64_t end = p->cache->read_committed ? log_last_stable(log) : log_high_watermark(log);
     read->offset = share_window_next(&p->window);
     read->offset_end = MIN(end, log_end_written(log));

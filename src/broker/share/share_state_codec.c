@@ -95,3 +95,17 @@ void share_codec_store(enum share_operation operation,
     for (const struct field *f = layouts[operation][side].fields; f->bytes > 0; f++)
         memcpy((uint8_t *)item + f->item_at, (const uint8_t *)in + f->state_at, f->bytes);
 }
+
+#define CONTINUES_TAG 10050u
+
+struct view share_codec_continues_tags(void)
+{
+    static const uint8_t empty_field[] = {(CONTINUES_TAG & 0x7f) | 0x80, CONTINUES_TAG >> 7, 0};
+    return view_of(empty_field, sizeof(empty_field));
+}
+
+bool share_codec_continues(struct view tags)
+{
+    struct reader value;
+    return reader_find_tag(tags, CONTINUES_TAG, &value);
+}

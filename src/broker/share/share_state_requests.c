@@ -67,6 +67,17 @@ static enum kafka_error locate(const struct operation *operation,
     return coordinator_find(share_coordinator(node), key, part);
 }
 
+static void note_change(const struct operation *operation,
+                        struct coordinator_part *part,
+                        const struct step *step)
+{
+    const struct share_request *in = &operation->in;
+    if (in->operation == SHARE_INITIALIZE)
+        share_states_initialized(coordinator_machine(part), step->arena, in);
+    if (in->operation == SHARE_INITIALIZE || in->operation == SHARE_DELETE)
+        share_partition_invalidate(coordinator_node(part), in->group, in->state.key);
+}
+
 static bool forward(struct operation *operation, uint32_t owner);
 
 static void run(struct operation *operation)
@@ -87,6 +98,7 @@ static void run(struct operation *operation)
         slice_spend(request->shard, step.arena->used_bytes / 256);
         error = request->arena.failed ? KAFKA_COORDINATOR_NOT_AVAILABLE
                                       : coordinator_commit(part, &step);
+        if (error == KAFKA_NONE && step.record_count > 0) note_change(operation, part, &step);
     }
     if (error == KAFKA_NONE)
         coordinator_hold(part, &operation->hold);
@@ -141,6 +153,7 @@ static void start_next(struct request *request)
     operation->client = operation->request = request;
     operation->in = (struct share_request){
         .operation = all->operation, .group = in->group_id, .state.key.topic_id = topic->topic_id};
+    operation->in.continues = share_codec_continues(in->tags);
     share_codec_load(all->operation, SHARE_IN_REQUEST,
                      (const uint8_t *)topic->partitions.items + at * in_bytes,
                      &operation->in.state);

@@ -23,7 +23,8 @@ struct entry {
     int64_t snapshot_offset;
     int32_t leader_epoch_max; /* Survives a new initialization. */
     int32_t update_count;
-    bool used; /* It had an update in this state epoch. */
+    bool used;   /* It had an update in this state epoch. */
+    bool unread; /* This machine initialized it, and no leader has loaded it since. */
     struct share_key key;
     uint8_t group[];
 };
@@ -305,6 +306,7 @@ static int16_t validate(const struct share_states *all,
     if (entry != NULL && (write || in->operation == SHARE_INITIALIZE) &&
         in->state.state_epoch < entry->now.state_epoch)
         return KAFKA_FENCED_STATE_EPOCH;
+    if (entry != NULL && entry->unread && in->continues) return KAFKA_FENCED_STATE_EPOCH;
     if (topic == NULL || image_partition(topic, in->state.key.partition) == NULL)
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     return KAFKA_NONE;
@@ -348,11 +350,11 @@ static bool is_late_duplicate(const struct entry *entry, const struct share_stat
            in->state_epoch == entry->now.state_epoch;
 }
 
-struct share_state share_states_decide(const struct share_states *all,
+struct share_state share_states_decide(struct share_states *all,
                                        struct step *step,
                                        const struct share_request *in)
 {
-    const struct entry *entry = find(all, step->arena, in->group, in->state.key);
+    struct entry *entry = find(all, step->arena, in->group, in->state.key);
     struct share_state out = {.key = in->state.key,
                               .start_offset = -1,
                               .delivery_complete_count = -1,
@@ -366,18 +368,29 @@ struct share_state share_states_decide(const struct share_states *all,
         out.delivery_complete_count = out.start_offset == -1 ? -1 : 0;
         add_snapshot(step, entry, in->group, &out);
     } else if (out.error_code == KAFKA_NONE && entry != NULL) {
+        entry->unread &= in->operation != SHARE_READ;
         decide_existing(all, step, in, entry, &out);
     }
     if (step->arena->failed) out.error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
     return out;
 }
 
+void share_states_initialized(struct share_states *all,
+                              struct arena *scratch,
+                              const struct share_request *in)
+{
+    struct entry *entry = find(all, scratch, in->group, in->state.key);
+    if (entry != NULL) entry->unread = true;
+}
+
 /* ---- cleanup --------------------------------------------------------------------------------- */
 
-bool share_states_topic_deleted(struct share_states *all, struct uuid topic_id)
+bool share_states_find_deleted(struct share_states *all,
+                               bool (*was_deleted)(void *context, struct uuid topic_id),
+                               void *context)
 {
     list_foreach (link, &all->by_snapshot) {
-        if (!uuid_equal(container_of(link, struct entry, link)->key.topic_id, topic_id)) continue;
+        if (!was_deleted(context, container_of(link, struct entry, link)->key.topic_id)) continue;
         list_remove(link);
         list_append(&all->deleted, link);
     }

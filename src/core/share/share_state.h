@@ -37,6 +37,9 @@ struct share_request {
     enum share_operation operation;
     struct view group;
     struct share_state state;
+    /* A READ or WRITE of a leader that has loaded the state before. It is fenced if the state was
+     * initialized since, which the epochs do not always show. */
+    bool continues;
 };
 
 struct share_states {
@@ -72,12 +75,19 @@ MUST_USE enum share_states_result share_states_apply(struct share_states *all,
                                                      int64_t offset);
 
 /* Decide a request. The result points into the step's arena. */
-struct share_state share_states_decide(const struct share_states *all,
+struct share_state share_states_decide(struct share_states *all,
                                        struct step *step,
                                        const struct share_request *in);
 
-/* Queue tombstones for a deleted topic. True: share_states_clean() has work. O(entries). */
-bool share_states_topic_deleted(struct share_states *all, struct uuid topic_id);
+/* The record of this INITIALIZE was applied: fence the leaders that continue from before it. */
+void share_states_initialized(struct share_states *all,
+                              struct arena *scratch,
+                              const struct share_request *in);
+
+/* Queue tombstones for deleted topics. True: share_states_clean() has work. O(entries). */
+bool share_states_find_deleted(struct share_states *all,
+                               bool (*was_deleted)(void *context, struct uuid topic_id),
+                               void *context);
 
 /* Write one queued tombstone, or repeat one snapshot from before `cold_wall_ms` that keeps newer
  * records from being pruned. */

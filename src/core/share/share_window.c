@@ -143,6 +143,31 @@ void share_window_skip_to(struct share_window *w, int64_t offset)
     advance(w);
 }
 
+/* The first offset below `offset` that has a dead letter coming, or may get one; else `offset`. */
+static int64_t first_unsettled(const struct share_window *w, int64_t offset)
+{
+    for (struct share_range *r = after(w, NULL); r != NULL && r->first < offset; r = after(w, r)) {
+        bool rejectable = w->limits->dead_letters || r->acknowledged == SHARE_ARCHIVING;
+        if (r->state == SHARE_ARCHIVING || (r->state == SHARE_ACQUIRED && rejectable))
+            return r->first;
+    }
+    return offset;
+}
+
+bool share_window_follow_log_start(struct share_window *w, int64_t offset)
+{
+    if (offset <= w->start) return true;
+    share_window_skip_to(w, first_unsettled(w, offset));
+    if (offset <= w->start) return true;
+    if (!extend(w, offset - 1)) return false;
+    for (struct share_range *r = after(w, NULL); r != NULL && r->first < offset; r = after(w, r)) {
+        if (r->state != SHARE_AVAILABLE) continue;
+        if (!split(w, r, offset - 1)) return false;
+        change(w, r, SHARE_ARCHIVED);
+    }
+    return true;
+}
+
 static bool is_full(const struct share_window *w)
 {
     return w->end - w->start >= w->limits->locks_max;
@@ -327,6 +352,9 @@ static enum kafka_error prepare(struct share_window *w,
                                 const struct run *run,
                                 struct share_range **cursor)
 {
+    /* Its lock has ended, so it would get no dead letter. */
+    if (run->first < w->start && run->type == SHARE_ACK_REJECT && w->limits->dead_letters)
+        return KAFKA_INVALID_RECORD_STATE;
     if (run->last < w->start) return KAFKA_NONE;
     if (w->range_count == 0 || (*cursor != NULL && (*cursor)->last >= run->first) ||
         (run->type == SHARE_ACK_RENEW && !w->limits->renewable))

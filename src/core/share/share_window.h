@@ -56,8 +56,12 @@ MUST_USE bool share_window_load(struct share_window *w,
                                 int64_t start,
                                 struct share_batches batches);
 
-/* Forget all records below `offset`: the log starts there, or the group does. */
+/* Forget all records below `offset`: the group starts there. */
 void share_window_skip_to(struct share_window *w, int64_t offset);
+
+/* The log starts at `offset`. Records below it are finished, except those that may still need a
+ * dead letter. Call it again after any change. False: no memory, and nothing may be acquired. */
+bool share_window_follow_log_start(struct share_window *w, int64_t offset);
 
 /* The first offset that can be acquired; INT64_MAX while the window is full. */
 int64_t share_window_next(const struct share_window *w);

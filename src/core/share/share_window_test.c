@@ -222,6 +222,39 @@ static void no_record_is_lost_or_shared_despite_failures(void **state)
     }
 }
 
+/* Retention moves the log start at any moment. Each confirmed rejection still gets its letter. */
+static void retention_loses_no_dead_letter(void **state)
+{
+    limits.dead_letters = true;
+    limits.deliveries_max = 10000;
+    for (int round = 0; round < 50; round++) {
+        bool rejected[OFFSETS] = {0}, lettered[OFFSETS] = {0};
+        int64_t log_start = 0;
+        struct share_state write;
+        struct share_dead_letter letters[3];
+        arena_reset(&arena);
+        model_reload(&(struct model){0});
+        while (w.start < OFFSETS) {
+            int64_t offset = MAX(w.start + below(12) - 2, 0), kind = below(20);
+            if (kind < 2) log_start = MIN(log_start + below(2) * below(20), OFFSETS);
+            if (kind == 2) share_window_release(&w, 1);
+            assert_true(share_window_follow_log_start(&w, log_start));
+            assert_true(share_window_next(&w) >= log_start);
+            if (kind > 15) fetch(1, 4, true);
+            bool confirmed = ack(1, offset, offset, SHARE_ACK_REJECT, 0) == KAFKA_NONE;
+            if (confirmed) rejected[offset] = true;
+            share_window_write_begin(&w, &arena, &write);
+            assert_true(share_window_follow_log_start(&w, log_start));
+            share_window_write_end(&w, true);
+            int32_t count = kind % 3 == 0 ? share_window_dead_letters(&w, letters, 3) : 0;
+            for (int32_t i = 0; i < count; i++)
+                lettered[letters[i].offset] = true;
+            share_window_archive(&w, letters, count);
+        }
+        assert_memory_equal(rejected, lettered, sizeof(rejected));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -232,6 +265,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_failed_write_restores_the_lock, setup, teardown),
         cmocka_unit_test_setup_teardown(no_record_is_lost_or_shared_despite_failures, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(retention_loses_no_dead_letter, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

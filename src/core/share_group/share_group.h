@@ -43,3 +43,16 @@ MUST_USE bool share_group_put_partitions(
 MUST_USE bool share_group_describe(const struct groups *groups,
                                    struct arena *arena,
                                    struct share_group_describe_response_described_group *out);
+
+/* A pass over all groups that removes deleted topics from ShareGroupStatePartitionMetadata. Kafka
+ * would start a new group epoch with each heartbeat of a member that subscribes to one. */
+struct share_group_purge {
+    struct groups_cursor cursor; /* Close it to start again. */
+    bool (*was_deleted)(void *context, struct uuid topic_id);
+    void *context;
+};
+
+/* One slice of the pass. STEP_MORE: append and apply the step, and call it again. */
+MUST_USE enum step_result share_group_purge(struct groups *groups,
+                                            struct step *step,
+                                            struct share_group_purge *purge);

@@ -1,0 +1,167 @@
+/* share_state_test.c - the share coordinator's log is pruned, not compacted. Over seeded histories
+ * of initializations, writes and deletions, a load that starts anywhere in the redundant prefix
+ * must give the state of the machine that wrote the log. */
+#include "test/rig/consumer_group.h"
+
+#include "core/share/share_state.h"
+
+#define PARTITIONS 3
+#define STEPS      200
+
+struct world {
+    struct crig *rig;
+    struct share_states live;
+    uint64_t random;
+};
+
+static int32_t below(struct world *w, int64_t end)
+{
+    w->random = w->random * 6364136223846793005u + 1442695040888963407u;
+    return (int32_t)((w->random >> 33) % (uint64_t)end);
+}
+
+static void commit(struct world *w, const struct step *step)
+{
+    struct crig *rig = w->rig;
+    if (step->record_count == 0) return;
+    rig->log[rig->log_count].key.bytes = rig_heap(step_encode(&rig->arena, &step->records->key));
+    rig->log[rig->log_count++].value.bytes =
+        rig_heap(step_encode(&rig->arena, &step->records->value));
+    assert_int_equal(share_states_apply(&w->live, step, rig->log_count - 1), SHARE_STATES_OK);
+}
+
+static struct share_request request_for(enum share_operation operation, int32_t partition)
+{
+    return (struct share_request){
+        .operation = operation, .group = VIEW("g"), .state.key = {crig_topic_id("foo"), partition}
+    };
+}
+
+static struct share_state run(struct world *w, struct share_request in)
+{
+    struct step step;
+    crig_begin(w->rig, &step, 0);
+    struct share_state out = share_states_decide(&w->live, &step, &in);
+    commit(w, &step);
+    if (in.operation == SHARE_INITIALIZE && step.record_count > 0)
+        share_states_initialized(&w->live, step.arena, &in);
+    return out;
+}
+
+static void act(struct world *w, int32_t index)
+{
+    static const enum share_operation operations[] = {SHARE_INITIALIZE, SHARE_READ,  SHARE_WRITE,
+                                                      SHARE_WRITE,      SHARE_WRITE, SHARE_WRITE,
+                                                      SHARE_DELETE};
+    struct share_request in =
+        request_for(operations[below(w, ARRAY_SIZE(operations))], below(w, PARTITIONS));
+    share_batch batch = {.first_offset = index + below(w, 9),
+                         .delivery_count = (int16_t)below(w, 3),
+                         .delivery_state = below(w, 2) == 0 ? SHARE_AVAILABLE : SHARE_ACKNOWLEDGED};
+    struct step step;
+    batch.last_offset = batch.first_offset + below(w, 5);
+    in.state.state_epoch = in.state.leader_epoch = index / 20;
+    in.state.start_offset = below(w, index + 1);
+    if (in.operation == SHARE_WRITE) in.state.state_batches = (struct share_batches){&batch, 1};
+    run(w, in);
+    w->rig->now++;
+    crig_begin(w->rig, &step, 0);
+    if (below(w, 8) == 0 && share_states_clean(&w->live, &step, INT64_MAX) == STEP_MORE)
+        commit(w, &step);
+}
+
+static void assert_same_state(struct world *w, struct share_states *loaded, int32_t partition)
+{
+    struct share_request in = request_for(SHARE_READ, partition);
+    struct step step;
+    in.state.leader_epoch = INT32_MAX;
+    crig_begin(w->rig, &step, 0);
+    struct share_state a = share_states_decide(&w->live, &step, &in),
+                       b = share_states_decide(loaded, &step, &in);
+    assert_int_equal(a.error_code, b.error_code);
+    assert_int_equal(a.state_epoch, b.state_epoch);
+    assert_int_equal(a.leader_epoch, b.leader_epoch);
+    assert_int_equal(a.start_offset, b.start_offset);
+    assert_int_equal(a.delivery_complete_count, b.delivery_complete_count);
+    assert_int_equal(a.state_batches.count, b.state_batches.count);
+    for (int32_t i = 0; i < a.state_batches.count; i++) {
+        const share_batch *x = &a.state_batches.items[i], *y = &b.state_batches.items[i];
+        assert_true(x->first_offset == y->first_offset && x->last_offset == y->last_offset);
+        assert_true(x->delivery_state == y->delivery_state &&
+                    x->delivery_count == y->delivery_count);
+    }
+}
+
+static void release(struct share_states *all)
+{
+    while (!share_states_release(all))
+        ;
+}
+
+/* Only the active coordinator prunes, so the log does not change during a load. */
+static void check_load(struct world *w)
+{
+    struct crig *rig = w->rig;
+    struct share_states loaded;
+    uint32_t pruned = (uint32_t)below(w, share_states_needed_from(&w->live, rig->log_count) + 1);
+    share_states_init(&loaded, &rig->heap.mem, rig->image, 3, 2);
+    for (uint32_t i = pruned; i < rig->log_count; i++)
+        assert_int_equal(share_states_load(&loaded, &rig->arena, rig->log[i].key.bytes,
+                                           rig->log[i].value.bytes, i),
+                         SHARE_STATES_OK);
+    for (int32_t p = 0; p < PARTITIONS; p++)
+        assert_same_state(w, &loaded, p);
+    release(&loaded);
+}
+
+static void begin(struct world *w, void **state, uint64_t seed)
+{
+    crig_setup(state);
+    *w = (struct world){.rig = *state, .random = seed};
+    crig_topic(w->rig, "foo", PARTITIONS);
+    share_states_init(&w->live, &w->rig->heap.mem, w->rig->image, 3, 1);
+}
+
+static void any_pruned_prefix_gives_the_same_state(void **state)
+{
+    struct world w;
+    for (uint64_t seed = 1; seed <= 30; seed++) {
+        begin(&w, state, seed);
+        for (int32_t i = 0; i < STEPS; i++) {
+            arena_reset(&w.rig->arena);
+            act(&w, i);
+            check_load(&w);
+        }
+        release(&w.live);
+        crig_teardown(state);
+    }
+}
+
+static void a_leader_from_before_an_initialization_is_fenced(void **state)
+{
+    struct world w;
+    begin(&w, state, 0);
+    struct share_request write = request_for(SHARE_WRITE, 0), check = request_for(SHARE_READ, 0);
+    write.continues = check.continues = true;
+    write.state.start_offset = 5;
+    for (int deleted = 0; deleted <= 2; deleted++) {
+        if (deleted == 2) run(&w, request_for(SHARE_DELETE, 0));
+        assert_int_equal(run(&w, request_for(SHARE_INITIALIZE, 0)).error_code, KAFKA_NONE);
+        assert_int_equal(run(&w, write).error_code, KAFKA_FENCED_STATE_EPOCH);
+        assert_int_equal(run(&w, check).error_code, KAFKA_FENCED_STATE_EPOCH);
+        assert_int_equal(run(&w, request_for(SHARE_READ, 0)).start_offset, 0);
+        assert_int_equal(run(&w, write).error_code, KAFKA_NONE);
+        assert_int_equal(run(&w, check).start_offset, 5);
+    }
+    release(&w.live);
+    crig_teardown(state);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(any_pruned_prefix_gives_the_same_state),
+        cmocka_unit_test(a_leader_from_before_an_initialization_is_fenced),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
