@@ -181,7 +181,9 @@ class Form:
             for _ in range(self.get_uvarint()):
                 tag, size = self.get_uvarint(), self.get_uvarint()
                 end = self.at + size
-                if tag in by_tag:
+                if tag in by_tag and "fields" in by_tag[tag] and self.nullable(by_tag[tag], by_tag[tag]["type"]) and self.data[self.at] == 0:
+                    out[by_tag[tag]["name"]] = None  # A tagged struct is null after a varint 0.
+                elif tag in by_tag:
                     out[by_tag[tag]["name"]] = self.get(by_tag[tag], by_tag[tag]["type"])
                 self.at = end
         return out
