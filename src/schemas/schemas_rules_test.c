@@ -4,6 +4,7 @@
 #include "test/rig/schemas.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 #include "schemas/proto_builtin.h"
 
@@ -349,9 +350,27 @@ static void test_proto_refusals(void **state)
     refuses(SCHEMAS_PROTOBUF, P3 "message M {} enum M { A = 0; }", "defined twice");
     refuses(SCHEMAS_PROTOBUF, "; // c", "empty");
     refuses(SCHEMAS_PROTOBUF, P3 "enum E {}", "at least one");
-    refuses(SCHEMAS_PROTOBUF, P3 "import \"/etc/x.proto\";", "add a reference");
     refuses(SCHEMAS_PROTOBUF, "message M { int32 a = 1; }", "proto2 needs");
     refuses(SCHEMAS_PROTOBUF, "option a = \"b\\", "does not end");
+}
+
+/* The imported file exists and defines the type, but only a reference counts. */
+static void test_proto_import_without_reference(void **state)
+{
+    static const char imported[] = P3 "message T { int32 x = 1; }";
+    char path[] = "/tmp/dohle-import-XXXXXX";
+    char unused[256];
+    char used[256];
+    int fd = mkstemp(path);
+    assert_int_equal(write(fd, imported, strlen(imported)), strlen(imported));
+    close(fd);
+    (void)snprintf(unused, sizeof(unused),
+                   P3 "import \"%s\"; message T { int32 a = 1 [(rule) = true]; }", path);
+    (void)snprintf(used, sizeof(used), P3 "import \"%s\"; message M { T t = 1; }", path);
+    schemas_free(parse(SCHEMAS_PROTOBUF, unused));
+    refuses(SCHEMAS_PROTOBUF, used, "is not built in; register it, and add a reference");
+    schemas_free(parse_with(SCHEMAS_PROTOBUF, used, path, imported));
+    unlink(path);
 }
 
 static void test_proto_verdicts(void **state)
@@ -417,7 +436,8 @@ int main(void)
         TEST(test_avro_forms),     TEST(test_avro_refusals),  TEST(test_avro_verdicts),
         TEST(test_lookups),        TEST(test_json_forms),     TEST(test_json_references),
         TEST(test_json_verdicts),  TEST(test_proto_forms),    TEST(test_proto_descriptors),
-        TEST(test_proto_refusals), TEST(test_proto_verdicts), TEST(test_builtin_imports),
+        TEST(test_proto_refusals), TEST(test_proto_import_without_reference),
+ TEST(test_proto_verdicts), TEST(test_builtin_imports),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
