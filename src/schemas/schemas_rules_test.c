@@ -433,11 +433,19 @@ static void test_builtin_imports(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_avro_forms),     TEST(test_avro_refusals),  TEST(test_avro_verdicts),
-        TEST(test_lookups),        TEST(test_json_forms),     TEST(test_json_references),
-        TEST(test_json_verdicts),  TEST(test_proto_forms),    TEST(test_proto_descriptors),
-        TEST(test_proto_refusals), TEST(test_proto_import_without_reference),
- TEST(test_proto_verdicts), TEST(test_builtin_imports),
+        TEST(test_avro_forms),
+        TEST(test_avro_refusals),
+        TEST(test_avro_verdicts),
+        TEST(test_lookups),
+        TEST(test_json_forms),
+        TEST(test_json_references),
+        TEST(test_json_verdicts),
+        TEST(test_proto_forms),
+        TEST(test_proto_descriptors),
+        TEST(test_proto_refusals),
+        TEST(test_proto_import_without_reference),
+        TEST(test_proto_verdicts),
+        TEST(test_builtin_imports),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
