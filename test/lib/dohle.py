@@ -23,10 +23,19 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 DOHLE = os.environ.get("DOHLE", str(ROOT / "build/dohle"))
-# Tests run with one shard on every machine, unless they or DOHLE_SHARDS ask for more. Below four CPUs that is the default.
-SHARDS = os.environ.get("DOHLE_SHARDS") or ("1" if len(os.sched_getaffinity(0)) >= 4 else None)
+SHARD_COUNTS = [4, 1, 3, 2, 8]  # The same on every machine. A single node has the first; the nodes of a cluster take them in turn.
 SEED = int(os.environ.get("DOHLE_SEED", "1"))  # For all random test input. ./dev soak sets it to the date.
 KCAT = ("kcat", "-m", "60")  # By default, kcat waits only 5 s for metadata and for each step of a transaction.
+
+
+def default_shards(position: int = 0) -> int | str:
+    """The value of dohle.shards for a node whose test does not set it. `position` counts the nodes of a cluster from 0."""
+    return os.environ.get("DOHLE_SHARDS") or SHARD_COUNTS[position % len(SHARD_COUNTS)]
+
+
+def default_to_one_shard() -> None:
+    """For benchmarks, whose recorded results are for one shard unless the workload sets dohle.shards."""
+    SHARD_COUNTS[:] = [1]
 
 
 def below_outgoing_ports():
@@ -140,8 +149,7 @@ class Node:
             settings = {"dohle.http.listener": self.http, **(settings or {})}
         self.settings = {"listeners": f"PLAINTEXT://127.0.0.1:{self.port}", "dohle.http.listener": "", **(settings or {})}
         self.options = options
-        if SHARDS:
-            self.settings.setdefault("dohle.shards", SHARDS)
+        self.settings.setdefault("dohle.shards", default_shards())
         self.process = None
         self.log = open(os.path.join(tempfile.gettempdir(), f"dohle-test-{os.getpid()}-{self.port}.log"), "w+b")
 

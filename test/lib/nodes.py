@@ -22,7 +22,7 @@ from pathlib import Path
 import kafka
 import kmsg
 import topic_client
-from dohle import DOHLE, KCAT, SHARDS, check_not_crashed, free_port
+from dohle import DOHLE, KCAT, check_not_crashed, default_shards, free_port
 
 # Small internal topics and buffers, so that several JVMs fit beside each other.
 SMALL = {
@@ -86,10 +86,11 @@ class Member:
     def write_config(self):
         listeners = [f"{self.cluster.protocol}://{self.address}"] * self.is_broker
         listeners += [f"CONTROLLER://{self.controller_address}"] * self.is_controller
+        position = self.id - 1 if self.is_broker else self.id - 100  # The first dedicated controller gets one shard, as by default.
         write_properties(self.config, {
             "process.roles": self.roles, "node.id": self.id, "listeners": ",".join(listeners),
             "controller.listener.names": "CONTROLLER", "log.dirs": self.directory, "dohle.http.listener": self.http,
-            **self.cluster.settings, **self.settings})
+            "dohle.shards": default_shards(position), **self.cluster.settings, **self.settings})
 
     def format(self, *options):
         self.write_config()
@@ -200,7 +201,7 @@ class Cluster:
         self.settings = {
             **SMALL, "offsets.topic.replication.factor": factor, "transaction.state.log.replication.factor": factor,
             "transaction.state.log.min.isr": max(1, factor - 1), "share.coordinator.state.topic.replication.factor": factor,
-            "share.coordinator.state.topic.min.isr": max(1, factor - 1), "dohle.shards": SHARDS,
+            "share.coordinator.state.topic.min.isr": max(1, factor - 1),
             "initial.broker.registration.timeout.ms": READY_SECONDS * 1000}
         if dynamic:
             self.settings["controller.quorum.bootstrap.servers"] = ",".join(n.controller_address for n in self.controllers)

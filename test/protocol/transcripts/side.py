@@ -1,4 +1,4 @@
-"""One of the two servers that a script is played at: its connections, its answers, what is particular to it taken out.
+"""One of the servers that a script is played at: its connections, its answers, what is particular to it taken out.
 
 A script is a function of a Side. What it asks is recorded as (what was asked, what was answered) with ids, times, ports and
 paths named by what they mean, so that two recordings are equal where two servers mean the same.
