@@ -114,8 +114,7 @@ static bool export_ready_line(int fd)
     /* Only a secure server has this file. Otherwise, an inherited one is for another cluster. */
     if (ready && !export_key(line, "\"client_config\":\"", "DOHLE_CLIENT_CONFIG"))
         (void)unsetenv("DOHLE_CLIENT_CONFIG");
-    if (ready && !export_key(line, "\"registry\":\"", "DOHLE_REGISTRY"))
-        (void)unsetenv("DOHLE_REGISTRY");
+    if (ready) (void)export_key(line, "\"registry\":\"", "DOHLE_REGISTRY");
     free(line);
     (void)fclose(input);
     return ready;

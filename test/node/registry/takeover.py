@@ -1,5 +1,6 @@
 """What clients and operators of Confluent's registry expect: inherited settings, lists, imports, CORS and HTTP itself."""
 import json
+import os
 import subprocess
 import sys
 
@@ -124,3 +125,9 @@ def test_dohle_run_with_a_registry():
     done = subprocess.run([DOHLE, "run", "--port", "0", "--registry", "--", sys.executable, "-c", script], capture_output=True, text=True,
                           check=True, timeout=120)
     assert json.loads(done.stdout) == {"compatibilityLevel": "BACKWARD"}
+
+
+def test_dohle_run_without_a_registry_keeps_the_variable():
+    done = subprocess.run([DOHLE, "run", "--port", "0", "--", "printenv", "DOHLE_REGISTRY"], env={**os.environ, "DOHLE_REGISTRY": "mine"},
+                          capture_output=True, text=True, check=False, timeout=120)
+    assert done.stdout == "mine\n", done
