@@ -6,6 +6,7 @@
 #include "broker/broker.h"
 #include "broker/group/group_coordinator.h"
 #include "broker/group/group_regex.h"
+#include "broker/group/registry_group.h"
 #include "broker/metadata/metadata.h"
 #include "broker/security/auth.h"
 #include "broker/shard/rpc.h"
@@ -121,6 +122,8 @@ void handle_join_group(struct shard *shard, struct request *request)
     (void)shard;
     if (call == NULL) return;
     enum kafka_error error = member_gate(request, in->group_id, &part);
+    if (error == KAFKA_NONE && !registry_group_may_join(request, in->group_id, in->protocol_type))
+        error = KAFKA_GROUP_AUTHORIZATION_FAILED;
     if (error != KAFKA_NONE) {
         bool routed = error == KAFKA_NOT_COORDINATOR || error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
         join_refused(call, error, routed ? VIEW_EMPTY : in->member_id); /* As in Kafka. */

@@ -10,7 +10,42 @@ struct loading {
     struct json_tokener *tokener;
     struct compress_work work;
     struct arena scratch;
+    bool froze_context; /* A record has made a context read-only. */
 };
+
+static bool is_read_only(enum registry_mode mode)
+{
+    return mode == REGISTRY_READONLY || mode == REGISTRY_READONLY_OVERRIDE;
+}
+
+/* A record does not say who wrote it, so an administrator has to judge the exemptions that come
+ * from earlier releases and from other registries. */
+static void log_exempt_subjects(const struct registry_store *store)
+{
+    uint32_t count = 0;
+    char name[512];
+    map_foreach (node, &store->image.subjects) {
+        const struct registry_settings *own =
+            container_of(node, struct registry_subject, by_name)->settings;
+        const struct registry_settings *scopes[REGISTRY_SCOPES];
+        enum registry_mode wider = REGISTRY_MODE_UNSET;
+        if (own == NULL || own->mode != REGISTRY_READWRITE || own->mode_yields ||
+            registry_name_split(node->key).local.size == 0)
+            continue;
+        registry_scopes(&store->image, node->key, scopes);
+        for (size_t i = 1; i < REGISTRY_SCOPES && wider == REGISTRY_MODE_UNSET; i++)
+            if (scopes[i] != NULL) wider = scopes[i]->mode;
+        if (!is_read_only(wider) || ++count > LOGGED_SUBJECTS_MAX) continue;
+        say(store->node->say, SAY_WARN, SAY_IN_BROKER,
+            "schema registry: \"%s\" is exempt from read-only mode, because its own mode is "
+            "READWRITE; to end that, run `dohle schema mode SUBJECT --to READONLY`",
+            say_bytes(node->key, name, sizeof(name)));
+    }
+    if (count > LOGGED_SUBJECTS_MAX)
+        say(store->node->say, SAY_WARN, SAY_IN_BROKER,
+            "schema registry: %u more subjects are exempt from read-only mode",
+            count - LOGGED_SUBJECTS_MAX);
+}
 
 static void watch_attempt(struct store_attempt *attempt, const struct record *record)
 {
@@ -41,6 +76,9 @@ static enum store_load_result apply_record(struct loading *loading, const struct
     if (applied == REGISTRY_NO_MEMORY) return LOAD_NO_MEMORY;
     if (applied != REGISTRY_APPLIED && load->skipped_count++ == 0)
         load->skipped_offset = raw->offset;
+    if (applied == REGISTRY_APPLIED && record.kind == REGISTRY_MODE && is_read_only(record.mode) &&
+        registry_name_split(record.subject).local.size == 0)
+        loading->froze_context = true;
     watch_attempt(&store->attempt, raw);
     store->position.next_offset = raw->offset + 1;
     return LOAD_OK;
@@ -87,6 +125,7 @@ static enum store_load_result apply_batches(struct registry_store *store, struct
     arena_init(&loading.scratch, store->node->mem, 0);
     while (result == LOAD_OK && batch_next(&scan, &header, &bytes))
         result = apply_batch(&loading, &header, bytes);
+    if (loading.froze_context && store->position.loaded) log_exempt_subjects(store);
     arena_free(&loading.scratch);
     compress_work_free(&loading.work);
     json_tokener_free(loading.tokener);
@@ -151,6 +190,7 @@ int64_t store_load_run(struct io *io, void *argument)
         if (result == LOAD_OK && position->next_offset >= load->end_offset && !position->loaded) {
             position->loaded = true;
             log_hidden_levels(store);
+            log_exempt_subjects(store);
         }
     }
     pthread_rwlock_unlock(&store->lock);

@@ -4,11 +4,10 @@
  * in the group names their topic, so any such group counts unless a setting names one. With an
  * authorizer only one group counts, because any consumer can join its own with that type. */
 #include "broker/group/group_coordinator.h"
+#include "broker/group/registry_group.h"
 #include "broker/registry/store_inside.h"
 #include "broker/security/auth.h"
 #include "gen/list_groups_response.h"
-
-#define USUAL_GROUP VIEW("schema-registry")
 
 static struct view named_group(const struct registry_store *store)
 {
@@ -46,8 +45,9 @@ static bool stops_writes(struct registry_store *store, struct view group)
 {
     char name[256];
     uint32_t dropped = 0;
-    if (named_group(store).size > 0) return view_equal(group, named_group(store));
-    if (!auth_enabled(store->node) || view_equal(group, USUAL_GROUP)) return true;
+    if (view_equal(group, registry_group_id(store->node))) return true;
+    if (named_group(store).size > 0) return false;
+    if (!auth_enabled(store->node)) return true;
     if (say_allowed(&store->ignored_group_log, io_now_ms(store->node->io), &dropped))
         say(store->node->say, SAY_WARN, SAY_IN_BROKER,
             "schema registry: writing although the group \"%s\" has the protocol type of a registry; "
@@ -70,7 +70,8 @@ static void listed(struct rpc_call *rpc, enum kafka_error error, const void *mes
     }
     for (int32_t i = 0; i < response->groups.count; i++) {
         const struct list_groups_response_listed_group *group = &response->groups.items[i];
-        if (view_is(group->protocol_type, "sr") && stops_writes(store, group->group_id)) {
+        if (view_is(group->protocol_type, REGISTRY_GROUP_PROTOCOL_TYPE) &&
+            stops_writes(store, group->group_id)) {
             store_writer_checked(store, KAFKA_NONE, group->group_id);
             return;
         }
@@ -97,7 +98,7 @@ static void ask_next(struct registry_store *store)
 void store_others_check(struct registry_store *store)
 {
     struct store_others *others = &store->others;
-    struct view group = named_group(store).size > 0 ? named_group(store) : USUAL_GROUP;
+    struct view group = registry_group_id(store->node);
     struct rpc_target target;
     if (image_topic(store->node->image, VIEW(GROUP_OFFSETS_TOPIC)) != NULL &&
         rpc_find_coordinator(store->node, VIEW(GROUP_OFFSETS_TOPIC), group, &target) !=
