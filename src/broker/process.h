@@ -14,9 +14,6 @@
 #include "broker/api.h"
 #include "log/format/meta_properties.h"
 
-/* As in Kafka, the fetch session cache has this many parts, whatever dohle.shards is. */
-#define FETCH_SESSION_SHARDS 8u
-
 enum process_state {
     PROCESS_LOADING,       /* The metadata log is replayed into every shard's image. */
     PROCESS_ELECTING,      /* The metadata has not caught up with the quorum yet. */
@@ -44,6 +41,7 @@ struct process {
     int64_t disk_broker_epoch;   /* Of the process that last wrote that log; -1: none or unknown. */
     struct listener_tls *tls;
     struct registry_store *registry; /* NULL without dohle.registry.listener. */
+    struct shard_table *shard_table; /* Which shard owns a partition; NULL with one shard. */
 
     /* Owned by the first shard. */
     struct raft *raft;
@@ -66,7 +64,6 @@ struct process {
     _Atomic int error;                  /* Negative errno once the node has failed. */
     /* The shards that divide the throttle of compaction, and of moves between log directories. */
     _Atomic uint32_t cleaning_shards, moving_shards;
-    _Atomic uint32_t pooled_fetch_sessions[FETCH_SESSION_SHARDS]; /* See fetch/fetch_session.h. */
 };
 
 /* The metadata log or the controller has new work: run both at the end of this iteration, or in the

@@ -27,6 +27,7 @@
 #include "broker/raft/raft.h"
 #include "broker/registry/store.h"
 #include "broker/security/sasl_node.h"
+#include "broker/shard/shard_table.h"
 #include "broker/shard/shards.h"
 #include "broker/shard/spread.h"
 #include "broker/tier/tier.h"
@@ -356,6 +357,7 @@ static void free_all(struct mem *mem, struct process *process)
     for (uint32_t i = process->shard_count; i-- > 0;)
         if (process->peers[i] != NULL) node_free(process->peers[i]);
     sasl_node_close(process);
+    shard_table_free(mem, process->shard_table);
     mem_put(mem, process, sizeof(*process));
 }
 
@@ -364,6 +366,11 @@ static struct process *allocate_all(const struct node_options *options)
     struct process *process = mem_get(io_mem(options->io), sizeof(*process));
     if (process == NULL) return NULL;
     process->shard_count = MAX(options->shard_count, 1u);
+    if (process->shard_count > 1) {
+        process->shard_table = shard_table_new(io_mem(options->io), process->shard_count);
+        if (process->shard_table == NULL)
+            return mem_put(io_mem(options->io), process, sizeof(*process));
+    }
     process->deadline_ms = INT64_MAX;
     process->apis = api_table;
     process->handler_count = spread_handlers(api_table, process->shard_count, process->handlers);

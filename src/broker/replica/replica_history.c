@@ -134,7 +134,7 @@ static bool needs_entry(const struct node *node, const struct image_change *chan
            image_ids_have(image_list(now, IMAGE_REPLICAS), id) &&
            (starting || !isr_history_is_candidate(now, id) ||
             !isr_history_has_other_candidate(now, id)) &&
-           shards_owner(node, change->topic->name, change->partition) == node->index;
+           shards_place(node, change->topic->name, change->partition);
 }
 
 /* Without the ELR, a crashed broker stays in the ISR of a partition that has no leader. */

@@ -187,14 +187,19 @@ static enum log_removal_reason removal_reason(const struct image_change *change)
     return change->now == NULL ? LOG_REMOVAL_TOPIC_DELETED : LOG_REMOVAL_REASSIGNED;
 }
 
+static bool is_assigned_here(const struct node *node, const struct image_change *change)
+{
+    const struct image_partition *now = (const struct image_partition *)change->now;
+    return now != NULL && image_ids_have(image_list(now, IMAGE_REPLICAS), node->options.node_id);
+}
+
 void replica_apply(struct node *node, const struct image_change *change)
 {
     const struct image_partition *now = NULL;
     if (change->now != NULL) now = (const struct image_partition *)change->now;
     struct replica *replica = replica_find(node, change->topic->id, change->partition);
-    if (shards_owner(node, change->topic->name, change->partition) != node->index) return;
-    bool ours =
-        now != NULL && image_ids_have(image_list(now, IMAGE_REPLICAS), node->options.node_id);
+    bool ours = is_assigned_here(node, change);
+    if (!(ours ? shards_place : shards_leave)(node, change->topic->name, change->partition)) return;
     if (!ours) {
         int16_t error =
             now == NULL ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_NOT_LEADER_OR_FOLLOWER;
@@ -250,7 +255,10 @@ void replicas_follow(struct node *node, const struct image_change *change)
         traffic_topic_deleted(&node->replicas->traffic,
                               ((const struct image_topic *)change->before)->id);
     if (change->kind != IMAGE_PARTITION || !node->replicas->following) return;
-    if (!replica_defer(node, change)) replica_apply(node, change);
+    if (!replica_defer(node, change))
+        replica_apply(node, change);
+    else if (is_assigned_here(node, change)) /* Place it before a request looks it up. */
+        (void)shards_place(node, change->topic->name, change->partition);
 }
 
 struct replica *replica_get(struct node *node, const struct image_topic *topic, int32_t partition)

@@ -1,15 +1,25 @@
 /* shards.c - see shards.h. Letters are allocated by who posts and freed by who opens. */
 #include "broker/shard/shards.h"
 
+#include "broker/shard/shard_table.h"
+
 /* ---- who owns what --------------------------------------------------------------------------- */
 
 uint32_t shards_owner(const struct node *node, struct view topic, int32_t partition)
 {
-    if (node->count == 1) return 0;
-    uint32_t hash = 2166136261u; /* FNV-1a */
-    for (uint32_t i = 0; i < topic.size; i++)
-        hash = (hash ^ topic.data[i]) * 16777619u;
-    return (hash + (uint32_t)partition) % node->count;
+    return node->count == 1 ? 0 : shard_table_owner(node->process->shard_table, topic, partition);
+}
+
+bool shards_place(const struct node *node, struct view topic, int32_t partition)
+{
+    return node->count == 1 ||
+           shard_table_place(node->process->shard_table, topic, partition) == node->index;
+}
+
+bool shards_leave(const struct node *node, struct view topic, int32_t partition)
+{
+    return node->count == 1 ||
+           shard_table_leave(node->process->shard_table, topic, partition) == node->index;
 }
 
 uint32_t shards_key_owner(const struct node *node, struct view topic_name, struct view key)
@@ -58,8 +68,7 @@ struct told_lines {
 
 static bool logs_owns(void *context, struct view topic, int32_t partition)
 {
-    const struct node *node = context;
-    return shards_owner(node, topic, partition) == node->index;
+    return shards_place(context, topic, partition);
 }
 
 static void lines_opened(void *owner, struct letter *letter)

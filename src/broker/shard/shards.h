@@ -1,12 +1,10 @@
 /* shards.h - the shards of a node among themselves: who owns what, and what they tell each other.
  *
- * Every shard has a `struct node` of its own: its partitions' logs, replicas and coordinators, its
- * fetch sessions, its image. The first one also has what a node has once: the control part, the
- * broker's lifecycle, producer ids, the directories' common files. Nothing is shared but what a
- * letter carries, and what does not change after the opening (options, cluster id, peers).
+ * Every shard has a `struct node` of its own, with its partitions' logs, replicas and coordinators,
+ * and its image. What a node has once is in `struct process` (broker/process.h).
  *
- * A partition belongs to the shard that its topic's name and its index say, on this node for good;
- * a group to the shard of its partition of __consumer_offsets. spread.h brings requests there.
+ * A partition keeps its shard until the process ends (shard_table.h). A group belongs to the shard
+ * of its partition of __consumer_offsets. spread.h brings requests there.
  *
  * Thread: the shard of the `node` that is given. */
 #pragma once
@@ -16,6 +14,11 @@
 
 /* Index of the shard that owns a partition. */
 uint32_t shards_owner(const struct node *node, struct view topic, int32_t partition);
+
+/* The node has a replica of the partition, or has none any more. Every shard may say so, and more
+ * than once. True: the partition is this shard's. */
+bool shards_place(const struct node *node, struct view topic, int32_t partition);
+bool shards_leave(const struct node *node, struct view topic, int32_t partition);
 
 /* The partition of a key: the absolute value of Java's string hash, modulo `partitions`. */
 uint32_t shards_key_partition(struct view key, uint32_t partitions);
