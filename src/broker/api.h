@@ -25,13 +25,12 @@ typedef enum step_result api_controller_step(struct controller *c,
 
 /* Which shards handle a request. */
 enum api_route {
-    ROUTE_LOCAL,         /* The shard of the connection. */
-    ROUTE_FIRST_SHARD,   /* The shard of the controller. */
-    ROUTE_KEY,           /* The shard of the coordinator of one key. */
-    ROUTE_KEYS,          /* Split by coordinator. */
-    ROUTE_PARTITIONS,    /* Split by partition. */
-    ROUTE_FETCH_SESSION, /* The shard of the session, which asks the others. */
-    ROUTE_ALL,           /* Every shard contributes to the response. */
+    ROUTE_LOCAL,       /* The shard of the connection. */
+    ROUTE_FIRST_SHARD, /* The shard of the controller. */
+    ROUTE_KEY,         /* The shard of the coordinator of one key. */
+    ROUTE_KEYS,        /* Split by coordinator. */
+    ROUTE_PARTITIONS,  /* Split by partition. */
+    ROUTE_ALL,         /* Every shard contributes to the response. */
 };
 
 /* An array in a struct, and in each of its elements the key: a name, an index. */

@@ -7,19 +7,23 @@ static void fetch_range_done(struct net_range *range)
     log_range_release(&mine->log);
 }
 
+struct view fetch_records_copy(struct request *request, const struct log_range *range)
+{
+    if (range->size_bytes == 0) return VIEW_EMPTY;
+    if (range->size_bytes > FETCH_COPY_BYTES) return VIEW_NULL;
+    bool failed = request->arena.failed;
+    uint8_t *copy = arena_take(&request->arena, range->size_bytes);
+    request->arena.failed = failed; /* Without a copy it goes from the file. */
+    if (copy == NULL) return VIEW_NULL;
+    int64_t got = io_disk_read_cached(request->shard->io, range->file, copy, range->size_bytes,
+                                      range->at_bytes);
+    return got == (int64_t)range->size_bytes ? view_of(copy, range->size_bytes) : VIEW_NULL;
+}
+
 struct view fetch_records(struct request *request, struct log_range *range)
 {
-    struct io *io = request->shard->io;
-    if (range->size_bytes == 0) return VIEW_EMPTY;
-    if (range->size_bytes <= FETCH_COPY_BYTES) {
-        bool failed = request->arena.failed;
-        uint8_t *copy = broker_array(request, range->size_bytes, 1);
-        request->arena.failed = failed; /* Without a copy it goes from the file. */
-        int64_t got = copy == NULL ? -1
-                                   : io_disk_read_cached(io, range->file, copy, range->size_bytes,
-                                                         range->at_bytes);
-        if (got == (int64_t)range->size_bytes) return view_of(copy, range->size_bytes);
-    }
+    struct view copy = fetch_records_copy(request, range);
+    if (!copy.null) return copy;
     struct fetch_range *out = broker_array(request, 1, sizeof(*out));
     if (out == NULL) return VIEW_EMPTY;
     out->log = *range;

@@ -12,6 +12,10 @@ struct fetch_range {
     struct log_range log;
 };
 
+/* A copy of a small range in the request's arena. The null view if the range must be sent from the
+ * file. The range may be another shard's. */
+struct view fetch_records_copy(struct request *request, const struct log_range *range);
+
 /* The bytes of a range as the value of the answer's `records`: copied if they are few, else from
  * the file; the answer holds the file then and `range` is empty. */
 struct view fetch_records(struct request *request, struct log_range *range);

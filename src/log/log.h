@@ -197,6 +197,10 @@ struct log_range {
     int64_t offset_first;   /* Base offset of the first batch; `offset` if empty. */
     int64_t offset_next;    /* Where the next read continues. */
     uint32_t batch_too_big; /* If empty because of max_bytes: the size of the first batch. */
+    /* These three do not depend on max_bytes. They are zero if no batch was found. */
+    uint32_t first_batch_bytes;
+    uint32_t available_bytes; /* From the first batch to offset_end, or to the segment's end. */
+    bool continues;           /* A later segment has offsets below offset_end. */
 };
 
 /* Find the file range that answers a read.

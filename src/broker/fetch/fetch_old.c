@@ -36,9 +36,9 @@ struct fetch_old {
  * instead of asking for ever. */
 static const uint8_t nothing_left[] = {255, 255, 255, 255, 255, 255, 255, 255, 0, 0, 0, 0x3d};
 
-int16_t fetch_old_check(struct fetch *fetch, const struct image_topic *topic)
+int16_t fetch_old_check(struct node *node, const struct image_topic *topic)
 {
-    struct view codec = topic_setting(fetch->node, topic->name, VIEW("compression.type"));
+    struct view codec = topic_setting(node, topic->name, VIEW("compression.type"));
     return view_is(codec, "zstd") ? KAFKA_UNSUPPORTED_COMPRESSION_TYPE : KAFKA_NONE;
 }
 
@@ -58,7 +58,7 @@ static enum record_fault convert_batches(struct fetch_old *old,
                                          struct view batches)
 {
     struct sink *out = &old->sets[old->next].sink;
-    int64_t offset = old->fetch->items[old->next].wanted.fetch_offset;
+    int64_t offset = old->fetch->items[old->next]->wanted.fetch_offset;
     int8_t magic = old->fetch->request->version < 2 ? 0 : 1;
     struct batch_scan scan = batch_scan_of(batches);
     struct batch_header header;
@@ -79,9 +79,11 @@ static enum record_fault convert_batches(struct fetch_old *old,
 
 static int16_t convert_item(struct io *io, struct fetch_old *old, struct compress_work *work)
 {
-    const struct log_range *range = &old->fetch->items[old->next].range;
-    struct tier_bytes remote = old->fetch->items[old->next].remote.data;
-    if (remote.buf != NULL) return turn_error(convert_batches(old, work, remote.bytes));
+    const struct fetch_item *item = old->fetch->items[old->next];
+    const struct log_range *range = &item->range;
+    struct tier_bytes remote = item->remote.data;
+    if (remote.buf != NULL)
+        return turn_error(convert_batches(old, work, view_of(remote.bytes.data, item->size_bytes)));
     uint8_t *bytes = mem_take(work->mem, range->size_bytes);
     if (bytes == NULL) return KAFKA_UNKNOWN_SERVER_ERROR;
     int64_t got = io_disk_read(io, range->file, bytes, range->size_bytes, range->at_bytes);
@@ -110,7 +112,7 @@ static int64_t convert_run(struct io *io, void *argument)
     compress_work_init(&work, old->fetch->node->mem);
     for (uint64_t spent = 0; spent < JOB_UNITS && !convert_finished(old); old->next++) {
         struct message_set *set = &old->sets[old->next];
-        if (old->fetch->items[old->next].range.size_bytes == 0) continue;
+        if (old->fetch->items[old->next]->size_bytes == 0) continue;
         if (!unlimited) compress_work_budget(&work, COMPRESS_BUDGET_SHORT);
         set->error = convert_item(io, old, &work);
         if (work.over_budget && set->sink.size_bytes == 0) {
@@ -140,12 +142,12 @@ static void convert_done(struct io_op *op)
     }
     for (uint32_t i = 0; i < fetch->item_count; i++) {
         if (i >= old->next)
-            fetch_item_release(&fetch->items[i]);
+            fetch->items[i]->size_bytes = 0;
         else if (old->sets[i].error != KAFKA_NONE)
-            fetch_item_fail(&fetch->items[i], old->sets[i].error);
+            fetch_item_fail(fetch->items[i], old->sets[i].error);
     }
     fetch->request->gone = fetch_gone;
-    fetch_answer(fetch);
+    fetch_respond(fetch);
 }
 
 static void convert_gone(struct request *request)
@@ -157,20 +159,17 @@ static void convert_gone(struct request *request)
 bool fetch_old_begin(struct fetch *fetch)
 {
     struct request *request = fetch->request;
-    if (fetch->pass.found_bytes == 0 || fetch->old != NULL || fetch->spread != NULL) return false;
+    if (fetch->budget.bytes == 0 || fetch->old != NULL) return false;
     struct fetch_old *old =
         broker_array(request, 1, sizeof(*old) + fetch->item_count * sizeof(old->sets[0]));
     if (old == NULL) return false;
-    for (uint32_t i = 0; i < fetch->item_count; i++) {
-        replica_wait_end(&fetch->items[i].wait); /* Its range stays readable after a deletion. */
+    for (uint32_t i = 0; i < fetch->item_count; i++)
         sink_init(&old->sets[i].sink, fetch->node->mem, RECORD_INFLATED_MAX);
-    }
     old->fetch = fetch;
     old->lane = IO_COMPUTE_SHORT;
     old->op.done = convert_done;
     fetch->old = old;
     request->gone = convert_gone;
-    request->hurry = NULL;
     request_rest(request);
     io_compute(fetch->node->io, &old->op, old->lane, convert_run, old);
     return true;
@@ -181,11 +180,9 @@ static void set_sent(struct net_range *range)
     sink_free(&container_of(range, struct message_set, range)->sink);
 }
 
-struct view fetch_old_records(struct fetch_item *item)
+struct view fetch_old_records(struct fetch *fetch, uint32_t index)
 {
-    struct fetch *fetch = item->fetch;
-    struct message_set *set = &fetch->old->sets[item - fetch->items];
-    if (item->range.size_bytes == 0) return VIEW_EMPTY;
+    struct message_set *set = &fetch->old->sets[index];
     if (set->sink.size_bytes == 0) return view_of(nothing_left, sizeof(nothing_left));
     set->in_response = true;
     set->range = (struct net_range){

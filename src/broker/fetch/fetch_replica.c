@@ -12,24 +12,25 @@
 
 /* Unlike Kafka, a follower outside the ISR refuses: its OFFSET_OUT_OF_RANGE could make a consumer
  * reset its position. */
-bool fetch_may_read(const struct fetch *fetch, const struct replica *replica)
+bool fetch_may_read(const struct fetch_reader *reader, const struct replica *replica)
 {
     if (replica_leads(replica)) return true;
-    return fetch->replica_id < 0 && fetch->request->version >= FOLLOWER_READS_SINCE &&
+    return reader->replica_id < 0 && reader->version >= FOLLOWER_READS_SINCE &&
            replica->follower != NULL && partition_role(replica->state) == PARTITION_FOLLOWER &&
            log_is_ready(replica->log) &&
-           partition_replica(replica->state, fetch->node->options.node_id)->in_isr;
+           partition_replica(replica->state, replica->node->options.node_id)->in_isr;
 }
 
-int32_t fetch_read_replica(const struct fetch *fetch, const struct fetch_item *item)
+int32_t fetch_read_replica(const struct fetch_item *item)
 {
-    const struct fetch_request *in = fetch->request->message;
+    const struct fetch_part *part = item->part;
+    const struct fetch_request *in = part->request->message;
     const struct replica *replica = item->wait.replica;
-    if (!fetch->node->fetches->rack_aware || fetch->replica_id >= 0 || in->rack_id.size == 0 ||
+    if (!part->node->fetches->rack_aware || part->reader.replica_id >= 0 || in->rack_id.size == 0 ||
         !replica_leads(replica))
         return -1;
-    return partition_read_replica(replica->state, fetch->node->image, in->rack_id,
-                                  view_of_string(fetch->request->listener->name),
+    return partition_read_replica(replica->state, part->node->image, in->rack_id,
+                                  view_of_string(part->request->listener->name),
                                   item->wanted.fetch_offset);
 }
 
@@ -38,7 +39,7 @@ void fetch_hint_leader(struct fetch *fetch,
                        struct fetch_response_partition_data *out)
 {
     struct fetch_response *response = fetch->output.response;
-    if (fetch->request->version < LEADER_HINTS_SINCE || fetch->replica_id >= 0) return;
+    if (fetch->request->version < LEADER_HINTS_SINCE || fetch->reader.replica_id >= 0) return;
     if (out->error_code != KAFKA_NOT_LEADER_OR_FOLLOWER &&
         out->error_code != KAFKA_FENCED_LEADER_EPOCH)
         return;
@@ -78,20 +79,21 @@ static bool is_in_sync(const struct partition_member *member)
     return member->in_isr || member->proposed || member->joining;
 }
 
-int16_t fetch_follower_read(struct fetch *fetch, struct fetch_item *item, struct log_read *read)
+int16_t fetch_follower_read(struct fetch_item *item, struct log_read *read)
 {
+    struct fetch_part *part = item->part;
     struct replica *replica = item->wait.replica;
     struct partition_fetch position = {
-        .replica = fetch->replica_id,
-        .epoch = fetch->replica_epoch,
+        .replica = part->reader.replica_id,
+        .epoch = part->reader.replica_epoch,
         .fetch_offset = item->wanted.fetch_offset,
         .log_start = item->wanted.log_start_offset,
-        .now_ms = io_now_ms(fetch->node->io),
-        .image = fetch->node->image,
-        .repeated = fetch->waited,
+        .now_ms = io_now_ms(part->node->io),
+        .image = part->node->image,
+        .repeated = part->read_count > 0,
     };
     /* The follower has abandoned this request, and may have reported later offsets since. */
-    if (fetch->session != NULL && fetch->session->closed) return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    if (part->slice != NULL && part->slice->session->closed) return KAFKA_NOT_LEADER_OR_FOLLOWER;
     enum partition_fetched result = replica_fetched(replica, &position);
     if (result == PARTITION_E_REPLICA && item->wanted.leader_epoch >= 0)
         return KAFKA_UNKNOWN_LEADER_EPOCH;
@@ -99,18 +101,19 @@ int16_t fetch_follower_read(struct fetch *fetch, struct fetch_item *item, struct
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     item->high_watermark = log_high_watermark(replica->log);
     item->last_stable = log_last_stable(replica->log);
-    if (fetch_follower_behind(item->cached, replica)) fetch->pass.urgent = true;
-    if (is_in_sync(partition_replica(replica->state, fetch->replica_id))) return KAFKA_NONE;
+    if (fetch_follower_behind(item->cached, replica)) part->findings.urgent = true;
+    if (is_in_sync(partition_replica(replica->state, part->reader.replica_id))) return KAFKA_NONE;
     read->max_bytes =
         (uint32_t)MIN(throttle_rate(replica, THROTTLE_LEADER), (int64_t)read->max_bytes);
     if (throttle_wait_ms(replica, THROTTLE_LEADER) > 0) read->offset_end = read->offset;
     return KAFKA_NONE;
 }
 
-void fetch_follower_sent(struct fetch *fetch, struct fetch_item *item)
+void fetch_follower_sent(const struct fetch_item *item)
 {
     struct replica *replica = item->wait.replica;
-    const struct partition_member *member = partition_replica(replica->state, fetch->replica_id);
+    const struct partition_member *member =
+        partition_replica(replica->state, item->part->reader.replica_id);
     if (member != NULL)
-        throttle_record(replica, THROTTLE_LEADER, item->range.size_bytes, is_in_sync(member));
+        throttle_record(replica, THROTTLE_LEADER, item->size_bytes, is_in_sync(member));
 }

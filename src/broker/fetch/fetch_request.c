@@ -1,15 +1,16 @@
-/* fetch_request.c - which partitions a Fetch is about: its own list, or its session's (KIP-227). */
+/* fetch_request.c - which partitions a Fetch is about, its own list or its session's (KIP-227), and
+ * which shards own them. */
 #include "gen/fetch_request.h"
 #include "broker/api_error.h"
 #include "broker/fetch/fetch.h"
-#include "broker/fetch/fetch_session.h"
+#include "broker/quota/quotas.h"
 #include "broker/raft/raft.h"
 #include "broker/security/auth.h"
+#include "broker/shard/shards.h"
 #include "gen/fetch_response.h"
 
-#include <stdlib.h>
-
-#define FETCH_SESSIONS_SINCE 7
+#define FETCH_SESSIONS_SINCE  7
+#define ROUTES_PER_SLICE_UNIT 8u
 
 static void fetch_refuse(struct request *request, int16_t error)
 {
@@ -36,20 +37,6 @@ static void refuse_follower(struct request *request)
     broker_answer(request, response, made);
 }
 
-static uint64_t principal_hash(const struct fetch *fetch)
-{
-    return auth_enabled(fetch->node)
-               ? map_hash(fetch->node->fetches->sessions.seed, fetch->request->principal.name)
-               : 0;
-}
-
-/* Another principal must not see a session's topics, or close it, by guessing its id. */
-static struct fetch_session *own_session(const struct fetch *fetch, int32_t id)
-{
-    struct fetch_session *session = fetch_session_find(&fetch->node->fetches->sessions, id);
-    return session != NULL && session->principal == principal_hash(fetch) ? session : NULL;
-}
-
 static uint32_t wanted_count(const struct fetch_request *in)
 {
     uint32_t count = 0;
@@ -74,213 +61,243 @@ static void wanted_from(const struct fetch_request_fetch_topic *topic,
     };
 }
 
-/* The request's own partitions as items. */
-static bool items_of_request(struct fetch *fetch, const struct fetch_request *in)
+/* The shard of a partition. False: its topic id is unknown, and `*owner` is this shard. */
+static bool find_owner(const struct fetch *fetch,
+                       const struct fetch_wanted *wanted,
+                       uint32_t *owner)
 {
-    uint32_t count = wanted_count(in);
-    fetch->items = broker_array(fetch->request, count, sizeof(*fetch->items));
-    if (count > 0 && fetch->items == NULL) return false;
+    const struct node *node = fetch->node;
+    struct view name = wanted->name;
+    *owner = node->index;
+    if (node->count == 1) return true;
+    if (fetch->reader.by_topic_id) {
+        const struct image_topic *topic = image_topic_by_id(node->image, wanted->topic_id);
+        if (topic == NULL) return false;
+        name = topic->name;
+    }
+    *owner = shards_owner(node, name, wanted->partition);
+    return true;
+}
+
+/* ---- without a session ----------------------------------------------------------------------- */
+
+/* Call `visit` for each partition of the request, in order, until it returns false. */
+static bool each_wanted(struct fetch *fetch,
+                        bool (*visit)(struct fetch *, const struct fetch_wanted *, uint32_t index))
+{
+    const struct fetch_request *in = fetch->request->message;
+    uint32_t index = 0;
     for (int32_t t = 0; t < in->topics.count; t++) {
         for (int32_t p = 0; p < in->topics.items[t].partitions.count; p++) {
             struct fetch_wanted wanted;
             wanted_from(&in->topics.items[t], &in->topics.items[t].partitions.items[p], &wanted);
-            fetch_item_init(fetch, &fetch->items[fetch->item_count++], &wanted);
+            if (!visit(fetch, &wanted, index++)) return false;
         }
     }
+    slice_spend(fetch->node->shard, index / ROUTES_PER_SLICE_UNIT);
     return true;
 }
 
-static int by_rank(const void *a, const void *b)
+static bool count_item(struct fetch *fetch, const struct fetch_wanted *wanted, uint32_t index)
 {
-    uint64_t x = ((const struct fetch_item *)a)->cached->rank,
-             y = ((const struct fetch_item *)b)->cached->rank;
-    return (x > y) - (x < y);
+    uint32_t owner;
+    (void)find_owner(fetch, wanted, &owner);
+    struct fetch_part *part = fetch_part_get(fetch, owner);
+    if (part != NULL) part->item_capacity++;
+    return part != NULL;
 }
 
-/* Puts partitions that were idle back in their place, which decides who gets the response's bytes.
- * No item may be waiting. */
-static void restore_order(struct fetch *fetch)
+static bool add_item(struct fetch *fetch, const struct fetch_wanted *wanted, uint32_t index)
 {
-    uint32_t sorted = 1;
-    while (sorted < fetch->item_count &&
-           by_rank(&fetch->items[sorted - 1], &fetch->items[sorted]) < 0)
-        sorted++;
-    if (sorted >= fetch->item_count) return;
-    qsort(fetch->items, fetch->item_count, sizeof(*fetch->items), by_rank);
-    for (uint32_t i = 0; i < fetch->item_count; i++) {
-        struct fetch_item *item = &fetch->items[i];
-        list_init(&item->wait.link);
-        list_remove(&item->cached->link);
-        list_append(&fetch->session->partitions, &item->cached->link);
-    }
-}
-
-bool fetch_load_items(struct fetch *fetch)
-{
-    uint32_t count = fetch->session->by_key.count - fetch->session->idle_count;
-    uint32_t old_count = fetch->item_count;
-    const struct fetch_item *old = fetch->items;
-    if (count == old_count) return true;
-    for (; fetch->item_count > 0; fetch->item_count--)
-        replica_wait_end(&fetch->items[fetch->item_count - 1].wait);
-    if (count > fetch->item_capacity) {
-        fetch->item_capacity = MAX(count, 2 * fetch->item_capacity);
-        fetch->items = broker_array(fetch->request, fetch->item_capacity, sizeof(*fetch->items));
-        if (fetch->items == NULL) return false;
-    }
-    list_foreach (link, &fetch->session->partitions) {
-        struct fetch_partition *p = container_of(link, struct fetch_partition, link);
-        struct fetch_wanted wanted = {p->topic_id,     p->name,
-                                      p->partition,    p->max_bytes,
-                                      p->fetch_offset, p->log_start_offset,
-                                      p->leader_epoch, p->last_fetched_epoch};
-        /* Partitions are activated at the end of the list. One that was idle when the request
-         * arrived had no unsynced records then. */
-        int64_t sync_offset = fetch->session->fetch == fetch ? 0 : -1;
-        if (fetch->item_count < old_count) {
-            assert(old[fetch->item_count].cached == p);
-            sync_offset = old[fetch->item_count].sync_offset;
-            wanted.name = old[fetch->item_count].wanted.name;
-        } else {
-            wanted.name = arena_copy(&fetch->request->arena, p->name);
-        }
-        struct fetch_item *item = &fetch->items[fetch->item_count++];
-        fetch_item_init(fetch, item, &wanted);
-        item->sync_offset = sync_offset;
-        item->cached = p;
-    }
-    restore_order(fetch);
+    uint32_t owner;
+    (void)find_owner(fetch, wanted, &owner);
+    struct fetch_part *part = fetch->parts[owner];
+    if (part->items == NULL)
+        part->items = arena_get(part->arena, part->item_capacity * sizeof(*part->items));
+    if (part->items == NULL) return false;
+    fetch_part_add(part, wanted)->rank = index;
     return true;
 }
 
-/* A fetch that waits on other shards would not notice this shard's idle partitions. */
-static bool items_of_session(struct fetch *fetch)
+/* False: no memory. */
+static bool route_request(struct fetch *fetch)
 {
-    if (!fetch_load_items(fetch)) return false;
-    if (fetch->session->idle_count == 0 || !fetch_is_spread(fetch)) return true;
-    fetch_session_activate_all(fetch->session);
-    return fetch_load_items(fetch);
+    return each_wanted(fetch, count_item) && each_wanted(fetch, add_item);
 }
 
-static void session_close(struct fetch_sessions *sessions, int32_t id)
+/* ---- with a session -------------------------------------------------------------------------- */
+
+/* The functions of this section return false or NULL without memory. A change is allocated before
+ * the session's index is changed, so the shards learn of everything that is in the index. */
+
+static struct fetch_change *change_new(struct fetch *fetch, uint32_t owner)
 {
-    struct fetch_session *session = fetch_session_find(sessions, id);
-    if (session == NULL) return;
-    session->closed = true;
-    if (!session->busy) fetch_session_drop(sessions, session);
+    struct fetch_part *part = fetch_part_get(fetch, owner);
+    return part == NULL ? NULL : arena_get(part->arena, sizeof(struct fetch_change));
 }
 
-static bool session_take(struct node *node,
-                         struct fetch_session *session,
-                         const struct fetch_request *in)
+static void change_queue(struct fetch *fetch,
+                         struct fetch_change *change,
+                         struct fetch_partition *partition)
 {
-    for (int32_t t = 0; t < in->topics.count; t++) {
-        for (int32_t p = 0; p < in->topics.items[t].partitions.count; p++) {
-            struct fetch_wanted wanted;
-            wanted_from(&in->topics.items[t], &in->topics.items[t].partitions.items[p], &wanted);
-            if (!fetch_session_put(&node->fetches->sessions, session, &wanted)) return false;
-        }
-    }
+    struct fetch_part *part = fetch->parts[partition->slice->node->index];
+    change->partition = partition;
+    *part->changes_end = change;
+    part->changes_end = &change->next;
+}
+
+static struct fetch_partition *put_partition(struct fetch *fetch, const struct fetch_wanted *wanted)
+{
+    struct fetch_session *session = fetch->session;
+    struct fetch_partition *partition = fetch_session_find(session, wanted);
+    uint32_t owner = partition != NULL ? partition->slice->node->index : 0;
+    bool placed = partition != NULL || find_owner(fetch, wanted, &owner);
+    struct fetch_change *change = change_new(fetch, owner);
+    if (change == NULL) return NULL;
+    if (partition == NULL) partition = fetch_session_add(session, wanted, owner);
+    if (partition == NULL) return NULL;
+    if (!placed) list_append(&session->unplaced, &partition->unplaced);
+    change->wanted = *wanted;
+    change_queue(fetch, change, partition);
+    return partition;
+}
+
+static bool put_wanted(struct fetch *fetch, const struct fetch_wanted *wanted, uint32_t index)
+{
+    return put_partition(fetch, wanted) != NULL;
+}
+
+static bool forget_partition(struct fetch *fetch, struct fetch_partition *partition)
+{
+    struct fetch_change *change = change_new(fetch, partition->slice->node->index);
+    if (change == NULL) return false;
+    fetch_session_remove(fetch->session, partition);
+    change->forget = true;
+    change_queue(fetch, change, partition);
+    return true;
+}
+
+static bool forget_partitions(struct fetch *fetch)
+{
+    const struct fetch_request *in = fetch->request->message;
     for (int32_t t = 0; t < in->forgotten_topics_data.count; t++) {
         const struct fetch_request_forgotten_topic *topic = &in->forgotten_topics_data.items[t];
-        for (int32_t p = 0; p < topic->partitions.count; p++)
-            fetch_session_forget(&node->fetches->sessions, session, topic->topic_id, topic->topic,
-                                 topic->partitions.items[p]);
+        struct fetch_wanted wanted = {.topic_id = topic->topic_id, .name = topic->topic};
+        for (int32_t p = 0; p < topic->partitions.count; p++) {
+            wanted.partition = topic->partitions.items[p];
+            struct fetch_partition *partition = fetch_session_find(fetch->session, &wanted);
+            if (partition != NULL && !forget_partition(fetch, partition)) return false;
+        }
     }
     return true;
 }
 
-/* A full fetch that asks for a session: it gets one if there is room. */
-static void session_begin(struct fetch *fetch, const struct fetch_request *in)
+/* Move the partitions whose topic ids have become known to their shards. The guessed shard changes
+ * `wanted` and `rank` of such a partition only during a request, so they can be read here. */
+static bool place_partitions(struct fetch *fetch)
 {
-    struct node *node = fetch->node;
-    struct fetch_session *session =
-        fetch_session_new(&node->fetches->sessions, io_random(node->io, IO_RANDOM_SESSION),
-                          io_now_ms(node->io), wanted_count(in), fetch->replica_id >= 0);
-    if (session == NULL) return;
-    session->by_topic_id = fetch->by_topic_id;
-    session->principal = principal_hash(fetch);
-    if (!session_take(node, session, in)) {
-        fetch_session_drop(&node->fetches->sessions, session);
-        return;
+    list_foreach (link, &fetch->session->unplaced) {
+        struct fetch_partition *guessed = container_of(link, struct fetch_partition, unplaced);
+        uint32_t owner;
+        if (!find_owner(fetch, &guessed->wanted, &owner)) continue;
+        list_remove(link);
+        if (owner == guessed->slice->node->index) continue;
+        struct fetch_partition *placed =
+            forget_partition(fetch, guessed) ? put_partition(fetch, &guessed->wanted) : NULL;
+        if (placed == NULL) return false;
+        placed->rank = guessed->rank;
     }
-    fetch->session = session;
-}
-
-/* NONE, or why the session of an incremental fetch cannot serve it. */
-static int16_t session_check(const struct fetch *fetch,
-                             const struct fetch_session *session,
-                             const struct fetch_request *in)
-{
-    if (session == NULL) return KAFKA_FETCH_SESSION_ID_NOT_FOUND;
-    if (session->epoch != in->session_epoch || session->busy)
-        return KAFKA_INVALID_FETCH_SESSION_EPOCH;
-    return session->by_topic_id != fetch->by_topic_id ? KAFKA_FETCH_SESSION_TOPIC_ID_ERROR
-                                                      : KAFKA_NONE;
-}
-
-/* An incremental fetch. False: refused, the request is ended. */
-static bool session_go_on(struct fetch *fetch, const struct fetch_request *in, bool *memory)
-{
-    struct node *node = fetch->node;
-    struct fetch_session *session = own_session(fetch, in->session_id);
-    int16_t error = session_check(fetch, session, in);
-    if (error != KAFKA_NONE) {
-        fetch_refuse(fetch->request, error);
-        return false;
-    }
-    if (session->acl_changes != node->fetches->acl_changes) fetch_session_activate_all(session);
-    session->acl_changes = node->fetches->acl_changes;
-    *memory = session_take(node, session, in);
-    session->epoch = fetch_session_epoch_next(session->epoch);
-    fetch_session_touch(&node->fetches->sessions, session, io_now_ms(node->io));
-    if (session->by_key.count == 0) {
-        fetch_session_drop(&node->fetches->sessions, session);
-        return true;
-    }
-    fetch->session = session;
     return true;
 }
 
-static void begin_full(struct fetch *fetch, const struct fetch_request *in)
+static bool route_session(struct fetch *fetch, struct fetch_session *session)
 {
-    if (own_session(fetch, in->session_id) != NULL)
-        session_close(&fetch->node->fetches->sessions, in->session_id);
+    fetch->session = session;
+    fetch->waker = fetch_waker_hold(session->waker);
+    fetch_waker_attach(fetch->waker, fetch);
+    return place_partitions(fetch) && each_wanted(fetch, put_wanted) && forget_partitions(fetch);
+}
+
+/* ---- the request ----------------------------------------------------------------------------- */
+
+static struct fetch_session_claim claim_of(const struct fetch *fetch)
+{
+    const struct fetch_request *in = fetch->request->message;
+    bool has_sessions = fetch->reader.version >= FETCH_SESSIONS_SINCE;
+    return (struct fetch_session_claim){
+        .id = in->session_id,
+        .epoch = has_sessions ? in->session_epoch : -1,
+        .principal = auth_enabled(fetch->node) ? fetch->request->principal.name : VIEW_EMPTY,
+        .by_topic_id = fetch->reader.by_topic_id,
+        .privileged = fetch->reader.replica_id >= 0,
+    };
+}
+
+/* A full fetch closes the session that it names. It gets a new one if it asks and there is room. */
+static bool route_full(struct fetch *fetch, const struct fetch_session_claim *claim)
+{
     fetch->full = true;
-    if (fetch->request->version >= FETCH_SESSIONS_SINCE && in->session_epoch == 0)
-        session_begin(fetch, in);
+    if (claim->id != 0) fetch_cache_close(fetch->node, claim);
+    struct fetch_session *session =
+        claim->epoch == 0
+            ? fetch_cache_open(fetch->node, claim, wanted_count(fetch->request->message))
+            : NULL;
+    if (session == NULL) return route_request(fetch);
+    if (route_session(fetch, session)) return true;
+    session->closed = true;
+    fetch_detach(fetch, false);
+    return route_request(fetch);
+}
+
+static void read_fields(struct fetch *fetch)
+{
+    struct request *request = fetch->request;
+    const struct fetch_request *in = request->message;
+    int32_t replica_id = request->version >= 15 ? in->replica_state.replica_id : in->replica_id;
+    fetch->reader = (struct fetch_reader){
+        .replica_id = MAX(replica_id, -1), /* Kafka reads to the log's end for -3, its own. */
+        .replica_epoch = request->version >= 15 ? in->replica_state.replica_epoch : -1,
+        .version = request->version,
+        .by_topic_id = request->version >= 13,
+        .read_committed = in->isolation_level == 1,
+    };
+    int64_t broker_max = broker_setting_kept(fetch->node, &fetch->node->fetches->max_bytes);
+    int64_t max = request->version >= 3 ? MAX(in->max_bytes, 0) : INT32_MAX;
+    fetch->max_bytes = (uint32_t)MIN(max, broker_max);
+    if (fetch->reader.replica_id == -1)
+        fetch->max_bytes = quotas_fetch_max(fetch->node, request, fetch->max_bytes);
+    fetch->wait.min_bytes = MIN((uint32_t)MAX(in->min_bytes, 0), fetch->max_bytes);
 }
 
 void handle_fetch(struct shard *shard, struct request *request)
 {
     if (request->listener->kind == WIRE_CONTROLLER) {
+        assert(shard->index == 0); /* Only the first shard has connections of that listener. */
         raft_handle_fetch(shard, request);
         return;
     }
     const struct fetch_request *in = request->message;
-    struct fetch *fetch = broker_array(request, 1, sizeof(*fetch));
-    if (fetch == NULL) {
+    struct fetch *fetch = arena_take(&request->arena, sizeof(*fetch));
+    struct fetch_part **parts = broker_array(request, shard->count, sizeof(parts[0]));
+    if (fetch == NULL || parts == NULL) {
         request_close(request, "not enough memory for a Fetch request");
         return;
     }
     fetch_init(fetch, request);
-    if (fetch->replica_id >= 0 && !auth_is_broker(request)) {
+    fetch->parts = parts;
+    read_fields(fetch);
+    if (fetch->reader.replica_id >= 0 && !auth_is_broker(request)) {
         refuse_follower(request);
         return;
     }
-    (void)shard;
-    bool memory = true;
-    bool incremental = request->version >= FETCH_SESSIONS_SINCE && in->session_epoch > 0;
-    if (incremental) {
-        if (!session_go_on(fetch, in, &memory)) return;
-    } else {
-        begin_full(fetch, in);
-    }
-    if (memory)
-        memory = fetch->session != NULL ? items_of_session(fetch) : items_of_request(fetch, in);
-    if (!memory) {
-        request_close(request, "not enough memory for a Fetch request");
-        return;
-    }
-    fetch_start(fetch, in->max_wait_ms);
+    struct fetch_session_claim claim = claim_of(fetch);
+    struct fetch_session *session = NULL;
+    int16_t error =
+        claim.epoch > 0 ? fetch_cache_resume(fetch->node, &claim, &session) : KAFKA_NONE;
+    if (error != KAFKA_NONE)
+        fetch_refuse(request, error);
+    else if (session != NULL ? route_session(fetch, session) : route_full(fetch, &claim))
+        fetch_start(fetch, in->max_wait_ms);
+    else
+        fetch_fail(fetch);
 }

@@ -1,282 +1,157 @@
 /* fetch_session.c - see fetch_session.h. */
 #include "broker/fetch/fetch_session.h"
 
-void fetch_sessions_init(struct fetch_sessions *sessions,
-                         struct mem *mem,
-                         struct fetch_session_owners owners,
-                         uint64_t seed)
+#include "base/limits.h"
+#include "broker/fetch/fetch.h"
+
+#define KEY_BYTES_MAX (TOPIC_NAME_MAX + sizeof(int32_t))
+
+static size_t session_bytes(const struct node *node)
 {
-    *sessions = (struct fetch_sessions){
-        .mem = mem, .seed = seed, .owner = owners.index, .owners = owners.count};
-    /* An owner can evict only its own sessions, so a follower needs some slots on each. */
-    uint32_t slots = owners.slots / FETCH_SESSION_SHARDS;
-    sessions->reserved = slots / 2 / owners.count;
-    sessions->pooled = slots - sessions->reserved * owners.count;
-    sessions->pool_used = owners.pool_used;
-    map_init(&sessions->by_id, mem, seed);
-    for (uint32_t i = 0; i < FETCH_SESSION_SHARDS; i++)
-        list_init(&sessions->shards[i]);
+    return sizeof(struct fetch_session) + node->count * sizeof(struct fetch_session_slice);
 }
 
-void fetch_sessions_free(struct fetch_sessions *sessions)
+/* ---- the partitions of one shard ------------------------------------------------------------- */
+
+static void count_active(struct fetch_session_slice *slice, bool add)
 {
-    for (uint32_t i = 0; i < FETCH_SESSION_SHARDS; i++)
-        list_foreach (link, &sessions->shards[i])
-            fetch_session_drop(sessions, container_of(link, struct fetch_session, link));
-    map_free(&sessions->by_id);
+    uint64_t bit = fetch_shard_bit(slice->node->index);
+    assert(add || slice->active_count > 0);
+    if (add && slice->active_count++ == 0) slice->session->active_shards |= bit;
+    if (!add && --slice->active_count == 0) slice->session->active_shards &= ~bit;
 }
 
-static struct view id_key(const int32_t *id)
+void fetch_session_set_idle(struct fetch_partition *partition, bool idle)
 {
-    return view_of(id, sizeof(*id));
+    struct fetch_session_slice *slice = partition->slice;
+    if (partition->idle == idle) return;
+    partition->idle = idle;
+    list_remove(&partition->link);
+    list_append(idle ? &slice->idle : &slice->active, &partition->link);
+    count_active(slice, !idle);
 }
 
-struct fetch_session *fetch_session_find(struct fetch_sessions *sessions, int32_t id)
+void fetch_session_update(struct fetch_partition *partition, const struct fetch_wanted *wanted)
 {
-    struct map_node *node = map_find(&sessions->by_id, id_key(&id));
-    return node == NULL ? NULL : container_of(node, struct fetch_session, node);
+    struct fetch_session_slice *slice = partition->slice;
+    struct view name = partition->wanted.name;
+    if (list_empty(&slice->link)) list_append(&slice->node->fetches->slices, &slice->link);
+    replica_wait_end(&partition->wait);
+    fetch_session_set_idle(partition, false);
+    partition->wanted = *wanted;
+    partition->wanted.name = name;
 }
 
-void fetch_session_activate(struct fetch_partition *partition)
+void fetch_session_forget(struct fetch_partition *partition)
 {
     replica_wait_end(&partition->wait);
-    if (!partition->idle) return;
-    partition->idle = false;
-    partition->session->idle_count--;
     list_remove(&partition->link);
-    list_append(&partition->session->partitions, &partition->link);
+    if (!partition->idle) count_active(partition->slice, false);
+    mem_put(partition->slice->node->mem, partition, partition->size_bytes);
 }
 
-void fetch_session_activate_all(struct fetch_session *session)
+/* ---- the index ------------------------------------------------------------------------------- */
+
+static struct view key_of(const struct fetch_wanted *wanted, uint8_t out[KEY_BYTES_MAX])
 {
-    list_foreach (link, &session->partitions)
-        replica_wait_end(&container_of(link, struct fetch_partition, link)->wait);
-    list_foreach (link, &session->idle)
-        fetch_session_activate(container_of(link, struct fetch_partition, link));
+    struct view topic = wanted->name.size > 0
+                            ? view_of(wanted->name.data, MIN(wanted->name.size, TOPIC_NAME_MAX))
+                            : view_of(&wanted->topic_id, sizeof(wanted->topic_id));
+    memcpy(out, topic.data, topic.size);
+    memcpy(out + topic.size, &wanted->partition, sizeof(wanted->partition));
+    return view_of(out, topic.size + (uint32_t)sizeof(wanted->partition));
 }
 
-void fetch_session_release(struct fetch_sessions *sessions, struct fetch_session *session)
+struct fetch_partition *fetch_session_find(const struct fetch_session *session,
+                                           const struct fetch_wanted *wanted)
 {
-    if (session == NULL) return;
-    session->busy = false;
-    session->fetch = NULL;
-    if (session->closed) fetch_session_drop(sessions, session);
-}
-
-static void partition_drop(struct fetch_sessions *sessions,
-                           struct fetch_session *session,
-                           struct fetch_partition *p)
-{
-    fetch_session_activate(p);
-    map_remove(&session->by_key, &p->node);
-    list_remove(&p->link);
-    mem_put(sessions->mem, p, p->size_bytes);
-}
-
-static bool slot_take(struct fetch_sessions *sessions, uint32_t shard)
-{
-    if (sessions->counts[shard] >= sessions->reserved &&
-        sessions->pool_used[shard]++ >= sessions->pooled) {
-        sessions->pool_used[shard]--;
-        return false;
-    }
-    sessions->counts[shard]++;
-    return true;
-}
-
-static void slot_return(struct fetch_sessions *sessions, uint32_t shard)
-{
-    if (--sessions->counts[shard] >= sessions->reserved) sessions->pool_used[shard]--;
-}
-
-void fetch_session_drop(struct fetch_sessions *sessions, struct fetch_session *session)
-{
-    fetch_session_activate_all(session);
-    list_foreach (link, &session->partitions)
-        partition_drop(sessions, session, container_of(link, struct fetch_partition, link));
-    map_free(&session->by_key);
-    map_remove(&sessions->by_id, &session->node);
-    list_remove(&session->link);
-    slot_return(sessions, session->shard);
-    mem_put(sessions->mem, session, sizeof(*session));
-}
-
-void fetch_session_touch(struct fetch_sessions *sessions,
-                         struct fetch_session *session,
-                         int64_t now_ms)
-{
-    session->used_ms = now_ms;
-    list_remove(&session->link);
-    list_append(&sessions->shards[session->shard], &session->link);
-}
-
-/* (privileged, partitions, id): the smallest goes first. */
-static bool smaller(const struct fetch_session *a, const struct fetch_session *b)
-{
-    if (a->privileged != b->privileged) return b->privileged;
-    if (a->by_key.count != b->by_key.count) return a->by_key.count < b->by_key.count;
-    return a->id < b->id;
-}
-
-static struct fetch_session *evictable(struct fetch_sessions *sessions,
-                                       uint32_t shard,
-                                       int64_t now_ms,
-                                       bool privileged)
-{
-    struct fetch_session *best = NULL;
-    list_foreach (link, &sessions->shards[shard]) {
-        struct fetch_session *session = container_of(link, struct fetch_session, link);
-        if (session->busy) continue;
-        if (best == NULL && now_ms - session->used_ms > FETCH_SESSION_EVICT_MS)
-            return session; /* Idle. */
-        bool old = now_ms - session->created_ms > FETCH_SESSION_EVICT_MS;
-        if (!old && !(privileged && !session->privileged)) continue;
-        if (best == NULL || smaller(session, best)) best = session;
-    }
-    return best;
-}
-
-/* Takes a slot in the shard, if necessary from another session. */
-static bool make_room(struct fetch_sessions *sessions,
-                      uint32_t shard,
-                      int64_t now_ms,
-                      uint32_t count,
-                      bool privileged)
-{
-    if (slot_take(sessions, shard)) return true;
-    struct fetch_session *victim = evictable(sessions, shard, now_ms, privileged);
-    if (victim == NULL) return false;
-    bool idle = now_ms - victim->used_ms > FETCH_SESSION_EVICT_MS;
-    bool loses = privileged != victim->privileged ? privileged : count >= victim->by_key.count;
-    if (!idle && !loses) return false;
-    fetch_session_drop(sessions, victim);
-    sessions->evictions++;
-    return slot_take(sessions, shard);
-}
-
-/* A follower abandons its session at every restart, and such sessions are large. */
-static void drop_abandoned(struct fetch_sessions *sessions, uint32_t shard, int64_t now_ms)
-{
-    list_foreach (link, &sessions->shards[shard]) {
-        struct fetch_session *session = container_of(link, struct fetch_session, link);
-        if (now_ms - session->used_ms <= FETCH_SESSION_EVICT_MS) return;
-        if (session->privileged && !session->busy) fetch_session_drop(sessions, session);
-    }
-}
-
-struct fetch_session *fetch_session_new(struct fetch_sessions *sessions,
-                                        uint64_t random,
-                                        int64_t now_ms,
-                                        uint32_t partition_count,
-                                        bool privileged)
-{
-    if (sessions->pooled == 0) return NULL;
-    uint32_t shard = sessions->next_shard;
-    sessions->next_shard = (shard + 1) % FETCH_SESSION_SHARDS;
-    drop_abandoned(sessions, shard, now_ms);
-    if (!make_room(sessions, shard, now_ms, partition_count, privileged)) return NULL;
-    struct fetch_session *session = mem_get(sessions->mem, sizeof(*session));
-    if (session == NULL) {
-        slot_return(sessions, shard);
-        return NULL;
-    }
-    *session = (struct fetch_session){.epoch = 1,
-                                      .privileged = privileged,
-                                      .created_ms = now_ms,
-                                      .used_ms = now_ms,
-                                      .shard = shard};
-    uint64_t low = MAX((uint64_t)shard * FETCH_SESSION_SHARD_IDS, 1);
-    do {
-        session->id = (int32_t)(low + random % (FETCH_SESSION_SHARD_IDS - 1));
-        random = random * 6364136223846793005u + 1442695040888963407u;
-    } while ((uint32_t)session->id % sessions->owners != sessions->owner ||
-             fetch_session_find(sessions, session->id) != NULL);
-    map_init(&session->by_key, sessions->mem, sessions->seed);
-    list_init(&session->partitions);
-    list_init(&session->idle);
-    session->node.key = id_key(&session->id);
-    if (!map_insert(&sessions->by_id, &session->node)) {
-        slot_return(sessions, shard);
-        return mem_put(sessions->mem, session, sizeof(*session));
-    }
-    list_append(&sessions->shards[shard], &session->link);
-    return session;
-}
-
-static uint32_t partition_key(uint8_t *out,
-                              struct uuid topic_id,
-                              struct view name,
-                              int32_t partition)
-{
-    uint32_t size =
-        name.size > 0 ? MIN(name.size, TOPIC_NAME_MAX) : (uint32_t)sizeof(topic_id.bytes);
-    memcpy(out, name.size > 0 ? name.data : topic_id.bytes, size);
-    memcpy(out + size, &partition, sizeof(partition));
-    return size + (uint32_t)sizeof(partition);
-}
-
-static struct fetch_partition *partition_find(const struct fetch_session *session,
-                                              struct uuid topic_id,
-                                              struct view name,
-                                              int32_t partition)
-{
-    uint8_t key[TOPIC_NAME_MAX + 4];
-    struct map_node *node =
-        map_find(&session->by_key, view_of(key, partition_key(key, topic_id, name, partition)));
+    uint8_t bytes[KEY_BYTES_MAX];
+    struct map_node *node = map_find(&session->index, key_of(wanted, bytes));
     return node == NULL ? NULL : container_of(node, struct fetch_partition, node);
 }
 
-bool fetch_session_put(struct fetch_sessions *sessions,
-                       struct fetch_session *session,
-                       const struct fetch_wanted *wanted)
+struct fetch_partition *fetch_session_add(struct fetch_session *session,
+                                          const struct fetch_wanted *wanted,
+                                          uint32_t owner)
 {
-    struct fetch_partition *p =
-        partition_find(session, wanted->topic_id, wanted->name, wanted->partition);
-    if (p == NULL) {
-        uint32_t key_room = MAX(wanted->name.size, (uint32_t)sizeof(struct uuid)) + 4;
-        uint32_t size = (uint32_t)sizeof(*p) + key_room + wanted->name.size;
-        p = mem_get(sessions->mem, size);
-        if (p == NULL) return false;
-        p->size_bytes = size;
-        p->topic_id = wanted->topic_id;
-        p->partition = wanted->partition;
-        if (wanted->name.size > 0) memcpy(p->key + key_room, wanted->name.data, wanted->name.size);
-        p->name = view_of(p->key + key_room, wanted->name.size);
-        p->sent_high_watermark = -1;
-        p->sent_log_start = -1;
-        p->node.key = view_of(
-            p->key, partition_key(p->key, wanted->topic_id, wanted->name, wanted->partition));
-        p->session = session;
-        p->rank = session->next_rank++;
-        list_init(&p->wait.link);
-        list_init(&p->link);
-        if (!map_insert(&session->by_key, &p->node)) {
-            mem_put(sessions->mem, p, size);
-            return false;
-        }
-        list_append(&session->partitions, &p->link);
+    uint8_t bytes[KEY_BYTES_MAX];
+    struct view key = key_of(wanted, bytes);
+    uint32_t size_bytes = (uint32_t)sizeof(struct fetch_partition) + key.size + wanted->name.size;
+    struct fetch_partition *partition = mem_get(session->index.mem, size_bytes);
+    if (partition == NULL) return NULL;
+    memcpy(partition->key, key.data, key.size);
+    if (wanted->name.size > 0)
+        memcpy(partition->key + key.size, wanted->name.data, wanted->name.size);
+    partition->slice = &session->slices[owner];
+    partition->size_bytes = size_bytes;
+    partition->node.key = view_of(partition->key, key.size);
+    partition->wanted.name = view_of(partition->key + key.size, wanted->name.size);
+    partition->idle = true; /* In no list until its shard has the update. */
+    partition->sent_high_watermark = partition->sent_log_start = -1;
+    partition->rank = session->next_rank++;
+    list_init(&partition->unplaced);
+    list_init(&partition->link);
+    list_init(&partition->wait.link);
+    if (!map_insert(&session->index, &partition->node))
+        return mem_put(session->index.mem, partition, size_bytes);
+    return partition;
+}
+
+void fetch_session_remove(struct fetch_session *session, struct fetch_partition *partition)
+{
+    map_remove(&session->index, &partition->node);
+    list_remove(&partition->unplaced);
+}
+
+/* ---- lifetime -------------------------------------------------------------------------------- */
+
+static void session_release(struct node *node, struct fetch_session *session)
+{
+    if (--session->references > 0) return;
+    map_free(&session->index);
+    fetch_waker_release(session->waker);
+    mem_put(node->mem, session, session_bytes(node));
+}
+
+static void on_drop(void *owner, struct letter *letter)
+{
+    struct fetch_session_slice *slice = container_of(letter, struct fetch_session_slice, drop);
+    assert(slice->node == node_of(owner));
+    assert(slice->part == NULL); /* The end of the last fetch was sent earlier. */
+    list_foreach (link, &slice->active)
+        fetch_session_forget(container_of(link, struct fetch_partition, link));
+    list_foreach (link, &slice->idle)
+        fetch_session_forget(container_of(link, struct fetch_partition, link));
+    list_remove(&slice->link);
+    session_release(slice->node, slice->session);
+}
+
+struct fetch_session *fetch_session_new(struct node *node, uint64_t seed)
+{
+    struct fetch_session *session = mem_get(node->mem, session_bytes(node));
+    if (session == NULL) return NULL;
+    session->waker = fetch_waker_new(node->mem);
+    if (session->waker == NULL) return mem_put(node->mem, session, session_bytes(node));
+    map_init(&session->index, node->mem, seed);
+    list_init(&session->unplaced);
+    for (uint32_t i = 0; i < node->count; i++) {
+        struct fetch_session_slice *slice = &session->slices[i];
+        slice->session = session;
+        slice->node = node->process->peers[i];
+        slice->drop.open = on_drop;
+        list_init(&slice->link);
+        list_init(&slice->active);
+        list_init(&slice->idle);
     }
-    fetch_session_activate(p);
-    p->max_bytes = wanted->max_bytes;
-    p->fetch_offset = wanted->fetch_offset;
-    p->log_start_offset = wanted->log_start_offset;
-    p->leader_epoch = wanted->leader_epoch;
-    p->last_fetched_epoch = wanted->last_fetched_epoch;
-    return true;
+    return session;
 }
 
-void fetch_session_forget(struct fetch_sessions *sessions,
-                          struct fetch_session *session,
-                          struct uuid topic_id,
-                          struct view name,
-                          int32_t partition)
+void fetch_session_drop(struct node *node, struct fetch_session *session)
 {
-    struct fetch_partition *p = partition_find(session, topic_id, name, partition);
-    if (p != NULL) partition_drop(sessions, session, p);
-}
-
-int32_t fetch_session_epoch_next(int32_t epoch)
-{
-    if (epoch < 0) return -1;
-    return epoch == INT32_MAX ? 1 : epoch + 1;
+    session->references = 1 + (uint32_t)__builtin_popcountll(session->used_shards);
+    for (uint64_t shards = session->used_shards; shards != 0; shards &= shards - 1) {
+        struct fetch_session_slice *slice = &session->slices[fetch_first_shard(shards)];
+        shard_post(slice->node->shard, &slice->drop);
+    }
+    session_release(node, session);
 }

@@ -1,137 +1,121 @@
-/* fetch_session.h - incremental fetch sessions (KIP-227): which partitions a client follows.
+/* fetch_session.h - an incremental fetch session (KIP-227): which partitions a client follows.
  *
- * A session keeps its partitions in the order in which they are looked at: what was sent goes to
- * the end. The cache is bounded; who may be evicted follows Kafka's rules. Pure data:
- * the time comes in, nothing is sent from here. Memory: the node's. */
+ * The state of each partition is on the shard that owns the partition, in that shard's slice of the
+ * session. A request may arrive on any shard. It gets the session from fetch_cache.h, finds the
+ * partitions that it names in the session's index, and sends the changes to their shards.
+ *
+ * A partition is active or idle. A fetch reads the active ones in the order of their ranks, and one
+ * that was served gets the highest rank. Memory: the node's. */
 #pragma once
 
-#include "base/limits.h"
 #include "base/list.h"
 #include "base/map.h"
 #include "base/view.h"
-#include "broker/process.h"
+#include "broker/fetch/fetch_waker.h"
 #include "broker/replica/replica.h"
 
-#define FETCH_SESSION_SHARD_IDS 268435455
-#define FETCH_SESSION_EVICT_MS  120000
-
-struct fetch_partition {
-    struct list link;     /* In the session's order. */
-    struct map_node node; /* By topic id or name, and partition. */
-    uint32_t size_bytes;  /* Of this block. */
+/* What a request says about one partition. */
+struct fetch_wanted {
     struct uuid topic_id; /* Zero below version 13. */
-    struct view name;     /* Behind the key; empty from version 13 on. */
+    struct view name;     /* Empty from version 13 on. */
     int32_t partition;
-    bool idle;
-    bool known; /* Its topic was there once: gone, it is an unknown topic and no unknown id. */
     int32_t max_bytes;
     int64_t fetch_offset;
     int64_t log_start_offset; /* The fetcher's own, of followers. */
     int32_t leader_epoch;
     int32_t last_fetched_epoch;
-    int64_t sent_high_watermark; /* What the client was told last; -1: tell it anew. */
+};
+
+struct fetch_partition {
+    struct fetch_session_slice *slice; /* Constant. */
+    uint32_t size_bytes;               /* Of this block. */
+
+    /* For the shard that has the session's request. */
+    struct map_node node; /* In the session's index. */
+    struct list unplaced; /* In the session's list, while its topic id is unknown. */
+
+    /* For the slice's shard. */
+    struct list link;           /* In the slice's `active` or `idle`. */
+    struct fetch_wanted wanted; /* The name is behind the key. */
+    bool idle;
+    bool known; /* Its topic was there once: gone, it is an unknown topic and no unknown id. */
+    int64_t sent_high_watermark; /* What the client was told last; -1: nothing. */
     int64_t sent_log_start;
-    uint64_t rank; /* Its place in the order, which it keeps while it is idle. */
-    struct fetch_session *session;
-    struct replica_wait wait; /* While it is idle, or not yet an item of a waiting fetch. */
+    uint64_t rank;
+    struct replica_wait wait; /* While it is idle, and until a fetch has read it afterwards. */
     uint8_t key[];
 };
 
+/* The partitions of a session that one shard owns. Thread: that shard's. */
+struct fetch_session_slice {
+    struct fetch_session *session;
+    struct node *node;
+    struct list link;   /* In the shard's fetches.slices, from its first partition on. */
+    struct list active; /* Those that the next fetch reads. */
+    struct list idle;   /* The others: the fetcher has all of them (fetch_idle.c). */
+    uint32_t active_count;
+    struct fetch_part *part; /* Of the fetch that has read here and not ended here, or NULL. */
+    struct letter drop;
+};
+
 struct fetch_session {
-    struct map_node node;
+    /* Constant. */
     int32_t id;
-    int32_t epoch; /* Expected next. */
     bool by_topic_id;
     bool privileged;    /* A follower's. */
-    bool busy;          /* A request of it is parked: it may not be evicted. */
-    bool closed;        /* While it was busy: it is dropped when that request ends. */
     uint64_t principal; /* A seeded hash of who opened it. */
-    int64_t created_ms;
-    int64_t used_ms;
-    struct map by_key;
-    struct list partitions; /* Those that the next fetch reads. */
-    struct list idle;       /* The others: the fetcher has all of them (fetch_idle.c). */
+    struct fetch_waker *waker;
+
+    /* Any thread. */
+    _Atomic bool closed;            /* It is dropped when its request ends. */
+    _Atomic uint64_t active_shards; /* Each shard sets its bit while it has active partitions. */
+    _Atomic uint32_t references;    /* After the drop: the slices that are still to be freed. */
+
+    /* Guarded by the cache's lock. */
+    struct map_node node;
+    struct list link; /* In its segment of the cache, least recently used first. */
+    uint32_t segment;
+    int32_t epoch; /* Expected next. */
+    bool busy;     /* A request has it. */
+    int64_t created_ms, used_ms;
+
+    /* For the request that has it. */
+    struct map index;     /* All partitions, by topic id or name, and number. */
+    struct list unplaced; /* Those whose shard is a guess, because their topic id is unknown. */
+    uint64_t used_shards; /* Those that have been given a partition. */
     uint64_t next_rank;
-    uint32_t idle_count;
-    uint32_t acl_changes; /* The value in struct fetches at its last request. */
-    struct fetch *fetch;  /* While `busy`. */
-    struct list link;     /* In its shard, least recently used first. */
-    uint32_t shard;
+
+    struct fetch_session_slice slices[]; /* By shard. */
 };
 
-struct fetch_sessions {
-    struct mem *mem;
-    uint64_t seed;
-    struct map by_id;
-    struct list shards[FETCH_SESSION_SHARDS];
-    uint32_t counts[FETCH_SESSION_SHARDS];
-    /* The slots of each of those shards: this owner has `reserved`, and all owners share `pooled`.
-     */
-    uint32_t reserved, pooled;
-    _Atomic uint32_t *pool_used;
-    uint32_t next_shard;
-    uint32_t owner;  /* Ids leave this remainder... */
-    uint32_t owners; /* ...when they are divided by so many: they name the node's shard. */
-    uint64_t evictions;
-};
+/* ---- for the shard of the request ------------------------------------------------------------ */
 
-/* The event loops of a node, each with a cache of its own. */
-struct fetch_session_owners {
-    uint32_t index, count;
-    uint32_t slots;              /* Sessions of all caches together. */
-    _Atomic uint32_t *pool_used; /* FETCH_SESSION_SHARDS counters that they share. Borrowed. */
-};
+/* A session with no partitions, or NULL: no memory. */
+MUST_USE struct fetch_session *fetch_session_new(struct node *node, uint64_t seed);
 
-void fetch_sessions_init(struct fetch_sessions *sessions,
-                         struct mem *mem,
-                         struct fetch_session_owners owners,
-                         uint64_t seed);
-void fetch_sessions_free(struct fetch_sessions *sessions);
+/* Have the shards free their slices; the last one frees the session. No request may have it. */
+void fetch_session_drop(struct node *node, struct fetch_session *session);
 
-/* The session with this id, or NULL. */
-struct fetch_session *fetch_session_find(struct fetch_sessions *sessions, int32_t id);
+/* The partition with the topic and number of `wanted`, or NULL. */
+struct fetch_partition *fetch_session_find(const struct fetch_session *session,
+                                           const struct fetch_wanted *wanted);
 
-/* A new session with no partitions, or NULL: the cache is full of better ones, or no memory. */
-struct fetch_session *fetch_session_new(struct fetch_sessions *sessions,
-                                        uint64_t random,
-                                        int64_t now_ms,
-                                        uint32_t partition_count,
-                                        bool privileged);
+/* Add a partition to the index, with the highest rank. The caller must have fetch_session_update()
+ * called for it on shard `owner`. NULL: no memory. */
+MUST_USE struct fetch_partition *fetch_session_add(struct fetch_session *session,
+                                                   const struct fetch_wanted *wanted,
+                                                   uint32_t owner);
 
-void fetch_session_drop(struct fetch_sessions *sessions, struct fetch_session *session);
+/* Remove a partition from the index. The caller must have fetch_session_forget() called for it. */
+void fetch_session_remove(struct fetch_session *session, struct fetch_partition *partition);
 
-/* Note its use. */
-void fetch_session_touch(struct fetch_sessions *sessions,
-                         struct fetch_session *session,
-                         int64_t now_ms);
+/* ---- for the shard of the partition ---------------------------------------------------------- */
 
-struct fetch_wanted {
-    struct uuid topic_id;
-    struct view name;
-    int32_t partition;
-    int32_t max_bytes;
-    int64_t fetch_offset;
-    int64_t log_start_offset;
-    int32_t leader_epoch;
-    int32_t last_fetched_epoch;
-};
+/* Store the fetcher's position, and make the partition active. The name in `wanted` is not read. */
+void fetch_session_update(struct fetch_partition *partition, const struct fetch_wanted *wanted);
 
-/* Add a partition or change it. False: no memory. */
-MUST_USE bool fetch_session_put(struct fetch_sessions *sessions,
-                                struct fetch_session *session,
-                                const struct fetch_wanted *wanted);
-void fetch_session_forget(struct fetch_sessions *sessions,
-                          struct fetch_session *session,
-                          struct uuid topic_id,
-                          struct view name,
-                          int32_t partition);
+/* Free the partition. */
+void fetch_session_forget(struct fetch_partition *partition);
 
-/* Move a partition, or all, from the idle list to the end of `partitions`. Ends `wait`. */
-void fetch_session_activate(struct fetch_partition *partition);
-void fetch_session_activate_all(struct fetch_session *session);
-
-/* The session's request has ended. May drop it. Accepts NULL. */
-void fetch_session_release(struct fetch_sessions *sessions, struct fetch_session *session);
-
-/* e < 0 stays -1; the largest is followed by 1. */
-int32_t fetch_session_epoch_next(int32_t epoch);
+/* Move the partition to the end of the other list, unless it is there. Its `wait` is left alone. */
+void fetch_session_set_idle(struct fetch_partition *partition, bool idle);

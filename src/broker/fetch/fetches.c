@@ -7,10 +7,8 @@ struct fetches *fetches_new(struct node *node)
 {
     struct fetches *fetches = mem_get(node->mem, sizeof(*fetches));
     if (fetches == NULL) return NULL;
-    int64_t slots = broker_setting_number(node, "max.incremental.fetch.session.cache.slots");
-    struct fetch_session_owners owners = {node->index, node->count, (uint32_t)slots,
-                                          node->process->pooled_fetch_sessions};
-    fetch_sessions_init(&fetches->sessions, node->mem, owners, io_random(node->io, IO_RANDOM_HASH));
+    fetch_cache_init(&fetches->cache, node);
+    list_init(&fetches->slices);
     fetches->max_bytes.name = "fetch.max.bytes";
     fetches->rack_aware =
         view_is(broker_setting(node, VIEW("replica.selector.class")), FETCHES_RACK_SELECTOR);
@@ -22,14 +20,24 @@ void fetches_free(struct node *node, struct fetches *fetches)
 {
     if (fetches == NULL) return;
     assert(list_empty(&fetches->due));
-    fetch_sessions_free(&fetches->sessions);
+    assert(list_empty(&fetches->slices));
+    fetch_cache_free(&fetches->cache);
     mem_put(node->mem, fetches, sizeof(*fetches));
 }
 
 void fetches_stop(struct node *node)
 {
-    map_foreach (entry, &node->fetches->sessions.by_id)
-        fetch_session_activate_all(container_of(entry, struct fetch_session, node));
+    fetch_cache_close_all(node);
+}
+
+/* The partitions keep their waits, which still wake a fetch that is parked now. */
+void fetches_reauthorize(struct node *node)
+{
+    list_foreach (at, &node->fetches->slices) {
+        struct fetch_session_slice *slice = container_of(at, struct fetch_session_slice, link);
+        list_foreach (link, &slice->idle)
+            fetch_session_set_idle(container_of(link, struct fetch_partition, link), false);
+    }
 }
 
 bool fetches_due(const struct node *node)

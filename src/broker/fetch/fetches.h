@@ -4,14 +4,14 @@
 #pragma once
 
 #include "broker/broker.h"
-#include "broker/fetch/fetch_session.h"
+#include "broker/fetch/fetch_cache.h"
 
 #define FETCHES_RACK_SELECTOR "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 
 struct fetches {
-    struct fetch_sessions sessions;
+    struct fetch_cache cache;        /* Only the first shard's is used. */
+    struct list slices;              /* This shard's struct fetch_session_slice. */
     struct setting_number max_bytes; /* fetch.max.bytes */
-    uint32_t acl_changes;            /* Counted so that idle partitions are authorized again. */
     bool rack_aware;                 /* replica.selector.class */
     struct list due;                 /* Parked fetches whose partitions have changed. */
 };
@@ -19,11 +19,14 @@ struct fetches {
 /* Needs node->image. The caller owns the result and stores it in node->fetches. NULL: no memory. */
 MUST_USE struct fetches *fetches_new(struct node *node);
 
-/* All requests must have ended. Accepts NULL. */
+/* All requests must have ended, and the shards be quiet after fetches_stop(). Accepts NULL. */
 void fetches_free(struct node *node, struct fetches *fetches);
 
-/* At shutdown: sessions stop watching replicas. */
+/* At shutdown: close all sessions of the node. */
 void fetches_stop(struct node *node);
+
+/* An ACL has changed: the next fetch of each session authorizes its idle partitions again. */
+void fetches_reauthorize(struct node *node);
 
 /* Whether fetches_resume() has work; the event loop must not sleep then. */
 bool fetches_due(const struct node *node);

@@ -130,7 +130,7 @@ static void node_image_changed(struct image_watch *watch, const struct image_cha
 {
     struct node *node = &container_of(watch, struct node_private, image_watch)->node;
     replicas_follow(node, change);
-    if (change->kind == IMAGE_ACL) node->fetches->acl_changes++;
+    if (change->kind == IMAGE_ACL) fetches_reauthorize(node);
     if (change->kind == IMAGE_QUOTA) quotas_follow(node, change);
     if (!node->options.broker_only) controller_follow(node, change);
     lifecycle_follow(node, change);

@@ -2,15 +2,9 @@
  * splitting and joining is in spread_split.c. */
 #include "broker/shard/spread.h"
 
-#include "broker/quota/quotas.h"
 #include "broker/shard/shards.h"
 #include "broker/shard/spread_inside.h"
-#include "gen/fetch_request.h"
-#include "gen/fetch_response.h"
 #include "net/connection/connection.h"
-
-#define FETCH_SESSIONS_SINCE  7
-#define FETCH_TOPIC_IDS_SINCE 13
 
 static const struct api *api_of(const struct request *request)
 {
@@ -25,7 +19,7 @@ static void spread_end(struct spread *spread)
         if (spread->subrequests[i] != NULL) subrequest_end(spread->subrequests[i]);
 }
 
-/* Any thread, unless the request went to one shard as a whole. */
+/* Any thread. */
 static void spread_join(struct request *request)
 {
     struct spread *spread = request->parked;
@@ -64,8 +58,7 @@ static void spread_finish(struct spread *spread)
     else if (silent)
         request_finish(request);
     else
-        request_offload(request, spread->rule != NULL && bytes > SPREAD_INLINE_BYTES, spread_join,
-                        spread_reply);
+        request_offload(request, bytes > SPREAD_INLINE_BYTES, spread_join, spread_reply);
 }
 
 static void spread_home(struct subrequest *subrequest)
@@ -129,25 +122,6 @@ void spread_refuse(struct spread *spread, struct request *request)
 
 /* ---- whole requests -------------------------------------------------------------------------- */
 
-/* The file ranges of the response are lent to the client's request. */
-static void *join_fetch(struct spread *spread)
-{
-    struct subrequest *subrequest = NULL;
-    for (uint32_t i = 0; subrequest == NULL; i++)
-        subrequest = spread->subrequests[i];
-    struct fetch_response *response = request_response(spread->request);
-    if (response == NULL) return NULL;
-    *response = *(const struct fetch_response *)subrequest->response;
-    for (int32_t t = 0; t < response->responses.count; t++) {
-        struct fetch_response_fetchable_topic_response *topic = &response->responses.items[t];
-        for (int32_t p = 0; p < topic->partitions.count; p++)
-            topic->partitions.items[p].records =
-                subrequest_value(subrequest, topic->partitions.items[p].records);
-    }
-    quotas_fetch_forwarded(spread->node, spread->request, response);
-    return response;
-}
-
 void spread_note_owner(const struct request *request, uint32_t owner)
 {
     if (request->connection != NULL) connection_note_owner(request->connection, owner);
@@ -163,18 +137,8 @@ void spread_whole(struct request *request, uint32_t owner)
         api_of(request)->net.handle(shard, request);
         return;
     }
-    if (request->api->key != API_FETCH) {
-        if (!subrequest_forward(request, shard->peers[owner], api_of(request)->net.handle))
-            spread_refuse(NULL, request);
-        return;
-    }
-    struct spread *spread = spread_new(request, NULL);
-    if (spread == NULL || !spread_add(spread, owner, request->message)) {
-        spread_refuse(spread, request);
-        return;
-    }
-    spread->join = join_fetch;
-    spread_send(spread);
+    if (!subrequest_forward(request, shard->peers[owner], api_of(request)->net.handle))
+        spread_refuse(NULL, request);
 }
 
 static void spread_all(struct request *request, const struct spread_rule *rule)
@@ -191,45 +155,6 @@ static void spread_all(struct request *request, const struct spread_rule *rule)
     spread_send(spread);
 }
 
-/* A session's shard is told by its id (fetch_session.h). A follower's new session goes to the shard
- * of its first partition, which owns them all if both brokers have the same dohle.shards. */
-static uint32_t session_owner(const struct request *request)
-{
-    const struct fetch_request *in = request->message;
-    const struct node *node = node_of(request->shard);
-    if (request->version >= FETCH_SESSIONS_SINCE && in->session_id != 0)
-        return (uint32_t)in->session_id % node->count;
-    if (in->replica_state.replica_id < 0 || in->topics.count <= 0) return node->index;
-    const struct fetch_request_fetch_topic *first = in->topics.items;
-    const struct image_topic *topic = image_topic_by_id(node->image, first->topic_id);
-    if (topic == NULL || first->partitions.count <= 0) return node->index;
-    return shards_owner(node, topic->name, first->partitions.items->partition);
-}
-
-/* The shard that owns the partition of a Fetch that names just one. */
-static uint32_t partitions_owner(const struct request *request)
-{
-    const struct fetch_request *in = request->message;
-    const struct node *node = node_of(request->shard);
-    if (in->topics.count != 1) return CONNECTION_SEVERAL_OWNERS;
-    const struct fetch_request_fetch_topic *topic = in->topics.items;
-    if (topic->partitions.count != 1) return CONNECTION_SEVERAL_OWNERS;
-    const struct image_topic *known = request->version >= FETCH_TOPIC_IDS_SINCE
-                                          ? image_topic_by_id(node->image, topic->topic_id)
-                                          : image_topic(node->image, topic->topic);
-    if (known == NULL) return CONNECTION_SEVERAL_OWNERS;
-    return shards_owner(node, known->name, topic->partitions.items->partition);
-}
-
-static void spread_fetch(struct request *request)
-{
-    const struct fetch_request *in = request->message;
-    uint32_t owner = session_owner(request);
-    bool has_session = request->version >= FETCH_SESSIONS_SINCE && in->session_id != 0;
-    spread_note_owner(request, has_session ? owner : partitions_owner(request));
-    spread_whole(request, owner);
-}
-
 static void spread_handle(struct shard *shard, struct request *request)
 {
     const struct spread_rule *rule = &api_of(request)->route;
@@ -244,7 +169,6 @@ static void spread_handle(struct shard *shard, struct request *request)
     switch (place) {
     case ROUTE_LOCAL: spread_whole(request, shard->index); break;
     case ROUTE_FIRST_SHARD: spread_whole(request, 0); break;
-    case ROUTE_FETCH_SESSION: spread_fetch(request); break;
     case ROUTE_ALL: spread_all(request, rule); break;
     case ROUTE_PARTITIONS: spread_topics(request, rule); break;
     case ROUTE_KEYS: spread_keys(request, rule); break;

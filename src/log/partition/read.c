@@ -273,6 +273,7 @@ static int read_segment(struct log *log,
     if (first.base_offset >= in->offset_end) return LOG_OK;
     uint32_t max_bytes = in->min_one ? MAX(in->max_bytes, first.batch_bytes) : in->max_bytes;
     result = read_end(log, segment, in->offset_end, &limit);
+    struct read_limit end = limit;
     if (result == LOG_OK) result = read_cut(log, segment, &first, max_bytes, &limit);
     if (result == LOG_E_DAMAGED && first.last_offset < in->offset_end) {
         /* A later batch is corrupt. Return one batch at a time until the reader reaches it. */
@@ -283,6 +284,9 @@ static int read_segment(struct log *log,
     if (result != LOG_OK) return result;
 
     out->offset_first = first.base_offset;
+    out->first_batch_bytes = first.batch_bytes;
+    out->available_bytes = end.at_bytes - MIN(first.at_bytes, end.at_bytes);
+    out->continues = end.offset_next < in->offset_end;
     if (limit.at_bytes <= first.at_bytes) {
         out->batch_too_big = first.batch_bytes;
         return LOG_OK;

@@ -1,6 +1,8 @@
 /* shard_runtime.c - a shard's settings, mailbox and worker jobs. See runtime.h. */
 #include "net/runtime/runtime.h"
 
+#include "net/shard_message.h"
+
 void runtime_init(struct shard *shard,
                   const struct shard_options *options,
                   const struct net_handler *api_versions)
@@ -67,6 +69,16 @@ void runtime_send(struct shard *shard, struct shard *target, struct letter *lett
         shard->runtime->wakes_owed |= (uint64_t)1 << target->index;
     else
         io_wake(target->io);
+}
+
+void shard_send(struct shard *shard, struct shard *target, struct letter *letter)
+{
+    runtime_send(shard, target, letter);
+}
+
+void shard_send_without_waking(struct shard *target, struct letter *letter)
+{
+    mailbox_post(&target->runtime->mailbox, letter);
 }
 
 void runtime_wake_peers(struct shard *shard, bool defer)

@@ -1,0 +1,209 @@
+/* fetch_response.c - builds a Fetch response from the merged items, on the home shard.
+ *
+ * The response points to no memory of a part or of the session, because other shards may free that
+ * before the response is encoded. */
+#include "gen/fetch_response.h"
+#include "broker/fetch/fetch.h"
+#include "broker/fetch/fetch_old.h"
+#include "broker/quota/quotas.h"
+#include "log/format/scan.h"
+#include "net/connection/connection.h"
+
+_Static_assert(FETCH_COPY_BYTES >= SCAN_UNVERIFIED_BYTES_MAX, "unverified ranges are copied");
+
+/* ---- one partition --------------------------------------------------------------------------- */
+
+static void fill_aborted(struct fetch *fetch,
+                         const struct fetch_item *item,
+                         struct fetch_response_partition_data *out)
+{
+    bool unread = item->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
+                  item->error == KAFKA_UNKNOWN_TOPIC_ID ||
+                  item->error == KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    /* Null for who did not ask, but empty, as by Kafka, where no log was asked at all. */
+    out->aborted_transactions.count = fetch->reader.read_committed || unread ? 0 : -1;
+    if (!fetch->reader.read_committed || out->records.size == 0 || item->aborted_count == 0) return;
+    struct fetch_response_aborted_transaction *entries =
+        broker_array(fetch->request, item->aborted_count, sizeof(*entries));
+    if (entries == NULL) return; /* The arena has failed, so no response is sent. */
+    out->aborted_transactions.items = entries;
+    for (uint32_t i = 0; i < item->aborted_count; i++) {
+        if (item->aborted[i].offset_first >= item->offset_next) continue;
+        struct fetch_response_aborted_transaction *entry =
+            &entries[out->aborted_transactions.count++];
+        entry->producer_id = item->aborted[i].producer_id;
+        entry->first_offset = item->aborted[i].offset_first;
+    }
+}
+
+/* A copy ends before its first damaged batch. Of a range that is sent from the file, log_read() has
+ * verified the first. */
+static struct view records_of(struct fetch *fetch, uint32_t index)
+{
+    struct fetch_item *item = fetch->items[index];
+    const struct tier_bytes *remote = &item->remote.data;
+    if (item->size_bytes == 0) return VIEW_EMPTY;
+    if (fetch->old != NULL) return fetch_old_records(fetch, index);
+    if (remote->buf != NULL)
+        return fetch_records_in_memory(fetch->request, buf_hold(remote->buf),
+                                       view_of(remote->bytes.data, item->size_bytes));
+    struct view records = fetch_part_records(item);
+    if (records.external || records.size == 0) return records;
+    records.size = scan_intact_bytes(records, &item->range);
+    if (records.size == 0) fetch_item_fail(item, KAFKA_CORRUPT_MESSAGE);
+    return records;
+}
+
+static void fill(struct fetch *fetch, uint32_t index, struct fetch_response_partition_data *out)
+{
+    struct fetch_item *item = fetch->items[index];
+    wire_struct_defaults(&wire_fetch_response_partition_data_shape, out);
+    out->records = records_of(fetch, index);
+    /* Still being opened at the end of its wait: no high watermark is known. Without an error a
+     * client would take -1 for one, and its position for the end. */
+    if (item->high_watermark < 0 && item->error == KAFKA_NONE)
+        item->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+    out->partition_index = item->wanted.partition;
+    out->error_code = item->error;
+    if (fetch->reader.version <= 5 && item->error == KAFKA_KAFKA_STORAGE_ERROR)
+        out->error_code = KAFKA_NOT_LEADER_OR_FOLLOWER;
+    out->high_watermark = item->high_watermark;
+    out->last_stable_offset = item->last_stable;
+    out->log_start_offset = item->log_start;
+    out->preferred_read_replica = item->read_replica;
+    if (item->diverging) {
+        out->diverging_epoch.epoch = item->diverging_epoch;
+        out->diverging_epoch.end_offset = item->diverging_end;
+    }
+    fill_aborted(fetch, item, out);
+    if (item->error == KAFKA_NONE) return;
+    request_error(fetch->request, item->error);
+    fetch_hint_leader(fetch, fetch_topic(fetch->node, &fetch->reader, &item->wanted), out);
+}
+
+static bool is_same_topic(const struct fetch *fetch,
+                          const struct fetch_item *a,
+                          const struct fetch_item *b)
+{
+    return fetch->reader.by_topic_id ? uuid_equal(a->wanted.topic_id, b->wanted.topic_id)
+                                     : view_equal(a->wanted.name, b->wanted.name);
+}
+
+static void begin_topic(struct fetch *fetch, const struct fetch_wanted *wanted)
+{
+    struct fetch_response *response = fetch->output.response;
+    struct fetch_response_fetchable_topic_response *topic =
+        &response->responses.items[response->responses.count++];
+    wire_struct_defaults(&wire_fetch_response_fetchable_topic_response_shape, topic);
+    topic->topic = wanted->name;
+    if (fetch->session != NULL && wanted->name.size > 0)
+        topic->topic = arena_copy(&fetch->request->arena, wanted->name);
+    topic->topic_id = wanted->topic_id;
+    topic->partitions.items = fetch->output.free_entry;
+}
+
+/* An incremental response leaves out a partition of which the client knows everything. */
+static void output_next(struct fetch *fetch)
+{
+    struct fetch_output *output = &fetch->output;
+    uint32_t index = output->next++;
+    struct fetch_item *item = fetch->items[index];
+    item->in_response = fetch->full || item->moved || item->size_bytes > 0 ||
+                        item->error != KAFKA_NONE || item->diverging || item->read_replica >= 0;
+    if (!item->in_response) return;
+    if (fetch->session != NULL && item->size_bytes > 0) item->rank = fetch->session->next_rank++;
+    slice_spend(fetch->node->shard, fetch_item_units(item));
+    if (output->last == NULL || !is_same_topic(fetch, output->last, item))
+        begin_topic(fetch, &item->wanted);
+    output->last = item;
+    fill(fetch, index, output->free_entry++);
+    output->response->responses.items[output->response->responses.count - 1].partitions.count++;
+}
+
+/* ---- the whole response ---------------------------------------------------------------------- */
+
+static void count_traffic(struct node *node, const struct fetch_response *response)
+{
+    for (int32_t t = 0; t < response->responses.count; t++) {
+        const struct fetch_response_fetchable_topic_response *sent = &response->responses.items[t];
+        struct traffic_counts counts = {0};
+        for (int32_t p = 0; p < sent->partitions.count; p++)
+            counts.consumed_bytes += sent->partitions.items[p].records.size;
+        if (counts.consumed_bytes == 0) continue;
+        const struct image_topic *topic = uuid_is_zero(sent->topic_id)
+                                              ? image_topic(node->image, sent->topic)
+                                              : image_topic_by_id(node->image, sent->topic_id);
+        if (topic != NULL) traffic_count(&node->replicas->traffic, topic->id, counts);
+    }
+}
+
+/* False: the client is above a quota, and the response has been emptied. A session goes on as if
+ * nothing had been read; one that would begin here does not. */
+static bool charge(struct fetch *fetch, struct fetch_response *response)
+{
+    struct request *request = fetch->request;
+    if (fetch->reader.replica_id >= 0) request->charged = true; /* Brokers are exempt. */
+    if (fetch->reader.replica_id >= 0 || request->subrequest != NULL) return true;
+    if (!quotas_fetch(fetch->node, request, response)) {
+        count_traffic(fetch->node, response);
+        return true;
+    }
+    response->responses.count = 0;
+    if (fetch->session != NULL && fetch->full) {
+        fetch->session->closed = true;
+        response->session_id = 0;
+    }
+    return false;
+}
+
+/* The connection is best placed on the shard that has more than half of the items. */
+static void note_owner(const struct fetch *fetch)
+{
+    uint32_t owner = CONNECTION_SEVERAL_OWNERS;
+    if (fetch->node->count == 1 || fetch->request->connection == NULL || fetch->item_count == 0)
+        return;
+    for (uint64_t shards = fetch->part_shards; shards != 0; shards &= shards - 1)
+        if (fetch->parts[fetch_first_shard(shards)]->item_count > fetch->item_count / 2)
+            owner = fetch_first_shard(shards);
+    connection_note_owner(fetch->request->connection, owner);
+}
+
+static void respond_some(struct request *request)
+{
+    struct fetch *fetch = request->parked;
+    struct fetch_response *response = fetch->output.response;
+    while (fetch->output.next < fetch->item_count) {
+        if (fetch->output.next > 0 && fetch_yield(request, respond_some)) return;
+        output_next(fetch);
+    }
+    if (request->arena.failed) {
+        fetch_fail(fetch);
+        return;
+    }
+    if (fetch->session != NULL && !fetch->full && fetch->session->index.count == 0)
+        fetch->session->closed = true; /* Its last partition was forgotten. */
+    else if (fetch->session != NULL)
+        response->session_id = fetch->session->id;
+    note_owner(fetch);
+    fetch_detach(fetch, charge(fetch, response));
+    request_reply(request, response);
+}
+
+void fetch_respond(struct fetch *fetch)
+{
+    struct request *request = fetch->request;
+    struct fetch_output *output = &fetch->output;
+    assert(fetch->phase == FETCH_RESPONDING);
+    if (fetch_is_old(request) && fetch_old_begin(fetch)) return;
+    output->response = request_response(request);
+    struct fetch_response_fetchable_topic_response *topics =
+        arena_take(&request->arena, fetch->item_count * sizeof(*topics));
+    output->free_entry =
+        arena_take(&request->arena, fetch->item_count * sizeof(*output->free_entry));
+    if (request->arena.failed) {
+        fetch_fail(fetch);
+        return;
+    }
+    output->response->responses.items = topics;
+    respond_some(request);
+}

@@ -1,0 +1,34 @@
+/* fetch_wait.h - whether a Fetch or ShareFetch request responds now or waits.
+ *
+ * Every version of both APIs decides here, from the sum of what all shards have found. Pure. */
+#pragma once
+
+#include "base/base.h"
+
+/* What some partitions offer to a request. Zero: nothing. */
+struct fetch_findings {
+    /* Bytes in the log that the request may read, as stored. Each partition counts up to its own
+     * limit. This can exceed the response, which has only whole batches. */
+    uint64_t available_bytes;
+    bool has_records; /* The response would have some. */
+    bool backlog;     /* A partition has more records in a later segment. */
+    bool urgent;      /* The client must act, for example on an error. */
+    bool opening;     /* A log or an index is being loaded. */
+    bool downloading; /* Records in remote storage are. */
+    bool unsynced;    /* Acknowledged records that belong in the response wait for a sync. */
+};
+
+/* What the request waits for. Times are on the monotonic clock. */
+struct fetch_wait {
+    uint64_t min_bytes;
+    int64_t until_ms;        /* End of the wait for min_bytes. */
+    int64_t disk_until_ms;   /* End of the wait for this node's disk. */
+    int64_t remote_until_ms; /* End of the wait for remote storage. */
+};
+
+void fetch_findings_add(struct fetch_findings *sum, const struct fetch_findings *findings);
+
+/* When to respond if the findings do not change. At most `now_ms`: respond now. */
+int64_t fetch_respond_at_ms(const struct fetch_wait *wait,
+                            const struct fetch_findings *findings,
+                            int64_t now_ms);
