@@ -221,7 +221,7 @@ static struct quota_use fetch_use(const struct request *request, const void *res
                               io_now_ms(request->shard->io)};
 }
 
-void quotas_fetch_forwarded(struct node *node, struct request *request, const void *response)
+void quotas_share_fetch(struct node *node, struct request *request, const void *response)
 {
     if (request->charged || request->listener->kind == WIRE_CONTROLLER ||
         !quota_any(node->quota, QUOTA_FETCH))

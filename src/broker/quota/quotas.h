@@ -36,9 +36,9 @@ MUST_USE bool quotas_fetch(struct node *node,
                            struct request *request,
                            const struct fetch_response *response);
 
-/* Charge for a ShareFetch response, or a Fetch response from the shard that owns the fetch session.
- * The session has advanced, so the records are sent and count even if the request is throttled. */
-void quotas_fetch_forwarded(struct node *node, struct request *request, const void *response);
+/* Charge for a ShareFetch response. Its records are acquired, so they are sent and count even if
+ * the request is throttled. */
+void quotas_share_fetch(struct node *node, struct request *request, const void *response);
 
 /* step_caller.charge of a client's call of the controller; the context is its request. */
 bool quotas_mutate(void *context, uint32_t partitions);

@@ -5,6 +5,7 @@
 #include "broker/share/share.h"
 #include "broker/share/share_persister.h"
 #include "broker/tier/tier_read.h"
+#include "core/fetch_wait.h"
 #include "core/share/share_window.h"
 
 /* The node's share sessions. A member may use its session from a connection of any shard. */
@@ -79,7 +80,8 @@ struct share_item {
     uint32_t owner; /* The partition's shard. */
     bool named;     /* In this request, not only in its session. */
     bool fetch;
-    bool checked; /* share_partition_check() was called for it. */
+    bool available; /* It had records at the last look, and nothing has tried to acquire them. */
+    bool checked;   /* share_partition_check() was called for it. */
     struct share_acks acks;
     struct share_fetch_response_partition_data out;
     struct share_visit *visit;
@@ -87,9 +89,11 @@ struct share_item {
     struct list link;                  /* In a list of the share partition. */
 };
 
+/*   ACKNOWLEDGE -> SURVEY -> POLL* -> WAIT -> POLL*     With one shard to fetch from: only WAIT. */
 enum share_phase {
     SHARE_PHASE_ACKNOWLEDGE, /* On all shards at once. */
-    SHARE_PHASE_POLL,        /* On one shard after the other, without waiting. */
+    SHARE_PHASE_SURVEY,      /* All shards at once count their available bytes. */
+    SHARE_PHASE_POLL,        /* One shard that has records acquires them, without waiting. */
     SHARE_PHASE_WAIT,        /* On all shards at once; only the first that has records acquires. */
 };
 
@@ -102,18 +106,22 @@ struct share_work {
     uint32_t item_count;
     uint32_t rotation; /* Grows with each fetch of the session, so that partitions take turns. */
     enum share_phase phase;
-    int64_t until_ms;
-    int64_t min_bytes;
+    struct fetch_wait wait;
     int64_t max_bytes;
-    bool contended;         /* Several shards wait. */
-    _Atomic bool claimed;   /* No further shard may acquire. */
-    int64_t records, bytes; /* Acquired so far; used by one shard at a time. */
+    bool contended;                  /* The partitions to fetch are on several shards. */
+    _Atomic int64_t available_bytes; /* Sum over the visits of this phase. */
+    _Atomic bool claimed;            /* A waiting shard is acquiring, or has a result. */
+    _Atomic bool gone;               /* The client is, so nothing is acquired. */
+
+    /* Used by one shard at a time. */
+    int64_t records, bytes; /* Acquired so far. */
+    bool has_result;        /* Records, or an error from reading them. */
 
     /* Only for the connection's shard. */
     struct share_visit *visits; /* Of this phase. */
     uint32_t pending;
-    uint64_t polled; /* A set of shards. */
-    bool failed;     /* Out of memory. */
+    bool waited;
+    bool failed; /* Out of memory. */
     struct shard_timer delay;
 };
 
@@ -124,6 +132,7 @@ struct share_visit {
     struct request *request; /* The client's, or a subrequest. */
     bool returned;           /* For the connection's shard; the rest is for the visited one. */
     uint32_t pending;
+    int64_t available_bytes; /* At the last look. */
     struct shard_timer timeout;
 };
 
@@ -168,7 +177,10 @@ void share_refuse(struct request *request, enum kafka_error error, const char *m
 void share_visit_start(struct share_visit *visit);
 void share_visit_acknowledged(struct share_item *item, int16_t error);
 
-/* Acquire records if there are enough. With `last`, take what there is and end. */
+/* Whether the available bytes, or the time that has passed, end the request's wait. */
+bool share_work_is_ready(const struct share_work *work, int64_t now_ms);
+
+/* Look at the shard's partitions, and acquire records if the phase allows. With `last`, end. */
 void share_visit_try(struct share_visit *visit, bool last);
 
 /* ---- share_partition.c */

@@ -67,38 +67,48 @@ static void visit_shard(struct share_work *work, uint32_t index)
     subrequest_send(subrequest);
 }
 
-/* The shards that have acknowledgements, or else partitions to fetch. `*first` is the first of them
- * in the rotation that was not polled. */
-static uint64_t owners(const struct share_work *work, bool acks, uint64_t *first)
+/* The shards that have acknowledgements, or else partitions to fetch. */
+static uint64_t owners(const struct share_work *work, bool acks)
 {
     uint64_t all = 0;
-    *first = 0;
-    for (uint64_t i = 0; i < work->item_count; i++) {
-        const struct share_item *item = &work->items[(work->rotation + i) % work->item_count];
-        if (acks ? item->acks.count <= 0 : !item->fetch || item->out.error_code != KAFKA_NONE)
-            continue;
-        all |= UINT64_C(1) << item->owner;
-        if (*first == 0) *first = all & ~work->polled;
+    for (uint32_t i = 0; i < work->item_count; i++) {
+        const struct share_item *item = &work->items[i];
+        if (acks ? item->acks.count > 0 : item->fetch && item->out.error_code == KAFKA_NONE)
+            all |= UINT64_C(1) << item->owner;
     }
     return all;
+}
+
+/* The shard of the first available item in the rotation, as a set. */
+static uint64_t next_to_poll(const struct share_work *work)
+{
+    for (uint64_t i = 0; i < work->item_count; i++) {
+        const struct share_item *item = &work->items[(work->rotation + i) % work->item_count];
+        if (item->available) return UINT64_C(1) << item->owner;
+    }
+    return 0;
 }
 
 /* Enter the phase after the one that has ended. Returns the shards to visit; none: respond. */
 static uint64_t next_phase(struct share_work *work)
 {
-    uint64_t first;
-    if (work->phase == SHARE_PHASE_WAIT || work->failed || work->claimed ||
-        work->records >= work->in->max_records || work->bytes >= work->max_bytes)
+    if (work->failed || work->gone || work->records >= work->in->max_records ||
+        work->bytes >= work->max_bytes)
         return 0;
-    uint64_t all = owners(work, false, &first);
-    if (first != 0 && first != all) {
+    bool too_early = work->phase == SHARE_PHASE_SURVEY &&
+                     !share_work_is_ready(work, io_now_ms(work->request->shard->io));
+    uint64_t shards = work->contended && !too_early ? next_to_poll(work) : 0;
+    if (shards != 0) {
         work->phase = SHARE_PHASE_POLL;
-        work->polled |= first;
-        return first;
+        return shards;
     }
-    work->phase = SHARE_PHASE_WAIT;
-    work->contended = (all & (all - 1)) != 0;
-    return work->records > 0 ? 0 : all;
+    if (work->has_result || work->waited) return 0;
+    shards = owners(work, false);
+    work->contended = (shards & (shards - 1)) != 0;
+    work->waited = !work->contended || work->phase != SHARE_PHASE_ACKNOWLEDGE;
+    work->phase = work->waited ? SHARE_PHASE_WAIT : SHARE_PHASE_SURVEY;
+    work->available_bytes = 0;
+    return shards;
 }
 
 static void run_phases(struct share_work *work, uint64_t shards)
@@ -145,7 +155,7 @@ void share_request_visited(struct share_visit *visit)
 static void client_gone(struct request *request)
 {
     struct share_work *work = request->parked;
-    work->claimed = true;
+    work->gone = true;
     work->pending++;
     release(work);
 }
@@ -314,13 +324,13 @@ static void execute(struct share_work *work, struct share_keys keys)
         most = MIN(most, in->max_bytes);
         work->max_bytes = quotas_fetch_max(node, request, (uint32_t)MAX(most, 0));
         most = MIN(in->min_bytes, work->max_bytes);
-        work->min_bytes = MAX(most, 1);
+        work->wait.min_bytes = (uint64_t)MAX(most, 1);
         add_session_items(work, keys);
     }
     for (uint32_t i = 0; i < work->item_count; i++)
         validate_item(work, &work->items[i]);
     request->gone = client_gone;
-    uint64_t first, shards = owners(work, true, &first);
+    uint64_t shards = owners(work, true);
     run_phases(work, shards != 0 ? shards : next_phase(work));
 }
 
@@ -334,7 +344,7 @@ static void start(struct request *request,
     work->request = request;
     work->in = in;
     request->patience_ms = MAX(in->max_wait_ms, 0);
-    work->until_ms = io_now_ms(request->shard->io) + request->patience_ms;
+    work->wait.until_ms = io_now_ms(request->shard->io) + request->patience_ms;
     const char *invalid = invalid_reason(in);
     if (invalid == NULL) invalid = collect_items(work, list);
     if (invalid == NULL) invalid = collect_forgotten(work, &keys);
@@ -345,7 +355,7 @@ static void start(struct request *request,
     } else if (error == KAFKA_SHARE_SESSION_LIMIT_REACHED) { /* Delayed: clients retry at once. */
         request->gone = refuse_session;
         shard_timer_init(&work->delay, delay_ended);
-        shard_timer_set(request->shard, &work->delay, work->until_ms);
+        shard_timer_set(request->shard, &work->delay, work->wait.until_ms);
     } else {
         share_refuse(request, error, invalid);
     }

@@ -34,7 +34,7 @@ static void reply(struct request *request, struct share_fetch_response *response
 {
     if (request->api->key == API_SHARE_FETCH) {
         if (request->connection != NULL)
-            quotas_fetch_forwarded(node_of(request->shard), request, response);
+            quotas_share_fetch(node_of(request->shard), request, response);
         request_reply(request, response);
         return;
     }

@@ -3,6 +3,8 @@
 
 #include "broker/share/share_inside.h"
 
+#define CLAIM_RETRY_MS 1
+
 /* The next item of this shard, in the session's rotation; `*at` starts at 0. */
 static struct share_item *next_item(const struct share_visit *visit, uint32_t *at)
 {
@@ -52,38 +54,76 @@ static int16_t acknowledge(struct share_visit *visit, struct share_item *item)
 
 /* ---- fetching -------------------------------------------------------------------------------- */
 
-static bool has_bytes(const struct share_visit *visit, int64_t wanted)
+bool share_work_is_ready(const struct share_work *work, int64_t now_ms)
 {
-    struct share_item *item;
-    for (uint32_t at = 0; wanted > 0 && (item = next_item(visit, &at)) != NULL;)
-        if (item->partition != NULL) wanted -= share_read_available(item->partition, wanted);
-    return wanted <= 0;
+    int64_t bytes = work->available_bytes;
+    struct fetch_findings findings = {.available_bytes = (uint64_t)bytes, .has_records = bytes > 0};
+    return fetch_respond_at_ms(&work->wait, &findings, now_ms) <= now_ms;
 }
 
-/* True: there is something to respond with. */
+static void count_available(struct share_visit *visit)
+{
+    struct share_work *work = visit->work;
+    struct share_item *item;
+    int64_t sum = 0;
+    for (uint32_t at = 0; (item = next_item(visit, &at)) != NULL;) {
+        int64_t wanted = MAX((int64_t)work->wait.min_bytes - sum, 1);
+        int64_t bytes = item->partition != NULL ? share_read_available(item->partition, wanted) : 0;
+        item->available = bytes > 0;
+        sum += bytes;
+    }
+    work->available_bytes += sum - visit->available_bytes;
+    visit->available_bytes = sum;
+}
+
+/* True: there is something to respond with. Records in remote storage are available, but cannot be
+ * acquired until they have been downloaded. */
 static bool acquire(struct share_visit *visit)
 {
     struct share_work *work = visit->work;
     struct share_item *item;
-    bool failed = false;
-    if (work->contended ? atomic_exchange(&work->claimed, true) : work->claimed) return true;
     for (uint32_t at = 0; (item = next_item(visit, &at)) != NULL;) {
-        if (work->records >= work->in->max_records || work->bytes >= work->max_bytes) break;
-        if (item->partition == NULL || item->out.error_code != KAFKA_NONE) continue;
+        bool has_room = work->records < work->in->max_records && work->bytes < work->max_bytes;
+        item->available = false;
+        if (!has_room || work->gone || item->partition == NULL ||
+            item->out.error_code != KAFKA_NONE)
+            continue;
         share_read_acquire(item);
-        failed |= item->out.error_code != KAFKA_NONE;
+        work->has_result |= work->records > 0 || item->out.error_code != KAFKA_NONE;
     }
-    return failed || work->contended || work->records > 0;
+    return work->has_result;
+}
+
+/* True: the wait has ended for the whole request. */
+static bool acquire_if_ready(struct share_visit *visit, bool last)
+{
+    struct share_work *work = visit->work;
+    struct shard *shard = visit->request->shard;
+    int64_t now_ms = io_now_ms(shard->io);
+    count_available(visit);
+    if (last && work->contended) return true; /* The shards are polled next. */
+    if (visit->available_bytes == 0 || !(last || share_work_is_ready(work, now_ms))) return false;
+    if (atomic_exchange(&work->claimed, true)) {
+        /* The other shard may acquire nothing, and then it wakes nobody. */
+        shard_timer_set(shard, &visit->timeout, now_ms + CLAIM_RETRY_MS);
+        return false;
+    }
+    if (acquire(visit)) return true;
+    work->claimed = false;
+    return false;
 }
 
 void share_visit_try(struct share_visit *visit, bool last)
 {
-    const struct share_work *work = visit->work;
     struct share_item *item;
-    bool polling = work->phase == SHARE_PHASE_POLL;
-    bool any = last || (polling && work->records > 0);
-    bool acquired = has_bytes(visit, any ? 1 : work->min_bytes) && acquire(visit);
-    if (!acquired && !last && !polling) return;
+    switch (visit->work->phase) {
+    case SHARE_PHASE_SURVEY: count_available(visit); break;
+    case SHARE_PHASE_POLL: (void)acquire(visit); break;
+    case SHARE_PHASE_WAIT:
+        if (!acquire_if_ready(visit, last) && !last) return;
+        break;
+    case SHARE_PHASE_ACKNOWLEDGE: assert(false); break;
+    }
     shard_timer_cancel(&visit->timeout);
     for (uint32_t at = 0; (item = next_item(visit, &at)) != NULL;) {
         if (item->partition == NULL) continue;
@@ -95,9 +135,17 @@ void share_visit_try(struct share_visit *visit, bool last)
     finish(visit);
 }
 
-static void timed_out(struct shard *shard, struct shard_timer *timer)
+static void try_until_timeout(struct share_visit *visit, bool last)
 {
-    share_visit_try(container_of(timer, struct share_visit, timeout), true);
+    struct shard *shard = visit->request->shard;
+    int64_t until_ms = visit->work->wait.until_ms;
+    shard_timer_set(shard, &visit->timeout, until_ms);
+    share_visit_try(visit, last || io_now_ms(shard->io) >= until_ms);
+}
+
+static void timer_expired(struct shard *shard, struct shard_timer *timer)
+{
+    try_until_timeout(container_of(timer, struct share_visit, timeout), false);
 }
 
 static void start_fetch(struct share_visit *visit)
@@ -119,9 +167,8 @@ static void start_fetch(struct share_visit *visit)
         p->fetcher_count++;
         waits = true;
     }
-    shard_timer_init(&visit->timeout, timed_out);
-    shard_timer_set(node->shard, &visit->timeout, visit->work->until_ms);
-    share_visit_try(visit, !waits || io_now_ms(node->io) >= visit->work->until_ms);
+    shard_timer_init(&visit->timeout, timer_expired);
+    try_until_timeout(visit, !waits);
 }
 
 void share_visit_start(struct share_visit *visit)
