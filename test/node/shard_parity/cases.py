@@ -150,8 +150,6 @@ class Cases:
         self.form = Form(api + "Request", version)
         self.variants = []
         self.valid = self.struct(self.form.schema["fields"], (), 0)
-        if (api, version) == ("Fetch", 3):  # Shards apply MaxBytes to converted records.
-            self.variants = [(path, value) for path, value in self.variants if path[-1] != "MaxBytes" or value > 500]
 
     def rule(self, path):
         names = [self.api, *(step for step in path if isinstance(step, str))]

@@ -1,4 +1,4 @@
-"""Two nodes, with one shard and with three, that get the same requests and must give the same responses."""
+"""Two nodes, with one shard and with eight, that get the same requests and must give the same responses."""
 import contextlib
 import itertools
 import json
@@ -12,7 +12,7 @@ from cases import Ref
 from dohle import Node, free_port
 from kmsg import Connection
 
-SHARDS = 3
+SHARDS = 8
 USERS = ["nobody", "limited", "admin"]
 JAAS = sasl.jaas("PLAIN", username="admin", password="secret", **{f"user_{user}": "secret" for user in USERS})
 SETTINGS = {
@@ -60,19 +60,19 @@ def errors_of(value):
     return set().union(*({item} if name.endswith("ErrorCode") else errors_of(item) for name, item in value.items()))
 
 
-def difference(one, three, path=""):
-    if isinstance(one, dict) and isinstance(three, dict):
-        return next(difference(one[name], three[name], f"{path}.{name}") for name in one if one[name] != three[name])
-    if isinstance(one, list) and isinstance(three, list) and len(one) == len(three):
-        return next(difference(a, b, f"{path}[{index}]") for index, (a, b) in enumerate(zip(one, three, strict=True)) if a != b)
-    return f"{path}\n    one shard: {str(one)[:600]}\n    three:     {str(three)[:600]}"
+def difference(one, eight, path=""):
+    if isinstance(one, dict) and isinstance(eight, dict):
+        return next(difference(one[name], eight[name], f"{path}.{name}") for name in one if one[name] != eight[name])
+    if isinstance(one, list) and isinstance(eight, list) and len(one) == len(eight):
+        return next(difference(a, b, f"{path}[{index}]") for index, (a, b) in enumerate(zip(one, eight, strict=True)) if a != b)
+    return f"{path}\n    one shard: {str(one)[:600]}\n    eight:     {str(eight)[:600]}"
 
 
 class Side:
     """One of the nodes, with the values that it has chosen."""
 
-    def __init__(self, shards):
-        self.node = Node({**SETTINGS, "dohle.shards": shards})
+    def __init__(self, shards, settings):
+        self.node = Node({**SETTINGS, **settings, "dohle.shards": shards}, http=True)
         self.ports = {"broker": self.node.port, "controller": free_port()}
         self.node.settings["listeners"] = f"BROKER://{self.node.address},CONTROLLER://127.0.0.1:{self.ports['controller']}"
         self.node.settings["controller.quorum.voters"] = f"1@127.0.0.1:{self.ports['controller']}"
@@ -135,8 +135,9 @@ class Side:
 
 
 class Pair:
-    def __init__(self):
-        self.sides = [Side(1), Side(SHARDS)]
+    def __init__(self, settings=dict):
+        """settings() gives further settings for one of the nodes."""
+        self.sides = [Side(1, settings()), Side(SHARDS, settings())]
         self.slots = itertools.cycle(range(SHARDS))  # Connections are dealt to the shards in turn.
         self.differences = []
         self.compared = 0
@@ -169,11 +170,11 @@ class Pair:
     def compare(self, api, version, request, user="admin", listener="broker", slot=None):
         """Both responses. A difference is added to self.differences."""
         responses = self.exchange((listener, user, next(self.slots) if slot is None else slot), api, version, request)
-        one, three = (side.comparable(api, "", response) for side, response in zip(self.sides, responses, strict=True))
+        one, eight = (side.comparable(api, "", response) for side, response in zip(self.sides, responses, strict=True))
         self.compared += 1
-        if one != three:
+        if one != eight:
             shown = json.dumps(request, default=lambda value: getattr(value, "name", None) or value.hex()[:8])
-            self.differences.append(f"{api} v{version} as {user}: {difference(one, three)}\n    request: {shown[:900]}")
+            self.differences.append(f"{api} v{version} as {user}: {difference(one, eight)}\n    request: {shown[:900]}")
         return responses
 
     def until(self, api, version, request, done=lambda response: errors_of(response) <= {0}, user="admin", slot=0):

@@ -39,14 +39,14 @@ def create_topics(pair):
             produce(pair, name, batch(values=[bytes(size)]))
 
 
-def create_acls(pair):
+def create_acls(pair, visible="pears"):
     """The user "limited" may use what starts with "a", and describe one more topic."""
     rights = [(TOPIC, "a", ALL), (GROUP, "a", ALL), (TRANSACTIONAL_ID, "a", ALL), (TOPIC, "pears", DESCRIBE)]
     pair.until("CreateAcls", 3, {"Creations": [
         {"ResourceType": kind, "ResourceName": prefix, "ResourcePatternType": 4, "Principal": "User:limited", "Host": "*",
          "Operation": operation, "PermissionType": 3} for kind, prefix, operation in rights]})
     for slot in range(SHARDS):
-        pair.until("Metadata", 12, {"Topics": [{"Name": "pears"}]}, user="limited", slot=slot)
+        pair.until("Metadata", 12, {"Topics": [{"Name": visible}]}, user="limited", slot=slot)
 
 
 def start_coordinators(pair):
