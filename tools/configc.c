@@ -3,8 +3,8 @@
  *   configc SCHEMA_DIR OUTPUT_DIR
  *
  * Writes OUTPUT_DIR/config_table.h and config_table.c: the table of core/config.h, by scope and
- * name. Refuses what the table cannot mean: an unknown key or type, a missing meaning, two entries
- * with one name, entries out of order. */
+ * name. Refuses what the table cannot mean: an unknown key or type, a missing meaning or limit, two
+ * entries with one name, entries out of order. */
 #include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,6 +35,18 @@ static const struct choice scopes[] = {
     {"group",          "CONFIG_GROUP"         },
     {"client-metrics", "CONFIG_CLIENT_METRICS"},
     {NULL,             NULL                   }
+};
+/* What a limit is counted over; see schema/README.md. Only tests and the manual use it. */
+static const struct choice limits[] = {
+    {"none",       ""  },
+    {"node",       ""  },
+    {"response",   ""  },
+    {"request",    ""  },
+    {"connection", ""  },
+    {"partition",  ""  },
+    {"group",      ""  },
+    {"shard",      ""  },
+    {NULL,         NULL}
 };
 static const struct choice dynamics[] = {
     {"no",           "CONFIG_READ_ONLY"   },
@@ -68,10 +80,11 @@ static const struct choice needs[] = {
     {NULL,      NULL                  }
 };
 
-static const char *const keys[] = {
-    "name",        "scope",    "type",     "default",  "meaning", "synonyms", "values",
-    "min",         "max",      "dynamic",  "honoured", "form",    "except",   "non-empty",
-    "ignore-case", "required", "internal", "own",      "needs",   "refused",  "per-listener"};
+static const char *const keys[] = {"name",         "scope",    "type",   "default",   "meaning",
+                                   "synonyms",     "values",   "min",    "max",       "dynamic",
+                                   "honoured",     "form",     "except", "non-empty", "ignore-case",
+                                   "required",     "internal", "own",    "needs",     "refused",
+                                   "per-listener", "limit"};
 
 static void fail(const char *name, const char *what)
 {
@@ -159,6 +172,10 @@ static void write_entry(FILE *out, struct json_object *entry)
         fail(name_of(entry), "the meaning is missing or not a sentence");
     if (json_object_object_get_ex(entry, "except", &except) && json_object_get_int(except) != 0)
         fail(name_of(entry), "`except` can only be 0");
+
+    if (text_or(entry, "limit", NULL) == NULL)
+        fail(name_of(entry), "`limit` is missing; schema/README.md lists its values");
+    (void)choice_of(entry, "limit", limits, NULL);
 
     fputs("    {.name = ", out);
     emit_string(out, name_of(entry));

@@ -116,7 +116,7 @@
 /* Files in one commit; more wait for the next. The seam needs one pointer for each. */
 #define LOG_COMMIT_FILES_MAX 4096u
 
-/* Loaded indexes of closed segments of a shard; above, the longest unused are dropped. One of a
+/* Loaded indexes of closed segments of a node; above, the longest unused are dropped. One of a
  * full 1 GiB segment at index.interval.bytes=4096 has 262,144 entries: 5 MiB with its times. */
 #define LOG_INDEX_MEMORY_MAX (32u * 1024u * 1024u)
 

@@ -30,6 +30,10 @@ int64_t topic_setting_number(const struct node *node, struct view topic, const c
 struct view broker_setting(const struct node *node, struct view name);
 int64_t broker_setting_number(const struct node *node, const char *name);
 
+/* The memory of which a buffer may take a fraction: dohle.memory.max. Without that setting, it is
+ * the container's or machine's if the buffer's size `is_default`. INT64_MAX: no limit. */
+int64_t broker_memory_bytes(const struct node *node, bool is_default);
+
 /* The current value. O(1) while no config changes. */
 int64_t broker_setting_kept(const struct node *node, struct setting_number *setting);
 

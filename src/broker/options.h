@@ -38,6 +38,7 @@ struct node_options {
     struct io *io;         /* Of the first shard. */
     struct io *const *ios; /* Of all shards, over one struct mem; NULL: there is one. */
     uint32_t shard_count;  /* dohle.shards; 0: one. At most NET_SHARDS_MAX. */
+    int64_t usable_memory_bytes; /* capacity_usable_bytes(); 0: unknown. */
     const struct say *say;
     int32_t node_id;
     const char *const *log_dirs; /* Absolute paths. */

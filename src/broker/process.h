@@ -12,6 +12,7 @@
 
 #include "base/list.h"
 #include "broker/api.h"
+#include "io/budget.h"
 #include "log/format/meta_properties.h"
 
 enum process_state {
@@ -59,11 +60,11 @@ struct process {
     /* Any thread. */
     pthread_mutex_t quota_lock; /* Guards the first shard's quotas, which all shards charge. */
     struct sasl_listener *_Atomic sasl; /* NULL without SASL. */
+    struct budget tier_copies, tier_cache;
+    struct rate_limit tier_copy_rate, tier_fetch_rate, leader_rate, follower_rate;
     _Atomic bool stop_requested;        /* The controlled shutdown is to begin, in SERVING. */
     _Atomic bool handed_over;           /* It has ended: the shards' threads return. */
     _Atomic int error;                  /* Negative errno once the node has failed. */
-    /* The shards that divide the throttle of compaction, and of moves between log directories. */
-    _Atomic uint32_t cleaning_shards, moving_shards;
 };
 
 /* The metadata log or the controller has new work: run both at the end of this iteration, or in the

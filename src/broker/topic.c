@@ -230,3 +230,10 @@ void topic_log_config(const struct node *node, struct view topic, struct log_con
     if (config_parse_int64(image_config(own, VIEW("internal.segment.bytes")), &bytes))
         out->segment_bytes = (uint32_t)MAX(bytes, 1);
 }
+
+int64_t broker_memory_bytes(const struct node *node, bool is_default)
+{
+    int64_t bytes = broker_setting_number(node, "dohle.memory.max");
+    if (bytes == 0 && is_default) bytes = node->options.usable_memory_bytes;
+    return bytes > 0 ? bytes : INT64_MAX;
+}

@@ -51,7 +51,7 @@ struct logs_options {
     int32_t node_id;
     enum log_ack ack;
     uint32_t open_files_max;     /* Size of the file cache. 0: from io_disk_files_max(). */
-    uint32_t unsynced_max_bytes; /* Per directory. 0: LOG_UNSYNCED_MAX. */
+    uint32_t unsynced_max_bytes; /* This shard's, per directory. 0: from LOG_UNSYNCED_MAX. */
     uint64_t journal_bytes; /* Per directory, of all shards. 0: no journal. Needs LOG_ACK_SYNC. */
     /* 0: the journal is created at startup. Otherwise only on XFS and ext4, once segments are
      * synced this often for small appends. */
@@ -100,12 +100,12 @@ int64_t logs_turn(struct logs *logs);
 /* Set log.cleaner.backoff.ms. */
 void logs_clean_every(struct logs *logs, int64_t backoff_ms);
 
-/* From now on a compaction's offset map takes at most `map_bytes`, and compaction reads and writes
- * at most `bytes_per_second` on average (0: no limit). */
+/* From now on the node's offset maps take at most `map_bytes` together, and its compactions read
+ * and write at most `bytes_per_second` on average (0: no limit). Call it on every shard. */
 void logs_clean_limit(struct logs *logs, uint32_t map_bytes, uint64_t bytes_per_second);
 
-/* Whether a compaction is running. */
-bool logs_cleaning(const struct logs *logs);
+/* Set log.cleaner.threads: so many shards compact at a time, with equal offset maps. */
+void logs_clean_threads(struct logs *logs, uint32_t count);
 
 /* Nothing is in flight and all records are durable. After logs_stop(), they are also flushed. */
 bool logs_idle(const struct logs *logs);
@@ -249,7 +249,7 @@ struct logs_moves {
     /* `directory` is the target. Called from logs_turn() and from the functions below. It may call
      * logs_move_go(). */
     void (*told)(void *context, struct log *log, enum log_move_event event, uint32_t directory);
-    /* replica.alter.log.dirs.io.max.bytes.per.second of this shard. */
+    /* replica.alter.log.dirs.io.max.bytes.per.second, which all shards share. */
     int64_t (*bytes_per_second)(void *context);
     void *context;
 };
@@ -257,9 +257,6 @@ struct logs_moves {
 /* Set the listener, borrowed for the life of the logs. Without one, moves are not throttled and
  * complete by themselves. */
 void logs_moves_follow(struct logs *logs, const struct logs_moves *moves);
-
-/* Whether a replica is being moved to another directory. */
-bool logs_moving(const struct logs *logs);
 
 /* Move the replica to this directory. A running move to another one is cancelled, or completed
  * first if it is already being recorded.

@@ -72,7 +72,7 @@ struct shard_settings {
     uint32_t request_max_bytes;    /* socket.request.max.bytes */
     struct shard_limits limits;    /* As they are at the start. */
     int64_t idle_ms;               /* connections.max.idle.ms; < 0: off */
-    uint64_t receive_budget_bytes; /* queued.max.request.bytes, or our default; 0: no limit */
+    uint64_t receive_budget_bytes; /* queued.max.request.bytes, of the node; 0: no limit */
     int64_t slow_request_ms;       /* dohle.request.slow.ms; 0: off */
     bool log_requests;             /* dohle.request.log */
     bool unstable_versions;        /* unstable.api.versions.enable */
@@ -109,7 +109,7 @@ struct shard {
     void *node;
     uint32_t index; /* 0 .. count - 1 */
     uint32_t count;
-    struct shard **peers; /* All shards of the node, this one included. */
+    struct shard **peers; /* All shards of the node. The first opens first and closes last. */
 
     /* The state of net's layers, from the lowest up. Each is changed only by its layer. */
     struct net_runtime *runtime;

@@ -59,7 +59,7 @@ static void nodes_stop(struct node *node)
 
 static void nodes_free(struct node *node)
 {
-    for (uint32_t i = 0; i < SHARDS; i++) {
+    for (uint32_t i = SHARDS; i-- > 0;) {
         shard_close(node->shards[i]);
         io_free(node->ios[i]);
     }

@@ -147,7 +147,7 @@ static uint64_t large_frame_until(uint64_t close_at)
     connection_close(newest_connection(rig.shard), NULL);
     while (!shard_quiet(rig.shard))
         rig_turn(&rig);
-    assert_int_equal(rig.shard->budget->used_bytes, 0);
+    assert_int_equal(rig.shard->budget->bytes.used, 0);
     uint64_t jobs = io_counts(rig.io).jobs;
     rig_close(&rig);
     close(fd);

@@ -15,3 +15,10 @@ struct capacity capacity_of_cgroups(const char *proc);
 
 /* The same for the calling thread, also limited by its affinity mask and by physical memory. */
 struct capacity capacity_available(void);
+
+/* The part of that memory by which buffers and shards are sized. The rest is left to the program,
+ * the page cache and the kernel's socket buffers. */
+static inline uint64_t capacity_usable_bytes(struct capacity capacity)
+{
+    return capacity.memory_bytes / 4 * 3;
+}

@@ -14,6 +14,9 @@ void memory_init(struct mem *mem, uint64_t limit_bytes);
 struct memory_share {
     struct mem mem;
     struct mem *parent;
+    /* Give the pages of large blocks back to the kernel. Otherwise malloc may keep them for the
+     * thread that allocated them. */
+    bool returns_pages;
 };
 
 /* `limit_bytes`: of the share alone, 0: the parent's only. What is still out of it when it is

@@ -272,7 +272,7 @@ __attribute__((unused)) static void rig_close(struct rig *rig)
         shard_disconnect(rig->peers[i]);
     for (int i = 0; i < 10 && rig->count > 1; i++)
         rig_turn(rig);
-    for (uint32_t i = 0; i < rig->count; i++)
+    for (uint32_t i = rig->count; i-- > 0;)
         rig->peers[i] = shard_close(rig->peers[i]);
     io_disk_close(rig->ios[0], rig->file);
     for (uint32_t i = 0; i < rig->count; i++)

@@ -4,7 +4,8 @@
 #include "broker/follower/follower_inside.h"
 
 #define NO_MEMORY_RETRY_MS      100
-#define MEMORY_SHARE            16 /* A leader's responses may take this fraction of dohle.memory.max. */
+#define RESPONSE_BYTES_DEFAULT 10485760
+#define MEMORY_SHARE            16 /* A leader's responses may take this fraction of the memory. */
 #define FETCHERS_PER_LEADER_MAX 64 /* On one shard; fetcher_for() keeps a bit for each. */
 
 static struct followers *followers_new(struct node *node)
@@ -63,9 +64,9 @@ static void configure(struct node *node, struct followers *all)
     if (per_leader == all->per_leader) return;
     all->per_leader = per_leader;
     int64_t bytes = MAX(broker_setting_number(node, "replica.fetch.response.max.bytes"), 1);
-    int64_t share =
-        broker_setting_number(node, "dohle.memory.max") / MEMORY_SHARE / node->count / per_leader;
-    all->response_bytes = (int32_t)(share > 0 ? MIN(bytes, share) : bytes);
+    int64_t share = broker_memory_bytes(node, bytes == RESPONSE_BYTES_DEFAULT) / MEMORY_SHARE /
+                    node->count / per_leader;
+    all->response_bytes = (int32_t)MIN(bytes, MAX(share, 1));
     list_foreach (link, &all->fetchers)
         shed_partitions(container_of(link, struct fetcher, link));
 }

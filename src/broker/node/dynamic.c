@@ -168,31 +168,15 @@ static void apply_hosts(struct node *node, struct shard_limits *limits)
 static void apply_cleaner(struct node *node)
 {
     int64_t map_bytes = broker_setting_number(node, "log.cleaner.dedupe.buffer.size");
-    int64_t memory_bytes = broker_setting_number(node, "dohle.memory.max");
-    if (memory_bytes > 0) map_bytes = MIN(map_bytes, memory_bytes / 8 / node->count);
+    bool is_default = map_bytes == (int64_t)LOG_CLEANER_MAP_BYTES;
+    map_bytes = MIN(map_bytes, broker_memory_bytes(node, is_default) / 8);
     double rate = 0;
     struct view text = broker_setting(node, VIEW("log.cleaner.io.max.bytes.per.second"));
     bool limited = config_parse_double(text, &rate) && rate > 0 && rate < (double)INT64_MAX;
-    uint32_t shards = MAX(private_of(node)->cleaning_shards, 1U);
     logs_clean_limit(node->logs, (uint32_t)MIN(MAX(map_bytes, 0), INT32_MAX),
-                     limited ? MAX((uint64_t)rate / shards, 1U) : 0);
+                     limited ? MAX((uint64_t)rate, 1U) : 0);
+    logs_clean_threads(node->logs, (uint32_t)broker_setting_number(node, "log.cleaner.threads"));
     logs_clean_every(node->logs, broker_setting_number(node, "log.cleaner.backoff.ms"));
-}
-
-static void count_shard(_Atomic uint32_t *count, bool *counted, bool active)
-{
-    if (active != *counted) *count += active ? 1 : -1;
-    *counted = active;
-}
-
-void dynamic_share_throttles(struct node *node)
-{
-    struct node_private *own = private_of(node);
-    count_shard(&node->process->moving_shards, &own->moving, logs_moving(node->logs));
-    count_shard(&node->process->cleaning_shards, &own->cleaning, logs_cleaning(node->logs));
-    if (!own->cleaning || own->cleaning_shards == node->process->cleaning_shards) return;
-    own->cleaning_shards = node->process->cleaning_shards;
-    apply_cleaner(node);
 }
 
 /* Directories that get no new replicas (KIP-1066); the controller hears it by heartbeat. */

@@ -28,9 +28,5 @@ const char *dynamic_host_limits_warning(struct view value);
 void dynamic_apply(struct node *node);
 void dynamic_close(struct node *node);
 
-/* Divide the throttles of compaction and of moves between log directories among the shards that
- * have such work. Call after logs_turn(), if there are several shards. */
-void dynamic_share_throttles(struct node *node);
-
 /* The maxima and rates that listeners have of their own. */
 void dynamic_apply_listeners(struct node *node);

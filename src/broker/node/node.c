@@ -32,17 +32,16 @@
 #include "broker/transaction/transaction_coordinator.h"
 #include "core/config.h"
 
-/* What a part that would take `usual` bytes in all gets of dohle.memory.max; 0: the usual. */
-static uint32_t node_memory_share(const struct node *node, uint32_t usual)
-{
-    uint64_t most = (uint64_t)broker_setting_number(node, "dohle.memory.max") / 8;
-    return most == 0 || most >= usual ? 0 : (uint32_t)(most / node->count);
-}
-
 /* ---- logs ------------------------------------------------------------------------------------ */
 
 /* Of a test server. The ballast is as large, and parallel tests share a small temporary disk. */
 #define TEST_UNSYNCED_MAX (1024u * 1024u)
+
+static uint32_t node_unsynced_max(const struct node *node)
+{
+    if (node->options.faults != NULL) return TEST_UNSYNCED_MAX;
+    return (uint32_t)MIN((int64_t)LOG_UNSYNCED_MAX, broker_memory_bytes(node, true) / 8);
+}
 
 static void node_log_says(void *context, const char *text)
 {
@@ -86,10 +85,7 @@ static int node_logs(struct node *node)
         .node_id = node->options.node_id,
         .ack = node->options.ack_replicated ? LOG_ACK_REPLICATED : LOG_ACK_SYNC,
         .config = LOG_CONFIG_DEFAULT,
-        .unsynced_max_bytes = node->options.faults != NULL
-                                  ? TEST_UNSYNCED_MAX / node->count
-                                  : node_memory_share(node, LOG_UNSYNCED_MAX),
-        .cleaner_map_bytes = node_memory_share(node, LOG_CLEANER_MAP_BYTES),
+        .unsynced_max_bytes = node_unsynced_max(node) / node->count,
         .disk_max_bytes = (uint64_t)broker_setting_number(node, "dohle.disk.max.bytes"),
         .retention_interval_ms = broker_setting_number(node, "log.retention.check.interval.ms"),
         .initial_delay_ms = MAX(broker_setting_number(node, "log.initial.task.delay.ms"), 1),
@@ -228,7 +224,7 @@ static void node_turn_end(struct shard *shard)
     shard_hold(shard, node_logs_busy(node));
     int64_t logs_next;
     bool moved = node_logs_turn(node, &logs_next);
-    if (node->count > 1) dynamic_share_throttles(node);
+    if (node->tier != NULL) tier_turn(node);
     int64_t next = subscribers_turn(node);
     next = sooner_ms(next, disks_turn(node));
     next = sooner_ms(next, replicas_turn(node));
@@ -244,9 +240,7 @@ static uint64_t node_receive_budget(const struct node *node)
 {
     int64_t bytes = broker_setting_number(node, "queued.max.request.bytes");
     uint64_t budget = bytes > 0 ? (uint64_t)bytes : NET_RECEIVE_BUDGET_BYTES;
-    uint64_t most = (uint64_t)broker_setting_number(node, "dohle.memory.max") / 4;
-    if (most > 0) budget = MIN(budget, most);
-    return budget / node->count;
+    return MIN(budget, (uint64_t)broker_memory_bytes(node, bytes <= 0) / 4);
 }
 
 /* No request may be more than half of the receive budget of a bounded memory. */

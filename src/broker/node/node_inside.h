@@ -22,8 +22,6 @@ struct node_private {
     bool has_reused_id;        /* First shard: the registration waits; see reused_id.h. */
     int64_t catch_up_offset;   /* First shard: image_offset when the startup deadline was set. */
     uint32_t new_directories;  /* First shard: see directories_open(). */
-    bool cleaning, moving;     /* Counted in the process's cleaning_shards and moving_shards. */
-    uint32_t cleaning_shards;  /* Their number when this shard's throttle was last set. */
     bool listeners_due;        /* Configs have changed: see listening.h. */
     uint32_t listener_changes; /* Listeners closed since startup. */
     int64_t next_ms;           /* When the event loop must run next, on the monotonic clock. */

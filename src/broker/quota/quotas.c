@@ -297,42 +297,34 @@ void quotas_mutated(struct node *node,
 /* Of so many clients the use is printed: names are the clients' own choice. */
 #define TOLD_MAX 1000u
 
-struct telling {
-    struct out *out;
-    const struct node *node;
-};
-
-static void tell_value(const struct telling *telling,
+static void tell_value(struct out *out,
                        const struct quota_told *told,
                        const char *what,
                        double value)
 {
-    struct out *out = telling->out;
     out_format(out, "dohle_client_quota{quota=\"%s\",value=\"%s\"", quota_name(told->kind), what);
     if (!told->user.null)
         broker_put_label(out, told->kind == QUOTA_CONNECTION ? "ip" : "user", told->user);
     if (!told->client_id.null) broker_put_label(out, "client", told->client_id);
-    if (telling->node->count > 1) out_format(out, ",shard=\"%u\"", telling->node->index);
     out_format(out, "} %.17g\n", value);
 }
 
 static void tell_one(void *context, const struct quota_told *told)
 {
-    const struct telling *telling = context;
+    struct out *out = context;
     if (!told->user.null && !out_is_utf8(told->user)) return;
     if (!told->client_id.null && !out_is_utf8(told->client_id)) return;
-    tell_value(telling, told, told->kind == QUOTA_MUTATION ? "tokens" : "rate", told->rate);
-    tell_value(telling, told, "throttle_ms_total", (double)told->waited_ms);
+    tell_value(out, told, told->kind == QUOTA_MUTATION ? "tokens" : "rate", told->rate);
+    tell_value(out, told, "throttle_ms_total", (double)told->waited_ms);
 }
 
 void quotas_print(struct shard *shard, struct out *out, bool first)
 {
     struct node *node = node_of(shard);
-    struct telling telling = {out, node};
     if (!first) return;
     prometheus_family(out, "dohle_client_quota", "untyped",
                       "Quota usage and throttle time per client.");
-    quota_each(lock(node), io_now_ms(node->io), TOLD_MAX, tell_one, &telling);
+    quota_each(lock(node), io_now_ms(node->io), TOLD_MAX, tell_one, out);
     unlock(node);
 }
 

@@ -75,8 +75,7 @@ static void moves_told(void *context,
 static int64_t moves_rate(void *context)
 {
     struct node *node = context;
-    uint32_t shards = node->process->moving_shards;
-    return broker_setting_kept(node, &node->moves->rate) / MAX(shards, 1U);
+    return broker_setting_kept(node, &node->moves->rate);
 }
 
 /* ---- life ------------------------------------------------------------------------------------ */

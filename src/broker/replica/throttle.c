@@ -1,13 +1,11 @@
 /* throttle.c - see throttle.h. */
 #include "broker/replica/throttle.h"
 
-#include <stdatomic.h>
 #include <stdio.h>
 
 #include "broker/broker.h"
 #include "broker/replica/replica.h"
 
-#define SECOND_US   INT64_C(1000000)
 #define WINDOWS_MAX 1000 /* Keeps the arithmetic in range. */
 
 void throttle_init(struct throttles *throttles)
@@ -42,22 +40,17 @@ int64_t throttle_rate(struct replica *replica, enum throttle_side side)
     return replica->throttled[side] ? MAX(rate, 1) : INT64_MAX;
 }
 
-/* A new rate forgives the debt, so raising a throttle that was too low takes effect at once. */
-static struct throttle_bucket *bucket_of(const struct node *node,
-                                         enum throttle_side side,
-                                         int64_t rate)
+static struct rate_limit *limit_of(const struct node *node, enum throttle_side side)
 {
-    struct throttle_bucket *bucket = &node->process->peers[0]->replicas->throttles.buckets[side];
-    if (atomic_exchange(&bucket->rate, rate) != rate) bucket->paid_us = io_now_ms(node->io) * 1000;
-    return bucket;
+    return side == THROTTLE_LEADER ? &node->process->leader_rate : &node->process->follower_rate;
 }
 
 int64_t throttle_wait_ms(struct replica *replica, enum throttle_side side)
 {
     int64_t rate = throttle_rate(replica, side);
     if (rate == INT64_MAX) return 0;
-    int64_t paid_us = bucket_of(replica->node, side, rate)->paid_us;
-    return MAX(paid_us / 1000 - io_now_ms(replica->node->io), 0);
+    struct rate_terms terms = {.bytes_per_second = rate, .now_ms = io_now_ms(replica->node->io)};
+    return rate_limit_wait_ms(limit_of(replica->node, side), terms);
 }
 
 /* Unused time is kept for one window. In-sync traffic can exceed the rate for ever, so its debt is
@@ -68,14 +61,11 @@ void throttle_record(struct replica *replica, enum throttle_side side, uint32_t 
     if (rate == INT64_MAX) return;
     struct node *node = replica->node;
     struct throttles *throttles = &node->replicas->throttles;
-    struct throttle_bucket *bucket = bucket_of(node, side, rate);
-    int64_t now_us = io_now_ms(node->io) * 1000;
-    int64_t window_us = broker_setting_kept(node, &throttles->window_seconds) * SECOND_US;
+    int64_t window_ms = broker_setting_kept(node, &throttles->window_seconds) * 1000;
     int64_t windows = MIN(broker_setting_kept(node, &throttles->window_count), WINDOWS_MAX);
-    int64_t before = bucket->paid_us;
-    int64_t after;
-    do {
-        after = MAX(before, now_us - window_us) + bytes * SECOND_US / rate;
-        if (in_sync) after = MIN(after, MAX(before, now_us + windows * window_us));
-    } while (!atomic_compare_exchange_weak(&bucket->paid_us, &before, after));
+    struct rate_terms terms = {.bytes_per_second = rate,
+                               .now_ms = io_now_ms(node->io),
+                               .credit_ms = window_ms,
+                               .debt_max_ms = in_sync ? windows * window_ms : 0};
+    rate_limit_charge(limit_of(node, side), terms, bytes);
 }

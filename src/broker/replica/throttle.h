@@ -1,7 +1,7 @@
 /* throttle.h - replication throttles (KIP-73): one byte rate per node for each direction.
  *
  * All traffic of the replicas that a topic lists counts, but only replicas outside the ISR wait.
- * Thread: the shard's. The buckets of the first shard are shared by all. */
+ * Thread: the shard's. */
 #pragma once
 
 #include "broker/lookup.h"
@@ -12,10 +12,6 @@ enum throttle_side { THROTTLE_LEADER, THROTTLE_FOLLOWER, THROTTLE_SIDES };
 
 struct throttles {
     struct setting_number rates[THROTTLE_SIDES], window_count, window_seconds;
-    struct throttle_bucket {
-        _Atomic int64_t paid_us; /* When the bytes so far are paid for, on the monotonic clock. */
-        _Atomic int64_t rate;    /* At which that was computed. */
-    } buckets[THROTTLE_SIDES];
 };
 
 void throttle_init(struct throttles *throttles);

@@ -338,10 +338,10 @@ bool settings_load(struct settings *settings,
     check_ids(settings);
     check_roles(settings);
     check_limits(settings);
-    settings_resolve_shards(settings, source->size_shards);
     read_log_dirs(settings, source);
     settings_listeners(settings);
     read_metadata_dir(settings, source);
+    settings_resolve_shards(settings, source->size_shards);
     settings_check_quorum(settings);
     settings_check_authorizer(settings);
     settings_tier(settings, source->strict);

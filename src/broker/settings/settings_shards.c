@@ -1,15 +1,20 @@
 /* settings_shards.c - chooses the number of shards if dohle.shards is `auto` or not set. */
 #include "broker/settings/settings.h"
 
+#include <dirent.h>
+#include <limits.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
 
 #include "sys/capacity.h"
 #include "sys/descriptors.h"
 
-/* Each shard has a copy of the metadata, and an equal share of the buffers and the file cache. */
+/* Each shard has a copy of the metadata, its own threads and an equal share of the file cache. */
 #define SHARD_MEMORY_BYTES (UINT64_C(128) * 1024 * 1024)
 #define SHARD_DESCRIPTORS  1024u
 #define DEFAULT_SHARDS_MAX 8u
+#define IMAGE_FACTOR       4u /* About how much larger the metadata is in memory than in a snapshot. */
 
 struct choice {
     uint32_t count;
@@ -22,14 +27,33 @@ static void limit(struct choice *choice, uint64_t most, const char *reason)
     if (most < choice->count) *choice = (struct choice){(uint32_t)most, reason};
 }
 
+/* The size of the largest metadata snapshot, or 0. */
+static uint64_t snapshot_bytes(const struct settings *settings)
+{
+    char path[PATH_MAX];
+    uint64_t bytes = 0;
+    if (settings->metadata_dir >= LOG_DIRS_MAX || settings->log_dirs[settings->metadata_dir] == NULL)
+        return 0;
+    (void)snprintf(path, sizeof(path), "%s/__cluster_metadata-0",
+                   settings->log_dirs[settings->metadata_dir]);
+    DIR *directory = opendir(path);
+    if (directory == NULL) return 0;
+    for (const struct dirent *entry; (entry = readdir(directory)) != NULL;) {
+        const char *suffix = strrchr(entry->d_name, '.');
+        struct stat file;
+        if (suffix != NULL && strcmp(suffix, ".checkpoint") == 0 &&
+            fstatat(dirfd(directory), entry->d_name, &file, 0) == 0)
+            bytes = MAX(bytes, (uint64_t)file.st_size);
+    }
+    (void)closedir(directory);
+    return bytes;
+}
+
 /* The default leaves half of the CPUs to worker threads, the kernel and other programs. */
 static struct choice choose(const struct settings *settings, bool is_default)
 {
     struct choice choice = {is_default ? DEFAULT_SHARDS_MAX : NET_SHARDS_MAX, "the maximum"};
     if (settings->controller_only) limit(&choice, 1, "process.roles=controller");
-    /* Shards divide that limit, so a restart with more CPUs would delete records. */
-    if (settings_number(settings, "dohle.disk.max.bytes") > 0)
-        limit(&choice, 1, "dohle.disk.max.bytes");
     uint64_t memory_max = (uint64_t)settings_number(settings, "dohle.memory.max");
     if (memory_max > 0) limit(&choice, memory_max / SHARD_MEMORY_BYTES, "dohle.memory.max");
     descriptors_raise_limit();
@@ -39,7 +63,11 @@ static struct choice choose(const struct settings *settings, bool is_default)
         limit(&choice, capacity.cpus / 2, "half of the available CPUs");
     else
         limit(&choice, capacity.cpus, "the available CPUs");
-    limit(&choice, capacity.memory_bytes / SHARD_MEMORY_BYTES, "the available memory");
+    uint64_t usable = capacity_usable_bytes(capacity);
+    limit(&choice, usable / SHARD_MEMORY_BYTES, "the available memory");
+    if (memory_max > 0) usable = MIN(usable, memory_max);
+    uint64_t image_bytes = choice.count > 1 ? snapshot_bytes(settings) * IMAGE_FACTOR : 0;
+    if (image_bytes > 0) limit(&choice, usable / 4 / image_bytes, "the size of the metadata");
     return choice;
 }
 

@@ -354,6 +354,7 @@ int tier_open(struct node *node)
     if (tier == NULL) return -ENOMEM;
     node->tier = tier;
     tier->node = node;
+    tier->copies = budget_open(&node->process->tier_copies, node->io, node->index, 0);
     tier->store = (struct tier_store){.io = node->io, .format = &options->format};
     tier->interval_ms.name = "remote.log.manager.task.interval.ms";
     map_init(&tier->partitions, node->mem, io_random(node->io, IO_RANDOM_HASH));

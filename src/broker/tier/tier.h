@@ -84,6 +84,9 @@ void tier_follow(struct node *node, const struct image_change *change);
 /* The broker is registered and its replicas are loaded: begin the background work. */
 void tier_start(struct node *node);
 
+/* Start the copies that have waited for another shard's. Needs node->tier. */
+void tier_turn(struct node *node);
+
 /* Cancel all work. Run the event loop until tier_idle(), then call tier_close(). */
 void tier_stop(struct node *node);
 bool tier_idle(const struct node *node);

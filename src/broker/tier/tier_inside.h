@@ -17,12 +17,6 @@ struct tier_slots {
     struct list waiting;
 };
 
-/* A leaky bucket for remote.log.manager.copy.max.bytes.per.second. */
-struct tier_quota {
-    double debt_bytes;
-    int64_t updated_ms;
-};
-
 /* The last time that this node was seen to be in contact with the active controller. */
 struct tier_contact {
     uint64_t count; /* Of such times, from 1; they are a quorum fetch timeout apart or more. */
@@ -37,7 +31,7 @@ struct tier {
     struct tier_totals totals;
     struct map partitions;
     struct tier_slots slots[TIER_TASK_KINDS];
-    struct tier_quota copy_quota; /* The first shard's serves all, under process.quota_lock. */
+    struct budget_account copies; /* Running copies, and at most one slot taken in advance. */
     struct setting_number interval_ms;
     struct say_limit failure_log, invalid_log;
     struct shard_timer timer, contact_timer;

@@ -171,19 +171,12 @@ static bool measure(struct tier_partition *p, struct log *log, int64_t from, str
  * long to wait, or 0 after charging. */
 static int64_t charge_quota(struct tier *tier, uint32_t size_bytes)
 {
-    struct process *process = tier->node->process;
-    struct tier_quota *quota = &process->peers[0]->tier->copy_quota;
-    double per_ms =
-        (double)broker_setting_number(tier->node, "remote.log.manager.copy.max.bytes.per.second") /
-        1000;
-    (void)pthread_mutex_lock(&process->quota_lock);
-    int64_t now_ms = MAX(tier_now_ms(tier), quota->updated_ms);
-    quota->debt_bytes = MAX(quota->debt_bytes - per_ms * (double)(now_ms - quota->updated_ms), 0.0);
-    quota->updated_ms = now_ms;
-    int64_t wait_ms = (int64_t)MIN(quota->debt_bytes / per_ms, 1000.0); /* The rate may change. */
-    if (wait_ms == 0) quota->debt_bytes += size_bytes;
-    (void)pthread_mutex_unlock(&process->quota_lock);
-    return wait_ms;
+    struct rate_terms terms = {
+        .bytes_per_second =
+            broker_setting_number(tier->node, "remote.log.manager.copy.max.bytes.per.second"),
+        .now_ms = tier_now_ms(tier)};
+    int64_t wait_ms = rate_limit_take(&tier->node->process->tier_copy_rate, terms, size_bytes);
+    return MIN(wait_ms, 1000); /* The rate may change. */
 }
 
 static struct remote_limits copy_lag(const struct log_config *config)

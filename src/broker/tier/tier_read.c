@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <pthread.h>
 #include <stdio.h>
 
 #include "broker/broker.h"
@@ -15,6 +14,7 @@
 
 #define AHEAD_SEGMENTS 16U /* Read-ahead crosses at most this many. */
 #define CLEAN_SPANS    64U
+#define CACHE_BYTES_DEFAULT (UINT64_C(64) * 1024 * 1024)
 #define REVIEW_MS      500
 /* A consumer needs aborted transactions only for transactional batches. Kafka lists them for other
  * batches too; so does this, but it looks no further than this many segments. */
@@ -46,10 +46,7 @@ struct tier_reads {
     uint64_t last_failure; /* The hash of the last message, logged at `last_failure_ms`. */
     int64_t last_failure_ms;
     struct setting_number rate;
-    /* The first shard's are the node's. */
-    _Atomic uint32_t active_count;
-    double debt_bytes; /* Of the fetch quota at `debt_ms`; under process->quota_lock. */
-    int64_t debt_ms;
+    struct budget_account memory; /* Holds a token byte while `active`, to get a fair share. */
     struct clean_span clean[CLEAN_SPANS];
 };
 
@@ -104,18 +101,18 @@ void tier_read_wake_at(struct replica *replica, int64_t at_ms)
 static uint64_t cache_bytes(const struct node *node)
 {
     uint64_t bytes = node->options.tier->cache_bytes;
-    return node->mem->limit_bytes == 0 ? bytes : MIN(bytes, node->mem->limit_bytes / 4);
+    if (node->mem->limit_bytes > 0) return MIN(bytes, node->mem->limit_bytes / 4);
+    return MIN(bytes, (uint64_t)broker_memory_bytes(node, bytes == CACHE_BYTES_DEFAULT) / 4);
 }
 
 /* dohle.tier.cache.bytes is divided among the shards whose caches are in use. */
 static void share_memory(struct tier_reads *reads, bool active)
 {
     struct node *node = reads->node;
-    _Atomic uint32_t *count = &node->process->peers[0]->tier_reads->active_count;
-    if (active != reads->active) *count += active ? 1 : -1;
+    budget_set(&reads->memory, active);
     reads->active = active;
     if (!active) return;
-    tier_cache_set_limit(reads->cache, cache_bytes(node) / *count);
+    tier_cache_set_limit(reads->cache, budget_fair_share(&reads->memory));
     shard_timer_set(node->shard, &reads->review, io_now_ms(node->io) + REVIEW_MS);
 }
 
@@ -141,6 +138,7 @@ bool tier_read_open(struct node *node, const struct tier_store *store)
         return false;
     }
     reads->node = node;
+    reads->memory = budget_open(&node->process->tier_cache, node->io, node->index, cache_bytes(node));
     reads->rate.name = "remote.log.manager.fetch.max.bytes.per.second";
     map_init(&reads->wakes, node->mem, io_random(node->io, IO_RANDOM_HASH));
     shard_timer_init(&reads->review, review);
@@ -237,21 +235,17 @@ bool tier_read_is_remote(const struct replica *replica, int64_t offset)
 /* ---- records --------------------------------------------------------------------------------- */
 
 /* Charge the fetch quota. Returns how long the next read must wait. */
-static int64_t charge_quota(struct node *node, double bytes)
+static int64_t charge_quota(struct node *node, uint32_t bytes)
 {
     int64_t rate = broker_setting_kept(node, &node->tier_reads->rate);
     if (rate == INT64_MAX) return 0;
-    struct tier_reads *first = node->process->peers[0]->tier_reads;
-    double per_ms = (double)rate / 1000;
-    (void)pthread_mutex_lock(&node->process->quota_lock);
-    int64_t now_ms = MAX(io_now_ms(node->io), first->debt_ms);
+    struct rate_limit *limit = &node->process->tier_fetch_rate;
     /* Unused time is kept for one second, so that pauses between fetches do not lower the rate. */
-    first->debt_bytes =
-        MAX(first->debt_bytes - per_ms * (double)(now_ms - first->debt_ms), -(double)rate) + bytes;
-    first->debt_ms = now_ms;
-    double wait_ms = MAX(first->debt_bytes / per_ms, 0.0);
-    (void)pthread_mutex_unlock(&node->process->quota_lock);
-    return (int64_t)MIN(wait_ms, 1000.0); /* The rate may change. */
+    struct rate_terms terms = {
+        .bytes_per_second = rate, .now_ms = io_now_ms(node->io), .credit_ms = 1000};
+    rate_limit_charge(limit, terms, bytes);
+    int64_t wait_ms = rate_limit_wait_ms(limit, terms);
+    return MIN(wait_ms, 1000); /* The rate may change. */
 }
 
 /* Blocks cannot be requested without their manifest. So a sequential reader also gets the manifest

@@ -40,19 +40,20 @@ static void record_state(struct tier_task *task, enum remote_state state);
 
 /* ---- slots ----------------------------------------------------------------------------------- */
 
-static bool has_slot(const struct tier *tier, enum tier_task_kind kind)
+/* Copies are limited for the node. This takes a slot in advance, or queues for one. */
+static bool has_slot(struct tier *tier, enum tier_task_kind kind)
 {
-    int64_t most = TASKS_MAX;
-    if (kind == TIER_COPY)
-        most = broker_setting_number(tier->node, "remote.log.manager.copier.thread.pool.size") /
-               tier->node->count;
-    return tier->slots[kind].running < MAX(most, 1);
+    if (kind != TIER_COPY) return tier->slots[kind].running < TASKS_MAX;
+    if (tier->copies.used > tier->slots[kind].running) return true;
+    tier->copies.limit =
+        (uint64_t)broker_setting_number(tier->node, "remote.log.manager.copier.thread.pool.size");
+    return budget_take(&tier->copies, 1);
 }
 
 bool tier_task_admit(struct tier_partition *p, enum tier_task_kind kind)
 {
     struct list *waiting = &p->tier->slots[kind].waiting;
-    if (has_slot(p->tier, kind) && (list_empty(waiting) || waiting->next == &p->waiting[kind]))
+    if ((list_empty(waiting) || waiting->next == &p->waiting[kind]) && has_slot(p->tier, kind))
         return true;
     if (list_empty(&p->waiting[kind])) list_append(waiting, &p->waiting[kind]);
     p->queued[kind] = true;
@@ -66,6 +67,14 @@ void tier_task_offer_slots(struct tier *tier)
         if (first != &tier->slots[kind].waiting && has_slot(tier, kind))
             tier_partition_wake(container_of(first - kind, struct tier_partition, waiting[0]));
     }
+    if (!list_empty(&tier->slots[TIER_COPY].waiting)) return;
+    budget_set(&tier->copies, tier->slots[TIER_COPY].running);
+    budget_cancel(&tier->copies);
+}
+
+void tier_turn(struct node *node)
+{
+    if (!node->tier->stopped && node->count > 1) tier_task_offer_slots(node->tier);
 }
 
 static void release_export(struct tier_task *task)
@@ -88,6 +97,7 @@ static void end(struct tier_task *task)
     struct tier_partition *p = task->partition;
     release_export(task);
     p->tier->slots[task->kind].running--;
+    if (task->kind == TIER_COPY) budget_release(&p->tier->copies, 1);
     arena_free(&task->arena);
     p->task = mem_put(p->tier->node->mem, task, sizeof(*task));
     tier_partition_wake(p);
@@ -481,6 +491,7 @@ static struct tier_task *task_new(struct tier_partition *p, enum tier_task_kind 
     task->transfer.segment = &task->segment;
     arena_init(&task->arena, p->tier->node->mem, 0);
     p->tier->slots[kind].running++;
+    assert(p->tier->slots[TIER_COPY].running <= p->tier->copies.used);
     p->last_kind = (uint8_t)kind;
     p->task = task;
     return task;

@@ -6,6 +6,7 @@
 #include "cli/server/console_tasks.h"
 #include "cli/server/start_notify.h"
 #include "cli/server/start_tap.h"
+#include "sys/capacity.h"
 #include "sys/clock.h"
 
 #include <errno.h>
@@ -232,6 +233,8 @@ static enum cli_exit open_node(struct start *start)
     options.fault_index = (uint32_t)start->cluster.index;
     options.ios = start->ios;
     options.shard_count = start->shard_count;
+    options.usable_memory_bytes =
+        (int64_t)MIN(capacity_usable_bytes(capacity_available()), (uint64_t)INT64_MAX);
     start->node = node_start(&options);
     stopping.node = start->node;
     if (start->node == NULL) return CLI_FAILED;

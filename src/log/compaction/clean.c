@@ -118,7 +118,7 @@ static void clean_copy_producer(void *context, struct map_node *node)
 /* A pass may have failed because the map left no memory for the rest, so the next one gets less. */
 static uint64_t clean_map_limit(const struct log *log)
 {
-    uint64_t bytes = log->logs->options.cleaner_map_bytes;
+    uint64_t bytes = log->logs->cleaner->memory.used;
     return MAX(bytes >> MIN(2 * log->cleaner.failures, 32U), MIN(bytes, CLEAN_BUFFER_BYTES_MIN));
 }
 
@@ -129,6 +129,7 @@ static struct clean *clean_new(struct log *log, const struct clean_range *range)
     if (clean == NULL) return NULL;
     clean->log = log;
     memory_share(&clean->memory, logs->mem, 0);
+    clean->memory.returns_pages = true; /* The next pass may run on another thread. */
     compress_work_init(&clean->compress, &clean->memory.mem);
     clean->config = log->config;
     clean->wall_ms = io_wall_ms(logs->io);
@@ -278,6 +279,7 @@ static void clean_end(struct clean *clean, int64_t result)
     logs->cleaner->pass = NULL;
     log->holds--;
     clean_free(clean);
+    budget_set(&logs->cleaner->memory, 0);
     log_notify(log, LOG_EVENT_READY);
 }
 
@@ -304,12 +306,18 @@ static bool clean_must_stop(const struct log *log)
            log->logs->stopping || log->directory->error != 0;
 }
 
+static struct rate_terms clean_rate(const struct logs *logs, int64_t now_ms)
+{
+    uint64_t rate = logs->cleaner->rate;
+    return (struct rate_terms){.bytes_per_second = rate == 0 ? INT64_MAX : (int64_t)rate,
+                               .now_ms = now_ms};
+}
+
 /* Monotonic: when the rate limit allows the next slice. */
 static int64_t clean_allowed_ms(const struct logs *logs)
 {
-    if (logs->cleaner->rate == 0) return 0;
-    return logs->cleaner->slice_ms +
-           (int64_t)(logs->cleaner->slice_bytes * 1000 / logs->cleaner->rate);
+    int64_t now_ms = io_now_ms(logs->io);
+    return now_ms + rate_limit_wait_ms(&logs->limits->compaction_rate, clean_rate(logs, now_ms));
 }
 
 /* Start a slice that reads or copies, if the rate limit allows it. */
@@ -320,7 +328,6 @@ static void clean_submit_throttled(struct clean *clean)
     clean->throttled = now_ms < clean_allowed_ms(logs);
     if (clean->throttled) return;
     logs->cleaner->slice_ms = now_ms;
-    clean->slice_bytes = 0;
     clean->slice_bytes_max = CLEAN_SLICE_BYTES;
     if (logs->cleaner->rate > 0) /* A tenth of a second's worth. */
         clean->slice_bytes_max = MIN(logs->cleaner->rate / 10 + 1, CLEAN_SLICE_BYTES);
@@ -366,8 +373,11 @@ static void clean_continue(struct clean *clean)
 static void clean_ran(struct io_op *op)
 {
     struct clean *clean = container_of(op, struct clean, op);
-    clean->log->logs->in_flight--;
-    clean->log->logs->cleaner->slice_bytes = clean->slice_bytes;
+    struct logs *logs = clean->log->logs;
+    logs->in_flight--;
+    rate_limit_charge(&logs->limits->compaction_rate, clean_rate(logs, logs->cleaner->slice_ms),
+                      clean->slice_bytes);
+    clean->slice_bytes = 0;
     if (op->result >= 0) {
         clean_continue(clean);
         return;
@@ -433,9 +443,21 @@ void logs_clean_limit(struct logs *logs, uint32_t map_bytes, uint64_t bytes_per_
     logs->cleaner->rate = bytes_per_second;
 }
 
-bool logs_cleaning(const struct logs *logs)
+void logs_clean_threads(struct logs *logs, uint32_t count)
 {
-    return logs->cleaner->pass != NULL;
+    logs->cleaner->threads = MIN(MAX(count, 1U), logs_other_shards(logs) + 1);
+}
+
+/* Take the offset map's memory for the chosen log, if there is one. False: other shards have it,
+ * and this one is woken when they return it. */
+static bool clean_take_memory(struct logs *logs)
+{
+    struct log_cleaner *cleaner = logs->cleaner;
+    uint64_t bytes = MAX(logs->options.cleaner_map_bytes / cleaner->threads, 1U);
+    cleaner->memory.limit = bytes * cleaner->threads;
+    cleaner->queued = cleaner->best != NULL && !budget_take(&cleaner->memory, bytes);
+    if (!cleaner->queued) budget_cancel(&cleaner->memory);
+    return !cleaner->queued;
 }
 
 int64_t logs_clean_turn(struct logs *logs, int64_t now_ms)
@@ -460,11 +482,13 @@ int64_t logs_clean_turn(struct logs *logs, int64_t now_ms)
     if (logs->options.cleaner_off || logs->cleaner->pass != NULL || logs->stopping)
         return INT64_MAX;
     if (now_ms < logs->cleaner->next_ms) return logs->cleaner->next_ms;
-    if (clean_select_step(logs)) return now_ms;
+    if (!logs->cleaner->queued && clean_select_step(logs)) return now_ms;
+    if (!clean_take_memory(logs)) return INT64_MAX;
     struct clean_range range;
     struct log *log = clean_select_result(logs, &range);
     struct clean *clean = log == NULL ? NULL : clean_new(log, &range);
     if (clean == NULL) {
+        budget_set(&logs->cleaner->memory, 0);
         if (log != NULL) clean_select_failed(log);
         logs->cleaner->next_ms = log_after_ms(now_ms, logs->options.cleaner_backoff_ms);
         return logs->cleaner->next_ms;
@@ -489,6 +513,8 @@ void logs_clean_every(struct logs *logs, int64_t backoff_ms)
 
 void logs_clean_init(struct logs *logs)
 {
+    logs->cleaner->memory = logs_account(logs, &logs->limits->compaction_bytes, 0);
+    logs->cleaner->threads = 1;
     logs->cleaner->next_ms = log_after_ms(logs->started_ms, logs->options.cleaner_backoff_ms);
 }
 

@@ -1,4 +1,7 @@
-/* cleaner.h - the log cleaner of a shard. It compacts one log at a time. Thread: the shard's. */
+/* cleaner.h - the log cleaner of a shard. It compacts one log at a time.
+ *
+ * A pass first takes the memory of its offset map from the node's budget, so the shards take turns.
+ * Thread: the shard's. */
 #pragma once
 
 #include "log/partition/partition.h"
@@ -14,9 +17,12 @@ struct log_cleaner {
     uint64_t best_rank;
     bool was_overdue; /* The last log was chosen because of max.compaction.lag.ms. */
 
-    uint64_t rate;        /* Bytes per second; 0: no limit. */
-    uint64_t slice_bytes; /* Read and written by the last slice. */
-    int64_t slice_ms;     /* Monotonic: when that slice began. */
+    struct budget_account memory; /* The offset map of `pass`. */
+    uint32_t threads;             /* Passes that the node runs at a time. */
+    bool queued;                  /* `best` waits for that memory. */
+
+    uint64_t rate;    /* Bytes per second of the node; 0: no limit. */
+    int64_t slice_ms; /* Monotonic: when the last slice began. */
 };
 
 void logs_clean_init(struct logs *logs);

@@ -11,7 +11,8 @@
 #include "log/partition/write.h"
 #include "log/replica/replica.h"
 
-#define BALLAST_MIN        (1024u * 1024u)
+#define BALLAST_MIN        (1024u * 1024u) /* Of the node. */
+#define BALLAST_SHARD_MIN  (128u * 1024u)
 #define BALLAST_LAST_ROOM  (1024u * 1024u)
 #define BALLAST_START_ROOM (256u * 1024u)
 #define BALLAST_RETRY_MS   1000
@@ -35,12 +36,28 @@ bool log_ballast_remove_leftover(struct log_directory *directory, const char *na
     return directory->error == 0;
 }
 
+/* The smallest ballast with which clients may append. */
+static uint64_t ballast_min(const struct log_directory *directory)
+{
+    if (directory->ballast->sized) return directory->unsynced_max;
+    uint64_t share = BALLAST_MIN / (logs_other_shards(directory->logs) + 1);
+    return MIN(directory->unsynced_max, MAX(share, (uint64_t)BALLAST_SHARD_MIN));
+}
+
+/* This shard and those that start after it. */
+static uint32_t shards_to_come(const struct logs *logs)
+{
+    const struct logs_part *part = logs->options.part;
+    return part == NULL ? 1 : part->count - part->index;
+}
+
 /* Returns the bytes reserved (at least `min`), 0 if the file system cannot reserve, or -errno. */
 static int64_t ballast_reserve(struct io *io,
                                const struct log_directory *directory,
                                uint64_t wanted,
                                uint64_t min)
 {
+    bool first = logs_is_first_shard(directory->logs);
     struct disk_path name = ballast_path(directory);
     const char *path = name.text;
     struct io_file *file;
@@ -52,6 +69,12 @@ static int64_t ballast_reserve(struct io *io,
     /* Startup writes small files that cannot wait for the ballast to be released. */
     if (known && directory->ballast->starting)
         space.free_bytes -= MIN(space.free_bytes / 2, (uint64_t)BALLAST_START_ROOM);
+    /* The shards start one after the other, and each leaves as much for those after it. */
+    if (known && directory->ballast->starting && (wanted >= ballast_min(directory) || !first))
+        space.free_bytes /= shards_to_come(directory->logs);
+    /* On a tiny disk, only the shard of the metadata log keeps a reserve. */
+    if (known && !first && space.total_bytes / 2 / (logs_other_shards(directory->logs) + 1) < min)
+        space.free_bytes = 0;
     uint64_t bytes = wanted;
     for (;;) {
         bool hopeless = known && bytes > space.free_bytes;
@@ -64,13 +87,6 @@ static int64_t ballast_reserve(struct io *io,
     int ignored = disk_unlink_if_there(io, path); /* Return the first error. */
     (void)ignored;
     return error == -EOPNOTSUPP || error == -ENOSYS || error == -EINVAL ? 0 : error;
-}
-
-/* The smallest ballast with which clients may append. */
-static uint64_t ballast_min(const struct log_directory *directory)
-{
-    if (directory->ballast->sized) return directory->unsynced_max;
-    return MIN(directory->unsynced_max, (uint64_t)BALLAST_MIN);
 }
 
 static uint64_t ballast_last_room(const struct log_directory *directory)
@@ -121,6 +137,9 @@ static int ballast_taken(struct log_directory *directory, int64_t got)
 int log_ballast_take(struct log_directory *directory)
 {
     directory->unsynced_max = directory->logs->options.unsynced_max_bytes;
+    const struct log_directory *first = log_directory_shared(directory);
+    if (first->ballast->sized) /* A small disk has made it smaller. No other thread runs yet. */
+        directory->unsynced_max = MIN(directory->unsynced_max, first->unsynced_max);
     directory->ballast->starting = true;
     int64_t got = ballast_take_run(directory->logs->io, directory);
     directory->ballast->starting = false;

@@ -15,8 +15,9 @@
 
 static uint64_t ring_sectors(const struct logs *logs)
 {
-    uint64_t bytes = logs->options.journal_bytes / (logs_other_shards(logs) + 1);
+    uint64_t bytes = logs->options.journal_bytes;
     if (logs_counts_space(logs)) bytes = MIN(bytes, logs->space.max / 16);
+    bytes /= logs_other_shards(logs) + 1;
     return MAX(bytes, (uint64_t)RING_BYTES_MIN) / JOURNAL_PAGE_BYTES * JOURNAL_PAGE_SECTORS;
 }
 

@@ -64,6 +64,7 @@ static void init_directory(struct log_manager *manager, uint32_t index, const ch
 static void init_layers(struct log_manager *manager)
 {
     struct logs *logs = &manager->logs;
+    logs->limits = logs_is_first_shard(logs) ? &manager->limits : logs->options.part->first->limits;
     logs->load = log_load_start;
     logs->disk_full = log_directory_full;
     logs->files = &manager->files;
@@ -89,6 +90,7 @@ static void init_layers(struct log_manager *manager)
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         list_init(lists[i]);
     log_files_resize(logs);
+    index_cache_init(logs);
     log_queues_init(logs->queues, logs->mem);
     log_retention_init(logs);
     disk_limit_init(logs);
@@ -223,6 +225,7 @@ static int64_t turn_tasks(struct logs *logs, int64_t now_ms)
     const struct log_manager *manager = log_manager_of(logs);
     int64_t next_ms = logs_clean_turn(logs, now_ms);
     if (logs->stopping) return INT64_MAX;
+    if (index_cache_is_over(&manager->indexes)) index_cache_trim(logs);
     if (logs_flush_turn(logs, now_ms)) next_ms = MIN(next_ms, now_ms);
     bool due = log_retention_is_due(&manager->retention, now_ms);
     next_ms =

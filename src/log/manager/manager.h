@@ -47,6 +47,7 @@ struct log_manager {
     struct log_truncations truncations;
     struct log_flusher flusher;
     struct log_sync_stats sync_stats;
+    struct logs_limits limits;             /* Only the first shard's are used. */
     struct managed_directory *directories; /* One for each of logs.directories. */
     struct list watches;                   /* struct logs_watch. */
     int64_t stop_retry_ms; /* Monotonic: a shutdown waits out a shortage until then; or 0. */

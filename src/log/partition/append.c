@@ -318,7 +318,10 @@ static int admit_on_full_disk(const struct log *log, const struct log_append *in
 static int admit_below_limit(struct logs *logs, const struct log_append *in)
 {
     if (logs->space.max == 0 || in->origin != LOG_CLIENT || in->last_room) return LOG_OK;
-    if (logs->space.used + in->size_bytes <= logs->space.max) return LOG_OK;
+    /* Published first, so that two shards do not both take the last room. */
+    budget_set(&logs->space.account, logs->space.used + in->size_bytes);
+    if (budget_total(&logs->space.account) <= logs->space.max) return LOG_OK;
+    budget_set(&logs->space.account, logs->space.used);
     if (logs->space.full || in->size_bytes > logs->space.max / 2) return LOG_E_FULL;
     logs->space.wanted_bytes = MAX(logs->space.wanted_bytes, in->size_bytes);
     return LOG_E_BUSY;

@@ -148,11 +148,6 @@ void logs_moves_follow(struct logs *logs, const struct logs_moves *moves)
     logs->replicas->listener = moves;
 }
 
-bool logs_moving(const struct logs *logs)
-{
-    return !list_empty(&logs->replicas->moves);
-}
-
 static bool move_decided(const struct log_move *move)
 {
     return move->state >= MOVE_RECORDING;
@@ -430,10 +425,18 @@ static int64_t move_rate(const struct log_move *move)
     return MAX(listener->bytes_per_second(listener->context), 1);
 }
 
-/* When the throttle allows the next slice. */
+static struct rate_terms move_terms(const struct log_move *move)
+{
+    return (struct rate_terms){.bytes_per_second = move_rate(move),
+                               .now_ms = io_now_ms(move->logs->io)};
+}
+
+/* When the node's throttle allows the next step. */
 static int64_t move_throttled_until_ms(const struct log_move *move)
 {
-    return move->read_ms + (int64_t)move->read_bytes * 1000 / move_rate(move);
+    if (!move->throttled) return 0;
+    struct rate_terms terms = move_terms(move);
+    return terms.now_ms + rate_limit_wait_ms(&move->logs->limits->move_rate, terms);
 }
 
 static uint32_t move_slice(const struct log_move *move)
@@ -446,7 +449,7 @@ static uint32_t move_slice(const struct log_move *move)
 static bool move_has_room(const struct log_move *move, uint32_t bytes)
 {
     const struct logs *logs = move->log->logs;
-    return !logs_counts_space(logs) || logs->space.used + bytes <= logs->space.max;
+    return !logs_counts_space(logs) || logs_space_used(logs) + bytes <= logs->space.max;
 }
 
 /* Read the next slice of flushed batches. LOG_NOT_FOUND: the remaining offsets have none. */
@@ -472,8 +475,9 @@ static int move_read(struct log_move *move)
     move->busy = true;
     log->logs->in_flight++;
     io_read(log->logs->io, &move->op, move->range.file, &move->iov, 1, move->range.at_bytes);
-    move->read_ms = io_now_ms(log->logs->io);
-    move->read_bytes = log->state == LOG_FROZEN ? 0 : move->range.size_bytes;
+    move->throttled = log->state != LOG_FROZEN;
+    if (move->throttled)
+        rate_limit_charge(&log->logs->limits->move_rate, move_terms(move), move->range.size_bytes);
     return LOG_OK;
 }
 
@@ -619,7 +623,7 @@ int64_t logs_moves_turn(struct logs *logs, int64_t now_ms)
     if (move->pause_until_ms > now_ms) return move->pause_until_ms;
     int64_t until_ms = move_throttled_until_ms(move);
     if (until_ms > now_ms) return MIN(until_ms, now_ms + MOVE_RATE_CHECK_MS);
-    move->read_bytes = 0;
+    move->throttled = false;
     move_step(move);
     if (list_empty(&logs->replicas->moves)) return INT64_MAX;
     const struct log_move *next = container_of(logs->replicas->moves.next, struct log_move, link);

@@ -12,17 +12,77 @@
 #define SPACE_SLICE_LOGS    4096u
 #define SPACE_DELETION_COST 128u
 
+/* The ranks in log_space_report.oldest. The lowest is deleted first, so a shard that has not
+ * reported yet makes the others wait. */
+#define RANK_UNKNOWN   UINT64_C(0)
+#define RANK_NOT_TIERED (UINT64_C(1) << 63)
+#define RANK_NONE      UINT64_MAX
+
 void disk_limit_init(struct logs *logs)
 {
-    const struct logs_part *part = logs->options.part;
-    uint64_t max = logs->options.disk_max_bytes / (part == NULL ? 1 : part->count);
+    uint64_t max = logs->options.disk_max_bytes;
     logs->space.max = max;
+    logs->space.account = logs_account(logs, &logs->limits->disk_bytes, max);
     logs->space.segment_max = INT32_MAX;
     if (max == 0) return;
     logs->space.segment_max = (uint32_t)MIN(MAX(max / 16, (uint64_t)SPACE_SEGMENT_MIN), INT32_MAX);
+    uint64_t unsynced = MAX(max / 16, UINT64_C(1024) * 1024) / (logs_other_shards(logs) + 1);
     logs->options.unsynced_max_bytes =
-        (uint32_t)MIN((uint64_t)logs->options.unsynced_max_bytes, MAX(max / 16, 1024 * 1024));
+        (uint32_t)MIN((uint64_t)logs->options.unsynced_max_bytes, unsynced);
 }
+
+/* ---- what the shards tell each other --------------------------------------------------------- */
+
+static struct log_space_report *own_report(const struct logs *logs)
+{
+    return &logs->limits->space[logs->space.account.shard];
+}
+
+static void report_oldest(struct logs *logs, uint64_t rank)
+{
+    if (own_report(logs)->oldest == rank) return;
+    own_report(logs)->oldest = rank;
+    budget_wake_others(&logs->space.account);
+}
+
+/* Whether this shard has reported the node's oldest deletable segment. */
+static bool has_oldest(const struct logs *logs)
+{
+    uint64_t own = own_report(logs)->oldest;
+    for (uint32_t i = 0; i <= logs_other_shards(logs); i++) {
+        uint64_t rank = logs->limits->space[i].oldest;
+        if (rank < own || (rank == own && i < logs->space.account.shard)) return false;
+    }
+    return own != RANK_UNKNOWN && own != RANK_NONE;
+}
+
+/* Whether all shards have reported, and another one has a segment to delete. */
+static bool other_shard_deletes(const struct logs *logs)
+{
+    bool found = false;
+    for (uint32_t i = 0; i <= logs_other_shards(logs); i++) {
+        uint64_t rank = logs->limits->space[i].oldest;
+        if (rank == RANK_UNKNOWN) return false;
+        found |= rank != RANK_NONE;
+    }
+    return found && !has_oldest(logs);
+}
+
+/* Report this shard's usage. Returns whether the node has less spare room than it needs. */
+static bool space_is_short(struct logs *logs)
+{
+    uint64_t spare = logs->space.max / 16;
+    budget_set(&logs->space.account, logs->space.used);
+    if (own_report(logs)->wanted_bytes != logs->space.wanted_bytes)
+        own_report(logs)->wanted_bytes = logs->space.wanted_bytes;
+    for (uint32_t i = 0; i <= logs_other_shards(logs); i++) {
+        uint64_t wanted = logs->limits->space[i].wanted_bytes;
+        spare = MAX(spare, wanted);
+    }
+    return logs_space_used(logs) > logs->space.max - MIN(spare, logs->space.max);
+}
+
+/* ---- deleting -------------------------------------------------------------------------------- */
 
 /* Recount the ballast and the journal. Segment bytes are counted wherever a log's size changes. */
 static void space_count_ballast(struct logs *logs)
@@ -37,27 +97,29 @@ static void space_count_ballast(struct logs *logs)
 }
 
 /* Deleting a tiered log's segment loses no record, so those go first. Then the oldest. */
-static bool space_goes_before(const struct disk_limit *limit, const struct log *log)
+static uint64_t space_rank(const struct log *log)
 {
-    if (limit->oldest == NULL) return true;
-    if (log->config.remote_storage != limit->oldest->config.remote_storage)
-        return log->config.remote_storage;
-    return log->segments[0]->modified_wall_ms < limit->oldest_ms;
+    if (!log_oldest_segment_deletable(log)) return RANK_NONE;
+    int64_t modified_ms = MIN(MAX(log->segments[0]->modified_wall_ms, 1), INT64_MAX - 1);
+    return (uint64_t)modified_ms + (log->config.remote_storage ? 0 : RANK_NOT_TIERED);
 }
 
 static void space_visit(void *context, struct map_node *node)
 {
-    struct logs *logs = context;
+    struct disk_limit *limit = context;
     struct log *log = container_of(node, struct log, node);
-    if (!log_oldest_segment_deletable(log) || !space_goes_before(logs->disk_limit, log)) return;
-    logs->disk_limit->oldest = log;
-    logs->disk_limit->oldest_ms = log->segments[0]->modified_wall_ms;
+    uint64_t rank = space_rank(log);
+    if (rank >= limit->oldest_rank) return;
+    limit->oldest = log;
+    limit->oldest_rank = rank;
 }
 
 static void space_set_full(struct logs *logs, bool full)
 {
     if (full == logs->space.full) return;
     logs->space.full = full;
+    _Atomic uint32_t *count = &logs->limits->shards_at_disk_limit;
+    if (full ? (*count)++ > 0 : --*count > 0) return; /* The node logs it once. */
     if (full)
         logs_say(logs,
                  "the log segments have reached dohle.disk.max.bytes and none can be deleted: "
@@ -66,49 +128,56 @@ static void space_set_full(struct logs *logs, bool full)
         logs_say(logs, "disk usage is below dohle.disk.max.bytes again");
 }
 
-/* Delete segments until usage is at `target` or none is deletable. False: the slice is used up. */
-static bool space_free_up(struct logs *logs, uint64_t target)
+/* Delete segments while space is short and this shard has the oldest. False: the slice is used up.
+ */
+static bool space_free_up(struct logs *logs)
 {
+    struct disk_limit *limit = logs->disk_limit;
     uint32_t step_cost = MIN(logs->map.bucket_count, LOG_SWEEP_BUCKETS) + SPACE_DELETION_COST;
-    for (uint32_t spent = 0; logs->space.used > target; spent += step_cost) {
+    for (uint32_t spent = 0; space_is_short(logs); spent += step_cost) {
         if (spent >= SPACE_SLICE_LOGS) return false;
-        if (!logs->disk_limit->sweep.active) {
-            logs->disk_limit->sweep = LOG_SWEEP_START;
-            logs->disk_limit->oldest = NULL;
+        if (!limit->sweep.active) {
+            limit->sweep = LOG_SWEEP_START;
+            limit->oldest = NULL;
+            limit->oldest_rank = RANK_NONE;
         }
-        if (log_sweep_step(&logs->disk_limit->sweep, &logs->map, space_visit, logs)) continue;
-        struct log *log = logs->disk_limit->oldest;
-        if (log == NULL) break;
-        bool unchanged = log_oldest_segment_deletable(log) &&
-                         log->segments[0]->modified_wall_ms == logs->disk_limit->oldest_ms;
-        if (unchanged && !log_delete_oldest_segment(log)) break;
+        if (log_sweep_step(&limit->sweep, &logs->map, space_visit, limit)) continue;
+        report_oldest(logs, limit->oldest_rank);
+        /* In this order: another shard publishes what it has freed before its next segment. */
+        if (!has_oldest(logs) || !space_is_short(logs)) break;
+        bool unchanged = space_rank(limit->oldest) == limit->oldest_rank;
+        if (unchanged && !log_delete_oldest_segment(limit->oldest)) break;
     }
-    logs->disk_limit->sweep.active = false;
+    limit->sweep.active = false;
     return true;
 }
 
 int64_t disk_limit_turn(struct logs *logs, int64_t now_ms)
 {
     if (logs->space.max == 0) return INT64_MAX;
-    uint64_t spare = MAX(logs->space.max / 16, (uint64_t)logs->space.wanted_bytes);
-    uint64_t target = logs->space.max - MIN(spare, logs->space.max);
-    bool short_of = logs->space.used > target;
-    if (now_ms < logs->disk_limit->next_ms && (!short_of || logs->disk_limit->stuck_ms != 0))
-        return logs->disk_limit->next_ms;
+    struct disk_limit *limit = logs->disk_limit;
+    bool reported = own_report(logs)->oldest != RANK_UNKNOWN;
+    bool urgent = space_is_short(logs) ? !reported || has_oldest(logs)
+                                       : reported || logs->space.wanted_bytes > 0;
+    if (now_ms < limit->next_ms && !urgent) return limit->next_ms;
     space_count_ballast(logs);
-    if (!space_free_up(logs, target)) {
-        logs->disk_limit->next_ms = now_ms;
+    if (!space_free_up(logs)) {
+        limit->next_ms = now_ms;
         return now_ms;
     }
-    short_of = logs->space.used > target;
-    if (short_of && logs->disk_limit->stuck_ms == 0) logs->disk_limit->stuck_ms = now_ms;
-    if (!short_of) logs->disk_limit->stuck_ms = 0;
-    space_set_full(logs, short_of && now_ms - logs->disk_limit->stuck_ms >= SPACE_PATIENCE_MS);
-    if (!short_of || logs->space.full)
-        logs->space.wanted_bytes = 0; /* Waiting appends now succeed or fail. */
+    bool short_of = space_is_short(logs);
+    if (!short_of) report_oldest(logs, RANK_UNKNOWN);
+    bool stuck = short_of && !other_shard_deletes(logs);
+    if (stuck && limit->stuck_ms == 0) limit->stuck_ms = now_ms;
+    if (!stuck) limit->stuck_ms = 0;
+    space_set_full(logs, stuck && now_ms - limit->stuck_ms >= SPACE_PATIENCE_MS);
+    if (!short_of || logs->space.full) { /* Waiting appends now succeed or fail. */
+        logs->space.wanted_bytes = 0;
+        own_report(logs)->wanted_bytes = 0;
+    }
     bool soon = short_of && !logs->space.full;
-    logs->disk_limit->next_ms = now_ms + (soon ? SPACE_SOON_MS : SPACE_INTERVAL_MS);
-    return logs->disk_limit->next_ms;
+    limit->next_ms = now_ms + (soon ? SPACE_SOON_MS : SPACE_INTERVAL_MS);
+    return limit->next_ms;
 }
 
 void disk_limit_forget(const struct log *log)

@@ -6,8 +6,11 @@
  * does not fit waits (LOG_E_BUSY). If nothing can be deleted for a second, clients' appends are
  * rejected (LOG_E_FULL); coordinators and the controller continue.
  *
- * Segment files and the ballast count; indexes add about 1%. Each shard has an equal share. Every
- * log is opened at startup and stays open, so that it is counted. Thread: the shard's. */
+ * Segment files and the ballast count; indexes add about 1%. Every log is opened at startup and
+ * stays open, so that it is counted.
+ *
+ * The limit is the node's. While space is short, each shard reports its oldest deletable segment,
+ * and only the shard with the oldest of all deletes. Thread: the shard's. */
 #pragma once
 
 #include "log/partition/partition.h"
@@ -16,7 +19,7 @@ struct disk_limit {
     uint64_t ballast_bytes; /* The part of logs->space.used that is ballast. */
     struct log_sweep sweep; /* Looks for the oldest deletable segment. */
     struct log *oldest;     /* The log with the oldest one so far, or NULL. */
-    int64_t oldest_ms;      /* That segment's modification time. */
+    uint64_t oldest_rank;   /* Of that segment. */
     int64_t next_ms;        /* Monotonic: the next check. */
     int64_t stuck_ms;       /* Monotonic: since when nothing could be deleted, or 0. */
 };

@@ -69,6 +69,12 @@ uint32_t logs_other_shards(const struct logs *logs)
     return logs->options.part == NULL ? 0 : logs->options.part->count - 1;
 }
 
+struct budget_account logs_account(const struct logs *logs, struct budget *budget, uint64_t limit)
+{
+    const struct logs_part *part = logs->options.part;
+    return budget_open(budget, logs->io, part == NULL ? 0 : part->index, limit);
+}
+
 bool logs_owns(const struct logs *logs, struct view topic, int32_t partition)
 {
     const struct logs_part *part = logs->options.part;

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/map.h"
+#include "io/budget.h"
 #include "log/format/checkpoint.h"
 #include "log/format/disk.h"
 #include "log/log_manager.h"
@@ -93,13 +94,28 @@ struct changed_offsets {
     bool recovery_points, start_offsets, high_watermarks, cleaner_offsets;
 };
 
-/* This shard's share of dohle.disk.max.bytes, enforced by retention/disk_limit.c. */
+/* dohle.disk.max.bytes, enforced by retention/disk_limit.c. */
 struct log_space {
-    uint64_t max;          /* 0: no limit. */
-    uint64_t used;         /* Sizes of all logs, plus the ballast. */
-    uint32_t segment_max;  /* No segment grows beyond this. */
-    uint32_t wanted_bytes; /* The largest append that waits for space. */
-    bool full;             /* Nothing can be deleted, so clients' appends are rejected. */
+    uint64_t max;                  /* Of the node. 0: no limit. */
+    uint64_t used;                 /* Sizes of this shard's logs, plus its ballast. */
+    struct budget_account account; /* Tells the other shards of `used`, if there is a limit. */
+    uint32_t segment_max;          /* No segment grows beyond this. */
+    uint32_t wanted_bytes;         /* The largest append that waits for space. */
+    bool full;                     /* Nothing can be deleted, so clients' appends are rejected. */
+};
+
+/* What one shard tells the others while the node is near dohle.disk.max.bytes. */
+struct log_space_report {
+    _Atomic uint64_t oldest; /* The rank of its oldest deletable segment; see disk_limit.c. */
+    _Atomic uint32_t wanted_bytes;
+};
+
+/* The limits of the node, on which the logs of all shards draw. The first shard allocates them. */
+struct logs_limits {
+    struct budget compaction_bytes, index_bytes, disk_bytes;
+    struct rate_limit compaction_rate, move_rate;
+    struct log_space_report space[NET_SHARDS_MAX];
+    _Atomic uint32_t shards_at_disk_limit;
 };
 
 struct logs {
@@ -119,6 +135,7 @@ struct logs {
     int64_t next_warning_ms; /* Monotonic: repeated warnings are suppressed until then. */
     struct changed_offsets changed;
     struct log_space space;
+    struct logs_limits *limits;
     uint64_t removal_counts[LOG_REMOVAL_REASONS];
 
     /* A closed log is being used: log_load_start(). */
@@ -150,6 +167,15 @@ static inline bool logs_counts_space(const struct logs *logs)
 {
     return logs->space.max > 0;
 }
+
+/* What counts against dohle.disk.max.bytes on all shards. */
+static inline uint64_t logs_space_used(const struct logs *logs)
+{
+    return budget_others(&logs->space.account) + logs->space.used;
+}
+
+/* Open this shard's account with one of logs->limits. */
+struct budget_account logs_account(const struct logs *logs, struct budget *budget, uint64_t limit);
 
 /* A partition's map key, built in `key`, which has room for TOPIC_NAME_MAX + 4 bytes. */
 struct view log_key(uint8_t *key, struct view topic, int32_t partition);

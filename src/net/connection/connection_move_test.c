@@ -154,7 +154,7 @@ static void a_pipeline_moves_and_keeps_its_order(void **state)
     assert_int_equal(f->rig.peers[2]->metrics.values[METRIC_CONNECTIONS_MOVED], 1);
     assert_int_equal(f->rig.listener->connections, 2);
     for (uint32_t i = 0; i < RIG_SHARDS; i++)
-        assert_int_equal(f->rig.peers[i]->budget->used_bytes, 0);
+        assert_int_equal(f->rig.peers[i]->budget->bytes.used, 0);
 }
 
 static void three_quarters_of_the_requests_are_not_enough(void **state)

@@ -212,11 +212,11 @@ static void promises(void **state)
     }
     turns(rig, 3);
     assert_int_equal(shard_connection_count(rig->shard), ARRAY_SIZE(fds));
-    assert_true(rig->shard->budget->used_bytes <= ARRAY_SIZE(fds) * 1024);
+    assert_true(rig->shard->budget->bytes.used <= ARRAY_SIZE(fds) * 1024);
     for (size_t i = 0; i < ARRAY_SIZE(fds); i++)
         close(fds[i]);
     turns(rig, 3);
-    assert_int_equal(rig->shard->budget->used_bytes, 0);
+    assert_int_equal(rig->shard->budget->bytes.used, 0);
 }
 
 /* A budget that is used up stops new frames, and still lets one after the other end. */
@@ -243,7 +243,7 @@ static void budget(void **state)
             if (put > 0) sent[i] += (size_t)put;
         }
         turns(&rig, 1);
-        assert_true(rig.shard->budget->used_bytes <= 100 * 1024 + 2 * (BODY + 64));
+        assert_true(rig.shard->budget->bytes.used <= 100 * 1024 + 2 * (BODY + 64));
     }
     assert_int_equal(rig.handled, COUNT);
     assert_true(rig.shard->metrics.values[METRIC_HELD_BUDGET] > 0);

@@ -1,4 +1,4 @@
-/* receive_budget.h - the limit on a shard's request memory (queued.max.request.bytes).
+/* receive_budget.h - the limit on the node's request memory (queued.max.request.bytes).
  *
  * Receive buffers and the frames of requests in flight count against it. Once it is used up, no
  * connection is read, with three exceptions:
@@ -9,9 +9,11 @@
  *   - Produce requests hold the budget until they are replicated, so cluster traffic is read too:
  *     enough to see what a frame is, and one larger frame at a time.
  *
- * Thread: the shard's. */
+ * The limit and each exception are the node's. The shards get the exceptions in the order in which
+ * they asked. Thread: the shard's. */
 #pragma once
 
+#include "io/budget.h"
 #include "net/shard.h"
 
 #define RECEIVE_BUDGET_PEEK_BYTES 1024U /* Enough to see what a frame is. */
@@ -23,14 +25,23 @@ struct receive_budget_reader {
     bool cluster_traffic; /* As far as is known, that frame or the next comes from another node. */
 };
 
+/* The right of one reader of the node to finish its frame beyond the limit. */
+struct receive_budget_favour {
+    struct budget_account account;
+    const void *reader; /* Of this shard, or NULL. */
+    bool wanted;        /* A reader of this shard was refused it, and waits. */
+};
+
 struct receive_budget {
-    uint64_t limit_bytes; /* 0: no limit. */
-    uint64_t used_bytes;
+    struct budget_account bytes;    /* Its limit is 0 if there is none. */
+    struct budget_account overhead; /* Other memory of the requests in flight; see pipeline.c. */
+    struct receive_budget_favour favour, cluster_favour;
     uint32_t frame_max_bytes;
-    const void *favoured;         /* The reader that may finish its frame beyond the limit. */
-    const void *favoured_cluster; /* The same for cluster traffic. */
-    bool cluster_waits;           /* Another reader waits to become `favoured_cluster`. */
+    bool watching; /* Readers wait for what other shards hold. */
     void (*available)(struct shard *shard);
+    struct {
+        struct budget bytes, overhead, favour, cluster_favour;
+    } node; /* Only the first shard's are used. */
 };
 
 /* `available` is called when readers that were refused should ask again. */
@@ -40,13 +51,13 @@ void receive_budget_init(struct shard *shard,
 
 static inline bool receive_budget_exhausted(const struct shard *shard)
 {
-    const struct receive_budget *budget = shard->budget;
-    return budget->limit_bytes > 0 && budget->used_bytes >= budget->limit_bytes;
+    const struct budget_account *bytes = &shard->budget->bytes;
+    return bytes->limit > 0 && budget_total(bytes) >= bytes->limit;
 }
 
 static inline void receive_budget_charge(struct shard *shard, uint64_t bytes)
 {
-    shard->budget->used_bytes += bytes;
+    budget_add(&shard->budget->bytes, bytes);
 }
 
 void receive_budget_release(struct shard *shard, uint64_t bytes);
@@ -56,3 +67,12 @@ uint32_t receive_budget_allowance(struct shard *shard, const struct receive_budg
 
 /* The reader has no partial frame any more. Call it before releasing the reader's buffer. */
 void receive_budget_reader_done(struct shard *shard, const void *id);
+
+/* While `watching`: whether something has been released. The shard must not sleep then. */
+bool receive_budget_is_due(const struct shard *shard);
+
+/* With several shards, call these around connections_resume() while `watching` is set. The first
+ * lets the readers ask again if that is due. The second leaves the queues that none has asked for.
+ */
+void receive_budget_retry(struct shard *shard);
+void receive_budget_settle(struct shard *shard);

@@ -147,7 +147,7 @@ const struct metrics *shard_metrics(struct shard *shard)
 {
     metric_set(&shard->metrics, METRIC_CONNECTIONS, shard->connections->count);
     metric_set(&shard->metrics, METRIC_REQUESTS_IN_PROCESS, shard->requests->count);
-    metric_set(&shard->metrics, METRIC_RECEIVE_BUDGET_BYTES, shard->budget->used_bytes);
+    metric_set(&shard->metrics, METRIC_RECEIVE_BUDGET_BYTES, shard->budget->bytes.used);
     /* All shards share the memory, so only one reports it. */
     if (shard->index == 0) metric_set(&shard->metrics, METRIC_MEMORY_BYTES, mem_used(shard->mem));
     return &shard->metrics;

@@ -1,6 +1,7 @@
 /* shard_loop.c - one iteration of the event loop. See shard.h. */
 #include <stdatomic.h>
 
+#include "net/limits/receive_budget.h"
 #include "net/loop/event_loop.h"
 #include "net/request/requests.h"
 #include "net/runtime/slice_queue.h"
@@ -18,7 +19,7 @@ static int64_t wait_until_ms(struct shard *shard, int64_t until_ms)
 {
     if (connections_have_work(shard) || shard->slices->task_count > 0 ||
         !mailbox_empty(&shard->runtime->mailbox) || !list_empty(&shard->transports->readable) ||
-        is_stopped(shard))
+        is_stopped(shard) || (shard->budget->watching && receive_budget_is_due(shard)))
         return 0;
     until_ms = sooner_ms(until_ms, wheel_next_ms(&shard->clock));
     return MAX(0, sooner_ms(until_ms, watermark_next_ms(shard, input_wait_hold(shard))));
@@ -32,7 +33,10 @@ static void count_iteration(struct shard *shard, int64_t start_us)
     metric_max(&shard->metrics, METRIC_TURN_MAX_US, (uint64_t)(end_us - start_us));
     if (end_us - start_us > LONG_ITERATION_US) metric_add(&shard->metrics, METRIC_TURNS_LONG, 1);
     utilization->busy_ms += end_ms - io_now_ms(shard->io);
-    if (shard->count > 1) load_update(shard, utilization->busy_ms, end_ms);
+    if (shard->count > 1) {
+        load_update(shard, utilization->busy_ms, end_ms);
+        pipeline_publish(shard);
+    }
     if (!utilization_window_ended(utilization, end_ms)) return;
     utilization_next_window(utilization, end_ms, shard->say, shard->index);
     latency_advance(&shard->requests->latency, end_ms);
@@ -57,6 +61,14 @@ static uint32_t fire_timers(struct shard *shard, const struct watermark_iteratio
     return count + runtime_fire_timers(shard, &shard->sessions, sessions_ms);
 }
 
+static void resume_connections(struct shard *shard)
+{
+    bool watching = shard->budget->watching;
+    if (watching) receive_budget_retry(shard);
+    connections_resume(shard);
+    if (watching) receive_budget_settle(shard);
+}
+
 uint32_t shard_turn(struct shard *shard, int64_t until_ms)
 {
     until_ms = wait_until_ms(shard, until_ms);
@@ -71,7 +83,7 @@ uint32_t shard_turn(struct shard *shard, int64_t until_ms)
     iteration.connection_count = shard->connections->count;
     handled += fire_timers(shard, &iteration);
     handled += slice_run_tasks(shard);
-    connections_resume(shard);
+    resume_connections(shard);
     runtime_wake_peers(shard, true); /* Before the hook writes to files. */
     if (shard->runtime->hooks.turn_end != NULL) shard->runtime->hooks.turn_end(shard);
     runtime_wake_peers(shard, false);

@@ -16,13 +16,24 @@
 #define PART_OVERHEAD_BYTES 1024U
 #define SLOT_REQUESTS_MAX   256U
 
-/* Half of the receive budget stays free for the first requests of all connections. */
-static bool shard_has_room(const struct shard *shard)
+static uint64_t overhead_bytes(const struct shard *shard)
 {
-    uint64_t limit = shard->budget->limit_bytes;
-    uint64_t used = shard->budget->used_bytes +
-                    (uint64_t)shard->requests->count * NET_REQUEST_OVERHEAD_BYTES +
-                    shard->requests->deep_parts * PART_OVERHEAD_BYTES;
+    return (uint64_t)shard->requests->count * NET_REQUEST_OVERHEAD_BYTES +
+           shard->requests->deep_parts * PART_OVERHEAD_BYTES;
+}
+
+void pipeline_publish(struct shard *shard)
+{
+    budget_set(&shard->budget->overhead, overhead_bytes(shard));
+}
+
+/* Half of the receive budget stays free for the first requests of all connections. */
+static bool node_has_room(const struct shard *shard)
+{
+    const struct receive_budget *budget = shard->budget;
+    uint64_t limit = budget->bytes.limit;
+    uint64_t used =
+        budget_total(&budget->bytes) + budget_others(&budget->overhead) + overhead_bytes(shard);
     return used < (limit > 0 ? limit : NET_RECEIVE_BUDGET_BYTES) / 2;
 }
 
@@ -40,7 +51,7 @@ static bool may_deepen(const struct connection *connection, struct view frame)
         shard->requests->deep_requests[last->deep_slot] >= SLOT_REQUESTS_MAX)
         return false;
     return bytes <= (quotas ? NET_PIPELINE_QUOTA_BYTES : NET_PIPELINE_BYTES) &&
-           shard_has_room(shard);
+           node_has_room(shard);
 }
 
 /* Heartbeats run together because their group may be on another shard, which then handles those of

@@ -66,15 +66,19 @@ void request_rest(struct request *request)
 void request_call(struct request *request, void (*function)(struct request *request))
 {
     struct requests *all = request->shard->requests;
-    if (request->subrequest != NULL) { /* Another thread may free it once it has ended. */
-        function(request);
-        return;
-    }
     request_work(request);
     all->working = request;
     function(request);
     if (all->working != NULL) request_rest(all->working); /* It is parked. */
     all->working = NULL;
+}
+
+void request_deliver(struct request *request, void *response, const char *close_reason)
+{
+    struct requests *all = request->shard->requests;
+    request_rest(request);
+    if (all->working == request) all->working = NULL; /* Another thread may free it from now on. */
+    request->deliver(request, response, close_reason);
 }
 
 void request_throttle(struct request *request, int64_t throttle_ms)

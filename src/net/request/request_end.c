@@ -88,8 +88,8 @@ void request_reply(struct request *request, void *response)
     /* After a failed allocation the response may lack items, which would look as if deleted. */
     bool whole = !request->arena.failed;
     if (request->deliver != NULL) {
-        request->deliver(request, whole ? response : NULL,
-                         whole ? NULL : "not enough memory for the response");
+        request_deliver(request, whole ? response : NULL,
+                        whole ? NULL : "not enough memory for the response");
         return;
     }
     conclude(request, response);
@@ -175,7 +175,7 @@ void request_finish(struct request *request)
     }
     request_cancel_yield(request);
     if (request->deliver != NULL) {
-        request->deliver(request, NULL, NULL);
+        request_deliver(request, NULL, NULL);
         return;
     }
     conclude(request, NULL);
@@ -190,7 +190,7 @@ static void close_with(struct request *request, const char *why)
     assert(request->state == REQUEST_RUNNING);
     request_cancel_yield(request);
     if (request->deliver != NULL) {
-        request->deliver(request, NULL, why);
+        request_deliver(request, NULL, why);
         return;
     }
     struct connection *connection = request->connection;

@@ -60,8 +60,14 @@ void request_begin(struct connection *connection, struct buf *buf, struct view f
 
 /* ---- request_accounting.c -------------------------------------------------------------------- */
 
+/* Tell the other shards how much memory this one's requests take beside their frames. */
+void pipeline_publish(struct shard *shard);
+
 /* Call a function that may end the request, and count its processor time. */
 void request_call(struct request *request, void (*function)(struct request *request));
+
+/* End a request that has a `deliver` function, and stop counting its processor time. */
+void request_deliver(struct request *request, void *response, const char *close_reason);
 
 /* It ends: charge its quotas, and put the throttle time in `response` unless that is NULL. */
 void request_charge(struct request *request, void *response);

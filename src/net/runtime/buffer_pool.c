@@ -13,7 +13,7 @@ static struct buf *remove_slot(struct buffer_pool *pool, uint32_t index)
     assert(index < pool->count);
     struct buf *buf = pool->slots[index].buf;
     pool->count--;
-    pool->bytes -= buf->size_bytes;
+    budget_release(&pool->bytes, buf->size_bytes);
     memmove(pool->slots + index, pool->slots + index + 1,
             (pool->count - index) * sizeof(pool->slots[0]));
     return buf;
@@ -30,6 +30,8 @@ static void expire(struct shard *shard, struct shard_timer *timer)
 void buffer_pool_init(struct buffer_pool *pool, struct shard *shard)
 {
     *pool = (struct buffer_pool){.shard = shard};
+    struct buffer_pool *first = shard->index == 0 ? pool : shard->peers[0]->buffers;
+    pool->bytes = budget_open(&first->node_bytes, shard->io, shard->index, BUFFER_POOL_BYTES);
     shard_timer_init(&pool->expiry, expire);
 }
 
@@ -54,12 +56,15 @@ struct buf *buffer_pool_take(struct buffer_pool *pool, uint32_t size_bytes)
 struct buf *buffer_pool_release(struct buffer_pool *pool, struct buf *buf)
 {
     if (buf == NULL || !is_pooled(pool, buf->size_bytes)) return buf_release(buf);
-    while (pool->count == BUFFER_POOL_SLOTS || pool->bytes + buf->size_bytes > BUFFER_POOL_BYTES)
+    while (pool->count == BUFFER_POOL_SLOTS ||
+           budget_total(&pool->bytes) + buf->size_bytes > pool->bytes.limit) {
+        if (pool->count == 0) return buf_release(buf);
         buf_release(remove_slot(pool, 0));
+    }
     pool->slots[pool->count].buf = buf;
     pool->slots[pool->count].expires_ms = io_now_ms(pool->shard->io) + BUFFER_POOL_IDLE_MS;
     pool->count++;
-    pool->bytes += buf->size_bytes;
+    budget_add(&pool->bytes, buf->size_bytes);
     shard_timer_set(pool->shard, &pool->expiry, pool->slots[0].expires_ms);
     return NULL;
 }

@@ -8,12 +8,13 @@
 #pragma once
 
 #include "base/buf.h"
+#include "io/budget.h"
 #include "net/shard.h"
 
 #define BUFFER_POOL_SLOTS     32u
 #define BUFFER_POOL_MIN_BYTES (64u * 1024u)        /* Of one buffer. */
 #define BUFFER_POOL_MAX_BYTES (4u * 1024u * 1024u) /* Of one buffer. */
-#define BUFFER_POOL_BYTES     (32u * 1024u * 1024u)
+#define BUFFER_POOL_BYTES     (32u * 1024u * 1024u) /* Of the node. */
 #define BUFFER_POOL_IDLE_MS   1000
 
 struct buffer_pool {
@@ -23,8 +24,9 @@ struct buffer_pool {
         int64_t expires_ms;
     } slots[BUFFER_POOL_SLOTS]; /* Oldest first. */
     uint32_t count;
-    uint32_t bytes;
+    struct budget_account bytes;
     struct shard_timer expiry;
+    struct budget node_bytes; /* Only the first shard's is used. */
 };
 
 void buffer_pool_init(struct buffer_pool *pool, struct shard *shard);

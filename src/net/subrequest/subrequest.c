@@ -43,6 +43,11 @@ static void on_response(void *owner, struct letter *letter);
 
 /* ---- on the target --------------------------------------------------------------------------- */
 
+static void call_handler(struct request *request)
+{
+    request->subrequest->handle(request->shard, request);
+}
+
 static void on_request(void *owner, struct letter *letter)
 {
     struct subrequest *subrequest = container_of(letter, struct subrequest, transfer);
@@ -51,7 +56,7 @@ static void on_request(void *owner, struct letter *letter)
     if (shard == subrequest->origin) shard->subrequests->local_pending--;
     subrequest->request.handled_ms = io_now_ms(shard->io);
     slice_begin(shard);
-    subrequest->handle(shard, &subrequest->request);
+    request_call(&subrequest->request, call_handler);
 }
 
 static void deliver(struct request *request, void *response, const char *close_reason)
@@ -173,8 +178,17 @@ static void on_response(void *owner, struct letter *letter)
     parent->charged = parent->charged || request->charged;
     parent->patience_ms = MAX(parent->patience_ms, request->patience_ms);
     request_throttle(parent, request->throttle_ms);
+    parent->cpu_ns += request->cpu_ns;
     slice_begin(owner);
+    /* Merging the response is work for the parent too. The node's own requests have no quota. */
+    struct requests *all = subrequest->origin->requests;
+    if (parent->connection != NULL || parent->subrequest != NULL) {
+        request_work(parent);
+        all->working = parent;
+    }
     subrequest->done(subrequest);
+    if (all->working != NULL) request_rest(all->working);
+    all->working = NULL;
 }
 
 /* Free it if it has ended and the parent has sent its ranges. */
