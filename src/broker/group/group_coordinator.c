@@ -27,9 +27,9 @@ struct group_machine {
     struct coordinator_part *part;
     struct groups *groups;
     struct shard_timer expiry_timer;
-    bool expiry_due;
-    struct share_group_purge purge; /* Due while it has `was_deleted`. */
-    bool unloaded;                  /* No request waits any more; the groups are being freed. */
+    struct share_group_purge purge;
+    bool expiry_due, purge_due;
+    bool unloaded; /* No request waits any more; the groups are being freed. */
 };
 
 static void charge_work(struct group_machine *m)
@@ -131,18 +131,10 @@ static bool saw_deletion(void *node, struct uuid topic_id)
     return coordinator_saw_deletion(node, topic_id);
 }
 
-/* After a deletion in this term, the metadata is not a copy that a newer one will replace. */
-static bool is_missing(void *node, struct uuid topic_id)
-{
-    return image_topic_by_id(((const struct node *)node)->image, topic_id) == NULL;
-}
-
-static void start_purge(struct group_machine *m,
-                        bool (*was_deleted)(void *node, struct uuid topic_id))
+static void start_purge(struct group_machine *m)
 {
     groups_cursor_close(&m->purge.cursor);
-    m->purge.was_deleted = was_deleted;
-    m->purge.context = m->node;
+    m->purge_due = true;
     coordinator_maintain(m->part);
 }
 
@@ -154,7 +146,7 @@ static void metadata_changed(void *machine, const struct image_change *change)
     if (change->kind != IMAGE_TOPIC || change->now != NULL) return;
     const struct image_topic *deleted = (const struct image_topic *)change->before;
     (void)!offsets_topic_deleted(m->groups, deleted->name, deleted->id);
-    start_purge(m, is_missing);
+    start_purge(m);
 }
 
 /* ---- offset cleanup -------------------------------------------------------------------------- */
@@ -177,9 +169,9 @@ static enum step_result maintain(void *machine, struct step *step)
 {
     struct group_machine *m = machine;
     enum step_result result = offsets_purge(m->groups, step);
-    if (result == STEP_DONE && m->purge.was_deleted != NULL) {
+    if (result == STEP_DONE && m->purge_due) {
         result = share_group_purge(m->groups, step, &m->purge);
-        if (result == STEP_DONE) m->purge.was_deleted = NULL;
+        m->purge_due = result != STEP_DONE;
     }
     if (result != STEP_DONE || !m->expiry_due) return result;
     result = offsets_expire(m->groups, step);
@@ -222,6 +214,7 @@ static void *create(struct node *node, struct coordinator_part *part)
     if (m->groups == NULL) return mem_put(node->mem, m, sizeof(*m));
     m->node = node;
     m->part = part;
+    m->purge = (struct share_group_purge){.was_deleted = saw_deletion, .context = node};
     shard_timer_init(&m->expiry_timer, expiry_due);
     configure(m);
     return m;
@@ -247,7 +240,7 @@ static bool loaded(void *machine, const struct step *step)
     charge_work(m);
     if (!done) return false;
     expiry_schedule(m);
-    if (m->purge.was_deleted == NULL && groups_count(m->groups) > 0) start_purge(m, saw_deletion);
+    if (groups_count(m->groups) > 0) start_purge(m);
     return true;
 }
 

@@ -45,7 +45,11 @@ MUST_USE bool share_group_describe(const struct groups *groups,
                                    struct share_group_describe_response_described_group *out);
 
 /* A pass over all groups that removes deleted topics from ShareGroupStatePartitionMetadata. Kafka
- * would start a new group epoch with each heartbeat of a member that subscribes to one. */
+ * would start a new group epoch with each heartbeat of a member that subscribes to one.
+ *
+ * A topic that is only missing stays, since the metadata may be an older copy, and the group would
+ * lose its offsets when the topic is back. Until then it has Kafka's name for a missing topic,
+ * "<UNKNOWN>", which matches no subscription. */
 struct share_group_purge {
     struct groups_cursor cursor; /* Close it to start again. */
     bool (*was_deleted)(void *context, struct uuid topic_id);
