@@ -55,9 +55,9 @@ void share_codec_store(enum share_operation operation,
                        enum share_side side,
                        const struct share_state *in,
                        void *item);
-/* share_request.continues is an empty tagged field of the request, which Kafka ignores. */
-struct view share_codec_continues_tags(void);
-bool share_codec_continues(struct view tags);
+/* `continues` and `confirmed` are a tagged field of the request, which Kafka ignores. */
+struct view share_codec_store_tags(const struct share_request *in, uint8_t out[SHARE_TAGS_BYTES]);
+void share_codec_load_tags(struct view tags, struct share_request *out);
 
 /* ---- share_persister.c */
 
@@ -80,6 +80,7 @@ struct share_item {
     uint32_t owner; /* The partition's shard. */
     bool named;     /* In this request, not only in its session. */
     bool fetch;
+    bool added;     /* This request has added it to the session. */
     bool available; /* It had records at the last look, and nothing has tried to acquire them. */
     bool checked;   /* share_partition_check() was called for it. */
     struct share_acks acks;
@@ -254,7 +255,9 @@ MUST_USE int16_t share_partition_get(struct node *node,
 
 /* A fetch begins. If the group may have been reset or deleted unnoticed, ask the share coordinator.
  */
-void share_partition_check(struct share_partition *p, const struct share_fetch_request *fetch);
+void share_partition_check(struct share_partition *p,
+                           bool added,
+                           const struct share_fetch_request *fetch);
 
 /* This node's share coordinator has initialized or deleted the state: drop what the node has
  * cached. */

@@ -211,6 +211,7 @@ static void state_read(struct share_call *call, const struct share_state *result
     int16_t error = client_error(p, result);
     call->request.state.state_epoch = result->state_epoch;
     call->request.continues = true;
+    call->request.confirmed = (struct share_progress){result->start_offset, -1};
     p->stored_start = result->start_offset;
     p->checked_ms = io_now_ms(p->node->io);
     if (error == KAFKA_NONE && result->start_offset >= 0) {
@@ -237,6 +238,20 @@ static void serve_fetchers(struct share_partition *p)
     }
 }
 
+/* A write that has failed may still have been stored. */
+static void note_write(struct share_partition *p, bool confirmed)
+{
+    struct share_request *request = &p->call.request;
+    struct share_progress sent = {request->state.start_offset,
+                                  request->state.delivery_complete_count};
+    p->stored_start = confirmed && p->stored_start != SHARE_START_UNKNOWN
+                          ? MAX(p->stored_start, sent.start_offset)
+                          : SHARE_START_UNKNOWN;
+    if (!confirmed) return;
+    p->checked_ms = io_now_ms(p->node->io);
+    if (share_progress_before(request->confirmed, sent)) request->confirmed = sent;
+}
+
 static void state_written(struct share_call *call, const struct share_state *result)
 {
     struct share_partition *p = container_of(call, struct share_partition, call);
@@ -245,10 +260,7 @@ static void state_written(struct share_call *call, const struct share_state *res
     p->calling = false;
     arena_free(&p->arena);
     share_window_write_end(&p->window, error == KAFKA_NONE);
-    p->stored_start = error == KAFKA_NONE && p->stored_start != SHARE_START_UNKNOWN
-                          ? MAX(p->stored_start, call->request.state.start_offset)
-                          : SHARE_START_UNKNOWN;
-    if (error == KAFKA_NONE) p->checked_ms = io_now_ms(p->node->io);
+    note_write(p, error == KAFKA_NONE);
     p->share->totals.write_failures += error != KAFKA_NONE;
     if (error != KAFKA_NONE && (resetting || error != KAFKA_COORDINATOR_NOT_AVAILABLE))
         drop(p, error);
@@ -285,6 +297,7 @@ static bool is_stale(const struct share_partition *p, const struct share_state *
     if (result->error_code != KAFKA_NONE)
         return result->error_code != KAFKA_COORDINATOR_NOT_AVAILABLE;
     return result->state_epoch != p->call.request.state.state_epoch ||
+           result->start_offset < p->call.request.confirmed.start_offset ||
            (p->stored_start != SHARE_START_UNKNOWN && result->start_offset != p->stored_start);
 }
 
@@ -320,10 +333,11 @@ static bool check_is_due(const struct share_partition *p)
            io_now_ms(p->node->io) - p->checked_ms >= CHECK_INTERVAL_MS;
 }
 
-void share_partition_check(struct share_partition *p, const struct share_fetch_request *fetch)
+void share_partition_check(struct share_partition *p,
+                           bool added,
+                           const struct share_fetch_request *fetch)
 {
-    if (p->state != SHARE_PARTITION_ACTIVE || (fetch->share_session_epoch != 0 && !check_is_due(p)))
-        return;
+    if (p->state != SHARE_PARTITION_ACTIVE || (!added && !check_is_due(p))) return;
     p->check =
         MAX(p->check, fetch->max_wait_ms > 0 ? SHARE_CHECK_BLOCKING : SHARE_CHECK_BACKGROUND);
     share_partition_schedule(p);

@@ -105,7 +105,7 @@ bool share_call_start(struct node *node, struct share_call *call)
         .partitions.count = 1};
     call->message = (struct write_share_group_state_request){
         .group_id = call->request.group, .topics.items = &call->topic, .topics.count = 1};
-    if (call->request.continues) call->message.tags = share_codec_continues_tags();
+    call->message.tags = share_codec_store_tags(&call->request, call->tags);
     call->rpc = (struct rpc_call){
         .type = &types[call->request.operation], .request = &call->message, .done = received};
     shard_timer_init(&call->retry, retry_due);

@@ -156,7 +156,7 @@ static struct session *create(struct share_sessions *all, const struct share_wor
     return mem_put(all->by_member.mem, session, sizeof(*session) + group.size);
 }
 
-/* The union of `kept` and the request's items, without `forgotten`. */
+/* The union of `kept` and the request's items, without `forgotten`. Marks the new items. */
 static struct share_keys combine(const struct share_work *work,
                                  struct share_keys kept,
                                  struct share_keys forgotten)
@@ -168,6 +168,7 @@ static struct share_keys combine(const struct share_work *work,
         if (k < kept.count && i < work->item_count)
             order = share_key_compare(&kept.items[k], &work->items[i].key);
         struct share_key key = order < 0 ? kept.items[k] : work->items[i].key;
+        if (order > 0) work->items[i].added = true;
         k += order <= 0;
         i += order >= 0;
         if (forgotten.count == 0 ||

@@ -98,14 +98,22 @@ void share_codec_store(enum share_operation operation,
 
 #define CONTINUES_TAG 10050u
 
-struct view share_codec_continues_tags(void)
+struct view share_codec_store_tags(const struct share_request *in, uint8_t out[SHARE_TAGS_BYTES])
 {
-    static const uint8_t empty_field[] = {(CONTINUES_TAG & 0x7f) | 0x80, CONTINUES_TAG >> 7, 0};
-    return view_of(empty_field, sizeof(empty_field));
+    if (!in->continues) return VIEW_EMPTY;
+    out[0] = (CONTINUES_TAG & 0x7f) | 0x80;
+    out[1] = CONTINUES_TAG >> 7;
+    out[2] = SHARE_TAGS_BYTES - 3;
+    store_be64(out + 3, (uint64_t)in->confirmed.start_offset);
+    store_be32(out + 11, (uint32_t)in->confirmed.delivery_complete_count);
+    return view_of(out, SHARE_TAGS_BYTES);
 }
 
-bool share_codec_continues(struct view tags)
+void share_codec_load_tags(struct view tags, struct share_request *out)
 {
     struct reader value;
-    return reader_find_tag(tags, CONTINUES_TAG, &value);
+    if (!reader_find_tag(tags, CONTINUES_TAG, &value)) return;
+    out->confirmed.start_offset = (int64_t)reader_be64(&value);
+    out->confirmed.delivery_complete_count = (int32_t)reader_be32(&value);
+    out->continues = value.fault == READER_OK;
 }

@@ -153,7 +153,7 @@ static void start_next(struct request *request)
     operation->client = operation->request = request;
     operation->in = (struct share_request){
         .operation = all->operation, .group = in->group_id, .state.key.topic_id = topic->topic_id};
-    operation->in.continues = share_codec_continues(in->tags);
+    share_codec_load_tags(in->tags, &operation->in);
     share_codec_load(all->operation, SHARE_IN_REQUEST,
                      (const uint8_t *)topic->partitions.items + at * in_bytes,
                      &operation->in.state);

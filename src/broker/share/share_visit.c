@@ -159,7 +159,7 @@ static void start_fetch(struct share_visit *visit)
         item->out.error_code =
             share_partition_get(node, visit->work->in->group_id, item->key, true, &p);
         if (item->out.error_code != KAFKA_NONE) continue;
-        if (!item->checked) share_partition_check(p, visit->work->in);
+        if (!item->checked) share_partition_check(p, item->added, visit->work->in);
         item->checked = true;
         item->visit = visit;
         item->partition = p;

@@ -294,6 +294,12 @@ static const char *invalid_reason(const struct share_request *in, const struct e
     return share_batches_valid(state->state_batches) ? NULL : "A state batch is out of range.";
 }
 
+static bool started_afresh(const struct entry *entry, const struct share_request *in)
+{
+    struct share_progress stored = {entry->now.start_offset, entry->now.delivery_complete_count};
+    return in->continues && (entry->unread || share_progress_before(stored, in->confirmed));
+}
+
 static int16_t validate(const struct share_states *all,
                         const struct share_request *in,
                         const struct entry *entry)
@@ -306,7 +312,7 @@ static int16_t validate(const struct share_states *all,
     if (entry != NULL && (write || in->operation == SHARE_INITIALIZE) &&
         in->state.state_epoch < entry->now.state_epoch)
         return KAFKA_FENCED_STATE_EPOCH;
-    if (entry != NULL && entry->unread && in->continues) return KAFKA_FENCED_STATE_EPOCH;
+    if (entry != NULL && started_afresh(entry, in)) return KAFKA_FENCED_STATE_EPOCH;
     if (topic == NULL || image_partition(topic, in->state.key.partition) == NULL)
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     return KAFKA_NONE;

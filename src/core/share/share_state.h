@@ -33,13 +33,27 @@ struct share_state {
     struct view error_message;
 };
 
+/* How far a share partition has got. Only an initialization takes it back. */
+struct share_progress {
+    int64_t start_offset;
+    int32_t delivery_complete_count;
+};
+
+static inline bool share_progress_before(struct share_progress a, struct share_progress b)
+{
+    if (a.start_offset != b.start_offset) return a.start_offset < b.start_offset;
+    return a.delivery_complete_count < b.delivery_complete_count;
+}
+
 struct share_request {
     enum share_operation operation;
     struct view group;
     struct share_state state;
     /* A READ or WRITE of a leader that has loaded the state before. It is fenced if the state was
-     * initialized since, which the epochs do not always show. */
+     * initialized since, which the epochs do not always show. A coordinator that was loaded after the
+     * initialization sees that the state is behind `confirmed`. */
     bool continues;
+    struct share_progress confirmed; /* With `continues`: the most that a response has confirmed. */
 };
 
 struct share_states {

@@ -1,6 +1,7 @@
 /* share_state_test.c - the share coordinator's log is pruned, not compacted. Over seeded histories
  * of initializations, writes and deletions, a load that starts anywhere in the redundant prefix
- * must give the state of the machine that wrote the log. */
+ * must give the state of the machine that wrote the log. If an operator has enabled compaction, the
+ * log must still load, and no record may count as finished that was not. */
 #include "test/rig/consumer_group.h"
 
 #include "core/share/share_state.h"
@@ -12,6 +13,7 @@ struct world {
     struct crig *rig;
     struct share_states live;
     uint64_t random;
+    bool acknowledged[PARTITIONS][STEPS + 20]; /* By a write since the last initialization. */
 };
 
 static int32_t below(struct world *w, int64_t end)
@@ -43,8 +45,16 @@ static struct share_state run(struct world *w, struct share_request in)
     crig_begin(w->rig, &step, 0);
     struct share_state out = share_states_decide(&w->live, &step, &in);
     commit(w, &step);
-    if (in.operation == SHARE_INITIALIZE && step.record_count > 0)
+    bool *acknowledged = w->acknowledged[in.state.key.partition];
+    if (in.operation == SHARE_INITIALIZE && step.record_count > 0) {
         share_states_initialized(&w->live, step.arena, &in);
+        memset(acknowledged, 0, sizeof(w->acknowledged[0]));
+    }
+    for (int32_t i = 0; out.error_code == KAFKA_NONE && i < in.state.state_batches.count; i++) {
+        const share_batch *batch = &in.state.state_batches.items[i];
+        for (int64_t offset = batch->first_offset; offset <= batch->last_offset; offset++)
+            acknowledged[offset] |= batch->delivery_state == SHARE_ACKNOWLEDGED;
+    }
     return out;
 }
 
@@ -114,6 +124,52 @@ static void check_load(struct world *w)
     release(&loaded);
 }
 
+static bool is_superseded(const struct crig *rig, uint32_t at, uint32_t compacted)
+{
+    for (uint32_t i = at + 1; i < compacted; i++)
+        if (view_equal(rig->log[i].key.bytes, rig->log[at].key.bytes)) return true;
+    return false;
+}
+
+static bool is_acknowledged(struct share_batches batches, int64_t offset)
+{
+    for (int32_t i = 0; i < batches.count; i++)
+        if (batches.items[i].first_offset <= offset && offset <= batches.items[i].last_offset)
+            return batches.items[i].delivery_state == SHARE_ACKNOWLEDGED;
+    return false;
+}
+
+/* The cleaner moves on during the load. It removes updates, so their batches can be lost. */
+static void check_compacted_load(struct world *w)
+{
+    struct crig *rig = w->rig;
+    struct share_states loaded;
+    uint32_t compacted = 0;
+    share_states_init(&loaded, &rig->heap.mem, rig->image, 3, 2);
+    for (uint32_t i = 0; i < rig->log_count; i++) {
+        if (below(w, 1 + rig->log_count / 3) == 0)
+            compacted += (uint32_t)below(w, rig->log_count - compacted + 1);
+        if (is_superseded(rig, i, compacted)) continue;
+        assert_int_equal(share_states_load(&loaded, &rig->arena, rig->log[i].key.bytes,
+                                           rig->log[i].value.bytes, i),
+                         SHARE_STATES_OK);
+    }
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        struct share_request in = request_for(SHARE_READ, p);
+        struct step step;
+        in.state.leader_epoch = INT32_MAX;
+        crig_begin(rig, &step, 0);
+        struct share_state a = share_states_decide(&w->live, &step, &in),
+                           b = share_states_decide(&loaded, &step, &in);
+        assert_int_equal(a.error_code, b.error_code);
+        assert_int_equal(a.state_epoch, b.state_epoch);
+        assert_int_equal(a.start_offset, b.start_offset);
+        for (int64_t offset = 0; offset < STEPS + 20; offset++)
+            assert_true(!is_acknowledged(b.state_batches, offset) || w->acknowledged[p][offset]);
+    }
+    release(&loaded);
+}
+
 static void begin(struct world *w, void **state, uint64_t seed)
 {
     crig_setup(state);
@@ -122,7 +178,7 @@ static void begin(struct world *w, void **state, uint64_t seed)
     share_states_init(&w->live, &w->rig->heap.mem, w->rig->image, 3, 1);
 }
 
-static void any_pruned_prefix_gives_the_same_state(void **state)
+static void any_pruned_or_compacted_log_loads(void **state)
 {
     struct world w;
     for (uint64_t seed = 1; seed <= 30; seed++) {
@@ -131,6 +187,7 @@ static void any_pruned_prefix_gives_the_same_state(void **state)
             arena_reset(&w.rig->arena);
             act(&w, i);
             check_load(&w);
+            if (i % 4 == 0) check_compacted_load(&w);
         }
         release(&w.live);
         crig_teardown(state);
@@ -157,11 +214,36 @@ static void a_leader_from_before_an_initialization_is_fenced(void **state)
     crig_teardown(state);
 }
 
+/* A coordinator that was loaded after an initialization knows only the progress. */
+static void a_leader_that_is_ahead_of_the_state_is_fenced(void **state)
+{
+    struct world w;
+    begin(&w, state, 0);
+    struct share_request write = request_for(SHARE_WRITE, 0);
+    write.state.start_offset = 5;
+    write.state.delivery_complete_count = 2;
+    run(&w, request_for(SHARE_INITIALIZE, 0));
+    run(&w, request_for(SHARE_READ, 0));
+    assert_int_equal(run(&w, write).error_code, KAFKA_NONE);
+    write.continues = true;
+    for (int64_t start = 4; start <= 6; start++) {
+        for (int32_t count = -1; count <= 3; count++) {
+            bool ahead = start == 6 || (start == 5 && count == 3);
+            write.confirmed = (struct share_progress){start, count};
+            assert_int_equal(run(&w, write).error_code,
+                             ahead ? KAFKA_FENCED_STATE_EPOCH : KAFKA_NONE);
+        }
+    }
+    release(&w.live);
+    crig_teardown(state);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(any_pruned_prefix_gives_the_same_state),
+        cmocka_unit_test(any_pruned_or_compacted_log_loads),
         cmocka_unit_test(a_leader_from_before_an_initialization_is_fenced),
+        cmocka_unit_test(a_leader_that_is_ahead_of_the_state_is_fenced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
