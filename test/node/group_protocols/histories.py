@@ -10,6 +10,7 @@ from members import Client, begin, errors
 from stored import normalized
 
 MEMBERS = ("a", "b", "c", "d")
+STATIC = ("s", "t")  # Consumers with the same instance id.
 ROLES = ("ActiveTasks", "StandbyTasks", "WarmupTasks")
 TIMEOUT_MS, UNKNOWN_TOPIC = 3600000, 3
 SETTINGS = {
@@ -19,13 +20,22 @@ SETTINGS = {
         ("assignment.interval.ms", 0), ("session.timeout.ms", TIMEOUT_MS), ("max.session.timeout.ms", TIMEOUT_MS))}}
 
 
-class Server:
-    """One side of the comparison."""
+def shuffled(value, chance):
+    """A copy with every list in another order."""
+    if isinstance(value, list):
+        return chance.sample([shuffled(item, chance) for item in value], len(value))
+    return {name: shuffled(item, chance) for name, item in value.items()} if isinstance(value, dict) else value
 
-    def __init__(self, node):
-        self.node, self.client, self.topic_names = node, Client(node.port), {}
+
+class Server:
+    """One side of the comparison. With `chance`, the lists of its heartbeats are shuffled, except those of a topology."""
+
+    def __init__(self, node, chance=None):
+        self.node, self.client, self.topic_names, self.chance = node, Client(node.port), {}, chance
 
     def ask(self, api, version, **fields):
+        if self.chance and api.endswith("Heartbeat"):
+            fields = {name: value if name == "Topology" else shuffled(value, self.chance) for name, value in fields.items()}
         return self.client.ask(api, version, fields)
 
     def wait_until_loaded(self):
@@ -39,7 +49,8 @@ class Server:
 
 
 class History:
-    def __init__(self, server, seed):
+    def __init__(self, server, seed, assignor="range"):
+        self.assignor = assignor
         self.server, self.ask, self.random, self.prefix = server, server.ask, random.Random(seed), f"s{seed}"
         self.topics = [f"{self.prefix}-{name}" for name in "xyz"]
         self.partitions, self.created = {}, 0
@@ -102,11 +113,15 @@ class History:
         return self.random.choices([epoch, -1, 0, epoch + 1000], [14, 3, 1, 1])[0]
 
     def consumer_heartbeat(self):
-        name = self.random.choice(MEMBERS)
+        name = self.random.choice(MEMBERS + STATIC)
         epoch, topics, resubscribes = self.next_epoch("consumer", name), self.some_topics(), self.random.random() < 0.15
+        if name in STATIC and name in self.members["consumer"] and (epoch == 0 or self.random.random() < 0.2):
+            epoch = -2  # Only Dohle lets a static member repeat its join.
         fields = {"SubscribedTopicNames": topics} if epoch == 0 or resubscribes else {}
+        if name in STATIC:
+            fields["InstanceId"] = "i"
         if epoch == 0:
-            fields |= {"RebalanceTimeoutMs": TIMEOUT_MS, "ServerAssignor": "range", "TopicPartitions": []}
+            fields |= {"RebalanceTimeoutMs": TIMEOUT_MS, "ServerAssignor": self.assignor, "TopicPartitions": []}
         elif self.random.random() < 0.3:
             fields["TopicPartitions"] = None
         member, response = self.heartbeat("consumer", name, MemberEpoch=epoch, **fields)
@@ -137,7 +152,8 @@ class History:
         fields = {}
         if epoch == 0:
             topology = {"Subtopologies": [{"SubtopologyId": str(i), "SourceTopics": [topic]} for i, topic in enumerate(self.topics[:2])]}
-            fields = {"RebalanceTimeoutMs": TIMEOUT_MS, "ProcessId": name, "Topology": topology, "ClientTags": [], **{role: [] for role in ROLES}}
+            fields = {"RebalanceTimeoutMs": TIMEOUT_MS, "ProcessId": name, "Topology": topology, **{role: [] for role in ROLES},
+                      "ClientTags": [{"Key": "zone", "Value": name}, {"Key": "cluster", "Value": "c"}]}
         member, response = self.heartbeat("streams", name, MemberEpoch=epoch, **fields)
         if response["ActiveTasks"] is not None:
             member.update({role: response[role] for role in ROLES})
@@ -191,6 +207,18 @@ class History:
         if self.random.random() < 0.7:
             self.leave_all(kind)
         return [kind, str(errors(self.ask("DeleteGroups", 2, GroupsNames=[self.group(kind)])))]
+
+    def delete_everything(self):
+        """The topics go first, while the groups still use them."""
+        results = [errors(self.server.client.ask(*topic_calls.delete(topic))) for topic in sorted(self.partitions)]
+        self.partitions.clear()
+        self.server.client.await_coordinators()
+        self.leave_all("consumer")
+        self.heartbeat("consumer", STATIC[0], InstanceId="i", SubscribedTopicNames=self.topics, RebalanceTimeoutMs=TIMEOUT_MS, TopicPartitions=[])
+        for kind in sorted(self.members):
+            self.leave_all(kind)
+            results.append(errors(self.ask("DeleteGroups", 2, GroupsNames=[self.group(kind)])))
+        return results
 
     def transaction(self):
         topic, commits = self.random.choice(self.topics), self.random.random() < 0.5
