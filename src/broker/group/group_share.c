@@ -138,8 +138,10 @@ bool group_share_add_topic(struct group_share_change *change, struct uuid topic_
 
 void group_share_start(struct group_share_change *change, enum kafka_error error)
 {
-    /* As in Kafka, a deletion in a group that has never had share state leaves no record. */
-    bool needless = change->bulk.operation == SHARE_DELETE && change->info.partitions == NULL;
+    /* As in Kafka, a group that has never had share state gets no record from a deletion, or from
+     * a reset that names no existing topic. */
+    bool needless = change->info.partitions == NULL &&
+                    (change->bulk.operation == SHARE_DELETE || change->draft.count == 0);
     if (error != KAFKA_NONE || needless)
         finish(&change->hold, error);
     else

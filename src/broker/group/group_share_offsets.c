@@ -89,7 +89,10 @@ static void alter(struct group_share_change *change, const alter_topic *in, alte
     int16_t error;
     const struct image_topic *topic = find_topic(request, in->topic_name, &error);
     out->topic_name = in->topic_name;
-    if (topic != NULL) out->topic_id = topic->id;
+    if (topic != NULL) {
+        out->topic_id = topic->id;
+        (void)share_draft_topic(&change->draft, topic->id);
+    }
     out->partitions.items =
         broker_array(request, (size_t)in->partitions.count, sizeof(*out->partitions.items));
     for (int32_t p = 0; out->partitions.items != NULL && p < in->partitions.count; p++) {

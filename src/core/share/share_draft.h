@@ -1,6 +1,7 @@
 /* share_draft.h - an editable copy of a group's ShareGroupStatePartitionMetadata, which lists the
  * partitions that have share state. Topics and initialized partitions that the image lacks stay as
- * they are, since it may be an older copy; see share_group_purge(). Pure; it lives in a step's arena, which fails without memory. */
+ * they are, since it may be an older copy; see share_group_purge(). Pure; it lives in a step's
+ * arena, which fails without memory. */
 #pragma once
 
 #include "core/metadata/image.h"
@@ -12,7 +13,7 @@ enum share_draft_flag { SHARE_DRAFT_INITIALIZING = 1, SHARE_DRAFT_INITIALIZED = 
 
 struct share_draft_topic {
     const struct image_topic *topic;
-    uint8_t *flags; /* By partition. */
+    uint8_t *flags;        /* By partition. */
     const int32_t *stored; /* Its initialized partitions in `from`. */
     int32_t stored_count;
     bool deleting;
@@ -28,7 +29,8 @@ struct share_draft {
     uint32_t count;
 };
 
-/* `from` may be NULL, and is borrowed until share_draft_value(). At most `added_max` topics can be added. */
+/* `from` may be NULL, and is borrowed until share_draft_value(). At most `added_max` topics can be
+ * added. */
 void share_draft_begin(struct share_draft *draft,
                        struct step *step,
                        const struct image *image,

@@ -50,8 +50,8 @@ struct share_request {
     struct view group;
     struct share_state state;
     /* A READ or WRITE of a leader that has loaded the state before. It is fenced if the state was
-     * initialized since, which the epochs do not always show. A coordinator that was loaded after the
-     * initialization sees that the state is behind `confirmed`. */
+     * initialized since, which the epochs do not always show. A coordinator that was loaded after
+     * the initialization sees that the state is behind `confirmed`. */
     bool continues;
     struct share_progress confirmed; /* With `continues`: the most that a response has confirmed. */
 };
