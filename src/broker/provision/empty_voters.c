@@ -183,6 +183,14 @@ static enum empty_voters_result report_running(const struct empty_voters *waitin
     return EMPTY_VOTERS_NOT_ALL;
 }
 
+static enum empty_voters_result report_forming(const struct empty_voters *waiting)
+{
+    if (waiting->listener.callers == FORMATION_CALLERS_UNKNOWN && !waiting->request.form_cluster)
+        say(waiting->options->say, SAY_WARN, SAY_IN_START,
+            "forming a new cluster, although a node connects with TLS or SASL in a way that an empty voter cannot accept. If that node belongs to an existing cluster, stop this voter and mount its disk. With --form-cluster, an empty voter waits in this case");
+    return EMPTY_VOTERS_ALL;
+}
+
 /* Reads the listener's state before the voters are asked, as formation_facts requires. */
 static struct formation_facts current_facts(const struct empty_voters *waiting)
 {
@@ -194,6 +202,10 @@ static struct formation_facts current_facts(const struct empty_voters *waiting)
                                     .voter_count = waiting->voter_count,
                                     .callers = listener->callers,
                                     .listened = listener->state == FORMATION_LISTENER_HEARD_ALL};
+    /* Without --form-cluster, empty brokers do not wait for a voter, and connect in the same way.
+     */
+    if (facts.callers == FORMATION_CALLERS_UNKNOWN && !waiting->request.form_cluster)
+        facts.callers = FORMATION_CALLERS_EMPTY;
     for (uint32_t i = 0; i < listener->broker_count; i++)
         facts.silent_brokers += !listener->brokers[i].empty;
     return facts;
@@ -211,7 +223,7 @@ static enum empty_voters_result decide_as_voter(struct empty_voters *waiting)
 {
     switch (formation_decide(&waiting->facts)) {
     case FORMATION_NOT_EMPTY: return EMPTY_VOTERS_NOT_ALL;
-    case FORMATION_FORMAT: return EMPTY_VOTERS_ALL;
+    case FORMATION_FORMAT: return report_forming(waiting);
     case FORMATION_CLUSTER_EXISTS: return report_running(waiting);
     case FORMATION_MISCONFIGURED: return report_foreign(waiting);
     case FORMATION_AGREE:
