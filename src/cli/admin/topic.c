@@ -1,4 +1,5 @@
 /* topic.c - `dohle topic create`, `delete`, `alter`. topic_show.c lists and describes. */
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/admin/config_options.h"
@@ -109,10 +110,25 @@ static bool warn_of_defaults(struct cli *cli,
     return false;
 }
 
-/* After a warning. Without a terminal the command goes on, so that scripts keep working. */
+/* A script inherits its terminal. A shell makes a typed command the leader of the foreground
+ * process group. After setsid(), as with `su -c`, only the parent's standard input tells. */
+static bool was_typed(void)
+{
+    char path[32];
+    struct stat own;
+    struct stat parent;
+    if (isatty(STDIN_FILENO) != 1) return false;
+    pid_t foreground = tcgetpgrp(STDIN_FILENO);
+    if (foreground >= 0) return foreground == getpid();
+    (void)snprintf(path, sizeof(path), "/proc/%d/fd/0", (int)getppid());
+    return fstat(STDIN_FILENO, &own) == 0 && stat(path, &parent) == 0 &&
+           own.st_rdev != parent.st_rdev;
+}
+
+/* After a warning. Scripts are not asked, so that they keep working. */
 static bool is_confirmed(struct cli *cli)
 {
-    return isatty(STDIN_FILENO) != 1 || cli_confirm(cli, "Go on?") == CLI_OK;
+    return !was_typed() || cli_confirm(cli, "Go on?") == CLI_OK;
 }
 
 static bool may_create(struct talk *talk, const struct config_options *configs)

@@ -6,10 +6,13 @@ import subprocess
 from dohle import DOHLE, Node
 from kmsg import Connection
 
+SCRIPT = ("sh", "-c", '"$@"; exit $?', "script")
+CONTROLLING_TERMINAL = ("setsid", "--ctty", "--wait")
 
-def run(node, *arguments, answer=None):
+
+def run(node, *arguments, answer=None, wrapper=()):
     """With an `answer`, standard input is a terminal on which it has been typed."""
-    command = [DOHLE, *arguments, "-b", node.address, "--timeout", "60"]
+    command = [*wrapper, DOHLE, *arguments, "-b", node.address, "--timeout", "60"]
     if answer is None:
         return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120, check=False)
     ours, theirs = os.openpty()
@@ -46,6 +49,15 @@ def test_topics_that_the_cluster_needs_are_guarded():
         for words, answer in (("delete catalog", None), ("delete _schemas", b"y"), ("delete __consumer_offsets --yes", b"n")):
             done = run(node, "topic", *words.split(), answer=answer)
             assert done.returncode == 0 and "warning" in done.stderr and "deleted" in done.stdout, done
+
+
+def test_a_script_on_a_terminal_is_not_asked():
+    with Node() as node:
+        for wrapper, asked in ((SCRIPT, False), (CONTROLLING_TERMINAL + SCRIPT, False), (CONTROLLING_TERMINAL, True)):
+            assert run(node, "topic", "create", "_schemas").returncode == 0
+            done = run(node, "topic", "delete", "_schemas", answer=b"n", wrapper=wrapper)
+            assert "all its schemas" in done.stderr and ("[y/N]" in done.stderr) == asked, done
+            assert done.returncode == asked and ("_schemas" in listed(node)) == asked, done
 
 
 def test_protected_topics_cannot_be_deleted():
