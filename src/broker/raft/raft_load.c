@@ -127,6 +127,11 @@ static int open_quorum(struct raft *raft)
     struct raft_event event;
     int result = metadata_quorum_read(node->io, raft->dir, text, sizeof(text));
     if (result != 0 && result != -ENOENT) return result;
+    if (result == -ENOENT && raft->listener != NULL &&
+        metadata_loss_read_synced_end(node->io, raft->dir) > 0)
+        say(node->say, SAY_WARN, SAY_IN_CONTROLLER,
+            "\"%s/quorum-state\" is missing, so this node has forgotten its last vote; that is safe if the other voters have a leader",
+            raft->dir);
     bool known = quorum_stored_read(view_of_string(text), &stored);
     raft->stored_invalid = result == 0 && !known;
     raft->stored_as_leader = known && stored.leader_id == self.voter.id;
