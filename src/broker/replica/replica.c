@@ -174,6 +174,10 @@ void replica_update(struct replica *replica, const struct image_partition *state
 {
     replica->current = false;
     replica->replicated = state->counts[IMAGE_REPLICAS] > 1;
+    replica->in_sync_epoch =
+        isr_history_is_candidate(state, replica->node->options.node_id)
+            ? state->leader_epoch
+            : MAX(replica->in_sync_epoch, replica_history_of(replica)->in_sync_epoch);
     if (state->leader_epoch > partition_leader_epoch(replica->state)) {
         partition_resign(replica->state);
         replica_drop_role(replica); /* The next leader decides again whether to recopy. */

@@ -165,9 +165,11 @@ static void follow_partition(struct node *node, const struct image_change *chang
     int32_t id = node->options.node_id;
     const struct image_node *self = image_broker(node->image, id);
     const struct image_partition *now = (const struct image_partition *)change->now;
-    note_disk_state(node, entry, (const struct image_partition *)change->before);
-    isr_history_follow(&entry->history.isr, id, self == NULL ? -1 : self->epoch,
-                       (const struct image_partition *)change->before, now);
+    const struct image_partition *before = (const struct image_partition *)change->before;
+    note_disk_state(node, entry, before);
+    isr_history_follow(&entry->history.isr, id, self == NULL ? -1 : self->epoch, before, now);
+    if (before != NULL && isr_history_is_candidate(before, id))
+        entry->history.in_sync_epoch = before->leader_epoch;
     if (entry->out_of_sync == !isr_history_is_candidate(now, id)) return;
     entry->out_of_sync = !entry->out_of_sync;
     if (entry->out_of_sync) restart_retention(node, entry, change->topic);

@@ -22,6 +22,8 @@ struct replica_history {
     /* What the metadata on the disk showed at startup. */
     int32_t disk_leader_epoch; /* INT32_MAX: unknown. */
     bool disk_in_sync;         /* It was in the ISR or ELR, and `disk_is_own`. */
+
+    int32_t in_sync_epoch; /* The leader epoch in which it left the ISR and ELR; 0: unknown. */
 };
 
 void replica_history_init(struct node *node);

@@ -181,10 +181,17 @@ static void replica_unmade(struct node *node)
 }
 
 /* Only a record proves a deletion. A snapshot may lack the replica because it is older. */
-static enum log_removal_reason removal_reason(const struct image_change *change)
+static enum log_removal_reason removal_reason(const struct replica *replica,
+                                              const struct image_change *change)
 {
     if (change->offset < 0) return LOG_REMOVAL_UNASSIGNED;
-    return change->now == NULL ? LOG_REMOVAL_TOPIC_DELETED : LOG_REMOVAL_REASSIGNED;
+    if (change->now == NULL) return LOG_REMOVAL_TOPIC_DELETED;
+    bool verified =
+        change->before != NULL &&
+        isr_history_removal_is_verified((const struct image_partition *)change->before,
+                                        (const struct image_partition *)change->now,
+                                        replica->node->options.node_id, replica->in_sync_epoch);
+    return verified ? LOG_REMOVAL_REASSIGNED : LOG_REMOVAL_UNVERIFIED;
 }
 
 static bool is_assigned_here(const struct node *node, const struct image_change *change)
@@ -203,8 +210,11 @@ void replica_apply(struct node *node, const struct image_change *change)
     if (!ours) {
         int16_t error =
             now == NULL ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_NOT_LEADER_OR_FOLLOWER;
-        struct log *log = replica == NULL ? NULL : replica_remove(replica, error);
-        if (log != NULL) logs_remove(node->logs, log, removal_reason(change), NULL);
+        if (replica != NULL) {
+            enum log_removal_reason reason = removal_reason(replica, change);
+            struct log *log = replica_remove(replica, error);
+            if (log != NULL) logs_remove(node->logs, log, reason, NULL);
+        }
         logs_forget_missing(node->logs, change->topic->name, change->partition);
         return;
     }
@@ -219,6 +229,7 @@ void replica_apply(struct node *node, const struct image_change *change)
             replica_unmade(node);
             return;
         }
+        if (is_new && !replica->had_files) replica->in_sync_epoch = now->leader_epoch;
     }
     replica_update(replica, now);
 }

@@ -49,3 +49,23 @@ bool isr_history_is_witness(const struct isr_history *history, int32_t id)
 {
     return image_ids_have((struct image_ids){history->witnesses, history->witness_count}, id);
 }
+
+static bool has_kept_a_candidate(const struct image_partition *before,
+                                 const struct image_partition *now)
+{
+    struct image_ids isr = image_list(now, IMAGE_ISR);
+    for (uint32_t i = 0; i < isr.count; i++)
+        if (isr_history_is_candidate(before, isr.items[i])) return true;
+    return false;
+}
+
+bool isr_history_removal_is_verified(const struct image_partition *before,
+                                     const struct image_partition *now,
+                                     int32_t id,
+                                     int32_t in_sync_epoch)
+{
+    if (now->leader == IMAGE_NO_LEADER || in_sync_epoch < now->unclean_epoch_max) return false;
+    /* A cancelled reassignment can elect a replica that is out of sync, and does not mark that. */
+    return !image_ids_have(image_list(before, IMAGE_ADDING), id) ||
+           has_kept_a_candidate(before, now);
+}

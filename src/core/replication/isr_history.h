@@ -35,3 +35,11 @@ void isr_history_follow(struct isr_history *history,
                         const struct image_partition *now);
 
 bool isr_history_is_witness(const struct isr_history *history, int32_t id);
+
+/* The change from `before` to `now` has removed broker `id` from the replicas. Whether those that
+ * remain are known to have its committed records. `in_sync_epoch` is the last leader epoch in which
+ * its log is known to have had only records of that epoch's leader. */
+bool isr_history_removal_is_verified(const struct image_partition *before,
+                                     const struct image_partition *now,
+                                     int32_t id,
+                                     int32_t in_sync_epoch);

@@ -71,12 +71,39 @@ static void test_a_snapshot_may_hide_that_another_replica_was_in_sync(void **sta
     free(rig.state);
 }
 
+/* Replica 1 is removed, and replica 2 is then the only one in the ISR. */
+static bool is_verified(int32_t earlier_isr, bool adding, int32_t leader, int32_t in_sync_epoch)
+{
+    struct image_partition *before = calloc(1, sizeof(*before) + IDS_MAX * sizeof(int32_t));
+    struct image_partition *now = calloc(1, sizeof(*now) + IDS_MAX * sizeof(int32_t));
+    before->ids[before->counts[IMAGE_ISR]++] = earlier_isr;
+    before->ids[1] = SELF;
+    before->counts[IMAGE_ADDING] = adding;
+    now->ids[now->counts[IMAGE_ISR]++] = 2;
+    now->leader = leader;
+    now->unclean_epoch_max = 5;
+    bool verified = isr_history_removal_is_verified(before, now, SELF, in_sync_epoch);
+    free(before);
+    free(now);
+    return verified;
+}
+
+static void test_a_removal_is_verified_only_without_an_unclean_election(void **state)
+{
+    assert_true(is_verified(SELF, false, 2, 5));
+    assert_false(is_verified(SELF, false, 2, 4));
+    assert_false(is_verified(SELF, false, NONE, 5));
+    assert_true(is_verified(2, true, 2, 5));
+    assert_false(is_verified(SELF, true, 2, 5));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_last_other_candidate_is_the_witness),
         cmocka_unit_test(test_the_broker_epoch_is_that_of_the_last_leadership),
         cmocka_unit_test(test_a_snapshot_may_hide_that_another_replica_was_in_sync),
+        cmocka_unit_test(test_a_removal_is_verified_only_without_an_unclean_election),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

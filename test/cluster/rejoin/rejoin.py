@@ -342,3 +342,26 @@ def unclean_election_restores_compacted_values(cluster, former, second):
     cluster[former].start()
     partition.wait_state(former, second, {former, second})
     assert keys(partition, former) == {"key", "kept", "new"}
+
+
+def reassignment_ended_by_an_unclean_election_keeps_the_source(cluster, source, target):
+    """The target is stopped, so it has no records when it is elected."""
+    assert cluster[target].stop() == 0
+    verified, partition = (Partition(cluster, name, [source]) for name in ("verified", "unverified"))
+    for each in (verified, partition):
+        each.produce(source, keyed(b"acknowledged"))
+    partition.reassign(source, [target])
+    wait_for("the reassignment", lambda: len(partition.state(source)["ReplicaNodes"]) == 2)
+    cluster[source].pause()
+    try:
+        cluster[target].start()
+        partition.wait_state(target, -1)
+        assert partition.elect(target, unclean=True) == 0
+    finally:
+        cluster[source].resume()
+    verified.wait_state(source, source)
+    verified.reassign(source, [target])
+    wait_for("the removals", lambda: not partition.directory(source).exists() and not verified.directory(source).exists())
+    (copy,) = kept_copies(partition, source)
+    assert b"acknowledged" in b"".join(path.read_bytes() for path in copy.glob("*.log"))
+    assert not kept_copies(verified, source) and b"acknowledged" in stored(verified, target)
