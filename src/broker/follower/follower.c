@@ -7,6 +7,7 @@
 #include "broker/tier/tier_read.h"
 #include "core/tier/remote_record.h"
 #include "log/compaction/deletions.h"
+#include "log/log_missing_head.h"
 #include "log/log_remote.h"
 
 /* Most errors only mean that one of the two brokers has not seen a leader change yet. */
@@ -140,6 +141,7 @@ static void update_verified_end(struct follower *follower)
                        log_epoch_at(replica->log, end - 1) == follower->leader_epoch;
         follower->verified_end = trusted ? end : log_high_watermark(replica->log);
         follower->opened = true;
+        follower->checks_start = log_may_lack_head(replica->log) && !replica_is_candidate(replica);
         replica->catch_up.continuous = false;
         replica->catch_up.empty &= log_size_bytes(replica->log) == 0; /* It may have led since. */
     }
@@ -154,6 +156,10 @@ void follower_resume(struct follower *follower)
         return;
     }
     update_verified_end(follower);
+    if (follower->checks_start) {
+        enter(follower, FOLLOWER_FIND_START);
+        return;
+    }
     adopt_offsets(follower);
     if (replica_stored_end(replica) < log_end_assigned(replica->log)) {
         enter(follower, FOLLOWER_SYNCING);
@@ -472,11 +478,26 @@ static void rebuild_listed(struct follower *follower, int64_t offset, int32_t ep
 
 /* ---- listed offsets -------------------------------------------------------------------------- */
 
+/* This precedes the first fetch, which could put the replica into the ISR. */
+static void check_start(struct follower *follower, int64_t leader_start)
+{
+    struct log *log = follower->wait.replica->log;
+    follower->checks_start = false;
+    if (log_may_lack_head(log) && leader_start >= 0 && leader_start < log_start(log)) {
+        recopy(follower, LOG_REMOVAL_OUTDATED, "the oldest segments of this replica are missing");
+        return;
+    }
+    log_accept_head(log);
+    follower_resume(follower);
+}
+
 void follower_listed(struct follower *follower, int64_t offset, int32_t epoch)
 {
     int64_t end = log_end_assigned(follower->wait.replica->log);
     assert(follower->state >= FOLLOWER_FIND_START && follower->state <= FOLLOWER_FIND_REMOTE);
-    if (follower->state == FOLLOWER_FIND_REMOTE) {
+    if (follower->checks_start) {
+        check_start(follower, offset);
+    } else if (follower->state == FOLLOWER_FIND_REMOTE) {
         rebuild_listed(follower, offset, epoch);
     } else if (follower->state == FOLLOWER_FIND_END) {
         if (offset >= 0 && offset < end)

@@ -45,6 +45,7 @@ struct follower {
     bool listing;         /* It is in fetcher.listing. */
     bool warned;          /* About the current run of failures. */
     bool opened;          /* `verified_end` is set. */
+    bool checks_start;    /* It starts with FIND_START, because of log_may_lack_head(). */
     bool copied;          /* Its copy from the start has reached the high watermark and kept up. */
     int64_t verified_end; /* The log matches the leader's below this; FOLLOWER_VERIFIED: all. */
     int64_t fetch_offset; /* As last sent. */

@@ -4,6 +4,7 @@
 #include "broker/broker.h"
 #include "broker/replica/recopy.h"
 #include "broker/replica/replica_inside.h"
+#include "log/log_missing_head.h"
 
 void replica_set_status(struct replica *replica, enum replica_status status)
 {
@@ -197,6 +198,17 @@ void replica_update(struct replica *replica, const struct image_partition *state
     }
 }
 
+/* A replica that must fetch before it can be elected compares its start with the leader's then. */
+static int replica_require_complete(struct replica *replica)
+{
+    if (log_may_lack_head(replica->log)) {
+        const struct image_partition *state = replica_metadata(replica);
+        if (state == NULL || state->leader == IMAGE_NO_LEADER || replica_is_candidate(replica))
+            log_require_head(replica->log);
+    }
+    return log_require_complete(replica->log);
+}
+
 static int replica_take(struct replica *replica, bool *moved)
 {
     *moved = false;
@@ -204,7 +216,7 @@ static int replica_take(struct replica *replica, bool *moved)
     replica_configure_if_stale(replica);
     int result = log_open(replica->log);
     if (replica->status == REPLICA_OPENING) {
-        if (result == LOG_OK && replica->replicated) result = log_require_complete(replica->log);
+        if (result == LOG_OK && replica->replicated) result = replica_require_complete(replica);
         if (result == LOG_OK) replica_set_status(replica, REPLICA_WAITING);
         if (result == LOG_E_DAMAGED) replica_set_status(replica, REPLICA_DAMAGED);
     }

@@ -2,9 +2,31 @@
 #include "log/partition/loss.h"
 
 #include "log/format/loss_marker.h"
+#include "log/log_missing_head.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
 #include "log/partition/partition_dir.h"
+
+bool log_may_lack_head(const struct log *log)
+{
+    bool tiered = log->config.remote_storage ||
+                  (log->config.remote_protected && log->missing_head.maybe_tiered);
+    return log->missing_head.end > 0 && log->missing_head.end == log->start && !tiered;
+}
+
+void log_accept_head(struct log *log)
+{
+    log->missing_head.start = log->missing_head.end = 0;
+}
+
+void log_require_head(struct log *log)
+{
+    if (!log_may_lack_head(log) || !log->missing_head.certain) return;
+    log_report(log, "has lost offsets %lld to %lld: its oldest segments are missing from \"%s\"",
+               (long long)log->missing_head.start, (long long)log->missing_head.end - 1,
+               log_dir_path(log).text);
+    log->lost_end = MAX(log->lost_end, log->end);
+}
 
 int log_require_complete(struct log *log)
 {

@@ -131,8 +131,13 @@ struct log {
     struct log_recovery recovery;
     struct list recovering; /* Linked while it needs recovery. */
     int64_t lost_end;       /* The end of flushed records that loading found missing, or 0. */
-    int open_error;         /* The result of a failed load that may be repeated; reported once. */
-    int load_error;         /* The same as -errno, until the next attempt starts. */
+    struct {                /* See log_missing_head.h. */
+        int64_t start, end; /* The offsets that loading found missing; both 0: none. */
+        bool certain;
+        bool maybe_tiered; /* The checkpoint had its log start offset, as for every tiered log. */
+    } missing_head;
+    int open_error; /* The result of a failed load that may be repeated; reported once. */
+    int load_error; /* The same as -errno, until the next attempt starts. */
     struct {
         struct list link;
         struct log_task *task; /* NULL: there is no truncation. */

@@ -548,6 +548,7 @@ static void load_finish(struct log_work *work, int64_t result)
     }
     if (uuid_is_zero(log->topic_id)) log->topic_id = load->topic_id;
     if (result == 0 && !load->damaged) {
+        load_note_missing_head(load);
         load_ready(load);
         load_report(log);
         load_report_loss(load);

@@ -118,6 +118,9 @@ int64_t load_start(const struct load *load, int64_t checkpointed);
 MUST_USE int load_check_loss(struct load *load);
 void load_report_loss(const struct load *load);
 
+/* load_loss.c, on the shard, before the log is ready: see log_missing_head.h. */
+void load_note_missing_head(const struct load *load);
+
 /* load_remote.c: these set `lost_snapshot`. Call the first after opening the segments, and the
  * second before a replay without a producer snapshot. 0 or -errno. */
 MUST_USE int load_check_first_snapshot(struct load *load);

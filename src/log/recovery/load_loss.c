@@ -28,6 +28,23 @@ int load_check_loss(struct load *load)
     return disk_is_full(error) ? 0 : error;
 }
 
+/* Retention leaves .deleted files for a while, unless dohle.disk.max.bytes is its reason. An
+ * operator accepts a loss by setting the recovery point to 0. */
+void load_note_missing_head(const struct load *load)
+{
+    struct log *log = load->log;
+    int64_t start = MAX(load->epochs_start, log->checkpoint.start);
+    bool certain = log->directory->clean && !load->unclean && load->recovery_point > 0;
+    if (log->kind != LOG_KIND_REPLICA || log->modified || load->epochs_start < 0 ||
+        start >= log->segments[0]->base || load->deleted_max >= load->epochs_start ||
+        (!certain && logs_counts_space(log->logs)))
+        return;
+    log->missing_head.start = start;
+    log->missing_head.end = log->segments[0]->base;
+    log->missing_head.certain = certain;
+    log->missing_head.maybe_tiered = log->checkpoint.start >= 0;
+}
+
 void load_report_loss(const struct load *load)
 {
     const struct log *log = load->log;

@@ -1,6 +1,7 @@
 """A replica returns to a partition that was compacted or shortened meanwhile. The returning broker is always Dohle."""
 import contextlib
 import itertools
+import re
 import struct
 import sys
 import time
@@ -365,3 +366,57 @@ def reassignment_ended_by_an_unclean_election_keeps_the_source(cluster, source, 
     (copy,) = kept_copies(partition, source)
     assert b"acknowledged" in b"".join(path.read_bytes() for path in copy.glob("*.log"))
     assert not kept_copies(verified, source) and b"acknowledged" in stored(verified, target)
+
+
+def three_segments(cluster, name, replicas):
+    partition = Partition(cluster, name, replicas, {"segment.bytes": 1 << 20})
+    for key in (b"oldest", b"middle", b"newest"):
+        partition.produce(replicas[0], keyed(key, b"x" * 600000))
+    partition.wait_identical(*replicas)
+    return partition
+
+
+def remove_oldest_segment(partition, node):
+    for path in partition.directory(node).glob("0" * 20 + ".*"):
+        path.unlink()
+
+
+def removed_segment_is_fetched_again(cluster, away, leader):
+    for name, crashes in (("removed-stopped", False), ("removed-killed", True)):
+        partition = three_segments(cluster, name, [leader, away])
+        assert cluster[away].stop() == 0  # This stores the leader epochs.
+        if crashes:
+            cluster[away].start()
+            partition.wait_state(away, leader, {away, leader})
+            cluster[away].kill()
+        partition.wait_state(leader, leader, {leader})
+        remove_oldest_segment(partition, away)
+        cluster[away].start()
+        partition.wait_state(away, leader, {away, leader})
+        assert keys(partition, away) == {"oldest", "middle", "newest"}
+        assert refetches(partition, away) == 1
+        wait_for("the previous copy to be deleted", lambda partition=partition: not kept_copies(partition, away))
+
+
+def last_leader_without_its_oldest_segment_does_not_lead(cluster, last, other):
+    """Both ways out are in docs/troubleshooting.md: electing the other replica, and accepting the loss."""
+    elected, accepted = (three_segments(cluster, name, [last, other]) for name in ("head-elected", "head-accepted"))
+    assert cluster[other].stop() == 0
+    assert cluster[last].stop() == 0
+    for partition in (elected, accepted):
+        remove_oldest_segment(partition, last)
+    cluster[last].start()
+    cluster[other].start()
+    for partition in (elected, accepted):
+        wait_for("the report", lambda name=partition.name: f"{name}-0 has lost offsets 0 to 0" in cluster[last].output(10**7))
+    assert cluster[last].stop() == 0
+    assert b"oldest" in stored(accepted, other)
+    elected.wait_state(other, -1)
+    assert elected.elect(other, unclean=True) == 0
+    checkpoint = cluster[last].directory / "recovery-point-offset-checkpoint"
+    checkpoint.write_text(re.sub(r"(?m)^head-accepted 0 .*", "head-accepted 0 0", checkpoint.read_text()))
+    cluster[last].start()
+    elected.wait_state(last, other, {last, other})
+    assert keys(elected, last) == {"oldest", "middle", "newest"}
+    accepted.wait_state(last, last, {last, other})
+    assert accepted.offset(last, -2) == (0, 1)

@@ -1,0 +1,19 @@
+/* log_missing_head.h - a log whose oldest segments are missing, together with their indexes.
+ *
+ * Its log start offset has risen although nobody asked for that. If it led, its followers would
+ * delete their copies. The stored leader epochs show the former start. A crash soon after retention
+ * leaves the same trace, so the loss is certain only after a clean shutdown.
+ *
+ * Each function needs an open log that has its topic's config. Thread: the shard's. */
+#pragma once
+
+#include "log/log.h"
+
+/* Whether segments below the log start offset may be missing. */
+bool log_may_lack_head(const struct log *log);
+
+/* The leader has no earlier records either. */
+void log_accept_head(struct log *log);
+
+/* If the loss is certain, report it, and make log_require_complete() fail. */
+void log_require_head(struct log *log);
