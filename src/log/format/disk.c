@@ -70,6 +70,30 @@ bool disk_is_bad_path(int64_t error)
     return false;
 }
 
+struct name_search {
+    const char *name;
+    int result;
+};
+
+static bool search_name(void *context, const char *name)
+{
+    struct name_search *search = context;
+    if (strcasecmp(name, search->name) != 0) return true;
+    search->result = strcmp(name, search->name) == 0 ? 0 : DISK_E_OTHER_CASE;
+    return search->result != 0;
+}
+
+int disk_check_case(struct io *io, const char *path)
+{
+    struct disk_path directory = disk_path_of(path);
+    char *slash = strrchr(directory.text, '/');
+    assert(slash != NULL);
+    *slash = '\0';
+    struct name_search search = {.name = slash + 1};
+    int error = io_disk_list(io, directory.text, search_name, &search);
+    return error < 0 ? error : search.result;
+}
+
 int disk_set_aside(struct io *io, const char *path)
 {
     for (uint32_t i = 0; i < STRAY_NAMES_MAX; i++) {

@@ -62,6 +62,14 @@ MUST_USE int disk_write_unsynced(struct io *io,
                                  struct view bytes,
                                  struct io_file **out);
 
+/* The file system ignores case, and the path leads to an entry whose name is spelled differently.
+ */
+#define DISK_E_OTHER_CASE (-76) /* ENOTUNIQ */
+
+/* For a path that exists: DISK_E_OTHER_CASE if its directory lists the name only in other case,
+ * else 0 or -errno. O(entries of the directory). */
+MUST_USE int disk_check_case(struct io *io, const char *path);
+
 /* Rename something that occupies a name the log needs to NAME.stray or NAME.strayN. 0 or -errno. */
 MUST_USE int disk_set_aside(struct io *io, const char *path);
 

@@ -75,6 +75,8 @@ static int create_directory(struct io *io, const char *path)
 {
     int error = io_disk_mkdir(io, path);
     if (error != -EEXIST) return error;
+    error = disk_check_case(io, path);
+    if (error < 0) return error;
     bool foreign = false;
     error = io_disk_list(io, path, create_find_segment, &foreign);
     if (!foreign && !disk_is_bad_path(error)) return error;
@@ -119,6 +121,12 @@ static void create_finish(struct log_work *work, int64_t result)
         log_names_dirty(log);
         if (log_is_loaded(log)) log_seal_remaining(log);
         log_writes_submit(log);
+    } else if (result == DISK_E_OTHER_CASE) {
+        log_report(log,
+                   "is offline: the file system of \"%s\" ignores case, and another topic has the "
+                   "same name in other case; run `dohle topic delete %.*s`, and use another name",
+                   log->directory->path, (int)log->topic.size, (const char *)log->topic.data);
+        if (log->state != LOG_DELETED && log->state != LOG_OFFLINE) log_fail(log, -EEXIST);
     } else { /* On a full disk the ballast submits the write again. */
         log_error(log, result, "create", NULL);
         if (io_is_shortage(result)) log_writes_retry(log);

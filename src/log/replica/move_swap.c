@@ -204,14 +204,17 @@ static int64_t swap_target_run(struct io *io, void *argument)
 {
     struct move_paths *paths = argument;
     int error = paths->to_error;
+    struct io_stat stat;
+    if (error == 0 && io_disk_stat(io, paths->to.text, &stat) == 0)
+        error = disk_check_case(io, paths->to.text);
     if (error == 0) error = rename_once(io, &paths->copy, &paths->to, &paths->to_directory);
     bool occupied = error == -ENOTEMPTY || error == -EEXIST || error == -ENOTDIR;
     if (occupied && disk_set_aside(io, paths->to.text) == 0)
         error = rename_once(io, &paths->copy, &paths->to, &paths->to_directory);
     if (error == 0 || disk_is_temporary(error)) return error;
     paths->to_error = error;
-    int back = rename_synced(io, &paths->to, &paths->copy, &paths->to_directory);
-    (void)back; /* That directory is offline in any case. */
+    if (error != DISK_E_OTHER_CASE) /* That directory is offline, whether this works or not. */
+        (void)rename_synced(io, &paths->to, &paths->copy, &paths->to_directory);
     if (!paths->bare)
         paths->from_error = rename_synced(io, &paths->aside, &paths->from, &paths->from_directory);
     return error;
@@ -292,7 +295,12 @@ static void swap_done(struct io_op *op)
         log_warn(logs, paths->from_error, "rename", paths->from.text);
     else if (paths->from_error < 0)
         log_directory_fail(old, paths->from_error, "rename", paths->from.text);
-    if (paths->to_error < 0)
+    if (paths->to_error == DISK_E_OTHER_CASE)
+        log_report(log,
+                   "cannot be moved to \"%s\": that file system ignores case, and another topic "
+                   "there has the same name in other case",
+                   target->path);
+    else if (paths->to_error < 0)
         log_directory_fail(target, paths->to_error, "rename", paths->copy.text);
     if (result < 0) {
         log_move_end(move, log->state == LOG_DELETED ? LOG_MOVE_ENDED : LOG_MOVE_FAILED);

@@ -80,7 +80,18 @@ class Mounts(contextlib.ExitStack):
             return self.loop(self.image(kind))
         if kind in ("tmpfs", "ramfs"):
             return self.mount("mount", "-t", kind, kind)
+        if kind == "exfat":
+            return self.exfat()
         return self.layer(kind, self.new("ext4"))
+
+    def exfat(self) -> Path:
+        """A file system that ignores case."""
+        image = self.directory() / "image"
+        run("truncate", "-s", "2G", image)
+        run("mkfs.exfat", image)
+        device = run("losetup", "--find", "--show", image).strip()
+        self.callback(subprocess.run, ["losetup", "--detach", device], check=True)
+        return self.mount("mount.exfat-fuse", device)
 
     def thin_ext4(self) -> Path:
         """An image whose inodes and journal are allocated, so that after exhaust() only new file data is refused."""
