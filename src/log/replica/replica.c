@@ -186,13 +186,25 @@ static bool replica_report_unmounted(struct logs *logs, const struct logs_replic
     return false;
 }
 
+/* The disk may have been replaced, or may be an empty mount point, or missing from log.dirs. */
+static void replica_report_restarted(struct logs *logs, const struct logs_replica *in)
+{
+    if (load_be64(in->assigned.bytes) == 0) return;
+    logs_say(logs,
+             "partition %.*s-%d starts empty at offset 0: the log directory of its only replica is "
+             "not here. Unless that disk is lost, stop the node before producers write, and mount "
+             "the disk or put it back into log.dirs",
+             (int)in->topic.size, (const char *)in->topic.data, in->partition);
+}
+
 static int replica_new(struct logs *logs, const struct logs_replica *in, struct log **out)
 {
     int error = -EIO;
     struct log_directory *directory = in->directory < logs->directory_count
                                           ? &logs->directories[in->directory]
                                           : replica_assigned(logs, in->assigned);
-    if (directory == NULL && !in->is_new) { /* It may be in an offline directory. */
+    bool absent = directory == NULL && !in->is_new;
+    if (absent) { /* It may be in an offline directory. */
         error = replica_offline(logs);
         if (error != 0) return error;
         if (in->sole && replica_report_unmounted(logs, in)) return LOG_E_DAMAGED;
@@ -205,6 +217,7 @@ static int replica_new(struct logs *logs, const struct logs_replica *in, struct 
     if (!in->is_new && log_strays_report_unassigned(logs, in)) return LOG_E_DAMAGED;
     struct log *log = log_new(directory, in->topic, in->partition);
     if (log == NULL) return LOG_E_MEMORY;
+    if (absent && in->sole) replica_report_restarted(logs, in);
     log->has_dir = in->on_disk;
     if (in->on_disk) log->kind = LOG_KIND_METADATA;
     if (in->on_disk && (in->recover || !directory->clean)) log_recovery_require(log);
