@@ -69,7 +69,8 @@ static void deletion_renamed(struct log *log, const struct log_dir_rename *paths
     bool stray = paths->placeholder.text[0] != '\0';
     const struct log_replica *replica = log_replica_of(log);
     enum log_removal_reason reason = replica->deletion.reason;
-    if (reason == LOG_REMOVAL_OUTDATED && stray)
+    bool replaced = reason == LOG_REMOVAL_DAMAGED || reason == LOG_REMOVAL_DIVERGED;
+    if ((reason == LOG_REMOVAL_OUTDATED || replaced) && stray)
         (void)!log_strays_add(log->directory, strrchr(paths->to.text, '/') + 1, log->topic_id);
     else if (reason == LOG_REMOVAL_OUTDATED)
         reason = LOG_REMOVAL_FETCHED_AGAIN;

@@ -10,13 +10,16 @@
 
 #define OUTDATED          "oldlog"
 #define UNASSIGNED        "unassg"
+#define REPLACED          "replcd"
 #define KIND_BYTES        6U
 #define HIGH_WATERMARK_AT 8U
+
+enum stray_kind { STRAY_OUTDATED, STRAY_UNASSIGNED, STRAY_REPLACED };
 
 struct stray {
     struct list link;
     struct log_stray copy;
-    bool outdated; /* Otherwise unassigned. */
+    enum stray_kind kind;
     char name[];
 };
 
@@ -53,8 +56,13 @@ bool log_read_topic_id(struct logs *logs, struct disk_path dir, struct uuid *out
 bool log_strays_add(struct log_directory *directory, const char *name, struct uuid topic_id)
 {
     struct dir_name parsed = names_parse(name);
-    bool outdated = is_of_kind(parsed.suffix_id, OUTDATED);
-    if (!outdated && !is_of_kind(parsed.suffix_id, UNASSIGNED)) return true;
+    enum stray_kind kind = STRAY_OUTDATED;
+    if (is_of_kind(parsed.suffix_id, UNASSIGNED))
+        kind = STRAY_UNASSIGNED;
+    else if (is_of_kind(parsed.suffix_id, REPLACED))
+        kind = STRAY_REPLACED;
+    else if (!is_of_kind(parsed.suffix_id, OUTDATED))
+        return true;
     if (uuid_is_zero(topic_id) &&
         !log_read_topic_id(directory->logs, disk_join(directory->path, name), &topic_id))
         return false;
@@ -62,7 +70,7 @@ bool log_strays_add(struct log_directory *directory, const char *name, struct uu
     struct stray *stray = mem_get(directory->logs->mem, sizeof(*stray) + size);
     if (stray == NULL) return false;
     memcpy(stray->name, name, size);
-    stray->outdated = outdated;
+    stray->kind = kind;
     stray->copy = (struct log_stray){
         .topic_id = topic_id,
         .partition = parsed.partition,
@@ -84,7 +92,8 @@ bool log_strays_report_unassigned(struct logs *logs, const struct logs_replica *
         const struct log_directory *directory = &logs->directories[i];
         list_foreach (link, &directory->strays) {
             const struct stray *stray = container_of(link, struct stray, link);
-            if (stray->outdated || !stray_is_of(stray, replica->topic_id, replica->partition))
+            if (stray->kind != STRAY_UNASSIGNED ||
+                !stray_is_of(stray, replica->topic_id, replica->partition))
                 continue;
             logs_say(logs,
                      "partition directory \"%s/%s\" was set aside, but is assigned to this broker "
@@ -99,9 +108,9 @@ bool log_strays_report_unassigned(struct logs *logs, const struct logs_replica *
 }
 
 /* False: no memory. */
-static bool outdated_delete(struct log_directory *directory,
-                            struct stray *stray,
-                            enum log_removal_reason reason)
+static bool stray_delete(struct log_directory *directory,
+                         struct stray *stray,
+                         enum log_removal_reason reason)
 {
     struct logs *logs = directory->logs;
     if (!log_removal_add(directory, stray->name, io_now_ms(logs->io))) return false;
@@ -120,10 +129,24 @@ static struct stray *outdated_find(const struct log *log, struct log_directory *
         *directory = &log->logs->directories[i];
         list_foreach (link, &(*directory)->strays) {
             struct stray *stray = container_of(link, struct stray, link);
-            if (stray->outdated && stray_is_of(stray, log->topic_id, log->partition)) return stray;
+            if (stray->kind == STRAY_OUTDATED && stray_is_of(stray, log->topic_id, log->partition))
+                return stray;
         }
     }
     return NULL;
+}
+
+/* Without memory, a copy is left. */
+static void delete_replaced(const struct log *log)
+{
+    for (uint32_t i = 0; i < log->logs->directory_count; i++) {
+        struct log_directory *directory = &log->logs->directories[i];
+        list_foreach (link, &directory->strays) {
+            struct stray *stray = container_of(link, struct stray, link);
+            if (stray->kind == STRAY_REPLACED && stray_is_of(stray, log->topic_id, log->partition))
+                (void)stray_delete(directory, stray, LOG_REMOVAL_TOPIC_DELETED);
+        }
+    }
 }
 
 void log_strays_prepare(struct log *log, enum log_removal_reason reason)
@@ -135,9 +158,12 @@ void log_strays_prepare(struct log *log, enum log_removal_reason reason)
     } else if (reason == LOG_REMOVAL_OUTDATED) {
         memcpy(log->suffix_id.bytes, OUTDATED, KIND_BYTES);
         store_be64(log->suffix_id.bytes + HIGH_WATERMARK_AT, (uint64_t)log->watermark);
+    } else if (reason == LOG_REMOVAL_DAMAGED || reason == LOG_REMOVAL_DIVERGED) {
+        memcpy(log->suffix_id.bytes, REPLACED, KIND_BYTES);
     } else if (reason == LOG_REMOVAL_TOPIC_DELETED || reason == LOG_REMOVAL_REASSIGNED) {
         struct stray *stray = outdated_find(log, &directory);
-        if (stray != NULL) (void)outdated_delete(directory, stray, reason); /* Or it is left. */
+        if (stray != NULL) (void)stray_delete(directory, stray, reason); /* Or it is left. */
+        if (reason == LOG_REMOVAL_TOPIC_DELETED) delete_replaced(log);
     }
 }
 
@@ -168,12 +194,12 @@ bool logs_outdated_review(struct logs *logs,
         struct log_directory *directory = &logs->directories[i];
         list_foreach (link, &directory->strays) {
             struct stray *stray = container_of(link, struct stray, link);
-            if (!stray->outdated) continue;
+            if (stray->kind != STRAY_OUTDATED) continue;
             enum log_stray_verdict verdict = judge(context, &stray->copy, directory->full);
             if (verdict == LOG_STRAY_UNCLAIMED)
                 stray_free(logs, stray);
             else if (verdict == LOG_STRAY_NEEDED ||
-                     !outdated_delete(directory, stray, LOG_REMOVAL_FETCHED_AGAIN))
+                     !stray_delete(directory, stray, LOG_REMOVAL_FETCHED_AGAIN))
                 needed = true;
         }
     }

@@ -7,6 +7,7 @@
  * the leader is lost first. The UUID ends with the copy's high watermark, big-endian.
  * - "unassg": a partition that the metadata did not assign to this broker. That metadata may have
  *   been an older copy, so the partition must not come back empty.
+ * - "replcd": a damaged or diverged replica that a new copy has replaced. It goes with its topic.
  *
  * Memory: the node's. Thread: the shard's. */
 #pragma once
@@ -45,7 +46,7 @@ bool logs_outdated_review(struct logs *logs,
  * read. False: no memory or descriptors. Blocks. */
 MUST_USE bool log_read_topic_id(struct logs *logs, struct disk_path dir, struct uuid *out);
 
-/* Register the -stray directory `name` if it is of either kind. With a zero `topic_id`, its
+/* Register the -stray directory `name` if it is of such a kind. With a zero `topic_id`, its
  * partition.metadata is read, which blocks. False: no memory. */
 MUST_USE bool log_strays_add(struct log_directory *directory,
                              const char *name,

@@ -420,3 +420,19 @@ def last_leader_without_its_oldest_segment_does_not_lead(cluster, last, other):
     assert keys(elected, last) == {"oldest", "middle", "newest"}
     accepted.wait_state(last, last, {last, other})
     assert accepted.offset(last, -2) == (0, 1)
+
+
+def damaged_copy_goes_with_its_topic(cluster, away, leader):
+    """The second copy is found by a restart."""
+    partitions = [three_segments(cluster, name, [leader, away]) for name in ("damaged-first", "damaged-second")]
+    assert cluster[away].stop() == 0
+    for partition in partitions:
+        min(partition.directory(away).glob("*.log")).unlink()
+    cluster[away].start()
+    for partition in partitions:
+        partition.wait_state(away, leader, {away, leader})
+        assert kept_copies(partition, away)
+        cluster[away].request("DeleteTopics", 4, {"TopicNames": [partition.name], "TimeoutMs": 60000})
+        wait_for("the copy to be deleted", lambda partition=partition: not kept_copies(partition, away), 30)
+        assert cluster[away].stop() == 0
+        cluster[away].start()
