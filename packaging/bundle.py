@@ -18,7 +18,7 @@ from pathlib import Path
 from sysroot import PACKAGE_FORMAT, ROOT, read_list
 
 # glibc, the libgcc that glibc itself depends on, libstdc++ and Expat, as manylinux allows. A copy of Debian's
-# libstdc++ or Expat would need glibc 2.36. Only Avro and Protobuf need the former, and only S3 the latter.
+# libstdc++ or Expat would need glibc 2.36. Only Protobuf needs the former, and only S3 the latter.
 SYSTEM = re.compile(r"(lib(c|m|dl|rt|pthread|resolv|gcc_s|expat|stdc\+\+)|ld-linux-[\w-]+)\.so\.\d+")
 CPUS = {62: "x86_64", 183: "aarch64"}  # By the ELF header's e_machine.
 LICENSES_HEAD = """Dohle is licensed under Apache-2.0: see LICENSE and NOTICE.

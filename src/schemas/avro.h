@@ -1,4 +1,4 @@
-/* avro.h - a parsed Avro schema. */
+/* avro.h - a parsed Avro schema. Named types may form cycles. */
 #pragma once
 
 #include "schemas/format.h"
@@ -23,7 +23,8 @@ enum avro_kind {
 };
 
 struct avro_name {
-    struct view full, space, simple; /* `space` is empty for the null namespace. */
+    struct view full, space,
+        simple; /* A NUL follows `full`. `space` is empty for the null namespace. */
 };
 
 struct avro_node {
@@ -41,7 +42,7 @@ struct avro_node {
 
 struct avro_field {
     const struct value *json;
-    struct view name;
+    struct view name; /* A NUL follows. */
     struct avro_node *type;
     const struct value *fallback; /* The default. NULL: none. */
     const char *order;            /* NULL: ascending. */

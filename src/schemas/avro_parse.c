@@ -1,6 +1,7 @@
 /* avro_parse.c - reads and validates an Avro schema by the rules of Avro 1.12 for Java. */
 #include <strings.h>
 
+#include "base/utf8.h"
 #include "schemas/avro.h"
 
 struct parser {
@@ -38,6 +39,8 @@ static struct avro_name make_name(struct work *work, struct view text, struct vi
 
 static void check_name(struct work *work, const struct value *json, struct view name)
 {
+    if (work->relaxed && !utf8_is_valid(name))
+        VALUE_INVALID(work, json, "a name is not UTF-8; save the schema as UTF-8");
     if (work->origin == SCHEMAS_NEW && !work_is_identifier(name))
         VALUE_INVALID(
             work, json,
@@ -64,7 +67,7 @@ static struct work_list parse_aliases(struct work *work,
 {
     struct work_list aliases = {0};
     struct work_table *seen = NULL;
-    if (value_get(json, "aliases") == NULL) return aliases;
+    if (work->relaxed || value_get(json, "aliases") == NULL) return aliases;
     const struct value *list = require(work, json, "aliases", VALUE_ARRAY);
     work_foreach (struct value, item, list->items) {
         if (item->kind != VALUE_STRING) VALUE_INVALID(work, item, "an alias must be a string");
@@ -111,7 +114,7 @@ static void add_member(struct work *work,
                        const struct value *json)
 {
     void **slot = work_slot(work, &node->by_name, name);
-    if (*slot != NULL)
+    if (*slot != NULL && !work->relaxed)
         VALUE_INVALID(work, json, "'%.*s' occurs twice in this %s; remove one", SHOW(name),
                       avro_parse_kind_name(node->kind));
     *slot = member;
@@ -121,7 +124,7 @@ static void add_member(struct work *work,
 static const char *parse_order(struct work *work, const struct value *json)
 {
     static const char *const orders[] = {"ascending", "descending", "ignore"};
-    if (value_get(json, "order") == NULL) return NULL;
+    if (work->relaxed || value_get(json, "order") == NULL) return NULL;
     struct view text = require(work, json, "order", VALUE_STRING)->text;
     for (size_t i = 0; i < ARRAY_SIZE(orders); i++)
         if (text.size == strlen(orders[i]) &&
@@ -135,7 +138,7 @@ static const struct value *parse_default(struct work *work, const struct avro_fi
 {
     const struct value *json = value_get(field->json, "default");
     bool real = field->type->kind == AVRO_FLOAT || field->type->kind == AVRO_DOUBLE;
-    if (!real || !value_is(json, VALUE_STRING)) return json;
+    if (work->relaxed || !real || !value_is(json, VALUE_STRING)) return json;
     struct value *converted = WORK_NEW(work, struct value);
     *converted = *json;
     converted->kind = VALUE_NUMBER;
@@ -163,7 +166,7 @@ static void parse_fields(struct parser *p, struct avro_node *record)
     work_foreach (struct value, json, fields->items) {
         struct avro_field *field = WORK_NEW(work, struct avro_field);
         field->json = json;
-        field->name = require(work, json, "name", VALUE_STRING)->text;
+        field->name = work_copy(work, require(work, json, "name", VALUE_STRING)->text);
         check_name(work, json, field->name);
         field->type = parse_inner(p, json, "type", record->name.space);
         field->fallback = parse_default(work, field);
@@ -207,7 +210,7 @@ static struct avro_name parse_name(struct work *work, const struct value *json, 
         if (dot == rest.size) break;
         rest = work_slice(rest, dot + 1, rest.size);
     }
-    if (kind_named(name.full) <= AVRO_STRING)
+    if (kind_named(name.full) <= AVRO_STRING && !work->relaxed)
         VALUE_INVALID(work, json, "'%.*s' is a primitive type; choose another name",
                       SHOW(name.full));
     return name;
@@ -223,7 +226,7 @@ static struct avro_node *parse_named(struct parser *p,
     if (node->kind != AVRO_UNDEFINED) {
         /* Two references may well contain the same record. */
         bool repeatable = kind != AVRO_RECORD || work->origin == SCHEMAS_EXISTING;
-        work_spend(work, json->size_bytes / 8);
+        work_spend(work, json->source.size / 8);
         if (repeatable && value_order(node->json, json) == 0) return node;
         VALUE_INVALID(work, json,
                       "'%.*s' is defined twice; after the first definition, use its name",
@@ -244,7 +247,7 @@ static void parse_branches(struct parser *p, struct avro_node *node, struct view
 {
     work_foreach (struct value, json, node->json->items) {
         struct avro_node *branch = parse_type(p, json, space);
-        if (branch->kind == AVRO_UNION)
+        if (branch->kind == AVRO_UNION && !p->work->relaxed)
             VALUE_INVALID(p->work, json, "a union cannot contain a union; merge their branches");
         add_member(p->work, node, branch->name.full, branch, json);
     }
@@ -328,15 +331,16 @@ static bool fits(struct work *work, const struct avro_node *type, const struct v
 const void *avro_parse(struct work *work, const struct schemas_input *input)
 {
     struct parser p = {.work = work};
+    enum value_dialect dialect = work->relaxed ? VALUE_RELAXED : VALUE_AVRO;
     work->origin = SCHEMAS_EXISTING;
     for (uint32_t i = 0; i < input->reference_count; i++) {
         work->reference = p.reference = input->references[i].name;
-        parse_type(&p, value_parse(work, input->references[i].text, VALUE_AVRO), VIEW(""));
+        parse_type(&p, value_parse(work, input->references[i].text, dialect), VIEW(""));
     }
     work->origin = input->origin;
     work->reference = p.reference = VIEW_NULL;
     const struct avro_node *root =
-        parse_type(&p, value_parse(work, input->text, VALUE_AVRO), VIEW(""));
+        parse_type(&p, value_parse(work, input->text, dialect), VIEW(""));
     work_foreach (struct avro_node, node, p.named) {
         if (node->kind != AVRO_UNDEFINED) continue;
         work->reference = node->reference;

@@ -3,7 +3,8 @@
 
 #include "schemas/comparison.h"
 
-/* The texts of `input` are valid UTF-8 and in the arena, and its references have distinct names. */
+/* The texts of `input` are in the arena, and valid UTF-8 unless the work is relaxed. Its references
+ * have distinct names. */
 const void *avro_parse(struct work *work, const struct schemas_input *input);
 const void *jsonschema_parse(struct work *work, const struct schemas_input *input);
 const void *proto_link(struct work *work, const struct schemas_input *input);

@@ -52,7 +52,7 @@ static enum schemas_status no_memory(struct schemas_error *error)
 
 struct parsing {
     const struct schemas_input *input;
-    struct schemas_schema *schema;
+    const void *parsed;
     size_t total_bytes;
 };
 
@@ -69,7 +69,7 @@ static struct view keep_text(struct work *work, struct parsing *parsing, struct 
     /* The normalized form of a .proto file that declares nothing is empty. */
     if (text.size == 0 && (work->origin == SCHEMAS_NEW || parsing->input->type != SCHEMAS_PROTOBUF))
         work_invalid(work, "the schema is empty");
-    if (!utf8_is_valid(text)) work_invalid(work, "the schema is not valid UTF-8");
+    if (!work->relaxed && !utf8_is_valid(text)) work_invalid(work, "the schema is not valid UTF-8");
     bool marked = work_starts(text, VIEW("\xef\xbb\xbf")); /* A byte order mark. */
     return work_copy(work, work_slice(text, marked ? 3 : 0, text.size));
 }
@@ -96,7 +96,7 @@ static void run_parse(struct work *work, void *context)
             work->reference, keep_text(work, parsing, given->references[i].text)};
     }
     work->reference = VIEW("");
-    parsing->schema->parsed = formats[input.type].parse(work, &input);
+    parsing->parsed = formats[input.type].parse(work, &input);
 }
 
 enum schemas_status schemas_parse(struct mem *mem,
@@ -111,12 +111,24 @@ enum schemas_status schemas_parse(struct mem *mem,
     schema->type = input->type;
     arena_init(&schema->arena, mem, 0);
     struct work work = {.arena = &schema->arena, .error = error, .origin = input->origin};
-    struct parsing parsing = {.input = input, .schema = schema};
-    if (work_run(&work, run_parse, &parsing) == SCHEMAS_OK)
-        *out = schema;
-    else
+    struct parsing parsing = {.input = input};
+    if (work_run(&work, run_parse, &parsing) != SCHEMAS_OK) {
         schemas_free(schema);
-    return work.status;
+        return work.status;
+    }
+    schema->parsed = parsing.parsed;
+    *out = schema;
+    return SCHEMAS_OK;
+}
+
+const struct avro_node *schemas_parse_avro_relaxed(struct arena *arena,
+                                                   const struct schemas_input *input,
+                                                   struct schemas_error *error)
+{
+    assert(input->type == SCHEMAS_AVRO && input->origin == SCHEMAS_EXISTING);
+    struct work work = {.arena = arena, .error = error, .origin = input->origin, .relaxed = true};
+    struct parsing parsing = {.input = input};
+    return work_run(&work, run_parse, &parsing) == SCHEMAS_OK ? parsing.parsed : NULL;
 }
 
 void schemas_free(struct schemas_schema *schema)

@@ -5,6 +5,7 @@
  * its `struct mem` is thread-safe. A call needs at most SCHEMAS_STACK_BYTES of stack. */
 #pragma once
 
+#include "base/arena.h"
 #include "base/mem.h"
 #include "base/view.h"
 #include "text/out.h"
@@ -73,6 +74,15 @@ MUST_USE enum schemas_status schemas_parse(struct mem *mem,
                                            struct schemas_error *error);
 /* NULL is allowed. */
 void schemas_free(struct schemas_schema *schema);
+
+struct avro_node;
+
+/* An Avro schema for converting records, as the tree of avro.h. Beyond SCHEMAS_EXISTING, it accepts
+ * what does not affect the encoding: the JSON of VALUE_RELAXED, repeated members, nested unions,
+ * and invalid aliases or orders. The result is in `arena`. NULL: see `error`. */
+MUST_USE const struct avro_node *schemas_parse_avro_relaxed(struct arena *arena,
+                                                            const struct schemas_input *input,
+                                                            struct schemas_error *error);
 
 /* The first top-level field whose name is among `names`, which view_sort() has sorted; the null
  * view if there is none. It lives as long as the schema. In Protobuf, each outer message counts. */

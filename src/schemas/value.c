@@ -2,6 +2,7 @@
 #include "schemas/value.h"
 
 #include <stdio.h>
+#include <strings.h>
 
 #include "base/utf8.h"
 
@@ -41,7 +42,7 @@ static void skip_space(struct parser *p)
         int c = peek(p);
         if (c == ' ' || c == '\t' || c == '\n' || c == '\r') {
             p->at++;
-        } else if (c != '/' || p->dialect != VALUE_AVRO) {
+        } else if (c != '/' || p->dialect == VALUE_EXACT) {
             return;
         } else if (take_word(p, VIEW("/*"))) {
             for (; !take_word(p, VIEW("*/")); p->at++)
@@ -60,6 +61,21 @@ static bool take(struct parser *p, char c)
     if (peek(p) != c) return false;
     p->at++;
     return true;
+}
+
+static bool take_literal(struct parser *p, struct view word)
+{
+    if (p->dialect != VALUE_RELAXED) return take_word(p, word);
+    bool found =
+        p->text.size - p->at >= word.size &&
+        strncasecmp((const char *)p->text.data + p->at, (const char *)word.data, word.size) == 0;
+    p->at += found ? word.size : 0;
+    return found;
+}
+
+static bool take_quote(struct parser *p)
+{
+    return take(p, '"') || (p->dialect == VALUE_RELAXED && take(p, '\''));
 }
 
 static uint32_t parse_unit(struct parser *p)
@@ -96,9 +112,10 @@ static struct view parse_string(struct parser *p)
 {
     uint32_t start = p->at;
     bool escaped = false;
-    for (; peek(p) != '"'; p->at++) {
+    for (int quote = p->text.data[start - 1]; peek(p) != quote; p->at++) {
         if (peek(p) < 0) fail(p, "a string does not end");
-        if (peek(p) < 0x20) fail(p, "a control character in a string must be escaped");
+        if (peek(p) < 0x20 && p->dialect != VALUE_RELAXED)
+            fail(p, "a control character in a string must be escaped");
         escaped |= peek(p) == '\\';
         p->at += peek(p) == '\\';
     }
@@ -127,8 +144,9 @@ static void parse_number(struct parser *p, struct number *out)
 {
     uint32_t start = p->at;
     if (!take_word(p, VIEW("-")) && !work_is_digit(peek(p))) fail(p, "expected a value");
-    if (!take_word(p, VIEW("0"))) skip_digits(p);
-    if (take_word(p, VIEW("."))) skip_digits(p);
+    bool relaxed = p->dialect == VALUE_RELAXED;
+    if (relaxed || !take_word(p, VIEW("0"))) skip_digits(p);
+    if (take_word(p, VIEW(".")) && (!relaxed || work_is_digit(peek(p)))) skip_digits(p);
     if (take_word(p, VIEW("e")) || take_word(p, VIEW("E"))) {
         p->at += peek(p) == '+' || peek(p) == '-';
         skip_digits(p);
@@ -174,8 +192,10 @@ static void parse_items(struct parser *p, struct value *parent, uint32_t depth)
     if (take(p, object ? '}' : ']')) return;
     do {
         struct view key = VIEW_NULL;
+        skip_space(p);
+        if (p->dialect == VALUE_RELAXED && peek(p) == (object ? '}' : ']')) break;
         if (object) {
-            if (!take(p, '"')) fail(p, "expected a name in double quotes");
+            if (!take_quote(p)) fail(p, "expected a name in double quotes");
             key = parse_string(p);
             if (!take(p, ':')) fail(p, "expected ':'");
         }
@@ -195,21 +215,26 @@ static struct value *parse_value(struct parser *p, uint32_t depth)
     struct value *value = WORK_NEW(p->work, struct value);
     skip_space(p);
     uint32_t start = p->at;
-    if (take(p, '"')) {
+    if (take_quote(p)) {
         value->kind = VALUE_STRING;
         value->text = parse_string(p);
     } else if (peek(p) == '{' || peek(p) == '[') {
         value->kind = p->text.data[p->at++] == '{' ? VALUE_OBJECT : VALUE_ARRAY;
         parse_items(p, value, depth + 1);
-    } else if (take_word(p, VIEW("true"))) {
+    } else if (take_literal(p, VIEW("true"))) {
         value->kind = VALUE_TRUE;
-    } else if (take_word(p, VIEW("false"))) {
+    } else if (take_literal(p, VIEW("false"))) {
         value->kind = VALUE_FALSE;
-    } else if (!take_word(p, VIEW("null"))) {
+    } else if (p->dialect == VALUE_RELAXED &&
+               (take_literal(p, VIEW("NaN")) || take_literal(p, VIEW("Infinity")) ||
+                take_literal(p, VIEW("-Infinity")))) {
+        value->kind = VALUE_STRING;
+        value->text = work_slice(p->text, start, p->at);
+    } else if (!take_literal(p, VIEW("null"))) {
         value->kind = VALUE_NUMBER;
         parse_number(p, &value->number);
     }
-    value->size_bytes = p->at - start;
+    value->source = work_slice(p->text, start, p->at);
     return value;
 }
 

@@ -20,7 +20,7 @@ struct value {
     uint32_t index;             /* In its parent. */
     const struct value *parent; /* NULL: the root. */
     struct view key;            /* In an object. */
-    uint32_t size_bytes;        /* Of its source. */
+    struct view source;         /* As it is written. */
     /* For JSON Schema. */
     bool keyword; /* It is a well-formed keyword of its parent. */
     const struct jsonschema_scope *scope;
@@ -38,6 +38,9 @@ struct value {
 enum value_dialect {
     VALUE_EXACT, /* Numbers are printed as BigDecimal. */
     VALUE_AVRO,  /* Comments are allowed, and fractions are printed as doubles. */
+    /* Only for parsing. Also single quotes, trailing commas, control characters in strings, numbers
+     * such as 01 and 1., and literals in any case. NaN and the infinities become strings. */
+    VALUE_RELAXED,
 };
 
 /* `text` must outlive the result. */

@@ -15,6 +15,7 @@ struct work {
     struct schemas_error *error;
     struct view reference; /* The reference being read, for errors. Empty: the schema itself. */
     enum schemas_origin origin; /* Of the text being read. */
+    bool relaxed;               /* See schemas_parse_avro_relaxed(). */
     enum schemas_status status;
     uint64_t steps;
     uint32_t depth;

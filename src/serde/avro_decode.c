@@ -1,7 +1,6 @@
 /* avro_decode.c - Avro's binary encoding to JSON.
  *
- * libavro's reader is not used: it trusts lengths and counts, and recurses without a limit. Every
- * value adds to the output, so the limit on the output also bounds the work. */
+ * Every value adds to the output, so the limit on the output also bounds the work. */
 #include <math.h>
 #include <stdlib.h>
 
@@ -65,11 +64,12 @@ static bool decode_integer(struct decoder *d,
 {
     char text[LOGICAL_TEXT_BYTES];
     int64_t number = reader_varlong(&d->in);
-    if (d->job->readable && node->time != NULL && logical_format_time(node->time, number, text))
+    const struct logical_time *time = d->job->readable ? serde_avro_time(node) : NULL;
+    if (time != NULL && logical_format_time(time, number, text))
         out_quoted(d->out, view_of_string(text));
     else
         out_format(d->out, "%lld", (long long)number);
-    return node->type == AVRO_INT64 || number == (int32_t)number ||
+    return node->kind == AVRO_LONG || number == (int32_t)number ||
            fail(d, path, "an int is out of range");
 }
 
@@ -91,13 +91,14 @@ static void write_bytes(struct out *out, struct view bytes)
 
 static bool decode_bytes(struct decoder *d, const struct avro_node *node)
 {
-    struct view bytes = take(d, node->type == AVRO_FIXED        ? (int64_t)node->count
+    struct view bytes = take(d, node->kind == AVRO_FIXED        ? node->size_bytes
                                 : avro_has_length(d->job, node) ? reader_varlong(&d->in)
                                                                 : (int64_t)reader_left(&d->in));
     char text[LOGICAL_TEXT_BYTES];
-    if (node->precision == 0 || bytes.size > LOGICAL_DECIMAL_BYTES)
+    struct avro_decimal decimal = serde_avro_decimal(node);
+    if (decimal.precision == 0 || bytes.size > LOGICAL_DECIMAL_BYTES)
         write_bytes(d->out, bytes);
-    else if (logical_format_decimal(bytes, node->scale, text))
+    else if (logical_format_decimal(bytes, decimal.scale, text))
         out_text(d->out, text);
     else
         return fail(d, NULL, "out of memory");
@@ -116,12 +117,13 @@ static bool decode_record(struct decoder *d,
                           const struct json_path *path)
 {
     out_char(d->out, '{');
-    for (size_t i = 0; i < node->count; i++) {
-        const struct avro_member *field = &node->members[i];
+    for (size_t i = 0; i < node->members.count; i++) {
+        const struct avro_field *field = node->members.items[i];
         if (i > 0) out_char(d->out, ',');
-        out_quoted(d->out, view_of_string(field->name));
+        out_quoted(d->out, field->name);
         out_char(d->out, ':');
-        if (!decode(d, field->type, &(struct json_path){path, field->name, 0})) return false;
+        if (!decode(d, field->type, &(struct json_path){path, (const char *)field->name.data, 0}))
+            return false;
     }
     out_char(d->out, '}');
     return true;
@@ -132,7 +134,7 @@ static bool decode_blocks(struct decoder *d,
                           const struct avro_node *node,
                           const struct json_path *path)
 {
-    bool map = node->type == AVRO_MAP;
+    bool map = node->kind == AVRO_MAP;
     struct json_path item = {.parent = path};
     out_char(d->out, map ? '{' : '[');
     for (int64_t count = reader_varlong(&d->in); count != 0; count = reader_varlong(&d->in)) {
@@ -143,7 +145,7 @@ static bool decode_blocks(struct decoder *d,
             if (item.index > 0) out_char(d->out, ',');
             if (map && !decode_string(d, &item)) return false;
             if (map) out_char(d->out, ':');
-            if (!decode(d, node->members[0].type, &item)) return false;
+            if (!decode(d, node->element, &item)) return false;
         }
     }
     out_char(d->out, map ? '}' : ']');
@@ -156,19 +158,18 @@ static bool decode_choice(struct decoder *d,
                           const struct json_path *path)
 {
     uint64_t index = (uint64_t)reader_varlong(&d->in);
-    if (index >= node->count)
-        return fail(d, path, node->type == AVRO_ENUM ? "no such symbol" : "no such union branch");
-    const struct avro_member *chosen = &node->members[index];
-    if (node->type == AVRO_ENUM) {
-        out_quoted(d->out, view_of_string(chosen->name));
+    if (index >= node->members.count)
+        return fail(d, path, node->kind == AVRO_ENUM ? "no such symbol" : "no such union branch");
+    if (node->kind == AVRO_ENUM) {
+        out_quoted(d->out, ((const struct value *)node->members.items[index])->text);
         return true;
     }
-    if (avro_is_optional(node) || chosen->type->type == AVRO_NULL)
-        return decode(d, chosen->type, path);
+    const struct avro_node *chosen = avro_branch(node, index);
+    if (avro_is_optional(node) || chosen->kind == AVRO_NULL) return decode(d, chosen, path);
     out_char(d->out, '{');
-    out_quoted(d->out, view_of_string(chosen->type->name));
+    out_quoted(d->out, chosen->name.full);
     out_char(d->out, ':');
-    if (!decode(d, chosen->type, path)) return false;
+    if (!decode(d, chosen, path)) return false;
     out_char(d->out, '}');
     return true;
 }
@@ -178,15 +179,15 @@ static bool decode_value(struct decoder *d,
                          const struct json_path *path)
 {
     int64_t number;
-    switch (node->type) {
+    switch (node->kind) {
     case AVRO_BOOLEAN:
         number = reader_u8(&d->in);
         out_text(d->out, number == 1 ? "true" : "false");
         return number <= 1 || fail(d, path, "a boolean is neither 0 nor 1");
-    case AVRO_INT32:
-    case AVRO_INT64: return decode_integer(d, node, path);
+    case AVRO_INT:
+    case AVRO_LONG: return decode_integer(d, node, path);
     case AVRO_FLOAT:
-    case AVRO_DOUBLE: decode_real(d, node->type == AVRO_FLOAT); return true;
+    case AVRO_DOUBLE: decode_real(d, node->kind == AVRO_FLOAT); return true;
     case AVRO_STRING: return decode_string(d, path);
     case AVRO_BYTES:
     case AVRO_FIXED: return decode_bytes(d, node);
@@ -215,10 +216,9 @@ static bool decode(struct decoder *d, const struct avro_node *node, const struct
 
 bool serde_avro_decode(const struct serde_job *job)
 {
-    const struct avro_member *root = job->schema->parsed;
     struct decoder d = {.job = job, .in = reader_of(job->input), .out = job->output};
-    (void)snprintf(job->name, SERDE_TEXT_BYTES, "%s", root->type->name);
-    return decode(&d, root->type, NULL) &&
+    (void)snprintf(job->name, SERDE_TEXT_BYTES, "%s", avro_name(job->schema->avro));
+    return decode(&d, job->schema->avro, NULL) &&
            (reader_left(&d.in) == 0 ||
             serde_fail(job->error, "%zu bytes follow the value", reader_left(&d.in)));
 }

@@ -25,14 +25,14 @@ struct encoder {
     bool exhausted; /* A limit was reached, and `error` says which. */
 };
 
-struct value {
+struct input {
     const struct json_node *json;
     const struct json_path *path;
 };
 
-static bool encode(struct encoder *e, const struct avro_node *node, struct value value);
+static bool encode(struct encoder *e, const struct avro_node *node, struct input value);
 
-static bool is(struct value value, enum json_tree_kind kind)
+static bool is(struct input value, enum json_tree_kind kind)
 {
     return json_tree_is(value.json, kind);
 }
@@ -42,16 +42,16 @@ static bool may_warn(const struct encoder *e)
     return e->warning.text[0] == '\0' && !e->in_default && !e->probing;
 }
 
-static bool mismatch(struct encoder *e, const struct avro_node *node, struct value value)
+static bool mismatch(struct encoder *e, const struct avro_node *node, struct input value)
 {
     const char *quote = is(value, JSON_TREE_STRING) ? "\"" : "";
     struct view found = is(value, JSON_TREE_OBJECT)  ? view_of_string("an object")
                         : is(value, JSON_TREE_ARRAY) ? view_of_string("an array")
                                                      : json_tree_view(value.json);
     return json_text_fail(e->error, value.path, "expected %s%s, not %s%.*s%s",
-                          node->type == AVRO_ENUM ? "a symbol of " : "",
-                          node->precision > 0 ? "a decimal" : node->name, quote,
-                          (int)MIN(found.size, 80u), (const char *)found.data, quote);
+                          node->kind == AVRO_ENUM ? "a symbol of " : "",
+                          serde_avro_decimal(node).precision > 0 ? "a decimal" : avro_name(node),
+                          quote, (int)MIN(found.size, 80u), (const char *)found.data, quote);
 }
 
 static void write_long(struct out *out, int64_t value)
@@ -64,7 +64,7 @@ static void write_long(struct out *out, int64_t value)
 
 /* ---- scalars --------------------------------------------------------------------------------- */
 
-static bool encode_string(struct encoder *e, struct value value)
+static bool encode_string(struct encoder *e, struct input value)
 {
     write_long(e->out, value.json->size);
     out_view(e->out, json_tree_view(value.json));
@@ -72,33 +72,34 @@ static bool encode_string(struct encoder *e, struct value value)
            json_text_fail(e->error, value.path, "a string has half a surrogate pair");
 }
 
-static bool encode_time(struct encoder *e, const struct avro_node *node, struct value value)
+static bool encode_time(struct encoder *e, const struct avro_node *node, struct input value)
 {
     char example[LOGICAL_TEXT_BYTES];
+    const struct logical_time *time = serde_avro_time(node);
     int64_t number;
     if (strlen(value.json->text) == value.json->size &&
-        logical_parse_time(node->time, value.json->text, &number) &&
-        (node->type == AVRO_INT64 || number == (int32_t)number)) {
+        logical_parse_time(time, value.json->text, &number) &&
+        (node->kind == AVRO_LONG || number == (int32_t)number)) {
         write_long(e->out, number);
         return true;
     }
-    return logical_format_time(node->time, 0, example) &&
+    return logical_format_time(time, 0, example) &&
            json_text_fail(e->error, value.path, "expected %s or text like \"%s\", not \"%.80s\"",
-                          node->name, example, value.json->text);
+                          avro_name(node), example, value.json->text);
 }
 
-static bool encode_integer(struct encoder *e, const struct avro_node *node, struct value value)
+static bool encode_integer(struct encoder *e, const struct avro_node *node, struct input value)
 {
     struct json_number number;
-    uint64_t magnitude, max = node->type == AVRO_INT32 ? INT32_MAX : INT64_MAX;
-    if (node->time != NULL && is(value, JSON_TREE_STRING) && !e->literal)
+    uint64_t magnitude, max = node->kind == AVRO_INT ? INT32_MAX : INT64_MAX;
+    if (is(value, JSON_TREE_STRING) && !e->literal && serde_avro_time(node) != NULL)
         return encode_time(e, node, value);
     if (!is(value, JSON_TREE_NUMBER) || !json_number_of(value.json, &number) ||
         number.exponent < 0 || (e->literal && !number.plain))
         return mismatch(e, node, value);
     if (!json_number_magnitude(&number, &magnitude) || magnitude > max + number.negative)
         return json_text_fail(e->error, value.path, "out of range for %s, which has %d bits",
-                              node->name, node->type == AVRO_INT32 ? 32 : 64);
+                              avro_name(node), node->kind == AVRO_INT ? 32 : 64);
     if (json_number_is_doubtful(&number, magnitude))
         return json_text_fail(e->error, value.path,
                               "write a large integer without a fraction or exponent");
@@ -106,18 +107,18 @@ static bool encode_integer(struct encoder *e, const struct avro_node *node, stru
     return true;
 }
 
-static bool encode_real(struct encoder *e, const struct avro_node *node, struct value value)
+static bool encode_real(struct encoder *e, const struct avro_node *node, struct input value)
 {
     struct json_number number;
-    bool single = node->type == AVRO_FLOAT, special = json_tree_is_special(value.json);
+    bool single = node->kind == AVRO_FLOAT, special = json_tree_is_special(value.json);
     if (!special && !is(value, JSON_TREE_NUMBER)) return mismatch(e, node, value);
     float narrow = strtof(value.json->text, NULL);
     double wide = single ? narrow : strtod(value.json->text, NULL);
     if (!special && !e->in_default && !isfinite(wide))
-        return json_text_fail(e->error, value.path, "out of range for %s", node->name);
+        return json_text_fail(e->error, value.path, "out of range for %s", avro_name(node));
     if (may_warn(e) && json_number_of(value.json, &number) && !json_number_is_kept(&number, wide))
-        json_text_fail(&e->warning, value.path, "the number is rounded to the %s %.*g", node->name,
-                       single ? 9 : 17, wide);
+        json_text_fail(&e->warning, value.path, "the number is rounded to the %s %.*g",
+                       avro_name(node), single ? 9 : 17, wide);
     _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "Avro's byte order");
     if (single)
         out_bytes(e->out, &narrow, sizeof(narrow));
@@ -128,19 +129,19 @@ static bool encode_real(struct encoder *e, const struct avro_node *node, struct 
 
 /* The digits of the unscaled value. Returns NULL or what is wrong. */
 static const char *unscale(const struct json_number *number,
-                           const struct avro_node *node,
+                           struct avro_decimal decimal,
                            char *digits)
 {
-    int64_t count = number->count == 0 ? 1 : number->count + number->exponent + node->scale;
+    int64_t count = number->count == 0 ? 1 : number->count + number->exponent + decimal.scale;
     if (count < number->count) return "has more decimal places than the scale";
-    if (count > node->precision) return "has more digits than the precision";
+    if (count > decimal.precision) return "has more digits than the precision";
     for (int64_t i = 0; i < count; i++)
         digits[i] = (char)('0' + json_number_digit(number, i));
     digits[count] = '\0';
     return NULL;
 }
 
-static bool encode_decimal(struct encoder *e, const struct avro_node *node, struct value value)
+static bool encode_decimal(struct encoder *e, const struct avro_node *node, struct input value)
 {
     char digits[LOGICAL_DECIMAL_DIGITS + 1];
     uint8_t bytes[LOGICAL_DECIMAL_BYTES];
@@ -149,19 +150,20 @@ static bool encode_decimal(struct encoder *e, const struct avro_node *node, stru
     if (!json_number_of(value.json, &given) ||
         (e->first_fit && strpbrk(value.json->text, "eE") != NULL))
         return mismatch(e, node, value);
-    const char *problem = unscale(&given, node, digits);
+    const char *problem = unscale(&given, serde_avro_decimal(node), digits);
     if (problem != NULL)
         return json_text_fail(e->error, value.path, "%.*s %s", (int)MIN(value.json->size, 80u),
                               value.json->text, problem);
     bool negative = given.negative && given.count > 0;
     bool converted = BN_dec2bn(&number, digits) > 0 && BN_sub_word(number, negative);
     int size = !converted                 ? 0
-               : node->type == AVRO_FIXED ? (int)node->count
+               : node->kind == AVRO_FIXED ? (int)node->size_bytes
                                           : BN_num_bits(number) / 8 + 1;
     converted =
         converted && BN_num_bits(number) < 8 * size && BN_bn2binpad(number, bytes, size) > 0;
     BN_free(number);
-    if (!converted) return json_text_fail(e->error, value.path, "out of range for %s", node->name);
+    if (!converted)
+        return json_text_fail(e->error, value.path, "out of range for %s", avro_name(node));
     for (int i = 0; negative && i < size; i++)
         bytes[i] = (uint8_t)~bytes[i];
     if (avro_has_length(e->job, node)) write_long(e->out, size);
@@ -169,17 +171,17 @@ static bool encode_decimal(struct encoder *e, const struct avro_node *node, stru
     return true;
 }
 
-static bool encode_bytes(struct encoder *e, const struct avro_node *node, struct value value)
+static bool encode_bytes(struct encoder *e, const struct avro_node *node, struct input value)
 {
-    if (node->precision > 0 && !(e->in_default && is(value, JSON_TREE_STRING)))
+    if (serde_avro_decimal(node).precision > 0 && !(e->in_default && is(value, JSON_TREE_STRING)))
         return encode_decimal(e, node, value);
     if (!is(value, JSON_TREE_STRING)) return mismatch(e, node, value);
     struct view text = json_tree_view(value.json);
     size_t count = out_width(text);
     if (avro_has_length(e->job, node)) write_long(e->out, (int64_t)count);
-    if (node->type == AVRO_FIXED && count != node->count)
-        return json_text_fail(e->error, value.path, "%s takes %zu bytes, not %zu", node->name,
-                              node->count, count);
+    if (node->kind == AVRO_FIXED && count != (size_t)node->size_bytes)
+        return json_text_fail(e->error, value.path, "%s takes %zu bytes, not %zu", avro_name(node),
+                              (size_t)node->size_bytes, count);
     for (uint32_t at = 0; at < text.size;) {
         bool valid = utf8_size(text.data + at, text.size - at) > 0;
         uint32_t code = utf8_next(text, &at);
@@ -190,10 +192,11 @@ static bool encode_bytes(struct encoder *e, const struct avro_node *node, struct
     return true;
 }
 
-static bool encode_enum(struct encoder *e, const struct avro_node *node, struct value value)
+static bool encode_enum(struct encoder *e, const struct avro_node *node, struct input value)
 {
-    for (size_t i = 0; is(value, JSON_TREE_STRING) && i < node->count; i++) {
-        if (!json_tree_spells(value.json, node->members[i].name)) continue;
+    for (size_t i = 0; is(value, JSON_TREE_STRING) && i < node->members.count; i++) {
+        const struct value *symbol = node->members.items[i];
+        if (!view_equal(json_tree_view(value.json), symbol->text)) continue;
         write_long(e->out, (int64_t)i);
         return true;
     }
@@ -202,66 +205,89 @@ static bool encode_enum(struct encoder *e, const struct avro_node *node, struct 
 
 /* ---- records, arrays and maps ---------------------------------------------------------------- */
 
+static const struct avro_field *field_at(const struct avro_node *node, size_t index)
+{
+    return node->members.items[index % node->members.count];
+}
+
 /* Sets each field's value. A search begins after the last match, as the order is usually right. */
 static bool match_fields(struct encoder *e,
                          const struct avro_node *node,
-                         struct value value,
+                         struct input value,
                          const struct json_node **out)
 {
     size_t i = 0;
     JSON_TREE_NAMES (name, value.json) {
         size_t tried = 0;
-        while (tried < node->count && !json_tree_spells(name, node->members[i % node->count].name))
+        while (tried < node->members.count &&
+               !view_equal(json_tree_view(name), field_at(node, i)->name))
             tried++, i++;
         e->steps += tried / 16;
-        if (tried == node->count)
-            return json_text_fail(e->error, value.path, "%s has no field \"%s\"", node->name,
+        if (tried == node->members.count)
+            return json_text_fail(e->error, value.path, "%s has no field \"%s\"", avro_name(node),
                                   name->text);
-        if (out[i % node->count] != NULL && !e->in_default)
+        if (out[i % node->members.count] != NULL && !e->in_default)
             return json_text_fail(e->error, value.path, "\"%s\" is given twice", name->text);
-        out[i++ % node->count] = name + 1;
+        out[i++ % node->members.count] = name + 1;
     }
     return true;
 }
 
-static bool encode_record(struct encoder *e, const struct avro_node *node, struct value value)
+/* A default is parsed like a value, so that it keeps every digit. */
+static bool encode_default(struct encoder *e,
+                           const struct avro_field *field,
+                           const struct json_path *path)
+{
+    if (field->fallback == NULL)
+        return json_text_fail(e->error, path, "the field is missing and has no default");
+    bool in_default = e->in_default;
+    struct arena arena;
+    arena_init(&arena, e->out->mem, 0);
+    const struct json_node *json =
+        json_tree_parse(field->fallback->source, JSON_TREE_SCHEMA, &arena, e->error);
+    e->exhausted = json == NULL;
+    e->steps += field->fallback->source.size / 8;
+    e->in_default = true;
+    bool encoded = json != NULL && encode(e, field->type, (struct input){json, path});
+    e->in_default = in_default;
+    arena_free(&arena);
+    return encoded;
+}
+
+static bool encode_record(struct encoder *e, const struct avro_node *node, struct input value)
 {
     if (!is(value, JSON_TREE_OBJECT)) return mismatch(e, node, value);
-    const struct json_node **given = calloc(node->count + 1, sizeof(void *));
+    const struct json_node **given = calloc(node->members.count + 1, sizeof(void *));
     if (given == NULL) {
         e->exhausted = true;
         return serde_fail(e->error, "out of memory");
     }
-    e->steps += node->count;
-    bool in_default = e->in_default, encoded = match_fields(e, node, value, given);
-    for (size_t i = 0; encoded && i < node->count; i++) {
-        const struct avro_member *field = &node->members[i];
-        struct json_path path = {value.path, field->name, 0};
-        struct value member = {given[i] != NULL ? given[i] : field->default_value, &path};
-        e->in_default = in_default || given[i] == NULL;
-        encoded = member.json != NULL
-                      ? encode(e, field->type, member)
-                      : json_text_fail(e->error, &path, "the field is missing and has no default");
+    e->steps += node->members.count;
+    bool encoded = match_fields(e, node, value, given);
+    for (size_t i = 0; encoded && i < node->members.count; i++) {
+        const struct avro_field *field = field_at(node, i);
+        struct json_path path = {value.path, (const char *)field->name.data, 0};
+        encoded = given[i] != NULL ? encode(e, field->type, (struct input){given[i], &path})
+                                   : encode_default(e, field, &path);
     }
-    e->in_default = in_default;
     free((void *)given);
     return encoded;
 }
 
-static bool encode_array(struct encoder *e, const struct avro_node *node, struct value value)
+static bool encode_array(struct encoder *e, const struct avro_node *node, struct input value)
 {
     struct json_path path = {.parent = value.path};
     if (!is(value, JSON_TREE_ARRAY)) return mismatch(e, node, value);
     if (value.json->size > 0) write_long(e->out, value.json->size);
     JSON_TREE_ELEMENTS (element, value.json) {
-        if (!encode(e, node->members[0].type, (struct value){element, &path})) return false;
+        if (!encode(e, node->element, (struct input){element, &path})) return false;
         path.index++;
     }
     write_long(e->out, 0);
     return true;
 }
 
-static bool has_distinct_keys(struct encoder *e, struct value value)
+static bool has_distinct_keys(struct encoder *e, struct input value)
 {
     struct arena arena;
     arena_init(&arena, e->out->mem, 0);
@@ -274,15 +300,15 @@ static bool has_distinct_keys(struct encoder *e, struct value value)
            json_text_fail(e->error, value.path, "\"%s\" is given twice", repeated);
 }
 
-static bool encode_map(struct encoder *e, const struct avro_node *node, struct value value)
+static bool encode_map(struct encoder *e, const struct avro_node *node, struct input value)
 {
     if (!is(value, JSON_TREE_OBJECT)) return mismatch(e, node, value);
     if (!e->in_default && !has_distinct_keys(e, value)) return false;
     if (value.json->size > 0) write_long(e->out, value.json->size);
     JSON_TREE_NAMES (name, value.json) {
         struct json_path path = {value.path, name->text, 0};
-        if (!encode_string(e, (struct value){name, value.path}) ||
-            !encode(e, node->members[0].type, (struct value){name + 1, &path}))
+        if (!encode_string(e, (struct input){name, value.path}) ||
+            !encode(e, node->element, (struct input){name + 1, &path}))
             return false;
     }
     write_long(e->out, 0);
@@ -294,13 +320,13 @@ static bool encode_map(struct encoder *e, const struct avro_node *node, struct v
 static bool try_branch(struct encoder *e,
                        const struct avro_node *node,
                        size_t index,
-                       struct value value)
+                       struct input value)
 {
     size_t size_bytes = e->out->size_bytes;
     char warned = e->warning.text[0];
     const char *first_choice = e->first_choice;
     write_long(e->out, (int64_t)index);
-    if (encode(e, node->members[index].type, value)) {
+    if (encode(e, avro_branch(node, index), value)) {
         e->branch = index;
         return true;
     }
@@ -312,63 +338,65 @@ static bool try_branch(struct encoder *e,
 }
 
 /* The branch that an object of one member names; else the number of branches. */
-static size_t named_branch(const struct avro_node *node, struct value value)
+static size_t named_branch(const struct avro_node *node, struct input value)
 {
-    if (!is(value, JSON_TREE_OBJECT) || value.json->size != 1) return node->count;
+    if (!is(value, JSON_TREE_OBJECT) || value.json->size != 1) return node->members.count;
     size_t i = 0;
-    while (i < node->count && !json_tree_spells(value.json + 1, node->members[i].type->name))
+    while (i < node->members.count &&
+           !view_equal(json_tree_view(value.json + 1), avro_branch(node, i)->name.full))
         i++;
     return i;
 }
 
 /* False if a reader would get other digits from this type, or bytes in place of text. */
-static bool preserves(const struct avro_node *type, struct value value)
+static bool preserves(const struct avro_node *type, struct input value)
 {
     struct json_number number;
-    if (type->type == AVRO_BYTES || type->type == AVRO_FIXED) return !is(value, JSON_TREE_STRING);
-    if (type->type != AVRO_FLOAT && type->type != AVRO_DOUBLE) return true;
+    if (type->kind == AVRO_BYTES || type->kind == AVRO_FIXED) return !is(value, JSON_TREE_STRING);
+    if (type->kind != AVRO_FLOAT && type->kind != AVRO_DOUBLE) return true;
     if (!is(value, JSON_TREE_NUMBER)) return false;
     if (!json_number_of(value.json, &number)) return true;
     double wide = strtod(value.json->text, NULL);
     return json_number_is_kept(&number, wide) &&
-           (type->type == AVRO_DOUBLE || strtof(value.json->text, NULL) == wide);
+           (type->kind == AVRO_DOUBLE || strtof(value.json->text, NULL) == wide);
 }
 
 /* Warns if an object also fits a later record or map. */
 static void check_ambiguity(struct encoder *e,
                             const struct avro_node *node,
                             size_t chosen,
-                            struct value value)
+                            struct input value)
 {
     size_t size_bytes = e->out->size_bytes, steps = e->steps, i = chosen + 1;
     e->steps = e->probe_steps;
     e->probing = true;
-    for (; i < node->count; i++) {
-        avro_type_t type = node->members[i].type->type;
+    for (; i < node->members.count; i++) {
+        enum avro_kind type = avro_branch(node, i)->kind;
         if ((type == AVRO_RECORD || type == AVRO_MAP) && try_branch(e, node, i, value)) break;
     }
     e->probe_steps = e->steps;
     e->steps = steps;
     e->probing = e->exhausted = false;
     e->out->size_bytes = size_bytes;
-    const char *name = node->members[chosen].type->name;
-    if (i < node->count)
+    const char *name = avro_name(avro_branch(node, chosen));
+    if (i < node->members.count)
         json_text_fail(&e->warning, value.path,
                        "the value fits %s and %s, and is stored as the first; write {\"%s\": ...} "
                        "to name the branch",
-                       name, node->members[i].type->name, name);
+                       name, avro_name(avro_branch(node, i)), name);
 }
 
 /* The first branch that fits, among those that preserve the value if `exact`. */
 static bool try_branches(struct encoder *e,
                          const struct avro_node *node,
-                         struct value value,
+                         struct input value,
                          bool exact)
 {
-    for (size_t i = 0; i < node->count; i++) {
-        const struct avro_node *type = node->members[i].type;
+    for (size_t i = 0; i < node->members.count; i++) {
+        const struct avro_node *type = avro_branch(node, i);
         /* This keeps the error of an optional value's own type. */
-        if (type->type == AVRO_NULL && !is(value, JSON_TREE_NULL) && node->count > 1) continue;
+        if (type->kind == AVRO_NULL && !is(value, JSON_TREE_NULL) && node->members.count > 1)
+            continue;
         if ((exact && !preserves(type, value)) || !try_branch(e, node, i, value)) continue;
         if (is(value, JSON_TREE_OBJECT) && may_warn(e)) check_ambiguity(e, node, i, value);
         return true;
@@ -378,7 +406,7 @@ static bool try_branches(struct encoder *e,
 
 /* A branch that needs no conversion wins, then one that loses no digits. Of two that round, double
  * is closer. */
-static bool choose_branch(struct encoder *e, const struct avro_node *node, struct value value)
+static bool choose_branch(struct encoder *e, const struct avro_node *node, struct input value)
 {
     bool literal = e->literal;
     e->literal = true;
@@ -386,15 +414,14 @@ static bool choose_branch(struct encoder *e, const struct avro_node *node, struc
     e->literal = literal;
     if (encoded || (!literal && try_branches(e, node, value, true))) return true;
     if (value.json->kind >= JSON_TREE_ARRAY) return false;
-    for (size_t i = 0; i < node->count; i++)
-        if (node->members[i].type->type == AVRO_DOUBLE && try_branch(e, node, i, value))
-            return true;
+    for (size_t i = 0; i < node->members.count; i++)
+        if (avro_branch(node, i)->kind == AVRO_DOUBLE && try_branch(e, node, i, value)) return true;
     return try_branches(e, node, value, false);
 }
 
 /* The first branch that takes a scalar as it is written, even if that rounds it or makes bytes of
  * text. */
-static bool try_first_fit(struct encoder *e, const struct avro_node *node, struct value value)
+static bool try_first_fit(struct encoder *e, const struct avro_node *node, struct input value)
 {
     bool literal = e->literal;
     e->literal = e->first_fit = true;
@@ -407,15 +434,15 @@ static bool try_first_fit(struct encoder *e, const struct avro_node *node, struc
 /* Notes if try_first_fit() would not have taken the branch that was just written. */
 static void compare_with_first_fit(struct encoder *e,
                                    const struct avro_node *node,
-                                   struct value value)
+                                   struct input value)
 {
     size_t size_bytes = e->out->size_bytes;
     size_t steps = e->steps;
     size_t chosen = e->branch;
     e->probing = true;
     if (try_first_fit(e, node, value) && e->branch != chosen) {
-        e->exact_choice = node->members[chosen].type->name;
-        e->first_choice = node->members[e->branch].type->name;
+        e->exact_choice = avro_name(avro_branch(node, chosen));
+        e->first_choice = avro_name(avro_branch(node, e->branch));
     }
     e->probing = e->exhausted = false;
     e->steps = steps;
@@ -423,7 +450,7 @@ static void compare_with_first_fit(struct encoder *e,
 }
 
 /* The two rules differ only for scalars. */
-static bool encode_plain(struct encoder *e, const struct avro_node *node, struct value value)
+static bool encode_plain(struct encoder *e, const struct avro_node *node, struct input value)
 {
     bool scalar = value.json->kind < JSON_TREE_ARRAY;
     enum serde_union_rule rule = e->job->union_rule;
@@ -434,31 +461,33 @@ static bool encode_plain(struct encoder *e, const struct avro_node *node, struct
     return true;
 }
 
-static bool encode_union(struct encoder *e, const struct avro_node *node, struct value value)
+static bool encode_union(struct encoder *e, const struct avro_node *node, struct input value)
 {
     size_t named = named_branch(node, value);
     bool optional = avro_is_optional(node), in_order = optional || e->in_default;
-    e->steps += node->count;
+    e->steps += node->members.count;
     if (in_order && try_branches(e, node, value, false)) return true;
-    if (named < node->count)
-        return try_branch(e, node, named, (struct value){value.json + 2, value.path});
+    if (named < node->members.count)
+        return try_branch(e, node, named, (struct input){value.json + 2, value.path});
     if (!in_order && encode_plain(e, node, value)) return true;
     return !optional && !e->exhausted &&
            json_text_fail(e->error, value.path,
                           "the value fits no branch of the union; name one as {\"%s\": ...}",
-                          node->count > 0 ? node->members[node->count - 1].type->name : "TYPE");
+                          node->members.count > 0
+                              ? avro_name(avro_branch(node, node->members.count - 1))
+                              : "TYPE");
 }
 
-static bool encode_value(struct encoder *e, const struct avro_node *node, struct value value)
+static bool encode_value(struct encoder *e, const struct avro_node *node, struct input value)
 {
-    switch (node->type) {
+    switch (node->kind) {
     case AVRO_BOOLEAN:
         out_char(e->out, (char)json_tree_is_true(value.json));
         return is(value, JSON_TREE_BOOLEAN) || mismatch(e, node, value);
     case AVRO_STRING:
         return is(value, JSON_TREE_STRING) ? encode_string(e, value) : mismatch(e, node, value);
-    case AVRO_INT32:
-    case AVRO_INT64: return encode_integer(e, node, value);
+    case AVRO_INT:
+    case AVRO_LONG: return encode_integer(e, node, value);
     case AVRO_FLOAT:
     case AVRO_DOUBLE: return encode_real(e, node, value);
     case AVRO_BYTES:
@@ -472,7 +501,7 @@ static bool encode_value(struct encoder *e, const struct avro_node *node, struct
     }
 }
 
-static bool encode(struct encoder *e, const struct avro_node *node, struct value value)
+static bool encode(struct encoder *e, const struct avro_node *node, struct input value)
 {
     if (e->exhausted) return false;
     size_t limit = e->job->output_max_bytes;
@@ -491,9 +520,8 @@ static bool encode(struct encoder *e, const struct avro_node *node, struct value
 
 bool serde_avro_encode(const struct serde_job *job)
 {
-    const struct avro_member *root = job->schema->parsed;
     struct encoder e = {.job = job, .out = job->output, .error = job->error};
-    if (!encode(&e, root->type, (struct value){job->tree, NULL})) return false;
+    if (!encode(&e, job->schema->avro, (struct input){job->tree, NULL})) return false;
     *job->error = e.warning;
     /* Without a path, so that it is printed once. */
     if (e.first_choice != NULL)

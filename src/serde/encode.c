@@ -169,7 +169,7 @@ static enum serde_copied convert(struct copy *c)
         !choose_message(c, same_format, &warning))
         return SERDE_COPY_FAILED;
     if (format == &serde_avro && same_format && original->name != NULL &&
-        strcmp(original->name, serde_avro_name(c->choice.schema)) != 0)
+        strncmp(original->name, serde_avro_name(c->choice.schema), SERDE_TEXT_BYTES - 1) != 0)
         serde_warn(&warning, "a %.200s is stored as a %.200s", original->name,
                    serde_avro_name(c->choice.schema));
     bool kept = same_format && !original->record.bytes.null && keeps_payload(c, &decoded);

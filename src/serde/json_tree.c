@@ -181,13 +181,18 @@ const struct json_node *json_tree_parse(struct view text,
     return NULL;
 }
 
-int32_t json_tree_int(const struct json_node *object, const char *name)
+int32_t json_tree_as_int(const struct json_node *node)
 {
     struct json_number number;
     uint64_t magnitude;
-    if (!json_number_of(json_tree_get(object, name), &number)) return 0;
+    if (!json_number_of(node, &number)) return 0;
     if (!json_number_magnitude(&number, &magnitude) && number.exponent >= 0) magnitude = INT32_MAX;
     return (int32_t)MIN(magnitude, (uint64_t)INT32_MAX) * (number.negative ? -1 : 1);
+}
+
+int32_t json_tree_int(const struct json_node *object, const char *name)
+{
+    return json_tree_as_int(json_tree_get(object, name));
 }
 
 static int compare_names(const void *left, const void *right)

@@ -11,7 +11,7 @@
 #define FIRST_SECOND (-62135596800) /* Of the year 1. */
 #define LAST_SECOND  253402300799   /* Of the year 9999. */
 
-const struct logical_time *logical_time_named(const char *name)
+const struct logical_time *logical_time_named(struct view name)
 {
     static const struct logical_time types[] = {
         {"date",                                    LOGICAL_DATE,            0},
@@ -34,8 +34,8 @@ const struct logical_time *logical_time_named(const char *name)
         {"io.debezium.time.MicroTimestamp",         LOGICAL_LOCAL_TIMESTAMP, 6},
         {"io.debezium.time.NanoTimestamp",          LOGICAL_LOCAL_TIMESTAMP, 9},
     };
-    for (size_t i = 0; name != NULL && i < ARRAY_SIZE(types); i++)
-        if (strcmp(name, types[i].name) == 0) return &types[i];
+    for (size_t i = 0; name.size > 0 && i < ARRAY_SIZE(types); i++)
+        if (view_is(name, types[i].name)) return &types[i];
     return NULL;
 }
 

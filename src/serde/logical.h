@@ -22,9 +22,8 @@ struct logical_time {
     int places; /* The unit as decimal places of a second. */
 };
 
-/* By Avro's logicalType, or by the connect.name of Kafka Connect and Debezium. Accepts and may
- * return NULL. */
-const struct logical_time *logical_time_named(const char *name);
+/* By Avro's logicalType, or by the connect.name of Kafka Connect and Debezium. NULL: unknown. */
+const struct logical_time *logical_time_named(struct view name);
 
 /* Each `out` has LOGICAL_TEXT_BYTES. */
 

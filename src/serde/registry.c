@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "schemas/schemas.h"
 #include "security/sasl/endpoint.h"
 #include "security/sasl/text.h"
 #include "serde/schema.h"
@@ -196,8 +197,8 @@ struct download {
     int64_t deadline_ms;
     struct arena arena;
     struct serde_schema *schema;
-    struct serde_source references[SERDE_REFERENCES_MAX];
-    const char *paths[SERDE_REFERENCES_MAX]; /* Of `references`. */
+    struct serde_source references[SCHEMAS_REFERENCES_MAX];
+    const char *paths[SCHEMAS_REFERENCES_MAX]; /* Of `references`. */
     uint32_t reference_count, request_count;
     size_t response_bytes;
     struct serde_error *error;
@@ -436,9 +437,11 @@ static bool get_reference(struct download *d, const struct json_node *reference,
         bool same_version = strcmp(d->paths[i], path) == 0;
         if (same_name || (same_version && d->schema->format == &serde_avro)) return true;
     }
-    if (++d->request_count > SERDE_REFERENCES_MAX)
-        return serde_fail(d->error, "the schema has more than %d references, or a cycle of them",
-                          SERDE_REFERENCES_MAX);
+    uint32_t limit =
+        d->schema->format == &serde_avro ? SCHEMAS_REFERENCES_MAX : SERDE_REFERENCES_MAX;
+    if (++d->request_count > limit)
+        return serde_fail(d->error, "the schema has more than %u references, or a cycle of them",
+                          limit);
     const struct json_node *response = get(d, path, "schema");
     struct view kept_name, text;
     if (response == NULL || !keep_schema(d, response, &text) ||

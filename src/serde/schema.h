@@ -11,8 +11,8 @@
 #include "serde/serde.h"
 
 #define SERDE_SCHEMA_BYTES     (2u << 20) /* With its references. */
-#define SERDE_REFERENCES_MAX   100
-#define SERDE_SCHEMA_DEPTH_MAX 200 /* JSON nesting. */
+#define SERDE_REFERENCES_MAX   100        /* Avro has SCHEMAS_REFERENCES_MAX. */
+#define SERDE_SCHEMA_DEPTH_MAX 200        /* JSON nesting. */
 #define SERDE_VALUE_DEPTH_MAX  500
 #define SERDE_PREFIX_BYTES     5u /* A zero byte and an int32 schema id. */
 
@@ -22,8 +22,7 @@ struct serde {
     size_t decoded_max_bytes;
     struct registry *registry; /* NULL: none. */
     pthread_mutex_t lock;    /* For the libraries, which are loaded on first use, and the cache. */
-    struct serde *libraries; /* Whose lock, `avro` and `protobuf` apply; by default itself. */
-    const void *avro;
+    struct serde *libraries; /* Whose lock and `protobuf` apply; by default itself. */
     const struct protobuf_adapter *protobuf;
 };
 
@@ -50,10 +49,11 @@ struct serde_schema {
     struct serde_source source;
     struct serde_source *references; /* Each after those that it refers to. */
     uint32_t reference_count;
-    size_t size_bytes;                /* Of all texts. */
-    const char *const *directories;   /* Of a file's imports, while it is parsed. Else NULL. */
-    void *parsed;                     /* The format's. */
-    const struct json_node *document; /* JSON: an array of the references and the schema. */
+    size_t size_bytes;              /* Of all texts. */
+    const char *const *directories; /* Of a file's imports, while it is parsed. Else NULL. */
+    void *parsed;                   /* Of Protobuf and JSON Schema. */
+    const struct avro_node *avro;
+    const struct json_node *document; /* JSON Schema: an array of the references and the schema. */
     const struct protobuf_adapter *protobuf;
 };
 
@@ -134,7 +134,9 @@ MUST_USE const struct json_node *json_tree_parse(struct view text,
                                                  enum json_tree_syntax syntax,
                                                  struct arena *arena,
                                                  struct serde_error *error);
-/* A member that is a number or a string of one, clamped; else 0. */
+/* A number or a string of one, clamped; else 0. Accepts NULL. */
+int32_t json_tree_as_int(const struct json_node *node);
+/* The same for a member. */
 int32_t json_tree_int(const struct json_node *object, const char *name);
 /* A name that the object has twice, or NULL. The caller checks whether the arena has failed. */
 const char *json_tree_repeated_name(const struct json_node *object, struct arena *arena);

@@ -22,7 +22,7 @@ from registry_client import Registry, check_formats  # noqa: E402
 VERSION = re.search(r'DOHLE_VERSION +"(.*)"', (ROOT / "src/cli/version.h").read_text())[1]
 CPU = os.uname().machine
 TOOLS = ROOT / "build/packaging-tools"
-SCHEMAS = (("libavro", '{"id":1,"item":"tea","note":null}', ["order.avsc"]),
+SCHEMAS = (("avro", '{"id":1,"item":"tea","note":null}', ["order.avsc"]),
            ("libprotobuf", '{"orderId":7}', ["order.proto", "--value-message", "Refund"]))
 # Without DOHLE, so that the packages run their own program.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if name != "DOHLE"} | {
@@ -107,7 +107,8 @@ def check_program(*program):
             options = [library, "-b", address, "--value-schema", ROOT / "examples/schemas" / schema[0], *schema[1:]]
             subprocess.run([*program, "produce", "--create", *options], input=f"{record}\n".encode(), check=True, timeout=120)
             trace = run(*program, "consume", *options, LD_DEBUG="libs")
-            assert record in trace and f"/bin/../lib/{library}.so" in "".join(re.findall("calling init: .*", trace)), trace[-2000:]
+            loaded = "".join(re.findall("calling init: .*", trace))
+            assert record in trace and (library == "avro" or f"/bin/../lib/{library}.so" in loaded), trace[-2000:]
     try:
         assert server.returncode == 0 and "CreateTopics" in run(*program, "wire", "decode", "--pcap", tap, "--port", address.split(":")[1])
     finally:
