@@ -175,6 +175,39 @@ bool registry_fail_problem(struct registry_call *call, const struct registry_pro
                          problem->error.message);
 }
 
+static bool find_type(const struct registry_entry *entry,
+                      enum schemas_type *out,
+                      struct registry_problem *problem)
+{
+    problem->status = SCHEMAS_OK;
+    if (schemas_type_from_name(entry->content.type, out)) return true;
+    *problem =
+        (struct registry_problem){SCHEMAS_INVALID, {"schemaType must be AVRO, JSON or PROTOBUF"}};
+    return false;
+}
+
+void registry_entry_validate(const struct registry_image *image,
+                             const struct registry_entry *entry,
+                             enum schemas_origin origin,
+                             struct registry_problem *problem)
+{
+    struct closure closure = {
+        .image = image, .problem = problem, .text_bytes = entry->content.text.size};
+    struct schemas_input input = {.origin = origin, .text = entry->content.text};
+    struct schemas_schema *schema = NULL;
+    if (!find_type(entry, &input.type, problem)) return;
+    arena_init(&closure.arena, image->mem, 0);
+    if (entry->content.reference_count > 0) closure_collect(&closure, entry);
+    input.references = closure.sources;
+    input.reference_count = closure.source_count;
+    if (closure.arena.failed)
+        *problem = (struct registry_problem){SCHEMAS_NO_MEMORY, {"out of memory"}};
+    if (problem->status == SCHEMAS_OK)
+        problem->status = schemas_parse(image->mem, &input, &schema, &problem->error);
+    schemas_free(schema);
+    arena_free(&closure.arena);
+}
+
 bool registry_entry_parse(struct registry_call *call,
                           const struct registry_entry *entry,
                           enum schemas_origin origin,
@@ -184,12 +217,7 @@ bool registry_entry_parse(struct registry_call *call,
     struct closure closure = {.problem = problem, .text_bytes = entry->content.text.size};
     struct schemas_input input = {.origin = origin, .text = entry->content.text};
     *out = NULL;
-    problem->status = SCHEMAS_OK;
-    if (!schemas_type_from_name(entry->content.type, &input.type)) {
-        *problem = (struct registry_problem){SCHEMAS_INVALID,
-                                             {"schemaType must be AVRO, JSON or PROTOBUF"}};
-        return true;
-    }
+    if (!find_type(entry, &input.type, problem)) return true;
     arena_init(&closure.arena, &call->memory.mem, 0);
     if (entry->content.reference_count > 0) {
         if (!registry_take_parse_slot(call, 0) || !registry_lock(call)) return false;

@@ -41,11 +41,18 @@ static struct view unquote(struct registry_call *call, struct view json)
     return text;
 }
 
+const char *registry_unsupported_setting(const struct registry_settings *config)
+{
+    static const char *const rules[] = {"overrideRuleSet", "defaultRuleSet"};
+    for (size_t i = 0; i < ARRAY_SIZE(rules); i++)
+        if (value_of(config, rules[i]).size > 2) return rules[i];
+    return NULL;
+}
+
 void registry_config_of(struct registry_call *call,
                         struct view subject,
                         struct registry_config *out)
 {
-    static const char *const rules[] = {"defaultRuleSet", "overrideRuleSet"};
     const struct registry_settings *config = registry_config_in_scope(call->image, subject);
     *out = (struct registry_config){
         .level = unquote(call, level_of(call, config)),
@@ -56,9 +63,8 @@ void registry_config_of(struct registry_call *call,
         .normalize = view_is(value_of(config, "normalize"), "true"),
         .validate = !view_is(value_of(config, "validateNewSchemas"), "false"),
         .validate_fields = view_is(value_of(config, "validateFields"), "true"),
+        .unsupported = registry_unsupported_setting(config),
     };
-    for (size_t i = 0; i < ARRAY_SIZE(rules); i++)
-        if (value_of(config, rules[i]).size > 2) out->unsupported = rules[i];
 }
 
 struct view registry_alias_of(struct registry_call *call, const struct registry_subject *subject)

@@ -24,3 +24,6 @@ struct view registry_alias_of(struct registry_call *call, const struct registry_
 
 /* Replaces an alias with its target. The image must not be locked. */
 MUST_USE bool registry_follow_alias(struct registry_call *call, struct view *subject);
+
+/* See `unsupported` above. `config` may be NULL. */
+const char *registry_unsupported_setting(const struct registry_settings *config);

@@ -21,6 +21,7 @@
 #include "cli/tier/session.h"
 #include "core/metadata/feature.h"
 #include "io/posix/posix.h"
+#include "registry/takeover.h"
 #include "security/java_options.h"
 
 struct migration {
@@ -224,6 +225,8 @@ static int check(struct migration *m, const char *file)
     /* A starting node uses its static configs first, then the dynamic ones. */
     bool opens = loaded == CLI_OK && listener_security_check(&m->node);
     check_metadata(m);
+    for (uint32_t i = 0; i < settings->log_dir_count; i++)
+        registry_takeover_check(&m->node, settings->log_dirs[i]);
     check_host_limits(m);
     check_security(m, opens);
     if (settings->tier != NULL) session_check_store(m->cli, settings->tier, &m->say);

@@ -3,9 +3,10 @@ import json
 import os
 import subprocess
 import sys
+from pathlib import Path
 
 from dohle import DOHLE, run_dohle
-from registry_client import RegistryNode, compact, create_topic, produce, record_schema
+from registry_client import RegistryNode, compact, create_topic, produce, record_schema, schema_record
 
 A = record_schema("R", "a")
 
@@ -35,6 +36,48 @@ def test_the_nearest_config_applies_alone():
         assert run_dohle("schema", "level", "own", "--to", "NONE", "-b", node.address).stdout == "NONE\n"
         registry.register("own", '"long"')
         assert registry.ok("PUT", "/config/own", {"validateFields": False}) == {"normalize": True, "compatibility": "NONE", "validateFields": False}
+
+
+def setting_record(kind, subject, **members):
+    return compact({"keytype": kind, "subject": subject, "magic": 0}), compact({"subject": subject, **members})
+
+
+def test_check_migration_lists_the_subjects_that_cannot_evolve():
+    """The registry's own verdict on a changed copy of each latest version must agree."""
+    proto, bad_name = 'syntax = "proto3"; ', '{"type":"record","name":"a-b","fields":[]}'
+    edition = {"schema": 'edition = "2023"; message M {}', "schemaType": "PROTOBUF"}
+    plain = {"schema": proto + "message M {}", "schemaType": "PROTOBUF"}
+    uses = {"schema": proto + 'import "m.proto"; message U { M m = 1; }', "schemaType": "PROTOBUF"}
+    subjects = {
+        "fine": [plain], "corrected": [edition, plain], "unvalidated": [{"schema": bad_name}], "deleted": [{**edition, "deleted": True}, plain],
+        "refers": [{**uses, "references": [{"name": "m.proto", "subject": "fine", "version": 1}]}],
+        "edition": [edition], ":.lab:name": [{"schema": bad_name}], "transitive": [edition, plain], "rules": [plain], "forward": [plain],
+        "type": [{"schema": "<a/>", "schemaType": "XML"}], "dangling": [{**uses, "references": [{"name": "m.proto", "subject": "gone", "version": 1}]}]}
+    versions = [(name, number, dict(body)) for name, bodies in subjects.items() for number, body in enumerate(bodies, 1)]
+    with RegistryNode() as node:
+        create_topic(node)
+        produce(node, [*(schema_record(name, number, index, body.pop("schema"), **body) for index, (name, number, body) in enumerate(versions, 1)),
+                       *(setting_record("CONFIG", name, compatibilityLevel="BACKWARD_TRANSITIVE") for name in ("transitive", "deleted")),
+                       setting_record("CONFIG", "unvalidated", validateNewSchemas=False), setting_record("MODE", "forward", mode="FORWARD"),
+                       setting_record("CONFIG", "rules", defaultRuleSet={"domainRules": [{"name": "r"}]}), ("not a", "registry record")])
+        node.stop()
+        config = Path(node.directory, "server.properties")
+        config.write_text(f"log.dirs={node.directory}\n")
+        report = run_dohle("check", "migration", "--config", str(config)).stdout
+        listed = {line.split('"')[1] for line in report.splitlines() if line.startswith("warning: Dohle's schema registry would refuse")}
+        assert listed == {"edition", ":.lab:name", "transitive", "rules", "forward", "type", "dangling"} and "Dohle can replace" in report, report
+        config.unlink()
+        node.start()
+
+        def evolves(name):
+            return node.registry.raw("POST", f"/subjects/{name}/versions", {**subjects[name][-1], "metadata": {"properties": {"a": "b"}}})[0] == 200
+
+        assert {name for name in subjects if not evolves(name)} == listed
+        assert "not transitive" in report and "`dohle schema mode`" in report
+        assert run_dohle("schema", "level", "transitive", "--to", "BACKWARD", "-b", node.address).returncode == 0 and evolves("transitive")
+        assert run_dohle("schema", "mode", "forward", "--to", "READWRITE", "-b", node.address).returncode == 0 and evolves("forward")
+        node.registry.ok("PUT", "/config/rules", {"defaultRuleSet": None, "overrideRuleSet": None})
+        assert evolves("rules")
 
 
 def test_recursive_deletion_of_modes():
