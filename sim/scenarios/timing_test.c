@@ -1,5 +1,6 @@
 /* timing_test.c - when a whole node answers, expires a member or closes a connection, and what may
  * happen in between. Tests of real processes have only generous upper bounds on these times. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "broker/broker.h"

@@ -502,7 +502,7 @@ static void move_slowly(struct jobs *jobs)
 {
     jobs->move_rate = 1;
     jobs_move_begin(jobs);
-    jobs_await(jobs, jobs->log->move->read_bytes > 0);
+    jobs_await(jobs, jobs->log->move->throttled);
 }
 
 static void finish_move(struct jobs *jobs)
