@@ -50,6 +50,7 @@ struct subrequest {
     struct letter signal_transfer;
     struct request_attachment attachment; /* After subrequest_keep(). */
     uint32_t ranges_lent;                 /* To the parent, and not sent yet. */
+    size_t counted_bytes;                 /* Its part of the parent's `subrequest_bytes`. */
 };
 
 /* A subrequest with the parent's message. `target` may be the parent's own shard. NULL: no memory.
@@ -69,6 +70,10 @@ void subrequest_send(struct subrequest *subrequest);
 
 /* Whether the shard has sent itself a subrequest that has not reached its handler yet. */
 bool subrequest_local_pending(const struct shard *shard);
+
+/* On the target, for a limit on a whole response: the arena bytes of this request and of its
+ * parent's other subrequests, as of their last calls. `request` need not be a subrequest. */
+size_t subrequest_total_bytes(struct request *request);
 
 /* Ask it to respond with what it has: calls request.hurry on the target, if that is set. */
 void subrequest_hurry(struct subrequest *subrequest);

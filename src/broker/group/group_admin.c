@@ -25,6 +25,7 @@
 #include "gen/share_group_describe_response.h"
 #include "gen/streams_group_describe_request.h"
 #include "gen/streams_group_describe_response.h"
+#include "net/subrequest.h"
 
 /* An answer of several partitions. */
 struct gather {
@@ -64,7 +65,7 @@ static void gather_some(struct request *request)
     bool describes = gather->describer != NULL || request->api->key == API_DESCRIBE_GROUPS;
     while (gather->next < gather->count) {
         if (request_yield_if_due(request, gather_some)) return;
-        if (describes && request->arena.used_bytes > DESCRIBE_MEMORY_MAX_BYTES) {
+        if (describes && subrequest_total_bytes(request) > DESCRIBE_MEMORY_MAX_BYTES) {
             request->arena.failed = true; /* Closes the connection. */
             break;
         }

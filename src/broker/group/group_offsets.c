@@ -12,6 +12,7 @@
 #include "gen/offset_delete_response.h"
 #include "gen/offset_fetch_request.h"
 #include "gen/offset_fetch_response.h"
+#include "net/subrequest.h"
 
 #define OFFSETS_BY_ID_FROM 10
 
@@ -492,7 +493,7 @@ static void fetching_some(struct request *request)
             fetched_partitions(group);
         else
             fetched_next_topic(group);
-        request->arena.failed |= request->arena.used_bytes > FETCH_MEMORY_MAX_BYTES;
+        request->arena.failed |= subrequest_total_bytes(request) > FETCH_MEMORY_MAX_BYTES;
         if (request->arena.failed) {
             fetched_done(&group->hold, KAFKA_COORDINATOR_NOT_AVAILABLE);
             fetching->pending -= (uint32_t)(fetching->count - fetching->next - 1);

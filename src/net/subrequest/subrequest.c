@@ -88,6 +88,15 @@ static void on_release(void *owner, struct letter *letter)
     destroy(owner, subrequest);
 }
 
+size_t subrequest_total_bytes(struct request *request)
+{
+    struct subrequest *subrequest = request->subrequest;
+    if (subrequest == NULL) return request->arena.used_bytes;
+    size_t grown = request->arena.used_bytes - subrequest->counted_bytes;
+    subrequest->counted_bytes = request->arena.used_bytes;
+    return subrequest->parent->subrequest_bytes += grown;
+}
+
 /* ---- sending --------------------------------------------------------------------------------- */
 
 static void inherit(struct request *request, const struct request *parent)
