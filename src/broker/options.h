@@ -35,9 +35,9 @@ enum node_quorum {
 /* What the caller has found out from files and arguments. Views and pointers are borrowed for the
  * node's life. */
 struct node_options {
-    struct io *io;         /* Of the first shard. */
-    struct io *const *ios; /* Of all shards, over one struct mem; NULL: there is one. */
-    uint32_t shard_count;  /* dohle.shards; 0: one. At most NET_SHARDS_MAX. */
+    struct io *io;               /* Of the first shard. */
+    struct io *const *ios;       /* Of all shards, over one struct mem; NULL: there is one. */
+    uint32_t shard_count;        /* dohle.shards; 0: one. At most NET_SHARDS_MAX. */
     int64_t usable_memory_bytes; /* capacity_usable_bytes(); 0: unknown. */
     const struct say *say;
     int32_t node_id;

@@ -62,9 +62,9 @@ struct process {
     struct sasl_listener *_Atomic sasl; /* NULL without SASL. */
     struct budget tier_copies, tier_cache;
     struct rate_limit tier_copy_rate, tier_fetch_rate, leader_rate, follower_rate;
-    _Atomic bool stop_requested;        /* The controlled shutdown is to begin, in SERVING. */
-    _Atomic bool handed_over;           /* It has ended: the shards' threads return. */
-    _Atomic int error;                  /* Negative errno once the node has failed. */
+    _Atomic bool stop_requested; /* The controlled shutdown is to begin, in SERVING. */
+    _Atomic bool handed_over;    /* It has ended: the shards' threads return. */
+    _Atomic int error;           /* Negative errno once the node has failed. */
 };
 
 /* The metadata log or the controller has new work: run both at the end of this iteration, or in the

@@ -29,8 +29,8 @@ static void each_finding_has_its_deadline(void **state)
     };
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
         assert_int_equal(fetch_respond_at_ms(&for_100, &rows[i].findings, NOW), rows[i].at_ms);
-    assert_int_equal(fetch_respond_at_ms(&(struct fetch_wait){.until_ms = UNTIL}, &rows[0].findings, NOW),
-                     NOW);
+    assert_int_equal(
+        fetch_respond_at_ms(&(struct fetch_wait){.until_ms = UNTIL}, &rows[0].findings, NOW), NOW);
 }
 
 static struct fetch_findings findings_of(uint32_t bits)

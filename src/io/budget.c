@@ -141,13 +141,13 @@ static int64_t after_charge_us(int64_t paid_us, struct rate_terms terms, uint64_
     return MIN(after_us, MAX(paid_us, (terms.now_ms + terms.debt_max_ms) * 1000));
 }
 
-int64_t rate_limit_wait_ms(struct rate_limit *limit, struct rate_terms terms)
+int64_t budget_rate_wait_ms(struct rate_limit *limit, struct rate_terms terms)
 {
     int64_t wait_ms = paid_until_us(limit, terms) / 1000 - terms.now_ms;
     return terms.bytes_per_second == INT64_MAX ? 0 : MAX(wait_ms, 0);
 }
 
-void rate_limit_charge(struct rate_limit *limit, struct rate_terms terms, uint64_t bytes)
+void budget_rate_charge(struct rate_limit *limit, struct rate_terms terms, uint64_t bytes)
 {
     int64_t paid_us = paid_until_us(limit, terms);
     if (terms.bytes_per_second == INT64_MAX) return;
@@ -156,7 +156,7 @@ void rate_limit_charge(struct rate_limit *limit, struct rate_terms terms, uint64
         continue;
 }
 
-int64_t rate_limit_take(struct rate_limit *limit, struct rate_terms terms, uint64_t bytes)
+int64_t budget_rate_take(struct rate_limit *limit, struct rate_terms terms, uint64_t bytes)
 {
     int64_t paid_us = paid_until_us(limit, terms);
     if (terms.bytes_per_second == INT64_MAX) return 0;

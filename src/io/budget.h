@@ -108,10 +108,12 @@ struct rate_terms {
 
 /* How long until earlier bytes are paid for; 0: they are. A new rate forgives the debt, so raising
  * a limit that was too low takes effect at once. */
-int64_t rate_limit_wait_ms(struct rate_limit *limit, struct rate_terms terms);
+int64_t budget_rate_wait_ms(struct rate_limit *limit, struct rate_terms terms);
 
-void rate_limit_charge(struct rate_limit *limit, struct rate_terms terms, uint64_t bytes);
+void budget_rate_charge(struct rate_limit *limit, struct rate_terms terms, uint64_t bytes);
 
 /* Charge `bytes` and return 0 if earlier ones are paid for. Otherwise return how long to wait. Of
  * several shards that ask at the same moment, only one succeeds. */
-MUST_USE int64_t rate_limit_take(struct rate_limit *limit, struct rate_terms terms, uint64_t bytes);
+MUST_USE int64_t budget_rate_take(struct rate_limit *limit,
+                                  struct rate_terms terms,
+                                  uint64_t bytes);

@@ -4,7 +4,7 @@
 #include "broker/follower/follower_inside.h"
 
 #define NO_MEMORY_RETRY_MS      100
-#define RESPONSE_BYTES_DEFAULT 10485760
+#define RESPONSE_BYTES_DEFAULT  10485760
 #define MEMORY_SHARE            16 /* A leader's responses may take this fraction of the memory. */
 #define FETCHERS_PER_LEADER_MAX 64 /* On one shard; fetcher_for() keeps a bit for each. */
 

@@ -50,7 +50,7 @@ int64_t throttle_wait_ms(struct replica *replica, enum throttle_side side)
     int64_t rate = throttle_rate(replica, side);
     if (rate == INT64_MAX) return 0;
     struct rate_terms terms = {.bytes_per_second = rate, .now_ms = io_now_ms(replica->node->io)};
-    return rate_limit_wait_ms(limit_of(replica->node, side), terms);
+    return budget_rate_wait_ms(limit_of(replica->node, side), terms);
 }
 
 /* Unused time is kept for one window. In-sync traffic can exceed the rate for ever, so its debt is
@@ -67,5 +67,5 @@ void throttle_record(struct replica *replica, enum throttle_side side, uint32_t 
                                .now_ms = io_now_ms(node->io),
                                .credit_ms = window_ms,
                                .debt_max_ms = in_sync ? windows * window_ms : 0};
-    rate_limit_charge(limit_of(node, side), terms, bytes);
+    budget_rate_charge(limit_of(node, side), terms, bytes);
 }

@@ -32,7 +32,8 @@ static uint64_t snapshot_bytes(const struct settings *settings)
 {
     char path[PATH_MAX];
     uint64_t bytes = 0;
-    if (settings->metadata_dir >= LOG_DIRS_MAX || settings->log_dirs[settings->metadata_dir] == NULL)
+    if (settings->metadata_dir >= LOG_DIRS_MAX ||
+        settings->log_dirs[settings->metadata_dir] == NULL)
         return 0;
     (void)snprintf(path, sizeof(path), "%s/__cluster_metadata-0",
                    settings->log_dirs[settings->metadata_dir]);

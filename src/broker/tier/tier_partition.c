@@ -171,11 +171,10 @@ static bool measure(struct tier_partition *p, struct log *log, int64_t from, str
  * long to wait, or 0 after charging. */
 static int64_t charge_quota(struct tier *tier, uint32_t size_bytes)
 {
-    struct rate_terms terms = {
-        .bytes_per_second =
-            broker_setting_number(tier->node, "remote.log.manager.copy.max.bytes.per.second"),
-        .now_ms = tier_now_ms(tier)};
-    int64_t wait_ms = rate_limit_take(&tier->node->process->tier_copy_rate, terms, size_bytes);
+    struct rate_terms terms = {.bytes_per_second = broker_setting_number(
+                                   tier->node, "remote.log.manager.copy.max.bytes.per.second"),
+                               .now_ms = tier_now_ms(tier)};
+    int64_t wait_ms = budget_rate_take(&tier->node->process->tier_copy_rate, terms, size_bytes);
     return MIN(wait_ms, 1000); /* The rate may change. */
 }
 

@@ -12,10 +12,10 @@
 #include "broker/tier_options.h"
 #include "log/log_remote.h"
 
-#define AHEAD_SEGMENTS 16U /* Read-ahead crosses at most this many. */
-#define CLEAN_SPANS    64U
+#define AHEAD_SEGMENTS      16U /* Read-ahead crosses at most this many. */
+#define CLEAN_SPANS         64U
 #define CACHE_BYTES_DEFAULT (UINT64_C(64) * 1024 * 1024)
-#define REVIEW_MS      500
+#define REVIEW_MS           500
 /* A consumer needs aborted transactions only for transactional batches. Kafka lists them for other
  * batches too; so does this, but it looks no further than this many segments. */
 #define COURTESY_SEGMENTS 8U
@@ -138,7 +138,8 @@ bool tier_read_open(struct node *node, const struct tier_store *store)
         return false;
     }
     reads->node = node;
-    reads->memory = budget_open(&node->process->tier_cache, node->io, node->index, cache_bytes(node));
+    reads->memory =
+        budget_open(&node->process->tier_cache, node->io, node->index, cache_bytes(node));
     reads->rate.name = "remote.log.manager.fetch.max.bytes.per.second";
     map_init(&reads->wakes, node->mem, io_random(node->io, IO_RANDOM_HASH));
     shard_timer_init(&reads->review, review);
@@ -243,8 +244,8 @@ static int64_t charge_quota(struct node *node, uint32_t bytes)
     /* Unused time is kept for one second, so that pauses between fetches do not lower the rate. */
     struct rate_terms terms = {
         .bytes_per_second = rate, .now_ms = io_now_ms(node->io), .credit_ms = 1000};
-    rate_limit_charge(limit, terms, bytes);
-    int64_t wait_ms = rate_limit_wait_ms(limit, terms);
+    budget_rate_charge(limit, terms, bytes);
+    int64_t wait_ms = budget_rate_wait_ms(limit, terms);
     return MIN(wait_ms, 1000); /* The rate may change. */
 }
 

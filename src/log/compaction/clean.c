@@ -317,7 +317,7 @@ static struct rate_terms clean_rate(const struct logs *logs, int64_t now_ms)
 static int64_t clean_allowed_ms(const struct logs *logs)
 {
     int64_t now_ms = io_now_ms(logs->io);
-    return now_ms + rate_limit_wait_ms(&logs->limits->compaction_rate, clean_rate(logs, now_ms));
+    return now_ms + budget_rate_wait_ms(&logs->limits->compaction_rate, clean_rate(logs, now_ms));
 }
 
 /* Start a slice that reads or copies, if the rate limit allows it. */
@@ -375,8 +375,8 @@ static void clean_ran(struct io_op *op)
     struct clean *clean = container_of(op, struct clean, op);
     struct logs *logs = clean->log->logs;
     logs->in_flight--;
-    rate_limit_charge(&logs->limits->compaction_rate, clean_rate(logs, logs->cleaner->slice_ms),
-                      clean->slice_bytes);
+    budget_rate_charge(&logs->limits->compaction_rate, clean_rate(logs, logs->cleaner->slice_ms),
+                       clean->slice_bytes);
     clean->slice_bytes = 0;
     if (op->result >= 0) {
         clean_continue(clean);

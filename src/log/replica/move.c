@@ -436,7 +436,7 @@ static int64_t move_throttled_until_ms(const struct log_move *move)
 {
     if (!move->throttled) return 0;
     struct rate_terms terms = move_terms(move);
-    return terms.now_ms + rate_limit_wait_ms(&move->logs->limits->move_rate, terms);
+    return terms.now_ms + budget_rate_wait_ms(&move->logs->limits->move_rate, terms);
 }
 
 static uint32_t move_slice(const struct log_move *move)
@@ -477,7 +477,7 @@ static int move_read(struct log_move *move)
     io_read(log->logs->io, &move->op, move->range.file, &move->iov, 1, move->range.at_bytes);
     move->throttled = log->state != LOG_FROZEN;
     if (move->throttled)
-        rate_limit_charge(&log->logs->limits->move_rate, move_terms(move), move->range.size_bytes);
+        budget_rate_charge(&log->logs->limits->move_rate, move_terms(move), move->range.size_bytes);
     return LOG_OK;
 }
 

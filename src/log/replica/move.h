@@ -33,7 +33,7 @@ struct log_move {
     struct buf *buf; /* The slice that is being read or appended. */
     struct iovec iov;
     int64_t pause_until_ms;   /* Monotonic: backoff after a temporary failure. */
-    bool throttled; /* A slice was read, so the next step waits for the throttle. */
+    bool throttled;           /* A slice was read, so the next step waits for the throttle. */
     uint32_t next_directory;  /* The target of a later request, or LOG_DIRECTORY_ANY. */
     int64_t checkpoint_start; /* The future replica's log start offset that `barrier` covers. */
     uint64_t barrier;         /* Checkpoint barrier in the target directory; 0: none. */

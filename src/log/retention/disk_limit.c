@@ -14,9 +14,9 @@
 
 /* The ranks in log_space_report.oldest. The lowest is deleted first, so a shard that has not
  * reported yet makes the others wait. */
-#define RANK_UNKNOWN   UINT64_C(0)
+#define RANK_UNKNOWN    UINT64_C(0)
 #define RANK_NOT_TIERED (UINT64_C(1) << 63)
-#define RANK_NONE      UINT64_MAX
+#define RANK_NONE       UINT64_MAX
 
 void disk_limit_init(struct logs *logs)
 {

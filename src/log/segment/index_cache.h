@@ -1,7 +1,7 @@
 /* index_cache.h - limits the memory of sealed segments' offset and time indexes.
  *
- * When the node is above LOG_INDEX_MEMORY_MAX, the shards with more than an equal share unload those
- * that they loaded first. Thread: the shard's. */
+ * When the node is above LOG_INDEX_MEMORY_MAX, the shards with more than an equal share unload
+ * those that they loaded first. Thread: the shard's. */
 #pragma once
 
 #include "log/segment/segment.h"

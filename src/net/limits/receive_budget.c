@@ -1,7 +1,9 @@
 /* receive_budget.c - see receive_budget.h. */
 #include "net/limits/receive_budget.h"
 
-static struct budget_account open_account(struct shard *shard, struct budget *budget, uint64_t limit)
+static struct budget_account open_account(struct shard *shard,
+                                          struct budget *budget,
+                                          uint64_t limit)
 {
     return budget_open(budget, shard->io, shard->index, limit);
 }

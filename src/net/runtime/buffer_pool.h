@@ -12,8 +12,8 @@
 #include "net/shard.h"
 
 #define BUFFER_POOL_SLOTS     32u
-#define BUFFER_POOL_MIN_BYTES (64u * 1024u)        /* Of one buffer. */
-#define BUFFER_POOL_MAX_BYTES (4u * 1024u * 1024u) /* Of one buffer. */
+#define BUFFER_POOL_MIN_BYTES (64u * 1024u)         /* Of one buffer. */
+#define BUFFER_POOL_MAX_BYTES (4u * 1024u * 1024u)  /* Of one buffer. */
 #define BUFFER_POOL_BYTES     (32u * 1024u * 1024u) /* Of the node. */
 #define BUFFER_POOL_IDLE_MS   1000
 
