@@ -42,7 +42,10 @@ static bool parse(struct serde *serde, struct serde_schema *schema, struct serde
     struct schemas_input input = {SCHEMAS_AVRO, SCHEMAS_EXISTING, schema->source.text, references,
                                   schema->reference_count};
     schema->avro = schemas_parse_avro_relaxed(&schema->arena, &input, &problem);
-    return schema->avro != NULL || serde_fail(error, "%s", problem.message);
+    if (schema->avro != NULL) return true;
+    if (schema->arena.failed) /* The limit of `serde` is fixed, so a retry would not help. */
+        return serde_fail(error, "the schema is too complex for the memory limit; split it");
+    return serde_fail(error, "%s", problem.message);
 }
 
 const char *serde_avro_name(const struct serde_schema *schema)
