@@ -73,7 +73,8 @@ static int64_t ballast_reserve(struct io *io,
     if (known && directory->ballast->starting && (wanted >= ballast_min(directory) || !first))
         space.free_bytes /= shards_to_come(directory->logs);
     /* On a tiny disk, only the shard of the metadata log keeps a reserve. */
-    if (known && !first && space.total_bytes / 2 / (logs_other_shards(directory->logs) + 1) < min)
+    if (known && !first && !directory->ballast->sized &&
+        space.total_bytes / 2 / (logs_other_shards(directory->logs) + 1) < min)
         space.free_bytes = 0;
     uint64_t bytes = wanted;
     for (;;) {
