@@ -64,6 +64,7 @@ static void init_directory(struct log_manager *manager, uint32_t index, const ch
 static void init_layers(struct log_manager *manager)
 {
     struct logs *logs = &manager->logs;
+    manager->limits.placement_lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     logs->limits = logs_is_first_shard(logs) ? &manager->limits : logs->options.part->first->limits;
     logs->load = log_load_start;
     logs->disk_full = log_directory_full;

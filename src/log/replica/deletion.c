@@ -204,7 +204,7 @@ void logs_remove(struct logs *logs,
     list_remove(&log->names);
     list_remove(&log->retention.link);
     map_remove(&logs->map, &log->node);
-    log->directory->partitions--;
+    log_directory_count(log->directory, -1);
     replica->deletion.task = task;
     replica->deletion.mapped =
         map_find(&logs->deleted, log->node.key) == NULL && map_insert(&logs->deleted, &log->node);

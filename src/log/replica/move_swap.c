@@ -248,10 +248,8 @@ static void swap_take(struct log_move *move)
     struct log_directory *old = log->directory;
     log->directory = future->directory;
     future->directory = old;
-    if (log->state == LOG_DELETED) /* Deletion has already counted it out of `old`. */
-        log->directory->partitions--;
-    else
-        old->partitions--;
+    /* A deletion has already counted the log out of `old`. */
+    log_directory_count(log->state == LOG_DELETED ? log->directory : old, -1);
     log->has_dir = log->modified = true;
     log->retention.failed = future->retention.failed;
     log_epochs_storing(log);

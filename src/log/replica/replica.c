@@ -48,7 +48,7 @@ static struct log *replica_allocate(struct log_directory *directory,
         mem_put(logs->mem, replica, log_bytes(topic));
         return NULL;
     }
-    directory->partitions++;
+    log_directory_count(directory, 1);
     return log;
 }
 
@@ -107,11 +107,12 @@ static bool replica_place_better(const struct log_directory *a, const struct log
     if (a->cordoned != b->cordoned) return b->cordoned;
     if (a->rank != b->rank) return a->rank < b->rank;
     if (a->full != b->full) return b->full;
-    return !a->cordoned && a->partitions < b->partitions;
+    return !a->cordoned &&
+           log_directory_shared(a)->node_partitions < log_directory_shared(b)->node_partitions;
 }
 
-/* Choose among the healthiest online directories the one with the fewest partitions. A cordoned one
- * is used only if all are. */
+/* Choose among the healthiest online directories the one with the fewest partitions of all shards.
+ * A cordoned one is used only if all are. */
 static struct log_directory *replica_place(struct logs *logs, int *error)
 {
     struct log_directory *best = NULL;
@@ -197,6 +198,25 @@ static void replica_report_restarted(struct logs *logs, const struct logs_replic
              (int)in->topic.size, (const char *)in->topic.data, in->partition);
 }
 
+static int replica_new_in(struct log_directory *directory,
+                          const struct logs_replica *in,
+                          struct log **out)
+{
+    struct logs *logs = directory->logs;
+    if (directory->error != 0) return directory->error;
+    if (in->is_new) logs_forget_missing(logs, in->topic, in->partition);
+    if (log_missing_is_lost(logs, in->topic, in->partition)) return LOG_E_DAMAGED;
+    if (!in->is_new && log_strays_report_unassigned(logs, in)) return LOG_E_DAMAGED;
+    struct log *log = log_new(directory, in->topic, in->partition);
+    if (log == NULL) return LOG_E_MEMORY;
+    log->has_dir = in->on_disk;
+    if (in->on_disk) log->kind = LOG_KIND_METADATA;
+    if (in->on_disk && (in->recover || !directory->clean)) log_recovery_require(log);
+    if (in->on_disk) directory->metadata_unrecovered = false;
+    *out = log;
+    return LOG_OK;
+}
+
 static int replica_new(struct logs *logs, const struct logs_replica *in, struct log **out)
 {
     int error = -EIO;
@@ -209,21 +229,13 @@ static int replica_new(struct logs *logs, const struct logs_replica *in, struct 
         if (error != 0) return error;
         if (in->sole && replica_report_unmounted(logs, in)) return LOG_E_DAMAGED;
     }
-    if (directory == NULL) directory = replica_place(logs, &error);
-    if (directory == NULL) return error;
-    if (directory->error != 0) return directory->error;
-    if (in->is_new) logs_forget_missing(logs, in->topic, in->partition);
-    if (log_missing_is_lost(logs, in->topic, in->partition)) return LOG_E_DAMAGED;
-    if (!in->is_new && log_strays_report_unassigned(logs, in)) return LOG_E_DAMAGED;
-    struct log *log = log_new(directory, in->topic, in->partition);
-    if (log == NULL) return LOG_E_MEMORY;
-    if (absent && in->sole) replica_report_restarted(logs, in);
-    log->has_dir = in->on_disk;
-    if (in->on_disk) log->kind = LOG_KIND_METADATA;
-    if (in->on_disk && (in->recover || !directory->clean)) log_recovery_require(log);
-    if (in->on_disk) directory->metadata_unrecovered = false;
-    *out = log;
-    return LOG_OK;
+    if (directory != NULL) return replica_new_in(directory, in, out);
+    (void)pthread_mutex_lock(&logs->limits->placement_lock);
+    directory = replica_place(logs, &error);
+    if (directory != NULL) error = replica_new_in(directory, in, out);
+    (void)pthread_mutex_unlock(&logs->limits->placement_lock);
+    if (error == LOG_OK && absent && in->sole) replica_report_restarted(logs, in);
+    return error;
 }
 
 /* Background recovery or the startup may have read a log's topic ID before the metadata is known.

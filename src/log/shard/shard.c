@@ -88,6 +88,12 @@ struct log_directory *log_directory_shared(const struct log_directory *directory
                 ->directories[directory->index];
 }
 
+void log_directory_count(struct log_directory *directory, int change)
+{
+    directory->partitions += (uint32_t)change;
+    log_directory_shared(directory)->node_partitions += (uint32_t)change;
+}
+
 uint64_t log_unsynced_limit(const struct log_directory *directory)
 {
     uint64_t share = directory->unsynced_max;

@@ -5,6 +5,8 @@
  * callbacks in `struct logs` are the only exceptions. Thread: the shard's. */
 #pragma once
 
+#include <pthread.h>
+
 #include "base/map.h"
 #include "io/budget.h"
 #include "log/format/checkpoint.h"
@@ -30,12 +32,13 @@ struct log_directory {
     struct logs *logs;
     uint32_t index;
     struct uuid id;
-    int error;     /* 0, or the -errno that took it offline. */
-    bool full;     /* Appends are rejected until there is space. */
-    bool stalled;  /* The running sync is too slow; other directories must not wait for it. */
-    bool cordoned; /* Takes no new replicas. */
-    uint8_t rank;  /* New replicas go to the directories with the lowest rank. */
-    uint32_t partitions;
+    int error;           /* 0, or the -errno that took it offline. */
+    bool full;           /* Appends are rejected until there is space. */
+    bool stalled;        /* The running sync is too slow; other directories must not wait for it. */
+    bool cordoned;       /* Takes no new replicas. */
+    uint8_t rank;        /* New replicas go to the directories with the lowest rank. */
+    uint32_t partitions; /* Of this shard. Changed by log_directory_count(). */
+    _Atomic uint32_t node_partitions; /* On the first shard: of all shards. */
 
     /* Found at startup. */
     bool clean;                  /* It had the clean shutdown file. */
@@ -116,6 +119,8 @@ struct logs_limits {
     struct rate_limit compaction_rate, move_rate;
     struct log_space_report space[NET_SHARDS_MAX];
     _Atomic uint32_t shards_at_disk_limit;
+    pthread_mutex_t
+        placement_lock; /* Held from choosing a new replica's directory to counting it. */
 };
 
 struct logs {
@@ -173,6 +178,9 @@ static inline uint64_t logs_space_used(const struct logs *logs)
 {
     return budget_others(&logs->space.account) + logs->space.used;
 }
+
+/* A log was added to the directory (1) or removed from it (-1). */
+void log_directory_count(struct log_directory *directory, int change);
 
 /* Open this shard's account with one of logs->limits. */
 struct budget_account logs_account(const struct logs *logs, struct budget *budget, uint64_t limit);
