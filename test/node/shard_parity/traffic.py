@@ -79,14 +79,6 @@ def assert_waits(pair, api, version, request):
     return responses
 
 
-def thread_times(node):
-    times = {}
-    for path in Path(f"/proc/{node.process.pid}/task").glob("*/schedstat"):
-        with contextlib.suppress(OSError):
-            times[path] = int(path.read_text().split()[0])
-    return times
-
-
 class Traffic:
     def __init__(self, pair):
         self.pair = pair
@@ -203,15 +195,14 @@ class Traffic:
                     assert node_http.metric_sum(side.node, "turns_total") - turns < TURNS_MAX
         assert empty >= 4, empty
 
-    def test_every_eighth_partition_is_served_by_several_threads(self):
-        """These are the partitions that one of eight brokers leads."""
-        topic, node = Topic(self.pair, "strided", 24 * SHARDS), self.pair.sides[1].node
-        topic.produce(range(0, 24 * SHARDS, SHARDS), BATCHES[1])
-        before = thread_times(node)
-        for _ in range(3):
-            topic.produce(range(0, 24 * SHARDS, SHARDS), SLOW_BATCH)
-        used = [spent - before.get(thread, 0) for thread, spent in thread_times(node).items()]
-        assert max(used) < 0.5 * sum(used), used
+    def test_every_eighth_partition_is_served_by_all_shards(self):
+        """These are the partitions that one of eight brokers leads. Each other shard costs a request two messages."""
+        topic, requests = Topic(self.pair, "strided", 24 * SHARDS), 50
+        before = counters(self.pair, "letters_total")
+        for _ in range(requests):
+            assert errors_of(self.pair.exchange(ADMIN, *topic_calls.list_offsets(topic.name, range(0, 24 * SHARDS, SHARDS), -1))) == {0}
+        messages = counters(self.pair, "letters_total")[1] - before[1]
+        assert messages >= requests * 2 * (SHARDS - 1), f"{messages} cross-shard messages for {requests} requests"
 
     @contextlib.contextmanager
     def quota(self, name, value):
