@@ -158,7 +158,10 @@ static void on_registered(struct controller_call *call, int16_t error)
         raft_sole_voter(node->process->raft)) {
         /* Its own controller will not decide otherwise. */
         if (life->arena.failed || error == KAFKA_REQUEST_TIMED_OUT)
-            reason = "not enough memory to register the broker (raise dohle.memory.max)";
+            reason =
+                node->count > 1
+                    ? "not enough memory to register the broker (raise dohle.memory.max, or lower dohle.shards: each shard holds a copy of the metadata)"
+                    : "not enough memory to register the broker (raise dohle.memory.max)";
         life->failed = reason;
     }
     if (error == KAFKA_NONE)

@@ -204,7 +204,8 @@ static void advance_syncing(struct process *process)
 
 static void say_no_memory(const struct say *to)
 {
-    say(to, SAY_ERROR, SAY_IN_NODE, "not enough memory to start; see dohle.memory.max");
+    say(to, SAY_ERROR, SAY_IN_NODE,
+        "not enough memory to start; see dohle.memory.max and dohle.shards");
 }
 
 /* The cause has been logged, unless it is -ENOMEM. */

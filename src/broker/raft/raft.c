@@ -143,11 +143,16 @@ const char *raft_failure(const struct raft *raft)
     return raft->failed;
 }
 
+bool raft_waits_for_memory(const struct raft *raft)
+{
+    return raft->behind.at_ms != 0;
+}
+
 const char *raft_not_ready(const struct raft *raft)
 {
     if (raft->failed != NULL) return raft->failed;
     if (raft->state != RAFT_JOINED) return "the metadata log is loading";
-    if (raft->behind.at_ms != 0) return "not enough memory to apply metadata; retrying";
+    if (raft_waits_for_memory(raft)) return "not enough memory to apply metadata; retrying";
     if (quorum_refusal(raft->quorum).leader_id >= 0)
         return "the quorum leader lacks metadata that this node has committed; see `dohle explain quorum`";
     if (raft->node->process->state >= PROCESS_SERVING &&

@@ -80,6 +80,9 @@ void raft_fail(struct raft *raft, const char *reason);
 /* Why the log has failed or stopped, or NULL. */
 const char *raft_failure(const struct raft *raft);
 
+/* Committed metadata cannot be applied for lack of memory, which is retried. */
+bool raft_waits_for_memory(const struct raft *raft);
+
 /* Why the published metadata is not current, or NULL. */
 const char *raft_not_ready(const struct raft *raft);
 

@@ -178,8 +178,8 @@ int64_t raft_publish(struct raft *raft)
     if (result == LOG_E_MEMORY && raft->state == RAFT_JOINED) {
         if (follow_again_set(&raft->behind, now_ms))
             say(node->say, SAY_WARN, SAY_IN_CONTROLLER,
-                "not enough memory to apply metadata from offset %lld; retrying (see dohle.memory.max)",
-                (long long)node->image_offset);
+                "not enough memory to apply metadata from offset %lld; retrying (see dohle.memory.max%s)",
+                (long long)node->image_offset, node->count > 1 ? ", or lower dohle.shards" : "");
         return raft->behind.at_ms;
     }
     if (result != LOG_OK) {

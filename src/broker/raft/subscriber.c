@@ -39,7 +39,7 @@ static bool published_apply(struct node *node, const struct published *published
         if (follow_again_set(&node->subscriber->behind, now_ms))
             say(node->say, SAY_WARN, SAY_IN_NODE,
                 "shard %u does not have enough memory to apply metadata from offset %lld; "
-                "retrying (see dohle.memory.max)",
+                "retrying (raise dohle.memory.max or lower dohle.shards)",
                 node->index, (long long)node->image_offset);
         return false;
     case FOLLOW_FAULT:

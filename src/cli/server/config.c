@@ -78,14 +78,21 @@ static void put_values(struct out *out, const struct config_def *def)
     out_char(out, '\n');
 }
 
+/* `dohle start` replaces the listed default of dohle.shards. */
+static const char *default_text(const struct config_def *def)
+{
+    if (strcmp(def->name, "dohle.shards") == 0) return "depends on the CPUs and the memory";
+    return def->default_text == NULL      ? "none"
+           : def->default_text[0] == '\0' ? "empty"
+                                          : def->default_text;
+}
+
 static void put_page(struct out *out, const struct config_def *def)
 {
     out_format(out, "%s (%s setting)\n\n  ", def->name, scope_names[def->scope]);
     out_wrapped(out, def->meaning, 2, 80);
     out_format(out, "\n\n  type      %s\n  default   %s\n", type_names[def->type],
-               def->default_text == NULL      ? "none"
-               : def->default_text[0] == '\0' ? "empty"
-                                              : def->default_text);
+               default_text(def));
     put_values(out, def);
     if (def->scope == CONFIG_BROKER)
         out_format(out, "  update    %s\n", dynamic_names[def->dynamic]);

@@ -24,6 +24,7 @@
 #include "broker/monitoring/stats.h"
 #include "broker/provision/empty_voters.h"
 #include "broker/raft/raft.h"
+#include "broker/raft/subscriber.h"
 #include "cli/server/initial_voters.h"
 #include "cli/server/start_cluster.h"
 #include "cli/server/start_registry.h"
@@ -284,6 +285,11 @@ static enum cli_exit open_console(struct start *start)
     return CLI_OK;
 }
 
+static bool waits_for_memory(const struct process *node)
+{
+    return raft_waits_for_memory(node->raft) || subscribers_not_following(node->peers[0]) != NULL;
+}
+
 /* A node that waits for others serves HTTP meanwhile, and a signal ends the wait with CLI_OK. */
 static enum cli_exit await_ready(struct start *start)
 {
@@ -293,6 +299,7 @@ static enum cli_exit await_ready(struct start *start)
             if (stopping.asked > 0) return CLI_OK;
             if (start->console == NULL && open_console(start) != CLI_OK) return CLI_FAILED;
         }
+        if (stopping.asked > 0 && waits_for_memory(node)) return CLI_OK;
         (void)node_turn(node, INT64_MAX);
     }
     if (node_error(node) != 0) return CLI_FAILED;

@@ -151,7 +151,7 @@ void frames_handle(struct connection *connection, struct connection_input *in)
         metric_add(&connection->shard->metrics, METRIC_MALFORMED_FRAME, 1);
         connection_drain(connection,
                          "the request size is negative or too large; check the client's "
-                         "security.protocol and socket.request.max.bytes");
+                         "security.protocol, socket.request.max.bytes and dohle.memory.max");
         if (connection->state == CONNECTION_CLOSED) return;
     }
     if (connection->state == CONNECTION_DRAINING) in->at = in->end; /* Discarded. */

@@ -8,8 +8,9 @@ from pathlib import Path
 
 import sasl
 from certificates import Authority, as_options
-from dohle import DOHLE, Skip, find_files, process_status, until
+from dohle import DOHLE, Node, Skip, find_files, process_status, until
 from nodes import Cluster
+from topic_client import try_create
 
 MIB = 1 << 20
 
@@ -43,6 +44,18 @@ def the_number_of_shards_fits_the_memory():
         with snapshot.open("wb") as file:
             file.truncate(20 * MIB)
         assert choice(1024) == "2, determined by the size of the metadata"
+
+
+def a_node_with_too_many_shards_for_its_memory_says_so():
+    with Node({"dohle.shards": 1, "dohle.memory.max": 64 * MIB}) as node:
+        assert try_create(node, "t", 6000)["ErrorCode"] == 0
+        assert node.stop() == 0
+        node.settings["dohle.shards"] = 64
+        node.launch()
+        until(lambda: "dohle.shards" in node.said(), "the advice")
+        node.stop(30)  # It may be waiting for memory, for a minute.
+        node.settings["dohle.shards"] = 1
+        node.start()
 
 
 def three_secured_nodes_fit_512_mib():
