@@ -90,7 +90,7 @@ int16_t fetch_follower_read(struct fetch_item *item, struct log_read *read)
         .log_start = item->wanted.log_start_offset,
         .now_ms = io_now_ms(part->node->io),
         .image = part->node->image,
-        .repeated = part->fetch->has_waited,
+        .repeated = part->read_count > 0 || part->fetch->has_waited,
     };
     /* The follower has abandoned this request, and may have reported later offsets since. */
     if (part->slice != NULL && part->slice->session->closed) return KAFKA_NOT_LEADER_OR_FOLLOWER;
