@@ -70,8 +70,15 @@ static struct fetch_findings findings_of(const struct fetch *fetch, uint64_t sha
     /* A request for no partitions has nothing to wait for. */
     struct fetch_findings sum = {.urgent = fetch->session != NULL ? fetch->session->index.count == 0
                                                                   : fetch->part_shards == 0};
-    for (; shards != 0; shards &= shards - 1)
-        fetch_findings_add(&sum, &fetch->parts[fetch_first_shard(shards)]->findings);
+    const struct fetch_part *first = NULL;
+    for (; shards != 0; shards &= shards - 1) {
+        const struct fetch_part *part = fetch->parts[fetch_first_shard(shards)];
+        fetch_findings_add(&sum, &part->findings);
+        if (part->findings.has_records && (first == NULL || part->first_rank < first->first_rank))
+            first = part;
+    }
+    /* Each part may have a batch beyond its partition's limit, but the response has only one. */
+    if (first != NULL) sum.available_bytes += first->oversize_bytes;
     return sum;
 }
 

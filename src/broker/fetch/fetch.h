@@ -117,6 +117,9 @@ struct fetch_part {
     uint32_t item_count, item_capacity;
     uint32_t read_count; /* Reads that have ended. */
     struct fetch_findings findings;
+    /* Of its first item with records: the rank, and the bytes beyond the partition's limit. */
+    uint64_t first_rank;
+    uint32_t oversize_bytes;
     bool released; /* It has found records, but holds none. */
 
     /* Progress of a read. */

@@ -261,11 +261,16 @@ static int16_t read_partition(struct fetch_item *item)
     return error != KAFKA_NONE ? error : find_range(item, read, unsynced);
 }
 
-static void add_findings(const struct fetch_item *item, struct fetch_findings *findings)
+static void add_findings(const struct fetch_item *item, struct fetch_part *part)
 {
     const struct log_range *range = &item->range;
+    struct fetch_findings *findings = &part->findings;
     uint32_t available = MIN(range->available_bytes, (uint32_t)MAX(item->wanted.max_bytes, 0));
-    findings->available_bytes += MAX(available, range->size_bytes);
+    findings->available_bytes += available;
+    if (range->size_bytes > 0 && !findings->has_records) {
+        part->first_rank = item->rank;
+        part->oversize_bytes = range->size_bytes - MIN(available, range->size_bytes);
+    }
     findings->has_records |= range->size_bytes > 0;
     findings->backlog |= range->continues;
     findings->unsynced |= item->unsynced;
@@ -288,7 +293,7 @@ void fetch_item_read(struct fetch_item *item)
     if (item->error != KAFKA_NONE) fetch_item_fail(item, item->error);
     item->moved = cached == NULL || cached->sent_high_watermark != item->high_watermark ||
                   cached->sent_log_start != item->log_start;
-    add_findings(item, &part->findings);
+    add_findings(item, part);
     spend(item, &part->budget);
 }
 

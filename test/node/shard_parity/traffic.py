@@ -130,6 +130,17 @@ class Traffic:
             assert [entries(response) for response in late] == [entries(response) for response in enough]
         self.pair.assert_equal()
 
+    def test_only_one_batch_counts_beyond_its_partitions_limit(self):
+        """Only the first batch of a response may exceed the limit."""
+        topic, size = Topic(self.pair, "oversize", SHARDS), len(BATCHES[3000])
+        topic.produce(range(SHARDS), BATCHES[3000])
+        request = {"MaxBytes": 1 << 24, "SessionEpoch": -1, "Topics": topic.wanted(dict.fromkeys(range(SHARDS), (0, 10)))}
+        available = size + 10 * (SHARDS - 1)
+        for _ in range(2):
+            self.pair.compare("Fetch", 18, {**request, "MinBytes": available, "MaxWaitMs": NEVER_MS})
+            assert_waits(self.pair, "Fetch", 18, {**request, "MinBytes": available + 1})
+        self.pair.assert_equal()
+
     def test_a_record_on_any_shard_ends_the_wait(self):
         topic, key = Topic(self.pair, "wakes"), ("broker", "admin", SHARDS)
         opened = self.pair.exchange(key, "Fetch", 18, {"SessionEpoch": 0, "Topics": topic.wanted(dict.fromkeys(range(PARTITIONS), (0, 1000)))})
