@@ -120,7 +120,8 @@ struct fetch_part {
     /* Of its first item with records: the rank, and the bytes beyond the partition's limit. */
     uint64_t first_rank;
     uint32_t oversize_bytes;
-    bool released; /* It has found records, but holds none. */
+    bool released;     /* It has found records, but holds none. */
+    bool acls_changed; /* Since its last round began. Only for the part's shard. */
 
     /* Progress of a read. */
     uint32_t read_next;

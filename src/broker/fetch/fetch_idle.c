@@ -52,7 +52,8 @@ void fetch_idle_if_complete(struct fetch_item *item)
 {
     struct replica *replica = item->wait.replica;
     struct fetch_partition *cached = item->cached;
-    if (cached == NULL || !may_idle(&item->part->reader, cached, replica)) return;
+    if (cached == NULL || item->part->acls_changed) return;
+    if (!may_idle(&item->part->reader, cached, replica)) return;
     replica_wait_end(&cached->wait);
     cached->wait.wake = idle_changed;
     replica_wait_on(replica, &cached->wait);

@@ -232,7 +232,7 @@ static void read_begin(struct shard *shard, struct request *request)
     part->budget = fetch->budget;
     if (fetch->phase == FETCH_READING) {
         fetch_part_release(part);
-        part->released = false;
+        part->released = part->acls_changed = false;
         part->findings = (struct fetch_findings){0};
         if (part->slice != NULL) load_items(part);
     }

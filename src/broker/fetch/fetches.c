@@ -37,6 +37,8 @@ void fetches_reauthorize(struct node *node)
         struct fetch_session_slice *slice = container_of(at, struct fetch_session_slice, link);
         list_foreach (link, &slice->idle)
             fetch_session_set_idle(container_of(link, struct fetch_partition, link), false);
+        if (slice->part != NULL) slice->part->acls_changed = true;
+        fetch_waker_notify(slice->session->waker, node, false);
     }
 }
 

@@ -25,7 +25,7 @@ void fetches_free(struct node *node, struct fetches *fetches);
 /* At shutdown: close all sessions of the node. */
 void fetches_stop(struct node *node);
 
-/* An ACL has changed: the next fetch of each session authorizes its idle partitions again. */
+/* An ACL has changed: the next read of each session authorizes all its partitions again. */
 void fetches_reauthorize(struct node *node);
 
 /* Whether fetches_resume() has work; the event loop must not sleep then. */

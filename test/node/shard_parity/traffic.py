@@ -165,6 +165,26 @@ class Traffic:
         messages = counters(self.pair, "letters_total")[1] - before[1]
         assert messages < fetches * (SHARDS - 1), f"{messages} cross-shard messages for {fetches} fetches of one partition"
 
+    def test_a_session_learns_of_an_acl_that_changes_while_it_waits(self):
+        denied, other = Topic(self.pair, "denied", SHARDS), Topic(self.pair, "other", 1)
+        acls = [{"ResourceType": state.TOPIC, "ResourceName": topic.name, "ResourcePatternType": 3, "Principal": "User:nobody", "Host": "*",
+                 "Operation": state.ALL, "PermissionType": 3} for topic in (denied, other)]
+        self.pair.until("CreateAcls", 3, {"Creations": acls})
+        for slot in range(SHARDS):
+            self.pair.until("Metadata", 12, {"Topics": [{"Name": other.name}]}, user="nobody", slot=slot)
+        key, wanted = ("broker", "nobody", SHARDS), denied.wanted(dict.fromkeys(range(SHARDS), (0, 1000))) + other.wanted({0: (0, 1000)})
+        for side in self.pair.sides:
+            side.send(key, "Fetch", 18, {"SessionEpoch": 0, "MinBytes": 1, "MaxWaitMs": NEVER_MS, "Topics": wanted})
+        self.pair.until(*topic_calls.list_offsets(denied.name, range(SHARDS), -1))
+        self.pair.until("CreateAcls", 3, {"Creations": [{**acls[0], "PermissionType": 2}]})
+        for slot in range(SHARDS):
+            self.pair.until("Metadata", 12, {"Topics": [{"Name": denied.name}]}, lambda response: 29 in errors_of(response), "nobody", slot)
+        other.produce([0], BATCHES[1])
+        responses = [side.receive(key) for side in self.pair.sides]
+        state.learn(self.pair, responses, session="SessionId")
+        responses += self.pair.exchange(key, "Fetch", 18, {"SessionId": Ref("session"), "SessionEpoch": 1})
+        assert [sum(entry["ErrorCode"] == 29 for entry in entries(response)) for response in responses] == [SHARDS] * 4, responses
+
     def share_fetch(self, topic, member, **fields):
         partitions = [{"PartitionIndex": p} for p in range(len(topic.sizes))]
         return {"GroupId": topic.name, "MemberId": member, "MinBytes": 1, "MaxRecords": 1000, "BatchSize": 1000,
