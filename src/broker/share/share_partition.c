@@ -228,13 +228,24 @@ static void state_read(struct share_call *call, const struct share_state *result
     share_partition_unref(p);
 }
 
+/* The first waiting item, which becomes the last. */
+static struct share_item *rotate_fetchers(struct share_partition *p)
+{
+    struct list *link = list_pop(&p->fetchers);
+    list_append(&p->fetchers, link);
+    return container_of(link, struct share_item, link);
+}
+
 static void serve_fetchers(struct share_partition *p)
 {
     for (uint32_t left = p->fetcher_count;
-         left > 0 && p->fetcher_count > 0 && share_read_available(p, 1) > 0; left--) {
-        struct list *link = list_pop(&p->fetchers);
-        list_append(&p->fetchers, link);
-        share_visit_try(container_of(link, struct share_item, link)->visit, false);
+         left > 0 && p->fetcher_count > 0 && share_read_available(p, 1) > 0; left--)
+        share_visit_try(rotate_fetchers(p)->visit, false);
+    if (p->fetcher_count == 0 || share_read_available(p, 1) > 0) return;
+    /* Records that another member has acquired must not count towards MinBytes on other shards. */
+    for (uint32_t left = p->fetcher_count; left > 0 && p->fetcher_count > 0; left--) {
+        struct share_item *item = rotate_fetchers(p);
+        if (item->available) share_visit_try(item->visit, false);
     }
 }
 

@@ -207,6 +207,21 @@ class Traffic:
             assert [sum(len(entry["AcquiredRecords"]) for entry in entries(response)) for response in responses] == [SHARDS, SHARDS]
         self.pair.assert_equal()
 
+    def test_share_fetch_does_not_count_what_another_member_has_acquired(self):
+        topic, key = Topic(self.pair, "rivals", 2), ("broker", "admin", SHARDS)
+        self.share_group(topic)
+        assert_waits(self.pair, "ShareFetch", 2, self.share_fetch(topic, "rival"))
+        topic.produce([0], BATCHES[100])
+        for side in self.pair.sides:
+            side.send(key, "ShareFetch", 2, self.share_fetch(topic, "m", MinBytes=2 * len(BATCHES[100]), MaxWaitMs=NEVER_MS))
+        self.pair.until(*topic_calls.list_offsets(topic.name, range(2), -1))
+        self.pair.exchange(ADMIN, "ShareFetch", 2, self.share_fetch(topic, "rival", ShareSessionEpoch=1, MaxWaitMs=NEVER_MS))
+        for _ in range(2):
+            topic.produce([1], BATCHES[100])
+        acquired = [[(entry["PartitionIndex"], span["FirstOffset"], span["LastOffset"]) for entry in entries(side.receive(key))
+                     for span in entry["AcquiredRecords"]] for side in self.pair.sides]
+        assert acquired == [[(1, 0, 1)]] * 2, acquired
+
     def test_share_fetch_waits_for_remote_records(self):
         """The download throttle holds the records back, so most responses are empty."""
         topic, empty = Topic(self.pair, "tiered", 3, tiering.TIERED), 0
