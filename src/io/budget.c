@@ -132,11 +132,15 @@ static int64_t paid_until_us(struct rate_limit *limit, struct rate_terms terms)
     return limit->paid_us;
 }
 
+static int64_t cost_us(struct rate_terms terms, uint64_t bytes)
+{
+    return (int64_t)MIN((double)bytes * 1e6 / (double)terms.bytes_per_second, DEBT_MAX_US);
+}
+
 static int64_t after_charge_us(int64_t paid_us, struct rate_terms terms, uint64_t bytes)
 {
-    double cost_us = (double)bytes * 1e6 / (double)terms.bytes_per_second;
     int64_t after_us =
-        MAX(paid_us, (terms.now_ms - terms.credit_ms) * 1000) + (int64_t)MIN(cost_us, DEBT_MAX_US);
+        MAX(paid_us, (terms.now_ms - terms.credit_ms) * 1000) + cost_us(terms, bytes);
     if (terms.debt_max_ms == 0) return after_us;
     return MIN(after_us, MAX(paid_us, (terms.now_ms + terms.debt_max_ms) * 1000));
 }
@@ -154,6 +158,12 @@ void budget_rate_charge(struct rate_limit *limit, struct rate_terms terms, uint6
     while (!atomic_compare_exchange_weak(&limit->paid_us, &paid_us,
                                          after_charge_us(paid_us, terms, bytes)))
         continue;
+}
+
+void budget_rate_refund(struct rate_limit *limit, struct rate_terms terms, uint64_t bytes)
+{
+    if (paid_until_us(limit, terms) > (terms.now_ms - terms.credit_ms) * 1000)
+        limit->paid_us -= cost_us(terms, bytes);
 }
 
 int64_t budget_rate_take(struct rate_limit *limit, struct rate_terms terms, uint64_t bytes)

@@ -112,6 +112,9 @@ int64_t budget_rate_wait_ms(struct rate_limit *limit, struct rate_terms terms);
 
 void budget_rate_charge(struct rate_limit *limit, struct rate_terms terms, uint64_t bytes);
 
+/* Take back a charge for bytes that were not used. */
+void budget_rate_refund(struct rate_limit *limit, struct rate_terms terms, uint64_t bytes);
+
 /* Charge `bytes` and return 0 if earlier ones are paid for. Otherwise return how long to wait. Of
  * several shards that ask at the same moment, only one succeeds. */
 MUST_USE int64_t budget_rate_take(struct rate_limit *limit,

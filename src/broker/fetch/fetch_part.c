@@ -142,6 +142,7 @@ void fetch_part_release(struct fetch_part *part)
 static void commit_item(struct fetch_item *item)
 {
     struct fetch_partition *cached = item->cached;
+    tier_read_release(item->part->node, &item->remote, item->size_bytes);
     if (cached != NULL && item->in_response) {
         cached->sent_high_watermark = item->error == KAFKA_NONE ? item->high_watermark : -1;
         cached->sent_log_start = item->log_start;
@@ -329,10 +330,12 @@ static void on_end(void *owner, struct letter *letter)
 }
 
 /* Whether the end of a part on another shard is worth waking that shard. It is if all its
- * partitions may become idle, because the session's next fetch then leaves the shard out. */
+ * partitions may become idle, because the session's next fetch then leaves the shard out. It also
+ * is if it has read remote records, whose quota it may have to return. */
 static bool end_is_urgent(const struct fetch_part *part)
 {
     if (process_closing(part->node->process) || !part->responded) return true;
+    if (part->budget.remote_bytes > 0) return true;
     return part->slice != NULL && part->item_count > 0 && !part->findings.has_records;
 }
 

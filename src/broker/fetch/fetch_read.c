@@ -36,7 +36,7 @@ uint32_t fetch_item_units(const struct fetch_item *item)
 void fetch_item_release(struct fetch_item *item)
 {
     log_range_release(&item->range);
-    item->remote.data.buf = buf_release(item->remote.data.buf);
+    tier_read_release(item->part->node, &item->remote, 0);
 }
 
 void fetch_item_fail(struct fetch_item *item, int16_t error)

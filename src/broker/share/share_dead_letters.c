@@ -281,9 +281,10 @@ static void read_source(struct share_partition *p)
         return;
     }
     if (remote.data.buf != NULL) {
+        struct node *node = p->node;
         job->busy = true;
         produce(p, remote.data.bytes);
-        buf_release(remote.data.buf);
+        tier_read_release(node, &remote, UINT32_MAX);
         return;
     }
     if (result != LOG_E_MEMORY && range.size_bytes == 0) {

@@ -255,6 +255,6 @@ void share_read_acquire(struct share_item *item)
         item->out.error_code = replica_read_error(result);
     }
     log_range_release(&pass.range);
-    buf_release(pass.remote.data.buf);
+    tier_read_release(p->node, &pass.remote, UINT32_MAX);
     mem_put(p->node->mem, pass.aborted, pass.aborted_count * sizeof(*pass.aborted));
 }

@@ -235,18 +235,36 @@ bool tier_read_is_remote(const struct replica *replica, int64_t offset)
 
 /* ---- records --------------------------------------------------------------------------------- */
 
+/* Unused time is kept for one second, so that pauses between fetches do not lower the rate. */
+static struct rate_terms quota_terms(const struct node *node)
+{
+    return (struct rate_terms){.bytes_per_second =
+                                   broker_setting_kept(node, &node->tier_reads->rate),
+                               .now_ms = io_now_ms(node->io),
+                               .credit_ms = 1000};
+}
+
 /* Charge the fetch quota. Returns how long the next read must wait. */
 static int64_t charge_quota(struct node *node, uint32_t bytes)
 {
-    int64_t rate = broker_setting_kept(node, &node->tier_reads->rate);
-    if (rate == INT64_MAX) return 0;
     struct rate_limit *limit = &node->process->tier_fetch_rate;
-    /* Unused time is kept for one second, so that pauses between fetches do not lower the rate. */
-    struct rate_terms terms = {
-        .bytes_per_second = rate, .now_ms = io_now_ms(node->io), .credit_ms = 1000};
+    struct rate_terms terms = quota_terms(node);
+    if (terms.bytes_per_second == INT64_MAX) return 0;
     budget_rate_charge(limit, terms, bytes);
     int64_t wait_ms = budget_rate_wait_ms(limit, terms);
     return MIN(wait_ms, 1000); /* The rate may change. */
+}
+
+void tier_read_release(struct node *node, struct tier_range *remote, uint32_t used_bytes)
+{
+    if (remote->data.buf == NULL) return;
+    remote->data.buf = buf_release(remote->data.buf);
+    used_bytes = MIN(used_bytes, remote->data.bytes.size);
+    tier_totals(node)->fetch_bytes += used_bytes;
+    struct rate_terms terms = quota_terms(node);
+    if (terms.bytes_per_second == INT64_MAX) return;
+    budget_rate_refund(&node->process->tier_fetch_rate, terms,
+                       remote->data.bytes.size - used_bytes);
 }
 
 /* Blocks cannot be requested without their manifest. So a sequential reader also gets the manifest
@@ -334,7 +352,6 @@ int tier_read_records(struct replica *replica,
                                 .offset_next = read.offset,
                                 .batch_too_big = batches.batch_too_big};
     tier_totals(node)->fetch_requests++;
-    tier_totals(node)->fetch_bytes += range->size_bytes;
     (void)charge_quota(node, range->size_bytes);
     return LOG_OK;
 }

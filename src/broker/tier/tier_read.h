@@ -32,7 +32,7 @@ bool tier_read_is_remote(const struct replica *replica, int64_t offset);
 
 /* The batches of a `struct log_range` that has no file. */
 struct tier_range {
-    struct tier_bytes data; /* Empty if the range is local. The caller releases data.buf. */
+    struct tier_bytes data; /* Empty if the range is local. See tier_read_release(). */
     bool transactional;     /* At least one of its batches is. */
 };
 
@@ -42,6 +42,9 @@ MUST_USE int tier_read_records(struct replica *replica,
                                const struct log_read *in,
                                struct log_range *range,
                                struct tier_range *remote);
+
+/* Release the batches, if there are any. Only `used_bytes` of them stay charged to that limit. */
+void tier_read_release(struct node *node, struct tier_range *remote, uint32_t used_bytes);
 
 /* log_aborted_in() for what that has returned. */
 MUST_USE int tier_read_aborted(struct replica *replica,

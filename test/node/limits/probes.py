@@ -181,6 +181,19 @@ def remote_fetch_rate(shards):
         return 1 + sum(bool(fetch(node, "limited", partition, MaxWaitMs=50)["Records"]) for partition in ALL[1:])
 
 
+def remote_bytes_beyond_the_response(shards):
+    """Each shard reads its partitions, but MaxBytes has room for one batch. Only that one may count against the rate."""
+    with folder_store() as store, tiered_node(shards, store, {}) as node:
+        fill_tiered(node)
+        await_remote(node)
+        sent = sum(len(until(lambda p=p: fetch(node, "limited", p, MaxWaitMs=500)["Records"], "the cache")) for p in ALL)
+        partitions = ask(node, *topic_calls.fetch("limited", ALL, ReplicaId=-1, MaxBytes=1000))["Responses"][0]["Partitions"]
+        assert any(partition["Records"] for partition in partitions)
+        sent += sum(len(partition["Records"] or b"") for partition in partitions)
+        until(lambda: metric_sum(node, "remote_fetch_bytes_total") >= sent, "the count")
+        return metric_sum(node, "remote_fetch_bytes_total") - sent
+
+
 def remote_cache(shards):
     with folder_store() as store, tiered_node(shards, store, {"dohle.tier.cache.bytes": 8 * MIB}) as node:
         create(node, "limited", 8, {**tiering.TIERED, "internal.segment.bytes": 6 * MIB})
