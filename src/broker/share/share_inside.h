@@ -134,6 +134,7 @@ struct share_visit {
     bool returned;           /* For the connection's shard; the rest is for the visited one. */
     uint32_t pending;
     int64_t available_bytes; /* At the last look. */
+    int64_t checks_until_ms; /* It waits until then for the checks that it has started; 0: none. */
     struct shard_timer timeout;
 };
 
@@ -254,8 +255,8 @@ MUST_USE int16_t share_partition_get(struct node *node,
                                      struct share_partition **out);
 
 /* A fetch begins. If the group may have been reset or deleted unnoticed, ask the share coordinator.
- */
-void share_partition_check(struct share_partition *p,
+ * True: this call has started a check, during which the partition delivers nothing. */
+bool share_partition_check(struct share_partition *p,
                            bool added,
                            const struct share_fetch_request *fetch);
 

@@ -245,7 +245,8 @@ static void serve_fetchers(struct share_partition *p)
     /* Records that another member has acquired must not count towards MinBytes on other shards. */
     for (uint32_t left = p->fetcher_count; left > 0 && p->fetcher_count > 0; left--) {
         struct share_item *item = rotate_fetchers(p);
-        if (item->available) share_visit_try(item->visit, false);
+        if (item->available || item->visit->checks_until_ms != 0)
+            share_visit_try(item->visit, false);
     }
 }
 
@@ -344,14 +345,16 @@ static bool check_is_due(const struct share_partition *p)
            io_now_ms(p->node->io) - p->checked_ms >= CHECK_INTERVAL_MS;
 }
 
-void share_partition_check(struct share_partition *p,
+bool share_partition_check(struct share_partition *p,
                            bool added,
                            const struct share_fetch_request *fetch)
 {
-    if (p->state != SHARE_PARTITION_ACTIVE || (!added && !check_is_due(p))) return;
+    if (p->state != SHARE_PARTITION_ACTIVE || (!added && !check_is_due(p))) return false;
+    bool was_blocked = p->check == SHARE_CHECK_BLOCKING;
     p->check =
         MAX(p->check, fetch->max_wait_ms > 0 ? SHARE_CHECK_BLOCKING : SHARE_CHECK_BACKGROUND);
     share_partition_schedule(p);
+    return !was_blocked && p->check == SHARE_CHECK_BLOCKING;
 }
 
 struct invalidation {

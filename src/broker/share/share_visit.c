@@ -4,6 +4,7 @@
 #include "broker/share/share_inside.h"
 
 #define CLAIM_RETRY_MS 1
+#define CHECKS_WAIT_MS 1000 /* An unavailable coordinator delays the other partitions by this. */
 
 /* The next item of this shard, in the session's rotation; `*at` starts at 0. */
 static struct share_item *next_item(const struct share_visit *visit, uint32_t *at)
@@ -113,9 +114,27 @@ static bool acquire_if_ready(struct share_visit *visit, bool last)
     return false;
 }
 
+/* Otherwise the partition whose check ends first would be the only one in the response. */
+static bool waits_for_checks(struct share_visit *visit)
+{
+    struct shard *shard = visit->request->shard;
+    struct share_item *item;
+    if (io_now_ms(shard->io) < visit->checks_until_ms) {
+        for (uint32_t at = 0; (item = next_item(visit, &at)) != NULL;) {
+            if (item->partition == NULL || item->partition->check != SHARE_CHECK_BLOCKING) continue;
+            shard_timer_set(shard, &visit->timeout,
+                            MIN(visit->checks_until_ms, visit->work->wait.until_ms));
+            return true;
+        }
+    }
+    visit->checks_until_ms = 0;
+    return false;
+}
+
 void share_visit_try(struct share_visit *visit, bool last)
 {
     struct share_item *item;
+    if (!last && waits_for_checks(visit)) return;
     switch (visit->work->phase) {
     case SHARE_PHASE_SURVEY: count_available(visit); break;
     case SHARE_PHASE_POLL: (void)acquire(visit); break;
@@ -159,7 +178,8 @@ static void start_fetch(struct share_visit *visit)
         item->out.error_code =
             share_partition_get(node, visit->work->in->group_id, item->key, true, &p);
         if (item->out.error_code != KAFKA_NONE) continue;
-        if (!item->checked) share_partition_check(p, item->added, visit->work->in);
+        if (!item->checked && share_partition_check(p, item->added, visit->work->in))
+            visit->checks_until_ms = io_now_ms(node->io) + CHECKS_WAIT_MS;
         item->checked = true;
         item->visit = visit;
         item->partition = p;

@@ -222,6 +222,16 @@ class Traffic:
                      for span in entry["AcquiredRecords"]] for side in self.pair.sides]
         assert acquired == [[(1, 0, 1)]] * 2, acquired
 
+    def test_a_new_share_session_gets_the_records_of_all_shards(self):
+        """The leader first asks the share coordinator about each partition, and the responses arrive one by one."""
+        topic = Topic(self.pair, "checked", SHARDS)
+        self.share_group(topic)
+        assert_waits(self.pair, "ShareFetch", 2, self.share_fetch(topic, "first"))
+        for member in range(10):
+            topic.produce(range(SHARDS), BATCHES[100])
+            responses = self.pair.exchange(ADMIN, "ShareFetch", 2, self.share_fetch(topic, f"m{member}", MaxWaitMs=NEVER_MS))
+            assert [sum(bool(entry["AcquiredRecords"]) for entry in entries(response)) for response in responses] == [SHARDS, SHARDS]
+
     def test_share_fetch_waits_for_remote_records(self):
         """The download throttle holds the records back, so most responses are empty."""
         topic, empty = Topic(self.pair, "tiered", 3, tiering.TIERED), 0
