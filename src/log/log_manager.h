@@ -172,6 +172,9 @@ bool logs_dir_busy(const struct logs *logs, uint32_t index);
 /* As log_dir_info.full. */
 bool logs_dir_full(const struct logs *logs, uint32_t index);
 
+/* Whether that is so on any shard. The first shard is woken when the answer changes. */
+bool logs_dir_full_on_node(const struct logs *logs, uint32_t index);
+
 /* ---- partitions ------------------------------------------------------------------------------ */
 
 #define LOG_DIRECTORY_ANY UINT32_MAX

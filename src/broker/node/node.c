@@ -184,7 +184,7 @@ static uint32_t node_logs_full(const struct node *node)
 {
     uint32_t full = 0;
     for (uint32_t i = 0; i < node_dir_count(&node->options); i++)
-        full += logs_dir_full(node->logs, i);
+        full += logs_dir_full_on_node(node->logs, i);
     return full;
 }
 
@@ -209,8 +209,10 @@ static void node_metadata_turn(struct node *first)
 static void node_turn_end(struct shard *shard)
 {
     struct node *node = node_of(shard);
-    metric_set(&shard->metrics, METRIC_LOG_DIRECTORIES_FULL, node_logs_full(node));
-    if (node->index == 0) node_metadata_turn(node);
+    if (node->index == 0) {
+        metric_set(&shard->metrics, METRIC_LOG_DIRECTORIES_FULL, node_logs_full(node));
+        node_metadata_turn(node);
+    }
     if (!private_of(node)->started) { /* Only the metadata log needs storage yet. */
         private_of(node)->next_ms =
             node->index == 0 ? logs_turn(node->logs) : subscribers_turn(node);

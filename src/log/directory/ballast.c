@@ -109,16 +109,17 @@ static void ballast_set_full(struct log_directory *directory, bool full)
 {
     if (directory->full == full) return;
     directory->full = full;
-    if (full) {
-        log_directory_shared(directory)->ballast->full_shards++;
-        directory->ballast->next_ms = io_now_ms(directory->logs->io) + BALLAST_RETRY_MS;
+    if (full) directory->ballast->next_ms = io_now_ms(directory->logs->io) + BALLAST_RETRY_MS;
+    const struct log_directory *first = log_directory_shared(directory);
+    _Atomic uint32_t *count = &first->ballast->full_shards;
+    if (full ? (*count)++ > 0 : --*count > 0) return; /* The node reports it once. */
+    if (first != directory) io_wake(first->logs->io);
+    if (full)
         logs_say(directory->logs,
                  "log directory \"%s\" is full: appends are refused until there is space",
                  directory->path);
-    } else {
-        log_directory_shared(directory)->ballast->full_shards--;
+    else
         logs_say(directory->logs, "log directory \"%s\" has space again", directory->path);
-    }
 }
 
 /* Apply the result of ballast_take_run. 0, or an error other than a full disk. */

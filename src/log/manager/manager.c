@@ -327,6 +327,11 @@ void logs_dir_cordon(struct logs *logs, uint32_t index, bool cordoned)
     logs->directories[index].cordoned = cordoned;
 }
 
+bool logs_dir_full_on_node(const struct logs *logs, uint32_t index)
+{
+    return log_directory_shared(&logs->directories[index])->ballast->full_shards > 0;
+}
+
 bool logs_dir_full(const struct logs *logs, uint32_t index)
 {
     assert(index < logs->directory_count);
