@@ -1,8 +1,6 @@
 /* entry.c - see entry.h. */
 #include "registry/entry.h"
 
-#include <stdio.h>
-
 #include "core/join.h"
 #include "security/sasl/text.h"
 
@@ -84,87 +82,6 @@ bool registry_fail_missing(struct registry_call *call, int32_t version, bool del
 
 /* ---- parsing --------------------------------------------------------------------------------- */
 
-/* The texts that a schema needs, each after those that it needs itself. */
-struct closure {
-    const struct registry_image *image;
-    struct arena arena;
-    struct registry_problem *problem;
-    struct view *names; /* Visited. */
-    struct schemas_source *sources;
-    uint32_t name_count, source_count;
-    size_t text_bytes;
-};
-
-struct closure_frame {
-    struct view name, context;
-    struct registry_content content;
-    uint32_t next;
-};
-
-static bool closure_has(const struct closure *closure, struct view name)
-{
-    for (uint32_t i = 0; i < closure->name_count; i++)
-        if (view_equal(closure->names[i], name)) return true;
-    return false;
-}
-
-/* False: see the closure's problem. */
-static bool closure_enter(struct closure *closure,
-                          struct view context,
-                          const struct registry_reference *reference,
-                          struct closure_frame *out)
-{
-    struct registry_problem *problem = closure->problem;
-    struct registry_name name = registry_name_resolve(context, reference->subject);
-    const struct registry_version *target = registry_find_version(
-        registry_find_subject(closure->image, registry_name_join(&closure->arena, name)),
-        reference->version);
-    if (target == NULL) {
-        problem->status = SCHEMAS_INVALID;
-        (void)snprintf(problem->error.message, sizeof(problem->error.message),
-                       "the referenced version %d of subject '%.*s' does not exist",
-                       reference->version, REGISTRY_ARG(reference->subject));
-        return false;
-    }
-    *out = (struct closure_frame){reference->name, target->schema->context->by_name.key,
-                                  registry_schema_content(target->schema), 0};
-    closure->text_bytes += out->content.text.size;
-    if (closure->name_count == SCHEMAS_REFERENCES_MAX ||
-        closure->text_bytes > SCHEMAS_TOTAL_BYTES_MAX) {
-        problem->status = SCHEMAS_TOO_LARGE;
-        (void)snprintf(problem->error.message, sizeof(problem->error.message),
-                       "its references are more than %d schemas or %u bytes",
-                       SCHEMAS_REFERENCES_MAX, SCHEMAS_TOTAL_BYTES_MAX);
-        return false;
-    }
-    closure->names[closure->name_count++] = reference->name;
-    return true;
-}
-
-static void closure_collect(struct closure *closure, const struct registry_entry *entry)
-{
-    struct arena *arena = &closure->arena;
-    struct closure_frame *stack = arena_take(arena, (SCHEMAS_REFERENCES_MAX + 2) * sizeof(*stack));
-    closure->names = arena_take(arena, SCHEMAS_REFERENCES_MAX * sizeof(*closure->names));
-    closure->sources = arena_take(arena, SCHEMAS_REFERENCES_MAX * sizeof(*closure->sources));
-    if (stack == NULL || closure->names == NULL || closure->sources == NULL) return;
-    struct closure_frame *top = stack;
-    *top = (struct closure_frame){.context = registry_name_split(entry->subject).context,
-                                  .content = entry->content};
-    while (top > stack || top->next < top->content.reference_count) {
-        if (top->next == top->content.reference_count) {
-            closure->sources[closure->source_count++] = (struct schemas_source){
-                arena_copy(arena, top->name), arena_copy(arena, top->content.text)};
-            top--;
-            continue;
-        }
-        const struct registry_reference *reference = &top->content.references[top->next++];
-        if (closure_has(closure, reference->name)) continue;
-        if (!closure_enter(closure, top->context, reference, top + 1)) return;
-        top++;
-    }
-}
-
 bool registry_fail_problem(struct registry_call *call, const struct registry_problem *problem)
 {
     if (problem->status == SCHEMAS_NO_MEMORY) return registry_fail_memory(call);
@@ -175,37 +92,20 @@ bool registry_fail_problem(struct registry_call *call, const struct registry_pro
                          problem->error.message);
 }
 
-static bool find_type(const struct registry_entry *entry,
-                      enum schemas_type *out,
-                      struct registry_problem *problem)
-{
-    problem->status = SCHEMAS_OK;
-    if (schemas_type_from_name(entry->content.type, out)) return true;
-    *problem =
-        (struct registry_problem){SCHEMAS_INVALID, {"schemaType must be AVRO, JSON or PROTOBUF"}};
-    return false;
-}
-
 void registry_entry_validate(const struct registry_image *image,
                              const struct registry_entry *entry,
                              enum schemas_origin origin,
                              struct registry_problem *problem)
 {
-    struct closure closure = {
-        .image = image, .problem = problem, .text_bytes = entry->content.text.size};
-    struct schemas_input input = {.origin = origin, .text = entry->content.text};
+    struct registry_sources sources;
     struct schemas_schema *schema = NULL;
-    if (!find_type(entry, &input.type, problem)) return;
-    arena_init(&closure.arena, image->mem, 0);
-    if (entry->content.reference_count > 0) closure_collect(&closure, entry);
-    input.references = closure.sources;
-    input.reference_count = closure.source_count;
-    if (closure.arena.failed)
-        *problem = (struct registry_problem){SCHEMAS_NO_MEMORY, {"out of memory"}};
+    registry_sources_init(&sources, image->mem, &entry->content, origin, problem);
+    registry_sources_collect(&sources, image, registry_name_split(entry->subject).context,
+                             &entry->content);
     if (problem->status == SCHEMAS_OK)
-        problem->status = schemas_parse(image->mem, &input, &schema, &problem->error);
+        problem->status = schemas_parse(image->mem, &sources.input, &schema, &problem->error);
     schemas_free(schema);
-    arena_free(&closure.arena);
+    arena_free(&sources.arena);
 }
 
 bool registry_entry_parse(struct registry_call *call,
@@ -214,25 +114,20 @@ bool registry_entry_parse(struct registry_call *call,
                           struct schemas_schema **out,
                           struct registry_problem *problem)
 {
-    struct closure closure = {.problem = problem, .text_bytes = entry->content.text.size};
-    struct schemas_input input = {.origin = origin, .text = entry->content.text};
+    struct registry_sources sources;
     *out = NULL;
-    if (!find_type(entry, &input.type, problem)) return true;
-    arena_init(&closure.arena, &call->memory.mem, 0);
-    if (entry->content.reference_count > 0) {
+    registry_sources_init(&sources, &call->memory.mem, &entry->content, origin, problem);
+    if (problem->status == SCHEMAS_OK && entry->content.reference_count > 0) {
         if (!registry_take_parse_slot(call, 0) || !registry_lock(call)) return false;
-        closure.image = call->image;
-        closure_collect(&closure, entry);
+        registry_sources_collect(&sources, call->image, registry_name_split(entry->subject).context,
+                                 &entry->content);
         registry_unlock(call);
     }
-    input.references = closure.sources;
-    input.reference_count = closure.source_count;
-    if (closure.arena.failed) problem->status = SCHEMAS_NO_MEMORY;
     bool going =
-        problem->status != SCHEMAS_OK || registry_take_parse_slot(call, closure.text_bytes);
+        problem->status != SCHEMAS_OK || registry_take_parse_slot(call, sources.text_bytes);
     if (going && problem->status == SCHEMAS_OK)
-        problem->status = schemas_parse(&call->memory.mem, &input, out, &problem->error);
-    arena_free(&closure.arena);
+        problem->status = schemas_parse(&call->memory.mem, &sources.input, out, &problem->error);
+    arena_free(&sources.arena);
     return going && (problem->status != SCHEMAS_NO_MEMORY || registry_fail_memory(call));
 }
 

@@ -2,8 +2,8 @@
  * See call.h for the results. */
 #pragma once
 
+#include "broker/registry/sources.h"
 #include "registry/call.h"
-#include "schemas/schemas.h"
 
 /* In the call's scratch arena. */
 struct registry_entry {
@@ -44,10 +44,6 @@ bool registry_fail_missing(struct registry_call *call, int32_t version, bool del
 
 /* Parses the entry's text with its references. The image must not be locked. The caller frees
  * `*out`, which is NULL if the text is invalid or too large: then see `problem`. */
-struct registry_problem {
-    enum schemas_status status;
-    struct schemas_error error;
-};
 MUST_USE bool registry_entry_parse(struct registry_call *call,
                                    const struct registry_entry *entry,
                                    enum schemas_origin origin,

@@ -25,22 +25,6 @@ static struct view level_of(const struct registry_call *call,
 }
 
 /* The content of a JSON string; null for anything else. */
-static struct view unquote(struct registry_call *call, struct view json)
-{
-    if (json.size < 2 || json.data[0] != '"') return VIEW_NULL;
-    if (memchr(json.data, '\\', json.size) == NULL)
-        return arena_copy(&call->scratch, view_of(json.data + 1, json.size - 2));
-    struct json_object *string = json_tokener_parse(sasl_string(sasl_copy(&call->scratch, json)));
-    struct view text = VIEW_NULL;
-    if (string == NULL)
-        call->scratch.failed = true;
-    else
-        text = arena_copy(&call->scratch, view_of(json_object_get_string(string),
-                                                  (uint32_t)json_object_get_string_len(string)));
-    json_object_put(string);
-    return text;
-}
-
 const char *registry_unsupported_setting(const struct registry_settings *config)
 {
     static const char *const rules[] = {"overrideRuleSet", "defaultRuleSet"};
@@ -55,8 +39,8 @@ void registry_config_of(struct registry_call *call,
 {
     const struct registry_settings *config = registry_config_in_scope(call->image, subject);
     *out = (struct registry_config){
-        .level = unquote(call, level_of(call, config)),
-        .group = unquote(call, value_of(config, "compatibilityGroup")),
+        .level = record_json_unquote(&call->scratch, level_of(call, config)),
+        .group = record_json_unquote(&call->scratch, value_of(config, "compatibilityGroup")),
         .default_metadata = arena_copy(&call->scratch, value_of(config, "defaultMetadata")),
         .override_metadata = arena_copy(&call->scratch, value_of(config, "overrideMetadata")),
         .lenient = view_is(value_of(config, "compatibilityPolicy"), "\"LENIENT\""),
@@ -67,19 +51,11 @@ void registry_config_of(struct registry_call *call,
     };
 }
 
-struct view registry_alias_of(struct registry_call *call, const struct registry_subject *subject)
-{
-    if (subject == NULL) return VIEW_NULL;
-    struct view alias = unquote(call, value_of(subject->settings, "alias"));
-    struct registry_name name = registry_name_split(subject->by_name.key);
-    if (alias.size == 0 || name.local.size == 0) return VIEW_NULL;
-    return registry_name_join(&call->scratch, registry_name_resolve(name.context, alias));
-}
-
 bool registry_follow_alias(struct registry_call *call, struct view *subject)
 {
     if (!registry_lock(call)) return false;
-    struct view target = registry_alias_of(call, registry_find_subject(call->image, *subject));
+    struct view target =
+        record_json_alias_of(&call->scratch, registry_find_subject(call->image, *subject));
     registry_unlock(call);
     if (target.null) return !call->scratch.failed;
     struct view path_context = call->context;

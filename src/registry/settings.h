@@ -18,10 +18,6 @@ void registry_config_of(struct registry_call *call,
                         struct view subject,
                         struct registry_config *out);
 
-/* The subject's own alias, in its stored spelling; null if it has none. The image must be locked.
- */
-struct view registry_alias_of(struct registry_call *call, const struct registry_subject *subject);
-
 /* Replaces an alias with its target. The image must not be locked. */
 MUST_USE bool registry_follow_alias(struct registry_call *call, struct view *subject);
 

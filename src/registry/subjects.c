@@ -57,7 +57,7 @@ static bool find_subjects(struct registry_call *call,
             container_of(node, struct registry_subject, by_name);
         if (!registry_name_has_prefix(node->key, prefix)) continue;
         add_subject(call, subject, filter, out);
-        struct view target = by_alias ? registry_alias_of(call, subject) : VIEW_NULL;
+        struct view target = by_alias ? record_json_alias_of(&call->scratch, subject) : VIEW_NULL;
         if (!target.null)
             add_subject(call, registry_find_subject(call->image, target), filter, out);
     }
@@ -177,8 +177,8 @@ static bool find_aliases(struct registry_call *call, struct aliases *out)
     out->items = arena_take(&call->scratch, (subjects->count + 1) * sizeof(*out->items));
     if (out->items == NULL) return registry_fail_memory(call);
     map_foreach (node, subjects) {
-        struct view target =
-            registry_alias_of(call, container_of(node, struct registry_subject, by_name));
+        struct view target = record_json_alias_of(
+            &call->scratch, container_of(node, struct registry_subject, by_name));
         if (!target.null) out->items[out->count++] = (struct registry_member){target, node->key};
     }
     sort_items(out->items, out->count, sizeof(*out->items), compare_aliases);

@@ -6,7 +6,7 @@
 
 #include "base/decimal.h"
 #include "base/view_sort.h"
-#include "core/registry/registry_name.h"
+#include "core/join.h"
 #include "schemas/schemas.h"
 
 static const char *const key_types[] = {
@@ -417,4 +417,32 @@ enum record_json_result record_json_decode(struct json_tokener *tokener,
     if (arena->failed) return RECORD_JSON_NO_MEMORY;
     if (valid) return RECORD_JSON_OK;
     return has_id ? RECORD_JSON_ID_ONLY : RECORD_JSON_INVALID;
+}
+
+struct view record_json_unquote(struct arena *arena, struct view json)
+{
+    if (json.size < 2 || json.data[0] != '"') return VIEW_NULL;
+    if (memchr(json.data, '\\', json.size) == NULL)
+        return arena_copy(arena, view_of(json.data + 1, json.size - 2));
+    struct view terminated = JOIN(arena, json, view_of("", 1));
+    struct json_object *string =
+        terminated.null ? NULL : json_tokener_parse((const char *)terminated.data);
+    if (string == NULL) {
+        arena->failed = true;
+        return VIEW_NULL;
+    }
+    struct view text = arena_copy(arena, view_of(json_object_get_string(string),
+                                                 (uint32_t)json_object_get_string_len(string)));
+    json_object_put(string);
+    return text;
+}
+
+struct view record_json_alias_of(struct arena *arena, const struct registry_subject *subject)
+{
+    if (subject == NULL) return VIEW_NULL;
+    struct view alias =
+        record_json_unquote(arena, registry_config_value(subject->settings, VIEW("alias")));
+    struct registry_name name = registry_name_split(subject->by_name.key);
+    if (alias.size == 0 || name.local.size == 0) return VIEW_NULL;
+    return registry_name_join(arena, registry_name_resolve(name.context, alias));
 }

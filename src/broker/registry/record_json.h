@@ -6,7 +6,7 @@
 #include <json-c/json.h>
 
 #include "base/arena.h"
-#include "core/registry/registry_record.h"
+#include "core/registry/registry_image.h"
 #include "text/json_writer.h"
 
 enum record_json_result {
@@ -34,6 +34,12 @@ struct json_object *record_json_parse(struct json_tokener *tokener, struct view 
 
 /* A member that is a string, in the arena; otherwise null. */
 struct view record_json_string(struct json_object *object, const char *name, struct arena *arena);
+
+/* The text of a JSON string, in the arena; null if `json` is no string. */
+struct view record_json_unquote(struct arena *arena, struct view json);
+
+/* The subject that `subject`, which may be NULL, is an alias of, in the arena; null if none. */
+struct view record_json_alias_of(struct arena *arena, const struct registry_subject *subject);
 
 /* False: the member is neither absent nor a 32-bit integer. If it is absent, `*out` stays. */
 MUST_USE bool record_json_int(struct json_object *object, const char *name, int32_t *out);
