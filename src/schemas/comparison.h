@@ -8,6 +8,15 @@ struct comparison_path {
     struct view name;
 };
 
+/* The compiled patterns of JSON Schemas. Starts zeroed, except for the first two fields. */
+struct schemas_patterns {
+    struct arena *arena; /* For the table and the list. */
+    uint64_t size_max;   /* A pattern with a larger regex_size() is undecided. 0: no limit. */
+    struct work_table *by_text;
+    struct work_list regexes;
+    uint64_t weight_bytes; /* An upper estimate of what RE2 has allocated for them. */
+};
+
 struct comparison {
     struct work *work;
     const struct schemas_change *change;
@@ -17,9 +26,8 @@ struct comparison {
     struct schemas_reasons *reasons;
     uint32_t trials; /* While it is positive, failures are not reported. */
     struct work_table *pairs;
-    struct work_list proven; /* The pairs found compatible, in order. */
-    struct work_table *patterns;
-    struct work_list regexes; /* Compiled patterns, which the caller of work_run() frees. */
+    struct work_list proven;          /* The pairs found compatible, in order. */
+    struct schemas_patterns patterns; /* The caller of work_run() frees them. */
 };
 
 /* Can `reader` read all data of `writer`? False comes with a reason, except in a trial. */

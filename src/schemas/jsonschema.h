@@ -30,6 +30,7 @@ enum jsonschema_kind {
 struct jsonschema_node {
     enum jsonschema_kind kind;
     bool integer;       /* Of a number. */
+    bool dynamic;       /* Of a $ref: it is or leads through a dynamic one, resolved statically. */
     struct value *json; /* The object that holds its keywords. */
     /* The nodes of a combination, the sorted values of an enum, or an object's required names. */
     struct work_list parts;
@@ -72,9 +73,13 @@ const char *jsonschema_pattern_problem(struct view pattern);
 enum jsonschema_match { JSONSCHEMA_NO_MATCH, JSONSCHEMA_MATCH, JSONSCHEMA_UNDECIDED };
 
 /* Undecided: RE2 lacks a feature that the pattern uses. */
-enum jsonschema_match jsonschema_pattern_search(struct comparison *c,
+enum jsonschema_match jsonschema_pattern_search(struct work *work,
+                                                struct schemas_patterns *patterns,
                                                 struct view pattern,
                                                 struct view name);
+
+/* Frees what is not in their arena, and makes them empty. */
+void jsonschema_pattern_free_all(struct schemas_patterns *patterns);
 
 /* jsonschema_compare.c. All rules take nodes; NULL stands for the schema that allows anything. */
 

@@ -77,7 +77,8 @@ static const struct jsonschema_node *covering(struct comparison *c,
 {
     struct work_list patterns = jsonschema_items(content->patterns);
     work_foreach (struct value, pattern, patterns) {
-        enum jsonschema_match match = jsonschema_pattern_search(c, pattern->key, name);
+        enum jsonschema_match match =
+            jsonschema_pattern_search(c->work, &c->patterns, pattern->key, name);
         if (match == JSONSCHEMA_MATCH) return jsonschema_resolve(pattern->schema);
         if (match == JSONSCHEMA_NO_MATCH) continue;
         comparison_refuse(

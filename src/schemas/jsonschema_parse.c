@@ -204,6 +204,7 @@ static struct jsonschema_node *make_ref(struct parser *p,
     struct jsonschema_node *node = new_node(p->work, JSONSCHEMA_OPAQUE, json);
     struct value *target = jsonschema_follow(p->work, p->uris, ref);
     node->uri = ref->text;
+    node->dynamic = !view_is(ref->key, "$ref");
     if (target != NULL && has_shape(target, SCHEMA)) {
         node->kind = JSONSCHEMA_REF;
         node->target = enqueue(p, target);
@@ -293,6 +294,7 @@ static void shorten_ref(struct parser *p, struct jsonschema_node *ref)
 {
     for (uint32_t hops = 0; ref->target->kind == JSONSCHEMA_REF; hops++) {
         work_spend(p->work, 1);
+        ref->dynamic = ref->dynamic || ref->target->dynamic;
         ref->target = ref->target->target;
         if (ref->target != ref && hops <= p->refs.count) continue;
         p->work->reference = ref->json->scope->reference;

@@ -4,6 +4,14 @@
 
 enum { STEPS_PER_INSTRUCTION = 20 };
 
+/* RE2's memory. A search can add one state of its automaton for each byte of the text. */
+enum {
+    REGEX_BYTES = 16384,
+    INSTRUCTION_BYTES = 256,
+    STATE_BYTES = 512,
+    STATE_INSTRUCTION_BYTES = 4
+};
+
 /* `*at` is at the '[', and ends at the ']'. */
 static const char *class_problem(struct view pattern, uint32_t *at)
 {
@@ -55,32 +63,51 @@ struct compiled {
     uint64_t size;
 };
 
-static const struct compiled *compile(struct comparison *c, struct view pattern)
+static const struct compiled *compile(struct work *work,
+                                      struct schemas_patterns *patterns,
+                                      struct view pattern)
 {
-    struct work *work = c->work;
-    void **slot = work_slot(work, &c->patterns, pattern);
+    void **slot = work_slot(work, &patterns->by_text, pattern);
     if (*slot != NULL) return *slot;
     struct compiled *compiled = WORK_NEW(work, struct compiled);
     struct view fault = VIEW_NULL;
     struct view search =
         work_join(work, work_join(work, VIEW("(?s:.*)(?:"), "", pattern), "", VIEW(")(?s:.*)"));
-    *slot = compiled;
     compiled->size = regex_size(search);
+    if (patterns->size_max != 0 && compiled->size > patterns->size_max) {
+        work_spend(work, search.size);
+        *slot = compiled;
+        return compiled;
+    }
     work_spend(work, 1000 + MIN(compiled->size, SCHEMAS_STEPS_MAX) * STEPS_PER_INSTRUCTION);
     /* The place comes first, so that a failure cannot lose the expression. */
-    work_push(work, &c->regexes, NULL);
+    work_push(work, &patterns->regexes, NULL);
     compiled->regex = regex_new(work->arena, search, &fault);
-    c->regexes.items[c->regexes.count - 1] = compiled->regex;
+    patterns->regexes.items[patterns->regexes.count - 1] = compiled->regex;
+    patterns->weight_bytes += REGEX_BYTES + compiled->size * INSTRUCTION_BYTES;
     if (compiled->regex == NULL && fault.null) work_no_memory(work);
+    *slot = compiled;
     return compiled;
 }
 
-enum jsonschema_match jsonschema_pattern_search(struct comparison *c,
+enum jsonschema_match jsonschema_pattern_search(struct work *work,
+                                                struct schemas_patterns *patterns,
                                                 struct view pattern,
                                                 struct view name)
 {
-    const struct compiled *compiled = compile(c, pattern);
+    struct arena *arena = work->arena;
+    work->arena = patterns->arena;
+    const struct compiled *compiled = compile(work, patterns, pattern);
+    work->arena = arena;
     if (compiled->regex == NULL) return JSONSCHEMA_UNDECIDED;
-    work_spend(c->work, 4 + compiled->size * name.size / 8);
+    work_spend(work, 4 + compiled->size * name.size / 8);
+    patterns->weight_bytes += name.size * (STATE_BYTES + compiled->size * STATE_INSTRUCTION_BYTES);
     return regex_matches(compiled->regex, name) ? JSONSCHEMA_MATCH : JSONSCHEMA_NO_MATCH;
+}
+
+void jsonschema_pattern_free_all(struct schemas_patterns *patterns)
+{
+    work_foreach (struct regex, regex, patterns->regexes)
+        regex_free(regex);
+    *patterns = (struct schemas_patterns){.arena = patterns->arena, .size_max = patterns->size_max};
 }

@@ -65,10 +65,11 @@ struct proto_node {
     struct view full;         /* Of a file, a type or a field of an extend. */
     struct proto_node *parent;
     struct work_list children, options;
-    struct proto_type type; /* A field's type, a map's value, an rpc's request, or the extended. */
-    struct proto_type key;  /* A map's key, or an rpc's response. */
-    int64_t number, last;   /* `last` ends a range and belongs to it. */
-    bool map_entry;         /* A message that stands for a map: its children are key and value. */
+    /* A field's type, a map's value, an rpc's request, the extended, or the imported file. */
+    struct proto_type type;
+    struct proto_type key; /* A map's key, or an rpc's response. */
+    int64_t number, last;  /* `last` ends a range and belongs to it. */
+    bool map_entry;        /* A message that stands for a map: its children are key and value. */
     struct work_table *numbers; /* Of a message: its fields, by the bytes of `number`. */
     bool imported;              /* Of a file. */
 };

@@ -197,7 +197,7 @@ static struct proto_node *load(struct linker *l, struct view path, struct view t
             l->missing_import = import->name;
         if (source.null) continue;
         *loaded = l;
-        load(l, import->name, source, depth + 1);
+        import->type.target = load(l, import->name, source, depth + 1);
         work->reference = path;
         work->origin = origin;
     }

@@ -6,16 +6,9 @@
 
 #include "base/utf8.h"
 #include "base/view_sort.h"
-#include "regex/regex.h"
 #include "schemas/avro.h"
 #include "schemas/jsonschema.h"
 #include "schemas/proto.h"
-
-struct schemas_schema {
-    struct arena arena;
-    enum schemas_type type;
-    const void *parsed;
-};
 
 static const struct {
     const char *name, *separator;
@@ -247,7 +240,8 @@ enum schemas_status schemas_check(const struct schemas_change *change, struct sc
     struct arena arena;
     arena_init(&arena, change->new_schema->arena.mem, 0);
     struct work work = {.arena = &arena, .error = &error};
-    struct comparison c = {.work = &work, .change = change, .reasons = out};
+    struct comparison c = {
+        .work = &work, .change = change, .reasons = out, .patterns.arena = &arena};
     out->count = 0;
     enum schemas_status status = work_run(&work, run_check, &c);
     if (status != SCHEMAS_OK && status != SCHEMAS_INCOMPATIBLE) {
@@ -255,8 +249,7 @@ enum schemas_status schemas_check(const struct schemas_change *change, struct sc
         out->items[0].code = status == SCHEMAS_NO_MEMORY ? "OUT_OF_MEMORY" : "TOO_COMPLEX";
         memcpy(out->items[0].message, error.message, sizeof(error.message));
     }
-    work_foreach (struct regex, regex, c.regexes)
-        regex_free(regex);
+    jsonschema_pattern_free_all(&c.patterns);
     arena_free(&arena);
     return status;
 }

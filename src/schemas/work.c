@@ -77,7 +77,7 @@ void work_no_memory(struct work *work)
 void work_spend(struct work *work, uint64_t steps)
 {
     work->steps += steps;
-    if (work->steps > SCHEMAS_STEPS_MAX)
+    if (work->steps > (work->steps_max != 0 ? work->steps_max : SCHEMAS_STEPS_MAX))
         work_too_large(work,
                        "the schema is too complex: the work exceeds the limit of %d steps; "
                        "use fewer or smaller unions, patterns and types",
@@ -102,7 +102,8 @@ void work_leave(struct work *work)
 
 void *work_get(struct work *work, size_t size_bytes)
 {
-    if (work->arena->used_bytes + size_bytes > SCHEMAS_MEMORY_BYTES_MAX)
+    size_t limit = work->memory_max_bytes != 0 ? work->memory_max_bytes : SCHEMAS_MEMORY_BYTES_MAX;
+    if (work->arena->used_bytes + size_bytes > limit)
         work_too_large(work,
                        "the schema is too complex: it needs more than %u MiB of memory; split it",
                        SCHEMAS_MEMORY_BYTES_MAX >> 20);

@@ -18,6 +18,8 @@ struct work {
     bool relaxed;               /* See schemas_parse_avro_relaxed(). */
     enum schemas_status status;
     uint64_t steps;
+    uint64_t steps_max;      /* 0: SCHEMAS_STEPS_MAX. */
+    size_t memory_max_bytes; /* Of the arena. 0: SCHEMAS_MEMORY_BYTES_MAX. */
     uint32_t depth;
     jmp_buf exit;
 };

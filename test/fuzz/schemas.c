@@ -1,9 +1,11 @@
 /* schemas.c - a type's byte, and one or two schema texts with byte 0xff between them.
  *
  * Checked beside the sanitizers: a stored form parses and prints as itself, a schema is compatible
- * with itself, a refusal has a reason, and no memory is kept. */
+ * with itself, a refusal has a reason, and no memory is kept. The second text is also checked as
+ * data of the first. */
 #include "schemas/schemas.h"
 
+#include "schemas/data.h"
 #include "sys/memory.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -60,6 +62,17 @@ static struct schemas_schema *examine(struct mem *mem, enum schemas_type type, s
     return schema;
 }
 
+static void check_data(struct mem *mem, const struct schemas_schema *schema, struct view bytes)
+{
+    struct schemas_checker *checker =
+        schemas_checker_new(mem, (struct schemas_checker_limits){100000, 1 << 20});
+    struct schemas_data data = {.schema = schema, .payload = bytes, .indexes = VIEW("\0")};
+    struct schemas_error error;
+    assert(checker != NULL);
+    assert(schemas_check_data(checker, &data, &error) == SCHEMAS_OK || error.message[0] != '\0');
+    schemas_checker_free(checker);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size == 0) return 0;
@@ -71,6 +84,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         examine(&mem, type, view_of(data + 1, (uint32_t)((mark != NULL ? mark : end) - data - 1)));
     struct schemas_schema *new =
         mark != NULL ? examine(&mem, type, view_of(mark + 1, (uint32_t)(end - mark - 1))) : NULL;
+    if (old != NULL && mark != NULL)
+        check_data(&mem, old, view_of(mark + 1, (uint32_t)(end - mark - 1)));
     if (old != NULL && new != NULL) {
         compare(old, new);
         compare(new, old);
