@@ -6,6 +6,7 @@
 #include "broker/broker.h"
 #include "broker/node/dynamic.h"
 #include "broker/security/config_variables.h"
+#include "broker/validation/validation.h"
 #include "gen/config_table.h"
 #include "security/providers.h"
 
@@ -51,8 +52,10 @@ static void report_config(struct ignored_configs *state,
         reason = "a change takes effect only when its listener next opens";
         effect = CONFIG_EFFECT_UNSAFE;
     }
-    const char *problem =
-        scope == CONFIG_BROKER ? provider_problem(state->node, config, arena) : NULL;
+    const char *problem = NULL;
+    if (scope == CONFIG_BROKER) problem = provider_problem(state->node, config, arena);
+    if (scope == CONFIG_TOPIC)
+        problem = validation_config_problem(state->node, resource, config->name);
     if (problem != NULL) {
         verdict = "";
         reason = problem;

@@ -30,6 +30,7 @@
 #include "broker/telemetry/client_metrics.h"
 #include "broker/tier/tier.h"
 #include "broker/transaction/transaction_coordinator.h"
+#include "broker/validation/validation.h"
 #include "core/config.h"
 
 /* ---- logs ------------------------------------------------------------------------------------ */
@@ -306,6 +307,7 @@ int node_open_shard(struct node *node)
     if (result == 0) result = node_shard(node);
     if (result == 0) result = tier_open(node);
     if (result == 0 && node->index == 0) result = registry_store_open(node);
+    if (result == 0) result = validation_open(node);
     if (result == 0) result = share_open(node);
     if (result == 0) result = transaction_coordinator_open(node);
     return result == 0 ? group_coordinator_open(node) : result;
@@ -316,6 +318,7 @@ void node_free(struct node *node)
     if (!list_empty(&private_of(node)->image_watch.link))
         image_watch_remove(node->image, &private_of(node)->image_watch);
     subscribers_unpublish(node, &node->subscriber->published);
+    validation_close(node);
     registry_store_close(node);
     produces_free(node, node->produces);
     fetches_free(node, node->fetches);

@@ -89,7 +89,7 @@ void produce_part_changed(struct produce_part *part)
 static void produce_abort(struct produce *produce)
 {
     produce->abort_error = KAFKA_REQUEST_TIMED_OUT;
-    if (produce->job != NULL) produce_job_cancel(produce->job);
+    if (produce->job != NULL) atomic_store(&produce->job->cancelled, true);
     for (uint32_t i = 0; i < produce->started; i++) {
         struct produce_part *part = &produce->parts[i];
         if (part->state == PRODUCE_DONE || part->state == PRODUCE_VALIDATING) continue;
@@ -146,8 +146,10 @@ static void part_submit(struct produce_part *part)
 void produce_validated(struct produce_part *part)
 {
     struct produce *produce = part->produce;
-    assert(part->state == PRODUCE_VALIDATING && produce->leading);
-    if (produce->abort_error != KAFKA_NONE)
+    assert(produce->job == NULL && produce->leading);
+    if (part->state != PRODUCE_VALIDATING)
+        assert(part->state == PRODUCE_DONE);
+    else if (produce->abort_error != KAFKA_NONE)
         produce_fail(part, produce->abort_error);
     else if (part->wait.replica == NULL)
         produce_fail(part, part->wait.deleted_error);

@@ -17,6 +17,17 @@ struct producer_ids {
     bool requested;
 };
 
+struct produce_part;
+
+/* A further check of batches that have passed Kafka's rules. `check` leaves the part as it is to
+ * accept it, fails it, or starts a job for it (produce_internal.h). It may use what is left of the
+ * budget of `work` on the event loop; `work` is NULL if there is none. */
+struct produce_validator {
+    void (*check)(struct produce_validator *validator,
+                  struct produce_part *part,
+                  struct compress_work *work);
+};
+
 struct produces {
     struct map queues;   /* By connection id: its oldest request with unvalidated batches. */
     struct list busy;    /* Appends that wait for room in a log directory, oldest first. */
@@ -27,6 +38,7 @@ struct produces {
     int64_t inline_at_ms;          /* that started at this time. */
     struct producer_ids ids;
     struct verifications *verifications; /* NULL until a transaction needs it. */
+    struct produce_validator *validator; /* May be NULL. Owned by validation/. */
     bool stopped;
 };
 

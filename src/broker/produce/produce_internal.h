@@ -12,6 +12,8 @@
  * Memory: the request's arena. Thread: the shard's, except for `struct produce_job`. */
 #pragma once
 
+#include <stdatomic.h>
+
 #include "broker/broker.h"
 #include "broker/produce/condition.h"
 #include "broker/produce/produce.h"
@@ -23,7 +25,7 @@
 
 enum produce_state {
     PRODUCE_NEW,
-    PRODUCE_VALIDATING, /* A worker has its batch. */
+    PRODUCE_VALIDATING, /* A job has its batch. */
     PRODUCE_QUEUED,     /* Validated; its log is not open yet or has no room. */
     PRODUCE_WAITING,    /* Appended; not yet acknowledgeable. */
     PRODUCE_DONE,
@@ -44,7 +46,13 @@ struct produce_part {
     struct produce_response_partition_produce_response *out;
 };
 
-struct produce_job;
+/* The asynchronous work on a VALIDATING part, embedded in its owner. The request outlives it. */
+struct produce_job {
+    struct io_op op;
+    struct produce_part *part;
+    int64_t cpu_ns;
+    atomic_bool cancelled; /* The result is not needed, so the work may end early. */
+};
 
 struct produce {
     struct request *request;
@@ -57,9 +65,10 @@ struct produce {
     uint32_t pending;         /* Started parts that are not DONE. */
     int32_t topic, partition; /* Position of the next part in the request. */
     int16_t acks;
-    int16_t abort_error; /* Not NONE: the error for all parts that have not started. */
-    bool starting;       /* Some parts have not been handed to their partition yet. */
-    bool leading;        /* It is in produces->queues. */
+    int16_t abort_error;     /* Not NONE: the error for all parts that have not started. */
+    bool starting;           /* Some parts have not been handed to their partition yet. */
+    bool leading;            /* It is in produces->queues. */
+    uint8_t validator_state; /* For produces->validator. Starts as 0. */
     struct map_node by_connection;
     struct list queue;            /* Ring of the connection's requests that are starting. */
     struct list orphan;           /* In produces->orphans. */
@@ -70,7 +79,7 @@ struct produce {
 
 /* ---- produce.c: both may end the request ----------------------------------------------------- */
 
-/* The worker has finished with the part. */
+/* The part's job has ended. The part is VALIDATING if it may be appended, or else DONE. */
 void produce_validated(struct produce_part *part);
 
 /* A QUEUED or WAITING part may have changed its state. */
@@ -82,8 +91,14 @@ void produce_part_changed(struct produce_part *part);
  * stays NEW and is ready for produce_append(). `topic` is NULL if it does not exist. */
 void produce_validate(struct produce_part *part, const struct image_topic *topic, struct view name);
 
-/* Skip the job's work unless it has started. produce_validated() is still called. */
-void produce_job_cancel(struct produce_job *job);
+/* Make the part VALIDATING. Later batches of its connection wait until produce_validated(). */
+void produce_job_begin(struct produce_job *job, struct produce_part *part);
+
+/* Charge the job to its request. The caller then frees it, and calls produce_validated(). */
+void produce_job_end(struct produce_job *job);
+
+/* Whether the part can still be appended, so that more work on it is useful. */
+bool produce_job_wanted(const struct produce_job *job);
 
 /* ---- produce_transaction.c ------------------------------------------------------------------- */
 

@@ -3,8 +3,6 @@
  * A batch is tried on the event loop with a small work budget, then on the short compute lane with
  * a larger one, then on the long lane without a limit. A connection has one job at a time, so each
  * lane serves connections in turn, and only a running job holds decompression buffers. */
-#include <stdatomic.h>
-
 #include "broker/produce/produce_internal.h"
 #include "broker/replica/replica.h"
 #include "broker/security/auth.h"
@@ -13,16 +11,13 @@
 #define BUDGET_PER_SLICE_UNIT    1000u
 #define BUDGET_MIN               100000u
 
-/* The worker reads part->records and writes part->prepared; the request outlives the job. */
-struct produce_job {
-    struct io_op op;
-    struct produce_part *part;
+/* The worker reads part->records and writes part->prepared. */
+struct prepare_job {
+    struct produce_job base;
     struct mem *mem;
     struct batch_rules rules;
     enum io_compute_lane lane;
-    int64_t cpu_ns;
     bool over_budget;
-    atomic_bool cancelled;
 };
 
 /* The first batch's frame, before anything is known of the replica. Old versions bring message
@@ -69,59 +64,76 @@ static int16_t produce_check(struct node *node,
     return KAFKA_NONE;
 }
 
+void produce_job_begin(struct produce_job *job, struct produce_part *part)
+{
+    assert(part->produce->job == NULL);
+    job->part = part;
+    part->produce->job = job;
+    part->state = PRODUCE_VALIDATING;
+}
+
+void produce_job_end(struct produce_job *job)
+{
+    struct produce *produce = job->part->produce;
+    assert(produce->job == job);
+    produce->request->cpu_ns += job->cpu_ns; /* Counts against the request quota. */
+    produce->job = NULL;
+}
+
+bool produce_job_wanted(const struct produce_job *job)
+{
+    return !atomic_load(&job->cancelled) && job->part->wait.replica != NULL;
+}
+
 static int64_t job_run(struct io *io, void *argument)
 {
-    struct produce_job *job = argument;
+    struct prepare_job *job = argument;
+    struct produce_part *part = job->base.part;
     struct compress_work work;
-    if (atomic_load(&job->cancelled)) return 0;
+    if (atomic_load(&job->base.cancelled)) return 0;
     int64_t start_ns = io_cpu_ns(io);
     compress_work_init(&work, job->mem);
     if (job->lane == IO_COMPUTE_SHORT) compress_work_budget(&work, COMPRESS_BUDGET_SHORT);
-    batch_prepare(&work, &job->rules, job->part->records, &job->part->prepared);
+    batch_prepare(&work, &job->rules, part->records, &part->prepared);
     job->over_budget = work.over_budget;
     compress_work_free(&work);
-    job->cpu_ns += io_cpu_ns(io) - start_ns;
+    job->base.cpu_ns += io_cpu_ns(io) - start_ns;
     return 0;
 }
 
 static void job_done(struct io_op *op)
 {
-    struct produce_job *job = container_of(op, struct produce_job, op);
-    struct produce_part *part = job->part;
+    struct prepare_job *job = container_of(op, struct prepare_job, base.op);
+    struct produce_part *part = job->base.part;
     struct produce *produce = part->produce;
-    if (job->over_budget && !atomic_load(&job->cancelled) && part->wait.replica != NULL) {
+    struct produce_validator *validator = produce->node->produces->validator;
+    bool wanted = produce_job_wanted(&job->base);
+    if (job->over_budget && wanted) {
         assert(job->lane == IO_COMPUTE_SHORT);
         job->lane = IO_COMPUTE_LONG;
         io_compute(produce->node->io, op, job->lane, job_run, job);
         return;
     }
-    produce->request->cpu_ns += job->cpu_ns; /* Counts against the request quota. */
-    produce->job = mem_put(job->mem, job, sizeof(*job));
-    produce_validated(part);
+    produce_job_end(&job->base);
+    mem_put(job->mem, job, sizeof(*job));
+    if (validator != NULL && wanted) validator->check(validator, part, NULL);
+    if (produce->job == NULL) produce_validated(part);
 }
 
 static void job_start(struct produce_part *part, const struct batch_rules *rules)
 {
     struct node *node = part->produce->node;
-    struct produce_job *job = mem_get(node->mem, sizeof(*job));
+    struct prepare_job *job = mem_get(node->mem, sizeof(*job));
     if (job == NULL) {
         produce_fail(part, replica_error(LOG_E_MEMORY));
         return;
     }
-    job->op.done = job_done;
-    job->part = part;
+    job->base.op.done = job_done;
     job->mem = node->mem;
     job->rules = *rules;
     job->lane = IO_COMPUTE_SHORT;
-    assert(part->produce->job == NULL);
-    part->produce->job = job;
-    part->state = PRODUCE_VALIDATING;
-    io_compute(node->io, &job->op, job->lane, job_run, job);
-}
-
-void produce_job_cancel(struct produce_job *job)
-{
-    atomic_store(&job->cancelled, true);
+    produce_job_begin(&job->base, part);
+    io_compute(node->io, &job->base.op, job->lane, job_run, job);
 }
 
 /* The inline budget is shared by all batches of an iteration, so it bounds the delay however many
@@ -157,7 +169,11 @@ void produce_validate(struct produce_part *part, const struct image_topic *topic
     uint64_t budget = inline_budget(node);
     compress_work_budget(work, budget);
     batch_prepare(work, &rules, part->records, &part->prepared);
+    struct produce_validator *validator = node->produces->validator;
+    if (work->over_budget)
+        job_start(part, &rules);
+    else if (UNLIKELY(validator != NULL))
+        validator->check(validator, part, work);
     node->produces->inline_units += budget - work->budget;
     slice_spend(node->shard, (budget - work->budget) / BUDGET_PER_SLICE_UNIT);
-    if (work->over_budget) job_start(part, &rules);
 }

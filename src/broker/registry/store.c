@@ -120,6 +120,11 @@ void registry_store_unlock(struct registry_store *store)
     pthread_rwlock_unlock(&store->lock);
 }
 
+uint64_t registry_store_sequence(const struct registry_store *store)
+{
+    return store->image_sequence;
+}
+
 struct view registry_store_default_level(const struct registry_store *store)
 {
     return view_of_string(store->default_level);

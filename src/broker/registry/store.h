@@ -50,6 +50,10 @@ void registry_store_submit(struct registry_store *store, struct registry_operati
 const struct registry_image *registry_store_lock(struct registry_store *store);
 void registry_store_unlock(struct registry_store *store);
 
+/* Any thread. The image's `sequence`, without the lock. What was read from the image is current
+ * while this has not changed. */
+uint64_t registry_store_sequence(const struct registry_store *store);
+
 /* Any thread. The level of a subject whose config names none, as a JSON string. */
 struct view registry_store_default_level(const struct registry_store *store);
 

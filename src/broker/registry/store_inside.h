@@ -143,6 +143,7 @@ struct registry_store {
     /* The jobs'. */
     pthread_rwlock_t lock; /* For `image` and `position`. */
     struct registry_image image;
+    _Atomic uint64_t image_sequence; /* A copy, for threads that must not take the lock. */
     struct memory_share image_memory;
     uint64_t
         image_max_bytes; /* No record is applied beyond this, so that Kafka keeps its memory. */

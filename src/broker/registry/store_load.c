@@ -193,6 +193,7 @@ int64_t store_load_run(struct io *io, void *argument)
             log_exempt_subjects(store);
         }
     }
+    store->image_sequence = store->image.sequence;
     pthread_rwlock_unlock(&store->lock);
     return result;
 }

@@ -85,6 +85,8 @@ struct replica {
     uint32_t throttled_seen;        /* config_changes was this. */
     int32_t min_insync;             /* min.insync.replicas, looked up when the node's */
     uint32_t min_insync_seen;       /* config_changes was this. */
+    uint8_t schema_rules;           /* Owned by validation/, and looked up when the node's */
+    uint32_t schema_rules_seen;     /* config_changes was this. */
     uint32_t config_epoch;          /* replicas.config_epoch when the log was last configured. */
     int32_t in_sync_epoch;          /* See isr_history_removal_is_verified(); 0: unknown. */
     int64_t acked_end;              /* End offset of acknowledged records, including acks=0. */

@@ -557,7 +557,7 @@ static const char *hint_for(rd_kafka_resp_err_t error)
     case RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION:
         return "--partition or a record's \"partition\" names one that the topic lacks; `dohle topic describe` lists them";
     case RD_KAFKA_RESP_ERR_INVALID_RECORD:
-        return "a compacted topic needs a key in every record, and one invalid record fails its whole batch";
+        return "a compacted topic needs a key in every record, and a topic with schema validation needs --value-schema or --key-schema; one invalid record fails its whole batch";
     case RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP:
         return "see the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms; one invalid record fails its whole batch";
     default: return NULL;

@@ -27,7 +27,7 @@ static int scope_of(const char *name)
 
 static bool wanted(const struct cli *cli, const struct config_def *def)
 {
-    if (def->internal) return false;
+    if (def->internal && !def->own) return false;
     if (cli_has(cli, "own") && !def->own) return false;
     return cli->word_count == 0 || strstr(def->name, cli->words[0]) != NULL;
 }

@@ -236,6 +236,26 @@ static const char *config_tiering_fault(struct config_result *result)
     return NULL;
 }
 
+/* NULL if schema validation may be switched on. The controller knows only its own node's settings,
+ * so other brokers without a registry accept the config and log a warning. */
+static const char *config_schema_validation_fault(const struct config_result *result)
+{
+    struct cluster_config_context context = cluster_configs(result->cluster);
+    if (image_broker(context.image, context.node_id) == NULL ||
+        config_static(&context, VIEW("dohle.registry.listener")).size > 0)
+        return NULL;
+    for (uint32_t i = 0; i < result->count; i++) {
+        const struct cluster_override *override = &result->overrides[i];
+        bool validates = view_is(override->name, "confluent.key.schema.validation") ||
+                         view_is(override->name, "confluent.value.schema.validation");
+        if (validates && config_is_true(override->value) &&
+            !config_is_true(image_config(result->before, override->name)))
+            return "schema validation needs the built-in schema registry; set "
+                   "dohle.registry.listener on every broker";
+    }
+    return NULL;
+}
+
 struct view cluster_topic_configs_fault(struct cluster *cluster,
                                         struct step *step,
                                         const struct image_configs *before,
@@ -253,6 +273,7 @@ struct view cluster_topic_configs_fault(struct cluster *cluster,
     }
     struct config_result result = {cluster, step, before, overrides, count};
     const char *fault = config_tiering_fault(&result);
+    if (fault == NULL) fault = config_schema_validation_fault(&result);
     return view_of_string(fault != NULL ? fault
                                         : config_check_topic(config_result_lookup, &result));
 }
