@@ -27,7 +27,7 @@ struct replay {
     uint16_t port;
     const char *mode;
     const char *topic;
-    uint32_t partitions, records, record_bytes, connections, depth, bytes_max;
+    uint32_t partitions, records, record_bytes, connections, depth, bytes_max, schema_id;
     uint64_t requests;
     uint64_t base_offset; /* The offsets of the links are relative to it. */
     double seconds, rate;
@@ -110,6 +110,7 @@ static void frame_of(struct replay *replay, uint32_t number, bool follower)
                                           .partition = partition,
                                           .records = replay->records,
                                           .record_bytes = replay->record_bytes,
+                                          .schema_id = replay->schema_id,
                                           .acks = -1,
                                           .zstd = replay->zstd};
     const struct fetch_shape fetch = {.topic = replay->topic,
@@ -317,6 +318,7 @@ static const struct option option_names[] = {
     {"offset",      1, NULL, 'o'},
     {"rate",        1, NULL, 'R'},
     {"server-pid",  1, NULL, 'P'},
+    {"schema-id",   1, NULL, 'i'},
     {"follow",      0, NULL, 'f'},
     {"zstd",        0, NULL, 'z'},
     {NULL,          0, NULL, 0  },
@@ -338,6 +340,7 @@ static void option(struct replay *replay, int which)
     case 'o': replay->base_offset = (uint64_t)number; break;
     case 'R': replay->rate = number; break;
     case 'P': replay->server = (pid_t)number; break;
+    case 'i': replay->schema_id = (uint32_t)number; break;
     case 'f': replay->follow = true; break;
     case 'z': replay->zstd = true; break;
     default: client_die("usage: replay MODE HOST:PORT [--topic NAME] [--seconds N] ...");

@@ -68,6 +68,10 @@ static struct view produce_batch(struct sink *sink, const struct produce_shape *
     for (uint32_t i = 0; i < shape->records; i++) {
         if (shape->zstd) state = i % 4;
         fill(value, shape->record_bytes, &state);
+        if (shape->schema_id != 0 && shape->record_bytes > sizeof(shape->schema_id)) {
+            value[0] = 0;
+            store_be32(value + 1, shape->schema_id);
+        }
         batch_build_add(&build,
                         &(struct record_input){.timestamp_ms = RECORD_TIME_MS,
                                                .key = VIEW_NULL,

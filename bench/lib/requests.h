@@ -18,6 +18,8 @@ struct produce_shape {
     int32_t partition;
     uint32_t records;
     uint32_t record_bytes;
+    uint32_t
+        schema_id; /* Each value starts with it, as a registry's serializer writes it. 0: none. */
     int16_t acks;
     bool zstd; /* With few distinct values, so that validation costs more than I/O. */
 };
