@@ -12,6 +12,9 @@
 /* Whether segments below the log start offset may be missing. */
 bool log_may_lack_head(const struct log *log);
 
+/* Whether they certainly are. */
+bool log_lacks_head(const struct log *log);
+
 /* The leader has no earlier records either. */
 void log_accept_head(struct log *log);
 

@@ -484,7 +484,9 @@ static void check_start(struct follower *follower, int64_t leader_start)
     struct log *log = follower->wait.replica->log;
     follower->checks_start = false;
     if (log_may_lack_head(log) && leader_start >= 0 && leader_start < log_start(log)) {
-        recopy(follower, LOG_REMOVAL_OUTDATED, "the oldest segments of this replica are missing");
+        /* Whoever removed these segments may have removed others from the leader. */
+        recopy(follower, log_lacks_head(log) ? LOG_REMOVAL_DAMAGED : LOG_REMOVAL_OUTDATED,
+               "the oldest segments of this replica are missing");
         return;
     }
     log_accept_head(log);

@@ -221,8 +221,8 @@ bool replica_is_candidate(const struct replica *replica);
 
 /* Replace a follower's log by an empty one in the next replicas_turn(), unless it has become a
  * candidate or the leader has changed by then. It must not fetch while it is REPLICA_RECOPYING. The
- * reason is LOG_REMOVAL_DIVERGED if the leader lacks committed records, else LOG_REMOVAL_OUTDATED.
- */
+ * reason is LOG_REMOVAL_DIVERGED if the leader lacks committed records, LOG_REMOVAL_DAMAGED if
+ * this log has lost some, else LOG_REMOVAL_OUTDATED. */
 void replica_recopy(struct replica *replica, enum log_removal_reason reason);
 
 #define REPLICA_NO_TIER                                                                            \

@@ -18,7 +18,8 @@ void replica_review_soon(struct replica *replica)
 
 void replica_recopy(struct replica *replica, enum log_removal_reason reason)
 {
-    assert(reason == LOG_REMOVAL_OUTDATED || reason == LOG_REMOVAL_DIVERGED);
+    assert(reason == LOG_REMOVAL_OUTDATED || reason == LOG_REMOVAL_DIVERGED ||
+           reason == LOG_REMOVAL_DAMAGED);
     replica->recopy_reason = reason;
     if (replica->status != REPLICA_RECOPYING) replica_set_status(replica, REPLICA_RECOPYING);
     replica_review_soon(replica);

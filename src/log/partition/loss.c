@@ -14,6 +14,11 @@ bool log_may_lack_head(const struct log *log)
     return log->missing_head.end > 0 && log->missing_head.end == log->start && !tiered;
 }
 
+bool log_lacks_head(const struct log *log)
+{
+    return log_may_lack_head(log) && log->missing_head.certain;
+}
+
 void log_accept_head(struct log *log)
 {
     log->missing_head.start = log->missing_head.end = 0;
@@ -21,7 +26,7 @@ void log_accept_head(struct log *log)
 
 void log_require_head(struct log *log)
 {
-    if (!log_may_lack_head(log) || !log->missing_head.certain) return;
+    if (!log_lacks_head(log)) return;
     log_report(log, "has lost offsets %lld to %lld: its oldest segments are missing from \"%s\"",
                (long long)log->missing_head.start, (long long)log->missing_head.end - 1,
                log_dir_path(log).text);

@@ -395,7 +395,10 @@ def removed_segment_is_fetched_again(cluster, away, leader):
         partition.wait_state(away, leader, {away, leader})
         assert keys(partition, away) == {"oldest", "middle", "newest"}
         assert refetches(partition, away) == 1
-        wait_for("the previous copy to be deleted", lambda partition=partition: not kept_copies(partition, away))
+        if crashes:
+            wait_for("the previous copy to be deleted", lambda partition=partition: not kept_copies(partition, away))
+        else:
+            assert f"{name}-0: set offsets 1 to 2 aside" in (log := cluster[away].output(10**7)) and "(damaged)" in log, log
 
 
 def last_leader_without_its_oldest_segment_does_not_lead(cluster, last, other):
