@@ -139,7 +139,10 @@ enum groups_result classic_record_load(struct groups *groups,
     if (group == NULL) group = group_new(groups, id);
     if (group == NULL) return GROUPS_E_MEMORY;
     group_reset(group, &classic_group_type);
-    classic_group_of(group)->downgraded = converted == group_id_hash(id);
+    /* A record without members is that of a new group, which has the id of a deleted one. */
+    classic_group_of(group)->downgraded =
+        converted == group_id_hash(id) &&
+        ((const struct group_metadata_value *)value)->members.count > 0;
     return load_group(classic_group_of(group), value) ? GROUPS_OK : GROUPS_E_MEMORY;
 }
 

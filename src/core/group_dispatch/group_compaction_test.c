@@ -385,9 +385,18 @@ static void any_compaction_gives_the_same_state(void **state)
     assert_true(upgrades > seed_count / 2 && downgrades > seed_count / 2 && deletions > seed_count);
 }
 
+/* In this history, a classic group's first record directly follows a consumer group's deletion. */
+static void a_reused_id_is_no_downgrade(void **state)
+{
+    crig_setup(state);
+    run_seed(*state, 708);
+    crig_teardown(state);
+}
+
 int main(int count, char **arguments)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(any_compaction_gives_the_same_state)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(any_compaction_gives_the_same_state),
+                                       cmocka_unit_test(a_reused_id_is_no_downgrade)};
     if (count > 1) seed_count = (uint32_t)strtoul(arguments[1], NULL, 10);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
