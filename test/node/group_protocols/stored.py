@@ -4,8 +4,10 @@ import struct
 
 import batches
 import kmsg
+import topic_calls
 from dohle import ROOT
 
+EARLIEST = -2
 GROUP_KEYS = ("OffsetCommit", "GroupMetadata", "ConsumerGroup", "ShareGroup", "StreamsGroup")
 CLOCKS = {"commitTimestamp", "currentStateTimestamp", "Timestamp", "AssignmentTimestamp", "TransactionLastUpdateTimestampMs",
           "TransactionStartTimestampMs", "MetadataHash"}
@@ -35,8 +37,9 @@ def normalized(value, topic_names):
 
 
 def records(client, topic, prefixes):
-    """(type, key, value or None) of the topic's only partition."""
-    names, offset = key_names(prefixes), 0
+    """(type, key, value or None) of the topic's only partition. The share coordinator prunes the start of its log."""
+    names = key_names(prefixes)
+    offset = max(client.ask(*topic_calls.list_offsets(topic, [0], EARLIEST))["Topics"][0]["Partitions"][0]["Offset"], 0)
     while True:
         request = {"Topics": [{"Topic": topic, "Partitions": [{"FetchOffset": offset, "PartitionMaxBytes": 1 << 30}]}]}
         data = client.ask("Fetch", 12, request)["Responses"][0]["Partitions"][0]["Records"]
