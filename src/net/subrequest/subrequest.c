@@ -3,6 +3,8 @@
  * `transfer` carries a subrequest to its target and back. If the target still has something of it
  * when it ends (ranges, or a signal that may be in its mailbox), it goes there once more to be
  * freed. The signal arrives before that, because the origin posts both. */
+#include <stdatomic.h>
+
 #include "net/connection/range.h"
 #include "net/request/requests.h"
 #include "net/runtime/slice_queue.h"
@@ -94,7 +96,7 @@ size_t subrequest_total_bytes(struct request *request)
     if (subrequest == NULL) return request->arena.used_bytes;
     size_t grown = request->arena.used_bytes - subrequest->counted_bytes;
     subrequest->counted_bytes = request->arena.used_bytes;
-    return subrequest->parent->subrequest_bytes += grown;
+    return atomic_fetch_add(&subrequest->parent->subrequest_bytes, grown) + grown;
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */
