@@ -3,7 +3,8 @@
  * Its log start offset has risen although nobody asked for that. If it led, its followers would
  * delete their copies. The stored leader epochs show the former start. A crash soon after retention
  * leaves the same trace, so the loss is certain only after a clean shutdown. Without certainty the
- * replica may lead, but tells its followers the former start until they show theirs.
+ * replica may lead, but tells its followers the former start until they show theirs, also after a
+ * restart (partition/missing_head.h). A replica that copies it from its start inherits the doubt.
  *
  * Each function needs an open log that has its topic's config. Thread: the shard's. */
 #pragma once

@@ -278,6 +278,11 @@ static void remove_segments(struct world *world)
     struct server *server = choose_broker(world);
     begin_outage(world, server, any_stop(world));
     damage_replica(world, server, DAMAGE_DIRECTORY);
+    if (happens(world, 40)) { /* It must remember the loss over another restart. */
+        operator_start(world, server);
+        pass_ms(world, 0, 1500);
+        operator_stop(world, server, any_stop(world));
+    }
     end_outage(world, server);
 }
 

@@ -127,7 +127,7 @@ static void adopt_offsets(const struct follower *follower)
         log_nudge(log);
     }
     int64_t start = MIN(follower->log_start, log_high_watermark(log));
-    if (start > log_start(log)) (void)!log_delete_records(log, start);
+    if (start > log_known_start(log)) (void)!log_delete_records(log, start);
 }
 
 /* A candidate needs no verification: the high watermark has waited for it, so nothing that it lacks
@@ -301,6 +301,17 @@ static bool precedes_unclean_election(const struct replica *replica, int64_t off
     return partition != NULL && log_epoch_at(replica->log, offset) < partition->unclean_epoch_max;
 }
 
+/* How many offsets below `offset` another replica may still have. Later Fetch responses correct a
+ * count that is too high. */
+static int64_t missing_below(const struct follower *follower, int64_t offset)
+{
+    const struct log *log = follower->wait.replica->log;
+    int64_t start = log_may_lack_head(log) ? log_known_start(log) : offset;
+    if (follower->state == FOLLOWER_FIND_START && follower->leader_known_start >= 0)
+        start = follower->leader_known_start;
+    return MAX(offset - start, 0);
+}
+
 /* `change` is log_truncate or log_restart. */
 static void change_log(struct follower *follower,
                        void (*change)(struct log *log, int64_t offset, struct log_task *task),
@@ -325,6 +336,7 @@ static void change_log(struct follower *follower,
         : may_lose ? ", and an unclean leader election may have lost committed records"
                    : "");
     *truncation = (struct truncation){.mem = node->mem, .restarts = change == log_restart};
+    if (truncation->restarts) truncation->task.missing_count = missing_below(follower, offset);
     truncation->task.maybe_committed = may_lose;
     truncation_begin(follower, truncation);
     change(replica->log, offset, &truncation->task);
@@ -502,7 +514,6 @@ static void check_start(struct follower *follower, int64_t leader_start)
                "the oldest segments of this replica are missing");
         return;
     }
-    log_accept_head(log);
     follower_resume(follower);
 }
 
@@ -521,7 +532,8 @@ void follower_listed(struct follower *follower, int64_t offset, int32_t epoch)
             follower_fail(follower, kafka_error_name(KAFKA_OFFSET_OUT_OF_RANGE));
     } else if (offset <= MIN(end, follower->verified_end)) {
         enter(follower, FOLLOWER_FIND_END);
-    } else if (follower->leader_lacks_head && log_size_bytes(follower->wait.replica->log) > 0 &&
+    } else if (follower->leader_known_start >= 0 &&
+               log_size_bytes(follower->wait.replica->log) > 0 &&
                !replica_is_candidate(follower->wait.replica)) {
         recopy(follower, LOG_REMOVAL_DIVERGED, "the leader is missing its oldest segments");
     } else if (offset >= end || replica_is_candidate(follower->wait.replica)) {
@@ -686,7 +698,7 @@ void follower_fetched(struct follower *follower,
     assert(follower->state == FOLLOWER_READY);
     assert(follower->fetch_offset >= MIN(log_end_assigned(log), follower->verified_end));
     if (data->error_code == KAFKA_OFFSET_OUT_OF_RANGE) {
-        follower->leader_lacks_head = data->log_start_offset >= 0;
+        follower->leader_known_start = data->log_start_offset;
         enter(follower, FOLLOWER_FIND_START);
         return;
     }

@@ -50,7 +50,8 @@ struct follower {
     int64_t verified_end; /* The log matches the leader's below this; FOLLOWER_VERIFIED: all. */
     int64_t fetch_offset; /* As last sent. */
     int64_t min_offset;   /* The leader's log start offset, if that is inside the first batch. */
-    bool leader_lacks_head; /* As of the last OFFSET_OUT_OF_RANGE; see log/log_missing_head.h. */
+    /* From the last OFFSET_OUT_OF_RANGE; -1 unless the leader may lack its oldest segments. */
+    int64_t leader_known_start;
     int64_t high_watermark, log_start; /* The leader's, as of the last response that matched. */
     struct {
         int64_t log_start; /* The leader's. */

@@ -5,6 +5,7 @@
 #include "broker/security/auth.h"
 #include "gen/delete_records_request.h"
 #include "gen/delete_records_response.h"
+#include "log/log_missing_head.h"
 
 struct deleted {
     struct replica_item base;
@@ -80,12 +81,13 @@ static enum replica_step deleted_step(struct replica_item *base)
     if (item->offset == -1) item->offset = log_high_watermark(log);
     if (item->offset < 0 || item->offset > log_high_watermark(log))
         return replica_item_fail(base, KAFKA_OFFSET_OUT_OF_RANGE);
-    int result = item->offset > log_start(log) ? log_delete_records(log, item->offset) : LOG_OK;
+    int result =
+        item->offset > log_known_start(log) ? log_delete_records(log, item->offset) : LOG_OK;
     if (result == LOG_LATER) return REPLICA_STEP_WAIT;
     if (result != LOG_OK) return replica_item_fail(base, replica_error(result));
     const struct replica *replica = base->wait.replica;
     item->out->low_watermark =
-        partition_low_watermark(replica->state, replica->node->image, log_start(log));
+        partition_low_watermark(replica->state, replica->node->image, log_known_start(log));
     return item->out->low_watermark >= item->offset ? REPLICA_STEP_DONE : REPLICA_STEP_WAIT;
 }
 

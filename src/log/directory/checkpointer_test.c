@@ -1,6 +1,8 @@
 /* checkpointer_test.c - deletions and moves on the second shard, while the first shard, which
  * writes the checkpoints, stands still. Also the limits on files and on work per iteration. */
 #include "log/directory/checkpointer.h"
+#include "log/format/creation_marker.h"
+#include "log/format/disk_tree.h"
 #include "log/partition/partition_dir.h"
 #include "test/storage/rig/script.h"
 
@@ -170,6 +172,32 @@ static void recreated_topic_does_not_inherit_offsets(void **state)
     assert_int_equal(log_end_durable(log), acknowledged);
 }
 
+/* After a power cut at any time, the marker or a checkpoint line shows the removed directory. */
+static void removed_directory_is_noticed_from_its_first_record(void **state)
+{
+    struct fixture *f = *state;
+    static const int64_t ages_ms[] = {0, 6000, 59900, 60100, 61000, 125000};
+    for (size_t i = 0; i < ARRAY_SIZE(ages_ms); i++) {
+        f->replica.partition = (int32_t)i;
+        struct log *log = replica_log(f);
+        struct disk_path folder = log_dir_path(log);
+        append_one(f, log);
+        while (log_end_durable(log) == 0)
+            run_ms(f, 1);
+        run_ms(f, ages_ms[i]);
+        struct dir_name_text marker = creation_marker_name(log->topic, log->partition);
+        if (ages_ms[i] > 60100) assert_false(exists(f, disk_join(f->rig->dir, marker.text).text));
+        sim_node_crash(f->node, SIM_CRASH_NAMES, 1);
+        free(f->rig);
+        f->rig = rig_on(f->node);
+        assert_int_equal(disk_remove_tree(f->rig->io, folder.text), 0);
+        boot(f);
+        bool offline = logs_replica(f->rig->logs, &f->replica, &log) == LOG_E_DAMAGED;
+        assert_non_null(strstr(f->rig->said, folder.text));
+        assert_non_null(strstr(f->rig->said, offline ? "is offline" : "missing after a crash"));
+    }
+}
+
 static void lost_lines_are_sent_again(void **state)
 {
     struct fixture *f = *state;
@@ -283,6 +311,7 @@ int main(void)
         TEST(delete_directory_outlives_its_checkpoint_line),
         TEST(deleted_topic_with_a_long_name_is_not_lost),
         TEST(recreated_topic_does_not_inherit_offsets),
+        TEST(removed_directory_is_noticed_from_its_first_record),
         TEST(lost_lines_are_sent_again),
         TEST(deleted_records_stay_deleted_after_a_move),
         TEST(topic_is_recreated_at_every_step_of_a_move),

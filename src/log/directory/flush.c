@@ -3,8 +3,10 @@
 
 #include <errno.h>
 
+#include "log/format/creation_marker.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
+#include "log/partition/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/roll.h"
 #include "log/partition/update.h"
@@ -15,6 +17,9 @@
 
 /* Logs for which one sweep starts a job. */
 #define FLUSHES_MAX 256u
+
+/* Creation markers that one sweep removes. Each takes memory until then. */
+#define UNMARKED_MAX 4096U
 
 struct epochs_flush {
     struct log_work work;
@@ -28,7 +33,7 @@ static void epochs_begin(struct log_work *work)
     struct epochs_flush *flush = container_of(work, struct epochs_flush, work);
     struct log *log = work->log;
     flush->end = log->end;
-    if (!log_is_readable(log)) return;
+    if (!log_is_readable(log) || log_missing_head_is_unstored(log)) return;
     epochs_write(&log->epochs, log->end, &flush->text);
     if (flush->text.fault == SINK_OK) log_epochs_storing(log);
 }
@@ -74,8 +79,21 @@ static void flush_log(struct log *log)
 {
     int32_t latest = epochs_latest(&log->epochs);
     bool used = latest >= 0 && log->epochs.entries[log->epochs.count - 1].start < log->end;
+    log_missing_head_store(log); /* Before the epochs lose the former start. */
     if (log->epochs.dirty && used) log_epochs_flush(log);
     log_seal_remaining(log);
+}
+
+/* The checkpoint files take over from the creation marker. Beside a -delete directory of the same
+ * name they cannot, because a line may then be the deleted partition's. */
+static void unmark_new(struct log *log)
+{
+    struct log_flusher *flusher = log->logs->flusher;
+    if (!log->marked_new || !flusher->timed || flusher->unmarked >= UNMARKED_MAX) return;
+    if (io_now_ms(log->logs->io) <= log->directory->removals.directories_due_ms) return;
+    flusher->unmarked++;
+    log->marked_new = !log_removal_add_file(log->directory,
+                                            creation_marker_name(log->topic, log->partition).text);
 }
 
 static void flush_visit(void *context, struct map_node *node)
@@ -86,6 +104,7 @@ static void flush_visit(void *context, struct map_node *node)
         return;
     /* The end of a move renames both directories and frees the future replica. */
     if (log->kind == LOG_KIND_FUTURE && !log_move_is_filling(log)) return;
+    unmark_new(log);
     if (logs->flusher->started >= FLUSHES_MAX) return;
     bool was_idle = !log_job_is_running(log, LOG_JOB_QUEUED);
     if (logs->flusher->timed) flush_log(log);
@@ -107,7 +126,7 @@ bool logs_flush_turn(struct logs *logs, int64_t now_ms)
     if ((due || logs->flusher->resume_points_wanted) && !logs->flusher->sweep.active) {
         logs->flusher->sweep = LOG_SWEEP_START;
         logs->flusher->timed = due;
-        logs->flusher->started = 0;
+        logs->flusher->started = logs->flusher->unmarked = 0;
         logs->flusher->resume_points_wanted = false;
         if (due) {
             logs->flusher->next_checkpoint_ms = now_ms + logs->options.checkpoint_interval_ms;

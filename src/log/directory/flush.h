@@ -9,8 +9,9 @@ struct log_flusher {
     int64_t next_watermark_ms;  /* Monotonic: high watermarks are due. */
     bool resume_points_wanted;  /* So much was flushed that a sweep is due early. */
     struct log_sweep sweep;
-    bool timed;       /* The sweep was started by the checkpoint interval. */
-    uint32_t started; /* Logs for which it has started a job. */
+    bool timed;        /* The sweep was started by the checkpoint interval. */
+    uint32_t started;  /* Logs for which it has started a job. */
+    uint32_t unmarked; /* Logs whose creation marker it has queued for removal. */
 };
 
 void logs_flush_init(struct logs *logs);

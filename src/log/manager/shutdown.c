@@ -14,9 +14,11 @@
 #include "log/directory/journal_open.h"
 #include "log/directory/shards.h"
 #include "log/format/clean_shutdown.h"
+#include "log/format/creation_marker.h"
 #include "log/format/names.h"
 #include "log/format/shutdown_checksum.h"
 #include "log/format/sync_marker.h"
+#include "log/partition/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/update.h"
 #include "log/recovery/recovery.h"
@@ -195,6 +197,7 @@ static bool close_log(void *context, struct log *log)
     }
     struct close_job *job = &closing->jobs[closing->job_count++];
     if (!close_prepare(job, log)) job->error = -ENOMEM;
+    if (job->error == 0) job->error = log_missing_head_store_now(log);
     closing->snapshot_bytes += job->snapshot.bytes.size_bytes;
     if (closing->job_count >= closing->job_capacity || closing->snapshot_bytes >= CLOSE_BATCH_BYTES)
         close_batch(closing);
@@ -239,6 +242,7 @@ static void close_directory(struct log_directory *directory, int64_t broker_epoc
     if (directory->shards->reported != logs_other_shards(logs)) return;
     for (uint32_t kind = 0; kind < CHECKPOINT_KINDS && error == 0; kind++)
         error = log_checkpoint_write(directory, (enum checkpoint_kind)kind);
+    if (error == 0) error = creation_markers_remove_all(logs->io, directory->path);
     bool clean = !closing.broken && directory->error == 0 &&
                  directory->shards->closed_cleanly == logs_other_shards(logs) &&
                  directory->index < logs_dir_count(logs);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "log/format/clean_shutdown.h"
+#include "log/format/creation_marker.h"
 #include "log/format/meta_properties.h"
 #include "log/format/names.h"
 #include "log/format/set_aside.h"
@@ -291,6 +292,21 @@ static void note_name(struct log_directory *directory, const char *name)
         log_set_aside_changed(directory);
 }
 
+/* A creation marker goes once the checkpoint files list its partition or the loss was reported. */
+static bool list_file(struct listing *listing, const char *name)
+{
+    struct log_directory *directory = listing->directory;
+    struct dir_name marked = creation_marker_parse(name);
+    if (marked.kind != NAMES_PARTITION)
+        return !logs_is_first_shard(directory->logs) ||
+               log_ballast_remove_leftover(directory, name);
+    if (logs_owns(directory->logs, marked.topic, marked.partition) &&
+        (!log_missing_suspect(directory, marked.topic, marked.partition) ||
+         !log_removal_add_file(directory, name)))
+        listing->result = LOGS_E_MEMORY;
+    return listing->result == LOGS_OK;
+}
+
 static bool list_name(void *context, const char *name)
 {
     struct listing *listing = context;
@@ -300,8 +316,7 @@ static bool list_name(void *context, const char *name)
     note_name(directory, name);
     struct io_stat stat;
     int error = io_disk_stat(logs->io, disk_join(directory->path, name).text, &stat);
-    if (error == 0 && !stat.is_directory)
-        return !logs_is_first_shard(logs) || log_ballast_remove_leftover(directory, name);
+    if (error == 0 && !stat.is_directory) return list_file(listing, name);
     /* A broken link with a partition's name is that partition: it fails when it is opened. */
     struct dir_name parsed = names_parse(name);
     bool replica = parsed.kind == NAMES_PARTITION || parsed.kind == NAMES_FUTURE;
@@ -488,6 +503,8 @@ static int open_all(struct logs *logs)
         online += directory->error == 0 && i < logs_dir_count(logs);
     }
     if (result != LOGS_OK) return result;
+    for (uint32_t i = 0; i < logs->directory_count; i++)
+        log_missing_report_suspects(&logs->directories[i]);
     if (!open_topic_ids(logs)) return LOGS_E_MEMORY;
     if (!logs_is_first_shard(logs) && !shards_hand_over_lines(logs)) return LOGS_E_MEMORY;
     return online == 0 ? LOGS_E_DIRECTORIES : LOGS_OK;

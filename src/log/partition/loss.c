@@ -9,37 +9,6 @@
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 
-bool log_may_lack_head(const struct log *log)
-{
-    bool tiered = log->config.remote_storage ||
-                  (log->config.remote_protected && log->missing_head.maybe_tiered);
-    return log->missing_head.end > 0 && log->missing_head.end == log->start && !tiered;
-}
-
-bool log_lacks_head(const struct log *log)
-{
-    return log_may_lack_head(log) && log->missing_head.certain;
-}
-
-int64_t log_known_start(const struct log *log)
-{
-    return log_may_lack_head(log) ? log->missing_head.start : log->start;
-}
-
-void log_accept_head(struct log *log)
-{
-    log->missing_head.start = log->missing_head.end = 0;
-}
-
-void log_require_head(struct log *log)
-{
-    if (!log_lacks_head(log)) return;
-    log_report(log, "has lost offsets %lld to %lld: its oldest segments are missing from \"%s\"",
-               (long long)log->missing_head.start, (long long)log->missing_head.end - 1,
-               log_dir_path(log).text);
-    log->lost_end = MAX(log->lost_end, log->end);
-}
-
 void log_report_hole(struct log *log)
 {
     if (log->hole.end == 0 || log->hole.reported) return;

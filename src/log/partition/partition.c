@@ -6,6 +6,7 @@
 
 #include "log/partition/failure.h"
 #include "log/partition/loss.h"
+#include "log/partition/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/time_query.h"
@@ -312,6 +313,7 @@ void log_apply_tiering(struct log *log)
     if (!log_is_loaded(log) || !log->configured) return;
     log_report_hole(log);
     if (!log->config.remote_storage) log_raise_start(log, log->local_start);
+    log_missing_head_store(log);
     if (log->lost_transactions && log->start < log->lost_snapshot) {
         log_report(log,
                    "has no producer snapshot at offset %lld: until it is restored, transactions "

@@ -46,6 +46,9 @@ struct log_hint {
 };
 #define LOG_HINTS 8u
 
+/* How a file compares with memory, once the queued jobs have run. */
+enum log_file_state { LOG_FILE_ABSENT, LOG_FILE_CURRENT, LOG_FILE_OUTDATED };
+
 /* Values of log_task.kind. */
 enum log_truncation_kind { LOG_TRUNCATE_TO, LOG_TRUNCATE_FULLY, LOG_RESTORE_SNAPSHOT };
 
@@ -69,6 +72,7 @@ struct log {
     bool modified;    /* A clean shutdown has files to write for it. */
     bool background;  /* Only a periodic task has used it, so it may be closed again. */
     bool marked_lost; /* It has a loss marker (loss.h). */
+    bool marked_new;  /* It has a creation marker (format/creation_marker.h). */
     bool lost_epochs; /* Loading found no leader epochs for the offsets below `local_start`. */
     bool lost_transactions; /* `lost_snapshot` is not reported yet. */
 
@@ -129,10 +133,11 @@ struct log {
 
     /* The progress of jobs in higher layers: recovery, truncation, retention, compaction, moves. */
     struct log_recovery recovery;
-    struct list recovering; /* Linked while it needs recovery. */
-    int64_t lost_end;       /* The end of flushed records that loading found missing, or 0. */
-    struct {                /* See log_missing_head.h. */
-        int64_t start, end; /* The offsets that loading found missing; both 0: none. */
+    struct list recovering;       /* Linked while it needs recovery. */
+    int64_t lost_end;             /* The end of flushed records that loading found missing, or 0. */
+    struct {                      /* See log_missing_head.h. */
+        int64_t start, end;       /* The offsets that loading found missing; both 0: none. */
+        enum log_file_state file; /* See missing_head.h. */
         bool certain;
         bool maybe_tiered; /* The checkpoint had its log start offset, as for every tiered log. */
     } missing_head;

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "log/format/names.h"
+#include "log/format/creation_marker.h"
 #include "log/format/partition_metadata.h"
 #include "log/partition/failure.h"
 #include "log/partition/file_slots.h"
@@ -41,6 +41,13 @@ bool log_name_taken(const struct log *log)
     return log->logs->deleted_unmapped > 0 || map_find(&log->logs->deleted, log->node.key) != NULL;
 }
 
+/* A future replica is in the checkpoint files before it is used. */
+static struct dir_name_text marker_name(const struct log *log)
+{
+    if (log->kind != LOG_KIND_REPLICA) return (struct dir_name_text){0};
+    return creation_marker_name(log->topic, log->partition);
+}
+
 /* ---- creating -------------------------------------------------------------------------------- */
 
 void log_metadata_close(struct log *log)
@@ -56,6 +63,8 @@ struct create_job {
     struct log_work work;
     struct disk_path dir;
     struct disk_path metadata;
+    const char *directory; /* The log directory. */
+    struct dir_name_text marker;
     char text[PARTITION_METADATA_BYTES];
     uint32_t text_size; /* 0: the topic ID is unknown, so there is no such file. */
     struct io_file *file;
@@ -99,12 +108,15 @@ static int64_t create_run(struct io *io, void *argument)
 {
     struct create_job *job = argument;
     int64_t error = create_directory(io, job->dir.text);
-    if (error < 0 || job->text_size == 0) return error;
-    error = create_metadata(io, job);
+    if (error < 0) return error;
+    error = creation_marker_write(io, job->directory, job->marker.text);
+    if (error == 0 && job->text_size > 0) error = create_metadata(io, job);
     /* The replica may now be placed in another log directory, and must not exist in both. */
     if (error < 0 && disk_unlink_if_there(io, job->metadata.text) == 0 &&
-        io_disk_rmdir(io, job->dir.text) == 0)
-        (void)!io_disk_sync_dir(io, job->work.log->directory->path);
+        io_disk_rmdir(io, job->dir.text) == 0) {
+        (void)!creation_marker_remove(io, job->directory, job->marker.text);
+        (void)!io_disk_sync_dir(io, job->directory);
+    }
     return error;
 }
 
@@ -116,6 +128,7 @@ static void create_finish(struct log_work *work, int64_t result)
     if (job->file == NULL) logs->files->metadata--;
     if (result == 0) {
         log->has_dir = true;
+        log->marked_new = job->marker.text[0] != '\0';
         log->metadata_file = job->file; /* The next commit makes it durable. */
         if (log->directory->error != 0) log_metadata_close(log);
         log_names_dirty(log);
@@ -157,6 +170,8 @@ void log_dir_create(struct log *log)
     logs->files->metadata++;
     job->work.retry_shortage = true;
     job->dir = log_dir_path(log);
+    job->directory = log->directory->path;
+    job->marker = marker_name(log);
     job->metadata = log_path(log, PARTITION_METADATA_NAME);
     if (!uuid_is_zero(log->topic_id))
         job->text_size = partition_metadata_print(log->topic_id, job->text);
@@ -174,12 +189,13 @@ void log_dir_rename_init(struct log_dir_rename *rename, const struct log *log, b
     rename->to = log_suffixed_path(log, stray ? "stray" : "delete");
     rename->placeholder = stray ? log_suffixed_path(log, "delete") : (struct disk_path){0};
     rename->directory = disk_path_of(log->directory->path);
+    rename->marker = marker_name(log);
 }
 
 int log_dir_rename_run(struct io *io, const struct log_dir_rename *rename)
 {
-    int error = 0;
-    if (rename->placeholder.text[0] != '\0') {
+    int error = creation_marker_remove(io, rename->directory.text, rename->marker.text);
+    if (error == 0 && rename->placeholder.text[0] != '\0') {
         error = io_disk_mkdir(io, rename->placeholder.text);
         if (error == 0 || error == -EEXIST) error = io_disk_sync_dir(io, rename->directory.text);
     }

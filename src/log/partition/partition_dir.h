@@ -2,12 +2,14 @@
  * -stray. Thread: the shard's; the paths may also be used in the log's jobs. */
 #pragma once
 
+#include "log/format/names.h"
 #include "log/partition/partition.h"
 
 struct log_dir_rename {
     struct disk_path from, to;
     struct disk_path placeholder; /* For a stray; otherwise empty. */
     struct disk_path directory;   /* The log directory. */
+    struct dir_name_text marker;  /* The creation marker in it; may be empty. */
 };
 
 /* The directory; a file in it; the directory under the name TOPIC-PARTITION.UUID-SUFFIX. */

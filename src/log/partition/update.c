@@ -5,6 +5,7 @@
 
 #include "log/log_remote.h"
 #include "log/partition/loss.h"
+#include "log/partition/missing_head.h"
 #include "log/partition/replay.h"
 #include "log/partition/segment_list.h"
 
@@ -154,6 +155,7 @@ int log_delete_records(struct log *log, int64_t offset)
     if (offset > log->watermark) return LOG_E_OUT_OF_RANGE;
     if (log_is_frozen(log)) return LOG_LATER;
     log_raise_start(log, offset);
+    log_missing_head_delete(log, offset);
     return LOG_OK;
 }
 

@@ -3,6 +3,7 @@
  * The job owns the log's segments, offsets, epochs and producers while it runs. */
 #pragma once
 
+#include "log/format/missing_segments.h"
 #include "log/format/scan.h"
 #include "log/partition/jobs.h"
 #include "log/partition/salvage.h"
@@ -60,6 +61,9 @@ struct load {
     bool has_loss_marker;   /* The directory lists one. */
     bool marked_lost;       /* It applies, or this load has written it. */
     int64_t lost_watermark; /* The checkpointed high watermark if the log ends below it, or 0. */
+
+    bool has_missing_file;                    /* The directory lists MISSING_SEGMENTS_NAME, */
+    struct missing_segments missing_segments; /* which says this. */
 
     bool seeks_holes;
     int64_t hole_start, hole_end, hole_inner_end, hole_tail_start; /* For the log's `hole`. */

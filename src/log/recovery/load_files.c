@@ -131,6 +131,7 @@ static bool list_name(void *context, const char *name)
     struct load_listing *listing = context;
     struct load_name parsed = name_examine(listing->load, name);
     listing->load->has_loss_marker |= strcmp(name, LOSS_MARKER_NAME) == 0;
+    listing->load->has_missing_file |= strcmp(name, MISSING_SEGMENTS_NAME) == 0;
     if (parsed.state != NAME_PLAIN) return true;
     struct load_base *base = base_get(listing->load, parsed.base);
     if (base == NULL) {

@@ -31,22 +31,40 @@ int load_check_loss(struct load *load)
     return disk_is_full(error) ? 0 : error;
 }
 
-/* Retention leaves .deleted files for a while, unless dohle.disk.max.bytes is its reason. A
- * recovery point of 0 accepts the loss, as log_accept_damage() does. */
+/* The log start offset according to the stored leader epochs and the checkpoint. */
+static int64_t stored_start(const struct load *load)
+{
+    const struct log *log = load->log;
+    int64_t base = log->segments[0]->base;
+    /* A young log may have crashed before it stored any epoch. */
+    int64_t first = load->unclean && load->epochs_rebuild ? 0 : load->epochs_start;
+    if (first < 0) first = load->missing_segments.end > 0 ? load->missing_segments.end : base;
+    /* The retention of Kafka and of earlier releases may not have stored the epochs, but leaves
+     * .deleted files. Compaction leaves them too. */
+    if (load->deleted_max >= first && log->checkpoint.cleaner <= 0) first = base;
+    return MAX(first, log->checkpoint.start);
+}
+
+/* A recovery point of 0 accepts the loss, as log_accept_damage() does. */
 void load_note_missing_head(const struct load *load)
 {
     struct log *log = load->log;
-    /* A young log may have crashed before it stored any epoch. */
-    int64_t first = load->unclean && load->epochs_rebuild ? 0 : load->epochs_start;
-    int64_t start = MAX(first, log->checkpoint.start);
-    bool certain = log->directory->clean && !load->unclean && load->recovery_point > 0;
-    if (log->kind != LOG_KIND_REPLICA || log->modified || first < 0 ||
-        start >= log->segments[0]->base || load->deleted_max >= first ||
-        (!certain && logs_counts_space(log->logs)))
-        return;
-    log->missing_head.start = start;
-    log->missing_head.end = log->segments[0]->base;
-    log->missing_head.certain = certain;
+    if (log->kind != LOG_KIND_REPLICA || log->modified) return;
+    const struct missing_segments *known = &load->missing_segments;
+    int64_t base = log->segments[0]->base;
+    int64_t stored = stored_start(load);
+    /* Otherwise the log has been cut since the file was written. */
+    bool applies = known->end > 0 && stored <= known->end && known->end <= base;
+    int64_t start = applies ? MAX(known->start, log->checkpoint.start) : stored;
+    bool current = applies && known->start == start && known->end == base;
+    log->missing_head.file = current                  ? LOG_FILE_CURRENT
+                             : load->has_missing_file ? LOG_FILE_OUTDATED
+                                                      : LOG_FILE_ABSENT;
+    bool found = applies || stored < base;
+    log->missing_head.start = found ? start : 0;
+    log->missing_head.end = found ? base : 0;
+    log->missing_head.certain = stored < base && load->epochs_start >= 0 && log->directory->clean &&
+                                !load->unclean && load->recovery_point > 0;
     log->missing_head.maybe_tiered = log->checkpoint.start >= 0;
 }
 

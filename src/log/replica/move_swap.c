@@ -10,9 +10,11 @@
  * directories never have the plain name. */
 #include <errno.h>
 
+#include "log/format/creation_marker.h"
 #include "log/format/names.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
+#include "log/partition/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"
@@ -25,12 +27,14 @@ struct move_paths {
     struct disk_path from, aside; /* The log's directory, and its -delete name. */
     struct disk_path copy, to;    /* The -future directory, and its final name. */
     struct disk_path from_directory, to_directory;
-    struct disk_path segment;  /* An active segment without a file; otherwise empty. */
-    struct disk_path snapshot; /* Of the producers. */
-    struct disk_path aborted;  /* The active segment's transaction index. */
-    bool bare;                 /* The log is empty and has no directory. */
-    int from_error;            /* Of the source log directory. */
-    int to_error;              /* Of the target log directory. */
+    struct disk_path segment;        /* An active segment without a file; otherwise empty. */
+    struct disk_path snapshot;       /* Of the producers. */
+    struct disk_path aborted;        /* The active segment's transaction index. */
+    struct dir_name_text marker;     /* The log's creation marker, if it has one. */
+    struct missing_segments missing; /* See partition/missing_head.h. */
+    bool bare;                       /* The log is empty and has no directory. */
+    int from_error;                  /* Of the source log directory. */
+    int to_error;                    /* Of the target log directory. */
 };
 
 void move_paths_free(struct log_move *move)
@@ -44,6 +48,8 @@ static void paths_fill(struct move_paths *paths, struct log_move *move)
     *paths = (struct move_paths){.move = move};
     paths->from = log_dir_path(log);
     paths->bare = !log->has_dir;
+    paths->marker = creation_marker_name(log->topic, log->partition);
+    paths->missing = log_missing_head_range(log);
     paths->aside = log_suffixed_path(log, "delete");
     paths->copy = log_dir_path(future);
     paths->from_directory = disk_path_of(log->directory->path);
@@ -99,6 +105,8 @@ static int64_t prepare_run(struct io *io, void *argument)
     if (error == 0)
         error =
             disk_write_synced(io, paths->snapshot.text, producers_snapshot_bytes(&move->snapshot));
+    if (error == 0 && paths->missing.end > 0)
+        error = missing_segments_write(io, paths->copy.text, paths->missing);
     if (error == 0) /* This also syncs the directory. */
         error = disk_replace(io, paths->copy.text, CHECKPOINT_EPOCHS, sink_view(&move->epochs));
     return error == 0 ? io_disk_sync_dir(io, paths->to_directory.text) : error;
@@ -194,7 +202,9 @@ static int rename_once(struct io *io,
 static int64_t swap_source_run(struct io *io, void *argument)
 {
     struct move_paths *paths = argument;
-    if (!paths->bare)
+    if (paths->bare) return paths->from_error;
+    paths->from_error = creation_marker_remove(io, paths->from_directory.text, paths->marker.text);
+    if (paths->from_error == 0)
         paths->from_error = rename_once(io, &paths->from, &paths->aside, &paths->from_directory);
     return paths->from_error;
 }
@@ -251,6 +261,8 @@ static void swap_take(struct log_move *move)
     /* A deletion has already counted the log out of `old`. */
     log_directory_count(log->state == LOG_DELETED ? log->directory : old, -1);
     log->has_dir = log->modified = true;
+    log->marked_new = false;
+    log->missing_head.file = move->paths->missing.end > 0 ? LOG_FILE_OUTDATED : LOG_FILE_ABSENT;
     log->retention.failed = future->retention.failed;
     log_epochs_storing(log);
     log_epochs_stored(log, log->end);

@@ -54,13 +54,15 @@ void log_missing_init(struct log_directory *directory)
 {
     struct logs *logs = directory->logs;
     map_init(&directory->missing.lost, logs->mem, logs->map.seed);
+    map_init(&directory->missing.suspects, logs->mem, logs->map.seed);
     map_init(&directory->missing.removed, logs->mem, logs->map.seed);
     list_init(&directory->missing.removed_order);
 }
 
 void log_missing_free(struct log_directory *directory)
 {
-    struct map *const maps[] = {&directory->missing.lost, &directory->missing.removed};
+    struct map *const maps[] = {&directory->missing.lost, &directory->missing.suspects,
+                                &directory->missing.removed};
     for (size_t i = 0; i < ARRAY_SIZE(maps); i++) {
         struct log_sweep sweep = LOG_SWEEP_START;
         while (log_sweep_step(&sweep, maps[i], entry_free, maps[i]))
@@ -114,6 +116,37 @@ void log_missing_turn(struct log_directory *directory)
     }
 }
 
+/* ---- suspects -------------------------------------------------------------------------------- */
+
+bool log_missing_suspect(struct log_directory *directory, struct view topic, int32_t partition)
+{
+    return directory->clean || entry_get(&directory->missing.suspects, topic, partition) != NULL;
+}
+
+static void suspect_settle(void *context, struct map_node *node)
+{
+    struct log_directory *directory = context;
+    struct logs *logs = directory->logs;
+    const struct entry *entry = container_of(node, struct entry, node);
+    struct view topic = view_of(entry->key, node->key.size - 4);
+    if (map_find(&logs->map, node->key) == NULL && !log_missing_has(logs, topic, entry->partition))
+        logs_say(
+            logs,
+            "partition directory \"%s/%.*s-%d\" is missing after a crash, so the replica starts "
+            "empty. If it had records that no other replica has, new records reuse their offsets; "
+            "to prevent that, stop the node before producers write, and restore the directory",
+            directory->path, (int)topic.size, (const char *)topic.data, entry->partition);
+    entry_free(&directory->missing.suspects, node);
+}
+
+void log_missing_report_suspects(struct log_directory *directory)
+{
+    struct log_sweep sweep = LOG_SWEEP_START;
+    while (directory->error == 0 &&
+           log_sweep_step(&sweep, &directory->missing.suspects, suspect_settle, directory))
+        continue;
+}
+
 /* ---- lost partitions ------------------------------------------------------------------------- */
 
 bool log_missing_take(struct log_directory *directory,
@@ -126,12 +159,13 @@ bool log_missing_take(struct log_directory *directory,
         bool durable = kind == CHECKPOINT_OF_RECOVERY ||
                        (kind == CHECKPOINT_OF_WATERMARKS && directory->durable_watermarks);
         /* After a crash, the line may be of a deleted partition with the same name. */
-        bool keep =
-            durable && line->offset > 0 &&
-            (directory->clean || removed_find(directory, line->topic, line->number) == NULL);
-        if (!keep) { /* Not by name: a shortened name could match a lost partition. */
+        bool stale =
+            !directory->clean && removed_find(directory, line->topic, line->number) != NULL;
+        if (stale || !durable || line->offset <= 0) {
+            /* Not by name: a shortened name could match a lost partition. */
             directory->missing.unnamed_barrier = log_checkpoint_barrier(directory);
-            return true;
+            return stale || kind == CHECKPOINT_OF_CLEANER ||
+                   log_missing_suspect(directory, line->topic, line->number);
         }
         entry = entry_get(lost, line->topic, line->number);
         if (entry == NULL) return false;

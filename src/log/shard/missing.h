@@ -9,6 +9,9 @@
  * the same and a restored directory gets its offsets back. A directory of its name in another log
  * directory may be a deleted topic's, so it stays lost until logs_replica() accepts that one.
  *
+ * A *suspect* had a directory before a crash and has none now, but no checkpoint shows that it had
+ * records. A power failure before its first sync leaves the same, so it is only reported.
+ *
  * A *duplicate* is a partition directory whose name an earlier log directory has too
  * (replica/duplicates.h). It counts as lost until it gets a log.
  *
@@ -30,6 +33,7 @@ struct log_duplicate {
 
 struct log_missing {
     struct map lost;
+    struct map suspects;       /* Only during a start. */
     struct map removed;        /* By the topic name as shortened for a -delete directory. */
     struct list removed_order; /* Oldest barrier first. */
     bool offline;              /* A partition here is lost, or a duplicate was left behind. */
@@ -55,6 +59,14 @@ void log_missing_turn(struct log_directory *directory);
 MUST_USE bool log_missing_take(struct log_directory *directory,
                                enum checkpoint_kind kind,
                                const struct checkpoint_entry *line);
+
+/* At start: the partition had a directory here, which may still exist. False: no memory. */
+MUST_USE bool log_missing_suspect(struct log_directory *directory,
+                                  struct view topic,
+                                  int32_t partition);
+
+/* At start, after all lines are taken: report the suspects that have no log, and forget all. */
+void log_missing_report_suspects(struct log_directory *directory);
 
 /* At start, before the checkpoint lines are taken. False: no memory. */
 MUST_USE bool log_missing_add_duplicate(struct log_directory *directory,

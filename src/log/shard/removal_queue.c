@@ -15,8 +15,10 @@ static bool removal_add(struct log_directory *directory,
     *removal = *fields;
     removal->directory = directory;
     memcpy(removal->path, path, size);
-    struct list *head = &directory->removals.delayed, *place = head;
-    while (place->previous != head &&
+    struct list *head =
+        removal->emptied ? &directory->removals.emptied : &directory->removals.delayed;
+    struct list *place = head;
+    while (!removal->emptied && place->previous != head &&
            container_of(place->previous, struct removal, link)->at_ms > removal->at_ms)
         place = place->previous;
     list_add_before(place, &removal->link);
@@ -33,6 +35,14 @@ bool log_removal_add(struct log_directory *directory, const char *name, int64_t 
 {
     struct removal fields = {
         .at_ms = at_ms, .base = -1, .barrier = log_checkpoint_barrier(directory)};
+    directory->removals.directories_due_ms = MAX(directory->removals.directories_due_ms, at_ms);
+    return removal_add(directory, disk_join(directory->path, name).text, &fields);
+}
+
+bool log_removal_add_file(struct log_directory *directory, const char *name)
+{
+    struct removal fields = {
+        .base = -1, .barrier = log_checkpoint_barrier(directory), .emptied = true};
     return removal_add(directory, disk_join(directory->path, name).text, &fields);
 }
 

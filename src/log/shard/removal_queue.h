@@ -19,10 +19,11 @@ struct removal {
 };
 
 struct log_removals {
-    struct list delayed; /* struct removal, by `at_ms`. */
-    struct list emptied; /* Directories that wait for their barrier. */
-    bool busy;           /* A job runs. */
-    int64_t retry_ms;    /* Monotonic: no job starts earlier. */
+    struct list delayed;        /* struct removal, by `at_ms`. */
+    struct list emptied;        /* Directories and files that wait for their barrier. */
+    bool busy;                  /* A job runs. */
+    int64_t directories_due_ms; /* Monotonic: when the last directory in the queue is due. */
+    int64_t retry_ms;           /* Monotonic: no job starts earlier. */
 };
 
 /* At `at_ms`, remove the entry `name` of the log directory, or the .deleted files of the segment
@@ -32,6 +33,10 @@ MUST_USE bool log_removal_add_segment(struct log_directory *directory,
                                       const char *path,
                                       int64_t base,
                                       int64_t at_ms);
+
+/* Remove the file `name` of the log directory once a new checkpoint barrier has passed. False: no
+ * memory. */
+MUST_USE bool log_removal_add_file(struct log_directory *directory, const char *name);
 
 /* Dequeue and free one entry, or all. */
 void removal_free(struct removal *removal);

@@ -25,6 +25,7 @@
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
 #include "log/partition/journaling.h"
+#include "log/partition/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/salvage.h"
 #include "log/partition/segment_list.h"
@@ -53,7 +54,8 @@ struct truncation {
     uint32_t keep; /* Segments that stay; the last of them is cut. */
     struct sink epochs;
     const struct log_remote_state *remote; /* The task's, or NULL. */
-    int64_t remote_start; /* Its log start offset, raised to where its epochs begin. */
+    int64_t remote_start;            /* Its log start offset, raised to where its epochs begin. */
+    struct missing_segments missing; /* Of a restart; `end` is 0 if no file is written. */
     enum log_removal_reason reason;
     struct log_salvage salvage;
 };
@@ -187,6 +189,8 @@ static int truncation_run_files(struct truncation *job, struct scan *scan)
     if (job->remote != NULL)
         error = disk_write_synced(io, truncation_path(job, job->offset, ".snapshot").text,
                                   job->remote->producer_snapshot);
+    if (error == 0 && job->missing.end > 0)
+        error = missing_segments_write(io, dir.text, job->missing);
     if (error == 0) error = disk_replace(io, dir.text, CHECKPOINT_EPOCHS, sink_view(&job->epochs));
     if (error < 0 || !(job->restart || job->gap)) return error;
     /* Only the name of an empty segment can say where the log ends. */
@@ -278,6 +282,7 @@ static void truncation_finish(struct log_work *work, int64_t result)
     }
     log->checkpoint.start = restart && result == 0 ? offset : MIN(log->start, offset);
     if (restart && job->remote != NULL && result == 0) log->checkpoint.start = job->remote_start;
+    if (job->missing.end > 0) log_missing_head_restarted(log, job->missing, result == 0);
     log->remote_end = 0;
     log->checkpoint.recovery_point = MIN(log->flushed, job->recovery_point);
     log->checkpoint.watermark = MIN(log->watermark, restart ? offset : job->cut_end);
@@ -380,6 +385,9 @@ static int truncation_prepare(struct log *log, struct truncation *job)
         if (result != LOG_OK) return result;
     } else if (job->restart) {
         checkpoint_begin(&job->epochs, 0);
+        if (log->kind == LOG_KIND_REPLICA && !log->config.remote_storage)
+            job->missing = (struct missing_segments){
+                job->offset - log->truncation.task->missing_count, job->offset};
     }
     job->recovery_point = log_recovery_point(log);
     return job->epochs.fault == SINK_OK ? LOG_OK : LOG_E_MEMORY;

@@ -1,0 +1,27 @@
+/* missing_segments.h - the file by which a replica remembers that its oldest segments are missing.
+ *
+ * It is in the partition directory, where Apache Kafka ignores it. It holds "START END" and a
+ * newline: the former log start offset, and the base offset of the oldest segment that is left.
+ * They are equal if no wanted record is missing, but the stored leader epochs do not show the log
+ * start offset yet. Calls block. */
+#pragma once
+
+#include "log/format/disk.h"
+
+#define MISSING_SEGMENTS_NAME "dohle-missing-segments"
+
+/* The offsets from `start` to below `end`. Both are 0 if there is no file. */
+struct missing_segments {
+    int64_t start, end;
+};
+
+/* `folder` is a partition directory. A file that cannot be parsed counts as none. 0 or -errno. */
+MUST_USE int missing_segments_read(struct io *io,
+                                   struct mem *mem,
+                                   const char *folder,
+                                   struct missing_segments *out);
+
+/* Replace the file durably, or remove it if `range.end` is 0. 0 or -errno. */
+MUST_USE int missing_segments_write(struct io *io,
+                                    const char *folder,
+                                    struct missing_segments range);

@@ -1,0 +1,134 @@
+/* missing_head.c - see missing_head.h and log/log_missing_head.h. A crash before the file is
+ * replaced leaves the stored leader epochs, or an earlier start that only causes a comparison. */
+#include "log/partition/missing_head.h"
+
+#include "log/log_missing_head.h"
+#include "log/partition/failure.h"
+#include "log/partition/jobs.h"
+#include "log/partition/partition_dir.h"
+
+/* Retention and DeleteRecords make the range obsolete, and tiered storage explains it. */
+static bool range_applies(const struct log *log)
+{
+    bool tiered = log->config.remote_storage ||
+                  (log->config.remote_protected && log->missing_head.maybe_tiered);
+    return log->missing_head.end > 0 && log->missing_head.end == log->start && !tiered;
+}
+
+bool log_may_lack_head(const struct log *log)
+{
+    return range_applies(log) && log->missing_head.start < log->missing_head.end;
+}
+
+bool log_lacks_head(const struct log *log)
+{
+    return log_may_lack_head(log) && log->missing_head.certain;
+}
+
+int64_t log_known_start(const struct log *log)
+{
+    return log_may_lack_head(log) ? log->missing_head.start : log->start;
+}
+
+void log_require_head(struct log *log)
+{
+    if (!log_lacks_head(log)) return;
+    log_report(log, "has lost offsets %lld to %lld: its oldest segments are missing from \"%s\"",
+               (long long)log->missing_head.start, (long long)log->missing_head.end - 1,
+               log_dir_path(log).text);
+    log->lost_end = MAX(log->lost_end, log->end);
+}
+
+void log_missing_head_delete(struct log *log, int64_t offset)
+{
+    if (!log_may_lack_head(log) || offset <= log->missing_head.start) return;
+    log->missing_head.start = MIN(offset, log->missing_head.end);
+    if (log->missing_head.file == LOG_FILE_CURRENT) log->missing_head.file = LOG_FILE_OUTDATED;
+    log_missing_head_store(log);
+    log_notify(log, LOG_EVENT_START);
+}
+
+void log_accept_head(struct log *log)
+{
+    log_missing_head_delete(log, log->start);
+}
+
+/* ---- the file -------------------------------------------------------------------------------- */
+
+/* An empty range stays in the file until the stored leader epochs show the log start offset. */
+static bool needs_file(const struct log *log)
+{
+    return log_may_lack_head(log) || (range_applies(log) && log->epochs_flushed_end <= log->start);
+}
+
+bool log_missing_head_is_unstored(const struct log *log)
+{
+    return log_may_lack_head(log) && log->missing_head.file != LOG_FILE_CURRENT;
+}
+
+void log_missing_head_restarted(struct log *log, struct missing_segments range, bool written)
+{
+    log->missing_head.start = range.start;
+    log->missing_head.end = range.end;
+    log->missing_head.file = written ? LOG_FILE_CURRENT : LOG_FILE_OUTDATED;
+    log->missing_head.certain = log->missing_head.maybe_tiered = false;
+}
+
+struct missing_segments log_missing_head_range(const struct log *log)
+{
+    if (!needs_file(log)) return (struct missing_segments){0};
+    return (struct missing_segments){log->missing_head.start, log->missing_head.end};
+}
+
+/* Only the topic's config tells missing segments from those in tiered storage. */
+static bool needs_store(const struct log *log)
+{
+    enum log_file_state wanted = needs_file(log) ? LOG_FILE_CURRENT : LOG_FILE_ABSENT;
+    return log->missing_head.file != wanted && log->configured && log->has_dir &&
+           log->directory->error == 0;
+}
+
+int log_missing_head_store_now(struct log *log)
+{
+    if (!needs_store(log)) return 0;
+    return missing_segments_write(log->logs->io, log_dir_path(log).text,
+                                  log_missing_head_range(log));
+}
+
+struct store_job {
+    struct log_work work;
+    struct disk_path folder;
+    struct missing_segments range;
+};
+
+static int64_t store_run(struct io *io, void *argument)
+{
+    const struct store_job *job = argument;
+    return missing_segments_write(io, job->folder.text, job->range);
+}
+
+static void store_finish(struct log_work *work, int64_t result)
+{
+    struct store_job *job = container_of(work, struct store_job, work);
+    struct log *log = work->log;
+    if (result < 0) {
+        log->missing_head.file = LOG_FILE_OUTDATED;
+        log_error(log, result, "write", disk_join(job->folder.text, MISSING_SEGMENTS_NAME).text);
+    }
+    mem_put(log->logs->mem, job, sizeof(*job));
+}
+
+void log_missing_head_store(struct log *log)
+{
+    if (!needs_store(log) || !log_job_may_start(log, LOG_JOB_STORE_MISSING)) return;
+    struct store_job *job = mem_get(log->logs->mem, sizeof(*job));
+    if (job == NULL) return;
+    job->folder = log_dir_path(log);
+    job->range = log_missing_head_range(log);
+    log->missing_head.file = job->range.end > 0 ? LOG_FILE_CURRENT : LOG_FILE_ABSENT;
+    job->work.kind = LOG_JOB_STORE_MISSING;
+    job->work.retry_shortage = true;
+    job->work.run = store_run;
+    job->work.finish = store_finish;
+    log_work_add(log, &job->work);
+}
