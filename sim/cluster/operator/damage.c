@@ -46,7 +46,8 @@ static void damage_segment(struct world *world,
                            struct server *server,
                            const char *log_dir,
                            const char *name,
-                           enum damage kind)
+                           enum damage kind,
+                           bool crashes_again)
 {
     struct sim_node *machine = server->base.machine;
     struct backup files = {0};
@@ -67,7 +68,8 @@ static void damage_segment(struct world *world,
             sim_files_put(machine, &(struct sim_entry){
                                        .path = segment->path,
                                        .content = view_of(segment->bytes, segment->size / 2)});
-        bool clean = sim_files_exist(machine, disk_join(log_dir, LOG_MARK_NAME).text);
+        bool clean =
+            !crashes_again && sim_files_exist(machine, disk_join(log_dir, LOG_MARK_NAME).text);
         if (may_lead_without(&files, index, clean && !world->features[FEATURE_TIERED_STORAGE]))
             copies_allow_aside_taken(world, server);
     }
@@ -77,12 +79,13 @@ static void damage_segment(struct world *world,
 void damage_partition(struct world *world,
                       struct server *server,
                       const char *name,
-                      enum damage kind)
+                      enum damage kind,
+                      bool crashes_again)
 {
     for (uint32_t i = 0; i < server->base.shape.log_dir_count; i++) {
         struct disk_path directory = disk_join(cluster_log_dirs[i], name);
         if (kind != DAMAGE_DIRECTORY)
-            damage_segment(world, server, cluster_log_dirs[i], name, kind);
+            damage_segment(world, server, cluster_log_dirs[i], name, kind, crashes_again);
         else if (sim_files_remove(server->base.machine, directory.text))
             world_trace(world, "operator: removes %s", directory.text);
     }

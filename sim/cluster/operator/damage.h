@@ -12,8 +12,10 @@ enum damage {
     DAMAGE_KINDS,
 };
 
-/* `name` is that of the partition's directory. Does nothing if the node has no such segment. */
+/* `name` is that of the partition's directory. Does nothing if the node has no such segment.
+ * `crashes_again`: the node may crash before it has noticed the damage. */
 void damage_partition(struct world *world,
                       struct server *server,
                       const char *name,
-                      enum damage kind);
+                      enum damage kind,
+                      bool crashes_again);

@@ -260,11 +260,14 @@ static void move_partition(struct world *world)
     end_outage(world, server);
 }
 
-static void damage_replica(struct world *world, struct server *server, uint32_t kinds)
+static void damage_replica(struct world *world,
+                           struct server *server,
+                           uint32_t kinds,
+                           bool crashes_again)
 {
     note(world, server, "damaged replica");
     damage_partition(world, server, HISTORY_TOPIC_PREFIX "-0",
-                     (enum damage)chance_below(&world->mistakes.chance, kinds));
+                     (enum damage)chance_below(&world->mistakes.chance, kinds), crashes_again);
     /* Another mistake can take the same records from a replica that does not notice it. */
     uint32_t planned = 0;
     for (uint32_t i = FEATURE_FIRST_MISTAKE; i < FEATURES; i++)
@@ -277,11 +280,13 @@ static void remove_segments(struct world *world)
 {
     struct server *server = choose_broker(world);
     begin_outage(world, server, any_stop(world));
-    damage_replica(world, server, DAMAGE_DIRECTORY);
-    if (happens(world, 40)) { /* It must remember the loss over another restart. */
+    bool restarts = happens(world, 40); /* It must remember the loss over another restart. */
+    enum operator_stop how = any_stop(world);
+    damage_replica(world, server, DAMAGE_DIRECTORY, restarts && how != OPERATOR_SHUTDOWN);
+    if (restarts) {
         operator_start(world, server);
         pass_ms(world, 0, 1500);
-        operator_stop(world, server, any_stop(world));
+        operator_stop(world, server, how);
     }
     end_outage(world, server);
 }
@@ -295,7 +300,7 @@ static void lose_replicas(struct world *world)
                       happens(world, 70) ? OPERATOR_SHUTDOWN : any_stop(world));
     for (uint32_t i = world->first_broker; i < world->server_count; i++) {
         struct server *server = &world->servers[i];
-        damage_replica(world, server, DAMAGE_KINDS);
+        damage_replica(world, server, DAMAGE_KINDS, false);
         /* It may not notice the loss, and a damaged replica is not compared with it. */
         for (uint32_t k = 0; k < server->base.shape.log_dir_count; k++)
             if (!sim_files_exist(server->base.machine,

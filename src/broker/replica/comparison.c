@@ -9,6 +9,7 @@
 #include "gen/alter_partition_response.h"
 #include "gen/offset_for_leader_epoch_request.h"
 #include "gen/offset_for_leader_epoch_response.h"
+#include "log/log_missing_head.h"
 
 #define PAUSE_MIN_MS         10
 #define PAUSE_MAX_MS         500
@@ -130,10 +131,11 @@ static void item_decide(struct round *round, struct item *item)
     }
     if (choice.broker != item->comparison.id)
         say(node->say, SAY_INFO, SAY_IN_BROKER,
-            "partition %.*s-%d: proposing broker %d as the leader, because it has later records "
+            "partition %.*s-%d: proposing broker %d as the leader, because it has %s records "
             "than the last leader, whose log ends at offset %lld",
             (int)item->topic.size, (const char *)item->topic.data, replica->partition,
-            choice.broker, (long long)item->comparison.own.end);
+            choice.broker, item->comparison.may_lack_head ? "older or later" : "later",
+            (long long)item->comparison.own.end);
     add_election(round, replica, choice.broker);
 }
 
@@ -289,6 +291,7 @@ static void item_add(struct round *round, struct replica *replica, uint32_t capa
         .id = node->options.node_id,
         .own = replica_position(replica),
         .own_latest_epoch = log_epoch_latest(replica->log),
+        .may_lack_head = log_may_lack_head(replica->log),
         .trusted = is_trusted(replica, &history->isr),
         .disk_leader_epoch = history->disk_leader_epoch,
         .disk_in_sync =

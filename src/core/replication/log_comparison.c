@@ -45,6 +45,8 @@ bool log_position_is_later(const struct log_position *a, const struct log_positi
 static bool continues_own_log(const struct log_comparison *c, const struct log_peer *peer)
 {
     const struct log_position *other = &peer->position;
+    if (c->may_lack_head && c->own.last_epoch >= 0 && other->end == c->own.end)
+        return other->last_epoch == c->own.last_epoch;
     if (other->end <= c->own.end || other->last_epoch < c->own_latest_epoch) return false;
     /* A log whose records were all deleted can lose its last epochs in a crash. Then only the
      * peer's high watermark shows that it has the same records up to that end. */

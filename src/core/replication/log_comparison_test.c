@@ -57,6 +57,18 @@ static void test_one_peer(void **state)
     }
 }
 
+static void test_an_equal_log_wins_if_the_oldest_segments_may_be_missing(void **state)
+{
+    struct log_peer peer = answered(2, (struct log_position){2, 10, 0}, 10);
+    struct log_comparison comparison = with_peers(&peer, 1);
+    comparison.may_lack_head = true;
+    assert_int_equal(choose(comparison), 2);
+    peer = answered(2, (struct log_position){2, 9, 9}, 9);
+    assert_int_equal(choose(comparison), LAST_LEADER);
+    peer = answered(2, (struct log_position){1, 10, 0}, 10);
+    assert_int_equal(choose(comparison), LAST_LEADER);
+}
+
 static void test_a_tail_that_the_last_leader_has_overruled_does_not_win(void **state)
 {
     struct log_peer peer = answered(2, (struct log_position){2, 12, 8}, 12);
@@ -202,6 +214,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_one_peer),
+        cmocka_unit_test(test_an_equal_log_wins_if_the_oldest_segments_may_be_missing),
         cmocka_unit_test(test_a_tail_that_the_last_leader_has_overruled_does_not_win),
         cmocka_unit_test(test_the_metadata_on_the_disk_decides_between_diverged_tails),
         cmocka_unit_test(test_a_tail_that_may_have_been_committed_alone_is_kept),
