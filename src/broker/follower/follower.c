@@ -312,10 +312,12 @@ static int64_t missing_below(const struct follower *follower, int64_t offset)
     return MAX(offset - start, 0);
 }
 
-/* `change` is log_truncate or log_restart. */
+/* `change` is log_truncate or log_restart. `hole`: the leader lacks `offset` because it is missing
+ * segments, which does not show that the record was never committed. */
 static void change_log(struct follower *follower,
                        void (*change)(struct log *log, int64_t offset, struct log_task *task),
-                       int64_t offset)
+                       int64_t offset,
+                       bool hole)
 {
     struct replica *replica = follower->wait.replica;
     struct node *node = replica->node;
@@ -327,17 +329,18 @@ static void change_log(struct follower *follower,
     bool loses = change == log_truncate && offset < log_high_watermark(replica->log);
     bool may_lose = change == log_truncate && precedes_unclean_election(replica, offset);
     struct view topic = log_topic(replica->log);
-    say(node->say, loses || may_lose ? SAY_WARN : SAY_INFO, SAY_IN_BROKER,
+    say(node->say, loses || may_lose || hole ? SAY_WARN : SAY_INFO, SAY_IN_BROKER,
         "partition %.*s-%d: %s offset %lld to match broker %d; the log ended at %lld%s",
         (int)topic.size, (const char *)topic.data, replica->partition,
         change == log_truncate ? "truncating to" : "restarting at", (long long)offset,
         follower->fetcher->leader, (long long)log_end_assigned(replica->log),
         loses      ? ", and committed records are lost, as after an unclean leader election"
         : may_lose ? ", and an unclean leader election may have lost committed records"
+        : hole     ? ", and the leader is missing segments there"
                    : "");
     *truncation = (struct truncation){.mem = node->mem, .restarts = change == log_restart};
     if (truncation->restarts) truncation->task.missing_count = missing_below(follower, offset);
-    truncation->task.maybe_committed = may_lose;
+    truncation->task.maybe_committed = may_lose || hole;
     truncation_begin(follower, truncation);
     change(replica->log, offset, &truncation->task);
 }
@@ -353,7 +356,7 @@ static void recopy(struct follower *follower, enum log_removal_reason reason, co
     replica_recopy(replica, reason);
 }
 
-static void truncate_to(struct follower *follower, int64_t offset)
+static void truncate_to(struct follower *follower, int64_t offset, bool hole)
 {
     struct replica *replica = follower->wait.replica;
     if (offset < log_high_watermark(replica->log) && log_config_of(replica->log)->cleanup_compact &&
@@ -362,7 +365,7 @@ static void truncate_to(struct follower *follower, int64_t offset)
                "an unclean leader election has removed committed records, and compaction "
                "may have removed the older values of their keys");
     else
-        change_log(follower, log_truncate, offset);
+        change_log(follower, log_truncate, offset, hole);
 }
 
 /* The logs agree at most up to where the leader's epoch ends in either of them. The next fetch
@@ -378,7 +381,7 @@ static void diverged(struct follower *follower,
         follower->rebuild.waited = follower->rebuild.attempts;
         follower_fail(follower, "the newest remote segment diverges from the leader's log");
     } else if (offset >= 0 && offset < log_end_assigned(log)) {
-        truncate_to(follower, offset);
+        truncate_to(follower, offset, false);
     } else {
         follower_fail(follower, "the leader sent an invalid diverging epoch");
     }
@@ -527,7 +530,7 @@ void follower_listed(struct follower *follower, int64_t offset, int32_t epoch)
         rebuild_listed(follower, offset, epoch);
     } else if (follower->state == FOLLOWER_FIND_END) {
         if (offset >= 0 && offset < end)
-            truncate_to(follower, offset);
+            truncate_to(follower, offset, false);
         else
             follower_fail(follower, kafka_error_name(KAFKA_OFFSET_OUT_OF_RANGE));
     } else if (offset <= MIN(end, follower->verified_end)) {
@@ -537,7 +540,7 @@ void follower_listed(struct follower *follower, int64_t offset, int32_t epoch)
                !replica_is_candidate(follower->wait.replica)) {
         recopy(follower, LOG_REMOVAL_DIVERGED, "the leader is missing its oldest segments");
     } else if (offset >= end || replica_is_candidate(follower->wait.replica)) {
-        change_log(follower, log_restart, offset);
+        change_log(follower, log_restart, offset, false);
     } else {
         /* A fetch beyond those records could put this replica into the ISR while it has them. */
         recopy(follower, LOG_REMOVAL_OUTDATED,
@@ -574,7 +577,8 @@ static void verify(struct follower *follower, const struct fetch_response_partit
     note_offsets(follower, data);
     if (result.end < log_end_assigned(replica->log) &&
         (result.differs || result.end >= data->high_watermark))
-        truncate_to(follower, result.end);
+        truncate_to(follower, result.end,
+                    result.skips && !log_config_of(replica->log)->cleanup_compact);
     else
         follower_resume(follower);
 }
@@ -672,7 +676,7 @@ static bool append(struct follower *follower, struct view records, struct buf *b
     /* DeleteRecords can put the leader's log start offset inside a batch. */
     if (base >= 0 && base < follower->fetch_offset &&
         log_start(replica->log) == follower->fetch_offset) {
-        change_log(follower, log_restart, base);
+        change_log(follower, log_restart, base, false);
         follower->min_offset = follower->fetch_offset;
         return false;
     }

@@ -13,6 +13,7 @@ struct verify_result verify_tail(const struct log *log, int64_t offset, struct v
     while (result.end < end && !result.differs && batch_next(&scan, &header, &batch)) {
         int64_t last = MIN(batch_last_offset(&header), end - 1);
         result.differs = last < result.end || header.leader_epoch != log_epoch_at(log, last);
+        result.skips = result.differs && header.base_offset > result.end;
         if (!result.differs) result.end = last + 1;
     }
     return result;

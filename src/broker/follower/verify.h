@@ -10,6 +10,7 @@
 struct verify_result {
     int64_t end;  /* The logs agree below this offset. */
     bool differs; /* The leader's next batch is not in the local log. */
+    bool skips;   /* That batch begins above `end`, so the leader has no record there. */
 };
 
 /* `records` were fetched at `offset`, below which the logs are known to agree. O(batches). */

@@ -205,6 +205,21 @@ static bool awaits_cleanup(const struct tier_partition *p, int64_t base)
     return tier_now_ms(p->tier) < failure->retry_ms + pause_ms;
 }
 
+/* Whether an interrupted copy has records that the log has lost since. A finished copy of `next`
+ * would claim their offsets, and the interrupted one would be deleted as a duplicate. */
+static bool unfinished_copy_has_more(const struct tier_partition *p,
+                                     const struct log_segment_info *next)
+{
+    for (uint32_t i = remote_index_count(&p->index); i-- > 0;) {
+        const struct remote_segment *segment = remote_index_at(&p->index, i);
+        if (segment->offset_first < next->base) break;
+        if (segment->state == REMOTE_COPY_STARTED && segment->offset_first < next->end &&
+            (segment->offset_first > next->base || segment->size_bytes > next->size_bytes))
+            return true;
+    }
+    return false;
+}
+
 static void copy_next(struct tier_partition *p,
                       struct replica *replica,
                       const struct backlog *backlog)
@@ -221,8 +236,16 @@ static void copy_next(struct tier_partition *p,
     }
     /* The copy would claim the missing offsets, and the followers would delete theirs. */
     struct log_survey survey = log_survey(log);
-    if (replica->replicated && backlog->next.base < survey.hole_end &&
-        backlog->next.end > survey.hole_start) {
+    bool spans_hole = backlog->next.base < survey.hole_end && backlog->next.end > survey.hole_start;
+    if (spans_hole && unfinished_copy_has_more(p, &backlog->next)) {
+        p->delay = "an interrupted copy may have the offsets that the leader lacks";
+        tier_partition_review_in(p, POLL_MS);
+        if (p->failures[TIER_COPY].retry_ms <= tier_now_ms(p->tier))
+            tier_partition_report(p, TIER_COPY,
+                                  "the leader is missing segments; see `dohle repair`");
+        return;
+    }
+    if (spans_hole && replica->replicated) {
         p->delay = "the other replicas are asked for offsets that the leader lacks";
         tier_partition_review_in(p, POLL_MS);
         if (p->failures[TIER_COPY].retry_ms <= tier_now_ms(p->tier) &&
