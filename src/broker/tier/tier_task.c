@@ -150,6 +150,15 @@ static void removed(struct tier_transfer *transfer)
     check_store(task, removal_checked);
 }
 
+static void log_deletion(const struct tier_task *task, enum remote_reason reason)
+{
+    const struct tier_partition *p = task->partition;
+    say(p->tier->node->say, SAY_INFO, SAY_IN_LOG,
+        "%s-%d: deleting the remote segment with offsets %lld to %lld, because %s", p->topic,
+        p->name.partition, (long long)task->segment.offset_first,
+        (long long)task->segment.offset_end - 1, remote_reason_text(reason));
+}
+
 /* The only place where the server deletes objects. A retry is neither logged nor counted. */
 static void remove_objects(struct tier_task *task, enum remote_reason reason)
 {
@@ -161,10 +170,7 @@ static void remove_objects(struct tier_task *task, enum remote_reason reason)
     }
     if (reason != REMOTE_REASON_RESUMED || p->failures[TIER_DELETE].backoff_ms == 0) {
         p->tier->totals.removals[reason]++;
-        say(p->tier->node->say, SAY_INFO, SAY_IN_LOG,
-            "%s-%d: deleting the remote segment with offsets %lld to %lld, because %s", p->topic,
-            p->name.partition, (long long)task->segment.offset_first,
-            (long long)task->segment.offset_end - 1, remote_reason_text(reason));
+        log_deletion(task, reason);
     }
     task->transfer.done = removed;
     if (!tier_transfer_delete(&task->transfer)) out_of_memory(task);
@@ -438,6 +444,8 @@ static void recorded(struct tier_write *write, int16_t error)
 {
     struct tier_task *task = container_of(write, struct tier_task, write);
     if (task->partition->tier->stopped) {
+        /* The next leader completes it, and does not know the reason. */
+        if (task->segment.state == REMOTE_DELETE_STARTED) log_deletion(task, task->reason);
         end(task);
     } else if (error != KAFKA_NONE) {
         char problem[128];
