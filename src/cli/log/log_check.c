@@ -165,6 +165,31 @@ static void say_recovery(const struct check_partition *part,
     dump->problem_line = false;
 }
 
+/* Recovery removes what lies above the recovery point by itself. */
+static void hint_at_repairs(const struct check_partition *part,
+                            const struct check_directory *directory)
+{
+    struct cli *cli = part->dump->cli;
+    if (!part->damaged || part->end >= checkpoint_of(&directory->recovery, part, 0)) return;
+    int64_t resume = part->resume_offset;
+    for (uint32_t i = 0; resume == 0 && i < part->segment_count; i++)
+        if (part->segments[i] > part->damage_base) resume = part->segments[i];
+    cli_hint(cli,
+             "if another replica of %s-%d is in sync, replace this one with `dohle repair %s %d "
+             "--refetch --broker ID`, where ID is this node's id",
+             part->topic, part->partition, part->topic, part->partition);
+    char option[48] = "--all";
+    char loss[64] = "all its records";
+    if (resume > 0) {
+        (void)snprintf(option, sizeof(option), "--before-offset %lld", (long long)resume);
+        (void)snprintf(loss, sizeof(loss), "its records below offset %lld", (long long)resume);
+    }
+    cli_hint(cli,
+             "otherwise restore the file, or let consumers and followers go on with `dohle topic "
+             "delete-records %s --partition %d %s`, which deletes %s",
+             part->topic, part->partition, option, loss);
+}
+
 static void say_partition(const struct check_partition *part,
                           const struct check_directory *directory,
                           uint32_t problems)
@@ -187,6 +212,7 @@ static void say_partition(const struct check_partition *part,
     dump_end(dump);
     dump->problem_line = false;
     if (directory->known && (!directory->clean || part->damaged)) say_recovery(part, directory);
+    if (directory->known && !dump->json) hint_at_repairs(part, directory);
 }
 
 /* ---- folders

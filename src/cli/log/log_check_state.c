@@ -233,6 +233,8 @@ static bool replay_segment(struct replay *replay, const struct dump_file *file, 
     while (batch_next(&scan, &header, &batch)) {
         if (!batch_holds(part, &header, batch)) {
             note_damage(part, base, &scan, scan.at - batch.size);
+            if (batch_next(&scan, &header, &batch) && batch_holds(part, &header, batch))
+                part->resume_offset = header.base_offset;
             return false;
         }
         if (header.magic == 2 && header.base_offset > part->end)

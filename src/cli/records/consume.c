@@ -40,13 +40,17 @@ void consume_report_stalled(struct consume *consume)
 }
 
 /* Kafka has no error codes of its own for remote storage. */
-static void hint_at_tiered_storage(struct consume *consume)
+static void hint_at_storage(struct consume *consume)
 {
     for (uint32_t i = 0; i < consume->rows.count; i++) {
         int16_t error = consume->rows.items[i].error;
         if (error != KAFKA_KAFKA_STORAGE_ERROR && error != KAFKA_CORRUPT_MESSAGE &&
             error != KAFKA_REQUEST_TIMED_OUT && !consume->parts[i].server_failed)
             continue;
+        cli_hint(
+            consume->client.cli,
+            "`dohle repair` lists offline and damaged partitions, and `dohle log check DIR` on "
+            "the leader's machine finds corrupt batches");
         cli_hint(consume->client.cli,
                  "if the topic is tiered, the cause may be its store; see the leader's log, "
                  "`dohle doctor --config FILE` and `dohle tier check`");
@@ -250,7 +254,7 @@ static enum cli_exit read_topics(struct consume *consume,
     report_open_transactions(consume);
     if (!consume_decode_report(&consume->printer)) code = CLI_FAILED;
     if (offsets_report(&consume->client.talk, &consume->rows)) return code;
-    hint_at_tiered_storage(consume);
+    hint_at_storage(consume);
     return CLI_FAILED;
 }
 

@@ -453,7 +453,12 @@ static int run_connected(struct repair_run *run, struct talk *talk)
         run->failed = cli_fail(run->cli, CLI_FAILED, "out of memory") != CLI_OK;
     else if (run->choice == CHOICE_LIST || run->choice == CHOICE_DELETE)
         visit_brokers(&cluster);
-    return findings_end(run);
+    int code = findings_end(run);
+    if (run->choice == CHOICE_LIST && code == CLI_OK && !run->is_json)
+        cli_hint(
+            run->cli,
+            "no records were read; if consumers or followers are stuck at an offset, run `dohle log check DIR` on the leader's machine");
+    return code;
 }
 
 int repair_cluster(struct repair_run *run)

@@ -125,8 +125,9 @@ static void list_lost_identity(struct node_run *node, const char *path, int resu
         run, needs_id || cli_has(run->cli, "cluster-id") ? arguments : "repair --restore-meta",
         "Write the file again, which keeps all records%s:",
         !needs_id ? ""
-        : single  ? ". The cluster id was only in that file, so this is a new one"
-                  : ". Replace ID with cluster.id from the meta.properties of another node");
+        : single
+            ? ". The cluster id was only in that file, so this is a new one"
+            : ". Replace ID with cluster.id from the meta.properties of another node. If the cluster has no other node, take a new id from `dohle format --random-uuid`");
 }
 
 static void list_disk(struct node_run *node, const char *path)
@@ -416,7 +417,7 @@ static void visit_set_aside(void *context, const struct set_aside *found)
                 run, arguments,
                 has_partition(node, entry.topic, entry.partition)
                     ? "If the partition is offline and no replica has more, use them in place of the present directory, which is set aside:"
-                    : "If the partition is assigned to this node, use them again:");
+                    : "If their topic still exists and the partition is assigned to this node, use them again. A new topic of the same name cannot use them:");
         if (is_journal)
             findings_choice(
                 run, arguments,
