@@ -55,15 +55,20 @@ void log_accept_head(struct log *log)
 
 /* ---- the file -------------------------------------------------------------------------------- */
 
-/* An empty range stays in the file until the stored leader epochs show the log start offset. */
+/* An empty range stays in the file until the stored leader epochs show the log start offset. Only
+ * the topic's config tells missing segments from those in tiered storage. Until it is known, the
+ * log keeps its stored epochs, so a new file is needed only if they lack the former start. */
 static bool needs_file(const struct log *log)
 {
+    if (!log->configured)
+        return log->missing_head.start < log->missing_head.end && log->lost_epochs;
     return log_may_lack_head(log) || (range_applies(log) && log->epochs_flushed_end <= log->start);
 }
 
 bool log_missing_head_is_unstored(const struct log *log)
 {
-    return log_may_lack_head(log) && log->missing_head.file != LOG_FILE_CURRENT;
+    return needs_file(log) && log->missing_head.start < log->missing_head.end &&
+           log->missing_head.file != LOG_FILE_CURRENT;
 }
 
 void log_missing_head_restarted(struct log *log, struct missing_segments range, bool written)
@@ -80,12 +85,11 @@ struct missing_segments log_missing_head_range(const struct log *log)
     return (struct missing_segments){log->missing_head.start, log->missing_head.end};
 }
 
-/* Only the topic's config tells missing segments from those in tiered storage. */
 static bool needs_store(const struct log *log)
 {
     enum log_file_state wanted = needs_file(log) ? LOG_FILE_CURRENT : LOG_FILE_ABSENT;
-    return log->missing_head.file != wanted && log->configured && log->has_dir &&
-           log->directory->error == 0;
+    return log->missing_head.file != wanted && (log->configured || needs_file(log)) &&
+           log->has_dir && log->directory->error == 0;
 }
 
 int log_missing_head_store_now(struct log *log)

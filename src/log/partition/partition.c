@@ -310,6 +310,7 @@ void log_apply_tiering(struct log *log)
 {
     if (log->checkpoint.start >= 0) hold_remote(log); /* It lists every tiered log. */
     if (!log->config.remote_storage) log->remote_end = 0;
+    if (!log->configured) log_missing_head_store(log);
     if (!log_is_loaded(log) || !log->configured) return;
     log_report_hole(log);
     if (!log->config.remote_storage) log_raise_start(log, log->local_start);
