@@ -170,7 +170,9 @@ static void hint_at_repairs(const struct check_partition *part,
                             const struct check_directory *directory)
 {
     struct cli *cli = part->dump->cli;
-    if (!part->damaged || part->end >= checkpoint_of(&directory->recovery, part, 0)) return;
+    if (!part->damaged || part->end < part->start ||
+        part->end >= checkpoint_of(&directory->recovery, part, 0))
+        return;
     int64_t resume = part->resume_offset;
     for (uint32_t i = 0; resume == 0 && i < part->segment_count; i++)
         if (part->segments[i] > part->damage_base) resume = part->segments[i];

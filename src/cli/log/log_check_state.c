@@ -232,10 +232,14 @@ static bool replay_segment(struct replay *replay, const struct dump_file *file, 
     part->end = MAX(part->end, base);
     while (batch_next(&scan, &header, &batch)) {
         if (!batch_holds(part, &header, batch)) {
-            note_damage(part, base, &scan, scan.at - batch.size);
-            if (batch_next(&scan, &header, &batch) && batch_holds(part, &header, batch))
-                part->resume_offset = header.base_offset;
-            return false;
+            struct batch_scan at_damage = scan;
+            uint32_t damage_at = scan.at - batch.size;
+            bool resumes = batch_next(&scan, &header, &batch) && batch_holds(part, &header, batch);
+            if (!resumes || header.base_offset > part->start) { /* Else recovery skips it too. */
+                note_damage(part, base, &at_damage, damage_at);
+                part->resume_offset = resumes ? header.base_offset : 0;
+                return false;
+            }
         }
         if (header.magic == 2 && header.base_offset > part->end)
             replay->removed_end = header.base_offset;

@@ -457,7 +457,7 @@ static int run_connected(struct repair_run *run, struct talk *talk)
     if (run->choice == CHOICE_LIST && code == CLI_OK && !run->is_json)
         cli_hint(
             run->cli,
-            "no records were read; if consumers or followers are stuck at an offset, run `dohle log check DIR` on the leader's machine");
+            "this command does not look for corrupt batches; if consumers or followers are stuck at an offset, run `dohle log check DIR` on the leader's machine");
     return code;
 }
 

@@ -89,6 +89,31 @@ static int load_feed_producers(struct load *load, struct index *txns)
 
 /* ---- recovery -------------------------------------------------------------------------------- */
 
+/* DeleteRecords is the way past a corrupt batch, which stays until its segment goes. Steps over the
+ * invalid batch at the segment's end so far, if what follows shows that it is below the log start
+ * offset. SCAN_BATCH: it has done so. */
+static enum scan_result recover_skip_deleted(struct load *load, struct segment *segment)
+{
+    struct scan *scan = &load->scan;
+    int64_t start = MIN(load->log->checkpoint.start, load->recovery_point);
+    if (load->end >= start) return SCAN_BAD;
+    scan->at = segment->size_bytes;
+    scan->crc = false;
+    enum scan_result result = scan_next(scan);
+    scan->crc = true;
+    if (result != SCAN_BATCH) return result;
+    uint64_t after = scan->at;
+    int64_t last = batch_last_offset(&scan->header);
+    result = load_next(load, segment);
+    if (result == SCAN_BATCH) last = scan->header.base_offset - 1;
+    if (result != SCAN_BATCH && result != SCAN_END) return result;
+    if (last < load->end || last >= start) return SCAN_BAD;
+    scan->at = after;
+    segment->size_bytes = (uint32_t)after;
+    load->end = last + 1;
+    return SCAN_BATCH;
+}
+
 /* Index and replay every valid batch. `*why` is what ended the scan, and `*durable` is the number
  * of bytes below the recovery point. */
 static int recover_scan(struct load *load,
@@ -99,6 +124,10 @@ static int recover_scan(struct load *load,
     *durable = segment->size_bytes;
     for (;;) {
         *why = load_next(load, segment);
+        if (*why == SCAN_BAD) {
+            *why = recover_skip_deleted(load, segment);
+            if (*why == SCAN_BATCH) continue;
+        }
         if (*why == SCAN_FAILED) return (int)load->scan.error;
         if (*why != SCAN_BATCH) return 0;
         const struct batch_header *header = &load->scan.header;
