@@ -175,6 +175,10 @@ static bool may_elect_longer_epoch(const struct world *world,
         if ((partition->isr | partition->elr) & 2U << i &&
             (other->directory == NULL || other->end > end))
             return true;
+        /* If the leader is alone and crashes, the comparison of logs may elect any replica. */
+        if (partition->isr == 1U << replica->node->options.node_id && other->directory != NULL &&
+            other->end > end)
+            return true;
     }
     return partition->elr != 0;
 }
