@@ -70,6 +70,10 @@ struct log_segment_info {
  * succeed. */
 MUST_USE int log_segment_describe(struct log *log, uint32_t index, struct log_segment_info *out);
 
+/* The header of the local batch that contains or follows `offset`. LOG_OK, LOG_NOT_FOUND, or a
+ * result of log_read(). */
+MUST_USE int log_read_header(struct log *log, int64_t offset, struct batch_header *out);
+
 /* Everything that is uploaded for one segment. The caller embeds it. */
 struct log_export {
     /* Set by the caller. */

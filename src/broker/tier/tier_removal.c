@@ -6,14 +6,14 @@
 #include "base/uuid.h"
 #include "broker/controller/channel.h"
 #include "broker/tier/tier_identity.h"
+#include "broker/tier/tier_match.h"
 #include "broker/tier/tier_metadata.h"
 #include "core/config.h"
 #include "log/compaction/deletions.h"
 #include "log/log_remote.h"
 
-#define POLL_MS        1000 /* While followers are awaited. */
-#define CONTACTS       5    /* See image_is_confirmed(). */
-#define TIMES_RETRY_MS 100  /* While the timestamps of the local segments are loaded. */
+#define POLL_MS  1000 /* While followers are awaited. */
+#define CONTACTS 5    /* See image_is_confirmed(). */
 
 /* ---- the fence ------------------------------------------------------------------------------- */
 
@@ -223,46 +223,6 @@ void tier_removal_keep(struct tier_partition *p,
 
 /* ---- the local log --------------------------------------------------------------------------- */
 
-static void report_other_records(struct tier_partition *p, const struct log_segment_info *segment)
-{
-    if (p->mismatch_logged) return;
-    p->mismatch_logged = true;
-    say(p->tier->node->say, SAY_WARN, SAY_IN_LOG,
-        "%s-%d: keeping the local segments from offset %lld on, because remote storage has other "
-        "records at their offsets, as after the restore of a controller; copy the records that you "
-        "need to another topic, and then run `dohle topic delete-records %s --partition %d "
-        "--before-offset %lld`",
-        p->topic, p->name.partition, (long long)segment->base, p->topic, p->name.partition,
-        (long long)segment->end);
-}
-
-/* A restored controller can use a leader epoch again, so equal offsets and epochs do not prove a
- * copy. No copy of a segment has an earlier largest timestamp than that segment. Returns how far up
- * to `end` the local segments pass that test. */
-static int64_t matching_end(struct tier_partition *p,
-                            struct log *log,
-                            const struct remote_log *state,
-                            int64_t end)
-{
-    int64_t checked = MAX(state->local_start, log_remote_end(log));
-    for (uint32_t i = 0; checked < end && i < log_segments(log); i++) {
-        struct log_segment_info segment;
-        if (log_segment_describe(log, i, &segment) != LOG_OK) {
-            tier_partition_review_in(p, TIMES_RETRY_MS);
-            return checked;
-        }
-        if (segment.end > end) break;
-        if (segment.end <= checked || segment.base < state->local_start ||
-            !segment.has_timestamps ||
-            segment.largest_ms <=
-                remote_index_max_timestamp(&p->index, &state->lineage, segment.base, segment.end))
-            continue;
-        report_other_records(p, &segment);
-        return segment.base;
-    }
-    return end;
-}
-
 static void verify(struct tier_partition *p, struct log *log, const struct remote_log *state)
 {
     enum tier_verdict verdict = tier_identity_verdict(p->tier);
@@ -274,7 +234,7 @@ static void verify(struct tier_partition *p, struct log *log, const struct remot
     int64_t end =
         remote_index_covered_end(&p->index, &state->lineage, state->local_start, REMOTE_PRESENT);
     if (end > state->local_start) tier_identity_refresh(p->tier);
-    end = matching_end(p, log, state, end);
+    end = tier_match_end(p, log, state, end);
     if (!fenced) end = MAX(state->local_start, MIN(end, log_remote_end(log)));
     log_set_remote_end(log, verdict == TIER_STORE_OURS ? end : state->local_start);
     if (!fenced || p->task != NULL) return;

@@ -86,6 +86,7 @@ static bool decode_segment(struct reader *in, struct arena *arena, struct remote
         .offset_first = value.start_offset,
         .offset_end = value.end_offset + 1,
         .max_timestamp_ms = value.max_timestamp_ms,
+        .copied_wall_ms = value.event_timestamp_ms,
         .custom_metadata = value.custom_metadata,
         .epochs = epochs,
         .epoch_count = count,

@@ -8,6 +8,7 @@
 
 #include <errno.h>
 
+#include "log/log_remote.h"
 #include "log/partition/file_slots.h"
 #include "log/partition/lookup.h"
 #include "log/partition/segment_list.h"
@@ -309,6 +310,25 @@ int log_read(struct log *log, const struct log_read *in, struct log_range *out)
     if (in->offset < log->start || in->offset > log->end) return LOG_E_OUT_OF_RANGE;
     if (in->offset < log->local_start) return LOG_E_REMOTE;
     return log_read_segments(log, in, out);
+}
+
+int log_read_header(struct log *log, int64_t offset, struct batch_header *out)
+{
+    struct log_read read = {.offset = offset, .offset_end = INT64_MAX, .min_one = true};
+    struct log_range range;
+    int result = log_read(log, &read, &range);
+    if (result != LOG_OK) return result;
+    if (range.size_bytes == 0) return LOG_NOT_FOUND;
+    struct scan scan;
+    scan_begin(&scan, log->logs->io, log->logs->mem, READ_WINDOW_BYTES);
+    scan_seek(&scan, range.file, range.at_bytes, (uint64_t)range.at_bytes + range.size_bytes);
+    scan.cached = true; /* log_read() has just read that page. */
+    enum scan_result found = scan_next(&scan);
+    *out = scan.header;
+    if (found != SCAN_BATCH) result = found == SCAN_FAILED ? scan_failure(&scan) : LOG_E_DAMAGED;
+    scan_end(&scan);
+    log_range_release(&range);
+    return result;
 }
 
 int log_read_segments(struct log *log, const struct log_read *in, struct log_range *out)

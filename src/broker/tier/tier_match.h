@@ -1,0 +1,14 @@
+/* tier_match.h - whether remote segments have the same records as the local ones that they cover.
+ *
+ * A restored controller can use a leader epoch again, so equal offsets and epochs do not prove a
+ * copy. Thread: the shard's. */
+#pragma once
+
+#include "broker/tier/tier_inside.h"
+
+/* How far up to `end` the local segments have true copies. If the answer has to wait for the disk
+ * or the store, it is lower for now, and another review follows. A mismatch is logged once. */
+int64_t tier_match_end(struct tier_partition *p,
+                       struct log *log,
+                       const struct remote_log *state,
+                       int64_t end);
