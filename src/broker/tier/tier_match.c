@@ -33,7 +33,8 @@ static void report_other_records(struct tier_partition *p, const struct log_segm
 static bool is_comparable(const struct batch_header *header, int64_t offset)
 {
     return header->magic >= 2 && header->base_offset <= offset &&
-           header->record_count > header->last_offset_delta;
+           header->record_count > header->last_offset_delta &&
+           (header->attributes & BATCH_DELETE_HORIZON) == 0;
 }
 
 static enum match compare_batches(struct replica *replica,
