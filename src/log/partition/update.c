@@ -154,6 +154,10 @@ int log_delete_records(struct log *log, int64_t offset)
     if (result != LOG_OK) return result;
     if (offset > log->watermark) return LOG_E_OUT_OF_RANGE;
     if (log_is_frozen(log)) return LOG_LATER;
+    /* No retention job stores the leader epochs if only remote offsets go. The next start would
+     * take those offsets for missing segments. */
+    if (offset > log->start && log->start < log->local_start)
+        log->modified = log->retention.epochs_stale = true;
     log_raise_start(log, offset);
     log_missing_head_delete(log, offset);
     return LOG_OK;
