@@ -421,7 +421,9 @@ def last_leader_without_its_oldest_segment_does_not_lead(cluster, last, other):
     cluster[last].start()
     elected.wait_state(last, other, {last, other})
     assert keys(elected, last) == {"oldest", "middle", "newest"}
-    wait_for("the follower's proof", lambda: "head-accepted-0 lacks offsets 0 to 0" in cluster[last].output(10**7))
+    # The comparison of logs prefers a Dohle follower at once. Otherwise this replica leads until the follower shows that it has more.
+    proof = re.compile(f"head-accepted-0(: proposing broker {other} as the leader| lacks offsets 0 to 0)")
+    wait_for("the follower's proof", lambda: proof.search(cluster[last].output(10**7)))
     accepted.wait_state(last, other, {last, other})
     assert keys(accepted, last) == keys(accepted, other) == {"oldest", "middle", "newest"}
 
