@@ -49,7 +49,7 @@ static void arrived(void *owner, struct letter *letter)
     watermark_received(shard, shard->peers[connection->other_shard]);
     bool usable = transport_take(shard, &connection->transport, &input_events, connection);
     if (connection->input.buf != NULL)
-        receive_budget_charge(shard, connection->input.buf->size_bytes);
+        receive_budget_charge_buffer(shard, connection->input.buf->size_bytes);
     connection_attach(connection);
     connection_resume(connection);
     metric_add(&shard->metrics, METRIC_CONNECTIONS_MOVED, 1);
@@ -75,7 +75,7 @@ static void depart(struct connection *connection)
     transport_give(shard, &connection->transport);
     receive_budget_reader_done(shard, connection);
     if (connection->input.buf != NULL)
-        receive_budget_release(shard, connection->input.buf->size_bytes);
+        receive_budget_release_buffer(shard, connection->input.buf->size_bytes);
     watermark_handed_off(shard, target, shard->watermark->last_start_ms);
     connection->shard = target;
     connection->other_shard = (uint8_t)shard->index;

@@ -97,9 +97,12 @@ static uint32_t read_allowance(struct connection *connection)
         return 0;
     }
     if (!receive_budget_exhausted(shard)) return UINT32_MAX;
+    const struct connection_input *in = &connection->input;
     struct receive_budget_reader reader = {.id = connection,
-                                           .has_input = connection->input.buf != NULL,
+                                           .has_input = in->buf != NULL,
                                            .cluster_traffic = may_be_cluster_traffic(connection)};
+    if (in->buf != NULL && in->end - in->at >= 4)
+        reader.frame_bytes = load_be32(in->buf->data + in->at);
     uint32_t allowed = receive_budget_allowance(shard, &reader);
     if (allowed > 0) return allowed;
     connection->holds |= CONNECTION_NO_BUDGET;

@@ -16,13 +16,13 @@ static void release_buffer(struct connection *connection)
     uint32_t size_bytes = connection->input.buf->size_bytes;
     connection->input.buf = buffer_pool_release(connection->shard->buffers, connection->input.buf);
     connection->input.at = connection->input.end = 0;
-    receive_budget_release(connection->shard, size_bytes);
+    receive_budget_release_buffer(connection->shard, size_bytes);
 }
 
 void input_buffer_set(struct connection *connection, struct buf *buf, uint32_t size_bytes)
 {
     release_buffer(connection);
-    receive_budget_charge(connection->shard, buf->size_bytes);
+    receive_budget_charge_buffer(connection->shard, buf->size_bytes);
     connection->input.buf = buf;
     connection->input.end = size_bytes;
 }
@@ -34,14 +34,18 @@ void input_buffer_drop(struct connection *connection)
 }
 
 /* The size of a buffer for `in`. Whole frames need no more room. For a partial frame the room grows
- * with what has arrived, and never beyond the frame's end. */
+ * with what has arrived, and never beyond the frame's end. It grows in smaller steps when the
+ * receive budget is short, so that one step cannot use up the reserve. */
 static uint32_t room_for(const struct connection *connection, const struct connection_input *in)
 {
     uint32_t left = in->end - in->at;
     struct view frame;
     if (frames_next(connection, in, &frame) != FRAME_PARTIAL) return left;
-    uint64_t room = left < CONNECTION_BUF_SLOW ? 2 * (uint64_t)left : 4 * (uint64_t)left;
-    if (room < CONNECTION_BUF_MIN) room = CONNECTION_BUF_MIN;
+    uint64_t room = MAX(2 * (uint64_t)left, CONNECTION_BUF_MIN);
+    if (left >= CONNECTION_BUF_SLOW) {
+        uint64_t step = receive_budget_growth(connection->shard, connection);
+        room = left + MIN(MAX(step, left / 4), 3 * (uint64_t)left);
+    }
     if (left >= 4) {
         uint64_t whole = 4 + (uint64_t)load_be32(in->buf->data + in->at);
         if (whole < room) room = whole;
@@ -92,7 +96,7 @@ static void growth_done(struct io_op *op)
     else
         buf_release(job->to);
     buf_release(job->from);
-    receive_budget_release(shard, room_bytes);
+    receive_budget_release_buffer(shard, room_bytes);
     input_watch(connection);
     runtime_job_done(shard);
     mem_put(shard->mem, job, sizeof(*job));
@@ -116,7 +120,7 @@ static bool growth_start(struct connection *connection)
                            .from = buf_hold(in->buf),
                            .to = to,
                            .bytes = view_of(in->buf->data + in->at, in->end - in->at)};
-    receive_budget_charge(shard, to->size_bytes);
+    receive_budget_charge_buffer(shard, to->size_bytes);
     connection->growing = true;
     input_watch(connection);
     runtime_job_start(shard, &job->op, IO_COMPUTE_MESSAGE, growth_run, job);

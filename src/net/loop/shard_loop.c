@@ -19,7 +19,7 @@ static int64_t wait_until_ms(struct shard *shard, int64_t until_ms)
 {
     if (connections_have_work(shard) || shard->slices->task_count > 0 ||
         !mailbox_empty(&shard->runtime->mailbox) || !list_empty(&shard->transports->readable) ||
-        is_stopped(shard) || (shard->budget->watching && receive_budget_is_due(shard)))
+        is_stopped(shard) || (receive_budget_is_waiting(shard) && receive_budget_is_due(shard)))
         return 0;
     until_ms = sooner_ms(until_ms, wheel_next_ms(&shard->clock));
     return MAX(0, sooner_ms(until_ms, watermark_next_ms(shard, input_wait_hold(shard))));
@@ -61,14 +61,6 @@ static uint32_t fire_timers(struct shard *shard, const struct watermark_iteratio
     return count + runtime_fire_timers(shard, &shard->sessions, sessions_ms);
 }
 
-static void resume_connections(struct shard *shard)
-{
-    bool watching = shard->budget->watching;
-    if (watching) receive_budget_retry(shard);
-    connections_resume(shard);
-    if (watching) receive_budget_settle(shard);
-}
-
 uint32_t shard_turn(struct shard *shard, int64_t until_ms)
 {
     until_ms = wait_until_ms(shard, until_ms);
@@ -83,7 +75,8 @@ uint32_t shard_turn(struct shard *shard, int64_t until_ms)
     iteration.connection_count = shard->connections->count;
     handled += fire_timers(shard, &iteration);
     handled += slice_run_tasks(shard);
-    resume_connections(shard);
+    if (receive_budget_is_waiting(shard)) receive_budget_retry(shard);
+    connections_resume(shard);
     runtime_wake_peers(shard, true); /* Before the hook writes to files. */
     if (shard->runtime->hooks.turn_end != NULL) shard->runtime->hooks.turn_end(shard);
     runtime_wake_peers(shard, false);
