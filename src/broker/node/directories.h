@@ -14,7 +14,7 @@ struct node_options;
     "\"%s\" belongs to a ZooKeeper cluster; migrate to KRaft with Kafka first. If that is done and this broker lost its metadata log, create an empty directory __cluster_metadata-0 in it"
 
 #define DIRECTORIES_NO_IDENTITY                                                                    \
-    "log directory \"%s\" contains data but no meta.properties; `dohle format --config FILE --cluster-id ID --ignore-formatted` restores the file and keeps the data (without a configuration file, give --data DIR instead). ID is cluster.id in any other meta.properties of the cluster. A single node without one can take a new id from `dohle format --random-uuid`. `dohle repair --node-config FILE` prints a whole command"
+    "log directory \"%s\" contains data but no meta.properties; `dohle format --config FILE --cluster-id ID --ignore-formatted` restores the file and keeps the data (without a configuration file, give --data DIR instead). ID is cluster.id in any other meta.properties of the cluster. A single node without one can take a new id from `dohle format --random-uuid`. `dohle repair --node-config FILE` explains the steps"
 
 /* Whether `metadata_dir` has a meta.properties of version 0 and no metadata log. The version alone
  * says nothing: Kafka keeps it after a migration to KRaft. False after a read error. Blocks. */
