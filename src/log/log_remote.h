@@ -89,6 +89,7 @@ struct log_export {
      * truncation of the log may shorten the file, so stop when the replica stops leading. */
     struct log_segment_info info;
     struct io_file *file; /* The .log file, for io_read(): `info.size_bytes` from position 0. */
+    uint32_t last_crc;    /* Of the last batch; 0 if there is none. */
     struct view offset_index;
     struct view time_index;
     struct view txn_index;         /* Empty if the segment has no abort marker. */

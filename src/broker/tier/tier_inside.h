@@ -91,14 +91,15 @@ struct tier_partition {
     int64_t removed_end;     /* Highest end of a finished segment whose deletion is recorded. */
     struct tier_failure failures[TIER_TASK_KINDS];
     const char *delay; /* Why a sealed segment is not copied, if not for a failure. */
+    int64_t match_logged_base;
     uint64_t lag_bytes;
     uint32_t lag_segments;
     uint8_t last_kind;    /* enum tier_task_kind: the other one goes first next time. */
+    uint8_t match_logged; /* Why the local segment at `match_logged_base` was said to be kept. */
     bool undecided;       /* Segments were kept because the topic's configs asked for nothing. */
     bool lost_snapshot;   /* The copy failure is about log_lost_snapshot(). */
     bool prepaid;         /* The quota was charged for a copy that has to start again. */
     bool saw_deletion;    /* The record that deletes the topic was applied. */
-    bool mismatch_logged; /* The log has said that a remote segment is no copy of a local one. */
     bool gap_logged;      /* The log has said that neither tier has some offsets. */
     bool kept_logged;     /* The log has said why the segments are kept. */
     bool announced;       /* The replica's waits know that the metadata is loaded. */

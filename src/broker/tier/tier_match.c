@@ -1,8 +1,8 @@
 /* tier_match.c - see tier_match.h.
  *
- * No copy has an earlier largest timestamp than its segment. And a segment that was written after
- * its copy began may be another one, so their last batches are compared. Only new replicas, moves
- * and restores lead to that download. */
+ * No copy has an earlier largest timestamp than its segment. And a batch near the end must be the
+ * same in both, because two histories of a partition stay different once they have diverged. The
+ * metadata usually has the CRC of the copy's last batch. Otherwise a batch is downloaded. */
 #include "broker/tier/tier_match.h"
 
 #include "broker/tier/tier_read.h"
@@ -11,21 +11,26 @@
 #define LOAD_RETRY_MS    100
 #define FAILURE_RETRY_MS 1000
 
-/* A follower rolls a segment a little after its leader has, and has another clock. */
-#define FOLLOWER_DELAY_MS 2000
+enum match { MATCH_SAME, MATCH_OTHER, MATCH_UNREADABLE, MATCH_LOADING, MATCH_FAILED };
 
-enum match { MATCH_SAME, MATCH_OTHER, MATCH_LOADING, MATCH_FAILED };
-
-static void report_other_records(struct tier_partition *p, const struct log_segment_info *segment)
+static void report_kept(struct tier_partition *p,
+                        const struct log_segment_info *segment,
+                        enum match match)
 {
-    if (p->mismatch_logged) return;
-    p->mismatch_logged = true;
+    const char *reason =
+        match == MATCH_OTHER
+            ? "remote storage has other records at their offsets, as after the restore of a "
+              "controller;"
+            : "this broker cannot read the remote segment to compare them; restore the object, or "
+              "configure the key pair that encrypted it; or else";
+    if (p->match_logged == match && p->match_logged_base == segment->base) return;
+    p->match_logged_base = segment->base;
+    p->match_logged = (uint8_t)match;
     say(p->tier->node->say, SAY_WARN, SAY_IN_LOG,
-        "%s-%d: keeping the local segments from offset %lld on, because remote storage has other "
-        "records at their offsets, as after the restore of a controller; copy the records that you "
-        "need to another topic, and then run `dohle topic delete-records %s --partition %d "
+        "%s-%d: keeping the local segments from offset %lld on, because %s copy the records that "
+        "you need to another topic, and then run `dohle topic delete-records %s --partition %d "
         "--before-offset %lld`",
-        p->topic, p->name.partition, (long long)segment->base, p->topic, p->name.partition,
+        p->topic, p->name.partition, (long long)segment->base, reason, p->topic, p->name.partition,
         (long long)segment->end);
 }
 
@@ -47,8 +52,8 @@ static enum match compare_batches(struct replica *replica,
     if (result == LOG_E_DAMAGED) return MATCH_SAME; /* The copy is all that is left. */
     if (result == LOG_OK) result = tier_read_header(replica, copy, offset, &remote);
     if (result == LOG_LATER) return MATCH_LOADING;
-    /* LOG_E_REMOTE: only the storage plugin of Apache Kafka can decode the object. */
-    if (result == LOG_NOT_FOUND || result == LOG_E_REMOTE) return MATCH_SAME;
+    if (result == LOG_NOT_FOUND) return MATCH_SAME; /* Compaction has removed the batch. */
+    if (result == LOG_E_REMOTE) return MATCH_UNREADABLE;
     if (result != LOG_OK) return MATCH_FAILED;
     if (!is_comparable(&local, offset) || !is_comparable(&remote, offset)) return MATCH_SAME;
     return local.base_offset == remote.base_offset && local.crc == remote.crc ? MATCH_SAME
@@ -57,8 +62,7 @@ static enum match compare_batches(struct replica *replica,
 
 static enum match match_segment(struct tier_partition *p,
                                 const struct remote_log *state,
-                                const struct log_segment_info *segment,
-                                int64_t modified_ms)
+                                const struct log_segment_info *segment)
 {
     if (segment->has_timestamps &&
         segment->largest_ms >
@@ -68,10 +72,15 @@ static enum match match_segment(struct tier_partition *p,
     int64_t usable_end = 0;
     const struct remote_segment *copy =
         remote_index_find(&p->index, &state->lineage, last, &usable_end);
-    int64_t delay_ms = p->leader_epoch >= 0 ? 0 : FOLLOWER_DELAY_MS;
-    if (copy == NULL || segment->size_bytes == 0 || modified_ms - delay_ms <= copy->copied_wall_ms)
-        return MATCH_SAME;
-    return compare_batches(tier_partition_replica(p), copy, last);
+    if (copy == NULL || segment->size_bytes == 0) return MATCH_SAME;
+    struct replica *replica = tier_partition_replica(p);
+    if (copy->last_crc != 0 && usable_end == copy->offset_end) {
+        struct batch_header local = {0};
+        int result = log_read_header(replica->log, copy->offset_end - 1, &local);
+        if (result == LOG_LATER) return MATCH_LOADING;
+        if (result == LOG_OK && local.crc == copy->last_crc) return MATCH_SAME;
+    }
+    return compare_batches(replica, copy, last);
 }
 
 int64_t tier_match_end(struct tier_partition *p,
@@ -82,18 +91,16 @@ int64_t tier_match_end(struct tier_partition *p,
     int64_t checked = MAX(state->local_start, log_remote_end(log));
     for (uint32_t i = 0; checked < end && i < log_segments(log); i++) {
         struct log_segment_info segment;
-        int64_t modified_ms = 0;
-        if (log_segment_describe(log, i, &segment) != LOG_OK ||
-            !log_segment_age(log, i, &segment.base, &modified_ms)) {
+        if (log_segment_describe(log, i, &segment) != LOG_OK) {
             tier_partition_review_in(p, LOAD_RETRY_MS);
             return checked;
         }
         if (segment.end > end) break;
         if (segment.end <= checked || segment.base < state->local_start) continue;
-        enum match match = match_segment(p, state, &segment, modified_ms);
+        enum match match = match_segment(p, state, &segment);
         if (match == MATCH_SAME) continue;
-        if (match == MATCH_OTHER) {
-            report_other_records(p, &segment);
+        if (match == MATCH_OTHER || match == MATCH_UNREADABLE) {
+            report_kept(p, &segment, match);
             return segment.base;
         }
         tier_partition_review_in(p, match == MATCH_LOADING ? LOAD_RETRY_MS : FAILURE_RETRY_MS);

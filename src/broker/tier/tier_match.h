@@ -7,7 +7,8 @@
 #include "broker/tier/tier_inside.h"
 
 /* How far up to `end` the local segments have true copies. If the answer has to wait for the disk
- * or the store, it is lower for now, and another review follows. A mismatch is logged once. */
+ * or the store, it is lower for now, and another review follows. A mismatch, or a copy that this
+ * broker cannot read, is logged once for each segment. */
 int64_t tier_match_end(struct tier_partition *p,
                        struct log *log,
                        const struct remote_log *state,

@@ -39,11 +39,11 @@ struct remote_segment {
     int64_t offset_first;
     int64_t offset_end; /* Exclusive: Kafka's end offset plus one. */
     int64_t max_timestamp_ms;
-    int64_t copied_wall_ms;      /* When its copy began, by the clock of the broker that made it. */
-    struct view custom_metadata; /* Of the storage plugin; usually null. */
+    struct view custom_metadata;       /* Of the storage plugin; usually null. */
     const struct remote_epoch *epochs; /* At least one, in ascending order. */
     uint32_t epoch_count;
     uint32_t size_bytes;  /* Of the batches, before compression or encryption by the plugin. */
+    uint32_t last_crc;    /* Of its last batch; 0: its first record does not say. */
     uint8_t state;        /* enum remote_state */
     bool txn_index_empty; /* True: it has no abort marker. False: it may have. */
     bool stamped;         /* Its first record has a stamp (remote_fence.h), with this epoch: */

@@ -31,6 +31,7 @@ struct export_job {
     struct io_op slice;
     uint32_t at_bytes;          /* Of the next batch to check. */
     uint32_t since_index_bytes; /* Checked since the last index entry. */
+    uint32_t last_crc;          /* Of the batch before it. */
     int64_t next_offset;        /* The lowest that this batch may have. */
     struct segment_times max_time;
 
@@ -167,6 +168,7 @@ static int slice_check_batch(struct export_job *job, struct scan *scan)
     job->since_index_bytes = (due ? 0 : job->since_index_bytes) + batch_size(&scan->header);
     job->at_bytes = (uint32_t)scan->at;
     job->next_offset = last + 1;
+    job->last_crc = scan->header.crc;
     if (job->at_bytes == info->size_bytes) segment_index_last_time(&out);
     return LOG_OK;
 }
@@ -203,6 +205,7 @@ static void export_done(struct log_export *export, int result)
         if (job->max_time.max_timestamp_ms >= 0)
             export->info.largest_ms = job->max_time.max_timestamp_ms;
         export->file = job->file->file;
+        export->last_crc = job->last_crc;
         export->offset_index = index_view(&job->offsets);
         export->time_index = index_view(&job->times);
         export->txn_index = index_view(&job->txns);
