@@ -5,6 +5,7 @@
 #include "broker/replica/relay.h"
 #include "broker/replica/replica.h"
 #include "broker/shard/shards.h"
+#include "core/replication/directory_choice.h"
 #include "gen/assign_replicas_to_dirs_request.h"
 #include "gen/assign_replicas_to_dirs_response.h"
 
@@ -26,6 +27,16 @@ void assignments_init(struct assignments *assignments)
     assignments->backoff_ms = BACKOFF_MS;
 }
 
+/* A controller elects by the previous directory. So the change that records a resignation can also
+ * elect the replica, which then has to resign again, once in that leader epoch. */
+static bool must_resign_again(const struct replica *replica, struct uuid recorded)
+{
+    const struct image_partition *state = replica_metadata(replica);
+    return uuid_equal(recorded, directory_choice_resigned) &&
+           state->leader == replica->node->options.node_id &&
+           state->leader_epoch >= replica->assignment.next_resignation_epoch;
+}
+
 /* With one log directory, the controller knows it from the registration. */
 static bool must_send(const struct replica *replica, struct uuid *directory)
 {
@@ -33,7 +44,8 @@ static bool must_send(const struct replica *replica, struct uuid *directory)
     const struct image_topic *topic = image_topic_by_id(node->image, replica->topic_id);
     if (!directory_wanted(replica, directory)) return false;
     struct uuid recorded = directory_recorded(node, topic, replica->partition);
-    if (uuid_equal(recorded, *directory)) return replica->assignment.repeat;
+    if (uuid_equal(recorded, *directory))
+        return replica->assignment.repeat || must_resign_again(replica, recorded);
     int32_t id = node->options.node_id;
     return logs_dir_count(node->logs) > 1 || !uuid_is_zero(recorded) ||
            !image_directory_online(node->image, id, *directory);
@@ -155,6 +167,13 @@ static bool call_add(struct assign_call *call, const struct replica *replica, st
     return true;
 }
 
+static void note_resignation(struct replica *replica, struct uuid directory)
+{
+    const struct image_partition *state = replica_metadata(replica);
+    if (uuid_equal(directory, directory_choice_resigned))
+        replica->assignment.next_resignation_epoch = state->leader_epoch + 1;
+}
+
 /* The metadata has the destination, or names no directories. */
 static void finish_move(struct replica *replica)
 {
@@ -182,6 +201,7 @@ int64_t assignments_turn(struct node *node)
         if (!room) break;
         list_remove(&replica->assignment.link);
         replica->assignment.repeat = differs && needs_election(replica, directory);
+        if (differs) note_resignation(replica, directory);
         if (!differs) finish_move(replica);
     }
     if (call->in.directories.count == 0) {

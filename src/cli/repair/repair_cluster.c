@@ -90,7 +90,9 @@ static struct text outcome_of(const struct survey_partition *partition)
 
 /* ---- listing --------------------------------------------------------------------------------- */
 
-static void list_copy(struct repair_run *run, const struct replica_copy *copy)
+static void list_copy(struct repair_run *run,
+                      const struct survey_partition *partition,
+                      const struct replica_copy *copy)
 {
     static const char *const conditions[COPY_CONDITIONS] = {
         [COPY_INTACT] = "has an intact log",
@@ -103,7 +105,10 @@ static void list_copy(struct repair_run *run, const struct replica_copy *copy)
         [COPY_DOWN] = "is down",
     };
     struct text text = {""};
-    if (copy->condition < COPY_MISSING) add(&text, ", with %s", kept_by(copy).bytes);
+    /* While the metadata has a leader, brokers do not report the offsets of intact logs. */
+    bool unreported =
+        partition->state->leader_id >= 0 && copy->condition == COPY_INTACT && copy->end == 0;
+    if (copy->condition < COPY_MISSING && !unreported) add(&text, ", with %s", kept_by(copy).bytes);
     if (copy->known_end > copy->end)
         add(&text, "; it had records up to offset %lld", (long long)copy->known_end - 1);
     findings_fact(run, "Broker %d%s %s%s.", copy->broker, copy->eligible ? " (last in sync)" : "",
@@ -157,7 +162,7 @@ static void list_offline(struct repair_run *run, const struct survey_partition *
     findings_problem(run, "%s is offline: no replica is known to have all committed records.",
                      name_of(partition).bytes);
     for (uint32_t i = 0; i < partition->count; i++)
-        list_copy(run, &partition->copies[i]);
+        list_copy(run, partition, &partition->copies[i]);
     const char *internal = topic_guard_loss(partition->topic, VIEW_NULL);
     if (internal != NULL) findings_fact(run, "Without the records of this topic, %s.", internal);
     list_first_choice(run, partition);
@@ -182,7 +187,7 @@ static void list_online(struct repair_run *run, const struct survey_partition *p
                           name_of(partition).bytes, copy->broker, partition->state->leader_id);
         } else if (copy->condition == COPY_FAILED) {
             findings_problem(run, "%s has an offline replica.", name_of(partition).bytes);
-            list_copy(run, copy);
+            list_copy(run, partition, copy);
             findings_choice(
                 run, NULL,
                 "Stop broker %d, and run `dohle repair --node-config FILE` on its machine. Remove the cause that its log names, and start it. Nothing is lost.",

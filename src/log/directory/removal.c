@@ -51,6 +51,7 @@ static int64_t removal_run(struct io *io, void *argument)
 {
     const struct removal *removal = argument;
     if (removal->base >= 0) return remove_segment(io, removal);
+    if (removal->is_file) return disk_unlink_if_there(io, removal->path);
     if (removal->emptied) return disk_remove_tree(io, removal->path);
     struct walk walk = {.io = io, .path = removal->path};
     int error = io_disk_list(io, removal->path, remove_log_file, &walk);

@@ -25,7 +25,8 @@ int creation_marker_write(struct io *io, const char *path, const char *name)
 {
     if (name[0] == '\0') return 0;
     struct io_file *file = NULL;
-    int error = io_disk_open(io, disk_join(path, name).text, IO_OPEN_WRITE | IO_OPEN_CREATE, &file);
+    int error = io_disk_open(io, disk_join(path, name).text,
+                             IO_OPEN_WRITE | IO_OPEN_CREATE | IO_OPEN_EXCLUSIVE, &file);
     if (error == 0) io_disk_close(io, file);
     return disk_is_full(error) || disk_is_bad_path(error) ? 0 : error;
 }

@@ -1,6 +1,7 @@
 /* missing_segments.c - see missing_segments.h. */
 #include "log/format/missing_segments.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,15 +17,16 @@ int missing_segments_read(struct io *io,
     struct disk_bytes bytes;
     struct disk_path path = disk_join(folder, MISSING_SEGMENTS_NAME);
     int error = disk_read_whole(io, mem, path.text, FILE_BYTES_MAX, &bytes);
-    if (error < 0) return disk_is_bad_path(error) || error == -EFBIG ? 0 : error;
+    if (error < 0) return disk_is_bad_path(error) || error == -EFBIG ? -EBADMSG : error;
     char text[FILE_BYTES_MAX + 1] = {0};
     if (bytes.size_bytes > 0) memcpy(text, bytes.data, bytes.size_bytes);
     disk_free(mem, &bytes);
     char *rest = NULL;
     int64_t start = strtoll(text, &rest, 10);
-    if (rest == text || *rest != ' ') return 0;
+    if (rest == text || *rest != ' ') return -EBADMSG;
     int64_t end = strtoll(rest, &rest, 10);
-    if (*rest == '\n' && start >= 0 && start <= end) *out = (struct missing_segments){start, end};
+    if (*rest != '\n' || start < 0 || start > end) return -EBADMSG;
+    *out = (struct missing_segments){start, end};
     return 0;
 }
 

@@ -15,7 +15,8 @@ struct missing_segments {
     int64_t start, end;
 };
 
-/* `folder` is a partition directory. A file that cannot be parsed counts as none. 0 or -errno. */
+/* `folder` is a partition directory that lists the file. Returns 0 or -errno. -EBADMSG: the file is
+ * invalid or may not be read, so the range is unknown. */
 MUST_USE int missing_segments_read(struct io *io,
                                    struct mem *mem,
                                    const char *folder,

@@ -92,11 +92,18 @@ static bool needs_store(const struct log *log)
            log->has_dir && log->directory->error == 0;
 }
 
+/* An obsolete file that stays behind only causes a comparison after the next start. */
+static bool is_harmless(struct missing_segments range, int64_t error)
+{
+    return range.end == 0 && disk_is_bad_path(error);
+}
+
 int log_missing_head_store_now(struct log *log)
 {
     if (!needs_store(log)) return 0;
-    return missing_segments_write(log->logs->io, log_dir_path(log).text,
-                                  log_missing_head_range(log));
+    struct missing_segments range = log_missing_head_range(log);
+    int error = missing_segments_write(log->logs->io, log_dir_path(log).text, range);
+    return is_harmless(range, error) ? 0 : error;
 }
 
 struct store_job {
@@ -115,9 +122,13 @@ static void store_finish(struct log_work *work, int64_t result)
 {
     struct store_job *job = container_of(work, struct store_job, work);
     struct log *log = work->log;
-    if (result < 0) {
+    struct disk_path path = disk_join(job->folder.text, MISSING_SEGMENTS_NAME);
+    if (is_harmless(job->range, result)) {
+        log_report(log, "could not remove \"%s\", which it no longer needs: %s", path.text,
+                   say_errno((int)result));
+    } else if (result < 0) {
         log->missing_head.file = LOG_FILE_OUTDATED;
-        log_error(log, result, "write", disk_join(job->folder.text, MISSING_SEGMENTS_NAME).text);
+        log_error(log, result, job->range.end > 0 ? "write" : "remove", path.text);
     }
     mem_put(log->logs->mem, job, sizeof(*job));
 }

@@ -379,9 +379,7 @@ static int load_directory(struct load *load)
     if (error == 0 && load->accepts_damage && load->log->damage.empty_base > 0)
         error = load_delete_segment(load, load->log->damage.empty_base);
     if (error == 0) error = load_list(load);
-    if (error == 0 && load->has_missing_file)
-        error = missing_segments_read(load->io, load->mem, load_path(load, NULL),
-                                      &load->missing_segments);
+    if (error == 0) error = load_read_missing_head(load);
     if (error == 0) error = load_drop_orphans(load);
     if (error == 0) error = load_state(load);
     return error;

@@ -64,6 +64,7 @@ struct load {
 
     bool has_missing_file;                    /* The directory lists MISSING_SEGMENTS_NAME, */
     struct missing_segments missing_segments; /* which says this. */
+    bool missing_unknown;                     /* That file is invalid, or may not be read. */
 
     bool seeks_holes;
     int64_t hole_start, hole_end, hole_inner_end, hole_tail_start; /* For the log's `hole`. */
@@ -125,6 +126,9 @@ int64_t load_start(const struct load *load, int64_t checkpointed);
  * The second call is on the shard. */
 MUST_USE int load_check_loss(struct load *load);
 void load_report_loss(const struct load *load);
+
+/* Read MISSING_SEGMENTS_NAME, if the directory lists it. 0 or -errno. */
+MUST_USE int load_read_missing_head(struct load *load);
 
 /* load_loss.c, on the shard, before the log is ready: see log_missing_head.h. */
 void load_note_missing_head(const struct load *load);

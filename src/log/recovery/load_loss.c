@@ -1,4 +1,6 @@
 /* load_loss.c - finds acknowledged records that a log has lost above its recovery point. */
+#include <errno.h>
+
 #include "log/format/loss_marker.h"
 #include "log/log_missing_head.h"
 #include "log/log_repair.h"
@@ -31,6 +33,17 @@ int load_check_loss(struct load *load)
     return disk_is_full(error) ? 0 : error;
 }
 
+int load_read_missing_head(struct load *load)
+{
+    if (!load->has_missing_file) return 0;
+    int error =
+        missing_segments_read(load->io, load->mem, load_path(load, NULL), &load->missing_segments);
+    load->missing_unknown = error == -EBADMSG;
+    if (error == 0 || load->missing_unknown) return 0;
+    (void)load_path(load, MISSING_SEGMENTS_NAME); /* For the message. */
+    return error;
+}
+
 /* The log start offset according to the stored leader epochs and the checkpoint. */
 static int64_t stored_start(const struct load *load)
 {
@@ -50,13 +63,20 @@ void load_note_missing_head(const struct load *load)
 {
     struct log *log = load->log;
     if (log->kind != LOG_KIND_REPLICA || log->modified) return;
-    const struct missing_segments *known = &load->missing_segments;
     int64_t base = log->segments[0]->base;
+    /* Too early a start only causes a comparison with the other replicas. */
+    const struct missing_segments *known =
+        load->missing_unknown ? &(struct missing_segments){0, base} : &load->missing_segments;
+    if (load->missing_unknown && base > 0)
+        log_report(log,
+                   "cannot read \"%s\"; it assumes that other replicas may still have offsets "
+                   "below %lld",
+                   log_path(log, MISSING_SEGMENTS_NAME).text, (long long)base);
     int64_t stored = stored_start(load);
     /* Otherwise the log has been cut since the file was written. */
     bool applies = known->end > 0 && stored <= known->end && known->end <= base;
     int64_t start = applies ? MAX(known->start, log->checkpoint.start) : stored;
-    bool current = applies && known->start == start && known->end == base;
+    bool current = applies && !load->missing_unknown && known->start == start && known->end == base;
     log->missing_head.file = current                  ? LOG_FILE_CURRENT
                              : load->has_missing_file ? LOG_FILE_OUTDATED
                                                       : LOG_FILE_ABSENT;

@@ -42,7 +42,7 @@ bool log_removal_add(struct log_directory *directory, const char *name, int64_t 
 bool log_removal_add_file(struct log_directory *directory, const char *name)
 {
     struct removal fields = {
-        .base = -1, .barrier = log_checkpoint_barrier(directory), .emptied = true};
+        .base = -1, .barrier = log_checkpoint_barrier(directory), .emptied = true, .is_file = true};
     return removal_add(directory, disk_join(directory->path, name).text, &fields);
 }
 

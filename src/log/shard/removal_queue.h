@@ -15,6 +15,7 @@ struct removal {
     int64_t base;     /* Of a segment in `path`; -1: the directory itself. */
     uint64_t barrier; /* The directory stays until this checkpoint barrier has passed. */
     bool emptied;     /* The directory's log files are gone. */
+    bool is_file;     /* `path` is no directory of a log, so nothing below it is removed. */
     char path[];
 };
 
