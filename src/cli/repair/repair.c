@@ -9,9 +9,9 @@
 
 /* By enum repair_choice, from its second value on. */
 static const char *const choice_options[] = {
-    "accept-loss",        "put-back",           "refetch",
-    "delete-set-aside",   "force-replay",       "restore-meta",
-    "set-metadata-aside", "copy-metadata-from", NULL,
+    "accept-loss",        "put-back",     "refetch",      "delete-set-aside",
+    "keep-copy",          "force-replay", "restore-meta", "set-metadata-aside",
+    "copy-metadata-from", NULL,
 };
 
 bool repair_selects(const struct repair_run *run, const struct survey_set_aside *entry)
@@ -80,16 +80,15 @@ void repair_keep_set_aside(struct repair_run *run,
     list_deletion(run, broker, entry);
 }
 
-/* Quotes the value for a shell, if it needs that. */
-static void add_where(struct repair_run *run, const char *option)
+void repair_add_option(char *command, size_t capacity, struct repair_option option)
 {
     static const char plain[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=.,:/@";
-    const char *value = cli_value(run->cli, option);
-    size_t used = strlen(run->where);
+    const char *value = option.value;
+    size_t used = strlen(command);
     if (value == NULL) return;
     const char *quote = value[strspn(value, plain)] == '\0' ? "" : "'";
-    (void)snprintf(run->where + used, sizeof(run->where) - used, " --%s %s%s%s", option, quote,
+    (void)snprintf(command + used, capacity - used, " --%s %s%s%s", option.name, quote,
                    strchr(value, '\'') == NULL ? value : "...", quote);
 }
 
@@ -117,7 +116,7 @@ static const char *place_conflict_of(const struct repair_run *run, bool stopped)
     bool named = stopped && run->choice == CHOICE_PUT_BACK;
     if (stopped && (run->broker >= 0 || run->choice == CHOICE_REFETCH))
         return "--broker and --refetch are for a running cluster; omit --data and --node-config";
-    if (!stopped && (of_node || cli_has(run->cli, "cluster-id")))
+    if (!stopped && (of_node || run->choice == CHOICE_KEEP_COPY || cli_has(run->cli, "cluster-id")))
         return "this is for a stopped node; give --node-config FILE or --data DIR";
     if (view_is(view_of_string(cli_value(run->cli, "cluster-id")), "ID"))
         return "replace ID with cluster.id from the meta.properties of another node";
@@ -158,7 +157,8 @@ static int run_repair(struct cli *cli)
     const char *conflict = place_conflict_of(&run, stopped) ?: selection_conflict_of(&run, stopped);
     if (conflict != NULL) return cli_fail(cli, CLI_USAGE, "%s", conflict);
     for (size_t i = 0; i < ARRAY_SIZE(places); i++)
-        add_where(&run, places[i]);
+        repair_add_option(run.where, sizeof(run.where),
+                          (struct repair_option){places[i], cli_value(cli, places[i])});
     return stopped ? repair_node(&run) : repair_cluster(&run);
 }
 
@@ -173,6 +173,11 @@ static const struct cli_option options[] = {
         "Use a set-aside partition directory again, where the replica has none. On a stopped node, also replay a set-aside journal."),
     CLI_FLAG("refetch", 0, "Set the replica on --broker aside, and fetch it from another one."),
     CLI_FLAG("delete-set-aside", 0, "Delete set-aside records for good."),
+    CLI_OPTION(
+        "keep-copy",
+        0,
+        "DIR",
+        "On a stopped node, use the copy in this log directory of a partition that is in several. The other copies are set aside."),
     CLI_FLAG("force-replay", 0, "On a stopped node, replay journals that may be stale."),
     CLI_FLAG("restore-meta", 0, "On a stopped node, write a lost meta.properties again."),
     CLI_FLAG(
@@ -210,7 +215,7 @@ const struct cli_command command_repair = {
         "Lists the problems of a running cluster's replicas, or of a stopped node's log directories. "
         "For each, it says what happened, which offsets each choice keeps and loses, and the command. "
         "It also lists set-aside records. The exit code is 1 if there is a problem.\n\n"
-        "It changes nothing unless you give a choice, which is one of the first eight options. A choice "
+        "It changes nothing unless you give a choice, which is one of the first nine options. A choice "
         "can be repeated.\n\n"
         "It does not diagnose the controller quorum, tiered storage, or full and slow disks; see "
         "`dohle cluster health` for those. It does not read old records; `dohle log check` does.",

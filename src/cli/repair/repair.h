@@ -12,6 +12,7 @@ enum repair_choice {
     CHOICE_PUT_BACK,
     CHOICE_REFETCH,
     CHOICE_DELETE,
+    CHOICE_KEEP_COPY,
     CHOICE_FORCE_REPLAY, /* This and the following are for a whole stopped node. */
     CHOICE_RESTORE_META,
     CHOICE_DROP_METADATA,
@@ -68,6 +69,27 @@ void repair_list_set_aside(struct repair_run *run,
 void repair_keep_set_aside(struct repair_run *run,
                            int32_t broker,
                            const struct survey_set_aside *entry);
+
+struct repair_option {
+    const char *name, *value;
+};
+
+/* Append " --NAME VALUE" to a printed command of `capacity` bytes, quoted for a shell if need be.
+ */
+void repair_add_option(char *command, size_t capacity, struct repair_option option);
+
+/* ---- repair_duplicates.c --------------------------------------------------------------------- */
+
+/* The existing log directories of a stopped node, which the caller has locked. */
+struct repair_directories {
+    struct io *io;
+    const char *const *paths;
+    uint32_t count;
+};
+
+/* List the selected partitions that are in several of them, or carry out CHOICE_KEEP_COPY. A
+ * failure is printed, and sets run->failed. */
+void repair_duplicates(struct repair_run *run, const struct repair_directories *node);
 
 /* repair_cluster.c and repair_node.c. Each returns the command's exit code. */
 int repair_cluster(struct repair_run *run);

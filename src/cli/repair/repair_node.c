@@ -89,8 +89,10 @@ static int lock_all(struct node_run *node)
         node->directories[node->count++] = directory;
     }
     if (node->count > 0) return CLI_OK;
-    return cli_fail(cli, CLI_FAILED, "the log directory \"%s\" does not exist",
-                    node->options.log_dirs[0]);
+    return cli_fail(
+        cli, CLI_FAILED,
+        "the log directory \"%s\" does not exist; mount its disk, or start the node, which says how to replace a lost disk",
+        node->options.log_dirs[0]);
 }
 
 /* Under sudo, the node's user could not open a new lock file. */
@@ -446,6 +448,9 @@ static int visit_node(struct node_run *node)
         if (run->choice == CHOICE_LIST || run->choice == CHOICE_RESTORE_META) visit_identity(node);
         if (run->choice == CHOICE_LIST) list_metadata(node);
         if (run->choice >= CHOICE_DROP_METADATA) replace_metadata(node);
+        if (run->choice == CHOICE_LIST || run->choice == CHOICE_KEEP_COPY)
+            repair_duplicates(
+                run, &(struct repair_directories){node->io, node->directories, node->count});
         for (uint32_t i = 0; i < node->count; i++)
             visit_directory(node, i);
         code = findings_end(run);

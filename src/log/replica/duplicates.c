@@ -88,7 +88,7 @@ int log_duplicates_resolve(struct logs *logs, const struct logs_replica *in, str
     if (other == NULL) return LOG_OK;
     log_report(
         *log,
-        "is offline: it exists in both \"%s\" and \"%s\"; move the outdated copy away and restart the node",
+        "is offline: it exists in both \"%s\" and \"%s\"; stop the node, and choose a copy with `dohle repair --node-config FILE`",
         (*log)->directory->path, other->path);
     log_fail(*log, -EEXIST);
     return LOG_OK;

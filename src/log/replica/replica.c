@@ -102,9 +102,16 @@ struct log *logs_find_future(const struct logs *logs, struct view topic, int32_t
 
 /* ---- placing --------------------------------------------------------------------------------- */
 
+/* Mounting the awaited disk would hide what is written there. */
+static bool is_mount_point(const struct log_directory *directory)
+{
+    return directory->auto_formatted && directory->logs->limits->awaits_disk;
+}
+
 static bool replica_place_better(const struct log_directory *a, const struct log_directory *b)
 {
     if (a->cordoned != b->cordoned) return b->cordoned;
+    if (is_mount_point(a) != is_mount_point(b)) return is_mount_point(b);
     if (a->rank != b->rank) return a->rank < b->rank;
     if (a->full != b->full) return b->full;
     return !a->cordoned &&
@@ -176,6 +183,7 @@ static bool replica_report_unmounted(struct logs *logs, const struct logs_replic
     for (uint32_t i = 0; i < logs_dir_count(logs) && load_be64(in->assigned.bytes) != 0; i++) {
         const char *path = logs->directories[i].path;
         if (!logs->directories[i].auto_formatted) continue;
+        logs->limits->awaits_disk = true;
         logs_say(logs,
                  "partition %.*s-%d is offline: its log directory is missing, and \"%s\" was empty "
                  "at a start; stop the node and mount the disk, or see `dohle repair`",
@@ -228,6 +236,9 @@ static int replica_new(struct logs *logs, const struct logs_replica *in, struct 
         if (in->sole && replica_report_unmounted(logs, in)) return LOG_E_DAMAGED;
     }
     if (directory != NULL) return replica_new_in(directory, in, out);
+    /* Only an accepted loss makes a replica new that has a log directory in the metadata. */
+    if (in->is_new && in->sole && load_be64(in->assigned.bytes) != 0)
+        logs->limits->awaits_disk = false;
     (void)pthread_mutex_lock(&logs->limits->placement_lock);
     directory = replica_place(logs, &error);
     if (directory != NULL) error = replica_new_in(directory, in, out);

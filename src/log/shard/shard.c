@@ -33,6 +33,7 @@ void log_warn(struct logs *logs, int64_t error, const char *action, const char *
     logs->next_warning_ms = now_ms + WARNING_INTERVAL_MS;
     const char *advice = io_is_shortage(error) ? "; retrying" : "";
     if (error == -EMFILE) advice = "; retrying (raise the open file limit if this repeats)";
+    if (error == -ENOENT) advice = "; if it was removed, restart the node and run `dohle repair`";
     logs_say(logs, "could not %s \"%s\": %s%s", action, path, say_errno((int)error), advice);
 }
 
