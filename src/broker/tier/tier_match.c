@@ -60,20 +60,12 @@ static enum match compare_batches(struct replica *replica,
                                                                               : MATCH_OTHER;
 }
 
-static enum match match_segment(struct tier_partition *p,
-                                const struct remote_log *state,
-                                const struct log_segment_info *segment)
+/* Whether the local log has the copy's records up to `last`, which is below `usable_end`. */
+static enum match match_copy(struct replica *replica,
+                             const struct remote_segment *copy,
+                             int64_t usable_end,
+                             int64_t last)
 {
-    if (segment->has_timestamps &&
-        segment->largest_ms >
-            remote_index_max_timestamp(&p->index, &state->lineage, segment->base, segment->end))
-        return MATCH_OTHER;
-    int64_t last = segment->end - 1;
-    int64_t usable_end = 0;
-    const struct remote_segment *copy =
-        remote_index_find(&p->index, &state->lineage, last, &usable_end);
-    if (copy == NULL || segment->size_bytes == 0) return MATCH_SAME;
-    struct replica *replica = tier_partition_replica(p);
     if (copy->last_crc != 0 && usable_end == copy->offset_end) {
         struct batch_header local = {0};
         int result = log_read_header(replica->log, copy->offset_end - 1, &local);
@@ -81,6 +73,33 @@ static enum match match_segment(struct tier_partition *p,
         if (result == LOG_OK && local.crc == copy->last_crc) return MATCH_SAME;
     }
     return compare_batches(replica, copy, last);
+}
+
+/* Replicas roll at different offsets, so a segment may span several copies. While one is loaded,
+ * those before it are not compared again, because the cache may have room for only one. */
+static enum match match_segment(struct tier_partition *p,
+                                const struct remote_log *state,
+                                const struct log_segment_info *segment)
+{
+    if (segment->has_timestamps && segment->base >= state->local_start &&
+        segment->largest_ms >
+            remote_index_max_timestamp(&p->index, &state->lineage, segment->base, segment->end))
+        return MATCH_OTHER;
+    int64_t offset = MAX(segment->base, state->local_start);
+    if (p->matched_end < segment->end) offset = MAX(offset, p->matched_end);
+    enum match match = MATCH_SAME;
+    while (match == MATCH_SAME && offset < segment->end && segment->size_bytes > 0) {
+        int64_t usable_end = 0;
+        const struct remote_segment *copy =
+            remote_index_find(&p->index, &state->lineage, offset, &usable_end);
+        if (copy == NULL || copy->offset_first >= segment->end) break;
+        assert(usable_end > offset);
+        match = match_copy(tier_partition_replica(p), copy, usable_end,
+                           MIN(usable_end, segment->end) - 1);
+        if (match == MATCH_SAME) offset = usable_end;
+    }
+    p->matched_end = match == MATCH_LOADING ? offset : 0;
+    return match;
 }
 
 int64_t tier_match_end(struct tier_partition *p,
@@ -96,12 +115,12 @@ int64_t tier_match_end(struct tier_partition *p,
             return checked;
         }
         if (segment.end > end) break;
-        if (segment.end <= checked || segment.base < state->local_start) continue;
+        if (segment.end <= checked) continue;
         enum match match = match_segment(p, state, &segment);
         if (match == MATCH_SAME) continue;
         if (match == MATCH_OTHER || match == MATCH_UNREADABLE) {
             report_kept(p, &segment, match);
-            return segment.base;
+            return MAX(segment.base, state->local_start);
         }
         tier_partition_review_in(p, match == MATCH_LOADING ? LOAD_RETRY_MS : FAILURE_RETRY_MS);
         return MAX(segment.base, checked);

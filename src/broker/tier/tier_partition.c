@@ -385,6 +385,7 @@ static void note_role(struct tier_partition *p, const struct replica *replica)
     p->lag_segments = 0;
     p->kept_logged = p->gap_logged = false;
     p->match_logged = 0;
+    p->matched_end = 0;
     for (enum tier_task_kind kind = 0; kind < TIER_TASK_KINDS; kind++)
         tier_partition_clear(p, kind);
 }
