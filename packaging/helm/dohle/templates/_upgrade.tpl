@@ -46,7 +46,7 @@
 {{- $running := 0 }}
 {{- range list $brokers $controllers }}{{ with . }}{{ $running = add $running .spec.replicas (dig "status" "replicas" 0 .) }}{{ end }}{{ end }}
 {{- if $running }}
-{{- $stop := "; stop all nodes first, as \"Turn TLS on or off\" in the chart's README describes" }}
+{{- $stop := "; stop all nodes first, as \"Turn TLS on or off\" in docs/kubernetes.md describes" }}
 {{- if ne (empty $secret) (empty .Values.tls.secretName) }}{{ fail (print "nodes with and without TLS cannot reach each other, so a rolling update cannot set or clear tls.secretName" $stop) }}{{ end }}
 {{- $old := dig "metadata" "annotations" "dohle/tls-digests" "" $brokers | default (include "dohle.tlsDigests" (list . $secret)) }}
 {{- $new := include "dohle.tlsDigests" (list . .Values.tls.secretName) }}
