@@ -2,6 +2,7 @@
 import contextlib
 import itertools
 import json
+import math
 import subprocess
 import sys
 import time
@@ -304,6 +305,7 @@ def restart_while_aside(rig, kind):
     rig.spoil("full", partition)
     partition.wait_state(2, 2, {2, 3})
     assert rig.cluster[1].stop() in STOPPED
+    rig.bad.take(math.inf)  # The node frees space when it stops, and may be back before the filler has noticed.
     partition.produce(2, records(b"meanwhile"))
     if kind == "kafka":
         rig.bad.heal()
