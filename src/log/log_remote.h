@@ -74,6 +74,13 @@ MUST_USE int log_segment_describe(struct log *log, uint32_t index, struct log_se
  * result of log_read(). */
 MUST_USE int log_read_header(struct log *log, int64_t offset, struct batch_header *out);
 
+/* The same, with the whole batch, whose CRC is verified. After LOG_OK the caller releases
+ * `*bytes`; otherwise it is NULL. */
+MUST_USE int log_read_batch(struct log *log,
+                            int64_t offset,
+                            struct batch_header *header,
+                            struct buf **bytes);
+
 /* Everything that is uploaded for one segment. The caller embeds it. */
 struct log_export {
     /* Set by the caller. */

@@ -90,8 +90,9 @@ struct tier_partition {
     uint64_t contact_wanted; /* The tier_contact.count that confirms the image; 0: none yet. */
     int64_t removed_end;     /* Highest end of a finished segment whose deletion is recorded. */
     struct tier_failure failures[TIER_TASK_KINDS];
-    const char *delay;   /* Why a sealed segment is not copied, if not for a failure. */
-    int64_t matched_end; /* While a copy is loaded to compare it: up to where others matched. */
+    const char *delay;    /* Why a sealed segment is not copied, if not for a failure. */
+    int64_t matched_end;  /* While a copy is loaded to compare it: up to where others matched. */
+    int64_t match_cursor; /* Meanwhile: the offset in that copy at which the comparison goes on. */
     int64_t match_logged_base;
     uint64_t lag_bytes;
     uint32_t lag_segments;

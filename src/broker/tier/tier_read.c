@@ -228,24 +228,28 @@ int tier_read_index(struct replica *replica,
     return result_of(replica, tier_cache_index(replica->node->tier_reads->cache, ref, index, out));
 }
 
-int tier_read_header(struct replica *replica,
-                     const struct remote_segment *segment,
-                     int64_t offset,
-                     struct batch_header *out)
+int tier_read_batch(struct replica *replica,
+                    const struct remote_segment *segment,
+                    int64_t offset,
+                    struct batch_header *header,
+                    struct tier_bytes *out)
 {
     struct remote_partition partition = partition_of(replica);
+    struct tier_ref ref = {&partition, segment};
     struct tier_read read = {
-        .ref = {&partition, segment},
-          .offset = offset, .offset_end = offset + 1, .min_one = true
-    };
+        .ref = ref, .offset = offset, .offset_end = segment->offset_end, .min_one = true};
     struct tier_batches batches = {0};
     int result =
         result_of(replica, tier_cache_read(replica->node->tier_reads->cache, &read, &batches));
     if (result != LOG_OK) return result;
     if (batches.data.buf == NULL) return LOG_NOT_FOUND;
-    if (batch_header_load(batches.data.bytes, out) != RECORD_OK) result = LOG_E_DAMAGED;
-    buf_release(batches.data.buf);
-    return result;
+    if (batch_header_load(batches.data.bytes, header) != RECORD_OK) {
+        buf_release(batches.data.buf);
+        return LOG_E_DAMAGED;
+    }
+    *out =
+        (struct tier_bytes){batches.data.buf, view_of(batches.data.bytes.data, batch_size(header))};
+    return LOG_OK;
 }
 
 bool tier_read_is_remote(const struct replica *replica, int64_t offset)

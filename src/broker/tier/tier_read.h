@@ -27,12 +27,13 @@ MUST_USE int tier_read_index(struct replica *replica,
                              enum tier_index index,
                              struct tier_bytes *out);
 
-/* The header of a remote segment's batch that contains or follows `offset`, even if the local log
- * has that offset too. LOG_NOT_FOUND: there is none. */
-MUST_USE int tier_read_header(struct replica *replica,
-                              const struct remote_segment *segment,
-                              int64_t offset,
-                              struct batch_header *out);
+/* A remote segment's batch that contains or follows `offset`, even if the local log has that offset
+ * too. After LOG_OK the caller releases out->buf. LOG_NOT_FOUND: there is none. */
+MUST_USE int tier_read_batch(struct replica *replica,
+                             const struct remote_segment *segment,
+                             int64_t offset,
+                             struct batch_header *header,
+                             struct tier_bytes *out);
 
 /* Whether the offset exists only in remote storage. */
 bool tier_read_is_remote(const struct replica *replica, int64_t offset);
