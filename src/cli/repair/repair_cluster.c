@@ -19,6 +19,7 @@ struct cluster_run {
     /* The offline partitions: all of them for CHOICE_DELETE, else those that need an election. */
     struct survey_partition *offline;
     uint32_t offline_count;
+    bool has_down_replica; /* In a partition that has a leader. */
 };
 
 PRINTF(2, 3) static void add(struct text *text, const char *format, ...)
@@ -84,7 +85,7 @@ static struct text outcome_of(const struct survey_partition *partition)
     if (lost.bytes[0] != '\0')
         add(&text, "%s%s", lost.bytes, unknown ? ", and any later ones" : "");
     else
-        add(&text, "any other records from offset %lld on", (long long)best->end);
+        add(&text, "any records that there were from offset %lld on", (long long)best->end);
     return text;
 }
 
@@ -345,6 +346,11 @@ static void visit_partition(struct cluster_run *cluster, const struct survey_par
 {
     struct repair_run *run = cluster->run;
     bool offline = partition->plan.exit > REPAIR_AUTOMATIC;
+    for (uint32_t i = 0; !offline && i < partition->count; i++) {
+        const struct replica_copy *copy = &partition->copies[i];
+        if (run->broker < 0 || copy->broker == run->broker)
+            cluster->has_down_replica |= copy->condition == COPY_DOWN;
+    }
     if (run->choice == CHOICE_LIST) (offline ? list_offline : list_online)(run, partition);
     if (run->choice == CHOICE_ACCEPT_LOSS && offline) accept_loss(cluster, partition);
     /* Another replica may have those offsets, so the topic must be named. */
@@ -458,6 +464,10 @@ static int run_connected(struct repair_run *run, struct talk *talk)
         run->failed = cli_fail(run->cli, CLI_FAILED, "out of memory") != CLI_OK;
     else if (run->choice == CHOICE_LIST || run->choice == CHOICE_DELETE)
         visit_brokers(&cluster);
+    if (run->choice == CHOICE_LIST && cluster.has_down_replica) {
+        findings_note(run, "Some replicas were not examined, because their brokers are down.");
+        findings_choice(run, "cluster health", "Start those brokers. This command names them:");
+    }
     int code = findings_end(run);
     if (run->choice == CHOICE_LIST && code == CLI_OK && !run->is_json)
         cli_hint(

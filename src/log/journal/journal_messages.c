@@ -144,7 +144,8 @@ struct journal_message journal_describe_result(const struct journal_replay *repl
     else
         describe_replay(&out, replay);
     if (replay->marked > 0)
-        add(&out, "; %u replicas may lack records, and count as damaged if there are others",
-            replay->marked);
+        add(&out,
+            "; %u replica%s may lack records; such a replica counts as damaged unless it is its partition's only replica",
+            replay->marked, replay->marked == 1 ? "" : "s");
     return out;
 }

@@ -19,7 +19,7 @@ void log_report_hole(struct log *log)
     }
     log_report(log,
                "is missing segments between offsets %lld and %lld in \"%s\"; unless the topic was "
-               "compacted once, consumers skip records there",
+               "compacted once, consumers skip records there; see `dohle repair`",
                (long long)log->hole.start, (long long)log->hole.end - 1, log_dir_path(log).text);
 }
 
