@@ -29,6 +29,13 @@ int64_t log_local_start(const struct log *log);
 void log_set_remote_end(struct log *log, int64_t end);
 int64_t log_remote_end(const struct log *log);
 
+/* The local records below this offset were found to be the same in remote storage. It falls only if
+ * the log end offset falls below it. After a restart it is at most the value of the last
+ * log_store_verified_end(), which writes it in the background. */
+int64_t log_verified_end(const struct log *log);
+void log_raise_verified_end(struct log *log, int64_t end);
+void log_store_verified_end(struct log *log);
+
 /* ---- leader epochs --------------------------------------------------------------------------- */
 
 struct log_epoch {
@@ -73,13 +80,6 @@ MUST_USE int log_segment_describe(struct log *log, uint32_t index, struct log_se
 /* The header of the local batch that contains or follows `offset`. LOG_OK, LOG_NOT_FOUND, or a
  * result of log_read(). */
 MUST_USE int log_read_header(struct log *log, int64_t offset, struct batch_header *out);
-
-/* The same, with the whole batch, whose CRC is verified. After LOG_OK the caller releases
- * `*bytes`; otherwise it is NULL. */
-MUST_USE int log_read_batch(struct log *log,
-                            int64_t offset,
-                            struct batch_header *header,
-                            struct buf **bytes);
 
 /* Everything that is uploaded for one segment. The caller embeds it. */
 struct log_export {

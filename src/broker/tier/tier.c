@@ -386,6 +386,7 @@ int tier_open(struct node *node)
     shard_timer_init(&tier->contact_timer, note_contact);
     for (uint32_t kind = 0; kind < TIER_TASK_KINDS; kind++)
         list_init(&tier->slots[kind].waiting);
+    list_init(&tier->comparisons);
     int32_t count =
         options->metadata_partitions > 0 ? options->metadata_partitions : METADATA_PARTITIONS;
     tier->metadata = (struct tier_metadata **)mem_get(node->mem, (size_t)count * sizeof(void *));

@@ -32,6 +32,8 @@ struct tier {
     struct tier_totals totals;
     struct map partitions;
     struct tier_slots slots[TIER_TASK_KINDS];
+    struct list comparisons; /* Partitions with a copy to compare; it is the first one's turn, */
+    int64_t turn_end_ms;     /* until then; 0: it has not begun. */
     struct budget_account copies; /* Running copies, and at most one slot taken in advance. */
     struct setting_number interval_ms;
     struct say_limit failure_log, invalid_log;
@@ -73,8 +75,10 @@ struct tier_partition {
     struct list of_metadata;
     struct list waiting[TIER_TASK_KINDS]; /* In tier.slots[].waiting. */
     bool queued[TIER_TASK_KINDS];         /* The running review wants to keep that place. */
-    struct replica_wait wait;             /* While this broker leads, to notice rolls. */
-    uint32_t local_segments;              /* At the last review. */
+    struct list comparison;               /* In tier.comparisons. */
+    bool wants_comparison;                /* The running review wants to keep that place. */
+    struct replica_wait wait; /* To notice the leader's rolls, and data for a comparison. */
+    uint32_t local_segments;  /* At the last review. */
     struct shard_timer timer;
     int64_t review_ms;      /* When `timer` fires; INT64_MAX: it is not set. */
     struct tier_task *task; /* At most one runs. */
@@ -90,9 +94,7 @@ struct tier_partition {
     uint64_t contact_wanted; /* The tier_contact.count that confirms the image; 0: none yet. */
     int64_t removed_end;     /* Highest end of a finished segment whose deletion is recorded. */
     struct tier_failure failures[TIER_TASK_KINDS];
-    const char *delay;    /* Why a sealed segment is not copied, if not for a failure. */
-    int64_t matched_end;  /* While a copy is loaded to compare it: up to where others matched. */
-    int64_t match_cursor; /* Meanwhile: the offset in that copy at which the comparison goes on. */
+    const char *delay; /* Why a sealed segment is not copied, if not for a failure. */
     int64_t match_logged_base;
     uint64_t lag_bytes;
     uint32_t lag_segments;

@@ -6,10 +6,14 @@
 
 #include "broker/tier/tier_inside.h"
 
-/* How far up to `end` the local segments have true copies. If the answer has to wait for the disk
- * or the store, it is lower for now, and another review follows. A mismatch, or a copy that this
- * broker cannot read, is logged once for each segment. */
+/* How far up to `end` the local records have true copies. If the answer has to wait for the disk,
+ * the store or another partition, it is lower for now, and another review follows. A mismatch, or a
+ * copy that this broker cannot read, is logged once for each segment. */
 int64_t tier_match_end(struct tier_partition *p,
                        struct log *log,
                        const struct remote_log *state,
                        int64_t end);
+
+/* After every review, and before the partition is freed: let the next partition compare, if this
+ * one has finished or has had its turn. */
+void tier_match_yield(struct tier_partition *p);

@@ -99,6 +99,7 @@ static void complete(struct tier_metadata *metadata)
     struct tier *tier = metadata->tier;
     uint64_t before = metadata->completed;
     metadata->completed = metadata->started;
+    metadata->caught_up = true;
     metadata->error = KAFKA_NONE;
     metadata->logged = NULL;
     if (metadata->wanted) shard_timer_set(tier->node->shard, &metadata->timer, tier_now_ms(tier));
@@ -113,6 +114,7 @@ static void complete(struct tier_metadata *metadata)
 void tier_metadata_reset(struct tier_metadata *metadata)
 {
     metadata->next_offset = 0;
+    metadata->caught_up = false;
     metadata->outdated = metadata->busy;
     list_foreach (link, &metadata->partitions)
         tier_partition_reset(container_of(link, struct tier_partition, of_metadata));
@@ -180,6 +182,7 @@ static bool apply_record(struct tier_metadata *metadata, const struct record *ra
     if (p == NULL) return false;
     tier_partition_wake(p);
     if (p->metadata != metadata) return true; /* Its replicas would not read it here. */
+    record.segment.witnessed = metadata->caught_up;
     return tier_partition_apply(p, &record);
 }
 

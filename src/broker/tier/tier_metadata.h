@@ -18,6 +18,7 @@ struct tier_metadata {
     struct list writes;
     int64_t next_offset, end_offset;
     uint64_t started, completed; /* Syncs. */
+    bool caught_up; /* One has completed since reading began at the start of the partition. */
     int64_t started_ms;
     bool wanted;   /* Another sync is to follow the running one. */
     bool busy;     /* A request or a file read is in flight. */

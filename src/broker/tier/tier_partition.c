@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "broker/tier/tier_identity.h"
+#include "broker/tier/tier_match.h"
 #include "broker/tier/tier_metadata.h"
 #include "log/compaction/deletions.h"
 #include "log/log_remote.h"
@@ -385,7 +386,6 @@ static void note_role(struct tier_partition *p, const struct replica *replica)
     p->lag_segments = 0;
     p->kept_logged = p->gap_logged = false;
     p->match_logged = 0;
-    p->matched_end = 0;
     for (enum tier_task_kind kind = 0; kind < TIER_TASK_KINDS; kind++)
         tier_partition_clear(p, kind);
 }
@@ -395,6 +395,7 @@ static void replica_moved_on(struct replica_wait *wait, struct replica *replica,
     struct tier_partition *p = container_of(wait, struct tier_partition, wait);
     if (replica->log == NULL || log_segments(replica->log) != p->local_segments)
         tier_partition_review_in(p, RETRY_MS);
+    if (p->tier->comparisons.next == &p->comparison) tier_partition_review_in(p, 1);
 }
 
 static void review_replica(struct tier_partition *p, struct replica *replica)
@@ -473,6 +474,7 @@ static void timer_fired(struct shard *shard, struct shard_timer *timer)
         if (!p->queued[kind] || p->task != NULL) list_remove(&p->waiting[kind]);
         p->queued[kind] = false;
     }
+    tier_match_yield(p);
     arena_reset(&tier->scratch);
     if (p->task != NULL)
         tier_task_review(p->task);
@@ -507,6 +509,7 @@ struct tier_partition *tier_partition_get(struct tier *tier, const struct remote
     list_append(&metadata->partitions, &p->of_metadata);
     p->wait.wake = replica_moved_on;
     list_init(&p->wait.link);
+    list_init(&p->comparison);
     for (uint32_t kind = 0; kind < TIER_TASK_KINDS; kind++)
         list_init(&p->waiting[kind]);
     shard_timer_init(&p->timer, timer_fired);
@@ -549,6 +552,7 @@ void tier_partition_free(struct tier_partition *p)
         tier_partition_clear(p, kind);
         list_remove(&p->waiting[kind]);
     }
+    tier_match_yield(p);
     remote_index_free(&p->index);
     shard_timer_cancel(&p->timer);
     replica_wait_end(&p->wait);

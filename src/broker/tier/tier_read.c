@@ -228,28 +228,24 @@ int tier_read_index(struct replica *replica,
     return result_of(replica, tier_cache_index(replica->node->tier_reads->cache, ref, index, out));
 }
 
-int tier_read_batch(struct replica *replica,
-                    const struct remote_segment *segment,
-                    int64_t offset,
-                    struct batch_header *header,
-                    struct tier_bytes *out)
+int tier_read_segment(struct replica *replica,
+                      const struct remote_segment *segment,
+                      const struct log_read *in,
+                      struct tier_bytes *out)
 {
     struct remote_partition partition = partition_of(replica);
     struct tier_ref ref = {&partition, segment};
-    struct tier_read read = {
-        .ref = ref, .offset = offset, .offset_end = segment->offset_end, .min_one = true};
+    struct tier_read read = {.ref = ref,
+                             .offset = in->offset,
+                             .offset_end = in->offset_end,
+                             .max_bytes = in->max_bytes,
+                             .min_one = true};
     struct tier_batches batches = {0};
     int result =
         result_of(replica, tier_cache_read(replica->node->tier_reads->cache, &read, &batches));
-    if (result != LOG_OK) return result;
-    if (batches.data.buf == NULL) return LOG_NOT_FOUND;
-    if (batch_header_load(batches.data.bytes, header) != RECORD_OK) {
-        buf_release(batches.data.buf);
-        return LOG_E_DAMAGED;
-    }
-    *out =
-        (struct tier_bytes){batches.data.buf, view_of(batches.data.bytes.data, batch_size(header))};
-    return LOG_OK;
+    *out = batches.data;
+    if (result == LOG_OK) tier_totals(replica->node)->fetch_bytes += out->bytes.size;
+    return result;
 }
 
 bool tier_read_is_remote(const struct replica *replica, int64_t offset)

@@ -27,13 +27,13 @@ MUST_USE int tier_read_index(struct replica *replica,
                              enum tier_index index,
                              struct tier_bytes *out);
 
-/* A remote segment's batch that contains or follows `offset`, even if the local log has that offset
- * too. After LOG_OK the caller releases out->buf. LOG_NOT_FOUND: there is none. */
-MUST_USE int tier_read_batch(struct replica *replica,
-                             const struct remote_segment *segment,
-                             int64_t offset,
-                             struct batch_header *header,
-                             struct tier_bytes *out);
+/* At least one verified batch of a remote segment, even if the local log has those offsets too.
+ * After LOG_OK the caller releases out->buf, which is NULL if the range has no batch. The fetch
+ * quota does not apply. */
+MUST_USE int tier_read_segment(struct replica *replica,
+                               const struct remote_segment *segment,
+                               const struct log_read *in,
+                               struct tier_bytes *out);
 
 /* Whether the offset exists only in remote storage. */
 bool tier_read_is_remote(const struct replica *replica, int64_t offset);

@@ -342,15 +342,21 @@ static bool has_set_aside(const struct survey_partition *partition)
     return false;
 }
 
+static bool has_down_replica(const struct repair_run *run, const struct survey_partition *partition)
+{
+    for (uint32_t i = 0; i < partition->count; i++) {
+        const struct replica_copy *copy = &partition->copies[i];
+        if (copy->condition == COPY_DOWN && (run->broker < 0 || copy->broker == run->broker))
+            return true;
+    }
+    return false;
+}
+
 static void visit_partition(struct cluster_run *cluster, const struct survey_partition *partition)
 {
     struct repair_run *run = cluster->run;
     bool offline = partition->plan.exit > REPAIR_AUTOMATIC;
-    for (uint32_t i = 0; !offline && i < partition->count; i++) {
-        const struct replica_copy *copy = &partition->copies[i];
-        if (run->broker < 0 || copy->broker == run->broker)
-            cluster->has_down_replica |= copy->condition == COPY_DOWN;
-    }
+    cluster->has_down_replica |= !offline && has_down_replica(run, partition);
     if (run->choice == CHOICE_LIST) (offline ? list_offline : list_online)(run, partition);
     if (run->choice == CHOICE_ACCEPT_LOSS && offline) accept_loss(cluster, partition);
     /* Another replica may have those offsets, so the topic must be named. */

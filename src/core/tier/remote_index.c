@@ -375,16 +375,3 @@ int64_t remote_index_first_missing(const struct remote_index *index, int64_t off
     }
     return offset;
 }
-
-int64_t remote_index_max_timestamp(const struct remote_index *index,
-                                   const struct remote_lineage *lineage,
-                                   int64_t from,
-                                   int64_t to)
-{
-    int64_t max_ms = -1;
-    struct remote_cursor cursor = {.offset = from};
-    const struct remote_segment *segment = NULL;
-    while (cursor.offset < to && (segment = remote_index_next(index, lineage, &cursor)) != NULL)
-        max_ms = MAX(max_ms, segment->max_timestamp_ms);
-    return max_ms;
-}

@@ -94,12 +94,6 @@ const struct remote_segment *remote_index_next(const struct remote_index *index,
 /* The first offset from `offset` on that no readable segment of any leader epoch has. O(n). */
 int64_t remote_index_first_missing(const struct remote_index *index, int64_t offset);
 
-/* The largest timestamp of the segments that the lineage uses from `from` up to `to`, or -1. */
-int64_t remote_index_max_timestamp(const struct remote_index *index,
-                                   const struct remote_lineage *lineage,
-                                   int64_t from,
-                                   int64_t to);
-
 #define REMOTE_ANY_EPOCH INT32_MIN
 
 /* The most recently finished readable segment that has `epoch` at `offset`, or NULL. O(log n). */

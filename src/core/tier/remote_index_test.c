@@ -477,7 +477,7 @@ static void test_lookups_find_segments_that_overlap_in_any_order(void **state)
 }
 
 /* Brokers 0 and 1 take turns. */
-static void test_gaps_and_timestamps_of_a_range(void **state)
+static void test_gaps_of_a_range(void **state)
 {
     struct rig *rig = *state;
     copy(rig, 1, 10, EPOCHS({0, 0}));
@@ -488,9 +488,6 @@ static void test_gaps_and_timestamps_of_a_range(void **state)
     assert_int_equal(remote_index_first_missing(&rig->index, 5), 20);
     assert_int_equal(remote_index_first_missing(&rig->index, 25), 25);
     assert_int_equal(remote_index_first_missing(&rig->index, 30), 40);
-    assert_int_equal(remote_index_max_timestamp(&rig->index, &rig->log.lineage, 0, 10), 10);
-    assert_int_equal(remote_index_max_timestamp(&rig->index, &rig->log.lineage, 5, 11), 20);
-    assert_int_equal(remote_index_max_timestamp(&rig->index, &rig->log.lineage, 40, 50), -1);
 }
 
 static void survey_segment(struct remote_survey *survey, int32_t number, enum remote_state last)
@@ -550,7 +547,7 @@ int main(void)
         TEST(test_100000_segments_take_under_20_mib),
         TEST(test_a_walk_after_a_segment_with_many_offsets),
         TEST(test_lookups_find_segments_that_overlap_in_any_order),
-        TEST(test_gaps_and_timestamps_of_a_range),
+        TEST(test_gaps_of_a_range),
         TEST(test_a_survey_keeps_only_recent_copies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

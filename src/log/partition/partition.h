@@ -87,6 +87,10 @@ struct log {
     int64_t written;       /* All below is in the page cache and may be read. */
     int64_t end;           /* Log end offset. */
     int64_t unstable_end;  /* Below this high watermark, the last stable offset is unknown. */
+    struct {
+        int64_t end;    /* See log_verified_end(). */
+        int64_t stored; /* The value that its file has or is being given. */
+    } verified;
     struct epochs epochs;
     int64_t epochs_flushed_end; /* leader-epoch-checkpoint has all epochs below this offset. */
     struct producers producers;

@@ -312,53 +312,13 @@ int log_read(struct log *log, const struct log_read *in, struct log_range *out)
     return log_read_segments(log, in, out);
 }
 
-/* The range of the one batch that contains or follows `offset`. */
-static int read_one(struct log *log, int64_t offset, struct log_range *range)
-{
-    struct log_read read = {.offset = offset, .offset_end = INT64_MAX, .min_one = true};
-    int result = log_read(log, &read, range);
-    return result == LOG_OK && range->size_bytes == 0 ? LOG_NOT_FOUND : result;
-}
-
-/* Have a job read the range into the page cache. The index is loaded first, by a job of its own. */
-static int read_prefetch(struct log *log, const struct log_range *range)
-{
-    struct segment *segment = range->hold->segment;
-    uint32_t end_bytes = (uint32_t)range->at_bytes + range->size_bytes;
-    struct batch_search find = {.by_position = true,
-                                .position = end_bytes,
-                                .expect_last = -1,
-                                .prefetch_bytes = segment->offsets.loaded ? range->size_bytes : 0,
-                                .at_bytes = end_bytes};
-    return lookup_start(log, segment, &find);
-}
-
-int log_read_batch(struct log *log, int64_t offset, struct batch_header *header, struct buf **bytes)
-{
-    struct log_range range;
-    *bytes = NULL;
-    int result = read_one(log, offset, &range);
-    if (result != LOG_OK) return result;
-    struct buf *buf = buf_new(log->logs->mem, range.size_bytes);
-    int64_t got = buf == NULL ? 0
-                              : io_disk_read_cached(log->logs->io, range.file, buf->data,
-                                                    range.size_bytes, range.at_bytes);
-    if (buf == NULL)
-        result = LOG_E_MEMORY;
-    else if (got < 0)
-        result = got == -EAGAIN ? read_prefetch(log, &range) : (int)got;
-    else if (batch_check(view_of(buf->data, (uint32_t)got), BATCH_CHECK_CRC, header) != RECORD_OK)
-        result = LOG_E_DAMAGED;
-    log_range_release(&range);
-    *bytes = result == LOG_OK ? buf : buf_release(buf);
-    return result;
-}
-
 int log_read_header(struct log *log, int64_t offset, struct batch_header *out)
 {
+    struct log_read read = {.offset = offset, .offset_end = INT64_MAX, .min_one = true};
     struct log_range range;
-    int result = read_one(log, offset, &range);
+    int result = log_read(log, &read, &range);
     if (result != LOG_OK) return result;
+    if (range.size_bytes == 0) return LOG_NOT_FOUND;
     struct scan scan;
     scan_begin(&scan, log->logs->io, log->logs->mem, READ_WINDOW_BYTES);
     scan_seek(&scan, range.file, range.at_bytes, (uint64_t)range.at_bytes + range.size_bytes);

@@ -16,6 +16,7 @@
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"
 #include "log/recovery/recovery.h"
+#include "log/remote/verified_end.h"
 #include "log/retention/retention.h"
 #include "sys/say.h"
 
@@ -331,6 +332,8 @@ static int load_state(struct load *load)
     if (error == 0) error = load_ends(load);
     if (error == 0) error = load_check_loss(load);
     if (error == 0) error = load_find_holes(load);
+    if (error == 0 && load->has_verified_file)
+        error = log_load_verified_end(log, load->io, load->mem);
     if (error < 0) return error;
     log_truncate_epochs_from_end(log);
     if (load->unclean || log->kind == LOG_KIND_METADATA) error = load_epochs_extend(load);
@@ -626,6 +629,7 @@ int log_load_start(struct log *log)
     assert(log_job_may_start(log, LOG_JOB_LOAD));
     log_set_size(log, 0); /* The job determines it again. */
     log->recovery = (struct log_recovery){0};
+    log->verified.end = log->verified.stored = 0;
     log_update_begin_load(log, io_random(logs->io, IO_RANDOM_HASH));
     if (!log->has_dir) return load_empty(log);
     struct load *load = mem_get(logs->mem, sizeof(*load));

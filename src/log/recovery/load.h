@@ -66,6 +66,8 @@ struct load {
     struct missing_segments missing_segments; /* which says this. */
     bool missing_unknown;                     /* That file is invalid, or may not be read. */
 
+    bool has_verified_file; /* The directory lists VERIFIED_END_NAME. */
+
     bool seeks_holes;
     int64_t hole_start, hole_end, hole_inner_end, hole_tail_start; /* For the log's `hole`. */
 

@@ -18,6 +18,7 @@
 #include "log/format/partition_metadata.h"
 #include "log/partition/partition_dir.h"
 #include "log/recovery/load.h"
+#include "log/remote/verified_end.h"
 
 const char *load_path(struct load *load, const char *name)
 {
@@ -132,6 +133,7 @@ static bool list_name(void *context, const char *name)
     struct load_name parsed = name_examine(listing->load, name);
     listing->load->has_loss_marker |= strcmp(name, LOSS_MARKER_NAME) == 0;
     listing->load->has_missing_file |= strcmp(name, MISSING_SEGMENTS_NAME) == 0;
+    listing->load->has_verified_file |= strcmp(name, VERIFIED_END_NAME) == 0;
     if (parsed.state != NAME_PLAIN) return true;
     struct load_base *base = base_get(listing->load, parsed.base);
     if (base == NULL) {
