@@ -95,6 +95,12 @@ struct tier_partition {
     int64_t removed_end;     /* Highest end of a finished segment whose deletion is recorded. */
     struct tier_failure failures[TIER_TASK_KINDS];
     const char *delay; /* Why a sealed segment is not copied, if not for a failure. */
+    struct {
+        struct uuid copy; /* The one that is being compared; zero: no pass is under way. */
+        int64_t offset;   /* How far it has the local records. */
+        int64_t from; /* The verified offset at the last review. It falls if the log is replaced. */
+        int64_t end;  /* Of the pass. The copies before that one are compared up to here. */
+    } match;
     int64_t match_logged_base;
     uint64_t lag_bytes;
     uint32_t lag_segments;

@@ -3,6 +3,7 @@
  * A copy that was started while this process was reading the metadata cannot be from before a
  * restore, so only its last CRC is checked. Any other copy is downloaded, and must have every
  * readable local batch. The log stores how far that is known, so that a restart does not repeat it.
+ * Copies may overlap, and a read may use any of them, so each is compared.
  *
  * One partition of a shard compares at a time, and a small piece in each review. */
 #include "broker/tier/tier_match.h"
@@ -15,6 +16,7 @@
 #define LOAD_RETRY_MS    100
 #define FAILURE_RETRY_MS 1000
 #define TURN_MS          1000
+#define SKIPS_MAX        256 /* Corrupt offsets and empty batches in a row, in one review. */
 #define PIECE_BYTES      (64U * 1024U)
 
 enum match {
@@ -32,7 +34,7 @@ enum match {
 static enum match match_of_failure(int result)
 {
     if (result == LOG_LATER) return MATCH_LOADING;
-    return result == LOG_E_REMOTE ? MATCH_UNREADABLE : MATCH_FAILED;
+    return result == LOG_E_REMOTE || result == LOG_E_DAMAGED ? MATCH_UNREADABLE : MATCH_FAILED;
 }
 
 /* Advance `*offset` to `end`, if `remote` is the only local batch with records in between. It may
@@ -42,10 +44,15 @@ static enum match compare_up_to(struct log *log,
                                 int64_t *offset,
                                 int64_t end)
 {
-    while (*offset < end) {
+    for (int skipped = 0; *offset < end; skipped++) {
         struct batch_header local = {0};
+        if (skipped == SKIPS_MAX) return MATCH_UNFINISHED;
         int result = log_read_header(log, *offset, &local);
-        if (result == LOG_NOT_FOUND || result == LOG_E_DAMAGED) break;
+        if (result == LOG_E_DAMAGED) {
+            ++*offset;
+            continue;
+        }
+        if (result == LOG_NOT_FOUND) break;
         if (result != LOG_OK) return match_of_failure(result);
         if (local.base_offset >= end) break;
         bool same =
@@ -113,27 +120,65 @@ void tier_match_yield(struct tier_partition *p)
 
 /* ---- one partition --------------------------------------------------------------------------- */
 
-/* Advance `*offset` towards `usable_end`, as far as the copy has the local records. */
+/* Advance p->match.offset towards p->match.end, as far as the copy has the local records. */
 static enum match match_copy(struct tier_partition *p,
                              struct replica *replica,
                              const struct remote_segment *copy,
-                             int64_t *offset,
-                             int64_t usable_end)
+                             const struct remote_lineage *lineage)
 {
+    int64_t usable_end = remote_index_usable_end(copy, lineage);
+    int64_t end = MIN(usable_end, p->match.end);
+    if (p->match.offset >= end || !remote_index_readable(copy) ||
+        remote_index_presence(copy) == REMOTE_MISSING)
+        return MATCH_SAME;
     if (copy->witnessed && copy->last_crc != 0 && usable_end == copy->offset_end) {
         struct batch_header local = {0};
         int result = log_read_header(replica->log, usable_end - 1, &local);
         if (result == LOG_LATER) return MATCH_LOADING;
         if (result == LOG_OK && batch_last_offset(&local) == usable_end - 1 &&
-            local.crc == copy->last_crc) {
-            *offset = usable_end;
+            local.crc == copy->last_crc)
             return MATCH_SAME;
-        }
     }
     if (!request_turn(p)) return MATCH_QUEUED;
-    enum match match = compare_piece(replica, copy, offset, usable_end);
+    enum match match = compare_piece(replica, copy, &p->match.offset, end);
     p->wants_comparison = match == MATCH_LOADING || match == MATCH_UNFINISHED;
     return match;
+}
+
+/* Compare the copies of the offsets from `from` to `end` in the order of the index, or go on with
+ * an unfinished pass. Raises log_verified_end(). */
+static enum match match_copies(struct tier_partition *p,
+                               struct replica *replica,
+                               const struct remote_lineage *lineage,
+                               int64_t from,
+                               int64_t end)
+{
+    const struct remote_index *index = &p->index;
+    const struct remote_segment *resumed = remote_index_get(index, p->match.copy);
+    if (resumed != NULL && (from < p->match.from || resumed->offset_end <= from ||
+                            MIN(p->match.end, end) <= resumed->offset_first))
+        resumed = NULL;
+    p->match.from = from;
+    p->match.end = resumed != NULL ? MIN(p->match.end, end) : end;
+    uint32_t count = remote_index_count(index);
+    for (uint32_t i = remote_index_first_reaching(index, from); i < count; i++) {
+        const struct remote_segment *copy = remote_index_at(index, i);
+        if (copy->offset_first >= p->match.end) break;
+        if (resumed != NULL && copy != resumed) continue;
+        if (resumed == NULL) p->match.offset = copy->offset_first;
+        resumed = NULL;
+        p->match.copy = copy->id;
+        p->match.offset = MAX(p->match.offset, from);
+        enum match match = match_copy(p, replica, copy, lineage);
+        if (match == MATCH_SAME) continue;
+        int64_t next = i + 1 < count ? remote_index_at(index, i + 1)->offset_first : INT64_MAX;
+        log_raise_verified_end(replica->log, MIN(p->match.offset, next));
+        return match;
+    }
+    assert(resumed == NULL);
+    p->match.copy = (struct uuid){{0}};
+    log_raise_verified_end(replica->log, p->match.end);
+    return p->match.end < end ? MATCH_UNFINISHED : MATCH_SAME;
 }
 
 /* The local segment that has `offset`. False: the log cannot tell now. */
@@ -178,25 +223,17 @@ int64_t tier_match_end(struct tier_partition *p,
                        int64_t end)
 {
     struct replica *replica = tier_partition_replica(p);
-    int64_t offset = MAX(state->local_start, log_verified_end(log));
-    enum match match = replica == NULL ? MATCH_FAILED : MATCH_SAME;
-    bool passed_copy = false;
-    while (match == MATCH_SAME && offset < end) {
-        int64_t usable_end = 0;
-        const struct remote_segment *copy =
-            remote_index_find(&p->index, &state->lineage, offset, &usable_end);
-        if (copy == NULL) break;
-        assert(usable_end > offset);
-        match = match_copy(p, replica, copy, &offset, usable_end);
-        passed_copy |= match == MATCH_SAME;
-        log_raise_verified_end(log, offset);
-    }
-    if (passed_copy) log_store_verified_end(log);
+    int64_t from = MAX(state->local_start, log_verified_end(log));
+    if (from >= end) return end;
+    struct uuid before = p->match.copy;
+    enum match match =
+        replica == NULL ? MATCH_FAILED : match_copies(p, replica, &state->lineage, from, end);
+    if (match == MATCH_SAME || !uuid_equal(before, p->match.copy)) log_store_verified_end(log);
     switch (match) {
     case MATCH_SAME:
     case MATCH_QUEUED: break;
     case MATCH_OTHER:
-    case MATCH_UNREADABLE: report_kept(p, log, offset, match); break;
+    case MATCH_UNREADABLE: report_kept(p, log, p->match.offset, match); break;
     case MATCH_FAILED: tier_partition_review_in(p, FAILURE_RETRY_MS); break;
     case MATCH_UNFINISHED: tier_partition_review_in(p, 1); break;
     case MATCH_LOADING:
@@ -204,5 +241,5 @@ int64_t tier_match_end(struct tier_partition *p,
         tier_partition_review_in(p, LOAD_RETRY_MS);
         break;
     }
-    return MIN(offset, end);
+    return MIN(MAX(from, log_verified_end(log)), end);
 }
