@@ -15,8 +15,8 @@
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"
+#include "log/partition/verified_end.h"
 #include "log/recovery/recovery.h"
-#include "log/remote/verified_end.h"
 #include "log/retention/retention.h"
 #include "sys/say.h"
 
@@ -304,7 +304,7 @@ static int load_ends(struct load *load)
         segment_set_flushed(segment, end);
         log->size_bytes += segment->size_bytes;
     }
-    return 0;
+    return load->has_verified_file ? log_load_verified_end(log, load->io, load->mem) : 0;
 }
 
 /* The last step of a recovery, so load->path stays valid for the group. */
@@ -332,8 +332,6 @@ static int load_state(struct load *load)
     if (error == 0) error = load_ends(load);
     if (error == 0) error = load_check_loss(load);
     if (error == 0) error = load_find_holes(load);
-    if (error == 0 && load->has_verified_file)
-        error = log_load_verified_end(log, load->io, load->mem);
     if (error < 0) return error;
     log_truncate_epochs_from_end(log);
     if (load->unclean || log->kind == LOG_KIND_METADATA) error = load_epochs_extend(load);

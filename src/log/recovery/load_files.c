@@ -17,8 +17,8 @@
 #include "log/format/names.h"
 #include "log/format/partition_metadata.h"
 #include "log/partition/partition_dir.h"
+#include "log/partition/verified_end.h"
 #include "log/recovery/load.h"
-#include "log/remote/verified_end.h"
 
 const char *load_path(struct load *load, const char *name)
 {

@@ -1,5 +1,5 @@
 /* verified_end.c - see verified_end.h and log_remote.h. */
-#include "log/remote/verified_end.h"
+#include "log/partition/verified_end.h"
 
 #include <errno.h>
 #include <stdio.h>
