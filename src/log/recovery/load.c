@@ -15,7 +15,6 @@
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"
-#include "log/partition/verified_end.h"
 #include "log/recovery/recovery.h"
 #include "log/retention/retention.h"
 #include "sys/say.h"
@@ -304,7 +303,7 @@ static int load_ends(struct load *load)
         segment_set_flushed(segment, end);
         log->size_bytes += segment->size_bytes;
     }
-    return load->has_verified_file ? log_load_verified_end(log, load->io, load->mem) : 0;
+    return load_verified_end(load);
 }
 
 /* The last step of a recovery, so load->path stays valid for the group. */

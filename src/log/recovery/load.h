@@ -66,7 +66,7 @@ struct load {
     struct missing_segments missing_segments; /* which says this. */
     bool missing_unknown;                     /* That file is invalid, or may not be read. */
 
-    bool has_verified_file; /* The directory lists VERIFIED_END_NAME. */
+    bool has_verified_file; /* The directory lists VERIFIED_OFFSET_NAME. */
 
     bool seeks_holes;
     int64_t hole_start, hole_end, hole_inner_end, hole_tail_start; /* For the log's `hole`. */
@@ -128,6 +128,9 @@ int64_t load_start(const struct load *load, int64_t checkpointed);
  * The second call is on the shard. */
 MUST_USE int load_check_loss(struct load *load);
 void load_report_loss(const struct load *load);
+
+/* load_remote.c, once the log end offset is known: set log->verified. 0 or -errno. */
+MUST_USE int load_verified_end(struct load *load);
 
 /* Read MISSING_SEGMENTS_NAME, if the directory lists it. 0 or -errno. */
 MUST_USE int load_read_missing_head(struct load *load);

@@ -16,8 +16,8 @@
 #include "log/format/loss_marker.h"
 #include "log/format/names.h"
 #include "log/format/partition_metadata.h"
+#include "log/format/verified_offset.h"
 #include "log/partition/partition_dir.h"
-#include "log/partition/verified_end.h"
 #include "log/recovery/load.h"
 
 const char *load_path(struct load *load, const char *name)
@@ -133,7 +133,7 @@ static bool list_name(void *context, const char *name)
     struct load_name parsed = name_examine(listing->load, name);
     listing->load->has_loss_marker |= strcmp(name, LOSS_MARKER_NAME) == 0;
     listing->load->has_missing_file |= strcmp(name, MISSING_SEGMENTS_NAME) == 0;
-    listing->load->has_verified_file |= strcmp(name, VERIFIED_END_NAME) == 0;
+    listing->load->has_verified_file |= strcmp(name, VERIFIED_OFFSET_NAME) == 0;
     if (parsed.state != NAME_PLAIN) return true;
     struct load_base *base = base_get(listing->load, parsed.base);
     if (base == NULL) {

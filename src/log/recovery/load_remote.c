@@ -1,10 +1,12 @@
-/* load_remote.c - detects that a tiered log has lost the producer snapshot at its first segment.
+/* load_remote.c - restores a tiered log's verified offset, and detects that the log has lost the
+ * producer snapshot at its first segment.
  *
  * Only that snapshot knows where a transaction that began in a remote segment starts. A replay
  * without it writes transaction indexes and later snapshots that look valid but omit the abort. So
  * the loss is recorded first, as an empty file in the snapshot's place. That file stays until the
  * snapshot is restored or its segment is deleted. */
 #include "log/format/names.h"
+#include "log/format/verified_offset.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/recovery/load.h"
@@ -67,4 +69,19 @@ int load_check_replay(struct load *load)
     if (load->lost_snapshot || !has_remote_offsets(load)) return 0;
     int result = load_each(load, 0, INT64_MAX, stop_at_transaction);
     return result == LOG_NOT_FOUND ? record_loss(load) : result;
+}
+
+/* A file that reaches beyond the log is removed, because other records may get those offsets. */
+int load_verified_end(struct load *load)
+{
+    struct log *log = load->log;
+    if (!load->has_verified_file) return 0;
+    const char *path = load_path(load, VERIFIED_OFFSET_NAME);
+    int64_t offset = verified_offset_read(load->io, load->mem, log_dir_path(log).text);
+    if (offset < 0) return (int)offset;
+    log->verified.end = MIN(offset, log->end);
+    log->verified.stored = offset <= log->end ? offset : 0;
+    if (offset <= log->end) return 0;
+    int error = disk_unlink_if_there(load->io, path);
+    return error < 0 ? error : io_disk_sync_dir(load->io, log_dir_path(log).text);
 }
