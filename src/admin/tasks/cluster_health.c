@@ -80,6 +80,22 @@ static void report_leader_problems(struct health *health, struct view lines)
     }
 }
 
+/* A voter that has lost its disk returns as an observer with another directory id. */
+static void report_absent_voter(struct health *health,
+                                const struct quorum_samples *quorum,
+                                int32_t id)
+{
+    char advice[160] = "";
+    for (int32_t i = 0; i < quorum->last->observers.count; i++)
+        if (quorum->last->observers.items[i].replica_id == id)
+            (void)snprintf(
+                advice, sizeof(advice),
+                "; if it has a new disk, run `dohle cluster remove-controller %d`, and then `dohle cluster add-controller %d HOST:PORT`",
+                id, id);
+    cluster_health_problem(health, "controller %d is not in sync with the quorum leader%s", id,
+                           advice);
+}
+
 static void report_quorum(struct health *health, const struct quorum_samples *quorum)
 {
     if (quorum->last == NULL) {
@@ -91,8 +107,7 @@ static void report_quorum(struct health *health, const struct quorum_samples *qu
     report_leader_problems(health, quorum->last->error_message);
     for (int32_t i = 0; i < quorum->last->current_voters.count; i++)
         if (!voter_follows(quorum, &quorum->last->current_voters.items[i]))
-            cluster_health_problem(health, "controller %d is not in sync with the quorum leader",
-                                   quorum->last->current_voters.items[i].replica_id);
+            report_absent_voter(health, quorum, quorum->last->current_voters.items[i].replica_id);
 }
 
 /* ---- topics ---------------------------------------------------------------------------------- */

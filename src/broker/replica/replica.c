@@ -217,6 +217,7 @@ static int replica_take(struct replica *replica, bool *moved)
     int result = log_open(replica->log);
     if (replica->status == REPLICA_OPENING) {
         if (result == LOG_OK && replica->replicated) result = replica_require_complete(replica);
+        if (result == LOG_OK && !replica->replicated) log_report_missing_head(replica->log);
         if (result == LOG_OK) replica_set_status(replica, REPLICA_WAITING);
         if (result == LOG_E_DAMAGED) replica_set_status(replica, REPLICA_DAMAGED);
     }

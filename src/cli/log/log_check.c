@@ -180,6 +180,8 @@ static void hint_at_repairs(const struct check_partition *part,
              "if another replica of %s-%d is in sync, replace this one with `dohle repair %s %d "
              "--refetch --broker ID`, where ID is this node's id",
              part->topic, part->partition, part->topic, part->partition);
+    cli_hint(cli, "if the partition is offline, `dohle repair %s` shows which records can be kept",
+             part->topic);
     char option[48] = "--all";
     char loss[64] = "all its records";
     if (resume > 0) {

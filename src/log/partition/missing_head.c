@@ -30,13 +30,18 @@ int64_t log_known_start(const struct log *log)
     return log_may_lack_head(log) ? log->missing_head.start : log->start;
 }
 
-void log_require_head(struct log *log)
+void log_report_missing_head(const struct log *log)
 {
     if (!log_lacks_head(log)) return;
     log_report(log, "has lost offsets %lld to %lld: its oldest segments are missing from \"%s\"",
                (long long)log->missing_head.start, (long long)log->missing_head.end - 1,
                log_dir_path(log).text);
-    log->lost_end = MAX(log->lost_end, log->end);
+}
+
+void log_require_head(struct log *log)
+{
+    log_report_missing_head(log);
+    if (log_lacks_head(log)) log->lost_end = MAX(log->lost_end, log->end);
 }
 
 void log_missing_head_delete(struct log *log, int64_t offset)
