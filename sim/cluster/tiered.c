@@ -203,11 +203,13 @@ static const char *leader_problem(const struct replica *replica)
     for (uint32_t i = 0; i < remote_index_count(&p->index); i++) {
         const struct remote_segment *segment = remote_index_at(&p->index, i);
         /* An unfinished copy stays until others have its records, which for an abandoned branch
-         * they never do. */
+         * they never do. If its deletion has started, the log must still have them. */
         int64_t last = segment->offset_end - 1;
-        if (segment->state == REMOTE_DELETE_STARTED ||
-            (segment->state == REMOTE_COPY_STARTED && last < log_remote_end(log) &&
-             remote_segment_epoch_at(segment, last) == log_epoch_at(log, last)))
+        bool log_has_it = last < log_end_assigned(log) &&
+                          remote_segment_epoch_at(segment, last) == log_epoch_at(log, last);
+        if ((segment->state == REMOTE_DELETE_STARTED &&
+             (log_has_it || remote_index_was_finished(segment))) ||
+            (segment->state == REMOTE_COPY_STARTED && last < log_remote_end(log) && log_has_it))
             return "an unfinished segment stays";
         if (segment->offset_end <= log_start(log)) return "a segment below the log start stays";
     }

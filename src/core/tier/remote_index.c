@@ -242,6 +242,11 @@ uint32_t remote_index_first_reaching(const struct remote_index *index, int64_t o
     return low;
 }
 
+bool remote_index_was_finished(const struct remote_segment *segment)
+{
+    return entry_of(segment)->finish_order != 0;
+}
+
 bool remote_index_condemned(const struct remote_segment *segment)
 {
     return entry_of(segment)->condemned;

@@ -52,6 +52,9 @@ enum remote_presence remote_index_presence(const struct remote_segment *segment)
 bool remote_index_readable(const struct remote_segment *segment);
 bool remote_index_condemned(const struct remote_segment *segment);
 
+/* Whether a segment of an index has ever been in state REMOTE_COPY_FINISHED. */
+bool remote_index_was_finished(const struct remote_segment *segment);
+
 static inline uint32_t remote_index_count(const struct remote_index *index)
 {
     return index->by_id.count;

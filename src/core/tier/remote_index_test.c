@@ -299,6 +299,23 @@ static void test_an_unfinished_copy_of_another_branch_stays(void **state)
     assert_int_equal(garbage(rig, 150), NONE);
 }
 
+static void test_a_failed_copy_stays_if_the_log_has_lost_its_records(void **state)
+{
+    struct rig *rig = *state;
+    start(rig, 1, 200, EPOCHS({100, 0}));
+    update(rig, 1, REMOTE_DELETE_STARTED);
+    lead(rig, 0, 200, EPOCHS({0, 0}));
+    assert_int_equal(garbage(rig, 0), 1);
+    lead(rig, 0, 150, EPOCHS({0, 0}));
+    assert_int_equal(garbage(rig, 0), NONE);
+    lead(rig, 0, 300, EPOCHS({0, 0}, {150, 1}));
+    assert_int_equal(garbage(rig, 0), NONE);
+    assert_int_equal(
+        removable(rig, (struct remote_authority){REMOTE_MANDATE_TOPIC_DELETED, 0, false}), 1);
+    lead(rig, 200, 300, EPOCHS({200, 1}));
+    assert_int_equal(garbage(rig, 200), 1);
+}
+
 static void test_only_verified_copies_replace_an_incomplete_one(void **state)
 {
     struct rig *rig = *state;
@@ -536,6 +553,7 @@ int main(void)
         TEST(test_the_fence_voids_deletions_of_earlier_epochs),
         TEST(test_a_retention_that_nobody_shortened_is_lost),
         TEST(test_an_unfinished_copy_of_another_branch_stays),
+        TEST(test_a_failed_copy_stays_if_the_log_has_lost_its_records),
         TEST(test_only_verified_copies_replace_an_incomplete_one),
         TEST(test_a_deleted_segment_is_not_counted_as_copied),
         TEST(test_size_retention_counts_each_offset_once),

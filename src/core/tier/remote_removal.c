@@ -64,11 +64,24 @@ static enum remote_reason judge_tiered(const struct remote_log *log,
     return unused && remote_policy_expired(log, segment) ? REMOTE_REASON_RETENTION : REMOTE_REASONS;
 }
 
+/* A failed copy was given up because the log had its records, which the log may have lost since. */
+static bool may_be_last_copy(const struct remote_log *log,
+                             const struct remote_authority *authority,
+                             const struct remote_segment *segment)
+{
+    bool wanted = authority->mandate == REMOTE_MANDATE_TIERED ||
+                  (authority->mandate == REMOTE_MANDATE_NONE && log->leader_epoch >= 0);
+    return wanted && !remote_index_was_finished(segment) && segment->offset_end > log->log_start &&
+           remote_index_usable_end(segment, &log->lineage) < segment->offset_end &&
+           !remote_policy_expired(log, segment);
+}
+
 static enum remote_reason judge(const struct remote_log *log,
                                 const struct remote_authority *authority,
                                 const struct remote_segment *segment)
 {
-    if (segment->state == REMOTE_DELETE_STARTED) return REMOTE_REASON_RESUMED;
+    if (segment->state == REMOTE_DELETE_STARTED)
+        return may_be_last_copy(log, authority, segment) ? REMOTE_REASONS : REMOTE_REASON_RESUMED;
     if (authority->mandate == REMOTE_MANDATE_TOPIC_DELETED) return REMOTE_REASON_TOPIC_DELETED;
     if (authority->mandate == REMOTE_MANDATE_NONE || log->fence_epoch > log->leader_epoch)
         return REMOTE_REASONS;
