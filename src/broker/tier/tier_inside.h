@@ -256,5 +256,8 @@ void tier_task_verify(struct tier_partition *p, const struct remote_segment *seg
 /* Repeat the last record of a finished segment, to put this leader's stamp in the topic. */
 void tier_task_stamp(struct tier_partition *p, const struct remote_segment *segment);
 
+/* Whether the task, which may be NULL, works on that segment. */
+bool tier_task_has_segment(const struct tier_task *task, struct uuid id);
+
 /* End the task early if the node is stopping, or if it is a copy that is no longer allowed. */
 void tier_task_review(struct tier_task *task);

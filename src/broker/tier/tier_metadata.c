@@ -163,6 +163,14 @@ static void skip_invalid(struct tier_metadata *metadata, int64_t offset)
             (long long)offset, REMOTE_METADATA_TOPIC, metadata->index);
 }
 
+/* An operator may write old records to the topic again. Only the leader can tell them from new
+ * ones, so at least its replica is compared with those segments. */
+static bool is_foreign_to_leader(const struct tier_partition *p, struct uuid id)
+{
+    const struct replica *replica = replica_find(p->tier->node, p->key.topic_id, p->key.partition);
+    return replica != NULL && replica_leads(replica) && !tier_task_has_segment(p->task, id);
+}
+
 /* False: no memory. */
 static bool apply_record(struct tier_metadata *metadata, const struct record *raw)
 {
@@ -182,7 +190,7 @@ static bool apply_record(struct tier_metadata *metadata, const struct record *ra
     if (p == NULL) return false;
     tier_partition_wake(p);
     if (p->metadata != metadata) return true; /* Its replicas would not read it here. */
-    record.segment.witnessed = metadata->caught_up;
+    record.segment.witnessed = metadata->caught_up && !is_foreign_to_leader(p, record.segment.id);
     return tier_partition_apply(p, &record);
 }
 

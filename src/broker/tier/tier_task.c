@@ -565,3 +565,8 @@ void tier_task_review(struct tier_task *task)
         (uploading && !tier_partition_may_copy(task->partition, task->leader_epoch)))
         tier_transfer_cancel(&task->transfer);
 }
+
+bool tier_task_has_segment(const struct tier_task *task, struct uuid id)
+{
+    return task != NULL && uuid_equal(task->segment.id, id);
+}

@@ -46,7 +46,7 @@ struct remote_segment {
     uint32_t last_crc;    /* Of its last batch; 0: its first record does not say. */
     uint8_t state;        /* enum remote_state */
     bool txn_index_empty; /* True: it has no abort marker. False: it may have. */
-    bool witnessed;       /* Its first record was written after this process had read the topic. */
+    bool witnessed;       /* It is known to have been uploaded while this process was running. */
     bool stamped;         /* Its first record has a stamp (remote_fence.h), with this epoch: */
     int32_t leader_epoch; /* Of the broker that copied it. */
 };
