@@ -1,7 +1,7 @@
 /* tier_match.c - see tier_match.h.
  *
- * A copy that was started while this process was reading the metadata cannot be from before a
- * restore, so only its last CRC is checked. Any other copy is downloaded, and must have every
+ * For a leader's own upload, and on a follower for a copy that was recorded since its start,
+ * only the last CRC is checked. Any other copy is downloaded, and must have every
  * readable local batch. The log stores how far that is known, so that a restart does not repeat it.
  * Copies may overlap, and a read may use any of them, so each is compared.
  *
