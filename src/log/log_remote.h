@@ -29,12 +29,18 @@ int64_t log_local_start(const struct log *log);
 void log_set_remote_end(struct log *log, int64_t end);
 int64_t log_remote_end(const struct log *log);
 
-/* The local records below this offset were found to be the same in remote storage. It falls only if
- * the log end offset falls below it. After a restart it is at most the value of the last
- * log_store_verified_end(), which writes it in the background. */
+/* The local records below this offset were found to be the same in remote storage. It is 0 after
+ * the log has been loaded or truncated. */
 int64_t log_verified_end(const struct log *log);
 void log_raise_verified_end(struct log *log, int64_t end);
+
+/* Write log_verified_end() to its file in the background. If the log is busy, nothing happens, so
+ * call it again from time to time. */
 void log_store_verified_end(struct log *log);
+
+/* Raise log_verified_end() to the offset in its file, unless the records have been replaced since
+ * the file was written. LOG_OK, or LOG_LATER while the last of those batches is read. */
+MUST_USE int log_resume_verified_end(struct log *log);
 
 /* ---- leader epochs --------------------------------------------------------------------------- */
 

@@ -88,7 +88,7 @@ static enum match compare_piece(struct replica *replica,
 
 /* ---- taking turns ---------------------------------------------------------------------------- */
 
-static bool has_turn(const struct tier_partition *p)
+bool tier_match_has_turn(const struct tier_partition *p)
 {
     return p->tier->comparisons.next == &p->comparison;
 }
@@ -98,15 +98,16 @@ static bool request_turn(struct tier_partition *p)
     struct tier *tier = p->tier;
     p->wants_comparison = true;
     if (list_empty(&p->comparison)) list_append(&tier->comparisons, &p->comparison);
-    if (has_turn(p) && tier->turn_end_ms == 0) tier->turn_end_ms = tier_now_ms(tier) + TURN_MS;
-    return has_turn(p);
+    if (tier_match_has_turn(p) && tier->turn_end_ms == 0)
+        tier->turn_end_ms = tier_now_ms(tier) + TURN_MS;
+    return tier_match_has_turn(p);
 }
 
 void tier_match_yield(struct tier_partition *p)
 {
     struct tier *tier = p->tier;
     bool wanted = p->wants_comparison;
-    bool had_turn = has_turn(p);
+    bool had_turn = tier_match_has_turn(p);
     p->wants_comparison = false;
     if (wanted && (!had_turn || tier_now_ms(tier) < tier->turn_end_ms)) return;
     list_remove(&p->comparison);
@@ -223,11 +224,13 @@ int64_t tier_match_end(struct tier_partition *p,
                        int64_t end)
 {
     struct replica *replica = tier_partition_replica(p);
+    if (state->local_start >= end) return end;
+    enum match match = log_resume_verified_end(log) == LOG_OK ? MATCH_SAME : MATCH_LOADING;
     int64_t from = MAX(state->local_start, log_verified_end(log));
-    if (from >= end) return end;
     struct uuid before = p->match.copy;
-    enum match match =
-        replica == NULL ? MATCH_FAILED : match_copies(p, replica, &state->lineage, from, end);
+    if (replica == NULL) match = MATCH_FAILED;
+    if (match == MATCH_SAME && from < end)
+        match = match_copies(p, replica, &state->lineage, from, end);
     if (match == MATCH_SAME || !uuid_equal(before, p->match.copy)) log_store_verified_end(log);
     switch (match) {
     case MATCH_SAME:

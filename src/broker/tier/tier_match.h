@@ -14,6 +14,9 @@ int64_t tier_match_end(struct tier_partition *p,
                        const struct remote_log *state,
                        int64_t end);
 
+/* Whether this partition is the one on its shard that may compare now. */
+bool tier_match_has_turn(const struct tier_partition *p);
+
 /* After every review, and before the partition is freed: let the next partition compare, if this
  * one has finished or has had its turn. */
 void tier_match_yield(struct tier_partition *p);

@@ -395,7 +395,7 @@ static void replica_moved_on(struct replica_wait *wait, struct replica *replica,
     struct tier_partition *p = container_of(wait, struct tier_partition, wait);
     if (replica->log == NULL || log_segments(replica->log) != p->local_segments)
         tier_partition_review_in(p, RETRY_MS);
-    if (p->tier->comparisons.next == &p->comparison) tier_partition_review_in(p, 1);
+    if (tier_match_has_turn(p)) tier_partition_review_in(p, 1);
 }
 
 static void review_replica(struct tier_partition *p, struct replica *replica)

@@ -77,11 +77,10 @@ int load_verified_end(struct load *load)
     struct log *log = load->log;
     if (!load->has_verified_file) return 0;
     const char *path = load_path(load, VERIFIED_OFFSET_NAME);
-    int64_t offset = verified_offset_read(load->io, load->mem, log_dir_path(log).text);
-    if (offset < 0) return (int)offset;
-    log->verified.end = MIN(offset, log->end);
-    log->verified.stored = offset <= log->end ? offset : 0;
-    if (offset <= log->end) return 0;
-    int error = disk_unlink_if_there(load->io, path);
+    struct verified_offset *file = &log->verified.unchecked;
+    int error = verified_offset_read(load->io, load->mem, log_dir_path(log).text, file);
+    if (error < 0 || file->offset <= log->end) return error;
+    file->offset = 0;
+    error = disk_unlink_if_there(load->io, path);
     return error < 0 ? error : io_disk_sync_dir(load->io, log_dir_path(log).text);
 }
