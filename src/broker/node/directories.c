@@ -276,11 +276,14 @@ static int directories_check_voter(struct node *node, bool missing)
     else if (!missing && directories_lost_metadata_log(node))
         say(node->say, SAY_ERROR, SAY_IN_NODE,
             "the metadata log \"%s/" QUORUM_TOPIC
-            "-0\" is missing or empty, and voting without it can lose metadata. Restore it, or %s, then run `dohle format --config FILE --cluster-id %s --ignore-formatted%s` (in the container: `/etc/kafka/docker/run format --ignore-formatted%s`)",
+            "-0\" is missing or empty, and voting without it can lose metadata. Restore it, or %s, then run `dohle format --config FILE --cluster-id %s --ignore-formatted%s` (in the container: `/etc/kafka/docker/run format --ignore-formatted%s`)%s",
             path,
             is_static ? "wait until the other voters have a leader"
                       : "remove this voter with `dohle cluster remove-controller`",
-            node->process->cluster_id, join, join);
+            node->process->cluster_id, join, join,
+            is_static
+                ? ""
+                : ". Once the node has started, make it a voter again with `dohle cluster add-controller`");
     else if (!missing && directories_lost_only_metadata_log(node))
         say(node->say, SAY_ERROR, SAY_IN_NODE,
             "the metadata log \"%s/" QUORUM_TOPIC

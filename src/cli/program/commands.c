@@ -188,7 +188,7 @@ const struct cli_family cli_families[] = {
     {"user", CLI_TALK, "SCRAM users: set, list, delete"},
     {"acl", CLI_TALK, "access control: add, list, remove"},
     {"quota", CLI_TALK, "client quotas: set, list, delete"},
-    {"cluster", CLI_TALK, "clusters: status, rebalancing, members, features, defaults"},
+    {"cluster", CLI_TALK, "clusters: health, rebalancing, members, features, defaults"},
     {"explain", CLI_LOOK, "why access is denied, a broker fenced or a member removed"},
     {"log", CLI_LOOK, "log segments and indexes: dump, check, replay"},
     {"wire", CLI_LOOK, "the Kafka protocol: list, show, decode, encode, diff, tap, page, site"},

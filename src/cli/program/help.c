@@ -25,7 +25,7 @@ static void entry(struct out *out, const char *name, const char *summary)
 {
     out_repeat(out, ' ', NAME_COLUMN);
     out_text(out, name);
-    out_char(out, ' ');
+    if (NAME_COLUMN + strlen(name) >= SUMMARY_COLUMN) out_char(out, '\n');
     out_column(out, SUMMARY_COLUMN);
     out_wrapped(out, summary, SUMMARY_COLUMN, SCREEN_COLUMNS);
     out_char(out, '\n');

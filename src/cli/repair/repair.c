@@ -208,7 +208,7 @@ extern const struct cli_command command_repair;
 const struct cli_command command_repair = {
     .name = "repair",
     .group = CLI_CHECK,
-    .summary = "list what keeps data offline, and carry out a way out",
+    .summary = "explain why a partition or a node is offline, and repair it",
     .arguments = "[TOPIC [PARTITION]] [--broker ID] [--all] [CHOICE] [-b HOST:PORT]\n"
                  "--node-config FILE | --data DIR [CHOICE]",
     .about =
