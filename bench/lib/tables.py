@@ -134,7 +134,8 @@ def notes(results: Json) -> str:
     if shares := [share for name in PUBLISHED if (share := median(results, name, "jit_share", "kafka")) is not None]:
         lines.append(f"Kafka's JIT compilers took {min(shares):.1%} to {max(shares):.1%} of its CPU while it was measured; that time is not counted.")
     if counts := discarded_rounds(results):
-        lines.append(f"Rounds that were dropped and repeated because other processes or the hypervisor took over {MAX_FOREIGN_CORES} cores: {counts}.")
+        lines.append(f"A round was dropped and repeated if other processes or the hypervisor used more than {MAX_FOREIGN_CORES} cores.")
+        lines.append(f"Dropped rounds: {counts}.")
     if missing := [name for name in PUBLISHED if not measurements(results, name)]:
         lines.append(f"Not run: {', '.join(f'`{name}`' for name in missing)}.")
     remarks = [f"- † `{name}`, {SERVER_TITLES[server]}: {problem}."
