@@ -29,18 +29,19 @@ int64_t log_local_start(const struct log *log);
 void log_set_remote_end(struct log *log, int64_t end);
 int64_t log_remote_end(const struct log *log);
 
-/* The local records below this offset were found to be the same in remote storage. It is 0 after
- * the log has been loaded or truncated. */
+/* The local records below this offset were found to be the same in remote storage. After a restart
+ * or a truncation it is at most the value of the last log_store_verified_end(). */
 int64_t log_verified_end(const struct log *log);
 void log_raise_verified_end(struct log *log, int64_t end);
 
-/* Write log_verified_end() to its file in the background. If the log is busy, nothing happens, so
- * call it again from time to time. */
-void log_store_verified_end(struct log *log);
+/* The caller's name for the remote segments that log_verified_end() applies to. It is stored with
+ * that offset. When they change, lower the offset to `end` at most. */
+uint64_t log_verified_copies(const struct log *log);
+void log_set_verified_copies(struct log *log, uint64_t copies, int64_t end);
 
-/* Raise log_verified_end() to the offset in its file, unless the records have been replaced since
- * the file was written. LOG_OK, or LOG_LATER while the last of those batches is read. */
-MUST_USE int log_resume_verified_end(struct log *log);
+/* Write both values in the background, with the offset rounded down to the base of a segment. If
+ * the log is busy, nothing happens, so call it again from time to time. */
+void log_store_verified_end(struct log *log);
 
 /* ---- leader epochs --------------------------------------------------------------------------- */
 

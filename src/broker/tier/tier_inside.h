@@ -50,6 +50,7 @@ struct tier {
     int64_t retention_floor;      /* The last change that did not fit in there. */
     struct tier_contact contact;  /* The first shard's serves all, under process.quota_lock. */
     uint32_t marking_rounds;      /* For which the creation of the metadata topic has waited. */
+    int64_t created_wall_ms;
     bool started, stopped;
     bool rescan;       /* A tiered partition may lack its tier_partition. */
     bool topic_wanted; /* The cluster has a tiered topic. */

@@ -1,6 +1,6 @@
 /* tier_match.c - see tier_match.h.
  *
- * For a leader's own upload, and on a follower for a copy that was recorded since its start,
+ * For a leader's own upload, and on a follower for a copy that was made since its start,
  * only the last CRC is checked. Any other copy is downloaded, and must have every
  * readable local batch. The log stores how far that is known, so that a restart does not repeat it.
  * Copies may overlap, and a read may use any of them, so each is compared.
@@ -218,19 +218,30 @@ static void report_kept(struct tier_partition *p, struct log *log, int64_t offse
         (long long)segment.end);
 }
 
+/* A copy can appear below the verified offset, for example if an operator writes old records to the
+ * metadata topic again. The comparison then goes back to the start of that copy. */
+static void note_new_copies(struct tier_partition *p, struct log *log)
+{
+    uint64_t version = remote_index_version(&p->index);
+    if (version == log_verified_copies(log)) return;
+    int64_t first = remote_index_first_changed(&p->index, log_verified_copies(log));
+    if (first <= MAX(log_verified_end(log), p->match.from)) p->match.copy = (struct uuid){{0}};
+    log_set_verified_copies(log, version, first);
+}
+
 int64_t tier_match_end(struct tier_partition *p,
                        struct log *log,
                        const struct remote_log *state,
                        int64_t end)
 {
     struct replica *replica = tier_partition_replica(p);
-    if (state->local_start >= end) return end;
-    enum match match = log_resume_verified_end(log) == LOG_OK ? MATCH_SAME : MATCH_LOADING;
+    note_new_copies(p, log);
     int64_t from = MAX(state->local_start, log_verified_end(log));
     struct uuid before = p->match.copy;
-    if (replica == NULL) match = MATCH_FAILED;
-    if (match == MATCH_SAME && from < end)
-        match = match_copies(p, replica, &state->lineage, from, end);
+    enum match match = MATCH_SAME;
+    if (from < end)
+        match =
+            replica == NULL ? MATCH_FAILED : match_copies(p, replica, &state->lineage, from, end);
     if (match == MATCH_SAME || !uuid_equal(before, p->match.copy)) log_store_verified_end(log);
     switch (match) {
     case MATCH_SAME:

@@ -163,12 +163,15 @@ static void skip_invalid(struct tier_metadata *metadata, int64_t offset)
             (long long)offset, REMOTE_METADATA_TOPIC, metadata->index);
 }
 
-/* An operator may write old records to the topic again. Only the leader can tell them from new
- * ones, so at least its replica is compared with those segments. */
-static bool is_foreign_to_leader(const struct tier_partition *p, struct uuid id)
+/* Whether the record's copy is made while this process runs. An operator may write old records to
+ * the topic again. The leader knows its own uploads, and a follower goes by the record's time. */
+static bool is_witnessed(const struct tier_partition *p, const struct remote_record *record)
 {
     const struct replica *replica = replica_find(p->tier->node, p->key.topic_id, p->key.partition);
-    return replica != NULL && replica_leads(replica) && !tier_task_has_segment(p->task, id);
+    if (!p->metadata->caught_up) return false;
+    if (replica != NULL && replica_leads(replica))
+        return tier_task_has_segment(p->task, record->segment.id);
+    return record->event_wall_ms >= p->tier->created_wall_ms;
 }
 
 /* False: no memory. */
@@ -190,7 +193,7 @@ static bool apply_record(struct tier_metadata *metadata, const struct record *ra
     if (p == NULL) return false;
     tier_partition_wake(p);
     if (p->metadata != metadata) return true; /* Its replicas would not read it here. */
-    record.segment.witnessed = metadata->caught_up && !is_foreign_to_leader(p, record.segment.id);
+    record.segment.witnessed = is_witnessed(p, &record);
     return tier_partition_apply(p, &record);
 }
 

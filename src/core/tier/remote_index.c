@@ -1,11 +1,14 @@
 /* remote_index.c - see remote_index.h. */
 #include "core/tier/remote_index.h"
 
+#include "base/bytes.h"
+
 struct remote_entry {
     struct remote_segment segment; /* Owns the bytes of its custom metadata. */
     struct map_node by_id;
     int64_t highest_end; /* The largest offset_end of this entry and those before it. */
     uint32_t finish_order;
+    uint32_t finish_hash; /* That of the index when this copy had finished. */
     bool condemned;
     uint8_t presence; /* enum remote_presence */
     struct remote_epoch epochs[];
@@ -185,6 +188,8 @@ bool remote_index_apply(struct remote_index *index, const struct remote_segment 
     entry->segment.state = segment->state;
     if (segment->state == REMOTE_COPY_FINISHED) {
         entry->finish_order = ++index->finish_count;
+        index->finish_hash = 31 * index->finish_hash + load_be32(segment->id.bytes);
+        entry->finish_hash = index->finish_hash;
         index->finished_bytes += entry->segment.size_bytes;
         index->finished_segments++;
     } else if (before == REMOTE_COPY_FINISHED) {
@@ -291,6 +296,24 @@ const struct remote_segment *remote_index_last_finished(const struct remote_inde
         if (segment->state == REMOTE_COPY_FINISHED && finished_later(segment, last)) last = segment;
     }
     return last;
+}
+
+uint64_t remote_index_version(const struct remote_index *index)
+{
+    return (uint64_t)index->finish_count << 32 | index->finish_hash;
+}
+
+int64_t remote_index_first_changed(const struct remote_index *index, uint64_t version)
+{
+    uint32_t order = (uint32_t)(version >> 32);
+    int64_t first = INT64_MAX;
+    bool known = version == remote_index_version(index);
+    for (uint32_t i = 0; i < remote_index_count(index); i++) {
+        const struct remote_entry *entry = entry_of(remote_index_at(index, i));
+        known |= entry->finish_order == order && entry->finish_hash == (uint32_t)version;
+        if (entry->finish_order > order) first = MIN(first, entry->segment.offset_first);
+    }
+    return known ? first : 0;
 }
 
 /* `above` is position_above(offset). */

@@ -17,6 +17,7 @@ struct remote_index {
     struct remote_entry **slots; /* From `first` on, by_id.count of them, by first offset. */
     uint32_t first, capacity;
     uint32_t finish_count; /* Copies that have finished so far, which orders them. */
+    uint32_t finish_hash;  /* Of their ids, in that order. */
     uint64_t finished_bytes;
     uint32_t finished_segments;
     bool has_condemned;
@@ -69,6 +70,14 @@ uint32_t remote_index_first_reaching(const struct remote_index *index, int64_t o
 
 /* Of the segments in state REMOTE_COPY_FINISHED, the last to reach it, or NULL. O(n). */
 const struct remote_segment *remote_index_last_finished(const struct remote_index *index);
+
+/* Identifies the sequence of copies that have finished so far; 0: none. Applying the same records
+ * again gives the same value, so it may be stored. */
+uint64_t remote_index_version(const struct remote_index *index);
+
+/* The lowest first offset of the copies that have finished since the index had `version`, or
+ * INT64_MAX. 0 if the index cannot tell that it has ever had that version. O(n). */
+int64_t remote_index_first_changed(const struct remote_index *index, uint64_t version);
 
 /* As remote_segment_common_end(), but offsets below the lineage's first epoch, which it cannot
  * judge, count as common. They are above the log start only if the epoch checkpoint was lost. */

@@ -540,6 +540,37 @@ static void test_a_survey_keeps_only_recent_copies(void **state)
     remote_survey_free(&survey);
 }
 
+static void finish_copy(struct rig *rig, int64_t number, int64_t first, int64_t end)
+{
+    start(rig, number, end, EPOCHS({.epoch = 1, .start = first}));
+    update(rig, number, REMOTE_COPY_FINISHED);
+}
+
+static void test_a_version_tells_where_later_copies_start(void **state)
+{
+    struct rig *rig = *state;
+    finish_copy(rig, 1, 10, 20);
+    finish_copy(rig, 2, 20, 30);
+    uint64_t version = remote_index_version(&rig->index);
+    assert_int_equal(remote_index_first_changed(&rig->index, version), INT64_MAX);
+    finish_copy(rig, 3, 30, 40);
+    update(rig, 1, REMOTE_DELETE_STARTED);
+    update(rig, 1, REMOTE_DELETE_FINISHED);
+    assert_int_equal(remote_index_first_changed(&rig->index, version), 30);
+    finish_copy(rig, 4, 25, 35);
+    assert_int_equal(remote_index_first_changed(&rig->index, version), 25);
+
+    remote_index_free(&rig->index);
+    finish_copy(rig, 1, 10, 20);
+    finish_copy(rig, 2, 20, 30);
+    assert_int_equal(remote_index_version(&rig->index), version);
+
+    remote_index_free(&rig->index);
+    finish_copy(rig, 5, 10, 20);
+    finish_copy(rig, 2, 20, 30);
+    assert_int_equal(remote_index_first_changed(&rig->index, version), 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -566,6 +597,7 @@ int main(void)
         TEST(test_a_walk_after_a_segment_with_many_offsets),
         TEST(test_lookups_find_segments_that_overlap_in_any_order),
         TEST(test_gaps_of_a_range),
+        TEST(test_a_version_tells_where_later_copies_start),
         TEST(test_a_survey_keeps_only_recent_copies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FILE_BYTES_MAX 40U
+#define FILE_BYTES_MAX 64U
 
 int verified_offset_read(struct io *io,
                          struct mem *mem,
@@ -23,15 +23,16 @@ int verified_offset_read(struct io *io,
     disk_free(mem, &bytes);
     char *rest = NULL;
     int64_t offset = strtoll(text, &rest, 10);
-    if (*rest != ' ' || offset <= 0) return 0;
-    int64_t crc = strtoll(rest, &rest, 10);
-    if (*rest == '\n') *out = (struct verified_offset){.offset = offset, .last_crc = (uint32_t)crc};
+    out->modified_wall_ms = strtoll(rest, &rest, 10);
+    out->copies = strtoull(rest, &rest, 10);
+    if (*rest == '\n' && offset > 0) out->offset = offset;
     return 0;
 }
 
-int verified_offset_write(struct io *io, const char *folder, struct verified_offset verified)
+int verified_offset_write(struct io *io, const char *folder, const struct verified_offset *verified)
 {
     char text[FILE_BYTES_MAX];
-    (void)snprintf(text, sizeof(text), "%lld %u\n", (long long)verified.offset, verified.last_crc);
+    (void)snprintf(text, sizeof(text), "%lld %lld %llu\n", (long long)verified->offset,
+                   (long long)verified->modified_wall_ms, (unsigned long long)verified->copies);
     return disk_replace(io, folder, VERIFIED_OFFSET_NAME, view_of_string(text));
 }

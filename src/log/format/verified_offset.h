@@ -1,19 +1,19 @@
 /* verified_offset.h - the file that keeps log_verified_end() across restarts. Blocks; any thread.
  *
- * It holds the offset and a CRC in decimal, separated by a space, and a newline. It is in the
- * partition's directory, so that a backup restores it together with the records. Losing it only
- * causes another comparison. */
+ * It holds one line with the three numbers of struct verified_offset in decimal, separated by
+ * spaces. Losing it only causes another comparison. */
 #pragma once
 
 #include "log/format/disk.h"
 
 #define VERIFIED_OFFSET_NAME "dohle-verified-offset"
 
-/* Kafka and earlier releases do not update the file when they truncate the log. The CRC reveals
- * that they have replaced the records. */
 struct verified_offset {
-    int64_t offset;
-    uint32_t last_crc; /* Of the batch that contains or follows `offset` - 1. */
+    int64_t offset; /* The end of a sealed segment. */
+    /* The modification time of that segment's file. Kafka and earlier releases do not update
+     * VERIFIED_OFFSET_NAME, but they change this time if they replace any record below `offset`. */
+    int64_t modified_wall_ms;
+    uint64_t copies; /* See log_verified_copies(). */
 };
 
 /* `folder` is a partition directory. 0 or -errno. out->offset is 0 if the file is missing, invalid
@@ -26,4 +26,4 @@ MUST_USE int verified_offset_read(struct io *io,
 /* Replace the file durably. 0 or -errno. */
 MUST_USE int verified_offset_write(struct io *io,
                                    const char *folder,
-                                   struct verified_offset verified);
+                                   const struct verified_offset *verified);

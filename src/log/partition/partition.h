@@ -10,7 +10,6 @@
  * load job owns the segments, offsets, epochs and producers of a LOG_LOADING log. */
 #pragma once
 
-#include "log/format/verified_offset.h"
 #include "log/partition/epochs.h"
 #include "log/partition/producers.h"
 #include "log/segment/segment.h"
@@ -89,9 +88,9 @@ struct log {
     int64_t end;           /* Log end offset. */
     int64_t unstable_end;  /* Below this high watermark, the last stable offset is unknown. */
     struct {
-        int64_t end;                      /* See log_verified_end(). */
-        int64_t stored;                   /* The value that its file has or is being given. */
-        struct verified_offset unchecked; /* From the file, until log_resume_verified_end(). */
+        int64_t end;     /* See log_verified_end(). */
+        int64_t stored;  /* The offset that its file has or is being given; 0: write it again. */
+        uint64_t copies; /* See log_verified_copies(). */
     } verified;
     struct epochs epochs;
     int64_t epochs_flushed_end; /* leader-epoch-checkpoint has all epochs below this offset. */

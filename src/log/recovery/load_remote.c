@@ -71,16 +71,21 @@ int load_check_replay(struct load *load)
     return result == LOG_NOT_FOUND ? record_loss(load) : result;
 }
 
-/* A file that reaches beyond the log is removed, because other records may get those offsets. */
+/* A file that does not fit the log is removed, so that it cannot come to fit other records. */
 int load_verified_end(struct load *load)
 {
     struct log *log = load->log;
     if (!load->has_verified_file) return 0;
-    const char *path = load_path(load, VERIFIED_OFFSET_NAME);
-    struct verified_offset *file = &log->verified.unchecked;
-    int error = verified_offset_read(load->io, load->mem, log_dir_path(log).text, file);
-    if (error < 0 || file->offset <= log->end) return error;
-    file->offset = 0;
-    error = disk_unlink_if_there(load->io, path);
+    struct verified_offset file;
+    int error = verified_offset_read(load->io, load->mem, log_dir_path(log).text, &file);
+    if (error < 0 || file.offset == 0) return error;
+    uint32_t next = log_segment_floor(log, file.offset);
+    if (next != UINT32_MAX && next > 0 && log->segments[next]->base == file.offset &&
+        log->segments[next - 1]->modified_wall_ms == file.modified_wall_ms) {
+        log->verified.end = log->verified.stored = file.offset;
+        log->verified.copies = file.copies;
+        return 0;
+    }
+    error = disk_unlink_if_there(load->io, load_path(load, VERIFIED_OFFSET_NAME));
     return error < 0 ? error : io_disk_sync_dir(load->io, log_dir_path(log).text);
 }

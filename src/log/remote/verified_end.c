@@ -1,10 +1,13 @@
 /* verified_end.c - how far the local records are known to be in remote storage; see log_remote.h.
  */
+#include <errno.h>
+
 #include "log/format/verified_offset.h"
 #include "log/log_remote.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
 #include "log/partition/partition_dir.h"
+#include "log/partition/segment_list.h"
 
 int64_t log_verified_end(const struct log *log)
 {
@@ -16,38 +19,33 @@ void log_raise_verified_end(struct log *log, int64_t end)
     log->verified.end = MAX(log->verified.end, MIN(end, log->end));
 }
 
-static int read_last_crc(struct log *log, int64_t end, uint32_t *out)
+uint64_t log_verified_copies(const struct log *log)
 {
-    struct batch_header last = {0};
-    int result = end > log_local_start(log) ? log_read_header(log, end - 1, &last) : LOG_NOT_FOUND;
-    *out = last.crc;
-    return result;
+    return log->verified.copies;
 }
 
-int log_resume_verified_end(struct log *log)
+void log_set_verified_copies(struct log *log, uint64_t copies, int64_t end)
 {
-    struct verified_offset file = log->verified.unchecked;
-    uint32_t crc = 0;
-    int result = read_last_crc(log, file.offset, &crc);
-    if (result == LOG_LATER) return result;
-    log->verified.unchecked.offset = 0;
-    if (result == LOG_OK && crc == file.last_crc) {
-        log_raise_verified_end(log, file.offset);
-        log->verified.stored = file.offset;
-    }
-    return LOG_OK;
+    log->verified.copies = copies;
+    log->verified.end = MIN(log->verified.end, end);
+    if (end < log->verified.stored) log->verified.stored = 0;
 }
 
 struct store_job {
     struct log_work work;
     struct disk_path folder;
+    struct disk_path last_segment;
     struct verified_offset verified;
 };
 
 static int64_t store_run(struct io *io, void *argument)
 {
-    const struct store_job *job = argument;
-    return verified_offset_write(io, job->folder.text, job->verified);
+    struct store_job *job = argument;
+    struct io_stat stat;
+    int error = io_disk_stat(io, job->last_segment.text, &stat);
+    if (error < 0) return error == -ENOENT ? 0 : error; /* Retention has deleted the segment. */
+    job->verified.modified_wall_ms = stat.modified_wall_ms;
+    return verified_offset_write(io, job->folder.text, &job->verified);
 }
 
 static void store_finish(struct log_work *work, int64_t result)
@@ -61,16 +59,18 @@ static void store_finish(struct log_work *work, int64_t result)
 
 void log_store_verified_end(struct log *log)
 {
-    if (log->verified.stored == log->verified.end || !log->has_dir || log->directory->error != 0 ||
+    uint32_t next = log_segment_floor(log, log->verified.end);
+    if (next == UINT32_MAX || next == 0) return;
+    int64_t offset = log->segments[next]->base;
+    if (log->verified.stored == offset || !log->has_dir || log->directory->error != 0 ||
         !log_job_may_start(log, LOG_JOB_STORE_VERIFIED))
         return;
-    struct verified_offset verified = {.offset = log->verified.end};
-    if (read_last_crc(log, verified.offset, &verified.last_crc) != LOG_OK) return;
     struct store_job *job = mem_get(log->logs->mem, sizeof(*job));
     if (job == NULL) return;
-    log->verified.stored = log->verified.end;
+    log->verified.stored = offset;
     job->folder = log_dir_path(log);
-    job->verified = verified;
+    job->last_segment = segment_path(log->segments[next - 1]);
+    job->verified = (struct verified_offset){.offset = offset, .copies = log->verified.copies};
     job->work.kind = LOG_JOB_STORE_VERIFIED;
     job->work.run = store_run;
     job->work.finish = store_finish;

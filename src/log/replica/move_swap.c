@@ -262,6 +262,7 @@ static void swap_take(struct log_move *move)
     log_directory_count(log->state == LOG_DELETED ? log->directory : old, -1);
     log->has_dir = log->modified = true;
     log->marked_new = false;
+    log->verified.stored = 0;
     log->missing_head.file = move->paths->missing.end > 0 ? LOG_FILE_OUTDATED : LOG_FILE_ABSENT;
     log->retention.failed = future->retention.failed;
     log_epochs_storing(log);

@@ -1,0 +1,563 @@
+"""A local segment is deleted only if its copies have the same records."""
+import contextlib
+import json
+import os
+import shutil
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import batches
+from dohle import check_dohle
+from nodes import Cluster, wait_for
+from tier_stores import Hold, MockBucket, mock_store, new_store
+from tiered_node import SEVERAL_REVIEWS, Server, server
+from tiering import (
+    BATCH_BYTES,
+    HIGHEST_REMOTE,
+    LOCAL_START,
+    METADATA,
+    TIERED,
+    Broker,
+    Partition,
+    now_ms,
+    settings,
+    values_of,
+)
+
+HOUR_MS = 3600000
+KEEP_LOCAL = {"local.retention.bytes": 1 << 30}
+
+
+@contextlib.contextmanager
+def server_after_a_restore(write_old: Callable[[Partition], int]) -> Iterator[tuple[Server, Partition]]:
+    """The backup has the offsets 0 to 4, and the restored controller uses the same leader epoch again.
+
+    `write_old` writes the records that the backup lacks, and returns the offset up to which they are copied."""
+    with server() as s, tempfile.TemporaryDirectory() as backup:
+        t, directory = s.topic(records=5), Path(s.node.directory)
+        t.await_offset(LOCAL_START, 4)
+        assert s.node.stop(120) == 0
+        shutil.copytree(directory, backup, dirs_exist_ok=True, ignore=shutil.ignore_patterns(f"{METADATA}-*", ".*", "*.sock"))
+        s.node.start(120)
+        t.await_offset(LOCAL_START, write_old(t))
+        assert s.node.stop(120) == 0
+        for name in ("t-0", "__cluster_metadata-0"):
+            shutil.rmtree(directory / name)
+        shutil.copytree(backup, directory, dirs_exist_ok=True)
+        s.node.start(120)
+        yield s, t
+
+
+@contextlib.contextmanager
+def restored_server(old_end: int = 13, same: tuple[int, ...] = ()) -> Iterator[tuple[Server, Partition]]:
+    """The new records have the same sizes and timestamps as the old ones, and at the offsets in `same` also the same values.
+
+    The node is stopped, and has kept the new records whatever it thought of the old copies."""
+    timestamp = now_ms()
+
+    def fill(t: Partition, letter: bytes, end: int) -> int:
+        for offset in range(5, end):
+            t.send(batches.batch(values=[(b"n" if offset in same else letter) * len(t.value(offset))], first_ms=timestamp))
+        return end - 1
+
+    with server_after_a_restore(lambda t: fill(t, b"o", old_end)) as (s, t):
+        fill(t, b"n", 13)
+        wait_for("the warning", lambda: "keeping the local segments from offset 4 on" in s.node.said())
+        assert [value[:1] for _, value in t.read(5)] == [b"n"] * 8
+        t.await_offset(HIGHEST_REMOTE, 11)
+        assert s.node.stop(120) == 0
+        yield s, t
+
+
+def send_sized(t: Partition, letter: bytes, *sizes: int) -> int:
+    """One batch of each size. Returns the last offset."""
+    return [t.send(batches.batch(values=[letter * size], first_ms=now_ms())) for size in sizes][-1]
+
+
+def await_kept(s: Server, t: Partition) -> None:
+    wait_for("the warning", lambda: "keeping the local segments" in s.node.said() or t.offset(LOCAL_START) > 4)
+    time.sleep(SEVERAL_REVIEWS)
+    assert t.offset(LOCAL_START) == 4
+
+
+def a_stale_copy_that_starts_inside_a_new_one_is_compared() -> None:
+    """The stale copies are [4, 6) and [6, 14). The leader copies [4, 8), but reads prefer the second stale copy from offset 6 on."""
+    with server_after_a_restore(lambda t: send_sized(t, b"o", 700, 100, *[40] * 7, 900)) as (s, t):
+        with s.store.down():
+            send_sized(t, b"n", *[180] * 4)
+        await_kept(s, t)
+
+
+def a_stale_copy_that_is_longer_than_the_log_is_compared() -> None:
+    """The stale copy is [4, 12). The log ends at 8, so its own copy reaches as far, but only until the next record."""
+    with server_after_a_restore(lambda t: send_sized(t, b"o", *[40] * 7, 900)) as (s, t):
+        send_sized(t, b"n", *[180] * 3)
+        s.configure("t", {"local.retention.ms": 500})
+        await_kept(s, t)
+
+
+def a_stale_copy_whose_records_are_written_again_is_compared() -> None:
+    """Its last batch is the same as the local one, and the operator restores its metadata while the broker is running."""
+    with restored_server(same=(7,)) as (s, t):
+        s.node.start(120)
+        backup = [value for _, value in Partition(s, METADATA).read(0)]
+        s.delete(METADATA)
+        t.await_problem("no record of the offsets 0 to 3")
+        Partition(s, METADATA).send(batches.batch(values=backup, first_ms=now_ms()))
+        wait_for("the segments to be known again", lambda: t.status()["remoteSegments"] >= 3 and t.status()["copiedEndOffset"] > 4)
+        time.sleep(SEVERAL_REVIEWS)
+        assert t.status()["copiedEndOffset"] == 5 and [value[:1] for _, value in t.read(5)] == [b"n"] * 8
+
+
+def batches_after_a_corrupt_header_are_compared() -> None:
+    """One stale batch has the offsets 5 to 8. Of the four local batches there, only the first is corrupt."""
+    def write_old(t: Partition) -> int:
+        t.send(batches.batch(values=[b"o" * 40] * 4, first_ms=now_ms()))
+        return send_sized(t, b"o", 900)
+
+    with server_after_a_restore(write_old) as (s, t):
+        s.configure("t", {"index.interval.bytes": 1})
+        send_sized(t, b"n", 40, 40, 40, 40, 900)
+        await_kept(s, t)
+        assert s.node.stop(120) == 0
+        with (Path(s.node.directory) / f"t-0/{4:020}.log").open("r+b") as segment:
+            segment.seek(BATCH_BYTES + 16)
+            segment.write(b"\x09")
+        warnings = s.node.said().count("keeping the local segments")
+        s.node.start(120)
+        wait_for("the warning", lambda: s.node.said().count("keeping the local segments") > warnings or t.offset(LOCAL_START) > 4)
+        await_kept(s, t)
+
+
+@contextlib.contextmanager
+def server_with_a_damaged_copy() -> Iterator[tuple[Server, Partition, str, bytes]]:
+    """Also yields the object's key and its former contents."""
+    with server() as s:
+        t = s.topic(configs=KEEP_LOCAL, records=5)
+        await_verified(s, 4)
+        assert s.node.stop(120) == 0
+        verified_file(s).unlink()
+        (key,) = (key for key in s.store.objects("t") if key.endswith(".log"))
+        intact = s.store.read(key)
+        s.store.write(key, intact[:400] + bytes([intact[400] ^ 1]) + intact[401:])
+        s.node.start(120)
+        s.configure("t", {"local.retention.bytes": 1})
+        wait_for("the warning", lambda: "because this broker cannot read the remote segment" in s.node.said())
+        assert t.offset(LOCAL_START) == 0
+        yield s, t, key, intact
+        t.await_offset(LOCAL_START, 4)
+        t.verify(0, 5)
+
+
+def a_damaged_copy_keeps_its_segment_until_it_is_restored() -> None:
+    with server_with_a_damaged_copy() as (s, _, key, intact):
+        s.store.write(key, intact)
+
+
+def a_damaged_copy_that_is_deleted_is_uploaded_again() -> None:
+    with server_with_a_damaged_copy() as (s, _, key, _):
+        s.store.delete(key)
+        assert s.node.stop(120) == 0
+        s.node.start(120)
+
+
+def verified_file(s: Server) -> Path:
+    return Path(s.node.directory) / "t-0/dohle-verified-offset"
+
+
+def await_verified(s: Server, end: int) -> None:
+    wait_for("the verified offset", lambda: verified_file(s).exists() and verified_file(s).read_text().split()[:1] == [str(end)])
+
+
+def start_and_await_kept(s: Server, t: Partition, reason: str) -> None:
+    warning = f"keeping the local segments from offset 4 on, because {reason}"
+    before = s.node.said().count(warning)
+    s.node.start(120)
+    wait_for("the warning", lambda: s.node.said().count(warning) > before or t.offset(LOCAL_START) > 4)
+    time.sleep(SEVERAL_REVIEWS)
+    assert [value[:1] for _, value in t.read(5)] == [b"n"] * 8
+
+
+def a_segment_from_before_a_restore_is_no_copy_of_new_records() -> None:
+    """Not even if the clock was set back, so that the new segments seem older than the copies."""
+    with restored_server() as (s, t):
+        for segment in Path(s.node.directory).glob("t-0/*.log"):
+            os.utime(segment, (time.time() - 3600,) * 2)
+        start_and_await_kept(s, t, "remote storage has other records")
+
+
+def a_single_differing_batch_keeps_its_segment() -> None:
+    """The last batches of both segments have the same bytes as before the restore."""
+    with restored_server(same=(5, 7, 8, 9, 10, 11, 12)) as (s, t):
+        start_and_await_kept(s, t, "remote storage has other records")
+
+
+def an_invalid_verified_offset_is_replaced() -> None:
+    """An offset beyond the log end offset must not come to cover new records."""
+    with server() as s:
+        t = s.topic(configs=KEEP_LOCAL, records=5)
+        for text in ("-1 0 0\n", "four", "", "4\n", "13 0 0\n"):
+            await_verified(s, 4)
+            assert s.node.stop(120) == 0
+            verified_file(s).write_text(text)
+            s.node.start(120)
+            t.verify(0, 5)
+        assert not verified_file(s).exists()
+        t.produce(4)
+        await_verified(s, 8)
+
+
+def a_verified_offset_of_replaced_records_is_ignored() -> None:
+    """Kafka and earlier releases leave the file as it is when they truncate the log and append other records. The last batch is the same."""
+    old_file, timestamp = [], now_ms()
+
+    def write_old(t: Partition) -> int:
+        t.broker.configure("t", KEEP_LOCAL)
+        send_letters(t, b"oooooono", timestamp)
+        await_verified(t.broker, 12)
+        old_file.append(verified_file(t.broker).read_bytes())
+        t.broker.configure("t", {"local.retention.bytes": 1})
+        return 12
+
+    with server_after_a_restore(write_old) as (s, t):
+        send_letters(t, b"n" * 8, timestamp)
+        await_kept(s, t)
+        assert s.node.stop(120) == 0
+        verified_file(s).write_bytes(old_file[0])
+        start_and_await_kept(s, t, "remote storage has other records")
+
+
+def send_letters(t: Partition, letters: bytes, timestamp: int) -> None:
+    """One batch for each letter. Equal letters at equal offsets give equal batches."""
+    for letter in letters:
+        t.send(batches.batch(values=[bytes([letter]) * 180], first_ms=timestamp))
+
+
+def kept_with_a_late_copy(name: str, *, new_topic: bool, restart: bool) -> Callable[[], None]:
+    """After a restore, the new records are uploaded and verified. An operator then writes the metadata of the old copies again."""
+    def test() -> None:
+        with server() as s, tempfile.TemporaryDirectory() as backup:
+            t, directory = s.topic(records=5), Path(s.node.directory)
+            t.await_offset(LOCAL_START, 4)
+            assert s.node.stop(120) == 0
+            shutil.copytree(directory, backup, dirs_exist_ok=True, ignore=shutil.ignore_patterns(".*", "*.sock"))
+            s.node.start(120)
+            t.await_offset(LOCAL_START, send_sized(t, b"o", *[180] * 8))
+            records = [value for _, value in Partition(s, METADATA).read(0)]
+            assert s.node.stop(120) == 0
+            for folder in ("t-0", "__cluster_metadata-0", f"{METADATA}-0"):
+                shutil.rmtree(directory / folder)
+            shutil.copytree(backup, directory, dirs_exist_ok=True)
+            s.node.start(120)
+            s.configure("t", KEEP_LOCAL)
+            send_sized(t, b"n", *[180] * 8)
+            await_verified(s, 12)
+            verified = verified_file(s).read_bytes()
+            if new_topic:
+                s.delete(METADATA)
+                t.await_problem("no record of the offsets 0 to 3")
+            Partition(s, METADATA).send(batches.batch(values=records, first_ms=now_ms()))
+            wait_for("the old copies", lambda: t.status()["remoteSegments"] == (3 if new_topic else 5))
+            if restart:  # As if the broker had been down when the records were written.
+                assert s.node.stop(120) == 0
+                verified_file(s).write_bytes(verified)
+                s.node.start(120)
+            s.configure("t", {"local.retention.bytes": 1})
+            await_kept(s, t)
+            assert [value[:1] for _, value in t.read(5)] == [b"n"] * 8
+    test.__name__ = f"a_copy_that_appears_below_the_verified_offset_is_compared_{name}"
+    return test
+
+
+LATE_COPY_CASES = (
+    kept_with_a_late_copy("at_once", new_topic=False, restart=False),
+    kept_with_a_late_copy("after_a_restart", new_topic=False, restart=True),
+    kept_with_a_late_copy("in_a_new_topic", new_topic=True, restart=False),
+    kept_with_a_late_copy("in_a_new_topic_after_a_restart", new_topic=True, restart=True),
+)
+
+
+def a_follower_compares_a_stale_copy_whose_records_are_written_again() -> None:
+    """The whole cluster is restored, and the stale copies end with the same batches as the new segments."""
+    extra, timestamp = {"rlmm.config.remote.log.metadata.topic.replication.factor": 1}, now_ms()
+    with (new_store() as store, Cluster(combined=["dohle"], brokers=["dohle"], settings=settings(store) | extra) as cluster,
+          tempfile.TemporaryDirectory() as backup):
+        def stop() -> None:
+            assert cluster[2].stop() == 0 and cluster[1].stop() == 0
+
+        def start_and_send(letters: bytes) -> None:
+            cluster.start()
+            cluster.wait_in_sync()
+            send_letters(leader, letters, timestamp)
+
+        cluster.start()
+        leader, follower = (Partition(Broker(cluster[node].port, cluster[node].http), "t") for node in (1, 2))
+        cluster.create_topic(METADATA, assignment=[[1]], configs={"retention.ms": -1})
+        cluster.create_topic("t", assignment=[[1, 2]], configs=TIERED | KEEP_LOCAL | {"remote.copy.lag.bytes": 1 << 29, "remote.copy.lag.ms": HOUR_MS})
+        stop()
+        for node in cluster.nodes:
+            node.copy_directory(Path(backup, str(node.id)))
+        start_and_send(b"ooonooono")
+        leader.broker.configure("t", {"remote.copy.lag.bytes": 0, "remote.copy.lag.ms": 0})
+        leader.await_offset(HIGHEST_REMOTE, 7)
+        records = [value for _, value in Partition(leader.broker, METADATA).read(0)]
+        stop()
+        for node in cluster.nodes:
+            node.wipe()
+            shutil.copytree(Path(backup, str(node.id)), node.directory)
+        start_and_send(b"n" * 9)
+        time.sleep(SEVERAL_REVIEWS)
+        Partition(leader.broker, METADATA).send(batches.batch(values=records, first_ms=now_ms()))
+        leader.broker.configure("t", {"local.retention.bytes": 1, "remote.copy.lag.bytes": 0, "remote.copy.lag.ms": 0})
+        wait_for("the warning", lambda: "keeping the local segments" in cluster[2].output(10**7) or follower.status()["localStartOffset"] > 0)
+        time.sleep(SEVERAL_REVIEWS)
+        assert follower.status()["localStartOffset"] == 0
+
+
+def a_moved_replica_downloads_nothing_after_a_restart() -> None:
+    with server(dirs=2) as s:
+        t = s.topic(configs=KEEP_LOCAL, records=9)
+        source, target = sorted(s.node.dirs, key=lambda directory: not (directory / "t-0").exists())
+        wait_for("the verified offset", lambda: read_if_there(source / "t-0/dohle-verified-offset", b"").startswith(b"8 "))
+        s.ask("AlterReplicaLogDirs", 2, {"Dirs": [{"Path": str(target), "Topics": [{"Name": "t", "Partitions": [0]}]}]})
+        wait_for("the file of the new directory", (target / "t-0/dohle-verified-offset").exists)
+        assert s.node.stop(120) == 0
+        s.node.start(120)
+        s.configure("t", {"local.retention.bytes": 1})
+        t.await_offset(LOCAL_START, 8)
+        assert s.metric("remote_fetch_bytes_total") == 0
+
+
+def a_partly_deleted_segment_is_compared_with_its_copy() -> None:
+    with restored_server() as (s, t):
+        s.node.start(120)
+        assert t.read(5)
+        t.delete_records(6)
+        assert s.node.stop(120) == 0
+        warnings = s.node.said().count("keeping the local segments")
+        s.node.start(120)
+        wait_for("the warning", lambda: s.node.said().count("keeping the local segments") > warnings)
+        time.sleep(SEVERAL_REVIEWS)
+        assert [value[:1] for _, value in t.read(6)] == [b"n"] * 7
+
+
+def a_segment_is_compared_with_each_of_its_copies() -> None:
+    """As on a replica that rolls at other offsets, one segment spans a copy from before the restore and a later one."""
+    with restored_server(old_end=9) as (s, t):
+        folder = Path(s.node.directory) / "t-0"
+        first, second = (folder / f"{base:020}.log" for base in (4, 8))
+        first.write_bytes(first.read_bytes() + second.read_bytes())
+        for path in (*folder.glob(f"{8:020}.*"), *folder.glob(f"{4:020}.*index")):
+            path.unlink()
+        start_and_await_kept(s, t, "remote storage has other records")
+
+
+def kept_with_last_batch(name: str, change: Callable[[bytes], bytes]) -> Callable[[], None]:
+    """The batch at offset 7 is the last that the new segment and the old copy share. `change` makes its CRC useless."""
+    def test() -> None:
+        with restored_server() as (s, t):
+            segment = Path(s.node.directory) / f"t-0/{4:020}.log"
+            *stored, last = batches.split(segment.read_bytes(), 12)
+            segment.write_bytes(b"".join(stored) + change(last))
+            warnings = s.node.said().count("keeping the local segments from offset 4 on")
+            s.node.start(120)
+            wait_for("the warning", lambda: s.node.said().count("keeping the local segments from offset 4 on") > warnings or t.offset(LOCAL_START) > 4)
+            time.sleep(SEVERAL_REVIEWS)
+            assert t.offset(LOCAL_START) == 4
+            assert next(values_of(t.fetch(5)["Records"][:BATCH_BYTES]))[1][:1] == b"n"
+    test.__name__ = f"new_records_are_kept_if_the_last_batch_is_{name}"
+    return test
+
+
+def timestamp_of(batch: bytes) -> int:
+    return int.from_bytes(batch[27:35], "big")
+
+
+LAST_BATCH_CASES = (
+    kept_with_last_batch("removed", lambda batch: b""),
+    kept_with_last_batch("corrupt", lambda batch: batch[:16] + b"\x09" + batch[17:]),
+    kept_with_last_batch("compacted", lambda batch: batch[:16] + batches.batch(values=[b"n" * 180], first_ms=timestamp_of(batch), attributes=0x40)[16:]),
+    kept_with_last_batch("of_magic_1", lambda batch: batches.message(b"n", ms=timestamp_of(batch), offset=7)),
+)
+
+
+def a_copy_that_cannot_be_compared_lets_no_segment_go() -> None:
+    with restored_server() as (s, t):
+        for key in s.store.objects("t"):
+            if key.endswith(".rsm-manifest"):
+                s.store.write(key, json.dumps(json.loads(s.store.read(key)) | {"version": "2"}).encode())
+        start_and_await_kept(s, t, "this broker cannot read the remote segment")
+        for end in (8, 12):
+            command = f"dohle topic delete-records t --partition 0 --before-offset {end}"
+            wait_for("the command", lambda command=command: f"`{command}`" in s.node.said())
+            check_dohle(*command.split()[1:], "--yes", "-b", f"127.0.0.1:{s.node.port}")
+        t.produce(4)
+        t.await_offset(LOCAL_START, 16)
+
+
+class CountedRequests(Hold):
+    count = 0
+
+    def wait(self, client: object) -> bool:
+        self.count += 1
+        return True
+
+
+def own_copies_are_compared_without_a_download() -> None:
+    """The requests for a segment's objects only check that each exists."""
+    with server(default_store=mock_store) as s:
+        assert isinstance(s.store, MockBucket)
+        s.store.proxy.hold = reads = CountedRequests(r"GET \S+\.log ", response=False)
+        s.topic(records=9).await_offset(LOCAL_START, 8)
+        assert reads.count == 2, reads.count
+
+
+def verified_copies_are_not_downloaded_after_a_restart() -> None:
+    with server(default_store=mock_store) as s:
+        t = s.topic(configs=KEEP_LOCAL, records=9)
+        await_verified(s, 8)
+        s.node.kill()
+        s.node.start(120)
+        s.configure("t", {"local.retention.bytes": 1})
+        t.await_offset(LOCAL_START, 8)
+        assert s.metric("remote_fetch_bytes_total") == 0
+
+
+def unverified_copies_are_downloaded_and_compared() -> None:
+    """As after an upgrade. The partitions take turns with a cache of one segment, and the local files are not in the page cache."""
+    with server({"dohle.shards": 8, "dohle.tier.cache.bytes": 1 << 20, "dohle.memory.max": 256 << 20}, dirs=2) as s:
+        s.create("t", TIERED | {"local.retention.bytes": 1 << 30, "internal.segment.bytes": 1000000}, partitions=16)
+        partitions = [Partition(s, "t", index) for index in range(16)]
+        batch = batches.batch(values=[b"v" * 30000] * 3, first_ms=now_ms())
+        for partition in partitions:
+            for _ in range(23):
+                partition.send(batch)
+        for partition, start in zip(partitions, (0,) * 12 + (1, 32, 33, 65), strict=True):
+            partition.await_offset(HIGHEST_REMOTE, 65)
+            assert partition.delete_records(start) == 0
+        assert s.node.stop(120) == 0
+        for path in Path(s.node.directory).rglob("t-*/*"):
+            with path.open("rb") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            if path.name == "dohle-verified-offset":
+                path.unlink()
+        s.node.start(120)
+        s.configure("t", {"local.retention.bytes": 1})
+        for partition in partitions:
+            partition.await_offset(LOCAL_START, 66)
+        assert s.metric("remote_fetch_bytes_total") > 12 * 22 * len(batch) and "keeping the local" not in s.node.said()
+
+
+def a_follower_of_a_compacted_log_deletes_its_local_segments() -> None:
+    """Epoch 1 begins at offset 6, but its first remaining record is in the next segment."""
+    extra = {"rlmm.config.remote.log.metadata.topic.replication.factor": 1}
+    with new_store() as store, Cluster(combined=["dohle"], brokers=["dohle"], settings=settings(store) | extra) as cluster:
+        cluster.start()
+        cluster.create_topic(METADATA, assignment=[[1]], configs={"retention.ms": -1})
+        cluster.create_topic("t", assignment=[[2]], configs={"internal.segment.bytes": TIERED["internal.segment.bytes"]})
+        t = Partition(Broker(cluster[2].port, cluster[2].http), "t")
+        for count in (6, 7):
+            t.produce(count)
+            assert cluster[2].stop() == 0
+            if count == 7:
+                segment = next(cluster[2].directory.rglob(f"t-0/{4:020}.log"))
+                segment.write_bytes(segment.read_bytes()[:2 * BATCH_BYTES])
+                segment.with_suffix(".index").unlink()
+            cluster[2].start()
+        target = {"Name": "t", "Partitions": [{"PartitionIndex": 0, "Replicas": [2, 1]}]}
+        cluster.request("AlterPartitionReassignments", 0, {"TimeoutMs": 60000, "Topics": [target]})
+        follower = Partition(Broker(cluster[1].port, cluster[1].http), "t")
+        wait_for("the new replica", lambda: len(cluster.partitions("t")[0]["IsrNodes"]) == 2)
+        t.broker.configure("t", TIERED)
+        wait_for("the follower's local retention", lambda: follower.status().get("localStartOffset", 0) >= 8)
+        assert cluster[2].stop() == 0
+        assert follower.read(0) == [(offset, t.value(offset)) for offset in (*range(6), *range(8, 13))]
+
+
+def a_batch_that_changed_after_its_verification_keeps_its_segment() -> None:
+    """Another server's cleaner has written a delete horizon into the last verified batch."""
+    with server() as s:
+        t = s.topic(configs=KEEP_LOCAL)
+        timestamp = now_ms()
+        for offset in range(5):
+            t.send(batches.batch(values=[t.value(offset)], first_ms=timestamp))
+        s.await_stored([0])
+        await_verified(s, 4)
+        assert s.node.stop(120) == 0
+        segment = Path(s.node.directory) / f"t-0/{0:020}.log"
+        stored = segment.read_bytes()
+        cleaned = batches.batch(values=[t.value(3)], first_ms=timestamp, attributes=0x40)
+        segment.write_bytes(stored[:-len(cleaned)] + stored[-len(cleaned):][:16] + cleaned[16:])
+        s.node.start(120)
+        s.configure("t", {"local.retention.bytes": 1})
+        wait_for("the warning", lambda: "keeping the local segments from offset 0 on" in s.node.said())
+        time.sleep(SEVERAL_REVIEWS)
+        assert t.offset(LOCAL_START) == 0
+
+
+def a_copy_replaces_a_segment_whose_last_batch_is_corrupt() -> None:
+    with server() as s:
+        t = s.topic(configs={"local.retention.bytes": 1 << 30, "internal.segment.bytes": 450000})
+        values = [bytes([offset]) * 100000 for offset in range(5)]
+        for value in values:
+            t.send(batches.batch(values=[value], first_ms=now_ms()))
+        t.await_offset(HIGHEST_REMOTE, 3)
+        assert s.node.stop(120) == 0
+        verified_file(s).unlink(missing_ok=True)
+        with (Path(s.node.directory) / f"t-0/{0:020}.log").open("r+b") as segment:
+            segment.seek(segment.seek(0, os.SEEK_END) // 4 * 3 + 16)
+            segment.write(b"\x09")
+        s.node.start(120)
+        s.configure("t", {"local.retention.bytes": 1})
+        t.await_offset(LOCAL_START, 4)
+        assert t.read(0) == list(enumerate(values))
+
+
+def a_less_compacted_follower_keeps_its_records_until_it_fetches_again() -> None:
+    """Only the leader has removed offset 3. Only the follower has done so in the second topic, and has left an empty batch."""
+    extra = {"rlmm.config.remote.log.metadata.topic.replication.factor": 1, "log.cleaner.backoff.ms": 50}
+    with new_store() as store, Cluster(combined=["dohle"], brokers=["dohle"], settings=settings(store) | extra) as cluster:
+        cluster[2].settings["log.cleaner.enable"] = "false"
+        cluster.start()
+        first, second = (Broker(cluster[node].port, cluster[node].http) for node in (1, 2))
+        cluster.create_topic(METADATA, assignment=[[1]], configs={"retention.ms": -1})
+        for name, leader, replicas in (("less", first, [1, 2]), ("more", second, [2, 1])):
+            cluster.create_topic(name, assignment=[replicas], configs={"internal.segment.bytes": TIERED["internal.segment.bytes"]})
+            t = Partition(leader, name)
+            for offset, key in enumerate(b"abcddefgh"):
+                producer = {"pid": 7, "producer_epoch": 0, "sequence": 0} if offset == 3 else {}
+                t.send(batches.batch([batches.record(t.value(offset), bytes([key]))], first_ms=now_ms(), **producer))
+            leader.configure(name, {"cleanup.policy": "compact"})
+            segment, value = next(cluster[1].directory.rglob(f"{name}-0/{0:020}.log")), t.value(3)
+            wait_for("compaction", lambda segment=segment, value=value: value not in read_if_there(segment, value))
+            leader.configure(name, TIERED | {"cleanup.policy": "delete"})
+            t.await_offset(LOCAL_START, 8)
+        wait_for("the local retention", lambda: Partition(first, "more").status().get("localStartOffset") == 8)
+        command = "dohle repair less 0 --refetch --broker 2"
+        wait_for("the command", lambda: f"`{command}`" in cluster[2].output(10**7))
+        time.sleep(SEVERAL_REVIEWS)
+        assert Partition(second, "less").status()["localStartOffset"] == 0
+        check_dohle(*command.split()[1:], "-b", cluster[1].address)
+        wait_for("the new copy", lambda: Partition(second, "less").status().get("localStartOffset") == 8)
+
+
+def read_if_there(path: Path, otherwise: bytes) -> bytes:
+    try:
+        return path.read_bytes()
+    except FileNotFoundError:
+        return otherwise
+
+
+CASES = (
+    a_stale_copy_that_starts_inside_a_new_one_is_compared, a_stale_copy_that_is_longer_than_the_log_is_compared,
+    a_stale_copy_whose_records_are_written_again_is_compared, batches_after_a_corrupt_header_are_compared,
+    a_damaged_copy_keeps_its_segment_until_it_is_restored, a_damaged_copy_that_is_deleted_is_uploaded_again,
+    a_segment_from_before_a_restore_is_no_copy_of_new_records, a_single_differing_batch_keeps_its_segment, an_invalid_verified_offset_is_replaced,
+    a_verified_offset_of_replaced_records_is_ignored, a_follower_compares_a_stale_copy_whose_records_are_written_again,
+    a_moved_replica_downloads_nothing_after_a_restart, a_partly_deleted_segment_is_compared_with_its_copy, a_segment_is_compared_with_each_of_its_copies,
+    a_copy_that_cannot_be_compared_lets_no_segment_go, own_copies_are_compared_without_a_download, verified_copies_are_not_downloaded_after_a_restart,
+    unverified_copies_are_downloaded_and_compared, a_follower_of_a_compacted_log_deletes_its_local_segments,
+    a_batch_that_changed_after_its_verification_keeps_its_segment, a_copy_replaces_a_segment_whose_last_batch_is_corrupt,
+    a_less_compacted_follower_keeps_its_records_until_it_fetches_again, *LATE_COPY_CASES, *LAST_BATCH_CASES)
