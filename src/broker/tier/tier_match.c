@@ -218,6 +218,14 @@ static void report_kept(struct tier_partition *p, struct log *log, int64_t offse
         (long long)segment.end);
 }
 
+const struct remote_segment *tier_match_unchecked(const struct tier_partition *p)
+{
+    const struct remote_segment *copy = remote_index_get(&p->index, p->match.copy);
+    bool unchecked = copy != NULL && remote_index_readable(copy) &&
+                     remote_index_presence(copy) == REMOTE_UNCHECKED;
+    return unchecked ? copy : NULL;
+}
+
 /* A copy can appear below the verified offset, for example if an operator writes old records to the
  * metadata topic again. The comparison then goes back to the start of that copy. */
 static void note_new_copies(struct tier_partition *p, struct log *log)

@@ -14,6 +14,10 @@ int64_t tier_match_end(struct tier_partition *p,
                        const struct remote_log *state,
                        int64_t end);
 
+/* The copy at which the comparison stands, if nobody has looked for its objects yet; or NULL. A
+ * copy whose objects turn out to be missing no longer holds up the comparison. */
+const struct remote_segment *tier_match_unchecked(const struct tier_partition *p);
+
 /* Whether this partition is the one on its shard that may compare now. */
 bool tier_match_has_turn(const struct tier_partition *p);
 

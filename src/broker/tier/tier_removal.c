@@ -239,6 +239,7 @@ static void verify(struct tier_partition *p, struct log *log, const struct remot
     log_set_remote_end(log, verdict == TIER_STORE_OURS ? end : state->local_start);
     if (!fenced || p->task != NULL) return;
     const struct remote_segment *segment = remote_removal_unverified(state);
+    if (segment == NULL) segment = tier_match_unchecked(p);
     if (segment == NULL)
         tier_partition_clear(p, TIER_VERIFY);
     else if (tier_partition_may_start(p, TIER_VERIFY))

@@ -11,7 +11,7 @@
 struct verified_offset {
     int64_t offset; /* The end of a sealed segment. */
     /* The modification time of that segment's file. Kafka and earlier releases do not update
-     * VERIFIED_OFFSET_NAME, but they change this time if they replace any record below `offset`. */
+     * VERIFIED_OFFSET_NAME, but they change this time if they truncate the log below `offset`. */
     int64_t modified_wall_ms;
     uint64_t copies; /* See log_verified_copies(). */
 };

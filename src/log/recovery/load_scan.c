@@ -231,6 +231,9 @@ int load_segment_recover(struct load *load, struct segment *segment, bool *cut)
     if (error == 0 && !load->damaged)
         error = recover_rewrite(load, file, durable, segment->size_bytes);
     if (error == 0 && !load->damaged) {
+        /* The records are unchanged, and verified_offset.h relies on the time. */
+        if (!*cut && durable < segment->size_bytes)
+            io_disk_set_modified(load->io, file, segment->modified_wall_ms);
         /* An earlier segment or a truncation must be durable before other files change. */
         bool may_wait = segment == log_active(load->log) && !*cut;
         error = sync_group_add_file(may_wait ? load->syncs : NULL, load->io, file);

@@ -235,25 +235,46 @@ def send_letters(t: Partition, letters: bytes, timestamp: int) -> None:
         t.send(batches.batch(values=[bytes([letter]) * 180], first_ms=timestamp))
 
 
+@contextlib.contextmanager
+def server_with_forgotten_copies() -> Iterator[tuple[Server, Partition, list[bytes], set[str]]]:
+    """The whole node is restored, and its new records are uploaded and verified. Also yields the old copies' metadata records and keys."""
+    with server() as s, tempfile.TemporaryDirectory() as backup:
+        t, directory = s.topic(records=5), Path(s.node.directory)
+        t.await_offset(LOCAL_START, 4)
+        assert s.node.stop(120) == 0
+        shutil.copytree(directory, backup, dirs_exist_ok=True, ignore=shutil.ignore_patterns(".*", "*.sock"))
+        known = set(s.store.objects("t"))
+        s.node.start(120)
+        t.await_offset(LOCAL_START, send_sized(t, b"o", *[180] * 8))
+        records = [value for _, value in Partition(s, METADATA).read(0)]
+        assert s.node.stop(120) == 0
+        keys = set(s.store.objects("t")) - known
+        for folder in ("t-0", "__cluster_metadata-0", f"{METADATA}-0"):
+            shutil.rmtree(directory / folder)
+        shutil.copytree(backup, directory, dirs_exist_ok=True)
+        s.node.start(120)
+        s.configure("t", KEEP_LOCAL)
+        send_sized(t, b"n", *[180] * 8)
+        await_verified(s, 12)
+        yield s, t, records, keys
+
+
+def a_late_copy_without_objects_does_not_stop_local_retention() -> None:
+    with server_with_forgotten_copies() as (s, t, records, keys):
+        for key in keys:
+            s.store.delete(key)
+        Partition(s, METADATA).send(batches.batch(values=records, first_ms=now_ms()))
+        time.sleep(SEVERAL_REVIEWS)
+        s.configure("t", {"local.retention.bytes": 1})
+        t.await_offset(LOCAL_START, 12)
+        wait_for("the old copies to be deleted", lambda: t.status()["remoteSegments"] == 3)
+        assert [value[:1] for _, value in t.read(5)] == [b"n"] * 8
+
+
 def kept_with_a_late_copy(name: str, *, new_topic: bool, restart: bool) -> Callable[[], None]:
-    """After a restore, the new records are uploaded and verified. An operator then writes the metadata of the old copies again."""
+    """An operator writes the metadata of the old copies again."""
     def test() -> None:
-        with server() as s, tempfile.TemporaryDirectory() as backup:
-            t, directory = s.topic(records=5), Path(s.node.directory)
-            t.await_offset(LOCAL_START, 4)
-            assert s.node.stop(120) == 0
-            shutil.copytree(directory, backup, dirs_exist_ok=True, ignore=shutil.ignore_patterns(".*", "*.sock"))
-            s.node.start(120)
-            t.await_offset(LOCAL_START, send_sized(t, b"o", *[180] * 8))
-            records = [value for _, value in Partition(s, METADATA).read(0)]
-            assert s.node.stop(120) == 0
-            for folder in ("t-0", "__cluster_metadata-0", f"{METADATA}-0"):
-                shutil.rmtree(directory / folder)
-            shutil.copytree(backup, directory, dirs_exist_ok=True)
-            s.node.start(120)
-            s.configure("t", KEEP_LOCAL)
-            send_sized(t, b"n", *[180] * 8)
-            await_verified(s, 12)
+        with server_with_forgotten_copies() as (s, t, records, _):
             verified = verified_file(s).read_bytes()
             if new_topic:
                 s.delete(METADATA)
@@ -425,6 +446,20 @@ def verified_copies_are_not_downloaded_after_a_restart() -> None:
         assert s.metric("remote_fetch_bytes_total") == 0
 
 
+def a_recovery_keeps_the_verified_offset_valid() -> None:
+    with server() as s:
+        t = s.topic(configs=KEEP_LOCAL, records=9)
+        await_verified(s, 8)
+        s.node.kill()
+        s.node.start(120)
+        t.verify(0, 9)
+        assert s.node.stop(120) == 0
+        s.node.start(120)
+        s.configure("t", {"local.retention.bytes": 1})
+        t.await_offset(LOCAL_START, 8)
+        assert s.metric("remote_fetch_bytes_total") == 0
+
+
 def unverified_copies_are_downloaded_and_compared() -> None:
     """As after an upgrade. The partitions take turns with a cache of one segment, and the local files are not in the page cache."""
     with server({"dohle.shards": 8, "dohle.tier.cache.bytes": 1 << 20, "dohle.memory.max": 256 << 20}, dirs=2) as s:
@@ -560,4 +595,5 @@ CASES = (
     a_copy_that_cannot_be_compared_lets_no_segment_go, own_copies_are_compared_without_a_download, verified_copies_are_not_downloaded_after_a_restart,
     unverified_copies_are_downloaded_and_compared, a_follower_of_a_compacted_log_deletes_its_local_segments,
     a_batch_that_changed_after_its_verification_keeps_its_segment, a_copy_replaces_a_segment_whose_last_batch_is_corrupt,
-    a_less_compacted_follower_keeps_its_records_until_it_fetches_again, *LATE_COPY_CASES, *LAST_BATCH_CASES)
+    a_less_compacted_follower_keeps_its_records_until_it_fetches_again, *LATE_COPY_CASES, *LAST_BATCH_CASES,
+    a_late_copy_without_objects_does_not_stop_local_retention, a_recovery_keeps_the_verified_offset_valid)
