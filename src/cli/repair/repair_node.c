@@ -71,7 +71,14 @@ static int lock_all(struct node_run *node)
         const char *directory = node->options.log_dirs[i];
         if (!journals_path_fits(directory))
             return cli_fail(cli, CLI_FAILED, "the path \"%s\" is too long", directory);
-        if (!exists(node, directory, ".")) continue;
+        struct io_stat stat;
+        int found = io_disk_stat(node->io, disk_join(directory, ".").text, &stat);
+        if (found == -EACCES)
+            return cli_fail(
+                cli, CLI_FAILED,
+                "could not open \"%s\": %s; run the command as the node's user, or with sudo",
+                directory, say_errno(found));
+        if (found < 0) continue;
         uint32_t at = node->count;
         struct disk_path path = disk_join(directory, ".lock");
         node->lock_existed[at] = exists(node, directory, ".lock");
