@@ -125,17 +125,17 @@ def discarded_rounds(results: Json) -> str:
     for server, result in (item for name in PUBLISHED for item in measurements(results, name).items()):
         dropped[server] += result.get("discarded", 0)
         kept[server] += len(result.get("rounds", {}).get("foreign_cores", ()))
-    counts = [f"{label} {dropped[server]} of {dropped[server] + kept[server]}" for server, label in SERVER_TITLES.items() if kept[server]]
+    counts = [f"{dropped[server]} of {dropped[server] + kept[server]} for {label}" for server, label in SERVER_TITLES.items() if kept[server]]
     return ", ".join(counts) if any(dropped.values()) else ""
 
 
 def notes(results: Json) -> str:
     lines = ["Measured on {date} at revision {revision}; {kafka}; {machine}.".format(**results)]
     if shares := [share for name in PUBLISHED if (share := median(results, name, "jit_share", "kafka")) is not None]:
-        lines.append(f"Kafka's JIT compilers took {min(shares):.1%} to {max(shares):.1%} of its CPU while it was measured; that time is not counted.")
+        lines.append(f"Kafka's JIT compilers took {min(shares):.1%} to {max(shares):.1%} of Kafka's CPU time. The table leaves that time out.")
     if counts := discarded_rounds(results):
         lines.append(f"A round was dropped and repeated if other processes or the hypervisor used more than {MAX_FOREIGN_CORES} cores.")
-        lines.append(f"Dropped rounds: {counts}.")
+        lines.append(f"Dropped rounds in each column: {counts}.")
     if missing := [name for name in PUBLISHED if not measurements(results, name)]:
         lines.append(f"Not run: {', '.join(f'`{name}`' for name in missing)}.")
     remarks = [f"- † `{name}`, {SERVER_TITLES[server]}: {problem}."
