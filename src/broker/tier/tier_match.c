@@ -226,6 +226,15 @@ const struct remote_segment *tier_match_unchecked(const struct tier_partition *p
     return unchecked ? copy : NULL;
 }
 
+bool tier_match_is_known(const struct tier_partition *p, const struct remote_segment *copy)
+{
+    const struct replica *replica = tier_partition_replica(p);
+    if (copy->witnessed) return true;
+    return replica != NULL && replica->log != NULL &&
+           copy->offset_first >= log_local_start(replica->log) &&
+           copy->offset_end <= log_verified_end(replica->log);
+}
+
 /* A copy can appear below the verified offset, for example if an operator writes old records to the
  * metadata topic again. The comparison then goes back to the start of that copy. */
 static void note_new_copies(struct tier_partition *p, struct log *log)

@@ -15,8 +15,11 @@ int64_t tier_match_end(struct tier_partition *p,
                        int64_t end);
 
 /* The copy at which the comparison stands, if nobody has looked for its objects yet; or NULL. A
- * copy whose objects turn out to be missing no longer holds up the comparison. */
+ * copy whose log object turns out to be missing no longer holds up the comparison. */
 const struct remote_segment *tier_match_unchecked(const struct tier_partition *p);
+
+/* Whether the copy was made while this process was running, or all of it has been compared. */
+bool tier_match_is_known(const struct tier_partition *p, const struct remote_segment *copy);
 
 /* Whether this partition is the one on its shard that may compare now. */
 bool tier_match_has_turn(const struct tier_partition *p);

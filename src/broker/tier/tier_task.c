@@ -12,6 +12,7 @@
 #include <stdio.h>
 
 #include "broker/tier/tier_identity.h"
+#include "broker/tier/tier_match.h"
 #include "broker/tier/tier_metadata.h"
 #include "log/log_remote.h"
 #include "tier/transfer.h"
@@ -209,6 +210,15 @@ static void objects_checked(struct tier_identity_wait *wait,
     bool present = task->object == TIER_OBJECT_COUNT;
     if (verdict != TIER_STORE_OURS) {
         finish(task, problem != NULL ? problem : "the segment was deleted meanwhile");
+        return;
+    }
+    /* A missing copy is made again and then deleted. But one from before a restore has other
+     * records than the new copy, and what is left of its log object is all that has them. */
+    bool records_gone = task->object == TIER_OBJECT_LOG && task->get.result == -ENOENT;
+    if (!present && !records_gone && !tier_match_is_known(task->partition, &task->segment)) {
+        fail_object(
+            task,
+            "it is missing or truncated; restore it, or delete the segment's .log object to give up this copy");
         return;
     }
     remote_index_set_presence(&task->partition->index, task->segment.id,

@@ -271,6 +271,37 @@ def a_late_copy_without_objects_does_not_stop_local_retention() -> None:
         assert [value[:1] for _, value in t.read(5)] == [b"n"] * 8
 
 
+def a_late_copy_without_its_manifest_keeps_its_records() -> None:
+    """Its log object is the only copy of the old records. The operator gives them up by deleting that object."""
+    with server_with_forgotten_copies() as (s, t, records, keys):
+        logs = {key for key in keys if key.endswith(".log")}
+        for key in keys - logs:
+            s.store.delete(key)
+        Partition(s, METADATA).send(batches.batch(values=records, first_ms=now_ms()))
+        wait_for("the check of the objects", lambda: "could not verify a segment" in s.node.said())
+        s.configure("t", {"local.retention.bytes": 1})
+        await_kept(s, t)
+        assert logs and logs <= set(s.store.objects("t"))
+        for key in logs:
+            s.store.delete(key)
+        t.await_offset(LOCAL_START, 12)
+
+
+def a_stale_copy_without_its_manifest_is_not_replaced() -> None:
+    with restored_server() as (s, t):
+        logs = {key for key in s.store.objects("t") if key.endswith(".log") and b"o" * 100 in s.store.read(key)}
+        for key in logs:
+            s.store.delete(key.removesuffix(".log") + ".rsm-manifest")
+        s.node.start(120)
+        wait_for("the check of the objects", lambda: "could not verify a segment" in s.node.said())
+        time.sleep(SEVERAL_REVIEWS)
+        assert logs and logs <= set(s.store.objects("t")) and t.offset(LOCAL_START) == 4
+        for key in logs:
+            s.store.delete(key)
+        t.await_offset(LOCAL_START, 12)
+        assert [value[:1] for _, value in t.read(5)] == [b"n"] * 8
+
+
 def kept_with_a_late_copy(name: str, *, new_topic: bool, restart: bool) -> Callable[[], None]:
     """An operator writes the metadata of the old copies again."""
     def test() -> None:
@@ -596,4 +627,5 @@ CASES = (
     unverified_copies_are_downloaded_and_compared, a_follower_of_a_compacted_log_deletes_its_local_segments,
     a_batch_that_changed_after_its_verification_keeps_its_segment, a_copy_replaces_a_segment_whose_last_batch_is_corrupt,
     a_less_compacted_follower_keeps_its_records_until_it_fetches_again, *LATE_COPY_CASES, *LAST_BATCH_CASES,
-    a_late_copy_without_objects_does_not_stop_local_retention, a_recovery_keeps_the_verified_offset_valid)
+    a_late_copy_without_objects_does_not_stop_local_retention, a_recovery_keeps_the_verified_offset_valid,
+    a_late_copy_without_its_manifest_keeps_its_records, a_stale_copy_without_its_manifest_is_not_replaced)
