@@ -103,19 +103,6 @@ static void check_features(struct migration *m)
             REPORT(m, ERROR, "feature level %s=%d is not supported",
                    say_bytes(used->name, name, sizeof(name)), used->level);
     }
-    static const struct {
-        const char *feature, *request, *clients;
-    } protocols[] = {
-        {"share.version",   "ShareFetchRequest",            "share groups"                      },
-        {"streams.version", "StreamsGroupHeartbeatRequest", "groups with group.protocol=streams"},
-    };
-    for (size_t i = 0; i < ARRAY_SIZE(protocols) && !m->settings.controller_only; i++) {
-        int16_t key = wire_message_by_name(view_of_string(protocols[i].request))->api_key;
-        if (image_feature_level(m->node.image, view_of_string(protocols[i].feature)) > 0 &&
-            node_api(&m->node, key) == NULL)
-            REPORT(m, WARN, "%s is enabled, but this build does not serve %s", protocols[i].feature,
-                   protocols[i].clients);
-    }
 }
 
 static void check_replicas(struct migration *m)
