@@ -12,7 +12,7 @@ from dohle import ROOT
 
 TREE = ROOT / "build-roots/systemd"
 CONSOLE = ROOT / "build/logs/systemd-console.log"
-PACKAGES = "linux-image-cloud-amd64, initramfs-tools, systemd, systemd-sysv, libnss-systemd, udev, dbus, sudo, procps"
+PACKAGES = "linux-image-cloud-amd64, initramfs-tools, systemd, systemd-sysv, libnss-systemd, udev, dbus, sudo, procps, openssl"
 USER = "tester"
 # Reads one script from each line, and responds with its exit code and output. Both are in Base64.
 # The output goes through a file, so that a script can leave processes in the background.
