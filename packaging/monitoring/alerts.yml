@@ -102,7 +102,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Segments are sealed faster than they are copied to tiered storage; run dohle explain partition.
+          summary: Segments are closed faster than they are copied to tiered storage; run dohle explain partition.
       - alert: DohleTieredReadErrors
         expr: rate(dohle_remote_fetch_errors_total[5m]) > 0
         for: 10m
