@@ -71,14 +71,15 @@ int load_check_replay(struct load *load)
     return result == LOG_NOT_FOUND ? record_loss(load) : result;
 }
 
-/* A file that does not fit the log is removed, so that it cannot come to fit other records. */
+/* A file that is unreadable or does not fit the log is removed, so that it cannot come to fit other
+ * records. Its loss only repeats the comparison. */
 int load_verified_end(struct load *load)
 {
     struct log *log = load->log;
     if (!load->has_verified_file) return 0;
     struct verified_offset file;
     int error = verified_offset_read(load->io, load->mem, log_dir_path(log).text, &file);
-    if (error < 0 || file.offset == 0) return error;
+    if (error != -EIO && (error < 0 || file.offset == 0)) return error;
     uint32_t next = log_segment_floor(log, file.offset);
     if (next != UINT32_MAX && next > 0 && log->segments[next]->base == file.offset &&
         log->segments[next - 1]->modified_wall_ms == file.modified_wall_ms) {

@@ -2,6 +2,7 @@
  * remote segment and moves, with a power cut in each of their disk calls. */
 #include "log/format/checkpoint.h"
 #include "log/format/names.h"
+#include "log/format/verified_offset.h"
 #include "log/log_remote.h"
 #include "log/partition/partition_dir.h"
 #include "log/retention/retention.h"
@@ -496,6 +497,27 @@ static void delete_records_survives_power_cuts(void **state)
     cut_everywhere(delete_all, all_renamed, check_deletion);
 }
 
+static void an_unreadable_verified_offset_is_forgotten(void **state)
+{
+    (void)state;
+    struct jobs *jobs = tiered_log(1);
+    struct disk_path path = log_path(jobs->log, VERIFIED_OFFSET_NAME);
+    log_raise_verified_end(jobs->log, 8);
+    log_store_verified_end(jobs->log);
+    jobs_await(jobs, sim_node_peek(jobs->node, path.text).size > 0 && logs_idle(jobs->rig->logs));
+    jobs_stop_and_start(jobs);
+    assert_int_equal(log_verified_end(jobs->log), 8);
+    jobs_stop(jobs);
+    sim_node_fault(jobs->node, &(struct sim_fault){.kind = SIM_FAULT_ERROR,
+                                                   .calls = SIM_CALL_READ,
+                                                   .under = path.text,
+                                                   .for_good = true});
+    jobs_start(jobs);
+    assert_int_equal(log_verified_end(jobs->log), 0);
+    expect_history(jobs->log, 0);
+    jobs_free(jobs);
+}
+
 static void begin_move(struct jobs *jobs)
 {
     drop_local(jobs, 8);
@@ -631,6 +653,7 @@ int main(void)
         cmocka_unit_test(truncation_below_local_segments_keeps_the_start),
         cmocka_unit_test(local_retention_survives_power_cuts),
         cmocka_unit_test(delete_records_survives_power_cuts),
+        cmocka_unit_test(an_unreadable_verified_offset_is_forgotten),
         cmocka_unit_test(move_survives_power_cuts),
         cmocka_unit_test(move_waits_for_a_lost_snapshot),
         cmocka_unit_test(restart_survives_power_cuts),
