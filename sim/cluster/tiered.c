@@ -189,7 +189,19 @@ void tiered_verify(struct world *world,
 
 /* ---- after the faults ------------------------------------------------------------------------ */
 
-static const char *leader_problem(const struct replica *replica)
+/* An unfinished copy that has a log object stays if the leader cannot tell which records those are.
+ */
+static bool may_stay(struct world *world,
+                     const struct tier_partition *p,
+                     const struct remote_segment *segment)
+{
+    char key[IO_OBJECT_KEY_BYTES];
+    tier_format_key(&world->tiered.options.format, &p->name, segment, TIER_OBJECT_LOG, key);
+    return remote_index_presence(segment) == REMOTE_INCOMPLETE && !segment->witnessed &&
+           !sim_object_peek(world->sim, key).null;
+}
+
+static const char *leader_problem(struct world *world, const struct replica *replica)
 {
     struct log *log = replica->log;
     const struct tier_partition *p =
@@ -209,7 +221,8 @@ static const char *leader_problem(const struct replica *replica)
                           remote_segment_epoch_at(segment, last) == log_epoch_at(log, last);
         if ((segment->state == REMOTE_DELETE_STARTED &&
              (log_has_it || remote_index_was_finished(segment))) ||
-            (segment->state == REMOTE_COPY_STARTED && last < log_remote_end(log) && log_has_it))
+            (segment->state == REMOTE_COPY_STARTED && last < log_remote_end(log) && log_has_it &&
+             !may_stay(world, p, segment)))
             return "an unfinished segment stays";
         if (segment->offset_end <= log_start(log)) return "a segment below the log start stays";
     }
@@ -222,7 +235,7 @@ static bool shard_settled(struct world *world, const struct node *node, bool req
         const struct replica *replica = container_of(at, struct replica, link);
         if (replica->log == NULL || !replica_leads(replica) || !log_is_tiered(replica->log))
             continue;
-        const char *problem = leader_problem(replica);
+        const char *problem = leader_problem(world, replica);
         if (problem == NULL) continue;
         struct view topic = log_topic(replica->log);
         if (required)

@@ -448,6 +448,7 @@ enum tier_result tier_cache_describe(struct tier_cache *cache,
     out->segment.state = REMOTE_COPY_FINISHED;
     out->compressed = manifest->compressed;
     out->encrypted = manifest->encrypted;
+    out->stored_bytes = tier_manifest_chunk_at(manifest, manifest->chunk_count);
     out->upload_wall_ms = manifest->upload_wall_ms;
     return tier_call_end(&call, TIER_OK);
 }

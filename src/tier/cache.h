@@ -149,6 +149,7 @@ struct tier_description {
      * LocalTieredStorage stores no description. */
     bool complete;
     bool compressed, encrypted;
+    uint64_t stored_bytes;  /* The size that the log object must have. */
     int64_t upload_wall_ms; /* On the uploader's clock. 0: unknown. */
 };
 

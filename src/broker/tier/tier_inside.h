@@ -9,8 +9,8 @@
 
 #define TIER_DELETED_TOPICS_MAX 1024U
 
-/* TIER_VERIFY also stands for updating the fence: both precede any reliance on a copy. */
-enum tier_task_kind { TIER_COPY, TIER_DELETE, TIER_VERIFY, TIER_TASK_KINDS };
+/* TIER_STAMP updates the fence (core/tier/remote_fence.h). */
+enum tier_task_kind { TIER_COPY, TIER_DELETE, TIER_VERIFY, TIER_STAMP, TIER_TASK_KINDS };
 
 /* The tasks of one kind that run on a shard, and the partitions that wait for their turn. */
 struct tier_slots {

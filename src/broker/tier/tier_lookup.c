@@ -130,6 +130,7 @@ bool tier_status(struct replica *replica, struct tier_status *out)
     out->blocked = tier_metadata_problem(p->metadata);
     if (out->blocked == NULL) out->blocked = tier_identity_problem(tier);
     if (out->blocked == NULL) out->blocked = p->failures[TIER_COPY].text;
+    if (out->blocked == NULL) out->blocked = p->failures[TIER_STAMP].text;
     if (out->blocked == NULL) out->blocked = p->failures[TIER_VERIFY].text;
     out->delete_failure = p->failures[TIER_DELETE].text;
     out->failing = out->blocked != NULL || out->delete_failure != NULL;

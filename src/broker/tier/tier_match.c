@@ -132,6 +132,7 @@ static enum match match_copy(struct tier_partition *p,
     if (p->match.offset >= end || !remote_index_readable(copy) ||
         remote_index_presence(copy) == REMOTE_MISSING)
         return MATCH_SAME;
+    if (remote_index_presence(copy) == REMOTE_INCOMPLETE) return MATCH_UNREADABLE;
     if (copy->witnessed && copy->last_crc != 0 && usable_end == copy->offset_end) {
         struct batch_header local = {0};
         int result = log_read_header(replica->log, usable_end - 1, &local);
@@ -221,17 +222,17 @@ static void report_kept(struct tier_partition *p, struct log *log, int64_t offse
 const struct remote_segment *tier_match_unchecked(const struct tier_partition *p)
 {
     const struct remote_segment *copy = remote_index_get(&p->index, p->match.copy);
-    bool unchecked = copy != NULL && remote_index_readable(copy) &&
-                     remote_index_presence(copy) == REMOTE_UNCHECKED;
-    return unchecked ? copy : NULL;
+    if (copy == NULL || !remote_index_readable(copy)) return NULL;
+    enum remote_presence presence = remote_index_presence(copy);
+    return presence == REMOTE_UNCHECKED || presence == REMOTE_INCOMPLETE ? copy : NULL;
 }
 
 bool tier_match_is_known(const struct tier_partition *p, const struct remote_segment *copy)
 {
     const struct replica *replica = tier_partition_replica(p);
     if (copy->witnessed) return true;
-    return replica != NULL && replica->log != NULL &&
-           copy->offset_first >= log_local_start(replica->log) &&
+    return replica != NULL &&
+           MAX(copy->offset_first, log_start(replica->log)) >= log_local_start(replica->log) &&
            copy->offset_end <= log_verified_end(replica->log);
 }
 

@@ -14,11 +14,12 @@ int64_t tier_match_end(struct tier_partition *p,
                        const struct remote_log *state,
                        int64_t end);
 
-/* The copy at which the comparison stands, if nobody has looked for its objects yet; or NULL. A
- * copy whose log object turns out to be missing no longer holds up the comparison. */
+/* The copy at which the comparison stands, if it is unchecked or incomplete; or NULL. A copy whose
+ * log object turns out to be missing no longer holds up the comparison. */
 const struct remote_segment *tier_match_unchecked(const struct tier_partition *p);
 
-/* Whether the copy was made while this process was running, or all of it has been compared. */
+/* Whether the copy was made while this process was running, or all its offsets from the log start
+ * offset on have been compared. */
 bool tier_match_is_known(const struct tier_partition *p, const struct remote_segment *copy);
 
 /* Whether this partition is the one on its shard that may compare now. */

@@ -95,7 +95,8 @@ void tier_partition_report(struct tier_partition *p, enum tier_task_kind kind, c
     struct tier_failure *failure = &p->failures[kind];
     static const char *const actions[] = {[TIER_COPY] = "copy a segment to",
                                           [TIER_DELETE] = "delete a segment from",
-                                          [TIER_VERIFY] = "verify a segment in"};
+                                          [TIER_VERIFY] = "verify a segment in",
+                                          [TIER_STAMP] = "record the leader and retention of"};
     const char *action = actions[kind];
     char note[SAY_DROPPED_NOTE_BYTES];
     uint32_t dropped = 0;

@@ -228,6 +228,19 @@ int tier_read_index(struct replica *replica,
     return result_of(replica, tier_cache_index(replica->node->tier_reads->cache, ref, index, out));
 }
 
+int tier_read_stored_bytes(struct replica *replica,
+                           const struct remote_segment *segment,
+                           uint64_t *out)
+{
+    struct remote_partition partition = partition_of(replica);
+    struct tier_ref ref = {&partition, segment};
+    struct tier_description description = {0};
+    int result = result_of(
+        replica, tier_cache_describe(replica->node->tier_reads->cache, ref, &description));
+    *out = description.stored_bytes;
+    return result;
+}
+
 int tier_read_segment(struct replica *replica,
                       const struct remote_segment *segment,
                       const struct log_read *in,

@@ -27,6 +27,11 @@ MUST_USE int tier_read_index(struct replica *replica,
                              enum tier_index index,
                              struct tier_bytes *out);
 
+/* The size of a remote segment's log object, as its manifest states it. */
+MUST_USE int tier_read_stored_bytes(struct replica *replica,
+                                    const struct remote_segment *segment,
+                                    uint64_t *out);
+
 /* At least one verified batch of a remote segment, even if the local log has those offsets too.
  * After LOG_OK the caller releases out->buf, which is NULL if the range has no batch. The fetch
  * quota does not apply. */

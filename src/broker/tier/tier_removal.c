@@ -240,6 +240,7 @@ static void verify(struct tier_partition *p, struct log *log, const struct remot
     if (!fenced || p->task != NULL) return;
     const struct remote_segment *segment = remote_removal_unverified(state);
     if (segment == NULL) segment = tier_match_unchecked(p);
+    if (segment == NULL) segment = remote_removal_missing(state);
     if (segment == NULL)
         tier_partition_clear(p, TIER_VERIFY);
     else if (tier_partition_may_start(p, TIER_VERIFY))
@@ -265,8 +266,10 @@ static void confirm_and_stamp(struct tier_partition *p, const struct remote_plan
 {
     if ((plan->steps & REMOTE_STEP_CONFIRM) != 0 && p->contact_wanted == 0)
         p->contact_wanted = tier_last_contact(p->tier).count + CONTACTS;
-    if ((plan->steps & REMOTE_STEP_STAMP) != 0 && tier_partition_may_start(p, TIER_VERIFY))
+    if ((plan->steps & REMOTE_STEP_STAMP) != 0 && tier_partition_may_start(p, TIER_STAMP))
         tier_task_stamp(p, remote_index_last_finished(&p->index));
+    else if (p->task == NULL && !fence_is_outdated(p))
+        tier_partition_clear(p, TIER_STAMP);
 }
 
 void tier_removal_secure(struct tier_partition *p,

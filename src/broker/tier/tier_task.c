@@ -5,19 +5,18 @@
  *                                                                  | failed     | deleted meanwhile
  *   delete:  record DELETE_STARTED <-------------------------------+------------+
  *              -> remove the objects, unless it was fenced -> check -> record DELETE_FINISHED
- *   verify:  get a byte of each object -> check
+ *   verify:  look for the objects (tier_presence.h) -> check
  *
  * A task that ends early leaves a segment that is not finished. The leader deletes it later. */
-#include <errno.h>
 #include <stdio.h>
 
 #include "broker/tier/tier_identity.h"
-#include "broker/tier/tier_match.h"
 #include "broker/tier/tier_metadata.h"
+#include "broker/tier/tier_presence.h"
 #include "log/log_remote.h"
 #include "tier/transfer.h"
 
-#define TASKS_MAX 8U /* Deletions, and verifications, at a time on one shard. */
+#define TASKS_MAX 8U /* Of each kind but copies, at a time on one shard. */
 
 struct tier_task {
     struct tier_partition *partition;
@@ -30,9 +29,7 @@ struct tier_task {
     struct tier_write write;
     struct tier_identity_wait check;
     enum remote_reason reason; /* Of a deletion. */
-    struct io_object_op get;   /* Of a verification, for `object`. */
-    enum tier_object object;
-    uint8_t byte;
+    struct tier_presence presence;
     bool exporting;   /* `export` is to be released. */
     bool copy_failed; /* That is reported, and the rest is the clean-up. */
 };
@@ -187,19 +184,10 @@ static void start_deletion(struct tier_task *task, enum remote_reason reason)
 
 /* ---- verifying ------------------------------------------------------------------------------- */
 
-static void object_key(const struct tier_task *task, char key[IO_OBJECT_KEY_BYTES])
+static void record_presence(struct tier_task *task)
 {
-    const struct tier_partition *p = task->partition;
-    tier_format_key(p->tier->store.format, &p->name, &task->segment, task->object, key);
-}
-
-static void fail_object(struct tier_task *task, const char *cause)
-{
-    char key[IO_OBJECT_KEY_BYTES];
     char problem[TIER_ERROR_BYTES];
-    object_key(task, key);
-    (void)snprintf(problem, sizeof(problem), "object \"%s\": %s", key, cause);
-    finish(task, problem);
+    finish(task, tier_presence_record(&task->presence, problem));
 }
 
 static void objects_checked(struct tier_identity_wait *wait,
@@ -207,66 +195,19 @@ static void objects_checked(struct tier_identity_wait *wait,
                             const char *problem)
 {
     struct tier_task *task = container_of(wait, struct tier_task, check);
-    bool present = task->object == TIER_OBJECT_COUNT;
-    if (verdict != TIER_STORE_OURS) {
-        finish(task, problem != NULL ? problem : "the segment was deleted meanwhile");
-        return;
-    }
-    /* A missing copy is made again and then deleted. But one from before a restore has other
-     * records than the new copy, and what is left of its log object is all that has them. */
-    bool records_gone = task->object == TIER_OBJECT_LOG && task->get.result == -ENOENT;
-    if (!present && !records_gone && !tier_match_is_known(task->partition, &task->segment)) {
-        fail_object(
-            task,
-            "it is missing or truncated; restore it, or delete the segment's .log object to give up this copy");
-        return;
-    }
-    remote_index_set_presence(&task->partition->index, task->segment.id,
-                              present ? REMOTE_PRESENT : REMOTE_MISSING);
-    if (present)
-        finish(task, NULL);
+    if (verdict == TIER_STORE_OURS)
+        record_presence(task);
     else
-        fail_object(task, "it is missing or truncated, so its records are not deleted elsewhere");
+        finish(task, problem != NULL ? problem : "the segment was deleted meanwhile");
 }
 
-/* From task->object on. */
-static void get_object(struct tier_task *task)
+static void objects_looked_for(struct tier_presence *presence)
 {
-    const struct tier_store *store = &task->partition->tier->store;
-    char key[IO_OBJECT_KEY_BYTES];
-    while (task->object < TIER_OBJECT_COUNT &&
-           (!tier_format_has(store->format, task->object) ||
-            task->object == TIER_OBJECT_FIRST_INDEX + TIER_INDEX_TXN))
-        task->object++;
-    if (task->object == TIER_OBJECT_COUNT) {
+    struct tier_task *task = container_of(presence, struct tier_task, presence);
+    if (presence->state == TIER_PRESENCE_FAILED)
+        record_presence(task);
+    else
         check_store(task, objects_checked);
-        return;
-    }
-    object_key(task, key);
-    io_object_get(store->objects, &task->get, key, 0, &task->byte, 1);
-}
-
-/* In Aiven's layout, only the manifest knows the size. */
-static bool is_truncated(const struct tier_task *task)
-{
-    if (task->partition->tier->store.format->layout == TIER_LAYOUT_LOCAL)
-        return task->object == TIER_OBJECT_LOG && task->get.object_bytes < task->segment.size_bytes;
-    return task->get.object_bytes == 0 && task->segment.size_bytes > 0;
-}
-
-static void got_object(struct io_object_op *op)
-{
-    struct tier_task *task = container_of(op, struct tier_task, get);
-    if (task->partition->tier->stopped) {
-        end(task);
-    } else if (op->result == -ENOENT || (op->result >= 0 && is_truncated(task))) {
-        check_store(task, objects_checked);
-    } else if (op->result < 0) {
-        fail_object(task, op->error);
-    } else {
-        task->object++;
-        get_object(task);
-    }
 }
 
 /* ---- copying --------------------------------------------------------------------------------- */
@@ -556,13 +497,14 @@ void tier_task_verify(struct tier_partition *p, const struct remote_segment *seg
 {
     struct tier_task *task = task_for(p, TIER_VERIFY, segment);
     if (task == NULL) return;
-    task->get.done = got_object;
-    get_object(task);
+    task->presence = (struct tier_presence){
+        .partition = p, .segment = &task->segment, .done = objects_looked_for};
+    tier_presence_start(&task->presence);
 }
 
 void tier_task_stamp(struct tier_partition *p, const struct remote_segment *segment)
 {
-    struct tier_task *task = task_for(p, TIER_VERIFY, segment);
+    struct tier_task *task = task_for(p, TIER_STAMP, segment);
     if (task != NULL) record_state(task, REMOTE_COPY_FINISHED);
 }
 
@@ -570,10 +512,10 @@ void tier_task_review(struct tier_task *task)
 {
     struct tier *tier = task->partition->tier;
     bool uploading = task->kind == TIER_COPY && task->segment.state == REMOTE_COPY_STARTED;
-    if (tier->stopped) io_object_cancel(tier->store.objects, &task->get);
     if (tier->stopped ||
         (uploading && !tier_partition_may_copy(task->partition, task->leader_epoch)))
         tier_transfer_cancel(&task->transfer);
+    tier_presence_review(&task->presence); /* It may end the task. */
 }
 
 bool tier_task_has_segment(const struct tier_task *task, struct uuid id)

@@ -187,6 +187,7 @@ bool remote_index_apply(struct remote_index *index, const struct remote_segment 
     if (segment->state == before) return true;
     entry->segment.state = segment->state;
     if (segment->state == REMOTE_COPY_FINISHED) {
+        entry->presence = REMOTE_UNCHECKED;
         entry->finish_order = ++index->finish_count;
         index->finish_hash = 31 * index->finish_hash + load_be32(segment->id.bytes);
         entry->finish_hash = index->finish_hash;

@@ -23,8 +23,13 @@ struct remote_index {
     bool has_condemned;
 };
 
-/* What this broker has seen of a finished segment's objects, in ascending order of trust. */
-enum remote_presence { REMOTE_MISSING, REMOTE_UNCHECKED, REMOTE_PRESENT };
+/* What this broker has seen of a segment's objects, in ascending order of trust. */
+enum remote_presence {
+    REMOTE_MISSING,    /* It is unusable, and has no records that the log never had. */
+    REMOTE_INCOMPLETE, /* It is unusable, but its log object may have such records. */
+    REMOTE_UNCHECKED,
+    REMOTE_PRESENT,
+};
 
 void remote_index_init(struct remote_index *index, struct mem *mem, uint64_t seed);
 
@@ -42,7 +47,8 @@ void remote_index_condemn(struct remote_index *index, struct uuid id);
 /* The fence has risen, so those writes can no longer take effect. */
 void remote_index_acquit_all(struct remote_index *index);
 
-/* A segment starts as REMOTE_UNCHECKED. An unknown id is ignored. */
+/* A segment is REMOTE_UNCHECKED when its copy starts, and again when it finishes. An unknown id is
+ * ignored. */
 void remote_index_set_presence(struct remote_index *index,
                                struct uuid id,
                                enum remote_presence presence);

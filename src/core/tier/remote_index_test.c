@@ -201,6 +201,7 @@ static void test_a_former_leaders_copy_is_deleted_only_when_others_cover_it(void
 {
     struct rig *rig = *state;
     start(rig, 1, 100, EPOCHS({0, 0}));
+    remote_index_set_presence(&rig->index, id_of(1), REMOTE_MISSING); /* It has no log object. */
     copy(rig, 2, 60, EPOCHS({0, 0}));
     lead(rig, 0, 200, EPOCHS({0, 0}, {150, 1}));
     assert_int_equal(garbage(rig, 0), NONE);
@@ -335,6 +336,24 @@ static void test_only_verified_copies_replace_an_incomplete_one(void **state)
         assert_int_equal(garbage(rig, 0), number);
         delete_segment(rig, number);
     }
+    assert_int_equal(garbage(rig, 0), NONE);
+}
+
+static void test_an_unfinished_copy_that_may_have_other_records_stays(void **state)
+{
+    struct rig *rig = *state;
+    start(rig, 1, 80, EPOCHS({0, 0}));
+    copy(rig, 2, 100, EPOCHS({0, 0}));
+    lead(rig, 100, 200, EPOCHS({0, 0}));
+    assert_int_equal(garbage(rig, 0), NONE);
+    assert_int_equal(number_of(remote_removal_unverified(&rig->log)), 1);
+    remote_index_set_presence(&rig->index, id_of(1), REMOTE_INCOMPLETE);
+    assert_null(remote_removal_unverified(&rig->log));
+    assert_int_equal(garbage(rig, 0), NONE);
+    assert_int_equal(garbage(rig, 80), 1);
+    remote_index_set_presence(&rig->index, id_of(1), REMOTE_MISSING);
+    assert_int_equal(garbage(rig, 0), 1);
+    update(rig, 1, REMOTE_COPY_FINISHED); /* By a former leader. */
     assert_int_equal(garbage(rig, 0), NONE);
 }
 
@@ -586,6 +605,7 @@ int main(void)
         TEST(test_an_unfinished_copy_of_another_branch_stays),
         TEST(test_a_failed_copy_stays_if_the_log_has_lost_its_records),
         TEST(test_only_verified_copies_replace_an_incomplete_one),
+        TEST(test_an_unfinished_copy_that_may_have_other_records_stays),
         TEST(test_a_deleted_segment_is_not_counted_as_copied),
         TEST(test_size_retention_counts_each_offset_once),
         TEST(test_deletion_waits_for_the_log_start_of_the_isr),

@@ -38,15 +38,41 @@ static bool is_incomplete(const struct remote_segment *segment)
            (remote_index_readable(segment) && remote_index_presence(segment) == REMOTE_MISSING);
 }
 
-/* Whether other segments hold its offsets from `first` on. */
-static bool is_duplicate(const struct remote_log *log,
-                         const struct remote_segment *segment,
-                         int64_t first,
-                         enum remote_presence least)
+/* Whether it is incomplete, and other segments hold its offsets from `first` on. */
+static bool is_covered(const struct remote_log *log,
+                       const struct remote_segment *segment,
+                       int64_t first,
+                       enum remote_presence least)
 {
     return is_incomplete(segment) &&
            remote_index_usable_end(segment, &log->lineage) == segment->offset_end &&
            remote_index_covered_end(log->index, &log->lineage, first, least) >= segment->offset_end;
+}
+
+/* Whether the same local segment was copied again, as after a crash during the upload. */
+static bool was_repeated(const struct remote_index *index, const struct remote_segment *segment)
+{
+    for (uint32_t i = remote_index_first_reaching(index, segment->offset_first);
+         i < remote_index_count(index); i++) {
+        const struct remote_segment *other = remote_index_at(index, i);
+        if (other->offset_first > segment->offset_first) break;
+        if (remote_index_readable(other) && remote_index_presence(other) == REMOTE_PRESENT &&
+            other->offset_first == segment->offset_first &&
+            other->offset_end == segment->offset_end && other->size_bytes == segment->size_bytes &&
+            other->max_timestamp_ms == segment->max_timestamp_ms &&
+            (other->last_crc == segment->last_crc || other->last_crc == 0 ||
+             segment->last_crc == 0))
+            return true;
+    }
+    return false;
+}
+
+/* An unfinished copy from before a restore has other records than later copies of its offsets. */
+static bool may_have_other_records(const struct remote_log *log,
+                                   const struct remote_segment *segment)
+{
+    return remote_index_presence(segment) != REMOTE_MISSING && !segment->witnessed &&
+           !was_repeated(log->index, segment);
 }
 
 /* REMOTE_REASONS: it stays. */
@@ -55,7 +81,8 @@ static enum remote_reason judge_tiered(const struct remote_log *log,
                                        int64_t common_start)
 {
     if (segment->offset_end <= common_start) return REMOTE_REASON_LOG_START;
-    if (is_duplicate(log, segment, MAX(segment->offset_first, common_start), REMOTE_PRESENT))
+    if (is_covered(log, segment, MAX(segment->offset_first, common_start), REMOTE_PRESENT) &&
+        !may_have_other_records(log, segment))
         return REMOTE_REASON_DUPLICATE;
     /* Another unclean election can bring a branch back, and after the loss of a disk it is the only
      * copy of its records. So it stays until retention passes it. */
@@ -106,34 +133,53 @@ struct remote_removal remote_removal_next(const struct remote_log *log,
     return (struct remote_removal){NULL, REMOTE_REASONS};
 }
 
-/* The first one with that presence that would extend the verified offsets from `first` on. */
+/* The first segment with a presence from `least` to `most` that would extend the verified offsets
+ * from `first` on. */
 static const struct remote_segment *unverified_in(const struct remote_log *log,
                                                   int64_t first,
                                                   int64_t end,
-                                                  enum remote_presence presence)
+                                                  enum remote_presence least,
+                                                  enum remote_presence most)
 {
     first = remote_index_covered_end(log->index, &log->lineage, first, REMOTE_PRESENT);
     for (uint32_t i = remote_index_first_reaching(log->index, first);
          first < end && i < remote_index_count(log->index); i++) {
         const struct remote_segment *segment = remote_index_at(log->index, i);
+        enum remote_presence presence = remote_index_presence(segment);
         if (segment->offset_first >= end) break;
-        if (remote_index_readable(segment) && remote_index_presence(segment) == presence &&
+        if (remote_index_readable(segment) && presence >= least && presence <= most &&
             remote_segment_common_end(segment, &log->lineage) > MAX(first, segment->offset_first))
             return segment;
     }
     return NULL;
 }
 
+/* What has to be looked for before `segment` can be deleted as a duplicate. */
+static const struct remote_segment *unverified_for(const struct remote_log *log,
+                                                   const struct remote_segment *segment)
+{
+    int64_t first = MAX(segment->offset_first, log->log_start);
+    if (first >= segment->offset_end || !is_covered(log, segment, first, REMOTE_UNCHECKED))
+        return NULL;
+    const struct remote_segment *next =
+        unverified_in(log, first, segment->offset_end, REMOTE_UNCHECKED, REMOTE_UNCHECKED);
+    bool undecided = next == NULL && remote_index_presence(segment) == REMOTE_UNCHECKED &&
+                     may_have_other_records(log, segment);
+    return undecided ? segment : next;
+}
+
 const struct remote_segment *remote_removal_unverified(const struct remote_log *log)
 {
-    int64_t end = log->lineage.log_end;
-    const struct remote_segment *next = unverified_in(log, log->local_start, end, REMOTE_UNCHECKED);
+    const struct remote_segment *next = unverified_in(log, log->local_start, log->lineage.log_end,
+                                                      REMOTE_UNCHECKED, REMOTE_UNCHECKED);
     for (uint32_t i = 0;
-         next == NULL && log->leader_epoch >= 0 && i < remote_index_count(log->index); i++) {
-        const struct remote_segment *segment = remote_index_at(log->index, i);
-        int64_t first = MAX(segment->offset_first, log->log_start);
-        if (is_duplicate(log, segment, first, REMOTE_UNCHECKED))
-            next = unverified_in(log, first, segment->offset_end, REMOTE_UNCHECKED);
-    }
-    return next != NULL ? next : unverified_in(log, log->local_start, end, REMOTE_MISSING);
+         next == NULL && log->leader_epoch >= 0 && i < remote_index_count(log->index); i++)
+        next = unverified_for(log, remote_index_at(log->index, i));
+    return next;
+}
+
+const struct remote_segment *remote_removal_missing(const struct remote_log *log)
+{
+    return unverified_in(log, log->local_start, log->lineage.log_end, REMOTE_MISSING,
+                         REMOTE_INCOMPLETE);
 }

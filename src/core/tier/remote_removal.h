@@ -50,5 +50,9 @@ struct remote_removal remote_removal_next(const struct remote_log *log,
                                           const struct remote_authority *authority);
 
 /* The next segment whose objects have to be found in the store before a local segment or a
- * duplicate can be deleted, or NULL. Those that were missing come last. O(n). */
+ * duplicate can be deleted, or NULL. It may be an unfinished segment. O(n). */
 const struct remote_segment *remote_removal_unverified(const struct remote_log *log);
+
+/* The first segment that lacked an object, and would let a local segment go if it had all. NULL:
+ * none. O(n). */
+const struct remote_segment *remote_removal_missing(const struct remote_log *log);

@@ -1,0 +1,44 @@
+/* tier_presence.h - looks for the objects of one remote segment, and records in the index what it
+ * has found (enum remote_presence).
+ *
+ * The caller embeds a `struct tier_presence`, sets its first members, and keeps it and the segment
+ * until `done`. Thread: the shard's. */
+#pragma once
+
+#include "broker/tier/tier_inside.h"
+
+struct tier_presence {
+    struct tier_partition *partition;
+    const struct remote_segment *segment;
+    /* Called once, never inside tier_presence_start(). It may free the check. */
+    void (*done)(struct tier_presence *check);
+
+    enum tier_presence_state {
+        TIER_PRESENCE_IDLE,
+        TIER_PRESENCE_GETTING,  /* One byte of `object`. */
+        TIER_PRESENCE_MANIFEST, /* For the size that the log object must have. */
+        /* At `done`: */
+        TIER_PRESENCE_FOUND,
+        TIER_PRESENCE_ABSENT,  /* `object` does not exist. */
+        TIER_PRESENCE_DAMAGED, /* `object` is truncated or corrupt. */
+        TIER_PRESENCE_FAILED,  /* The store has failed, or the node stops. */
+    } state;
+
+    /* Private. */
+    struct io_object_op get;
+    enum tier_object object;
+    uint64_t log_bytes;
+    const char *failure;
+    uint8_t byte;
+};
+
+/* Of an unfinished segment, only the log object is looked for. */
+void tier_presence_start(struct tier_presence *check);
+
+/* Call it after each review of the partition, and when the node stops. It may call `done`, and does
+ * nothing unless the check is running. */
+void tier_presence_review(struct tier_presence *check);
+
+/* After `done`: update the index. Unless the state is TIER_PRESENCE_FAILED, the store must have
+ * been identified since. Returns NULL, or `problem` with the object's key and the remedy. */
+const char *tier_presence_record(const struct tier_presence *check, char problem[TIER_ERROR_BYTES]);

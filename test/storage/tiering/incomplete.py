@@ -1,0 +1,224 @@
+"""Copies that are unfinished, or have lost an object."""
+import contextlib
+import re
+import shlex
+import shutil
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+from dohle import check_dohle
+from nodes import Cluster, wait_for
+from tier_stores import Store, mock_store, new_store
+from tiered_node import SEVERAL_REVIEWS, Server, server
+from tiering import (
+    COPY_FINISHED,
+    COPY_STARTED,
+    DELETE_FINISHED,
+    EARLIEST,
+    HIGHEST_REMOTE,
+    LOCAL_START,
+    METADATA,
+    TIERED,
+    Broker,
+    Partition,
+    settings,
+)
+from verifying import KEEP_LOCAL, await_verified, send_sized, verified_file
+
+DELETE_LOCAL = {"local.retention.bytes": 1}
+
+
+def keys_of(store: Store, base: int, suffix: str) -> list[str]:
+    return [key for key in store.objects("t") if f"/{base:020}-" in key and key.endswith(suffix)]
+
+
+def lose(store: Store, base: int, suffix: str) -> None:
+    key, = keys_of(store, base, suffix)
+    store.delete(key)
+
+
+@contextlib.contextmanager
+def stopped_server(extra: dict[str, object] | None = None) -> Iterator[tuple[Server, Partition]]:
+    """It has verified the copies [0, 4) and [4, 8), and still has their local segments."""
+    with server(extra) as s:
+        t = s.topic(configs=KEEP_LOCAL, records=9)
+        await_verified(s, 8)
+        assert s.node.stop(120) == 0
+        yield s, t
+
+
+@contextlib.contextmanager
+def follower_without_the_upload(configs: dict[str, object]) -> Iterator[tuple[Cluster, Store, Partition, Partition]]:
+    """Broker 1 leads, and has copied the offsets 0 to 7. Broker 2 has only offset 0, and is stopped."""
+    extra = {"rlmm.config.remote.log.metadata.topic.replication.factor": 1, "replica.fetch.max.bytes": 260}
+    with new_store() as store, Cluster(combined=["dohle"], brokers=["dohle"], settings=settings(store) | extra) as cluster:
+        cluster.start()
+        cluster.create_topic(METADATA, assignment=[[1]], configs={"retention.ms": -1})
+        cluster.create_topic("t", assignment=[[1, 2]], configs=TIERED | KEEP_LOCAL | configs)
+        t, follower = (Partition(Broker(cluster[node].port, cluster[node].http), "t") for node in (1, 2))
+        t.produce(1)
+        assert cluster[2].stop() == 0
+        t.produce(8)
+        t.await_offset(HIGHEST_REMOTE, 7)
+        wait_for("the check of the objects", lambda: t.status()["copiedEndOffset"] == 8)
+        yield cluster, store, t, follower
+
+
+def await_local_start(replica: Partition, offset: int) -> None:
+    wait_for(f"the local log to start at {offset}", lambda: replica.status().get("localStartOffset") == offset)
+
+
+def a_follower_names_the_offsets_that_only_a_broken_copy_has() -> None:
+    """The copy is [0, 8), and the follower's segments are half as long."""
+    with follower_without_the_upload({"internal.segment.bytes": 2100}) as (cluster, store, t, follower):
+        t.broker.configure("t", {"internal.segment.bytes": TIERED["internal.segment.bytes"]})
+        cluster[2].start()
+        cluster.wait_in_sync()
+        t.produce(8)
+        wait_for("the follower's comparison", lambda: follower.status().get("copiedEndOffset") == 16)
+        t.broker.configure("t", {"local.retention.bytes": 13 * 250})
+        await_local_start(follower, 4)
+        assert cluster[2].stop() == 0
+        t.broker.configure("t", DELETE_LOCAL)
+        t.await_offset(LOCAL_START, 16)
+        lose(store, 0, ".indexes")
+        cluster[2].start()
+        follower.await_problem("only this segment may have the offsets 0 to 3")
+        assert "delete the segment's .log object" not in cluster[2].output(100000)
+
+        command = re.search(r"`dohle (topic delete-records .*?)`", follower.status()["copyProblem"])
+        assert command
+        cluster.wait_in_sync()
+        check_dohle(*shlex.split(command[1]), "--yes", "-b", f"127.0.0.1:{cluster[1].port}")
+        follower.await_problem("make this broker the leader")
+        check_dohle("cluster", "rebalance", "--topic", "t", "--partition", 0, "--to", "2,1", "-b", f"127.0.0.1:{cluster[1].port}")
+        await_local_start(follower, 16)
+        assert follower.read(4) == [(offset, t.value(offset)) for offset in range(4, 17)]
+
+
+def a_follower_must_lead_before_a_broken_copy_is_given_up() -> None:
+    """The leader has found the copy earlier, and would not notice that its log object is deleted."""
+    with follower_without_the_upload({}) as (cluster, store, t, follower):
+        log, = keys_of(store, 0, ".log")
+        lose(store, 0, ".rsm-manifest")
+        cluster[2].start()
+        follower.await_problem("make this broker the leader")
+        assert "delete the segment's .log object" not in cluster[2].output(100000)
+        cluster.wait_in_sync()
+        check_dohle("cluster", "rebalance", "--topic", "t", "--partition", 0, "--to", "2,1", "-b", f"127.0.0.1:{cluster[1].port}")
+        follower.await_problem("delete the segment's .log object")
+        store.delete(log)
+        t.broker.configure("t", DELETE_LOCAL)
+        for replica in (t, follower):
+            await_local_start(replica, 8)
+        assert follower.read(0) == [(offset, t.value(offset)) for offset in range(9)]
+
+
+def a_verified_copy_is_replaced_after_delete_records() -> None:
+    with stopped_server() as (s, t):
+        s.node.start(120)
+        assert t.delete_records(1) == 0
+        assert s.node.stop(120) == 0
+        lose(s.store, 0, ".rsm-manifest")
+        s.node.start(120)
+        s.configure("t", DELETE_LOCAL)
+        t.await_offset(LOCAL_START, 8)
+        t.verify(1, 9)
+
+
+def an_incomplete_copy_does_not_stop_other_checks_and_copies() -> None:
+    with stopped_server() as (s, t):
+        verified_file(s).unlink()
+        manifest, = keys_of(s.store, 0, ".rsm-manifest")
+        saved = s.store.read(manifest)
+        s.store.delete(manifest)
+        lose(s.store, 4, ".log")
+        s.node.start(120)
+        s.configure("t", DELETE_LOCAL)
+        wait_for("new copies of both segments", lambda: keys_of(s.store, 4, ".log") and keys_of(s.store, 0, ".rsm-manifest"))
+        time.sleep(SEVERAL_REVIEWS)
+        assert t.offset(LOCAL_START) == 0 and len(keys_of(s.store, 0, ".log")) == 2
+        s.store.write(manifest, saved)
+        t.await_offset(LOCAL_START, 8)
+        t.verify(0, 9)
+
+
+def recording_a_new_retention_does_not_end_a_failed_verification() -> None:
+    with stopped_server() as (s, t):
+        s.node.start(120)
+        s.configure("t", {"remote.log.copy.disable": "true", "local.retention.bytes": -2, "local.retention.ms": -2})
+        assert s.node.stop(120) == 0
+        lose(s.store, 4, ".rsm-manifest")
+        s.node.start(120)
+        t.await_problem("it is missing or truncated")
+        records = len(s.remote_metadata())
+        s.configure("t", {"retention.ms": 10**9})
+        wait_for("the record of the retention", lambda: len(s.remote_metadata()) > records)
+        time.sleep(SEVERAL_REVIEWS)
+        assert "could verify a segment in remote storage again" not in s.node.said().partition("it is missing or truncated")[2]
+
+
+def replaced_if_truncated(name: str, extra: dict[str, object]) -> Callable[[], None]:
+    def test() -> None:
+        with stopped_server(extra) as (s, t):
+            log, = keys_of(s.store, 0, ".log")
+            s.store.write(log, s.store.read(log)[:-1])
+            s.node.start(120)
+            s.configure("t", DELETE_LOCAL)
+            t.await_offset(LOCAL_START, 8)
+            t.verify(0, 9)
+            wait_for("the deletion of the truncated copy", lambda: log not in s.store.keys())
+            assert s.metric('remote_removals_total{reason="duplicate"}') == 1
+    test.__name__ = name
+    return test
+
+
+@contextlib.contextmanager
+def restored_during_an_upload(suffix: str) -> Iterator[tuple[Server, Partition]]:
+    """The node is killed before it uploads that object of [4, 8). It is restored from an older backup, and copies other records."""
+    with server(default_store=mock_store) as s, tempfile.TemporaryDirectory() as backup:
+        t, directory = s.topic(records=5), Path(s.node.directory)
+        t.await_offset(LOCAL_START, 4)
+        assert s.node.stop(120) == 0
+        shutil.copytree(directory, backup, dirs_exist_ok=True, ignore=shutil.ignore_patterns(f"{METADATA}-*", ".*", "*.sock"))
+        s.node.start(120)
+        with s.store.hung(rf"^PUT \S+{re.escape(suffix)} ") as reached:
+            send_sized(t, b"o", *[180] * 4)
+            wait_for("the upload", reached.is_set)
+            s.node.kill()
+        for name in ("t-0", "__cluster_metadata-0"):
+            shutil.rmtree(directory / name)
+        shutil.copytree(backup, directory, dirs_exist_ok=True)
+        s.node.start(120)
+        t.await_offset(LOCAL_START, send_sized(t, b"n", *[180] * 8))
+        yield s, t
+
+
+def an_unfinished_copy_from_before_a_restore_stays_until_retention() -> None:
+    with restored_during_an_upload(".rsm-manifest") as (s, t):
+        def old_logs() -> list[str]:
+            return [key for key in keys_of(s.store, 4, ".log") if b"o" * 100 in s.store.read(key)]
+
+        wait_for("the decision", lambda: "keeping the unfinished remote segment" in s.node.said() or DELETE_FINISHED in s.states()[1])
+        time.sleep(SEVERAL_REVIEWS)
+        assert old_logs() and s.states()[1] == [COPY_STARTED] and not t.status()["failing"]
+        assert [value[:1] for _, value in t.read(5)] == [b"n"] * 8
+        assert t.delete_records(8) == 0
+        s.await_stored([8])
+        assert t.offset(EARLIEST) == 8
+
+
+def an_unfinished_copy_without_a_log_object_is_deleted() -> None:
+    with restored_during_an_upload(".log") as (s, _):
+        wait_for("the deletion", lambda: {states[-1] for states in s.states()} == {COPY_FINISHED, DELETE_FINISHED})
+
+
+CASES = (
+    a_follower_names_the_offsets_that_only_a_broken_copy_has, a_follower_must_lead_before_a_broken_copy_is_given_up,
+    a_verified_copy_is_replaced_after_delete_records, an_incomplete_copy_does_not_stop_other_checks_and_copies,
+    recording_a_new_retention_does_not_end_a_failed_verification,
+    replaced_if_truncated("a_truncated_copy_is_replaced", {}),
+    replaced_if_truncated("a_truncated_compressed_copy_is_replaced", {"rsm.config.compression.enabled": "true"}),
+    an_unfinished_copy_from_before_a_restore_stays_until_retention, an_unfinished_copy_without_a_log_object_is_deleted)
