@@ -184,7 +184,7 @@ class Handler(BaseHTTPRequestHandler):
         self.server.keys_read.add(key)
         first, last = map(int, self.headers["Range"].removeprefix("bytes=").split("-"))
         if self.fault == "ignore range":
-            return 200, data, {}
+            return 200, data, {"ETag": etag(data)}
         if first >= len(data):
             raise S3Error(416, "InvalidRange", headers={"Content-Range": f"bytes */{len(data)}"})
         first -= self.fault == "other range"
