@@ -230,7 +230,7 @@ const struct remote_segment *tier_match_unchecked(const struct tier_partition *p
 bool tier_match_is_known(const struct tier_partition *p, const struct remote_segment *copy)
 {
     const struct replica *replica = tier_partition_replica(p);
-    if (copy->witnessed) return true;
+    if (copy->witnessed || copy->compared) return true;
     return replica != NULL &&
            MAX(copy->offset_first, log_start(replica->log)) >= log_local_start(replica->log) &&
            copy->offset_end <= log_verified_end(replica->log);

@@ -43,22 +43,27 @@ static void compare_with_manifest(struct tier_presence *check)
 {
     struct replica *replica = tier_partition_replica(check->partition);
     uint64_t stored_bytes = 0;
-    int result = LOG_E_DELETED;
     check->state = TIER_PRESENCE_MANIFEST;
     check->object = TIER_OBJECT_MANIFEST;
-    if (replica != NULL && !check->partition->tier->stopped)
-        result = tier_read_stored_bytes(replica, check->segment, &stored_bytes);
+    if (replica == NULL || check->partition->tier->stopped) {
+        end(check, TIER_PRESENCE_CANCELED);
+        return;
+    }
+    int result = tier_read_stored_bytes(replica, check->segment, &stored_bytes);
     if (result == LOG_LATER) {
         tier_partition_review_in(check->partition, MANIFEST_POLL_MS);
     } else if (result == LOG_E_DAMAGED) {
-        end(check, TIER_PRESENCE_DAMAGED);
+        /* The copy may be intact, so it must not be replaced. */
+        fail(
+            check,
+            "it is corrupt, or was encrypted with another key pair of the same id; restore it, or correct the key pair");
     } else if (result == LOG_E_REMOTE) {
         end(check, TIER_PRESENCE_FOUND); /* This broker lacks the key pair. */
     } else if (result != LOG_OK) {
         fail(check, "it could not be read");
     } else {
         check->object = TIER_OBJECT_LOG;
-        end(check, check->log_bytes < stored_bytes ? TIER_PRESENCE_DAMAGED : TIER_PRESENCE_FOUND);
+        end(check, check->log_bytes < stored_bytes ? TIER_PRESENCE_TRUNCATED : TIER_PRESENCE_FOUND);
     }
 }
 
@@ -91,13 +96,13 @@ static void got_object(struct io_object_op *op)
     struct tier_presence *check = container_of(op, struct tier_presence, get);
     if (check->object == TIER_OBJECT_LOG) check->log_bytes = op->object_bytes;
     if (check->partition->tier->stopped)
-        fail(check, "the node stops");
+        end(check, TIER_PRESENCE_CANCELED);
     else if (op->result == -ENOENT)
         end(check, TIER_PRESENCE_ABSENT);
     else if (op->result < 0)
         fail(check, op->error);
     else if (is_truncated(check))
-        end(check, TIER_PRESENCE_DAMAGED);
+        end(check, TIER_PRESENCE_TRUNCATED);
     else if (check->segment->state == REMOTE_COPY_STARTED)
         end(check, TIER_PRESENCE_FOUND);
     else
@@ -164,9 +169,10 @@ static void describe_remedy(struct tier_partition *p,
                        "--before-offset %lld`",
                        (long long)covered, (long long)remote_end - 1, p->topic, p->name.partition,
                        (long long)remote_end);
-    else if (p->leader_epoch < 0 && covered < segment->offset_end)
-        (void)snprintf(remedy, REMEDY_BYTES,
-                       "restore it, or make this broker the leader with `dohle cluster rebalance`");
+    else if (p->leader_epoch < 0 && replica->replicated && covered < segment->offset_end)
+        (void)snprintf(
+            remedy, REMEDY_BYTES,
+            "restore it, or make this broker the leader with `dohle cluster rebalance` or, if it is the preferred leader, with `dohle cluster elect`");
     else if (presence == REMOTE_INCOMPLETE)
         (void)snprintf(remedy, REMEDY_BYTES,
                        "restore it, or delete the segment's .log object to give up this copy");
@@ -176,36 +182,42 @@ static void describe_remedy(struct tier_partition *p,
 
 /* A missing copy is made again and then deleted. But a copy from before a restore has other records
  * than the new copy, and its log object is all that has them. */
-static enum remote_presence presence_of(const struct tier_presence *check)
+static enum remote_presence record_finished(const struct tier_presence *check)
 {
-    if (check->state == TIER_PRESENCE_FOUND) return REMOTE_PRESENT;
-    return records_are_gone(check) || tier_match_is_known(check->partition, check->segment)
-               ? REMOTE_MISSING
-               : REMOTE_INCOMPLETE;
+    struct tier_partition *p = check->partition;
+    bool known = tier_match_is_known(p, check->segment);
+    enum remote_presence presence = check->state == TIER_PRESENCE_FOUND ? REMOTE_PRESENT
+                                    : known || records_are_gone(check)  ? REMOTE_MISSING
+                                                                        : REMOTE_INCOMPLETE;
+    remote_index_set_presence(&p->index, check->segment->id, presence);
+    /* The new copy will lower the verified offset. */
+    if (known && presence == REMOTE_MISSING)
+        remote_index_set_compared(&p->index, check->segment->id);
+    return presence;
 }
 
 static const char *describe(const struct tier_presence *check,
                             const char *cause,
                             const char *remedy,
-                            char problem[TIER_ERROR_BYTES])
+                            char problem[TIER_PRESENCE_PROBLEM_BYTES])
 {
     char key[IO_OBJECT_KEY_BYTES];
     object_key(check, key);
-    (void)snprintf(problem, TIER_ERROR_BYTES, "object \"%s\": %s%s", key, cause, remedy);
+    (void)snprintf(problem, TIER_PRESENCE_PROBLEM_BYTES, "object \"%s\": %s%s", key, cause, remedy);
     return problem;
 }
 
-const char *tier_presence_record(const struct tier_presence *check, char problem[TIER_ERROR_BYTES])
+const char *tier_presence_record(const struct tier_presence *check,
+                                 char problem[TIER_PRESENCE_PROBLEM_BYTES])
 {
-    assert(check->state >= TIER_PRESENCE_FOUND);
+    assert(check->state >= TIER_PRESENCE_FOUND && check->state != TIER_PRESENCE_CANCELED);
     if (check->state == TIER_PRESENCE_FAILED) return describe(check, check->failure, "", problem);
     if (check->segment->state == REMOTE_COPY_STARTED) {
         record_unfinished(check);
         return NULL;
     }
-    enum remote_presence presence = presence_of(check);
+    enum remote_presence presence = record_finished(check);
     char remedy[REMEDY_BYTES];
-    remote_index_set_presence(&check->partition->index, check->segment->id, presence);
     if (presence == REMOTE_PRESENT) return NULL;
     describe_remedy(check->partition, check->segment, presence, remedy);
     return describe(check, "it is missing or truncated; ", remedy, problem);

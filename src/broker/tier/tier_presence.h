@@ -7,6 +7,8 @@
 
 #include "broker/tier/tier_inside.h"
 
+#define TIER_PRESENCE_PROBLEM_BYTES (TIER_ERROR_BYTES + 512U)
+
 struct tier_presence {
     struct tier_partition *partition;
     const struct remote_segment *segment;
@@ -19,9 +21,10 @@ struct tier_presence {
         TIER_PRESENCE_MANIFEST, /* For the size that the log object must have. */
         /* At `done`: */
         TIER_PRESENCE_FOUND,
-        TIER_PRESENCE_ABSENT,  /* `object` does not exist. */
-        TIER_PRESENCE_DAMAGED, /* `object` is truncated or corrupt. */
-        TIER_PRESENCE_FAILED,  /* The store has failed, or the node stops. */
+        TIER_PRESENCE_ABSENT, /* `object` does not exist. */
+        TIER_PRESENCE_TRUNCATED,
+        TIER_PRESENCE_FAILED,   /* `object` could not be read. */
+        TIER_PRESENCE_CANCELED, /* The node stops, or the replica is gone. */
     } state;
 
     /* Private. */
@@ -39,6 +42,8 @@ void tier_presence_start(struct tier_presence *check);
  * nothing unless the check is running. */
 void tier_presence_review(struct tier_presence *check);
 
-/* After `done`: update the index. Unless the state is TIER_PRESENCE_FAILED, the store must have
- * been identified since. Returns NULL, or `problem` with the object's key and the remedy. */
-const char *tier_presence_record(const struct tier_presence *check, char problem[TIER_ERROR_BYTES]);
+/* After `done`, unless it was canceled: update the index. Unless the state is TIER_PRESENCE_FAILED,
+ * the store must have been identified since. Returns NULL, or `problem` with the object's key and
+ * the remedy. */
+const char *tier_presence_record(const struct tier_presence *check,
+                                 char problem[TIER_PRESENCE_PROBLEM_BYTES]);

@@ -186,8 +186,14 @@ static void start_deletion(struct tier_task *task, enum remote_reason reason)
 
 static void record_presence(struct tier_task *task)
 {
-    char problem[TIER_ERROR_BYTES];
+    struct tier_partition *p = task->partition;
+    const struct remote_segment *known = remote_index_get(&p->index, task->segment.id);
+    bool first_result = known != NULL && remote_index_presence(known) == REMOTE_UNCHECKED &&
+                        task->presence.state != TIER_PRESENCE_FAILED;
+    char problem[TIER_PRESENCE_PROBLEM_BYTES];
     finish(task, tier_presence_record(&task->presence, problem));
+    /* The store works, so the checks of other segments need not wait. */
+    if (first_result) p->failures[TIER_VERIFY].retry_ms = 0;
 }
 
 static void objects_checked(struct tier_identity_wait *wait,
@@ -204,7 +210,9 @@ static void objects_checked(struct tier_identity_wait *wait,
 static void objects_looked_for(struct tier_presence *presence)
 {
     struct tier_task *task = container_of(presence, struct tier_task, presence);
-    if (presence->state == TIER_PRESENCE_FAILED)
+    if (presence->state == TIER_PRESENCE_CANCELED)
+        end(task);
+    else if (presence->state == TIER_PRESENCE_FAILED)
         record_presence(task);
     else
         check_store(task, objects_checked);

@@ -221,6 +221,12 @@ void remote_index_set_presence(struct remote_index *index,
     if (entry != NULL) entry->presence = (uint8_t)presence;
 }
 
+void remote_index_set_compared(struct remote_index *index, struct uuid id)
+{
+    struct remote_entry *entry = entry_find(index, id);
+    if (entry != NULL) entry->segment.compared = true;
+}
+
 void remote_index_forget_presence(struct remote_index *index)
 {
     for (uint32_t i = 0; i < remote_index_count(index); i++)

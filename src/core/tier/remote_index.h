@@ -55,6 +55,9 @@ void remote_index_set_presence(struct remote_index *index,
 void remote_index_forget_presence(struct remote_index *index); /* Of all segments. O(n). */
 enum remote_presence remote_index_presence(const struct remote_segment *segment);
 
+/* Remember that the segment had the log's records. An unknown id is ignored. */
+void remote_index_set_compared(struct remote_index *index, struct uuid id);
+
 /* Whether the copy of a segment of an index is finished, and the segment is not condemned. */
 bool remote_index_readable(const struct remote_segment *segment);
 bool remote_index_condemned(const struct remote_segment *segment);

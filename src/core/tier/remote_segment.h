@@ -47,6 +47,7 @@ struct remote_segment {
     uint8_t state;        /* enum remote_state */
     bool txn_index_empty; /* True: it has no abort marker. False: it may have. */
     bool witnessed;       /* It is known to have been uploaded while this process was running. */
+    bool compared;        /* See remote_index_set_compared(). */
     bool stamped;         /* Its first record has a stamp (remote_fence.h), with this epoch: */
     int32_t leader_epoch; /* Of the broker that copied it. */
 };

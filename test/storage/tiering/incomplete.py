@@ -3,6 +3,7 @@ import contextlib
 import re
 import shlex
 import shutil
+import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterator
@@ -10,7 +11,7 @@ from pathlib import Path
 
 from dohle import check_dohle
 from nodes import Cluster, wait_for
-from tier_stores import Store, mock_store, new_store
+from tier_stores import Factory, MockBucket, Store, folder_store, mock_store, new_store
 from tiered_node import SEVERAL_REVIEWS, Server, server
 from tiering import (
     COPY_FINISHED,
@@ -40,9 +41,9 @@ def lose(store: Store, base: int, suffix: str) -> None:
 
 
 @contextlib.contextmanager
-def stopped_server(extra: dict[str, object] | None = None) -> Iterator[tuple[Server, Partition]]:
+def stopped_server(extra: dict[str, object] | None = None, default_store: Factory = folder_store) -> Iterator[tuple[Server, Partition]]:
     """It has verified the copies [0, 4) and [4, 8), and still has their local segments."""
-    with server(extra) as s:
+    with server(extra, default_store=default_store) as s:
         t = s.topic(configs=KEEP_LOCAL, records=9)
         await_verified(s, 8)
         assert s.node.stop(120) == 0
@@ -70,8 +71,9 @@ def await_local_start(replica: Partition, offset: int) -> None:
     wait_for(f"the local log to start at {offset}", lambda: replica.status().get("localStartOffset") == offset)
 
 
-def a_follower_names_the_offsets_that_only_a_broken_copy_has() -> None:
-    """The copy is [0, 8), and the follower's segments are half as long."""
+@contextlib.contextmanager
+def follower_that_starts_inside_a_copy() -> Iterator[tuple[Cluster, Store, Partition, Partition]]:
+    """The first copy is [0, 8). The follower has deleted its segment [0, 4), and is stopped. The leader has all 17 records."""
     with follower_without_the_upload({"internal.segment.bytes": 2100}) as (cluster, store, t, follower):
         t.broker.configure("t", {"internal.segment.bytes": TIERED["internal.segment.bytes"]})
         cluster[2].start()
@@ -81,6 +83,29 @@ def a_follower_names_the_offsets_that_only_a_broken_copy_has() -> None:
         t.broker.configure("t", {"local.retention.bytes": 13 * 250})
         await_local_start(follower, 4)
         assert cluster[2].stop() == 0
+        yield cluster, store, t, follower
+
+
+def a_restarted_replica_replaces_a_broken_copy_that_a_follower_reports() -> None:
+    with follower_that_starts_inside_a_copy() as (cluster, store, t, follower):
+        lose(store, 0, ".rsm-manifest")
+        cluster[2].start()
+        follower.await_problem("only this segment may have the offsets 0 to 3")
+        cluster.wait_in_sync()
+        assert cluster[1].stop() == 0
+        cluster[1].start()
+        cluster.wait_in_sync()
+        t.await_problem("with `dohle cluster elect`")
+        check_dohle("cluster", "elect", "t", 0, "-b", f"127.0.0.1:{cluster[1].port}")
+        wait_for("the new copy", lambda: keys_of(store, 0, ".rsm-manifest"))
+        t.broker.configure("t", DELETE_LOCAL)
+        for replica in (t, follower):
+            await_local_start(replica, 16)
+        t.verify(0, 17)
+
+
+def a_follower_names_the_offsets_that_only_a_broken_copy_has() -> None:
+    with follower_that_starts_inside_a_copy() as (cluster, store, t, follower):
         t.broker.configure("t", DELETE_LOCAL)
         t.await_offset(LOCAL_START, 16)
         lose(store, 0, ".indexes")
@@ -126,6 +151,72 @@ def a_verified_copy_is_replaced_after_delete_records() -> None:
         s.configure("t", DELETE_LOCAL)
         t.await_offset(LOCAL_START, 8)
         t.verify(1, 9)
+
+
+def several_verified_copies_are_replaced() -> None:
+    with server() as s:
+        t = s.topic(configs=KEEP_LOCAL, records=17)
+        await_verified(s, 16)
+        assert s.node.stop(120) == 0
+        for base in (0, 4, 8, 12):
+            lose(s.store, base, ".rsm-manifest")
+        s.node.start(120)
+        s.configure("t", DELETE_LOCAL)
+        t.await_offset(LOCAL_START, 16)
+        t.verify(0, 17)
+
+
+def new_key_pair(directory: Path) -> dict[str, object]:
+    """Every pair has the same id."""
+    directory.mkdir()
+    private, public, prefix = directory / "private.pem", directory / "public.pem", "rsm.config.encryption."
+    subprocess.run(["openssl", "genrsa", "-out", private, "2048"], check=True, capture_output=True)
+    subprocess.run(["openssl", "rsa", "-in", private, "-pubout", "-out", public], check=True, capture_output=True)
+    return {prefix + "enabled": "true", prefix + "key.pair.id": "k", prefix + "key.pairs": "k",
+            prefix + "key.pairs.k.public.key.file": public, prefix + "key.pairs.k.private.key.file": private}
+
+
+def a_wrong_key_pair_replaces_no_copy() -> None:
+    with tempfile.TemporaryDirectory() as directory:
+        right, wrong = (new_key_pair(Path(directory, name)) for name in ("right", "wrong"))
+        with stopped_server(right) as (s, t):
+            objects = s.store.objects("t")
+            s.node.settings |= wrong
+            s.node.start(120)
+            s.configure("t", DELETE_LOCAL)
+            t.await_problem("correct the key pair")
+            time.sleep(SEVERAL_REVIEWS)
+            assert t.offset(LOCAL_START) == 0 and s.node.stop(120) == 0
+            s.node.settings |= right
+            s.node.start(120)
+            t.await_offset(LOCAL_START, 8)
+            t.verify(0, 9)
+            assert sorted(s.store.objects("t")) == sorted(objects)
+
+
+def a_copy_with_a_corrupt_manifest_is_replaced_once_that_is_deleted() -> None:
+    with stopped_server({"rsm.config.compression.enabled": "true"}) as (s, t):
+        manifest, = keys_of(s.store, 0, ".rsm-manifest")
+        s.store.write(manifest, b"{")
+        s.node.start(120)
+        s.configure("t", DELETE_LOCAL)
+        t.await_problem("correct the key pair")
+        s.store.delete(manifest)
+        t.await_offset(LOCAL_START, 8)
+        t.verify(0, 9)
+
+
+def the_page_of_a_proxy_is_not_taken_for_a_truncated_object() -> None:
+    with stopped_server(default_store=mock_store) as (s, t):
+        assert isinstance(s.store, MockBucket)
+        objects = s.store.objects("t")
+        with s.store.hung(r"^GET \S+\.log ") as reached:
+            s.node.start(120)
+            wait_for("the check of the objects", reached.is_set)
+            s.store.mock.inject("GetObject", "web page", "web page")
+        s.configure("t", DELETE_LOCAL)
+        t.await_offset(LOCAL_START, 8)
+        assert sorted(s.store.objects("t")) == sorted(objects) and not s.store.mock.faults["GetObject"]
 
 
 def an_incomplete_copy_does_not_stop_other_checks_and_copies() -> None:
@@ -218,6 +309,8 @@ def an_unfinished_copy_without_a_log_object_is_deleted() -> None:
 CASES = (
     a_follower_names_the_offsets_that_only_a_broken_copy_has, a_follower_must_lead_before_a_broken_copy_is_given_up,
     a_verified_copy_is_replaced_after_delete_records, an_incomplete_copy_does_not_stop_other_checks_and_copies,
+    a_restarted_replica_replaces_a_broken_copy_that_a_follower_reports, several_verified_copies_are_replaced, a_wrong_key_pair_replaces_no_copy,
+    a_copy_with_a_corrupt_manifest_is_replaced_once_that_is_deleted, the_page_of_a_proxy_is_not_taken_for_a_truncated_object,
     recording_a_new_retention_does_not_end_a_failed_verification,
     replaced_if_truncated("a_truncated_copy_is_replaced", {}),
     replaced_if_truncated("a_truncated_compressed_copy_is_replaced", {"rsm.config.compression.enabled": "true"}),
