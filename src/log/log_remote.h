@@ -104,6 +104,7 @@ struct log_export {
     struct log_segment_info info;
     struct io_file *file; /* The .log file, for io_read(): `info.size_bytes` from position 0. */
     uint32_t last_crc;    /* Of the last batch; 0 if there is none. */
+    uint32_t content_crc; /* CRC-32C of the offset and the CRC of every batch. */
     struct view offset_index;
     struct view time_index;
     struct view txn_index;         /* Empty if the segment has no abort marker. */

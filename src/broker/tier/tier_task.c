@@ -383,6 +383,7 @@ static void exported(struct log_export *export)
         .max_timestamp_ms = export->info.largest_ms,
         .size_bytes = export->info.size_bytes,
         .last_crc = export->last_crc,
+        .content_crc = export->content_crc,
         .txn_index_empty = export->txn_index.size == 0,
     };
     set_epochs(task, tier_partition_replica(p)->log);

@@ -11,9 +11,9 @@ enum { FRAME_VERSION = 1, TYPE_SEGMENT = 0, TYPE_UPDATE = 1, HEADER_BYTES = 3 };
 
 #define STAMP_TAG 10004U
 
-/* A segment's first record may have the CRC of the last batch after the stamp. Readers ignore what
- * follows the fields that they know. */
-static struct remote_stamp decode_stamp(struct view tags, uint32_t *last_crc)
+/* A segment's first record may have its last_crc and content_crc after the stamp; `first` is NULL
+ * for other records. Readers ignore what follows the fields that they know. */
+static struct remote_stamp decode_stamp(struct view tags, struct remote_segment *first)
 {
     struct remote_stamp stamp = {0};
     struct reader in;
@@ -24,18 +24,19 @@ static struct remote_stamp decode_stamp(struct view tags, uint32_t *last_crc)
     stamp.retention.ms = reader_varlong(&in);
     stamp.retention.bytes = reader_varlong(&in);
     if (in.fault != READER_OK) return (struct remote_stamp){0};
-    if (last_crc != NULL && reader_left(&in) >= 4) *last_crc = reader_be32(&in);
+    if (first != NULL && reader_left(&in) >= 4) first->last_crc = reader_be32(&in);
+    if (first != NULL && reader_left(&in) >= 4) first->content_crc = reader_be32(&in);
     return stamp;
 }
 
 /* Null: no memory. */
 static struct view encode_stamp(const struct remote_stamp *stamp,
-                                uint32_t last_crc,
+                                const struct remote_segment *first,
                                 struct arena *arena)
 {
     const int64_t numbers[] = {stamp->leader_epoch, stamp->metadata_offset, stamp->retention.ms,
                                stamp->retention.bytes};
-    uint8_t value[1 + 10 * ARRAY_SIZE(numbers) + 4] = {stamp->flags};
+    uint8_t value[1 + 10 * ARRAY_SIZE(numbers) + 8] = {stamp->flags};
     uint32_t size = 1;
     if (stamp->flags == 0) return VIEW_EMPTY;
     for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
@@ -44,9 +45,10 @@ static struct view encode_stamp(const struct remote_stamp *stamp,
             value[size++] = (uint8_t)(rest | 128);
         value[size++] = (uint8_t)rest;
     }
-    if (last_crc != 0) {
-        store_be32(value + size, last_crc);
-        size += 4;
+    if (first != NULL) {
+        store_be32(value + size, first->last_crc);
+        store_be32(value + size + 4, first->content_crc);
+        size += 8;
     }
     return tagged_field_encode(arena, STAMP_TAG, view_of(value, size));
 }
@@ -88,16 +90,11 @@ static bool decode_segment(struct reader *in, struct arena *arena, struct remote
     out->partition.partition = value.remote_log_segment_id.topic_id_partition.partition;
     out->event_wall_ms = value.event_timestamp_ms;
     out->broker_id = value.broker_id;
-    uint32_t last_crc = 0;
-    out->stamp = decode_stamp(value.tags, &last_crc);
     out->segment = (struct remote_segment){
         .id = value.remote_log_segment_id.id,
-        .stamped = out->stamp.flags != 0,
-        .leader_epoch = out->stamp.leader_epoch,
         .offset_first = value.start_offset,
         .offset_end = value.end_offset + 1,
         .max_timestamp_ms = value.max_timestamp_ms,
-        .last_crc = last_crc,
         .custom_metadata = value.custom_metadata,
         .epochs = epochs,
         .epoch_count = count,
@@ -105,6 +102,9 @@ static bool decode_segment(struct reader *in, struct arena *arena, struct remote
         .state = REMOTE_COPY_STARTED,
         .txn_index_empty = value.txn_index_empty,
     };
+    out->stamp = decode_stamp(value.tags, &out->segment);
+    out->segment.stamped = out->stamp.flags != 0;
+    out->segment.leader_epoch = out->stamp.leader_epoch;
     return segment_valid(&out->segment);
 }
 
@@ -174,7 +174,7 @@ static struct view encode_segment(const struct remote_record *record, struct are
         .custom_metadata = segment->custom_metadata,
         .remote_log_segment_state = REMOTE_COPY_STARTED,
         .txn_index_empty = segment->txn_index_empty,
-        .tags = encode_stamp(&record->stamp, segment->last_crc, arena),
+        .tags = encode_stamp(&record->stamp, segment, arena),
     };
     value.segment_leader_epochs.items =
         arena_get(arena, segment->epoch_count * sizeof(*value.segment_leader_epochs.items));
@@ -199,7 +199,7 @@ struct view remote_record_encode(const struct remote_record *record, struct aren
         .event_timestamp_ms = record->event_wall_ms,
         .custom_metadata = record->segment.custom_metadata,
         .remote_log_segment_state = (int8_t)record->segment.state,
-        .tags = encode_stamp(&record->stamp, 0, arena),
+        .tags = encode_stamp(&record->stamp, NULL, arena),
     };
     if (value.tags.null) return VIEW_NULL;
     return encode(&wire_remote_log_segment_metadata_update_record, TYPE_UPDATE, &value, arena);

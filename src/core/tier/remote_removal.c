@@ -49,7 +49,7 @@ static bool is_covered(const struct remote_log *log,
            remote_index_covered_end(log->index, &log->lineage, first, least) >= segment->offset_end;
 }
 
-/* Whether the same local segment was copied again, as after a crash during the upload. */
+/* Whether the same batches were copied again, as after a crash during the upload. */
 static bool was_repeated(const struct remote_index *index, const struct remote_segment *segment)
 {
     for (uint32_t i = remote_index_first_reaching(index, segment->offset_first);
@@ -59,9 +59,7 @@ static bool was_repeated(const struct remote_index *index, const struct remote_s
         if (remote_index_readable(other) && remote_index_presence(other) == REMOTE_PRESENT &&
             other->offset_first == segment->offset_first &&
             other->offset_end == segment->offset_end && other->size_bytes == segment->size_bytes &&
-            other->max_timestamp_ms == segment->max_timestamp_ms &&
-            (other->last_crc == segment->last_crc || other->last_crc == 0 ||
-             segment->last_crc == 0))
+            other->content_crc == segment->content_crc && segment->content_crc != 0)
             return true;
     }
     return false;

@@ -44,6 +44,7 @@ struct remote_segment {
     uint32_t epoch_count;
     uint32_t size_bytes;  /* Of the batches, before compression or encryption by the plugin. */
     uint32_t last_crc;    /* Of its last batch; 0: its first record does not say. */
+    uint32_t content_crc; /* Of the offsets and CRCs of all batches; 0: likewise. */
     uint8_t state;        /* enum remote_state */
     bool txn_index_empty; /* True: it has no abort marker. False: it may have. */
     bool witnessed;       /* It is known to have been uploaded while this process was running. */

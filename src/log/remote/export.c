@@ -7,6 +7,7 @@
  * The only file written is a rebuilt snapshot. A crash may leave it torn, and so still invalid. */
 #include <errno.h>
 
+#include "base/bytes.h"
 #include "log/format/names.h"
 #include "log/log_remote.h"
 #include "log/partition/jobs.h"
@@ -14,6 +15,7 @@
 #include "log/partition/read.h"
 #include "log/partition/replay.h"
 #include "log/partition/segment_list.h"
+#include "record/crc.h"
 
 #define SNAPSHOT_BYTES_MAX (512U * 1024U * 1024U)
 #define SLICE_BYTES        (4U * 1024U * 1024U) /* The shard's other jobs run between slices. */
@@ -32,6 +34,7 @@ struct export_job {
     uint32_t at_bytes;          /* Of the next batch to check. */
     uint32_t since_index_bytes; /* Checked since the last index entry. */
     uint32_t last_crc;          /* Of the batch before it. */
+    uint32_t content_crc;       /* Of all batches before it. */
     int64_t next_offset;        /* The lowest that this batch may have. */
     struct segment_times max_time;
 
@@ -169,6 +172,10 @@ static int slice_check_batch(struct export_job *job, struct scan *scan)
     job->at_bytes = (uint32_t)scan->at;
     job->next_offset = last + 1;
     job->last_crc = scan->header.crc;
+    uint8_t identity[12];
+    store_be64(identity, (uint64_t)first);
+    store_be32(identity + 8, scan->header.crc);
+    job->content_crc = crc_32c_more(job->content_crc, identity, sizeof(identity));
     if (job->at_bytes == info->size_bytes) segment_index_last_time(&out);
     return LOG_OK;
 }
@@ -206,6 +213,7 @@ static void export_done(struct log_export *export, int result)
             export->info.largest_ms = job->max_time.max_timestamp_ms;
         export->file = job->file->file;
         export->last_crc = job->last_crc;
+        export->content_crc = job->content_crc;
         export->offset_index = index_view(&job->offsets);
         export->time_index = index_view(&job->times);
         export->txn_index = index_view(&job->txns);

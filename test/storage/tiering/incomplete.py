@@ -24,9 +24,10 @@ from tiering import (
     TIERED,
     Broker,
     Partition,
+    now_ms,
     settings,
 )
-from verifying import KEEP_LOCAL, await_verified, send_sized, verified_file
+from verifying import KEEP_LOCAL, await_verified, send_letters, verified_file
 
 DELETE_LOCAL = {"local.retention.bytes": 1}
 
@@ -267,7 +268,7 @@ def replaced_if_truncated(name: str, extra: dict[str, object]) -> Callable[[], N
 
 
 @contextlib.contextmanager
-def restored_during_an_upload(suffix: str) -> Iterator[tuple[Server, Partition]]:
+def restored_during_an_upload(suffix: str, old: bytes = b"oooo", timestamp: int | None = None) -> Iterator[tuple[Server, Partition]]:
     """The node is killed before it uploads that object of [4, 8). It is restored from an older backup, and copies other records."""
     with server(default_store=mock_store) as s, tempfile.TemporaryDirectory() as backup:
         t, directory = s.topic(records=5), Path(s.node.directory)
@@ -276,14 +277,15 @@ def restored_during_an_upload(suffix: str) -> Iterator[tuple[Server, Partition]]
         shutil.copytree(directory, backup, dirs_exist_ok=True, ignore=shutil.ignore_patterns(f"{METADATA}-*", ".*", "*.sock"))
         s.node.start(120)
         with s.store.hung(rf"^PUT \S+{re.escape(suffix)} ") as reached:
-            send_sized(t, b"o", *[180] * 4)
+            send_letters(t, old, timestamp or now_ms())
             wait_for("the upload", reached.is_set)
             s.node.kill()
         for name in ("t-0", "__cluster_metadata-0"):
             shutil.rmtree(directory / name)
         shutil.copytree(backup, directory, dirs_exist_ok=True)
         s.node.start(120)
-        t.await_offset(LOCAL_START, send_sized(t, b"n", *[180] * 8))
+        send_letters(t, b"n" * 8, timestamp or now_ms() + 1)
+        t.await_offset(LOCAL_START, 12)
         yield s, t
 
 
@@ -301,6 +303,14 @@ def an_unfinished_copy_from_before_a_restore_stays_until_retention() -> None:
         assert t.offset(EARLIEST) == 8
 
 
+def an_unfinished_copy_that_differs_only_in_an_earlier_batch_stays() -> None:
+    """The new copy has the same offsets, size, timestamps and last batch."""
+    with restored_during_an_upload(".rsm-manifest", b"onnn", now_ms()) as (s, _):
+        wait_for("the decision", lambda: "keeping the unfinished remote segment" in s.node.said() or DELETE_FINISHED in s.states()[1])
+        time.sleep(SEVERAL_REVIEWS)
+        assert any(b"o" * 100 in s.store.read(key) for key in keys_of(s.store, 4, ".log")) and s.states()[1] == [COPY_STARTED]
+
+
 def an_unfinished_copy_without_a_log_object_is_deleted() -> None:
     with restored_during_an_upload(".log") as (s, _):
         wait_for("the deletion", lambda: {states[-1] for states in s.states()} == {COPY_FINISHED, DELETE_FINISHED})
@@ -314,4 +324,5 @@ CASES = (
     recording_a_new_retention_does_not_end_a_failed_verification,
     replaced_if_truncated("a_truncated_copy_is_replaced", {}),
     replaced_if_truncated("a_truncated_compressed_copy_is_replaced", {"rsm.config.compression.enabled": "true"}),
-    an_unfinished_copy_from_before_a_restore_stays_until_retention, an_unfinished_copy_without_a_log_object_is_deleted)
+    an_unfinished_copy_from_before_a_restore_stays_until_retention, an_unfinished_copy_without_a_log_object_is_deleted,
+    an_unfinished_copy_that_differs_only_in_an_earlier_batch_stays)
