@@ -197,8 +197,8 @@ static bool may_stay(struct world *world,
 {
     char key[IO_OBJECT_KEY_BYTES];
     tier_format_key(&world->tiered.options.format, &p->name, segment, TIER_OBJECT_LOG, key);
-    return remote_index_presence(segment) == REMOTE_INCOMPLETE && !segment->witnessed &&
-           !sim_object_peek(world->sim, key).null;
+    return remote_index_presence(segment) == REMOTE_INCOMPLETE &&
+           segment->origin < REMOTE_ORIGIN_COMPARED && !sim_object_peek(world->sim, key).null;
 }
 
 static const char *leader_problem(struct world *world, const struct replica *replica)

@@ -88,6 +88,19 @@ MUST_USE int log_segment_describe(struct log *log, uint32_t index, struct log_se
  * result of log_read(). */
 MUST_USE int log_read_header(struct log *log, int64_t offset, struct batch_header *out);
 
+/* The CRC-32C of the offset and the CRC of every batch in a range of offsets. It does not depend on
+ * where segments end. */
+struct log_content_crc {
+    int64_t offset; /* Where the next batch is expected. At first, the start of the range. */
+    uint32_t value; /* At first 0. */
+};
+
+void log_content_crc_add(struct log_content_crc *crc, const struct batch_header *batch);
+
+/* Add the next few megabytes of local batches that start below `end`. The CRC is complete when its
+ * offset has reached `end`. LOG_OK: the offset has risen. Otherwise a result of log_read(). */
+MUST_USE int log_content_crc_advance(struct log *log, struct log_content_crc *crc, int64_t end);
+
 /* Everything that is uploaded for one segment. The caller embeds it. */
 struct log_export {
     /* Set by the caller. */
@@ -103,8 +116,7 @@ struct log_export {
      * truncation of the log may shorten the file, so stop when the replica stops leading. */
     struct log_segment_info info;
     struct io_file *file; /* The .log file, for io_read(): `info.size_bytes` from position 0. */
-    uint32_t last_crc;    /* Of the last batch; 0 if there is none. */
-    uint32_t content_crc; /* CRC-32C of the offset and the CRC of every batch. */
+    uint32_t content_crc; /* See struct log_content_crc. */
     struct view offset_index;
     struct view time_index;
     struct view txn_index;         /* Empty if the segment has no abort marker. */

@@ -376,7 +376,6 @@ int tier_open(struct node *node)
     if (tier == NULL) return -ENOMEM;
     node->tier = tier;
     tier->node = node;
-    tier->created_wall_ms = io_wall_ms(node->io);
     tier->copies = budget_open(&node->process->tier_copies, node->io, node->index, 0);
     tier->store = (struct tier_store){.io = node->io, .format = &options->format};
     tier->interval_ms.name = "remote.log.manager.task.interval.ms";

@@ -5,6 +5,7 @@
 #include "broker/tier/tier.h"
 #include "core/tier/remote_plan.h"
 #include "core/tier/remote_record.h"
+#include "log/log_remote.h"
 #include "tier/format.h"
 
 #define TIER_DELETED_TOPICS_MAX 1024U
@@ -50,7 +51,6 @@ struct tier {
     int64_t retention_floor;      /* The last change that did not fit in there. */
     struct tier_contact contact;  /* The first shard's serves all, under process.quota_lock. */
     uint32_t marking_rounds;      /* For which the creation of the metadata topic has waited. */
-    int64_t created_wall_ms;
     bool started, stopped;
     bool rescan;       /* A tiered partition may lack its tier_partition. */
     bool topic_wanted; /* The cluster has a tiered topic. */
@@ -101,6 +101,7 @@ struct tier_partition {
         int64_t offset;   /* How far it has the local records. */
         int64_t from; /* The verified offset at the last review. It falls if the log is replaced. */
         int64_t end;  /* Of the pass. The copies before that one are compared up to here. */
+        struct log_content_crc crc; /* Of the local batches at the offsets of that copy. */
     } match;
     int64_t match_logged_base;
     uint64_t lag_bytes;
@@ -257,8 +258,8 @@ void tier_task_verify(struct tier_partition *p, const struct remote_segment *seg
 /* Repeat the last record of a finished segment, to put this leader's stamp in the topic. */
 void tier_task_stamp(struct tier_partition *p, const struct remote_segment *segment);
 
-/* Whether the task, which may be NULL, works on that segment. */
-bool tier_task_has_segment(const struct tier_task *task, struct uuid id);
+/* Whether the task, which may be NULL, uploads that segment. */
+bool tier_task_copies(const struct tier_task *task, struct uuid id);
 
 /* End the task early if the node is stopping, or if it is a copy that is no longer allowed. */
 void tier_task_review(struct tier_task *task);

@@ -1,7 +1,7 @@
 /* tier_match.c - see tier_match.h.
  *
- * For a leader's own upload, and on a follower for a copy that was made since its start,
- * only the last CRC is checked. Any other copy is downloaded, and must have every
+ * A leader need not check its own uploads. For another copy that was recorded since this process
+ * started, the content CRC is compared. Any other copy is downloaded, and must have every
  * readable local batch. The log stores how far that is known, so that a restart does not repeat it.
  * Copies may overlap, and a read may use any of them, so each is compared.
  *
@@ -121,7 +121,29 @@ void tier_match_yield(struct tier_partition *p)
 
 /* ---- one partition --------------------------------------------------------------------------- */
 
-/* Advance p->match.offset towards p->match.end, as far as the copy has the local records. */
+/* Compare the copy's content CRC with that of the local batches. MATCH_OTHER: it proves nothing. */
+static enum match match_content_crc(struct tier_partition *p,
+                                    struct log *log,
+                                    const struct remote_segment *copy)
+{
+    struct log_content_crc *crc = &p->match.crc;
+    if (copy->origin == REMOTE_ORIGIN_OWN && copy->leader_epoch == p->leader_epoch)
+        return MATCH_SAME;
+    if (copy->origin == REMOTE_ORIGIN_UNKNOWN || copy->content_crc == 0) return MATCH_OTHER;
+    if (crc->offset >= copy->offset_end) {
+        if (crc->value != copy->content_crc) return MATCH_OTHER;
+        remote_index_set_compared(&p->index, copy->id);
+        return MATCH_SAME;
+    }
+    if (!request_turn(p)) return MATCH_QUEUED;
+    int result = log_content_crc_advance(log, crc, copy->offset_end);
+    if (result == LOG_LATER) return MATCH_LOADING;
+    if (result != LOG_OK) *crc = (struct log_content_crc){.offset = copy->offset_end};
+    return MATCH_UNFINISHED;
+}
+
+/* Advance p->match.offset towards p->match.end, as far as the copy has the local records. An
+ * unfinished copy is never read, but it may be deleted if it has those records. */
 static enum match match_copy(struct tier_partition *p,
                              struct replica *replica,
                              const struct remote_segment *copy,
@@ -129,18 +151,16 @@ static enum match match_copy(struct tier_partition *p,
 {
     int64_t usable_end = remote_index_usable_end(copy, lineage);
     int64_t end = MIN(usable_end, p->match.end);
-    if (p->match.offset >= end || !remote_index_readable(copy) ||
+    bool readable = remote_index_readable(copy);
+    if (p->match.offset >= end || (!readable && copy->state != REMOTE_COPY_STARTED) ||
         remote_index_presence(copy) == REMOTE_MISSING)
         return MATCH_SAME;
-    if (remote_index_presence(copy) == REMOTE_INCOMPLETE) return MATCH_UNREADABLE;
-    if (copy->witnessed && copy->last_crc != 0 && usable_end == copy->offset_end) {
-        struct batch_header local = {0};
-        int result = log_read_header(replica->log, usable_end - 1, &local);
-        if (result == LOG_LATER) return MATCH_LOADING;
-        if (result == LOG_OK && batch_last_offset(&local) == usable_end - 1 &&
-            local.crc == copy->last_crc)
-            return MATCH_SAME;
+    if (usable_end == copy->offset_end) {
+        enum match by_crc = match_content_crc(p, replica->log, copy);
+        if (by_crc != MATCH_OTHER) return by_crc;
     }
+    if (!readable) return MATCH_SAME;
+    if (remote_index_presence(copy) == REMOTE_INCOMPLETE) return MATCH_UNREADABLE;
     if (!request_turn(p)) return MATCH_QUEUED;
     enum match match = compare_piece(replica, copy, &p->match.offset, end);
     p->wants_comparison = match == MATCH_LOADING || match == MATCH_UNFINISHED;
@@ -167,7 +187,10 @@ static enum match match_copies(struct tier_partition *p,
         const struct remote_segment *copy = remote_index_at(index, i);
         if (copy->offset_first >= p->match.end) break;
         if (resumed != NULL && copy != resumed) continue;
-        if (resumed == NULL) p->match.offset = copy->offset_first;
+        if (resumed == NULL) {
+            p->match.offset = copy->offset_first;
+            p->match.crc = (struct log_content_crc){.offset = copy->offset_first};
+        }
         resumed = NULL;
         p->match.copy = copy->id;
         p->match.offset = MAX(p->match.offset, from);
@@ -230,7 +253,7 @@ const struct remote_segment *tier_match_unchecked(const struct tier_partition *p
 bool tier_match_is_known(const struct tier_partition *p, const struct remote_segment *copy)
 {
     const struct replica *replica = tier_partition_replica(p);
-    if (copy->witnessed || copy->compared) return true;
+    if (copy->origin >= REMOTE_ORIGIN_COMPARED) return true;
     return replica != NULL &&
            MAX(copy->offset_first, log_start(replica->log)) >= log_local_start(replica->log) &&
            copy->offset_end <= log_verified_end(replica->log);

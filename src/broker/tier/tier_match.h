@@ -18,8 +18,8 @@ int64_t tier_match_end(struct tier_partition *p,
  * log object turns out to be missing no longer holds up the comparison. */
 const struct remote_segment *tier_match_unchecked(const struct tier_partition *p);
 
-/* Whether the copy was made while this process was running, or all its offsets from the log start
- * offset on have been compared. */
+/* Whether this process has uploaded the copy, or has compared all its offsets from the log start
+ * offset on. */
 bool tier_match_is_known(const struct tier_partition *p, const struct remote_segment *copy);
 
 /* Whether this partition is the one on its shard that may compare now. */

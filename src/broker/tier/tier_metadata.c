@@ -163,15 +163,10 @@ static void skip_invalid(struct tier_metadata *metadata, int64_t offset)
             (long long)offset, REMOTE_METADATA_TOPIC, metadata->index);
 }
 
-/* Whether the record's copy is made while this process runs. An operator may write old records to
- * the topic again. The leader knows its own uploads, and a follower goes by the record's time. */
-static bool is_witnessed(const struct tier_partition *p, const struct remote_record *record)
+static enum remote_origin origin_of(const struct tier_partition *p, struct uuid id)
 {
-    const struct replica *replica = replica_find(p->tier->node, p->key.topic_id, p->key.partition);
-    if (!p->metadata->caught_up) return false;
-    if (replica != NULL && replica_leads(replica))
-        return tier_task_has_segment(p->task, record->segment.id);
-    return record->event_wall_ms >= p->tier->created_wall_ms;
+    if (!p->metadata->caught_up) return REMOTE_ORIGIN_UNKNOWN;
+    return tier_task_copies(p->task, id) ? REMOTE_ORIGIN_OWN : REMOTE_ORIGIN_RECENT;
 }
 
 /* False: no memory. */
@@ -193,7 +188,7 @@ static bool apply_record(struct tier_metadata *metadata, const struct record *ra
     if (p == NULL) return false;
     tier_partition_wake(p);
     if (p->metadata != metadata) return true; /* Its replicas would not read it here. */
-    record.segment.witnessed = is_witnessed(p, &record);
+    record.segment.origin = (uint8_t)origin_of(p, record.segment.id);
     return tier_partition_apply(p, &record);
 }
 

@@ -239,6 +239,9 @@ static void verify(struct tier_partition *p, struct log *log, const struct remot
     log_set_remote_end(log, verdict == TIER_STORE_OURS ? end : state->local_start);
     if (!fenced || p->task != NULL) return;
     const struct remote_segment *segment = remote_removal_unverified(state);
+    /* The comparison may yet show that an unfinished copy has the local records. */
+    if (segment != NULL && segment->state == REMOTE_COPY_STARTED && segment->offset_end > end)
+        segment = NULL;
     if (segment == NULL) segment = tier_match_unchecked(p);
     if (segment == NULL) segment = remote_removal_missing(state);
     if (segment == NULL)

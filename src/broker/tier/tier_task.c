@@ -382,7 +382,6 @@ static void exported(struct log_export *export)
         .offset_end = export->info.end,
         .max_timestamp_ms = export->info.largest_ms,
         .size_bytes = export->info.size_bytes,
-        .last_crc = export->last_crc,
         .content_crc = export->content_crc,
         .txn_index_empty = export->txn_index.size == 0,
     };
@@ -527,7 +526,7 @@ void tier_task_review(struct tier_task *task)
     tier_presence_review(&task->presence); /* It may end the task. */
 }
 
-bool tier_task_has_segment(const struct tier_task *task, struct uuid id)
+bool tier_task_copies(const struct tier_task *task, struct uuid id)
 {
-    return task != NULL && uuid_equal(task->segment.id, id);
+    return task != NULL && task->kind == TIER_COPY && uuid_equal(task->segment.id, id);
 }

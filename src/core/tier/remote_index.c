@@ -224,7 +224,9 @@ void remote_index_set_presence(struct remote_index *index,
 void remote_index_set_compared(struct remote_index *index, struct uuid id)
 {
     struct remote_entry *entry = entry_find(index, id);
-    if (entry != NULL) entry->segment.compared = true;
+    if (entry == NULL) return;
+    if (entry->segment.origin != REMOTE_ORIGIN_OWN) entry->segment.origin = REMOTE_ORIGIN_COMPARED;
+    if (entry->presence == REMOTE_INCOMPLETE) entry->presence = REMOTE_MISSING;
 }
 
 void remote_index_forget_presence(struct remote_index *index)

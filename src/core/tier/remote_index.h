@@ -55,7 +55,8 @@ void remote_index_set_presence(struct remote_index *index,
 void remote_index_forget_presence(struct remote_index *index); /* Of all segments. O(n). */
 enum remote_presence remote_index_presence(const struct remote_segment *segment);
 
-/* Remember that the segment had the log's records. An unknown id is ignored. */
+/* Remember that the segment had the log's records. If it was REMOTE_INCOMPLETE, it is now
+ * REMOTE_MISSING. An unknown id is ignored. */
 void remote_index_set_compared(struct remote_index *index, struct uuid id);
 
 /* Whether the copy of a segment of an index is finished, and the segment is not condemned. */

@@ -11,7 +11,7 @@ enum { FRAME_VERSION = 1, TYPE_SEGMENT = 0, TYPE_UPDATE = 1, HEADER_BYTES = 3 };
 
 #define STAMP_TAG 10004U
 
-/* A segment's first record may have its last_crc and content_crc after the stamp; `first` is NULL
+/* A segment's first record may have its content_crc after the stamp; `first` is NULL
  * for other records. Readers ignore what follows the fields that they know. */
 static struct remote_stamp decode_stamp(struct view tags, struct remote_segment *first)
 {
@@ -24,7 +24,6 @@ static struct remote_stamp decode_stamp(struct view tags, struct remote_segment 
     stamp.retention.ms = reader_varlong(&in);
     stamp.retention.bytes = reader_varlong(&in);
     if (in.fault != READER_OK) return (struct remote_stamp){0};
-    if (first != NULL && reader_left(&in) >= 4) first->last_crc = reader_be32(&in);
     if (first != NULL && reader_left(&in) >= 4) first->content_crc = reader_be32(&in);
     return stamp;
 }
@@ -36,7 +35,7 @@ static struct view encode_stamp(const struct remote_stamp *stamp,
 {
     const int64_t numbers[] = {stamp->leader_epoch, stamp->metadata_offset, stamp->retention.ms,
                                stamp->retention.bytes};
-    uint8_t value[1 + 10 * ARRAY_SIZE(numbers) + 8] = {stamp->flags};
+    uint8_t value[1 + 10 * ARRAY_SIZE(numbers) + 4] = {stamp->flags};
     uint32_t size = 1;
     if (stamp->flags == 0) return VIEW_EMPTY;
     for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
@@ -46,9 +45,8 @@ static struct view encode_stamp(const struct remote_stamp *stamp,
         value[size++] = (uint8_t)rest;
     }
     if (first != NULL) {
-        store_be32(value + size, first->last_crc);
-        store_be32(value + size + 4, first->content_crc);
-        size += 8;
+        store_be32(value + size, first->content_crc);
+        size += 4;
     }
     return tagged_field_encode(arena, STAMP_TAG, view_of(value, size));
 }

@@ -69,8 +69,8 @@ static bool was_repeated(const struct remote_index *index, const struct remote_s
 static bool may_have_other_records(const struct remote_log *log,
                                    const struct remote_segment *segment)
 {
-    return remote_index_presence(segment) != REMOTE_MISSING && !segment->witnessed &&
-           !was_repeated(log->index, segment);
+    return remote_index_presence(segment) != REMOTE_MISSING &&
+           segment->origin < REMOTE_ORIGIN_COMPARED && !was_repeated(log->index, segment);
 }
 
 /* REMOTE_REASONS: it stays. */

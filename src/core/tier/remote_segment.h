@@ -17,6 +17,14 @@ enum remote_state {
     REMOTE_DELETE_FINISHED,
 };
 
+/* What this process knows about the records of a segment, in ascending order of trust. */
+enum remote_origin {
+    REMOTE_ORIGIN_UNKNOWN,  /* It was recorded before this process had read the metadata. */
+    REMOTE_ORIGIN_RECENT,   /* It was recorded later, but the record may be an old one. */
+    REMOTE_ORIGIN_COMPARED, /* It was found to have the records of the local log. */
+    REMOTE_ORIGIN_OWN,      /* This process has uploaded it. */
+};
+
 /* An epoch covers the offsets from `start` to the next entry's start. */
 struct remote_epoch {
     int64_t start;
@@ -43,12 +51,10 @@ struct remote_segment {
     const struct remote_epoch *epochs; /* At least one, in ascending order. */
     uint32_t epoch_count;
     uint32_t size_bytes;  /* Of the batches, before compression or encryption by the plugin. */
-    uint32_t last_crc;    /* Of its last batch; 0: its first record does not say. */
-    uint32_t content_crc; /* Of the offsets and CRCs of all batches; 0: likewise. */
+    uint32_t content_crc; /* Of the offsets and CRCs of all batches; 0: it is not recorded. */
     uint8_t state;        /* enum remote_state */
     bool txn_index_empty; /* True: it has no abort marker. False: it may have. */
-    bool witnessed;       /* It is known to have been uploaded while this process was running. */
-    bool compared;        /* See remote_index_set_compared(). */
+    uint8_t origin;       /* enum remote_origin */
     bool stamped;         /* Its first record has a stamp (remote_fence.h), with this epoch: */
     int32_t leader_epoch; /* Of the broker that copied it. */
 };

@@ -7,7 +7,6 @@
  * The only file written is a rebuilt snapshot. A crash may leave it torn, and so still invalid. */
 #include <errno.h>
 
-#include "base/bytes.h"
 #include "log/format/names.h"
 #include "log/log_remote.h"
 #include "log/partition/jobs.h"
@@ -15,7 +14,6 @@
 #include "log/partition/read.h"
 #include "log/partition/replay.h"
 #include "log/partition/segment_list.h"
-#include "record/crc.h"
 
 #define SNAPSHOT_BYTES_MAX (512U * 1024U * 1024U)
 #define SLICE_BYTES        (4U * 1024U * 1024U) /* The shard's other jobs run between slices. */
@@ -31,11 +29,9 @@ struct export_job {
     uint32_t interval_bytes; /* index.interval.bytes */
 
     struct io_op slice;
-    uint32_t at_bytes;          /* Of the next batch to check. */
-    uint32_t since_index_bytes; /* Checked since the last index entry. */
-    uint32_t last_crc;          /* Of the batch before it. */
-    uint32_t content_crc;       /* Of all batches before it. */
-    int64_t next_offset;        /* The lowest that this batch may have. */
+    uint32_t at_bytes;              /* Of the next batch to check. */
+    uint32_t since_index_bytes;     /* Checked since the last index entry. */
+    struct log_content_crc checked; /* Its offset is the lowest that the next batch may have. */
     struct segment_times max_time;
 
     struct index offsets, times, txns;
@@ -157,7 +153,7 @@ static int slice_check_batch(struct export_job *job, struct scan *scan)
     /* No CRC covers the base offset, but a wrong one overlaps a neighbour. */
     int64_t last = batch_last_offset(&scan->header);
     int64_t first = scan->header.magic < 2 ? last : scan->header.base_offset;
-    if (first < job->next_offset || last < first || last >= info->end ||
+    if (first < job->checked.offset || last < first || last >= info->end ||
         last - info->base > INT32_MAX)
         return LOG_E_DAMAGED;
     /* Nor the leader epoch, which remote reads compare with the segment's metadata. */
@@ -170,12 +166,7 @@ static int slice_check_batch(struct export_job *job, struct scan *scan)
     segment_index_batch(&out, &scan->header, job->at_bytes, due);
     job->since_index_bytes = (due ? 0 : job->since_index_bytes) + batch_size(&scan->header);
     job->at_bytes = (uint32_t)scan->at;
-    job->next_offset = last + 1;
-    job->last_crc = scan->header.crc;
-    uint8_t identity[12];
-    store_be64(identity, (uint64_t)first);
-    store_be32(identity + 8, scan->header.crc);
-    job->content_crc = crc_32c_more(job->content_crc, identity, sizeof(identity));
+    log_content_crc_add(&job->checked, &scan->header);
     if (job->at_bytes == info->size_bytes) segment_index_last_time(&out);
     return LOG_OK;
 }
@@ -212,8 +203,7 @@ static void export_done(struct log_export *export, int result)
         if (job->max_time.max_timestamp_ms >= 0)
             export->info.largest_ms = job->max_time.max_timestamp_ms;
         export->file = job->file->file;
-        export->last_crc = job->last_crc;
-        export->content_crc = job->content_crc;
+        export->content_crc = job->checked.value;
         export->offset_index = index_view(&job->offsets);
         export->time_index = index_view(&job->times);
         export->txn_index = index_view(&job->txns);
@@ -252,7 +242,7 @@ static void export_continue(struct export_job *job, int result)
         result = LOG_NOT_FOUND;
     if (found == LOG_OK && result == LOG_E_DAMAGED)
         log_report(log, "cannot be copied to remote storage: \"%s\" is corrupt at offset %lld",
-                   segment_path(log->segments[at]).text, (long long)job->next_offset);
+                   segment_path(log->segments[at]).text, (long long)job->checked.offset);
     if (result != LOG_OK || job->at_bytes == export->info.size_bytes) {
         export_done(export, result);
         return;
@@ -316,7 +306,7 @@ static struct export_job *export_job_new(struct log_export *export)
     struct export_job *job = mem_get(mem, sizeof(*job));
     if (job == NULL) return NULL;
     job->export = export;
-    job->next_offset = export->base;
+    job->checked.offset = export->base;
     job->max_time = (struct segment_times){-1, -1};
     job->offsets = index_new(INDEX_OFFSET_BYTES);
     job->times = index_new(INDEX_TIME_BYTES);

@@ -9,9 +9,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import batches
+import kmsg
 from dohle import check_dohle
 from nodes import Cluster, wait_for
-from tier_stores import Hold, MockBucket, mock_store, new_store
+from tier_stores import Hold, MockBucket, Store, mock_store, new_store
 from tiered_node import SEVERAL_REVIEWS, Server, server
 from tiering import (
     BATCH_BYTES,
@@ -331,7 +332,15 @@ LATE_COPY_CASES = (
 )
 
 
-def a_follower_compares_a_stale_copy_whose_records_are_written_again() -> None:
+def with_event_time(record: bytes, shift_ms: int) -> bytes:
+    """The metadata record, as a broker whose clock is ahead would have written it."""
+    name = ("RemoteLogSegmentMetadataRecord", "RemoteLogSegmentMetadataUpdateRecord")[record[1]]
+    event_ms = kmsg.decode(name, 0, record[3:])["EventTimestampMs"]
+    before, _, after = record.rpartition(event_ms.to_bytes(8, "big"))
+    return before + (event_ms + shift_ms).to_bytes(8, "big") + after
+
+
+def a_follower_compares_a_stale_copy_whose_records_are_written_again(clock_ahead_ms: int = 0) -> None:
     """The whole cluster is restored, and the stale copies end with the same batches as the new segments."""
     extra, timestamp = {"rlmm.config.remote.log.metadata.topic.replication.factor": 1}, now_ms()
     with (new_store() as store, Cluster(combined=["dohle"], brokers=["dohle"], settings=settings(store) | extra) as cluster,
@@ -354,7 +363,7 @@ def a_follower_compares_a_stale_copy_whose_records_are_written_again() -> None:
         start_and_send(b"ooonooono")
         leader.broker.configure("t", {"remote.copy.lag.bytes": 0, "remote.copy.lag.ms": 0})
         leader.await_offset(HIGHEST_REMOTE, 7)
-        records = [value for _, value in Partition(leader.broker, METADATA).read(0)]
+        records = [with_event_time(value, clock_ahead_ms) for _, value in Partition(leader.broker, METADATA).read(0)]
         stop()
         for node in cluster.nodes:
             node.wipe()
@@ -366,6 +375,56 @@ def a_follower_compares_a_stale_copy_whose_records_are_written_again() -> None:
         wait_for("the warning", lambda: "keeping the local segments" in cluster[2].output(10**7) or follower.status()["localStartOffset"] > 0)
         time.sleep(SEVERAL_REVIEWS)
         assert follower.status()["localStartOffset"] == 0
+
+
+def a_follower_compares_a_stale_copy_of_a_leader_whose_clock_was_ahead() -> None:
+    a_follower_compares_a_stale_copy_whose_records_are_written_again(HOUR_MS)
+
+
+@contextlib.contextmanager
+def follower_with_other_segments(store: Store) -> Iterator[tuple[Cluster, Partition, Partition]]:
+    """Both brokers have the offsets 0 to 59, and nothing is copied yet. Broker 1 leads. Only its first segment ends at offset 50."""
+    extra = {"rlmm.config.remote.log.metadata.topic.replication.factor": 1, "replica.fetch.max.bytes": 100000, "dohle.shards": 8}
+    configs = {"local.retention.bytes": 1 << 30, "remote.copy.lag.bytes": 1 << 29, "remote.copy.lag.ms": HOUR_MS, "internal.segment.bytes": 5050000}
+    with Cluster(controllers=["dohle"], brokers=["dohle"] * 2, settings=settings(store) | extra) as cluster:
+        cluster.start()
+        first, second = (node.id for node in cluster.brokers)
+        cluster.create_topic(METADATA, assignment=[[second]], configs={"retention.ms": -1})
+        cluster.create_topic("t", assignment=[[first, second]], configs=TIERED | configs)
+        leader, follower = (Partition(Broker(node.port, node.http), "t") for node in cluster.brokers)
+        assert cluster[second].stop() == 0
+        send_sized(leader, b"v", *[100000] * 60)
+        leader.broker.configure("t", {"internal.segment.bytes": 3050000})
+        cluster[second].start()
+        cluster.wait_in_sync()
+        assert not list(cluster[second].directory.rglob(f"t-0/{50:020}.log"))
+        yield cluster, leader, follower
+
+
+def a_follower_verifies_a_new_copy_without_a_download() -> None:
+    """The copy spans two of its segments, which are not in the page cache."""
+    with new_store() as store, follower_with_other_segments(store) as (cluster, leader, follower):
+        for path in cluster.brokers[1].directory.rglob("t-0/*.log"):
+            with path.open("rb") as file:
+                os.fsync(file.fileno())
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        leader.broker.configure("t", {"local.retention.bytes": 1, "remote.copy.lag.bytes": 0, "remote.copy.lag.ms": 0})
+        wait_for("the follower's local retention", lambda: follower.status()["localStartOffset"] == 30)
+        assert follower.status()["copiedEndOffset"] == 50 and follower.broker.metric("remote_fetch_bytes_total") == 0
+
+
+def a_new_leader_deletes_an_unfinished_copy_of_its_own_records() -> None:
+    """Its own copies end at other offsets."""
+    with mock_store() as store, follower_with_other_segments(store) as (cluster, leader, follower):
+        with store.hung(r"^PUT \S+\.rsm-manifest ") as reached:
+            leader.broker.configure("t", {"remote.copy.lag.bytes": 0, "remote.copy.lag.ms": 0})
+            wait_for("the upload", reached.is_set)
+            unfinished, = (key for key in store.objects("t") if key.endswith(".log"))
+            cluster.brokers[0].kill()
+        wait_for("the election", lambda: cluster.partitions("t")[0]["LeaderId"] == cluster.brokers[1].id)
+        send_sized(follower, b"v", 100000)
+        wait_for("the deletion", lambda: unfinished not in store.objects("t"))
+        assert "keeping the unfinished" not in cluster.brokers[1].output(10**7)
 
 
 def a_moved_replica_downloads_nothing_after_a_restart() -> None:
@@ -622,6 +681,8 @@ CASES = (
     a_damaged_copy_keeps_its_segment_until_it_is_restored, a_damaged_copy_that_is_deleted_is_uploaded_again,
     a_segment_from_before_a_restore_is_no_copy_of_new_records, a_single_differing_batch_keeps_its_segment, an_invalid_verified_offset_is_replaced,
     a_verified_offset_of_replaced_records_is_ignored, a_follower_compares_a_stale_copy_whose_records_are_written_again,
+    a_follower_compares_a_stale_copy_of_a_leader_whose_clock_was_ahead, a_follower_verifies_a_new_copy_without_a_download,
+    a_new_leader_deletes_an_unfinished_copy_of_its_own_records,
     a_moved_replica_downloads_nothing_after_a_restart, a_partly_deleted_segment_is_compared_with_its_copy, a_segment_is_compared_with_each_of_its_copies,
     a_copy_that_cannot_be_compared_lets_no_segment_go, own_copies_are_compared_without_a_download, verified_copies_are_not_downloaded_after_a_restart,
     unverified_copies_are_downloaded_and_compared, a_follower_of_a_compacted_log_deletes_its_local_segments,
