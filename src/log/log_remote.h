@@ -29,6 +29,14 @@ int64_t log_local_start(const struct log *log);
 void log_set_remote_end(struct log *log, int64_t end);
 int64_t log_remote_end(const struct log *log);
 
+/* The store may lose a copy while its local segment is kept. So when the local retention expires a
+ * segment, it waits for the caller to check the copy again. The disk limit does not wait. Returns
+ * the next offset whose copy is to be checked, or -1. Watchers are called when a wait begins. */
+int64_t log_recheck_offset(const struct log *log);
+
+/* A copy of the offsets from `first` to below `end` has passed that check. */
+void log_recheck_passed(struct log *log, int64_t first, int64_t end);
+
 /* The local records below this offset were found to be the same in remote storage. After a restart
  * or a truncation it is at most the value of the last log_store_verified_end(). */
 int64_t log_verified_end(const struct log *log);

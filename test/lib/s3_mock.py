@@ -164,6 +164,8 @@ class Handler(BaseHTTPRequestHandler):
                 return 200, b"  \n " + S3Error(200, "InternalError").reply[1], {}
             if self.fault == "web page":
                 return 200, b"<html>It works!</html>", {}
+            if self.fault == "static page":
+                return 200, b"<html>" + b"It works! " * 200 + b"</html>", {"ETag": '"5f-1"', "Content-Type": "text/html; charset=utf-8"}
             if self.fault in ("reset", "short") and operation == "CompleteUpload":
                 return document("CompleteMultipartUploadResult", "")
             if "x-amz-storage-class" in self.headers:
@@ -259,7 +261,7 @@ class S3Mock(ThreadingHTTPServer):
             super().handle_error(request, client_address)
 
     def inject(self, operation: str, *faults: str) -> None:
-        """Faults: 503, reset, short, error in 200, web page, ignore range, other range, part of range, empty page, lost response, slow."""
+        """Faults: 503, reset, short, error in 200, web page, static page, ignore range, other range, part of range, empty page, lost response, slow."""
         with self.lock:
             self.faults.setdefault(operation, []).extend(faults)
 

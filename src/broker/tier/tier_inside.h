@@ -102,6 +102,7 @@ struct tier_partition {
         int64_t from; /* The verified offset at the last review. It falls if the log is replaced. */
         int64_t end;  /* Of the pass. The copies before that one are compared up to here. */
         struct log_content_crc crc; /* Of the local batches at the offsets of that copy. */
+        struct uuid unreadable;     /* The last copy whose download was of no use. */
     } match;
     int64_t match_logged_base;
     uint64_t lag_bytes;
@@ -253,7 +254,11 @@ void tier_task_offer_slots(struct tier *tier);
 /* Each sets p->task, or reports a failure. The partition is woken when the task has ended. */
 void tier_task_copy(struct tier_partition *p, struct log *log, int64_t base);
 void tier_task_delete(struct tier_partition *p, struct remote_removal removal);
-void tier_task_verify(struct tier_partition *p, const struct remote_segment *segment);
+
+/* If the objects are found, log_recheck_passed() is called with `recheck_end`, which may be 0. */
+void tier_task_verify(struct tier_partition *p,
+                      const struct remote_segment *segment,
+                      int64_t recheck_end);
 
 /* Repeat the last record of a finished segment, to put this leader's stamp in the topic. */
 void tier_task_stamp(struct tier_partition *p, const struct remote_segment *segment);

@@ -1,7 +1,7 @@
 /* tier_match.c - see tier_match.h.
  *
- * A leader need not check its own uploads. For another copy that was recorded since this process
- * started, the content CRC is compared. Any other copy is downloaded, and must have every
+ * A leader need not check its own uploads. A follower compares the content CRC of a copy that was
+ * recorded since this process started. Any other copy is downloaded, and must have every
  * readable local batch. The log stores how far that is known, so that a restart does not repeat it.
  * Copies may overlap, and a read may use any of them, so each is compared.
  *
@@ -121,6 +121,16 @@ void tier_match_yield(struct tier_partition *p)
 
 /* ---- one partition --------------------------------------------------------------------------- */
 
+/* The CRC tells what was uploaded, but not whether the object has been damaged since. A copy that
+ * seems new to the leader and is not its own may be an old one whose record was written again. */
+static bool crc_suffices(const struct tier_partition *p, const struct remote_segment *copy)
+{
+    if (copy->origin == REMOTE_ORIGIN_UNKNOWN || copy->content_crc == 0) return false;
+    if (!remote_index_readable(copy) || remote_index_presence(copy) == REMOTE_INCOMPLETE)
+        return true;
+    return p->leader_epoch < 0 && !uuid_equal(copy->id, p->match.unreadable);
+}
+
 /* Compare the copy's content CRC with that of the local batches. MATCH_OTHER: it proves nothing. */
 static enum match match_content_crc(struct tier_partition *p,
                                     struct log *log,
@@ -129,7 +139,7 @@ static enum match match_content_crc(struct tier_partition *p,
     struct log_content_crc *crc = &p->match.crc;
     if (copy->origin == REMOTE_ORIGIN_OWN && copy->leader_epoch == p->leader_epoch)
         return MATCH_SAME;
-    if (copy->origin == REMOTE_ORIGIN_UNKNOWN || copy->content_crc == 0) return MATCH_OTHER;
+    if (!crc_suffices(p, copy)) return MATCH_OTHER;
     if (crc->offset >= copy->offset_end) {
         if (crc->value != copy->content_crc) return MATCH_OTHER;
         remote_index_set_compared(&p->index, copy->id);
@@ -163,6 +173,7 @@ static enum match match_copy(struct tier_partition *p,
     if (remote_index_presence(copy) == REMOTE_INCOMPLETE) return MATCH_UNREADABLE;
     if (!request_turn(p)) return MATCH_QUEUED;
     enum match match = compare_piece(replica, copy, &p->match.offset, end);
+    if (match == MATCH_UNREADABLE) p->match.unreadable = copy->id;
     p->wants_comparison = match == MATCH_LOADING || match == MATCH_UNFINISHED;
     return match;
 }
@@ -260,12 +271,15 @@ bool tier_match_is_known(const struct tier_partition *p, const struct remote_seg
 }
 
 /* A copy can appear below the verified offset, for example if an operator writes old records to the
- * metadata topic again. The comparison then goes back to the start of that copy. */
+ * metadata topic again, or restores an object. The comparison then goes back to that copy. */
 static void note_new_copies(struct tier_partition *p, struct log *log)
 {
     uint64_t version = remote_index_version(&p->index);
-    if (version == log_verified_copies(log)) return;
-    int64_t first = remote_index_first_changed(&p->index, log_verified_copies(log));
+    int64_t first = remote_index_take_returned(&p->index);
+    if (version != log_verified_copies(log))
+        first = MIN(first, remote_index_first_changed(&p->index, log_verified_copies(log)));
+    else if (first == INT64_MAX)
+        return;
     if (first <= MAX(log_verified_end(log), p->match.from)) p->match.copy = (struct uuid){{0}};
     log_set_verified_copies(log, version, first);
 }
@@ -277,6 +291,10 @@ int64_t tier_match_end(struct tier_partition *p,
 {
     struct replica *replica = tier_partition_replica(p);
     note_new_copies(p, log);
+    if (end > log_end_written(log)) { /* Later batches cannot be read yet. */
+        end = log_end_written(log);
+        tier_partition_review_in(p, LOAD_RETRY_MS);
+    }
     int64_t from = MAX(state->local_start, log_verified_end(log));
     struct uuid before = p->match.copy;
     enum match match = MATCH_SAME;

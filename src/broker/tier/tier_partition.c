@@ -394,7 +394,8 @@ static void note_role(struct tier_partition *p, const struct replica *replica)
 static void replica_moved_on(struct replica_wait *wait, struct replica *replica, int events)
 {
     struct tier_partition *p = container_of(wait, struct tier_partition, wait);
-    if (replica->log == NULL || log_segments(replica->log) != p->local_segments)
+    if (replica->log == NULL || log_segments(replica->log) != p->local_segments ||
+        log_recheck_offset(replica->log) >= 0)
         tier_partition_review_in(p, RETRY_MS);
     if (tier_match_has_turn(p)) tier_partition_review_in(p, 1);
 }

@@ -38,6 +38,15 @@ static void get_object(struct tier_presence *check)
     io_object_get(check->partition->tier->store.objects, &check->get, key, 0, &check->byte, 1);
 }
 
+/* An earlier check of the segment no longer lets local segments go. */
+static void distrust(const struct tier_presence *check)
+{
+    struct remote_index *index = &check->partition->index;
+    const struct remote_segment *segment = remote_index_get(index, check->segment->id);
+    if (segment != NULL && remote_index_presence(segment) == REMOTE_PRESENT)
+        remote_index_set_presence(index, segment->id, REMOTE_UNCHECKED);
+}
+
 /* The log object may be compressed or encrypted, and only the manifest knows its size then. */
 static void compare_with_manifest(struct tier_presence *check)
 {
@@ -52,13 +61,12 @@ static void compare_with_manifest(struct tier_presence *check)
     int result = tier_read_stored_bytes(replica, check->segment, &stored_bytes);
     if (result == LOG_LATER) {
         tier_partition_review_in(check->partition, MANIFEST_POLL_MS);
-    } else if (result == LOG_E_DAMAGED) {
+    } else if (result == LOG_E_DAMAGED || result == LOG_E_REMOTE) {
         /* The copy may be intact, so it must not be replaced. */
+        distrust(check);
         fail(
             check,
-            "it is corrupt, or was encrypted with another key pair of the same id; restore it, or correct the key pair");
-    } else if (result == LOG_E_REMOTE) {
-        end(check, TIER_PRESENCE_FOUND); /* This broker lacks the key pair. */
+            "it is corrupt, or this broker lacks the key pair that encrypted it; restore it, or correct the key pair");
     } else if (result != LOG_OK) {
         fail(check, "it could not be read");
     } else {
@@ -127,7 +135,7 @@ void tier_presence_review(struct tier_presence *check)
 
 /* ---- recording ------------------------------------------------------------------------------- */
 
-static bool records_are_gone(const struct tier_presence *check)
+bool tier_presence_records_are_gone(const struct tier_presence *check)
 {
     return check->state == TIER_PRESENCE_ABSENT && check->object == TIER_OBJECT_LOG;
 }
@@ -138,8 +146,9 @@ static void record_unfinished(const struct tier_presence *check)
     const struct remote_segment *segment = remote_index_get(&p->index, check->segment->id);
     if (segment == NULL || segment->state != REMOTE_COPY_STARTED) return;
     remote_index_set_presence(&p->index, segment->id,
-                              records_are_gone(check) ? REMOTE_MISSING : REMOTE_INCOMPLETE);
-    if (!records_are_gone(check))
+                              tier_presence_records_are_gone(check) ? REMOTE_MISSING
+                                                                    : REMOTE_INCOMPLETE);
+    if (!tier_presence_records_are_gone(check))
         say(p->tier->node->say, SAY_INFO, SAY_IN_LOG,
             "%s-%d: keeping the unfinished remote segment with offsets %lld to %lld until "
             "retention passes it, because it may have other records than the finished segments",
@@ -187,8 +196,9 @@ static enum remote_presence record_finished(const struct tier_presence *check)
     struct tier_partition *p = check->partition;
     bool known = tier_match_is_known(p, check->segment);
     enum remote_presence presence = check->state == TIER_PRESENCE_FOUND ? REMOTE_PRESENT
-                                    : known || records_are_gone(check)  ? REMOTE_MISSING
-                                                                        : REMOTE_INCOMPLETE;
+                                    : known || tier_presence_records_are_gone(check)
+                                        ? REMOTE_MISSING
+                                        : REMOTE_INCOMPLETE;
     remote_index_set_presence(&p->index, check->segment->id, presence);
     /* The new copy will lower the verified offset. */
     if (known && presence == REMOTE_MISSING)

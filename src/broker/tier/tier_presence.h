@@ -47,3 +47,6 @@ void tier_presence_review(struct tier_presence *check);
  * the remedy. */
 const char *tier_presence_record(const struct tier_presence *check,
                                  char problem[TIER_PRESENCE_PROBLEM_BYTES]);
+
+/* Whether a check that has ended has found the log object to be absent. */
+bool tier_presence_records_are_gone(const struct tier_presence *check);

@@ -223,6 +223,19 @@ void tier_removal_keep(struct tier_partition *p,
 
 /* ---- the local log --------------------------------------------------------------------------- */
 
+static const struct remote_segment *next_to_verify(const struct tier_partition *p,
+                                                   const struct remote_log *state,
+                                                   int64_t compared_end)
+{
+    const struct remote_segment *segment = remote_removal_unverified(state);
+    /* The comparison may yet show that an unfinished copy has the local records. */
+    if (segment != NULL && segment->state == REMOTE_COPY_STARTED &&
+        segment->offset_end > compared_end)
+        segment = NULL;
+    if (segment == NULL) segment = tier_match_unchecked(p);
+    return segment != NULL ? segment : remote_removal_missing(state);
+}
+
 static void verify(struct tier_partition *p, struct log *log, const struct remote_log *state)
 {
     enum tier_verdict verdict = tier_identity_verdict(p->tier);
@@ -238,16 +251,15 @@ static void verify(struct tier_partition *p, struct log *log, const struct remot
     if (!fenced) end = MAX(state->local_start, MIN(end, log_remote_end(log)));
     log_set_remote_end(log, verdict == TIER_STORE_OURS ? end : state->local_start);
     if (!fenced || p->task != NULL) return;
-    const struct remote_segment *segment = remote_removal_unverified(state);
-    /* The comparison may yet show that an unfinished copy has the local records. */
-    if (segment != NULL && segment->state == REMOTE_COPY_STARTED && segment->offset_end > end)
-        segment = NULL;
-    if (segment == NULL) segment = tier_match_unchecked(p);
-    if (segment == NULL) segment = remote_removal_missing(state);
+    int64_t expired = log_recheck_offset(log);
+    const struct remote_segment *segment =
+        expired >= 0 ? remote_removal_relied_on(state, expired) : NULL;
+    int64_t recheck_end = segment != NULL ? remote_segment_common_end(segment, &state->lineage) : 0;
+    if (segment == NULL) segment = next_to_verify(p, state, end);
     if (segment == NULL)
         tier_partition_clear(p, TIER_VERIFY);
     else if (tier_partition_may_start(p, TIER_VERIFY))
-        tier_task_verify(p, segment);
+        tier_task_verify(p, segment, recheck_end);
 }
 
 static void release_log(struct tier_partition *p, struct log *log, enum remote_mandate mandate)

@@ -30,8 +30,9 @@ struct tier_task {
     struct tier_identity_wait check;
     enum remote_reason reason; /* Of a deletion. */
     struct tier_presence presence;
-    bool exporting;   /* `export` is to be released. */
-    bool copy_failed; /* That is reported, and the rest is the clean-up. */
+    int64_t recheck_end; /* See tier_task_verify(). */
+    bool exporting;      /* `export` is to be released. */
+    bool copy_failed;    /* That is reported, and the rest is the clean-up. */
 };
 
 static void record_state(struct tier_task *task, enum remote_state state);
@@ -190,10 +191,24 @@ static void record_presence(struct tier_task *task)
     const struct remote_segment *known = remote_index_get(&p->index, task->segment.id);
     bool first_result = known != NULL && remote_index_presence(known) == REMOTE_UNCHECKED &&
                         task->presence.state != TIER_PRESENCE_FAILED;
+    const struct replica *replica = tier_partition_replica(p);
+    if (replica != NULL && task->presence.state == TIER_PRESENCE_FOUND)
+        log_recheck_passed(replica->log, task->segment.offset_first, task->recheck_end);
     char problem[TIER_PRESENCE_PROBLEM_BYTES];
     finish(task, tier_presence_record(&task->presence, problem));
     /* The store works, so the checks of other segments need not wait. */
     if (first_result) p->failures[TIER_VERIFY].retry_ms = 0;
+}
+
+/* The objects of a duplicate were looked for again, because an operator may have restored them. */
+static void delete_if_still_gone(struct tier_task *task)
+{
+    if (tier_presence_records_are_gone(&task->presence)) {
+        start_deletion(task, REMOTE_REASON_DUPLICATE);
+        return;
+    }
+    remote_index_set_presence(&task->partition->index, task->segment.id, REMOTE_UNCHECKED);
+    finish(task, NULL);
 }
 
 static void objects_checked(struct tier_identity_wait *wait,
@@ -201,10 +216,12 @@ static void objects_checked(struct tier_identity_wait *wait,
                             const char *problem)
 {
     struct tier_task *task = container_of(wait, struct tier_task, check);
-    if (verdict == TIER_STORE_OURS)
-        record_presence(task);
-    else
+    if (verdict != TIER_STORE_OURS)
         finish(task, problem != NULL ? problem : "the segment was deleted meanwhile");
+    else if (task->kind == TIER_DELETE)
+        delete_if_still_gone(task);
+    else
+        record_presence(task);
 }
 
 static void objects_looked_for(struct tier_presence *presence)
@@ -216,6 +233,13 @@ static void objects_looked_for(struct tier_presence *presence)
         record_presence(task);
     else
         check_store(task, objects_checked);
+}
+
+static void look_for_objects(struct tier_task *task)
+{
+    task->presence = (struct tier_presence){
+        .partition = task->partition, .segment = &task->segment, .done = objects_looked_for};
+    tier_presence_start(&task->presence);
 }
 
 /* ---- copying --------------------------------------------------------------------------------- */
@@ -497,17 +521,20 @@ void tier_task_delete(struct tier_partition *p, struct remote_removal removal)
     if (task == NULL) return;
     if (removal.segment->state == REMOTE_DELETE_STARTED)
         remove_objects(task, removal.reason);
+    else if (remote_removal_rests_on_absence(removal))
+        look_for_objects(task);
     else
         start_deletion(task, removal.reason);
 }
 
-void tier_task_verify(struct tier_partition *p, const struct remote_segment *segment)
+void tier_task_verify(struct tier_partition *p,
+                      const struct remote_segment *segment,
+                      int64_t recheck_end)
 {
     struct tier_task *task = task_for(p, TIER_VERIFY, segment);
     if (task == NULL) return;
-    task->presence = (struct tier_presence){
-        .partition = p, .segment = &task->segment, .done = objects_looked_for};
-    tier_presence_start(&task->presence);
+    task->recheck_end = recheck_end;
+    look_for_objects(task);
 }
 
 void tier_task_stamp(struct tier_partition *p, const struct remote_segment *segment)

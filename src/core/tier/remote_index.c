@@ -213,12 +213,32 @@ void remote_index_acquit_all(struct remote_index *index)
     index->has_condemned = false;
 }
 
+static void set_presence(struct remote_index *index,
+                         struct remote_entry *entry,
+                         enum remote_presence presence)
+{
+    if (entry->presence == REMOTE_MISSING && presence != REMOTE_MISSING &&
+        entry->segment.origin < REMOTE_ORIGIN_COMPARED) {
+        int64_t first = remote_index_take_returned(index);
+        index->returned_first = MIN(first, entry->segment.offset_first);
+        index->has_returned = true;
+    }
+    entry->presence = (uint8_t)presence;
+}
+
+int64_t remote_index_take_returned(struct remote_index *index)
+{
+    int64_t first = index->has_returned ? index->returned_first : INT64_MAX;
+    index->has_returned = false;
+    return first;
+}
+
 void remote_index_set_presence(struct remote_index *index,
                                struct uuid id,
                                enum remote_presence presence)
 {
     struct remote_entry *entry = entry_find(index, id);
-    if (entry != NULL) entry->presence = (uint8_t)presence;
+    if (entry != NULL) set_presence(index, entry, presence);
 }
 
 void remote_index_set_compared(struct remote_index *index, struct uuid id)
@@ -232,7 +252,7 @@ void remote_index_set_compared(struct remote_index *index, struct uuid id)
 void remote_index_forget_presence(struct remote_index *index)
 {
     for (uint32_t i = 0; i < remote_index_count(index); i++)
-        index->slots[index->first + i]->presence = REMOTE_UNCHECKED;
+        set_presence(index, index->slots[index->first + i], REMOTE_UNCHECKED);
 }
 
 /* ---- lookups --------------------------------------------------------------------------------- */
@@ -325,6 +345,14 @@ int64_t remote_index_first_changed(const struct remote_index *index, uint64_t ve
     return known ? first : 0;
 }
 
+/* A broken copy, or one from before a restore, is older than the copy that replaces it. */
+static bool reads_prefer(const struct remote_segment *a, const struct remote_segment *b)
+{
+    bool whole = remote_index_presence(a) >= REMOTE_UNCHECKED;
+    if (b != NULL && whole != (remote_index_presence(b) >= REMOTE_UNCHECKED)) return whole;
+    return finished_later(a, b);
+}
+
 /* `above` is position_above(offset). */
 static const struct remote_segment *find(const struct remote_index *index,
                                          const struct remote_lineage *lineage,
@@ -337,8 +365,7 @@ static const struct remote_segment *find(const struct remote_index *index,
     *end = offset;
     for (uint32_t position = above; (segment = containing(index, offset, &position)) != NULL;) {
         int64_t usable = remote_index_usable_end(segment, lineage);
-        if (usable <= offset || usable < *end) continue;
-        if (usable == *end && !finished_later(segment, best)) continue;
+        if (usable <= offset || !reads_prefer(segment, best)) continue;
         best = segment;
         *end = usable;
     }

@@ -21,6 +21,8 @@ struct remote_index {
     uint64_t finished_bytes;
     uint32_t finished_segments;
     bool has_condemned;
+    bool has_returned;
+    int64_t returned_first; /* See remote_index_take_returned(). */
 };
 
 /* What this broker has seen of a segment's objects, in ascending order of trust. */
@@ -54,6 +56,10 @@ void remote_index_set_presence(struct remote_index *index,
                                enum remote_presence presence);
 void remote_index_forget_presence(struct remote_index *index); /* Of all segments. O(n). */
 enum remote_presence remote_index_presence(const struct remote_segment *segment);
+
+/* The lowest first offset of the segments that have ceased to be REMOTE_MISSING since the last
+ * call, and were never compared; or INT64_MAX. */
+int64_t remote_index_take_returned(struct remote_index *index);
 
 /* Remember that the segment had the log's records. If it was REMOTE_INCOMPLETE, it is now
  * REMOTE_MISSING. An unknown id is ignored. */
@@ -94,8 +100,9 @@ int64_t remote_index_first_changed(const struct remote_index *index, uint64_t ve
 int64_t remote_index_usable_end(const struct remote_segment *segment,
                                 const struct remote_lineage *lineage);
 
-/* The readable segment whose usable part reaches furthest from `offset`, or else the next one above
- * `offset` that has a usable part. `*end` is the end of that part. NULL: none. O(log n). */
+/* A readable segment whose usable part has `offset`, or else the next one above `offset` that has a
+ * usable part. Of several, it is the last to have finished that is not known to lack an object.
+ * `*end` is the end of the usable part. NULL: none. O(log n). */
 const struct remote_segment *remote_index_find(const struct remote_index *index,
                                                const struct remote_lineage *lineage,
                                                int64_t offset,

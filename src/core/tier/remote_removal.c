@@ -131,6 +131,13 @@ struct remote_removal remote_removal_next(const struct remote_log *log,
     return (struct remote_removal){NULL, REMOTE_REASONS};
 }
 
+bool remote_removal_rests_on_absence(struct remote_removal removal)
+{
+    return removal.reason == REMOTE_REASON_DUPLICATE &&
+           remote_index_presence(removal.segment) == REMOTE_MISSING &&
+           removal.segment->origin < REMOTE_ORIGIN_COMPARED;
+}
+
 /* The first segment with a presence from `least` to `most` that would extend the verified offsets
  * from `first` on. */
 static const struct remote_segment *unverified_in(const struct remote_log *log,
@@ -174,6 +181,19 @@ const struct remote_segment *remote_removal_unverified(const struct remote_log *
          next == NULL && log->leader_epoch >= 0 && i < remote_index_count(log->index); i++)
         next = unverified_for(log, remote_index_at(log->index, i));
     return next;
+}
+
+const struct remote_segment *remote_removal_relied_on(const struct remote_log *log, int64_t offset)
+{
+    for (uint32_t i = remote_index_first_reaching(log->index, offset);
+         i < remote_index_count(log->index); i++) {
+        const struct remote_segment *segment = remote_index_at(log->index, i);
+        if (segment->offset_first > offset) break;
+        if (remote_index_readable(segment) && remote_index_presence(segment) == REMOTE_PRESENT &&
+            remote_segment_common_end(segment, &log->lineage) > offset)
+            return segment;
+    }
+    return NULL;
 }
 
 const struct remote_segment *remote_removal_missing(const struct remote_log *log)

@@ -56,3 +56,9 @@ const struct remote_segment *remote_removal_unverified(const struct remote_log *
 /* The first segment that lacked an object, and would let a local segment go if it had all. NULL:
  * none. O(n). */
 const struct remote_segment *remote_removal_missing(const struct remote_log *log);
+
+/* A segment that has the log's record at `offset` and whose objects were found, or NULL. */
+const struct remote_segment *remote_removal_relied_on(const struct remote_log *log, int64_t offset);
+
+/* Whether the segment may go only because its log object was found to be absent. */
+bool remote_removal_rests_on_absence(struct remote_removal removal);

@@ -81,12 +81,15 @@ struct log {
     int64_t local_start;   /* Local log start offset: the lowest of those in a local segment. */
     int64_t lost_snapshot; /* See log_lost_snapshot(); it applies while it is above `start`. */
     int64_t remote_end;    /* See log_set_remote_end(). */
-    int64_t watermark;     /* High watermark. */
-    int64_t flushed;       /* All below is synced in segment files. Bounds the recovery point. */
-    int64_t durable;       /* All below survives a power failure and may be acknowledged. */
-    int64_t written;       /* All below is in the page cache and may be read. */
-    int64_t end;           /* Log end offset. */
-    int64_t unstable_end;  /* Below this high watermark, the last stable offset is unknown. */
+    struct {               /* See log_recheck_offset(). */
+        int64_t wanted_end, passed_end;
+    } recheck;
+    int64_t watermark;    /* High watermark. */
+    int64_t flushed;      /* All below is synced in segment files. Bounds the recovery point. */
+    int64_t durable;      /* All below survives a power failure and may be acknowledged. */
+    int64_t written;      /* All below is in the page cache and may be read. */
+    int64_t end;          /* Log end offset. */
+    int64_t unstable_end; /* Below this high watermark, the last stable offset is unknown. */
     struct {
         int64_t end;     /* See log_verified_end(). */
         int64_t stored;  /* The offset that its file has or is being given; 0: write it again. */

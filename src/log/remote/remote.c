@@ -3,6 +3,7 @@
 #include "log/partition/segment_list.h"
 #include "log/partition/time_query.h"
 #include "log/partition/update.h"
+#include "log/retention/retention.h"
 
 bool log_is_tiered(const struct log *log)
 {
@@ -24,6 +25,20 @@ void log_set_remote_end(struct log *log, int64_t end)
     /* Records that the log receives later may belong to other epochs than the remote ones. */
     if (log_is_tiered(log) && log_is_readable(log) && log_lost_snapshot(log) == 0)
         log->remote_end = MIN(MAX(end, 0), log->end);
+}
+
+int64_t log_recheck_offset(const struct log *log)
+{
+    int64_t offset = MAX(log->recheck.passed_end, log->local_start);
+    return offset < MIN(log->recheck.wanted_end, log->remote_end) ? offset : -1;
+}
+
+void log_recheck_passed(struct log *log, int64_t first, int64_t end)
+{
+    int64_t offset = log_recheck_offset(log);
+    if (offset < first || offset >= end) return;
+    log->recheck.passed_end = MIN(end, log->remote_end);
+    if (log_recheck_offset(log) < 0) log_retention_schedule(log);
 }
 
 int64_t log_lost_snapshot(const struct log *log)

@@ -31,9 +31,16 @@ static struct jobs *tiered_log(uint64_t seed)
     return jobs;
 }
 
-static void drop_local(struct jobs *jobs, int64_t end)
+static void confirm_copies(struct jobs *jobs, int64_t end)
 {
     log_set_remote_end(jobs->log, end);
+    jobs_await(jobs, log_recheck_offset(jobs->log) >= 0);
+    log_recheck_passed(jobs->log, 0, end);
+}
+
+static void drop_local(struct jobs *jobs, int64_t end)
+{
+    confirm_copies(jobs, end);
     jobs_await(jobs, log_local_start(jobs->log) == end && logs_idle(jobs->rig->logs));
 }
 
@@ -93,8 +100,16 @@ static void only_copied_segments_are_deleted(void **state)
     assert_int_equal(log_segments(jobs->log), 4);
     log_set_remote_end(jobs->log, 7);
     assert_true(log_oldest_segment_deletable(jobs->log));
+    log_recheck_passed(jobs->log, 0, 7); /* Too early to count. */
+    assert_int_equal(log_retention_run(jobs->log), LOG_OK);
+    assert_int_equal(log_recheck_offset(jobs->log), 0);
+    log_recheck_passed(jobs->log, 0, 3);
+    assert_int_equal(log_retention_run(jobs->log), LOG_OK);
+    assert_int_equal(log_local_start(jobs->log), 0);
+    log_recheck_passed(jobs->log, 3, 7);
     assert_int_equal(log_retention_run(jobs->log), LOG_OK);
     assert_int_equal(log_local_start(jobs->log), 4);
+    assert_int_equal(log_recheck_offset(jobs->log), -1);
     struct log_range range;
     assert_int_equal(log_read(jobs->log, &(struct log_read){3, END, 1, true}, &range),
                      LOG_E_REMOTE);
@@ -447,7 +462,7 @@ static void cut_everywhere(void (*prepare)(struct jobs *jobs),
 
 static void copy_all(struct jobs *jobs)
 {
-    log_set_remote_end(jobs->log, END);
+    confirm_copies(jobs, END);
 }
 
 static bool all_dropped(struct jobs *jobs)

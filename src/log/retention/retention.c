@@ -192,12 +192,23 @@ static bool is_copying(const struct log *log)
     return log->config.remote_storage && !log->config.remote_copy_disabled;
 }
 
-/* How many of the first `count` segments lie wholly in remote storage or are deleted already. */
-static uint32_t retention_copied(const struct log *log, uint32_t count)
+/* How many of the first `count` segments lie wholly below `end` or are deleted already. */
+static uint32_t retention_below(const struct log *log, uint32_t count, int64_t end)
 {
     for (uint32_t i = 0; i < count; i++)
-        if (log_segment_end(log, i) > MAX(log->remote_end, log->local_start)) return i;
+        if (log_segment_end(log, i) > MAX(end, log->local_start)) return i;
     return count;
+}
+
+/* Ask for the copies of the first `count` segments to be checked again. Returns how many have
+ * passed. A check counts only for the segments that are waiting for it. */
+static uint32_t retention_rechecked(struct log *log, uint32_t count)
+{
+    int64_t end = count > 0 ? log_segment_end(log, count - 1) : 0;
+    if (end > MAX(log->recheck.wanted_end, log->local_start)) log_nudge(log);
+    log->recheck.passed_end = MIN(log->recheck.passed_end, MIN(log->recheck.wanted_end, end));
+    log->recheck.wanted_end = end;
+    return retention_below(log, count, log->recheck.passed_end);
 }
 
 static uint32_t retention_by_start(const struct log *log)
@@ -267,13 +278,15 @@ int log_retention_run(struct log *log)
         count = retention_by_size(log, count);
         count = retention_by_time(log, count, io_wall_ms(log->logs->io));
     }
-    uint32_t copied = ages && is_copying(log) ? retention_copied(log, count) : count;
+    bool needs_copies = ages && is_copying(log);
+    uint32_t copied = needs_copies ? retention_below(log, count, log->remote_end) : count;
     int result = LOG_OK;
     if (count == log->segment_count && copied + 1 >= count) { /* Rolled, it can be copied. */
         result = log_roll_to(log, log->end);
         if (result != LOG_OK) return result;
     }
-    count = copied;
+    uint32_t rechecked = retention_rechecked(log, needs_copies ? copied : 0);
+    if (needs_copies) count = rechecked;
     for (uint32_t i = 0; i < count; i++) {
         const struct segment *segment = log->segments[i];
         if (segment->sealed && !segment->sealing) continue;
@@ -315,8 +328,8 @@ bool log_oldest_segment_deletable(const struct log *log)
     if (log->kind == LOG_KIND_METADATA || log->kind == LOG_KIND_FUTURE) return false;
     /* Without its records, nobody would find the remote segments of any topic. */
     if (log->segment_count < 2 || view_is(log->topic, "__remote_log_metadata")) return false;
-    if (log->config.remote_storage ? retention_copied(log, 1) == 0 : !log->config.cleanup_delete)
-        return false;
+    bool copied = retention_below(log, 1, log->remote_end) > 0;
+    if (log->config.remote_storage ? !copied : !log->config.cleanup_delete) return false;
     const struct segment *first = log->segments[0];
     return retention_allows(log, 0) && first->sealed && !first->sealing;
 }

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from dohle import check_dohle
 from nodes import Cluster, wait_for
-from tier_stores import Factory, MockBucket, Store, folder_store, mock_store, new_store
+from tier_stores import Factory, MockBucket, Store, folder_store, mock_store, new_store, selected
 from tiered_node import SEVERAL_REVIEWS, Server, server
 from tiering import (
     COPY_FINISHED,
@@ -27,7 +27,15 @@ from tiering import (
     now_ms,
     settings,
 )
-from verifying import KEEP_LOCAL, await_verified, send_letters, verified_file
+from verifying import (
+    KEEP_LOCAL,
+    await_kept,
+    await_verified,
+    send_letters,
+    send_sized,
+    server_after_a_restore,
+    verified_file,
+)
 
 DELETE_LOCAL = {"local.retention.bytes": 1}
 
@@ -167,6 +175,43 @@ def several_verified_copies_are_replaced() -> None:
         t.verify(0, 17)
 
 
+def a_copy_that_is_lost_after_its_check_is_made_again() -> None:
+    """The broker is not restarted between the loss and the local retention."""
+    with server({"dohle.shards": 8}, dirs=2) as s:
+        t = s.topic(configs=KEEP_LOCAL, records=13)
+        wait_for("the check of the objects", lambda: t.status()["copiedEndOffset"] == 12)
+        lose(s.store, 4, ".log")
+        lose(s.store, 8, ".indexes")
+        s.configure("t", DELETE_LOCAL)
+        t.await_offset(LOCAL_START, 12)
+        assert len(keys_of(s.store, 4, ".log")) == 1
+        t.verify(0, 13)
+
+
+def a_follower_keeps_the_segment_of_a_copy_that_is_lost_after_its_check() -> None:
+    with follower_without_the_upload({}) as (cluster, store, t, follower):
+        cluster[2].start()
+        wait_for("the follower's comparison", lambda: follower.status().get("copiedEndOffset") == 8)
+        cluster.wait_in_sync()
+        lose(store, 4, ".log")
+        t.broker.configure("t", DELETE_LOCAL)
+        await_local_start(follower, 8)
+        assert keys_of(store, 4, ".log")
+        t.verify(0, 9)
+
+
+def local_retention_waits_for_the_store() -> None:
+    with server(default_store=mock_store) as s:
+        t = s.topic(configs=KEEP_LOCAL, records=9)
+        await_verified(s, 8)
+        with s.store.down():
+            s.configure("t", DELETE_LOCAL)
+            wait_for("the check of the objects", lambda: "could not verify a segment" in s.node.said() or t.offset(LOCAL_START) > 0)
+            assert t.offset(LOCAL_START) == 0 and t.status()["copiedEndOffset"] == 8
+        t.await_offset(LOCAL_START, 8)
+        wait_for("the end of the failure", lambda: not t.status()["failing"])
+
+
 def new_key_pair(directory: Path) -> dict[str, object]:
     """Every pair has the same id."""
     directory.mkdir()
@@ -193,6 +238,91 @@ def a_wrong_key_pair_replaces_no_copy() -> None:
             t.await_offset(LOCAL_START, 8)
             t.verify(0, 9)
             assert sorted(s.store.objects("t")) == sorted(objects)
+
+
+def a_broker_without_the_key_pair_keeps_its_segments() -> None:
+    """It cannot read the manifest, and so cannot tell that the log object is truncated."""
+    with tempfile.TemporaryDirectory() as directory:
+        right = new_key_pair(Path(directory, "right"))
+        other = {name.replace("pairs.k.", "pairs.j."): "j" if value == "k" else value for name, value in new_key_pair(Path(directory, "other")).items()}
+        with stopped_server(right) as (s, t):
+            log, = keys_of(s.store, 0, ".log")
+            s.store.write(log, s.store.read(log)[:100])
+            before = s.node.settings
+            s.node.settings = {name: value for name, value in before.items() if name not in right} | other
+            s.node.start(120)
+            s.configure("t", DELETE_LOCAL)
+            wait_for("the warning", lambda: "correct the key pair" in s.node.said() or t.offset(LOCAL_START) > 0)
+            assert t.offset(LOCAL_START) == 0 and s.node.stop(120) == 0
+            s.node.settings = before
+            s.node.start(120)
+            t.await_offset(LOCAL_START, 8)
+            t.verify(0, 9)
+
+
+def a_static_page_is_not_taken_for_a_lost_object() -> None:
+    with stopped_server(default_store=mock_store) as (s, t):
+        assert isinstance(s.store, MockBucket)
+        lose(s.store, 0, ".log")
+        with s.store.hung(r"^GET \S+\.log ") as reached:
+            s.node.start(120)
+            wait_for("the check of the objects", reached.is_set)
+            s.store.mock.inject("GetObject", "static page")
+        wait_for("the new copy", lambda: keys_of(s.store, 0, ".log"))
+        s.configure("t", DELETE_LOCAL)
+        t.await_offset(LOCAL_START, 8)
+        t.verify(0, 9)
+
+
+@contextlib.contextmanager
+def restored_without_old_logs(*sizes: int) -> Iterator[tuple[Server, Partition, dict[str, bytes]]]:
+    """Before the restore, batches of those sizes were copied. Also yields the log objects of those copies, which the store has lost."""
+    lost: dict[str, bytes] = {}
+
+    def write_old(t: Partition) -> int:
+        end = send_sized(t, b"o", *sizes)
+        t.await_offset(LOCAL_START, end)
+        store = t.broker.store
+        lost.update({key: store.read(key) for key in keys_of(store, 4, ".log")})
+        lose(store, 4, ".log")
+        return end
+
+    with selected(mock_store), server_after_a_restore(write_old) as (s, t):
+        yield s, t, lost
+
+
+def reads_avoid_a_longer_copy_that_is_lost() -> None:
+    """The old copy is [4, 12), and the new one is [4, 8). After a restart, the broker does not know which is lost."""
+    with restored_without_old_logs(*[40] * 7, 900) as (s, t, _):
+        t.await_offset(LOCAL_START, send_sized(t, b"n", *[180] * 4))
+        for _ in range(2):
+            assert t.fetch(5)["ErrorCode"] != -1 and [value[:1] for _, value in t.read(5)] == [b"n"] * 4
+            assert s.node.stop(120) == 0
+            s.node.start(120)
+
+
+def an_old_copy_whose_object_returns_is_compared() -> None:
+    with restored_without_old_logs(*[40] * 7, 900) as (s, t, lost):
+        s.configure("t", KEEP_LOCAL)
+        send_sized(t, b"n", *[180] * 4)
+        await_verified(s, 8)
+        for key, data in lost.items():
+            s.store.write(key, data)
+        wait_for("the warning", lambda: "remote storage has other records" in s.node.said())
+        s.configure("t", DELETE_LOCAL)
+        await_kept(s, t)
+
+
+def an_old_copy_whose_object_returns_during_the_new_upload_stays() -> None:
+    with restored_without_old_logs(*[180] * 4) as (s, t, lost):
+        (key, data), = lost.items()
+        with s.store.hung(r"^PUT \S+\.log ") as reached:
+            send_sized(t, b"n", *[180] * 4)
+            wait_for("the upload", reached.is_set)
+            s.store.write(key, data)
+        wait_for("the warning", lambda: "remote storage has other records" in s.node.said() or key not in s.store.keys())
+        time.sleep(SEVERAL_REVIEWS)
+        assert key in s.store.keys() and [value[:1] for _, value in t.read(5)] == [b"n"] * 4
 
 
 def a_copy_with_a_corrupt_manifest_is_replaced_once_that_is_deleted() -> None:
@@ -321,7 +451,10 @@ CASES = (
     a_verified_copy_is_replaced_after_delete_records, an_incomplete_copy_does_not_stop_other_checks_and_copies,
     a_restarted_replica_replaces_a_broken_copy_that_a_follower_reports, several_verified_copies_are_replaced, a_wrong_key_pair_replaces_no_copy,
     a_copy_with_a_corrupt_manifest_is_replaced_once_that_is_deleted, the_page_of_a_proxy_is_not_taken_for_a_truncated_object,
-    recording_a_new_retention_does_not_end_a_failed_verification,
+    recording_a_new_retention_does_not_end_a_failed_verification, a_copy_that_is_lost_after_its_check_is_made_again,
+    a_follower_keeps_the_segment_of_a_copy_that_is_lost_after_its_check, local_retention_waits_for_the_store,
+    a_broker_without_the_key_pair_keeps_its_segments, a_static_page_is_not_taken_for_a_lost_object, reads_avoid_a_longer_copy_that_is_lost,
+    an_old_copy_whose_object_returns_is_compared, an_old_copy_whose_object_returns_during_the_new_upload_stays,
     replaced_if_truncated("a_truncated_copy_is_replaced", {}),
     replaced_if_truncated("a_truncated_compressed_copy_is_replaced", {"rsm.config.compression.enabled": "true"}),
     an_unfinished_copy_from_before_a_restore_stays_until_retention, an_unfinished_copy_without_a_log_object_is_deleted,

@@ -84,7 +84,7 @@ def await_kept(s: Server, t: Partition) -> None:
 
 
 def a_stale_copy_that_starts_inside_a_new_one_is_compared() -> None:
-    """The stale copies are [4, 6) and [6, 14). The leader copies [4, 8), but reads prefer the second stale copy from offset 6 on."""
+    """The stale copies are [4, 6) and [6, 14). The leader copies [4, 8)."""
     with server_after_a_restore(lambda t: send_sized(t, b"o", 700, 100, *[40] * 7, 900)) as (s, t):
         with s.store.down():
             send_sized(t, b"n", *[180] * 4)
@@ -162,6 +162,21 @@ def a_damaged_copy_that_is_deleted_is_uploaded_again() -> None:
         s.store.delete(key)
         assert s.node.stop(120) == 0
         s.node.start(120)
+
+
+def a_damaged_copy_whose_records_are_written_again_keeps_its_segment() -> None:
+    with server_with_a_damaged_copy() as (s, t, key, intact):
+        s.configure("t", KEEP_LOCAL | {"remote.copy.lag.bytes": 1 << 29, "remote.copy.lag.ms": HOUR_MS})
+        backup = [value for _, value in Partition(s, METADATA).read(0)]
+        s.delete(METADATA)
+        wait_for("the empty metadata topic", lambda: t.status()["remoteSegments"] == 0 and Partition(s, METADATA).read(0) == [])
+        time.sleep(SEVERAL_REVIEWS)
+        Partition(s, METADATA).send(batches.batch(values=backup, first_ms=now_ms()))
+        wait_for("the segment to be known again", lambda: t.status()["remoteSegments"] == 1)
+        s.configure("t", {"local.retention.bytes": 1, "remote.copy.lag.bytes": 0, "remote.copy.lag.ms": 0})
+        time.sleep(SEVERAL_REVIEWS)
+        assert t.offset(LOCAL_START) == 0
+        s.store.write(key, intact)
 
 
 def verified_file(s: Server) -> Path:
@@ -517,12 +532,12 @@ class CountedRequests(Hold):
 
 
 def own_copies_are_compared_without_a_download() -> None:
-    """The requests for a segment's objects only check that each exists."""
+    """The requests for a segment's objects only check that each exists: after the upload, and before the local segment is deleted."""
     with server(default_store=mock_store) as s:
         assert isinstance(s.store, MockBucket)
         s.store.proxy.hold = reads = CountedRequests(r"GET \S+\.log ", response=False)
         s.topic(records=9).await_offset(LOCAL_START, 8)
-        assert reads.count == 2, reads.count
+        assert reads.count == 2 * 2, reads.count
 
 
 def verified_copies_are_not_downloaded_after_a_restart() -> None:
@@ -682,7 +697,7 @@ CASES = (
     a_segment_from_before_a_restore_is_no_copy_of_new_records, a_single_differing_batch_keeps_its_segment, an_invalid_verified_offset_is_replaced,
     a_verified_offset_of_replaced_records_is_ignored, a_follower_compares_a_stale_copy_whose_records_are_written_again,
     a_follower_compares_a_stale_copy_of_a_leader_whose_clock_was_ahead, a_follower_verifies_a_new_copy_without_a_download,
-    a_new_leader_deletes_an_unfinished_copy_of_its_own_records,
+    a_new_leader_deletes_an_unfinished_copy_of_its_own_records, a_damaged_copy_whose_records_are_written_again_keeps_its_segment,
     a_moved_replica_downloads_nothing_after_a_restart, a_partly_deleted_segment_is_compared_with_its_copy, a_segment_is_compared_with_each_of_its_copies,
     a_copy_that_cannot_be_compared_lets_no_segment_go, own_copies_are_compared_without_a_download, verified_copies_are_not_downloaded_after_a_restart,
     unverified_copies_are_downloaded_and_compared, a_follower_of_a_compacted_log_deletes_its_local_segments,

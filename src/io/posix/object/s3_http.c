@@ -112,6 +112,8 @@ static size_t on_header(char *bytes, size_t one, size_t size, void *context)
         response->retry_after_ms = (uint32_t)MIN(number_at(value), RETRY_AFTER_MAX_S) * 1000;
     } else if (strncasecmp(line, "x-amz-delete-marker:", 20) == 0) {
         response->delete_marker = strcasecmp(value, "true") == 0;
+    } else if (strncasecmp(line, "content-type:", 13) == 0) {
+        response->html = strncasecmp(value, "text/html", 9) == 0;
     } else if (strncasecmp(line, "content-length:", 15) == 0) {
         x->content_length = number_at(value);
     } else if (strncasecmp(line, "content-range:", 14) == 0 && response->status != 200 &&

@@ -32,6 +32,7 @@ struct s3_http_response {
     char location[256];         /* The start of that header, or empty. */
     uint32_t retry_after_ms;    /* 0: not stated. */
     bool delete_marker;         /* The header x-amz-delete-marker. */
+    bool html;                  /* Content-Type is text/html. */
 };
 
 struct s3_http *s3_http_new(void); /* NULL without memory. */

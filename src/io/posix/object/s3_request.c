@@ -341,6 +341,7 @@ static const char *deficiency(const struct attempt *a)
         return "is not the expected XML document";
     if (!request->ranged) return NULL;
     if (response->http.status == 200 && response->http.etag[0] == '\0') return "has no ETag";
+    if (response->http.html && response->http.status != 416) return "is a web page";
     if (object_bytes == UINT64_MAX) return "does not state the object's size";
     uint64_t expected =
         range->offset < object_bytes ? MIN(range->size, object_bytes - range->offset) : 0;
