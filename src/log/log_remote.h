@@ -37,6 +37,9 @@ int64_t log_recheck_offset(const struct log *log);
 /* A copy of the offsets from `first` to below `end` has passed that check. */
 void log_recheck_passed(struct log *log, int64_t first, int64_t end);
 
+/* A copy has not passed. The checks that no deletion has used yet are to be repeated. */
+void log_recheck_failed(struct log *log);
+
 /* The local records below this offset were found to be the same in remote storage. After a restart
  * or a truncation it is at most the value of the last log_store_verified_end(). */
 int64_t log_verified_end(const struct log *log);

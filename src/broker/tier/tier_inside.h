@@ -78,8 +78,9 @@ struct tier_partition {
     bool queued[TIER_TASK_KINDS];         /* The running review wants to keep that place. */
     struct list comparison;               /* In tier.comparisons. */
     bool wants_comparison;                /* The running review wants to keep that place. */
-    struct replica_wait wait; /* To notice the leader's rolls, and data for a comparison. */
+    struct replica_wait wait; /* To notice rolls, retention, and data for a comparison. */
     uint32_t local_segments;  /* At the last review. */
+    int64_t recheck_offset;   /* Likewise. */
     struct shard_timer timer;
     int64_t review_ms;      /* When `timer` fires; INT64_MAX: it is not set. */
     struct tier_task *task; /* At most one runs. */
@@ -255,7 +256,7 @@ void tier_task_offer_slots(struct tier *tier);
 void tier_task_copy(struct tier_partition *p, struct log *log, int64_t base);
 void tier_task_delete(struct tier_partition *p, struct remote_removal removal);
 
-/* If the objects are found, log_recheck_passed() is called with `recheck_end`, which may be 0. */
+/* With `recheck_end` above 0, this is the check for log_recheck_offset(), up to that offset. */
 void tier_task_verify(struct tier_partition *p,
                       const struct remote_segment *segment,
                       int64_t recheck_end);

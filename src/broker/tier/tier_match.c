@@ -309,10 +309,7 @@ int64_t tier_match_end(struct tier_partition *p,
     case MATCH_UNREADABLE: report_kept(p, log, p->match.offset, match); break;
     case MATCH_FAILED: tier_partition_review_in(p, FAILURE_RETRY_MS); break;
     case MATCH_UNFINISHED: tier_partition_review_in(p, 1); break;
-    case MATCH_LOADING:
-        if (p->wait.replica == NULL) replica_wait_on(replica, &p->wait);
-        tier_partition_review_in(p, LOAD_RETRY_MS);
-        break;
+    case MATCH_LOADING: tier_partition_review_in(p, LOAD_RETRY_MS); break;
     }
     return MIN(MAX(from, log_verified_end(log)), end);
 }

@@ -395,7 +395,7 @@ static void replica_moved_on(struct replica_wait *wait, struct replica *replica,
 {
     struct tier_partition *p = container_of(wait, struct tier_partition, wait);
     if (replica->log == NULL || log_segments(replica->log) != p->local_segments ||
-        log_recheck_offset(replica->log) >= 0)
+        log_recheck_offset(replica->log) != p->recheck_offset)
         tier_partition_review_in(p, RETRY_MS);
     if (tier_match_has_turn(p)) tier_partition_review_in(p, 1);
 }
@@ -409,8 +409,9 @@ static void review_replica(struct tier_partition *p, struct replica *replica)
     if (result != LOG_OK) return;
     note_role(p, replica);
     replica_wait_end(&p->wait);
-    if (p->mode != REMOTE_MODE_OFF && p->leader_epoch >= 0) replica_wait_on(replica, &p->wait);
+    if (p->mode != REMOTE_MODE_OFF) replica_wait_on(replica, &p->wait);
     p->local_segments = log_segments(log);
+    p->recheck_offset = log_recheck_offset(log);
     tier_metadata_refresh(p->metadata, tier_interval_ms(p->tier) / 2);
     if (!p->announced && tier_partition_loaded(p)) {
         p->announced = true;

@@ -85,7 +85,8 @@ static void get_next_object(struct tier_presence *check)
             check->object == TIER_OBJECT_FIRST_INDEX + TIER_INDEX_TXN));
     if (check->object < TIER_OBJECT_COUNT)
         get_object(check);
-    else if (format->layout == TIER_LAYOUT_AIVEN && check->log_bytes != check->segment->size_bytes)
+    else if (format->layout == TIER_LAYOUT_AIVEN &&
+             (check->reads_manifest || check->log_bytes != check->segment->size_bytes))
         compare_with_manifest(check);
     else
         end(check, TIER_PRESENCE_FOUND);

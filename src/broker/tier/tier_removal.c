@@ -303,13 +303,29 @@ void tier_removal_secure(struct tier_partition *p,
 
 /* ---- remote segments ------------------------------------------------------------------------- */
 
+/* Past the verified offset, the timestamps of the local segments must have expired too. */
+static int64_t expirable_end(struct log *log, const struct remote_log *state)
+{
+    int64_t end = MAX(state->local_start, log_verified_end(log));
+    struct log_segment_info info;
+    for (uint32_t i = 0; state->retention.ms >= 0 && log_segment_describe(log, i, &info) == LOG_OK;
+         i++) {
+        if (info.end <= end) continue;
+        if (info.active || info.largest_ms >= state->wall_ms - state->retention.ms) break;
+        end = info.end;
+    }
+    return end;
+}
+
 bool tier_removal_retention(struct tier_partition *p,
                             struct log *log,
                             const struct remote_log *state,
                             uint64_t uncopied_bytes)
 {
     p->retention_ms = tier_now_ms(p->tier) + tier_interval_ms(p->tier);
-    int64_t start = remote_policy_log_start(state, uncopied_bytes);
+    struct remote_log bounded = *state;
+    bounded.expirable_end = expirable_end(log, state);
+    int64_t start = remote_policy_log_start(&bounded, uncopied_bytes);
     if (start == state->log_start || log_delete_records(log, start) != LOG_OK) return true;
     say(p->tier->node->say, SAY_INFO, SAY_IN_LOG,
         "%s-%d: raised the log start offset from %lld to %lld, because %s", p->topic,

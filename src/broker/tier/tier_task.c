@@ -194,6 +194,8 @@ static void record_presence(struct tier_task *task)
     const struct replica *replica = tier_partition_replica(p);
     if (replica != NULL && task->presence.state == TIER_PRESENCE_FOUND)
         log_recheck_passed(replica->log, task->segment.offset_first, task->recheck_end);
+    else if (replica != NULL && task->recheck_end > 0)
+        log_recheck_failed(replica->log);
     char problem[TIER_PRESENCE_PROBLEM_BYTES];
     finish(task, tier_presence_record(&task->presence, problem));
     /* The store works, so the checks of other segments need not wait. */
@@ -237,8 +239,10 @@ static void objects_looked_for(struct tier_presence *presence)
 
 static void look_for_objects(struct tier_task *task)
 {
-    task->presence = (struct tier_presence){
-        .partition = task->partition, .segment = &task->segment, .done = objects_looked_for};
+    task->presence = (struct tier_presence){.partition = task->partition,
+                                            .segment = &task->segment,
+                                            .reads_manifest = task->recheck_end > 0,
+                                            .done = objects_looked_for};
     tier_presence_start(&task->presence);
 }
 

@@ -345,12 +345,14 @@ int64_t remote_index_first_changed(const struct remote_index *index, uint64_t ve
     return known ? first : 0;
 }
 
-/* A broken copy, or one from before a restore, is older than the copy that replaces it. */
-static bool reads_prefer(const struct remote_segment *a, const struct remote_segment *b)
+/* A broken copy, or one from before a restore, is older than the copy that replaces it. Its records
+ * can still come later in the topic, if an operator has written them again. */
+bool remote_index_prefers(const struct remote_segment *a, const struct remote_segment *b)
 {
     bool whole = remote_index_presence(a) >= REMOTE_UNCHECKED;
-    if (b != NULL && whole != (remote_index_presence(b) >= REMOTE_UNCHECKED)) return whole;
-    return finished_later(a, b);
+    if (b == NULL) return true;
+    if (whole != (remote_index_presence(b) >= REMOTE_UNCHECKED)) return whole;
+    return a->upload_s != b->upload_s ? a->upload_s > b->upload_s : finished_later(a, b);
 }
 
 /* `above` is position_above(offset). */
@@ -365,7 +367,7 @@ static const struct remote_segment *find(const struct remote_index *index,
     *end = offset;
     for (uint32_t position = above; (segment = containing(index, offset, &position)) != NULL;) {
         int64_t usable = remote_index_usable_end(segment, lineage);
-        if (usable <= offset || !reads_prefer(segment, best)) continue;
+        if (usable <= offset || !remote_index_prefers(segment, best)) continue;
         best = segment;
         *end = usable;
     }

@@ -100,9 +100,12 @@ int64_t remote_index_first_changed(const struct remote_index *index, uint64_t ve
 int64_t remote_index_usable_end(const struct remote_segment *segment,
                                 const struct remote_lineage *lineage);
 
-/* A readable segment whose usable part has `offset`, or else the next one above `offset` that has a
- * usable part. Of several, it is the last to have finished that is not known to lack an object.
- * `*end` is the end of the usable part. NULL: none. O(log n). */
+/* Whether reads use `a` rather than `b`, which may be NULL, for an offset that both have. They use
+ * the latest upload that is not known to lack an object. */
+bool remote_index_prefers(const struct remote_segment *a, const struct remote_segment *b);
+
+/* The preferred readable segment whose usable part has `offset`, or else the next one above
+ * `offset` that has a usable part. `*end` is the end of the usable part. NULL: none. O(log n). */
 const struct remote_segment *remote_index_find(const struct remote_index *index,
                                                const struct remote_lineage *lineage,
                                                int64_t offset,

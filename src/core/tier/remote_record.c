@@ -97,6 +97,7 @@ static bool decode_segment(struct reader *in, struct arena *arena, struct remote
         .epochs = epochs,
         .epoch_count = count,
         .size_bytes = (uint32_t)value.segment_size_in_bytes,
+        .upload_s = (uint32_t)MIN(MAX(value.event_timestamp_ms / 1000, 0), UINT32_MAX),
         .state = REMOTE_COPY_STARTED,
         .txn_index_empty = value.txn_index_empty,
     };

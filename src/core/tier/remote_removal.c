@@ -185,15 +185,17 @@ const struct remote_segment *remote_removal_unverified(const struct remote_log *
 
 const struct remote_segment *remote_removal_relied_on(const struct remote_log *log, int64_t offset)
 {
+    const struct remote_segment *best = NULL;
     for (uint32_t i = remote_index_first_reaching(log->index, offset);
          i < remote_index_count(log->index); i++) {
         const struct remote_segment *segment = remote_index_at(log->index, i);
         if (segment->offset_first > offset) break;
         if (remote_index_readable(segment) && remote_index_presence(segment) == REMOTE_PRESENT &&
-            remote_segment_common_end(segment, &log->lineage) > offset)
-            return segment;
+            remote_segment_common_end(segment, &log->lineage) > offset &&
+            remote_index_prefers(segment, best))
+            best = segment;
     }
-    return NULL;
+    return best;
 }
 
 const struct remote_segment *remote_removal_missing(const struct remote_log *log)

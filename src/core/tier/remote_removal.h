@@ -57,7 +57,8 @@ const struct remote_segment *remote_removal_unverified(const struct remote_log *
  * none. O(n). */
 const struct remote_segment *remote_removal_missing(const struct remote_log *log);
 
-/* A segment that has the log's record at `offset` and whose objects were found, or NULL. */
+/* The preferred segment that has the log's record at `offset` and whose objects were found, or
+ * NULL. */
 const struct remote_segment *remote_removal_relied_on(const struct remote_log *log, int64_t offset);
 
 /* Whether the segment may go only because its log object was found to be absent. */

@@ -52,6 +52,7 @@ struct remote_segment {
     uint32_t epoch_count;
     uint32_t size_bytes;  /* Of the batches, before compression or encryption by the plugin. */
     uint32_t content_crc; /* Of the offsets and CRCs of all batches; 0: it is not recorded. */
+    uint32_t upload_s;    /* The wall time in its first record, in seconds. */
     uint8_t state;        /* enum remote_state */
     bool txn_index_empty; /* True: it has no abort marker. False: it may have. */
     uint8_t origin;       /* enum remote_origin */

@@ -38,7 +38,12 @@ void log_recheck_passed(struct log *log, int64_t first, int64_t end)
     int64_t offset = log_recheck_offset(log);
     if (offset < first || offset >= end) return;
     log->recheck.passed_end = MIN(end, log->remote_end);
-    if (log_recheck_offset(log) < 0) log_retention_schedule(log);
+    log_retention_schedule(log);
+}
+
+void log_recheck_failed(struct log *log)
+{
+    log->recheck.passed_end = 0;
 }
 
 int64_t log_lost_snapshot(const struct log *log)

@@ -16,6 +16,7 @@ from tier_stores import Hold, MockBucket, Store, mock_store, new_store
 from tiered_node import SEVERAL_REVIEWS, Server, server
 from tiering import (
     BATCH_BYTES,
+    EARLIEST,
     HIGHEST_REMOTE,
     LOCAL_START,
     METADATA,
@@ -353,6 +354,34 @@ def with_event_time(record: bytes, shift_ms: int) -> bytes:
     event_ms = kmsg.decode(name, 0, record[3:])["EventTimestampMs"]
     before, _, after = record.rpartition(event_ms.to_bytes(8, "big"))
     return before + (event_ms + shift_ms).to_bytes(8, "big") + after
+
+
+def a_stale_copy_does_not_make_new_records_expire() -> None:
+    with server_after_a_restore(lambda t: send_sized(t, b"o", *[180] * 4)) as (s, t):
+        old_ms = now_ms()
+        send_letters(t, b"nnnn", old_ms + HOUR_MS // 2)
+        await_kept(s, t)
+        for configs in ({"retention.ms": now_ms() - old_ms}, {"retention.bytes": 1}):
+            s.configure("t", configs)
+            wait_for("the total retention", lambda: t.offset(EARLIEST) >= 4)
+            time.sleep(SEVERAL_REVIEWS)
+            assert t.offset(EARLIEST) == 4 and [value[:1] for _, value in t.read(5)] == [b"n"] * 4
+
+
+def records_that_differ_from_their_copy_expire_by_their_own_time() -> None:
+    with restored_server() as (s, t):
+        s.node.start(120)
+        s.configure("t", {"retention.ms": 1})
+        wait_for("the total retention", lambda: t.offset(EARLIEST) >= 12)
+
+
+def reads_prefer_the_later_upload_whatever_the_order_of_the_metadata() -> None:
+    with server_with_forgotten_copies() as (s, t, records, _):
+        s.configure("t", {"local.retention.bytes": 1})
+        t.await_offset(LOCAL_START, 12)
+        Partition(s, METADATA).send(batches.batch(values=[with_event_time(record, -HOUR_MS) for record in records], first_ms=now_ms()))
+        wait_for("the old copies", lambda: t.status()["remoteSegments"] == 5)
+        assert [value[:1] for _, value in t.read(5)] == [b"n"] * 8
 
 
 def a_follower_compares_a_stale_copy_whose_records_are_written_again(clock_ahead_ms: int = 0) -> None:
@@ -698,6 +727,8 @@ CASES = (
     a_verified_offset_of_replaced_records_is_ignored, a_follower_compares_a_stale_copy_whose_records_are_written_again,
     a_follower_compares_a_stale_copy_of_a_leader_whose_clock_was_ahead, a_follower_verifies_a_new_copy_without_a_download,
     a_new_leader_deletes_an_unfinished_copy_of_its_own_records, a_damaged_copy_whose_records_are_written_again_keeps_its_segment,
+    a_stale_copy_does_not_make_new_records_expire, records_that_differ_from_their_copy_expire_by_their_own_time,
+    reads_prefer_the_later_upload_whatever_the_order_of_the_metadata,
     a_moved_replica_downloads_nothing_after_a_restart, a_partly_deleted_segment_is_compared_with_its_copy, a_segment_is_compared_with_each_of_its_copies,
     a_copy_that_cannot_be_compared_lets_no_segment_go, own_copies_are_compared_without_a_download, verified_copies_are_not_downloaded_after_a_restart,
     unverified_copies_are_downloaded_and_compared, a_follower_of_a_compacted_log_deletes_its_local_segments,
