@@ -422,6 +422,14 @@ enum tier_result tier_cache_index(struct tier_cache *cache,
     return tier_call_end(&call, result);
 }
 
+void tier_cache_forget_manifest(struct tier_cache *cache, struct tier_ref ref)
+{
+    struct tier_call call = {.cache = cache, .ref = ref};
+    struct tier_want want = {.kind = TIER_ENTRY_MANIFEST};
+    struct tier_entry *entry = entry_find(cache, key_of(&call, &want));
+    if (entry != NULL && entry->state == TIER_ENTRY_READY) entry_free(cache, entry);
+}
+
 enum tier_result tier_cache_describe(struct tier_cache *cache,
                                      struct tier_ref ref,
                                      struct tier_description *out)

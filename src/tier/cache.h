@@ -158,3 +158,6 @@ struct tier_description {
 MUST_USE enum tier_result tier_cache_describe(struct tier_cache *cache,
                                               struct tier_ref ref,
                                               struct tier_description *out);
+
+/* Make the next call for the segment download its manifest again. */
+void tier_cache_forget_manifest(struct tier_cache *cache, struct tier_ref ref);

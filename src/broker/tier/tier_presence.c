@@ -120,6 +120,9 @@ static void got_object(struct io_object_op *op)
 
 void tier_presence_start(struct tier_presence *check)
 {
+    struct replica *replica = tier_partition_replica(check->partition);
+    if (check->reads_manifest && replica != NULL)
+        tier_read_forget_manifest(replica, check->segment);
     check->state = TIER_PRESENCE_GETTING;
     check->object = TIER_OBJECT_LOG;
     check->get.done = got_object;

@@ -12,7 +12,7 @@
 struct tier_presence {
     struct tier_partition *partition;
     const struct remote_segment *segment;
-    bool reads_manifest; /* Even if the log object has the segment's size. */
+    bool reads_manifest; /* From the store, even if the log object has the segment's size. */
     /* Called once, never inside tier_presence_start(). It may free the check. */
     void (*done)(struct tier_presence *check);
 

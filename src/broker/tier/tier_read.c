@@ -228,6 +228,13 @@ int tier_read_index(struct replica *replica,
     return result_of(replica, tier_cache_index(replica->node->tier_reads->cache, ref, index, out));
 }
 
+void tier_read_forget_manifest(struct replica *replica, const struct remote_segment *segment)
+{
+    struct remote_partition partition = partition_of(replica);
+    struct tier_ref ref = {&partition, segment};
+    tier_cache_forget_manifest(replica->node->tier_reads->cache, ref);
+}
+
 int tier_read_stored_bytes(struct replica *replica,
                            const struct remote_segment *segment,
                            uint64_t *out)

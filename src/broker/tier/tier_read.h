@@ -27,6 +27,9 @@ MUST_USE int tier_read_index(struct replica *replica,
                              enum tier_index index,
                              struct tier_bytes *out);
 
+/* Make the next use of the segment download its manifest again. */
+void tier_read_forget_manifest(struct replica *replica, const struct remote_segment *segment);
+
 /* The size of a remote segment's log object, as its manifest states it. */
 MUST_USE int tier_read_stored_bytes(struct replica *replica,
                                     const struct remote_segment *segment,

@@ -303,18 +303,28 @@ void tier_removal_secure(struct tier_partition *p,
 
 /* ---- remote segments ------------------------------------------------------------------------- */
 
-/* Past the verified offset, the timestamps of the local segments must have expired too. */
-static int64_t expirable_end(struct log *log, const struct remote_log *state)
+/* An unverified copy may have other records than the log, so its size and timestamps must not make
+ * the log's records expire. Lower `copied_end` to the first local segment that is neither verified
+ * nor expired by its own timestamps. Returns the local bytes that then count as not copied. */
+static uint64_t exclude_unverified(struct log *log, struct remote_log *state)
 {
-    int64_t end = MAX(state->local_start, log_verified_end(log));
+    int64_t copied_end = state->copied_end;
+    uint64_t bytes = 0;
     struct log_segment_info info;
-    for (uint32_t i = 0; state->retention.ms >= 0 && log_segment_describe(log, i, &info) == LOG_OK;
+    if (log_verified_end(log) >= copied_end) return 0;
+    state->copied_end = state->local_start;
+    for (uint32_t i = 0; log_segment_describe(log, i, &info) == LOG_OK && info.base < copied_end;
          i++) {
-        if (info.end <= end) continue;
-        if (info.active || info.largest_ms >= state->wall_ms - state->retention.ms) break;
-        end = info.end;
+        bool expired = !info.active && state->retention.ms >= 0 &&
+                       info.largest_ms < state->wall_ms - state->retention.ms;
+        if (info.base <= state->copied_end && (expired || info.end <= log_verified_end(log)))
+            state->copied_end = MAX(state->copied_end, MIN(info.end, copied_end));
+        else
+            bytes +=
+                remote_policy_bytes_from(info.size_bytes, info.base, info.end, state->copied_end) -
+                remote_policy_bytes_from(info.size_bytes, info.base, info.end, copied_end);
     }
-    return end;
+    return bytes;
 }
 
 bool tier_removal_retention(struct tier_partition *p,
@@ -323,9 +333,9 @@ bool tier_removal_retention(struct tier_partition *p,
                             uint64_t uncopied_bytes)
 {
     p->retention_ms = tier_now_ms(p->tier) + tier_interval_ms(p->tier);
-    struct remote_log bounded = *state;
-    bounded.expirable_end = expirable_end(log, state);
-    int64_t start = remote_policy_log_start(&bounded, uncopied_bytes);
+    struct remote_log verified = *state;
+    uncopied_bytes += exclude_unverified(log, &verified);
+    int64_t start = remote_policy_log_start(&verified, uncopied_bytes);
     if (start == state->log_start || log_delete_records(log, start) != LOG_OK) return true;
     say(p->tier->node->say, SAY_INFO, SAY_IN_LOG,
         "%s-%d: raised the log start offset from %lld to %lld, because %s", p->topic,

@@ -239,10 +239,12 @@ static void objects_looked_for(struct tier_presence *presence)
 
 static void look_for_objects(struct tier_task *task)
 {
-    task->presence = (struct tier_presence){.partition = task->partition,
-                                            .segment = &task->segment,
-                                            .reads_manifest = task->recheck_end > 0,
-                                            .done = objects_looked_for};
+    bool after_failure = task->partition->failures[TIER_VERIFY].backoff_ms != 0;
+    task->presence =
+        (struct tier_presence){.partition = task->partition,
+                               .segment = &task->segment,
+                               .reads_manifest = task->recheck_end > 0 || after_failure,
+                               .done = objects_looked_for};
     tier_presence_start(&task->presence);
 }
 

@@ -134,7 +134,6 @@ static int64_t retain(struct rig *rig, int64_t ms, int64_t bytes, uint64_t uncop
 {
     struct remote_log log = rig->log;
     log.retention = (struct remote_limits){ms, bytes};
-    log.expirable_end = INT64_MAX;
     return remote_policy_log_start(&log, uncopied_bytes);
 }
 

@@ -74,7 +74,6 @@ int64_t remote_policy_log_start(const struct remote_log *log, uint64_t uncopied_
     for (walk = walk_from(start); walk_next(log, &walk); start = walk.cursor.offset) {
         bool excess = retention.bytes >= 0 && total - walk.bytes >= (uint64_t)retention.bytes;
         if (!excess && !remote_policy_expired(log, walk.segment)) break;
-        if (walk.cursor.offset > log->expirable_end) break;
         if (retention.bytes >= 0) total -= walk.bytes;
     }
     if (start > first) return start;

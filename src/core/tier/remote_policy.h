@@ -16,9 +16,7 @@ struct remote_log {
     int32_t fence_epoch; /* remote_fence_epoch() */
     int64_t removed_end; /* The highest end of a finished segment whose deletion is recorded. */
     int64_t log_start, local_start;
-    int64_t copied_end; /* remote_index_covered_end() from local_start. */
-    /* From here on, a copy may have other records than the log, so it must not make them expire. */
-    int64_t expirable_end;
+    int64_t copied_end;             /* remote_index_covered_end() from local_start. */
     struct remote_limits retention; /* Of both tiers together. */
     int64_t wall_ms;
 };

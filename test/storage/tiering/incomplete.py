@@ -200,20 +200,25 @@ def a_follower_keeps_the_segment_of_a_copy_that_is_lost_after_its_check() -> Non
         t.verify(0, 9)
 
 
-def a_truncated_manifest_keeps_its_segment() -> None:
-    with server() as s:
+def a_truncated_manifest_keeps_its_segment(extra: dict[str, object] | None = None) -> None:
+    with server(extra) as s:
         t = s.topic(configs=KEEP_LOCAL, records=9)
         await_verified(s, 8)
         manifest, = keys_of(s.store, 4, ".rsm-manifest")
         s.store.write(manifest, s.store.read(manifest)[:10])
         s.configure("t", DELETE_LOCAL)
         wait_for("the warning", lambda: "it is corrupt" in s.node.said() or t.offset(LOCAL_START) > 4)
-        t.await_offset(LOCAL_START, 4)
-        time.sleep(SEVERAL_REVIEWS)
-        assert t.offset(LOCAL_START) == 4
+        wait_for("the local retention", lambda: t.offset(LOCAL_START) >= 4)
+        time.sleep(SEVERAL_REVIEWS + 1)  # Longer than the cache keeps a failure.
+        assert t.offset(LOCAL_START) == 4 and "could verify a segment in remote storage again" not in s.node.said()
         s.store.delete(manifest)
         t.await_offset(LOCAL_START, 8)
         t.verify(0, 9)
+
+
+def a_truncated_manifest_that_is_cached_keeps_its_segment() -> None:
+    """The first check of a compressed copy reads the manifest."""
+    a_truncated_manifest_keeps_its_segment({"rsm.config.compression.enabled": "true"})
 
 
 def local_retention_waits_for_the_store() -> None:
@@ -471,6 +476,7 @@ CASES = (
     a_follower_keeps_the_segment_of_a_copy_that_is_lost_after_its_check, local_retention_waits_for_the_store,
     a_broker_without_the_key_pair_keeps_its_segments, a_static_page_is_not_taken_for_a_lost_object, reads_avoid_a_longer_copy_that_is_lost,
     an_old_copy_whose_object_returns_is_compared, an_old_copy_whose_object_returns_during_the_new_upload_stays, a_truncated_manifest_keeps_its_segment,
+    a_truncated_manifest_that_is_cached_keeps_its_segment,
     replaced_if_truncated("a_truncated_copy_is_replaced", {}),
     replaced_if_truncated("a_truncated_compressed_copy_is_replaced", {"rsm.config.compression.enabled": "true"}),
     an_unfinished_copy_from_before_a_restore_stays_until_retention, an_unfinished_copy_without_a_log_object_is_deleted,

@@ -368,6 +368,18 @@ def a_stale_copy_does_not_make_new_records_expire() -> None:
             assert t.offset(EARLIEST) == 4 and [value[:1] for _, value in t.read(5)] == [b"n"] * 4
 
 
+def the_size_of_a_stale_copy_does_not_count_for_retention() -> None:
+    """The stale copy [4, 8) has 1,000 bytes, and the local segment 457. Without [0, 4), the log would be below retention.bytes."""
+    with server_after_a_restore(lambda t: send_sized(t, b"o", *[180] * 4)) as (s, t):
+        send_sized(t, b"n", 1, 1, 1, 900)
+        await_kept(s, t)
+        s.configure("t", {"retention.bytes": 1700})
+        time.sleep(SEVERAL_REVIEWS)
+        assert t.offset(EARLIEST) == 0
+        s.configure("t", {"retention.bytes": 1400})
+        t.await_offset(EARLIEST, 4)
+
+
 def records_that_differ_from_their_copy_expire_by_their_own_time() -> None:
     with restored_server() as (s, t):
         s.node.start(120)
@@ -728,7 +740,7 @@ CASES = (
     a_follower_compares_a_stale_copy_of_a_leader_whose_clock_was_ahead, a_follower_verifies_a_new_copy_without_a_download,
     a_new_leader_deletes_an_unfinished_copy_of_its_own_records, a_damaged_copy_whose_records_are_written_again_keeps_its_segment,
     a_stale_copy_does_not_make_new_records_expire, records_that_differ_from_their_copy_expire_by_their_own_time,
-    reads_prefer_the_later_upload_whatever_the_order_of_the_metadata,
+    reads_prefer_the_later_upload_whatever_the_order_of_the_metadata, the_size_of_a_stale_copy_does_not_count_for_retention,
     a_moved_replica_downloads_nothing_after_a_restart, a_partly_deleted_segment_is_compared_with_its_copy, a_segment_is_compared_with_each_of_its_copies,
     a_copy_that_cannot_be_compared_lets_no_segment_go, own_copies_are_compared_without_a_download, verified_copies_are_not_downloaded_after_a_restart,
     unverified_copies_are_downloaded_and_compared, a_follower_of_a_compacted_log_deletes_its_local_segments,
