@@ -352,6 +352,8 @@ bool remote_index_prefers(const struct remote_segment *a, const struct remote_se
     bool whole = remote_index_presence(a) >= REMOTE_UNCHECKED;
     if (b == NULL) return true;
     if (whole != (remote_index_presence(b) >= REMOTE_UNCHECKED)) return whole;
+    bool compared = a->origin >= REMOTE_ORIGIN_COMPARED;
+    if (compared != (b->origin >= REMOTE_ORIGIN_COMPARED)) return compared;
     return a->upload_s != b->upload_s ? a->upload_s > b->upload_s : finished_later(a, b);
 }
 

@@ -101,7 +101,7 @@ int64_t remote_index_usable_end(const struct remote_segment *segment,
                                 const struct remote_lineage *lineage);
 
 /* Whether reads use `a` rather than `b`, which may be NULL, for an offset that both have. They use
- * the latest upload that is not known to lack an object. */
+ * one that is not known to lack an object, then one with the log's records, then the latest. */
 bool remote_index_prefers(const struct remote_segment *a, const struct remote_segment *b);
 
 /* The preferred readable segment whose usable part has `offset`, or else the next one above

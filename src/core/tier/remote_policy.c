@@ -33,6 +33,23 @@ static struct walk walk_from(int64_t offset)
     return (struct walk){.cursor.offset = offset};
 }
 
+/* A segment may be from before a restore, and larger than the true copy of its offsets. Returns
+ * `bytes`, or less if another copy that has `from` is smaller per offset. */
+static uint64_t least_bytes(const struct remote_log *log, int64_t from, int64_t end, uint64_t bytes)
+{
+    for (uint32_t i = remote_index_first_reaching(log->index, from);
+         i < remote_index_count(log->index); i++) {
+        const struct remote_segment *other = remote_index_at(log->index, i);
+        if (other->offset_first > from) break;
+        if (!remote_index_readable(other) || remote_index_usable_end(other, &log->lineage) <= from)
+            continue;
+        double share = (double)(end - from) / (double)(other->offset_end - other->offset_first);
+        if (share * other->size_bytes + 1 < (double)bytes)
+            bytes = (uint64_t)(share * other->size_bytes);
+    }
+    return bytes;
+}
+
 static bool walk_next(const struct remote_log *log, struct walk *walk)
 {
     int64_t from = walk->cursor.offset;
@@ -45,6 +62,8 @@ static bool walk_next(const struct remote_log *log, struct walk *walk)
     walk->bytes = remote_policy_bytes_from(segment->size_bytes, first, segment->offset_end, from) -
                   remote_policy_bytes_from(segment->size_bytes, first, segment->offset_end,
                                            walk->cursor.offset);
+    if (segment->origin < REMOTE_ORIGIN_COMPARED)
+        walk->bytes = least_bytes(log, MAX(from, first), walk->cursor.offset, walk->bytes);
     walk->segment = segment;
     return true;
 }
@@ -62,6 +81,25 @@ bool remote_policy_expired(const struct remote_log *log, const struct remote_seg
     return log->retention.ms >= 0 && segment->max_timestamp_ms < log->wall_ms - log->retention.ms;
 }
 
+/* How far the walk's present step, which begins at `from`, has expired. Its segment may be from
+ * before a restore, so the other copies of those offsets must have expired too. */
+static int64_t expired_end(const struct remote_log *log, const struct walk *walk, int64_t from)
+{
+    int64_t end = walk->cursor.offset;
+    if (!remote_policy_expired(log, walk->segment)) return from;
+    if (walk->segment->origin >= REMOTE_ORIGIN_COMPARED) return end;
+    for (uint32_t i = remote_index_first_reaching(log->index, from);
+         i < remote_index_count(log->index); i++) {
+        const struct remote_segment *other = remote_index_at(log->index, i);
+        int64_t first = MAX(from, other->offset_first);
+        if (first >= end) break;
+        if (remote_index_readable(other) && !remote_policy_expired(log, other) &&
+            remote_index_usable_end(other, &log->lineage) > first)
+            return first;
+    }
+    return end;
+}
+
 int64_t remote_policy_log_start(const struct remote_log *log, uint64_t uncopied_bytes)
 {
     struct remote_limits retention = log->retention;
@@ -73,7 +111,8 @@ int64_t remote_policy_log_start(const struct remote_log *log, uint64_t uncopied_
         total += walk.bytes;
     for (walk = walk_from(start); walk_next(log, &walk); start = walk.cursor.offset) {
         bool excess = retention.bytes >= 0 && total - walk.bytes >= (uint64_t)retention.bytes;
-        if (!excess && !remote_policy_expired(log, walk.segment)) break;
+        if (!excess) start = expired_end(log, &walk, start);
+        if (!excess && start < walk.cursor.offset) break;
         if (retention.bytes >= 0) total -= walk.bytes;
     }
     if (start > first) return start;

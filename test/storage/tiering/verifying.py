@@ -253,7 +253,7 @@ def send_letters(t: Partition, letters: bytes, timestamp: int) -> None:
 
 
 @contextlib.contextmanager
-def server_with_forgotten_copies() -> Iterator[tuple[Server, Partition, list[bytes], set[str]]]:
+def server_with_forgotten_copies(new_ahead_ms: int = 0) -> Iterator[tuple[Server, Partition, list[bytes], set[str]]]:
     """The whole node is restored, and its new records are uploaded and verified. Also yields the old copies' metadata records and keys."""
     with server() as s, tempfile.TemporaryDirectory() as backup:
         t, directory = s.topic(records=5), Path(s.node.directory)
@@ -271,7 +271,7 @@ def server_with_forgotten_copies() -> Iterator[tuple[Server, Partition, list[byt
         shutil.copytree(backup, directory, dirs_exist_ok=True)
         s.node.start(120)
         s.configure("t", KEEP_LOCAL)
-        send_sized(t, b"n", *[180] * 8)
+        send_letters(t, b"n" * 8, now_ms() + new_ahead_ms)
         await_verified(s, 12)
         yield s, t, records, keys
 
@@ -394,6 +394,40 @@ def reads_prefer_the_later_upload_whatever_the_order_of_the_metadata() -> None:
         Partition(s, METADATA).send(batches.batch(values=[with_event_time(record, -HOUR_MS) for record in records], first_ms=now_ms()))
         wait_for("the old copies", lambda: t.status()["remoteSegments"] == 5)
         assert [value[:1] for _, value in t.read(5)] == [b"n"] * 8
+
+
+def a_stale_copy_from_a_clock_that_was_ahead_does_not_make_new_records_expire() -> None:
+    """The local segments are gone. After the restart, the broker no longer knows which copies it has uploaded."""
+    with server_with_forgotten_copies(HOUR_MS // 2) as (s, t, records, _):
+        s.configure("t", {"local.retention.bytes": 1})
+        t.await_offset(LOCAL_START, 12)
+        Partition(s, METADATA).send(batches.batch(values=[with_event_time(record, HOUR_MS) for record in records], first_ms=now_ms()))
+        wait_for("the old copies", lambda: t.status()["remoteSegments"] == 5)
+        values = [value[:1] for _, value in t.read(5)]
+        assert s.node.stop(120) == 0
+        s.node.start(120)
+        s.configure("t", {"retention.ms": 1})
+        wait_for("the total retention", lambda: t.offset(EARLIEST) >= 4)
+        time.sleep(SEVERAL_REVIEWS)
+        assert t.offset(EARLIEST) == 4 and sum(b"n" * 100 in s.store.read(key) for key in s.store.objects("t")) == 2
+        assert values == [b"n"] * 8
+
+
+def a_larger_stale_copy_from_a_clock_that_was_ahead_does_not_count_for_retention() -> None:
+    """The log has 3,250 bytes, of which its first segment has 1,000."""
+    with server_with_forgotten_copies() as (s, t, records, _):
+        s.configure("t", {"local.retention.bytes": 1})
+        t.await_offset(LOCAL_START, 12)
+        larger = [record.replace((1000).to_bytes(4, "big"), (9000).to_bytes(4, "big")) for record in records]
+        assert larger != records
+        Partition(s, METADATA).send(batches.batch(values=[with_event_time(record, HOUR_MS) for record in larger], first_ms=now_ms()))
+        wait_for("the old copies", lambda: t.status()["remoteSegments"] == 5)
+        assert s.node.stop(120) == 0
+        s.node.start(120)
+        s.configure("t", {"retention.bytes": 2200})
+        wait_for("the total retention", lambda: t.offset(EARLIEST) >= 4)
+        time.sleep(SEVERAL_REVIEWS)
+        assert t.offset(EARLIEST) == 4
 
 
 def a_follower_compares_a_stale_copy_whose_records_are_written_again(clock_ahead_ms: int = 0) -> None:
@@ -741,6 +775,8 @@ CASES = (
     a_new_leader_deletes_an_unfinished_copy_of_its_own_records, a_damaged_copy_whose_records_are_written_again_keeps_its_segment,
     a_stale_copy_does_not_make_new_records_expire, records_that_differ_from_their_copy_expire_by_their_own_time,
     reads_prefer_the_later_upload_whatever_the_order_of_the_metadata, the_size_of_a_stale_copy_does_not_count_for_retention,
+    a_stale_copy_from_a_clock_that_was_ahead_does_not_make_new_records_expire,
+    a_larger_stale_copy_from_a_clock_that_was_ahead_does_not_count_for_retention,
     a_moved_replica_downloads_nothing_after_a_restart, a_partly_deleted_segment_is_compared_with_its_copy, a_segment_is_compared_with_each_of_its_copies,
     a_copy_that_cannot_be_compared_lets_no_segment_go, own_copies_are_compared_without_a_download, verified_copies_are_not_downloaded_after_a_restart,
     unverified_copies_are_downloaded_and_compared, a_follower_of_a_compacted_log_deletes_its_local_segments,
