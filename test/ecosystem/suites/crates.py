@@ -85,6 +85,8 @@ class CargoSuite:
     settings: dict = field(default_factory=dict)
     update: tuple = ()  # Crates of its lock file that today's compiler refuses.
     unneeded: tuple = ()  # Crates that none of its tests uses.
+    only: tuple = ()  # Empty: all tests.
+    fault: str = ""  # A rule of docs/faults.md.
     toolchain = "rust"
     always = True
 
@@ -101,8 +103,9 @@ class CargoSuite:
     def build(self):
         """Its test programs by name and the folder of its sources."""
         librdkafka()
-        folder = copy(lambda: published(self.name, self.version), BUILD / f"{self.name}-{self.version}", self.ready)
-        features = ["--features", "dynamic-linking"] if self.name == "rdkafka" else []
+        crate = self.name.partition("-")[0]
+        folder = copy(lambda: published(crate, self.version), BUILD / f"{crate}-{self.version}", self.ready)
+        features = ["--features", "dynamic-linking"] if crate == "rdkafka" else []
         told = cargo(folder, "test", "--no-run", "--test", "*", *features, "--quiet", "--message-format", "json")
         made = [json.loads(line) for line in told.splitlines() if line.startswith("{")]
         return {each["target"]["name"]: each["executable"] for each in made if each.get("executable") and "test" in each["target"]["kind"]}, folder
@@ -110,6 +113,7 @@ class CargoSuite:
     def run(self, address, programs, folder, names):
         """Passed, failed."""
         passed = failed = 0
+        names = names or self.only
         for program, path in programs.items():
             output = self.output_of(path, folder, [*(["--exact", *names] if names else [f"--skip={name}" for name in self.not_run])])
             verdicts = dict(re.findall(r"^test (\S+) \.\.\. (ok|FAILED|ignored)", output, re.M))
@@ -128,7 +132,7 @@ class CargoSuite:
             failed += sum(verdict == "FAILED" for verdict in verdicts.values())
             for name in [name for name, verdict in verdicts.items() if verdict == "ignored"]:
                 print(f"{self.name} skips {name} itself")
-        return passed, failed
+        return passed, failed + (passed + failed == 0)
 
     def output_of(self, program, folder, arguments):
         return told_by([program, *arguments], folder, {**self.environment, "LD_LIBRARY_PATH": str(LIBRDKAFKA / "installed/lib")}, 300)

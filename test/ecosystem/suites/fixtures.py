@@ -12,6 +12,8 @@ from nodes import Cluster
 
 MODULES = "org.apache.kafka.common.security"
 SCRAM_USERS = (("adminscram256", "admin-secret-256", 1, "sha256"), ("adminscram512", "admin-secret-512", 2, "sha512"))
+# Some tests produce records with timestamps from 1970, and wait for them forever if a retention check deletes them first.
+NO_RETENTION_CHECKS = {"log.initial.task.delay.ms": "86400000", "log.retention.check.interval.ms": "86400000"}
 
 
 def secured_node(directory):
@@ -55,6 +57,7 @@ def add_scram_users(port):
 @contextlib.contextmanager
 def brokers(count, security, settings, fault=""):
     """Yields the bootstrap servers of the plaintext listeners. SASL_SSL is on port 9094 of the first node. `fault` is a rule for a single node."""
+    settings = NO_RETENTION_CHECKS | settings
     if count > 1:
         with Cluster(combined=["dohle"] * count, settings={**security, **settings}) as cluster:
             for node in cluster.nodes:
