@@ -28,6 +28,10 @@ SEED = int(os.environ.get("DOHLE_SEED", "1"))  # For all random test input. ./de
 KCAT = ("kcat", "-m", "60")  # By default, kcat waits only 5 s for metadata and for each step of a transaction.
 
 
+# Many tests produce records with a fixed, old timestamp. The first retention check would delete them after 30 s, which a slow run can reach.
+LATE_RETENTION_CHECK = {"log.initial.task.delay.ms": 300000}
+
+
 def default_shards(position: int = 0) -> int | str:
     """The value of dohle.shards for a node whose test does not set it. `position` counts the nodes of a cluster from 0."""
     return os.environ.get("DOHLE_SHARDS") or SHARD_COUNTS[position % len(SHARD_COUNTS)]
@@ -147,7 +151,7 @@ class Node:
         if http:
             self.http = f"127.0.0.1:{free_port()}"
             settings = {"dohle.http.listener": self.http, **(settings or {})}
-        self.settings = {"listeners": f"PLAINTEXT://127.0.0.1:{self.port}", "dohle.http.listener": "", **(settings or {})}
+        self.settings = {"listeners": f"PLAINTEXT://127.0.0.1:{self.port}", "dohle.http.listener": "", **LATE_RETENTION_CHECK, **(settings or {})}
         self.options = options
         self.settings.setdefault("dohle.shards", default_shards())
         self.process = None

@@ -22,7 +22,7 @@ from pathlib import Path
 import kafka
 import kmsg
 import topic_client
-from dohle import DOHLE, KCAT, check_not_crashed, default_shards, free_port
+from dohle import DOHLE, KCAT, LATE_RETENTION_CHECK, check_not_crashed, default_shards, free_port
 
 # Small internal topics and buffers, so that several JVMs fit beside each other.
 SMALL = {
@@ -90,7 +90,8 @@ class Member:
         write_properties(self.config, {
             "process.roles": self.roles, "node.id": self.id, "listeners": ",".join(listeners),
             "controller.listener.names": "CONTROLLER", "log.dirs": self.directory, "dohle.http.listener": self.http,
-            "dohle.shards": default_shards(position), **self.cluster.settings, **self.settings})
+            "dohle.shards": default_shards(position), **(LATE_RETENTION_CHECK if self.kind == "dohle" else {}),
+            **self.cluster.settings, **self.settings})
 
     def format(self, *options):
         self.write_config()
