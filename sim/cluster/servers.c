@@ -120,13 +120,20 @@ static void remove_outdated_copies(struct world *world, struct server *server)
     }
 }
 
+/* A node refuses to start while the disk of its metadata log is full. A running node must go on. */
+static bool may_exit(const struct server *server)
+{
+    return server->impaired || (server->metadata_disk_full && !server->has_served);
+}
+
 void servers_start(struct world *world, struct server *server)
 {
     if (server->repair_us == 0) remove_outdated_copies(world, server);
     world_trace(world, "%s starts", server->name);
     server->impaired = server->impaired && server->repair_us != 0;
+    server->has_served = false;
     cluster_launch(&server->base);
-    assert(server->base.node != NULL || server->impaired);
+    assert(server->base.node != NULL || may_exit(server));
     if (server->base.node == NULL) servers_crash(world, server, SIM_CRASH_KILL);
 }
 
@@ -154,6 +161,7 @@ void servers_turn(struct world *world, struct server *server, const struct io *i
     uint32_t shard = 0;
     while (server->base.ios[shard] != io)
         shard++;
+    server->has_served |= process->state == PROCESS_SERVING;
     if (process->state == PROCESS_SERVING) scale_limits(world, process->peers[shard]->logs);
     cluster_move_connections_early(&server->base, shard);
     keyed_jump(world, server, shard);
@@ -162,7 +170,7 @@ void servers_turn(struct world *world, struct server *server, const struct io *i
     if (!world->features[FEATURE_MISTAKES]) inspect_shard(world, server, shard);
     if (node_error(process) != 0 && world->mistakes.begun)
         server->absent_us = INT64_MAX; /* Until the operator has looked at it. */
-    else if (node_error(process) != 0 && !server->impaired)
+    else if (node_error(process) != 0 && !may_exit(server))
         history_violation(&world->history, "%s fails without a fault: %s", server->name,
                           cluster_last_words(&server->base));
     if (process->stop_requested) servers_stop(world, server);

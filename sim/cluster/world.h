@@ -50,6 +50,8 @@ struct server {
     enum count loss;   /* FAULT_WIPE, FAULT_DAMAGE or FAULT_POWER_CUT. */
     bool impaired;     /* This process has had a disk or memory fault, and may exit. */
     bool needs_restart;
+    bool metadata_disk_full; /* Between sick_disk_begin() and sick_disk_end(). */
+    bool has_served;         /* This process has reached PROCESS_SERVING. */
     bool stopping;
     uint32_t wipes, removed_copies;
     int64_t wall_error_ms;                     /* The sum of its clock's jumps. */

@@ -61,6 +61,7 @@ void sick_disk_begin(struct world *world,
     world->history.troubles++;
     world_trace(world, "fault: %s of %s stays %s", cluster_log_dirs[disk], server->name,
                 disk_condition_name(condition));
+    server->metadata_disk_full |= condition == DISK_FULL && disk == 0;
     if (condition == DISK_FULL)
         sim_node_fault(machine, &(struct sim_fault){.calls = SIM_CALL_WRITE | SIM_CALL_RESERVE,
                                                     .under = cluster_log_dirs[disk],
@@ -68,6 +69,12 @@ void sick_disk_begin(struct world *world,
                                                     .error = -ENOSPC});
     else
         sim_node_slow_disk(machine, disk, condition == DISK_SLOW ? slow_ms : SIM_DISK_HANGS);
+}
+
+void sick_disk_end(struct server *server)
+{
+    sim_node_heal(server->base.machine);
+    server->metadata_disk_full = false;
 }
 
 static bool is_on_disk(const struct sickness *sickness, const struct world_partition *partition)
@@ -162,6 +169,6 @@ void sick_disk_phase(struct world *world, bool (*started)(struct world *world, b
     await_none(world, &sickness, find_stuck, "commits nothing");
     if (sickness.disk == 0) await_metadata(world, &sickness);
     world->counts[COUNT_SICK_DISKS_SURVIVED]++;
-    sim_node_heal(sickness.server->base.machine);
+    sick_disk_end(sickness.server);
     world->features[FEATURE_REASSIGNMENTS] = reassigns;
 }

@@ -30,6 +30,9 @@ void sick_disk_begin(struct world *world,
                      enum disk_condition condition,
                      uint32_t slow_ms);
 
+/* Heal all disks of the server. */
+void sick_disk_end(struct server *server);
+
 /* The phase with several lasting faults. It begins once `started` holds, and sets
  * world->unavailable: bit i if data partition i takes no write at its end. */
 void sick_disk_series(struct world *world, bool (*started)(struct world *world, bool required));

@@ -175,7 +175,7 @@ static void set_disks(struct series *series, uint32_t index, enum disk_condition
     }
     *faults = (struct progress_server){
         .condition = condition, .directories = directories, .since_us = sim_now_us(world->sim)};
-    sim_node_heal(server->base.machine);
+    sick_disk_end(server);
     world_trace(world, "%s has healthy disks", server->name);
     for (uint32_t disk = 0; disk < world->log_dir_count; disk++)
         if ((directories & 1U << disk) != 0)
@@ -198,7 +198,7 @@ static void end_outage(struct series *series, uint32_t index)
     world_trace(series->world, "%s is back", server->name);
     set_links(series->world, server, true);
     server->absent_us = server->start_us = 0;
-    sim_node_heal(server->base.machine);
+    sick_disk_end(server);
     series->progress.servers[index] = (struct progress_server){0};
     series->was_carrying[index] = 0;
 }
