@@ -33,21 +33,39 @@ static struct walk walk_from(int64_t offset)
     return (struct walk){.cursor.offset = offset};
 }
 
-/* A segment may be from before a restore, and larger than the true copy of its offsets. Returns
- * `bytes`, or less if another copy that has `from` is smaller per offset. */
-static uint64_t least_bytes(const struct remote_log *log, int64_t from, int64_t end, uint64_t bytes)
+/* The lowest number of bytes per offset among the copies that have `from`, of which there must be
+ * one. Lowers `*end` to where one of those copies ends or another begins. */
+static double least_bytes_per_offset(const struct remote_log *log, int64_t from, int64_t *end)
 {
+    double least = (double)UINT32_MAX;
     for (uint32_t i = remote_index_first_reaching(log->index, from);
          i < remote_index_count(log->index); i++) {
-        const struct remote_segment *other = remote_index_at(log->index, i);
-        if (other->offset_first > from) break;
-        if (!remote_index_readable(other) || remote_index_usable_end(other, &log->lineage) <= from)
-            continue;
-        double share = (double)(end - from) / (double)(other->offset_end - other->offset_first);
-        if (share * other->size_bytes + 1 < (double)bytes)
-            bytes = (uint64_t)(share * other->size_bytes);
+        const struct remote_segment *copy = remote_index_at(log->index, i);
+        if (copy->offset_first > from) {
+            *end = MIN(*end, copy->offset_first);
+            break;
+        }
+        if (copy->offset_end <= from || !remote_index_readable(copy)) continue;
+        int64_t usable_end = remote_index_usable_end(copy, &log->lineage);
+        if (usable_end <= from) continue;
+        *end = MIN(*end, usable_end);
+        least = MIN(least, copy->size_bytes / (double)(copy->offset_end - copy->offset_first));
     }
-    return bytes;
+    return least;
+}
+
+/* A segment may be from before a restore, and larger than the true copies of its offsets. Returns
+ * `bytes`, or less if the smallest copies of the offsets from `from` to `end` have less. */
+static uint64_t least_bytes(const struct remote_log *log, int64_t from, int64_t end, uint64_t bytes)
+{
+    double least = 0;
+    while (from < end) {
+        int64_t next = end;
+        double per_offset = least_bytes_per_offset(log, from, &next);
+        least += per_offset * (double)(next - from);
+        from = next;
+    }
+    return least + 1 < (double)bytes ? (uint64_t)least : bytes;
 }
 
 static bool walk_next(const struct remote_log *log, struct walk *walk)

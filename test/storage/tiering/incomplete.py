@@ -233,6 +233,20 @@ def local_retention_waits_for_the_store() -> None:
         wait_for("the end of the failure", lambda: not t.status()["failing"])
 
 
+def local_retention_waits_while_reads_are_denied() -> None:
+    with server({"dohle.shards": 8}, dirs=2, default_store=mock_store) as s:
+        assert isinstance(s.store, MockBucket)
+        t = s.topic(configs=KEEP_LOCAL, records=9)
+        wait_for("the copies", lambda: t.status()["copiedEndOffset"] == 8)
+        s.store.mock.denied.add("GetObject")
+        s.configure("t", DELETE_LOCAL)
+        wait_for("the check of the objects", lambda: "could not verify a segment" in s.node.said() or t.offset(LOCAL_START) > 0)
+        assert t.offset(LOCAL_START) == 0
+        s.store.mock.denied.clear()
+        t.await_offset(LOCAL_START, 8)
+        t.verify(0, 9)
+
+
 def new_key_pair(directory: Path) -> dict[str, object]:
     """Every pair has the same id."""
     directory.mkdir()
@@ -474,6 +488,7 @@ CASES = (
     a_copy_with_a_corrupt_manifest_is_replaced_once_that_is_deleted, the_page_of_a_proxy_is_not_taken_for_a_truncated_object,
     recording_a_new_retention_does_not_end_a_failed_verification, a_copy_that_is_lost_after_its_check_is_made_again,
     a_follower_keeps_the_segment_of_a_copy_that_is_lost_after_its_check, local_retention_waits_for_the_store,
+    local_retention_waits_while_reads_are_denied,
     a_broker_without_the_key_pair_keeps_its_segments, a_static_page_is_not_taken_for_a_lost_object, reads_avoid_a_longer_copy_that_is_lost,
     an_old_copy_whose_object_returns_is_compared, an_old_copy_whose_object_returns_during_the_new_upload_stays, a_truncated_manifest_keeps_its_segment,
     a_truncated_manifest_that_is_cached_keeps_its_segment,

@@ -253,8 +253,8 @@ def send_letters(t: Partition, letters: bytes, timestamp: int) -> None:
 
 
 @contextlib.contextmanager
-def server_with_forgotten_copies(new_ahead_ms: int = 0) -> Iterator[tuple[Server, Partition, list[bytes], set[str]]]:
-    """The whole node is restored, and its new records are uploaded and verified. Also yields the old copies' metadata records and keys."""
+def server_after_a_whole_restore(write_old: Callable[[Partition], int]) -> Iterator[tuple[Server, Partition, list[bytes], set[str]]]:
+    """As server_after_a_restore(), but the metadata topic is restored too. Also yields the old copies' metadata records and keys."""
     with server() as s, tempfile.TemporaryDirectory() as backup:
         t, directory = s.topic(records=5), Path(s.node.directory)
         t.await_offset(LOCAL_START, 4)
@@ -262,7 +262,7 @@ def server_with_forgotten_copies(new_ahead_ms: int = 0) -> Iterator[tuple[Server
         shutil.copytree(directory, backup, dirs_exist_ok=True, ignore=shutil.ignore_patterns(".*", "*.sock"))
         known = set(s.store.objects("t"))
         s.node.start(120)
-        t.await_offset(LOCAL_START, send_sized(t, b"o", *[180] * 8))
+        t.await_offset(LOCAL_START, write_old(t))
         records = [value for _, value in Partition(s, METADATA).read(0)]
         assert s.node.stop(120) == 0
         keys = set(s.store.objects("t")) - known
@@ -270,6 +270,13 @@ def server_with_forgotten_copies(new_ahead_ms: int = 0) -> Iterator[tuple[Server
             shutil.rmtree(directory / folder)
         shutil.copytree(backup, directory, dirs_exist_ok=True)
         s.node.start(120)
+        yield s, t, records, keys
+
+
+@contextlib.contextmanager
+def server_with_forgotten_copies(new_ahead_ms: int = 0) -> Iterator[tuple[Server, Partition, list[bytes], set[str]]]:
+    """The whole node is restored, and its new records are uploaded and verified."""
+    with server_after_a_whole_restore(lambda t: send_sized(t, b"o", *[180] * 8)) as (s, t, records, keys):
         s.configure("t", KEEP_LOCAL)
         send_letters(t, b"n" * 8, now_ms() + new_ahead_ms)
         await_verified(s, 12)
