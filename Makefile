@@ -231,8 +231,10 @@ $(B)/dohle-portable: private LDFLAGS += -Wl,--disable-new-dtags,-rpath,'$$ORIGIN
 # It contains libprotobuf, since the shared one would need the system's libstdc++.
 $(B)/dohle-portable: private PROTOBUF = $(ADAPTER) -l:libprotobuf.a
 $(B)/dohle-portable: $(B)/src/serde/protobuf_linked.o $(ADAPTER)
+# The rename lets running tests start the program while an edit makes another suite link it again.
 $(B)/dohle $(B)/dohle-shared-openssl $(B)/dohle-portable: $(CLI:%.c=$(B)/%.o) $(B)/commit.o $(B)/libdohle.a $(B)/libgen.a
-	$(call step,LINK)$(CC) $(LDFLAGS) $(filter %.o,$^) $(LINK_ALL) $(PROTOBUF) $(LIBS) -o $@
+	$(call step,LINK)$(CC) $(LDFLAGS) $(filter %.o,$^) $(LINK_ALL) $(PROTOBUF) $(LIBS) -o $@.new
+	@mv $@.new $@
 
 # One file that needs no library and loads none. Debian has no static isa-l, so crc_plain.c replaces
 # crc.c. These objects precede the archives, whose versions of them are then not linked.
