@@ -18,7 +18,8 @@ ROOT = Path(__file__).resolve().parent.parent
 SCHEMA = ROOT / "schema"
 Entry = dict[str, Any]
 SCOPES = {
-    "topic": "## Topic configs\n\nSet them with `dohle topic alter TOPIC --config NAME=VALUE`. A topic without a value takes that of the broker setting in the last column.",
+    "topic": "## Topic configs\n\nSet a topic config with `dohle topic alter TOPIC --config NAME=VALUE`. "
+             "If a topic does not set a config, it uses the broker setting in the last column.",
     "group": "## Group configs\n\nSet them with `dohle group alter GROUP --config NAME=VALUE`.",
     "client-metrics": "## Client metrics subscriptions\n\nSet them with `kafka-client-metrics.sh`.",
 }
