@@ -134,7 +134,7 @@ $(B)/schemac: $(wildcard tools/schemac*.c tools/schemac*.h) tools/output.c tools
 	@mkdir -p $(@D)
 	$(call step,CC)$(HOSTCC) $(CSTD) $(WARN) -O1 -g -D_GNU_SOURCE -Itools -Isrc $(filter %.c,$^) -o $@ -ljson-c
 
-TABLE_TOOLS = $(B)/metricc $(B)/configc $(B)/apic
+TABLE_TOOLS = $(B)/metricc $(B)/configc $(B)/problemc $(B)/apic
 $(TABLE_TOOLS): $(B)/%: tools/%.c tools/output.c tools/output.h
 	@mkdir -p $(@D)
 	$(call step,CC)$(HOSTCC) $(CSTD) $(WARN) -O1 -g -D_GNU_SOURCE $(filter %.c,$^) -o $@ -ljson-c
@@ -144,7 +144,7 @@ $(TABLE_TOOLS): $(B)/%: tools/%.c tools/output.c tools/output.h
 $(GEN_STAMP): $(B)/schemac $(TABLE_TOOLS) $(SCHEMAS) $(wildcard schema/*.json)
 	@mkdir -p $(B)/gen/api
 	$(call step,GEN)$(B)/schemac schema $(B)/gen && $(B)/metricc schema $(B)/gen && \
-		$(B)/configc schema $(B)/gen && $(B)/apic schema $(B)/gen/api
+		$(B)/configc schema $(B)/gen && $(B)/problemc schema $(B)/gen && $(B)/apic schema $(B)/gen/api
 	@echo "GEN_C =" $(B)/gen/*.c > $@
 
 ifneq ($(MAKECMDGOALS),clean)
@@ -301,7 +301,7 @@ bench-%: $(B)/bench/% ;
 # The public header as one file, with the structs of all messages.
 $(B)/include/dohle-wire.h: include/dohle-wire.h tools/flatten $(wildcard src/base/*.h src/wire/*.h src/text/*.h) $(B)/libgen.a
 	@mkdir -p $(@D)
-	$(call step,GEN)FLATTEN_PATH=src:$(B) tools/flatten $< $(filter-out %/config_table.h %/metrics.h %/runs.h,$(wildcard $(B)/gen/*.h)) > $@.new
+	$(call step,GEN)FLATTEN_PATH=src:$(B) tools/flatten $< $(filter-out %/config_table.h %/metrics.h %/problems.h %/runs.h,$(wildcard $(B)/gen/*.h)) > $@.new
 	@mv $@.new $@
 
 VERSION = $(shell sed -n 's/^\#define DOHLE_VERSION  *"\(.*\)".*/\1/p' src/cli/version.h)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Regenerate the manual's tables of APIs, settings and metrics from schema/.
+"""Regenerate the manual's tables of APIs, settings, metrics and problems from schema/.
 
 Each table stands between the lines <!-- NAME --> and <!-- end of NAME --> of its page.
 The version in the examples comes from src/cli/version.h.
@@ -144,7 +144,27 @@ def exported_metrics() -> str:
     return name_list(sorted(names))
 
 
+def problem_index() -> str:
+    rows = [[f"[`{row['name']}`](problems.md#{row['name']})", prose(row["summary"])] for row in load(SCHEMA / "problems.json")["problems"]]
+    return table(["Name", "Meaning"], rows)
+
+
+def problem_section(row: Entry) -> str:
+    paragraphs = [prose(f"{row['summary']} {row['meaning']}"), f"**Records at risk:** {prose(row['risk'])}", f"**Repair:** {prose(row['repair'])}"]
+    parts = [f"## {row['name']}", *(textwrap.fill(text, 150, break_on_hyphens=False) for text in paragraphs),
+             f"```text\n{row['command']}\n```"]
+    if "page" in row:
+        parts.append(f"[The manual has the details]({row['page']}).")
+    return "\n\n".join(parts)
+
+
+def problems() -> str:
+    return "\n\n".join(map(problem_section, load(SCHEMA / "problems.json")["problems"]))
+
+
 BLOCKS = [
+    ("docs/troubleshooting.md", "problem index", problem_index),
+    ("docs/problems.md", "problems", problems),
     ("docs/compatibility.md", "apis", apis),
     ("docs/settings-reference.md", "settings", settings),
     ("docs/metrics.md", "metrics", metrics),

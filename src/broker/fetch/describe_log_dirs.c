@@ -4,6 +4,7 @@
 #include "base/utf8_repair.h"
 #include "broker/broker.h"
 #include "broker/disks.h"
+#include "broker/problems/problems.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
 #include "broker/security/auth.h"
@@ -235,7 +236,7 @@ static bool is_broker_asking_for_report(const struct request *request)
     const struct describe_log_dirs_request *in = request->message;
     struct reader unused;
     return in->topics.count == 0 && disk_report_find(in->tags, &unused) &&
-           repair_byte_read(in->tags) < 0 &&
+           repair_byte_read(in->tags) < 0 && !problem_report_is_tagged(in->tags) &&
            auth_probe(request, AUTH_CLUSTER_ACTION, AUTH_CLUSTER, AUTH_CLUSTER_NAME);
 }
 
@@ -265,7 +266,7 @@ void handle_describe_log_dirs(struct shard *shard, struct request *request)
     out->results.count = (int32_t)count;
     for (uint32_t i = 0; i < count; i++)
         dir_describe(node, &request->arena, i, &out->results.items[i]);
-    if (repair_list_if_requested(request, out)) return;
+    if (repair_list_if_requested(request, out) || problems_list_if_requested(request, out)) return;
     list->request = request;
     list->out = out;
     list->with_remote = remote_report_requested(in->tags);

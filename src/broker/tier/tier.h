@@ -57,6 +57,7 @@ struct tier_status {
     uint64_t lag_bytes; /* Of the sealed segments that are not copied yet; 0 on a follower. */
     uint32_t lag_segments;
     const char *blocked; /* Why the leader does not copy them; NULL: nothing is in the way. */
+    int64_t blocked_ms;  /* For how long that has been an error; -1: it is only a delay. */
     const char *delete_failure; /* Why the last deletion failed, or NULL. */
     bool failing;               /* One of the two is an error, and not just a delay. */
 };

@@ -10,6 +10,7 @@
 #include "broker/tier/tier_metadata.h"
 #include "core/config.h"
 #include "core/tier/remote_survey.h"
+#include "gen/problems.h"
 #include "tier/marker.h"
 
 #define SAMPLES_PER_BROKER 3U /* One may be deleted meanwhile, or be lost. */
@@ -21,7 +22,7 @@
 
 #define ADVICE                                                                                     \
     "; mount the volume or correct the bucket and prefix, or accept this store with "              \
-    "\"dohle tier adopt\""
+    "\"dohle tier adopt\"" SEE_TIER_STORE_FOREIGN
 
 enum check_step {
     IDLE,

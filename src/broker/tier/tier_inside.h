@@ -58,7 +58,8 @@ struct tier {
 
 /* Why the last attempt of one kind failed, and when the next may start. */
 struct tier_failure {
-    char *text; /* TIER_FAILURE_BYTES; NULL after a success. */
+    int64_t since_ms; /* Of the first failure in a row. */
+    char *text;       /* TIER_FAILURE_BYTES; NULL after a success. */
     int64_t retry_ms;
     int32_t backoff_ms;
 };

@@ -112,11 +112,12 @@ enum tier_lookup tier_highest_offset(struct replica *replica, int64_t *out)
 bool tier_status(struct replica *replica, struct tier_status *out)
 {
     struct tier *tier = replica->node->tier;
-    *out = (struct tier_status){.copied_end = -1};
+    *out = (struct tier_status){.copied_end = -1, .blocked_ms = -1};
     if (replica->log == NULL) return false;
     if (tier == NULL) {
         if (!log_is_tiered(replica->log)) return false;
-        *out = (struct tier_status){.blocked = REPLICA_NO_TIER, .failing = true};
+        *out = (struct tier_status){
+            .blocked = REPLICA_NO_TIER, .blocked_ms = INT64_MAX, .failing = true};
         return true;
     }
     struct tier_partition *p = tier_partition_find(tier, replica->topic_id, replica->partition);
@@ -129,9 +130,13 @@ bool tier_status(struct replica *replica, struct tier_status *out)
     if (p->announced && log_is_ready(replica->log)) out->copied_end = log_remote_end(replica->log);
     out->blocked = tier_metadata_problem(p->metadata);
     if (out->blocked == NULL) out->blocked = tier_identity_problem(tier);
-    if (out->blocked == NULL) out->blocked = p->failures[TIER_COPY].text;
-    if (out->blocked == NULL) out->blocked = p->failures[TIER_STAMP].text;
-    if (out->blocked == NULL) out->blocked = p->failures[TIER_VERIFY].text;
+    if (out->blocked != NULL) out->blocked_ms = INT64_MAX;
+    static const enum tier_task_kind kinds[] = {TIER_COPY, TIER_STAMP, TIER_VERIFY};
+    for (size_t i = 0; i < ARRAY_SIZE(kinds) && out->blocked == NULL; i++) {
+        const struct tier_failure *failure = &p->failures[kinds[i]];
+        out->blocked = failure->text;
+        if (failure->text != NULL) out->blocked_ms = tier_now_ms(tier) - failure->since_ms;
+    }
     out->delete_failure = p->failures[TIER_DELETE].text;
     out->failing = out->blocked != NULL || out->delete_failure != NULL;
     if (out->blocked == NULL) out->blocked = p->delay;

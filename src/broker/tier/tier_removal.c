@@ -9,6 +9,7 @@
 #include "broker/tier/tier_match.h"
 #include "broker/tier/tier_metadata.h"
 #include "core/config.h"
+#include "gen/problems.h"
 #include "log/compaction/deletions.h"
 #include "log/log_remote.h"
 
@@ -135,10 +136,12 @@ static void keep(struct tier_partition *p, const char *reason)
 {
     struct tier_failure *failure = &p->failures[TIER_DELETE];
     if (failure->text == NULL) failure->text = mem_take(p->tier->node->mem, TIER_FAILURE_BYTES);
-    if (failure->text != NULL) (void)snprintf(failure->text, TIER_FAILURE_BYTES, "%s", reason);
+    if (failure->text != NULL)
+        (void)snprintf(failure->text, TIER_FAILURE_BYTES, "%s" SEE_TIER_SEGMENTS_KEPT, reason);
     if (!p->kept_logged)
-        say(p->tier->node->say, SAY_WARN, SAY_IN_LOG, "%s-%d: keeping the remote segments: %s",
-            p->topic, p->name.partition, reason);
+        say(p->tier->node->say, SAY_WARN, SAY_IN_LOG,
+            "%s-%d: keeping the remote segments: %s" SEE_TIER_SEGMENTS_KEPT, p->topic,
+            p->name.partition, reason);
     p->kept_logged = true;
 }
 

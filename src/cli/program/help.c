@@ -58,7 +58,7 @@ void cli_screen(struct out *out)
                   "usage: dohle COMMAND [OPTIONS]\n");
     for (int group = CLI_RUN; group <= CLI_CHECK; group++)
         screen_group(out, (enum cli_group)group);
-    out_text(out, "\nRun `dohle help COMMAND` for details, `dohle version` for the version.\n");
+    out_text(out, "\nSee also `dohle help COMMAND`, `dohle help problems` and `dohle version`.\n");
 }
 
 void cli_family_help(struct out *out, const struct cli_family *family)

@@ -2,6 +2,7 @@
  *
  * A command's name may be two words (`wire show`); the longest name that fits is taken. */
 #include "cli/cli.h"
+#include "cli/program/help_problems.h"
 #include "cli/stop.h"
 #include "cli/version.h"
 #include "sys/memory.h"
@@ -107,7 +108,7 @@ static int print_help(struct cli *cli, int argc, char **argv)
         cli_command_help(&cli->out, command);
     } else if (family != NULL && argc == 1) {
         cli_family_help(&cli->out, family);
-    } else {
+    } else if (argc > 1 || !help_problems(&cli->out, argv[0])) {
         return unknown_command(argc, argv);
     }
     return (int)cli_flush(cli);

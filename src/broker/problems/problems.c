@@ -1,0 +1,137 @@
+/* problems.c - finds the problems; see problems.h. */
+#include "broker/problems/problems.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "broker/disks.h"
+#include "broker/raft/raft.h"
+#include "broker/tier/tier.h"
+#include "log/partition/producers_query.h"
+
+#define TIER_RETRIES_MS 5000 /* A shorter failure of the store is only a note. */
+
+/* What the reports are about. */
+struct subject {
+    struct problem_sink *sink;
+    struct view topic; /* Empty: the whole node. */
+    int32_t partition;
+    bool may_pass; /* It may be a passing condition, so it is only a note. */
+};
+
+PRINTF(3, 4)
+static void report(struct subject subject, enum problem problem, const char *format, ...)
+{
+    char detail[PROBLEM_DETAIL_BYTES];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(detail, sizeof(detail), format, arguments);
+    va_end(arguments);
+    char *see = strstr(detail, problem_defs[problem].see);
+    if (see != NULL) *see = '\0';
+    struct problem_report found = problem_report_of(problem, detail);
+    found.topic = subject.topic;
+    found.partition = subject.partition;
+    if (subject.may_pass) found.severity = SEVERITY_NOTE;
+    subject.sink->add(subject.sink, &found);
+}
+
+/* ---- the node -------------------------------------------------------------------------------- */
+
+static void check_directory(struct subject subject, const struct node *node, uint32_t index)
+{
+    static const enum problem problems[] = {[DISK_SLOW] = PROBLEM_DISK_SLOW,
+                                            [DISK_FULL] = PROBLEM_DISK_FULL,
+                                            [DISK_HUNG] = PROBLEM_DISK_HUNG};
+    struct log_dir_info info;
+    logs_dir_info(node->logs, index, &info);
+    struct disk_report disk = disks_report(node, index);
+    const char *kind = disk.has_replicas ? "log" : "metadata",
+               *path = node->options.log_dirs[index];
+    if (info.error != 0)
+        report(subject, PROBLEM_LOG_DIRECTORY_OFFLINE, "the %s directory \"%s\" is offline: %s",
+               kind, path, say_errno(info.error));
+    else if (disk.symptom != DISK_HEALTHY)
+        report(subject, problems[disk.symptom], "the %s directory \"%s\" is %s%s", kind, path,
+               disk_condition_name(disk.symptom), disk.at_limit ? " (dohle.disk.max.bytes)" : "");
+}
+
+static void check_quorum(struct subject subject, const struct node *node)
+{
+    struct raft *raft = node->process->raft;
+    if (node->process->state > PROCESS_SERVING || !raft_loaded(raft)) return;
+    const struct quorum *quorum = raft_quorum(raft);
+    int64_t now_ms = io_now_ms(node->io);
+    if (quorum_refusal(quorum).leader_id >= 0) {
+        report(subject, PROBLEM_QUORUM_DIVERGED,
+               "it refuses to follow node %d, which lacks metadata that it has committed",
+               quorum_refusal(quorum).leader_id);
+    } else if (node->process->state == PROCESS_SERVING && quorum_is_split(quorum, now_ms)) {
+        report(subject, PROBLEM_QUORUM_DIVERGED, "%s", QUORUM_SPLIT_TEXT);
+    } else if (!quorum_has_leader(quorum, now_ms)) {
+        subject.may_pass = true; /* An election. The commands ask the quorum itself too. */
+        report(subject, PROBLEM_QUORUM_NO_LEADER, "it cannot reach a leader of the quorum");
+    }
+}
+
+void problems_of_node(struct node *node, struct problem_sink *sink)
+{
+    struct subject subject = {.sink = sink, .topic = VIEW_EMPTY, .partition = -1};
+    assert(node->index == 0);
+    for (uint32_t i = 0; i < node_dir_count(&node->options); i++)
+        check_directory(subject, node, i);
+    check_quorum(subject, node);
+}
+
+/* ---- replicas -------------------------------------------------------------------------------- */
+
+static void check_log(struct subject subject, struct replica *replica)
+{
+    struct replica_copy copy = repair_copy_of(replica);
+    if (copy.condition == COPY_FAILED)
+        report(subject, PROBLEM_REPLICA_OFFLINE, "its log or its log directory cannot be used");
+    else if (copy.condition == COPY_INTACT && copy.hole_end > 0)
+        report(subject, PROBLEM_REPLICA_DAMAGED,
+               "segments are missing between offsets %lld and %lld", (long long)copy.hole_start,
+               (long long)copy.hole_end - 1);
+}
+
+static void check_transactions(struct subject subject, const struct replica *replica)
+{
+    if (replica->log == NULL || !log_is_ready(replica->log)) return;
+    int64_t age_ms = log_oldest_transaction_ms(replica->log);
+    if (age_ms > 0 && age_ms > broker_setting_number(replica->node, "transaction.max.timeout.ms"))
+        report(subject, PROBLEM_TRANSACTION_HANGING,
+               "a transaction has been open for %lld s, and consumers stop at offset %lld",
+               (long long)age_ms / 1000, (long long)log_last_stable(replica->log));
+}
+
+/* A reason that carries the name of a problem is reported under that name. */
+static void check_tier(struct subject subject, struct replica *replica)
+{
+    struct tier_status status;
+    if (!tier_status(replica, &status) || !status.failing) return;
+    if (status.delete_failure != NULL)
+        report(subject,
+               problem_named_in(view_of_string(status.delete_failure), PROBLEM_TIER_DELETE_FAILING),
+               "remote segments are not deleted: %s", status.delete_failure);
+    if (status.blocked_ms < 0) return;
+    subject.may_pass = status.blocked_ms < TIER_RETRIES_MS;
+    report(subject, problem_named_in(view_of_string(status.blocked), PROBLEM_TIER_COPY_FAILING),
+           "copying to tiered storage has stopped: %s", status.blocked);
+}
+
+void problems_of_replica(struct replica *replica, struct problem_sink *sink)
+{
+    const struct image_partition *state = replica_metadata(replica);
+    if (state == NULL) return;
+    struct subject subject = {.sink = sink,
+                              .topic =
+                                  image_topic_by_id(replica->node->image, replica->topic_id)->name,
+                              .partition = replica->partition};
+    if (state->leader == IMAGE_NO_LEADER)
+        report(subject, PROBLEM_PARTITION_OFFLINE, "it has no leader");
+    check_log(subject, replica);
+    check_tier(subject, replica);
+    if (state->leader == replica->node->options.node_id) check_transactions(subject, replica);
+}
