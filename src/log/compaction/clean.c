@@ -13,8 +13,10 @@
 #include "log/compaction/cleaner.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
+#include "log/partition/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
+#include "log/retention/epochs_flush.h"
 #include "log/segment/index_cache.h"
 
 /* ---- the input of a pass --------------------------------------------------------------------- */
@@ -419,13 +421,26 @@ void logs_clean_abandon(struct logs *logs)
     logs->cleaner->pass = NULL;
 }
 
+/* Recovery finds the leader epochs that their file lacks in the batches, and a pass may remove the
+ * first batches of an epoch. So it waits for the file. */
+static bool clean_awaits_epochs(const struct clean *clean)
+{
+    return !log_epochs_are_flushed(clean->log, clean->dirty_end) &&
+           log_job_is_running(clean->log, LOG_JOB_STORE_EPOCHS);
+}
+
 /* Copy one slice of the producers, and start the job after the last. Producers are independent of
  * each other, so they need not be copied at the same offset. */
 static void clean_prepare(struct clean *clean)
 {
-    const struct log *log = clean->log;
+    struct log *log = clean->log;
     const struct map *map = &log->producers.map;
     if (!log_is_readable(log) || log->logs->stopping) {
+        clean_end(clean, -ECANCELED);
+        return;
+    }
+    if (!log_epochs_are_flushed(log, clean->dirty_end)) { /* The job has reported its failure. */
+        log->cleaner.retry_ms = io_now_ms(log->logs->io) + CLEAN_RETRY_MS;
         clean_end(clean, -ECANCELED);
         return;
     }
@@ -463,6 +478,7 @@ static bool clean_take_memory(struct logs *logs)
 int64_t logs_clean_turn(struct logs *logs, int64_t now_ms)
 {
     if (logs->cleaner->pass != NULL && logs->cleaner->pass->active_sweep.active) {
+        if (clean_awaits_epochs(logs->cleaner->pass)) return INT64_MAX;
         clean_prepare(logs->cleaner->pass);
         return now_ms;
     }
@@ -497,7 +513,11 @@ int64_t logs_clean_turn(struct logs *logs, int64_t now_ms)
     logs->cleaner->pass = clean;
     log->holds++;
     log->modified = true;
-    clean_prepare(clean);
+    if (!log_epochs_are_flushed(log, clean->dirty_end)) {
+        log_missing_head_store(log); /* Before the epochs lose the former start. */
+        log_epochs_flush(log);
+    }
+    if (!clean_awaits_epochs(clean)) clean_prepare(clean);
     return now_ms;
 }
 

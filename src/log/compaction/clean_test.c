@@ -180,6 +180,26 @@ static void active_producers_keep_their_last(void **state)
     assert_int_equal(out.offset_first, 0);
 }
 
+/* The batches no longer show where the second epoch began. */
+static void leader_epochs_survive_a_crash(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    assert_int_equal(log_epoch_begin(log, 1), LOG_OK);
+    put(rig, log, 0, false);
+    assert_int_equal(log_epoch_begin(log, 2), LOG_OK);
+    for (int i = 0; i < 3; i++)
+        put(rig, log, 1, false);
+    roll(rig, log);
+    clean(rig);
+    assert_int_equal(rig->logs->cleaner->passes, 1);
+    rig_crash(rig);
+    rig_start(rig);
+    log = rig_log(rig);
+    assert_int_equal(log_epoch_at(log, 0), 1);
+    assert_int_equal(log_epoch_at(log, 1), 2);
+}
+
 /* A crash or a truncation can remove it, and the producer then sends it again. */
 static void an_uncommitted_batch_is_not_a_producers_last(void **state)
 {
@@ -207,7 +227,8 @@ static void producers_are_copied_in_slices(void **state)
         rig_append(rig, log, &(struct rig_batch){.count = 1, .producer_id = id});
     put(rig, log, 0, false);
     roll(rig, log);
-    while (!log_job_is_running(log, LOG_JOB_COMPACTION))
+    while (!log_job_is_running(log, LOG_JOB_COMPACTION) ||
+           log_job_is_running(log, LOG_JOB_STORE_EPOCHS))
         rig_turn(rig);
     assert_in_range(rig->logs->cleaner->pass->active_count, 1, 2000);
     for (; id <= 6000; id++) /* The map grows during the copy. */
@@ -565,6 +586,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CLEAN_TEST(newest_of_each_key),
         CLEAN_TEST(tombstones_go),
+        CLEAN_TEST(leader_epochs_survive_a_crash),
         CLEAN_TEST(active_producers_keep_their_last),
         CLEAN_TEST(an_uncommitted_batch_is_not_a_producers_last),
         CLEAN_TEST(producers_are_copied_in_slices),

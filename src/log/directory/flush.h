@@ -3,6 +3,7 @@
 #pragma once
 
 #include "log/partition/partition.h"
+#include "log/retention/epochs_flush.h"
 
 struct log_flusher {
     int64_t next_checkpoint_ms; /* Monotonic: recovery points and log start offsets are due. */
@@ -15,9 +16,6 @@ struct log_flusher {
 };
 
 void logs_flush_init(struct logs *logs);
-
-/* Queue a write of leader-epoch-checkpoint. The log must have a directory that is online. */
-void log_epochs_flush(struct log *log);
 
 /* Returns whether more can be done now. */
 bool logs_flush_turn(struct logs *logs, int64_t now_ms);

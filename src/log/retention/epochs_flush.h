@@ -1,0 +1,10 @@
+/* epochs_flush.h - the job that writes leader-epoch-checkpoint. Thread: the shard's. */
+#pragma once
+
+#include "log/partition/partition.h"
+
+/* Queue a write of the file, unless one is queued. The log must have a directory that is online. */
+void log_epochs_flush(struct log *log);
+
+/* Whether the file has the leader epochs of all offsets below `end`. The log must be loaded. */
+bool log_epochs_are_flushed(const struct log *log, int64_t end);
