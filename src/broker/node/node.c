@@ -238,6 +238,8 @@ static void node_turn_end(struct shard *shard)
     next = sooner_ms(next, disks_turn(node));
     next = sooner_ms(next, replicas_turn(node));
     next = sooner_ms(next, followers_turn(node));
+    if (node->index == 0)
+        next = sooner_ms(next, added_directories_turn(node, &private_of(node)->added));
     private_of(node)->next_ms = sooner_ms(next, sooner_ms(logs_next, assignments_turn(node)));
     /* The logs tell of ends that moved only now: who waits for them acts in a turn of its own, at
      * once. */

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/broker.h"
+#include "broker/node/added_directories.h"
 #include "broker/node/node.h"
 #include "broker/raft/subscriber.h"
 #include "broker/replica/replica.h"
@@ -15,11 +16,12 @@ struct node_private {
     struct logs_part logs_part;
     struct shards_watch logs_watch;
     struct image_watch image_watch;
-    struct arena host_limits;  /* Of max.connections.per.ip.overrides. */
-    bool started;              /* The replicas are loaded and clients are accepted. */
-    bool shutdown_pending;     /* First shard: node_shutdown() waits for the hand-over. */
-    bool resigning;            /* First shard: raft_hand_over() was called. */
-    bool has_reused_id;        /* First shard: the registration waits; see reused_id.h. */
+    struct added_directories added; /* First shard. */
+    struct arena host_limits;       /* Of max.connections.per.ip.overrides. */
+    bool started;                   /* The replicas are loaded and clients are accepted. */
+    bool shutdown_pending;          /* First shard: node_shutdown() waits for the hand-over. */
+    bool resigning;                 /* First shard: raft_hand_over() was called. */
+    bool has_reused_id;             /* First shard: the registration waits; see reused_id.h. */
     int64_t catch_up_offset;   /* First shard: image_offset when the startup deadline was set. */
     uint32_t new_directories;  /* First shard: see directories_open(). */
     bool listeners_due;        /* Configs have changed: see listening.h. */
