@@ -175,7 +175,9 @@ class Reader {
       this.items.push({ ...record, partition: result.partition });
     }
     this.positions[result.partition] = Math.max(this.positions[result.partition], result.next);
-    if (result.fault) throw new Error(`Partition ${result.partition} cannot be read at offset ${result.next}: ${result.fault}.`);
+    if (result.fault) {
+      throw new Error(`Partition ${result.partition} of ${this.topic} cannot be read at offset ${result.next}: ${result.fault}. Run "dohle repair".`);
+    }
   }
 
   /** Reads until there are `wanted` more matches, the end is reached or time is up. @param {number} wanted */

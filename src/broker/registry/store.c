@@ -28,7 +28,7 @@ const char *store_explain(int16_t error, bool *final)
     case KAFKA_UNSUPPORTED_VERSION:
         return "is led by a broker that cannot guard its ids (Apache Kafka, or an older Dohle), or "
                "refuses the record's timestamp; move the partition to current Dohle nodes";
-    case KAFKA_CORRUPT_MESSAGE: return "has a corrupt batch; run `dohle log check`";
+    case KAFKA_CORRUPT_MESSAGE: return "has a corrupt batch; run `dohle repair`";
     default: *final = false;
     }
     switch (error) {

@@ -89,8 +89,8 @@ static enum store_load_result apply_batch(struct loading *loading,
                                           struct view bytes)
 {
     struct store_position *position = &loading->store->position;
-    if (batch_last_offset(header) < position->next_offset) return LOAD_OK;
     if (!batch_crc_valid(header, bytes)) return LOAD_CORRUPT;
+    if (batch_last_offset(header) < position->next_offset) return LOAD_OK;
     /* Compaction has overtaken this node, and may have removed a tombstone that it needs. */
     if (position->loaded && header->magic == 2 &&
         (header->base_offset > position->next_offset ||

@@ -1,4 +1,6 @@
 /* store_reader.c - syncs: follows the topic with ListOffsets and Fetch, wherever its leader is. */
+#include <stdio.h>
+
 #include "broker/metadata/metadata.h"
 #include "broker/registry/store_inside.h"
 
@@ -42,8 +44,12 @@ static void retry(struct registry_store *store, int16_t error)
     if (store->state == STORE_STOPPED) return;
     if ((final || failing_ms >= LOG_AFTER_MS) && problem != reader->logged) {
         reader->logged = problem;
-        say(store->node->say, SAY_WARN, SAY_IN_BROKER, "schema registry: the topic %.*s %s",
-            (int)store->topic.size, (const char *)store->topic.data, problem);
+        char place[64] = "";
+        if (error == KAFKA_CORRUPT_MESSAGE)
+            (void)snprintf(place, sizeof(place), " (partition 0, offset %lld)",
+                           (long long)reader->position.next_offset);
+        say(store->node->say, SAY_WARN, SAY_IN_BROKER, "schema registry: the topic %.*s%s %s",
+            (int)store->topic.size, (const char *)store->topic.data, place, problem);
     }
     list_foreach (link, &reader->waiting) {
         struct registry_operation *operation = container_of(link, struct registry_operation, link);

@@ -34,7 +34,8 @@ static const char *explain(int16_t error)
                "original count";
     case KAFKA_TOPIC_AUTHORIZATION_FAILED:
         return "this broker's principal needs Read and Write on the topic " REMOTE_METADATA_TOPIC;
-    case KAFKA_CORRUPT_MESSAGE: return "a batch of " REMOTE_METADATA_TOPIC " is corrupt";
+    case KAFKA_CORRUPT_MESSAGE:
+        return "a batch of " REMOTE_METADATA_TOPIC " is corrupt; run `dohle repair`";
     default: return "the leader of a partition of " REMOTE_METADATA_TOPIC " is not available";
     }
 }
@@ -60,8 +61,9 @@ static void retry(struct tier_metadata *metadata, int16_t error)
     if (problem != NULL && problem != metadata->logged && !list_empty(&metadata->partitions) &&
         say_allowed(&tier->failure_log, now_ms, &dropped)) {
         metadata->logged = problem;
-        say(tier->node->say, SAY_WARN, SAY_IN_LOG, "could not read %s-%d (%s): %s",
-            REMOTE_METADATA_TOPIC, metadata->index, kafka_error_name(error), problem);
+        say(tier->node->say, SAY_WARN, SAY_IN_LOG, "could not read %s-%d (%s) at offset %lld: %s",
+            REMOTE_METADATA_TOPIC, metadata->index, kafka_error_name(error),
+            (long long)metadata->next_offset, problem);
     }
     int64_t pause_ms = MIN(RETRY_MIN_MS + now_ms - metadata->failing_since_ms, RETRY_MAX_MS);
     shard_timer_set(tier->node->shard, &metadata->timer, now_ms + pause_ms);

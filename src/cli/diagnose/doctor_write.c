@@ -261,7 +261,7 @@ static bool holds_record(struct writing *w, struct view records)
         struct compress_work work;
         struct record_iter iter;
         struct record record;
-        if (header.magic != 2) continue;
+        if (header.magic != 2 || !batch_crc_valid(&header, batch)) continue;
         compress_work_init(&work, w->doctor->cli->mem);
         record_iter_begin(&iter, &work, &header, batch);
         while (!found && record_next(&iter, &record))

@@ -39,6 +39,49 @@ void consume_report_stalled(struct consume *consume)
     offsets_report_error(&consume->client.talk, &consume->rows, KAFKA_REQUEST_TIMED_OUT, problem);
 }
 
+void consume_report_corrupt(struct consume *consume,
+                            struct offset_row *row,
+                            int64_t offset,
+                            const char *detail)
+{
+    (void)cli_fail(consume->client.cli, CLI_FAILED,
+                   "reading partition %d of \"%.*s\": corrupt batch at offset %lld: %s",
+                   row->partition, (int)row->topic.size, (const char *)row->topic.data,
+                   (long long)offset, detail);
+    row->error = KAFKA_CORRUPT_MESSAGE;
+    row->reported = true;
+}
+
+static bool means_corruption(rd_kafka_resp_err_t error)
+{
+    return error == RD_KAFKA_RESP_ERR__BAD_MSG || error == RD_KAFKA_RESP_ERR__BAD_COMPRESSION ||
+           error == RD_KAFKA_RESP_ERR__NOT_IMPLEMENTED; /* An unknown magic byte or codec. */
+}
+
+void consume_report_error(struct consume *consume,
+                          struct consume_part *part,
+                          const rd_kafka_message_t *message)
+{
+    struct offset_row *row = &consume->rows.items[part - consume->parts];
+    const char *detail = consume->client.rd.message_errstr(message);
+    char what[360];
+    part->server_failed = message->err == RD_KAFKA_RESP_ERR_UNKNOWN;
+    part->behind_transaction = false;
+    if (means_corruption(message->err)) {
+        consume_report_corrupt(consume, row, message->offset, detail);
+        return;
+    }
+    bool corrupt = message->err == RD_KAFKA_RESP_ERR_INVALID_MSG;
+    int size = snprintf(what, sizeof(what), "reading partition %d of \"%.*s\"", row->partition,
+                        (int)row->topic.size, (const char *)row->topic.data);
+    if (corrupt && size > 0 && (size_t)size < sizeof(what))
+        (void)snprintf(what + size, sizeof(what) - (size_t)size, ": corrupt batch at offset %lld",
+                       (long long)message->offset);
+    (void)client_fail(&consume->client, what, message->err, detail);
+    row->error = corrupt ? KAFKA_CORRUPT_MESSAGE : KAFKA_UNKNOWN_SERVER_ERROR;
+    row->reported = true;
+}
+
 /* Kafka has no error codes of its own for remote storage. */
 static void hint_at_storage(struct consume *consume)
 {
@@ -181,12 +224,22 @@ static enum cli_exit open_consumer(struct consume *consume,
                                    struct cli *cli,
                                    enum consume_where from)
 {
-    static const char *const alone[] = {"auto.offset.reset",       "error",
-                                        "fetch.message.max.bytes", "4194304",
-                                        CLIENT_METADATA_DEFAULTS,  NULL};
-    static const char *const grouped[] = {"auto.offset.reset",       "earliest",
-                                          "fetch.message.max.bytes", "4194304",
-                                          CLIENT_METADATA_DEFAULTS,  NULL};
+    static const char *const alone[] = {"auto.offset.reset",
+                                        "error",
+                                        "check.crcs",
+                                        "true",
+                                        "fetch.message.max.bytes",
+                                        "4194304",
+                                        CLIENT_METADATA_DEFAULTS,
+                                        NULL};
+    static const char *const grouped[] = {"auto.offset.reset",
+                                          "earliest",
+                                          "check.crcs",
+                                          "true",
+                                          "fetch.message.max.bytes",
+                                          "4194304",
+                                          CLIENT_METADATA_DEFAULTS,
+                                          NULL};
     const char *group = cli_value(cli, "group");
     const char *reset = from == CONSUME_END ? "latest" : "earliest";
     /* A group.id in an application's properties file must not make this commit its offsets. */
@@ -350,6 +403,7 @@ const struct cli_command command_consume = {
         "Reads all partitions and commits nothing, or with --group reads the assigned "
         "partitions. Stops at the end offsets seen at startup, unless --follow is given. "
         "If partitions are unavailable, it prints the others, names them and exits with 1. "
+        "A corrupt batch ends its partition in the same way. "
         "`dohle produce --format json` reads the --json output. Progress is shown on the "
         "terminal when the output is redirected.\n\n"
         "With a registry or a schema file, Avro, Protobuf and JSON Schema records are printed as JSON, and those that cannot be decoded as hex with the reason. Internal topics are decoded with --decode, --json or --format full. So are records of the cluster's built-in registry, and those also on a terminal.\n\n"

@@ -118,6 +118,17 @@ bool consume_is_stalled(const struct consume *consume);
 /* Prints the partitions whose rows have REQUEST_TIMED_OUT. */
 void consume_report_stalled(struct consume *consume);
 
+/* Prints the error that `message` carries, and sets it in the partition's row. */
+void consume_report_error(struct consume *consume,
+                          struct consume_part *part,
+                          const rd_kafka_message_t *message);
+
+/* The same for a corrupt batch at `offset`. */
+void consume_report_corrupt(struct consume *consume,
+                            struct offset_row *row,
+                            int64_t offset,
+                            const char *detail);
+
 /* Read `rows` without a group (consume_partitions.c), up to `until` if it is not NULL, or as a
  * member (consume_group.c). Errors are printed; those of single partitions are left in the rows. */
 MUST_USE enum cli_exit consume_partitions(struct consume *consume,

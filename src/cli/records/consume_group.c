@@ -48,9 +48,22 @@ static enum cli_exit commit(struct consume *consume)
     return (enum cli_exit)client_fail(client, "could not commit offsets", error, NULL);
 }
 
-static enum cli_exit take(struct consume *consume, const rd_kafka_message_t *message)
+/* After a corrupt batch, the group resumes at that batch. */
+static enum cli_exit take_error(struct consume *consume, const rd_kafka_message_t *message)
 {
     struct client *client = &consume->client;
+    struct consume_part *part = consume_part_of(consume, message);
+    if (part == NULL)
+        return (enum cli_exit)client_fail(client, "reading", message->err,
+                                          client->rd.message_errstr(message));
+    consume_report_error(consume, part, message);
+    if (consume->rows.items[part - consume->parts].error == KAFKA_CORRUPT_MESSAGE)
+        (void)commit(consume);
+    return CLI_FAILED;
+}
+
+static enum cli_exit take(struct consume *consume, const rd_kafka_message_t *message)
+{
     if (message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
         struct consume_part *part = consume_part_of(consume, message);
         if (part != NULL) *part = (struct consume_part){.done = true, .stop = message->offset};
@@ -58,9 +71,7 @@ static enum cli_exit take(struct consume *consume, const rd_kafka_message_t *mes
     }
     /* The library reconnects by itself. */
     if (message->err == RD_KAFKA_RESP_ERR__TRANSPORT) return CLI_OK;
-    if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR)
-        return (enum cli_exit)client_fail(client, "reading", message->err,
-                                          client->rd.message_errstr(message));
+    if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR) return take_error(consume, message);
     if (!consume_print(&consume->printer, message)) return CLI_FAILED;
     consume->progress.records++;
     consume->progress.bytes += message->len + message->key_len;

@@ -38,8 +38,9 @@ static bool advance(struct consume_refetch *refetch, int64_t offset, struct reco
             if (out->offset >= offset) return out->offset == offset;
         end_batch(refetch);
         if (!batch_next(&refetch->scan, &refetch->header, &batch)) return false;
-        refetch->in_batch =
-            refetch->header.magic == 2 && batch_last_offset(&refetch->header) >= offset;
+        refetch->in_batch = refetch->header.magic == 2 &&
+                            batch_last_offset(&refetch->header) >= offset &&
+                            batch_crc_valid(&refetch->header, batch);
         if (refetch->in_batch)
             record_iter_begin(&refetch->iter, &refetch->work, &refetch->header, batch);
     }

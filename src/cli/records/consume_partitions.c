@@ -122,23 +122,29 @@ static bool is_finished(const struct reading *reading)
            (consume->limit > 0 && consume->progress.records >= consume->limit);
 }
 
-static void take_error(struct reading *reading,
-                       struct consume_part *part,
-                       const rd_kafka_message_t *message)
+/* Whether the partition has no such offset, not even among the records that were just appended. */
+static bool is_beyond_end(struct consume *consume, const struct offset_row *row, int64_t offset)
 {
-    struct consume *consume = reading->consume;
-    struct offset_row *row = &consume->rows.items[part - consume->parts];
-    char what[320];
-    (void)snprintf(what, sizeof(what), "reading partition %d of \"%.*s\"", row->partition,
-                   (int)row->topic.size, (const char *)row->topic.data);
-    (void)client_fail(&consume->client, what, message->err,
-                      consume->client.rd.message_errstr(message));
-    bool corrupt = message->err == RD_KAFKA_RESP_ERR_INVALID_MSG;
-    row->error = corrupt ? KAFKA_CORRUPT_MESSAGE : KAFKA_UNKNOWN_SERVER_ERROR;
-    row->reported = true;
-    part->server_failed = message->err == RD_KAFKA_RESP_ERR_UNKNOWN;
-    part->behind_transaction = false;
-    if (consume->follow) reading->code = CLI_FAILED;
+    struct talk *talk = &consume->client.talk;
+    struct offset_rows now = {0};
+    return offset >= row->end && offsets_add(talk, &now, row->topic, row->partition) != NULL &&
+           offsets_list(talk, &now, OFFSETS_END) && now.items->error == KAFKA_NONE &&
+           offset >= now.items->end;
+}
+
+/* No CRC covers a batch's base offset, and a wrong one would end the partition early. False: that
+ * was printed. A partition that is followed may be truncated, so its offsets prove nothing. */
+static bool check_offset(struct consume *consume, struct offset_row *row, int64_t offset)
+{
+    char detail[80];
+    if (consume->follow || (offset >= row->target && !is_beyond_end(consume, row, offset))) {
+        row->target = offset + 1;
+        return true;
+    }
+    (void)snprintf(detail, sizeof(detail), "the next record has the offset %lld",
+                   (long long)offset);
+    consume_report_corrupt(consume, row, row->target, detail);
+    return false;
 }
 
 /* True: the partition is done. */
@@ -152,9 +158,12 @@ static bool take(struct reading *reading,
     /* librdkafka may learn of a new partition later than this command. */
     if (message->err == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION && part->added) return false;
     if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        take_error(reading, part, message);
+        consume_report_error(consume, part, message);
+        if (consume->follow) reading->code = CLI_FAILED;
         return true;
     }
+    if (!check_offset(consume, &consume->rows.items[part - consume->parts], message->offset))
+        return true;
     if (message->offset >= part->stop) return true;
     if (!consume_print(&consume->printer, message)) {
         reading->code = CLI_FAILED;

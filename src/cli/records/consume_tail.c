@@ -74,6 +74,7 @@ static bool scan(struct search *s, int64_t first, int64_t end, int64_t wanted)
             return false;
         struct batch_scan batches = batch_scan_of(data->records);
         while (s->next < end && s->found < 0 && batch_next(&batches, &header, &batch)) {
+            if (!batch_crc_valid(&header, batch)) return false;
             if (!is_hidden(data, &header) && !count_batch(s, &header, batch)) return false;
             s->next = MAX(s->next, MIN(batch_last_offset(&header), end - 1) + 1);
         }

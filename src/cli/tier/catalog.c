@@ -94,8 +94,16 @@ static bool apply(struct catalog *catalog, struct view value)
     return map_insert(&catalog->segments, &added->by_id);
 }
 
+static void report_corrupt(struct cli *cli, int32_t partition, int64_t offset)
+{
+    (void)cli_fail(cli, CLI_FAILED, REMOTE_METADATA_TOPIC "-%d has a corrupt batch at offset %lld",
+                   partition, (long long)offset);
+    cli_hint(cli, "`dohle repair` lists damaged partitions");
+}
+
 static bool apply_batches(struct catalog *catalog,
                           struct cli *cli,
+                          int32_t partition,
                           struct view batches,
                           int64_t *position)
 {
@@ -118,11 +126,11 @@ static bool apply_batches(struct catalog *catalog,
         if (intact) *position = MAX(*position, batch_last_offset(&header) + 1);
     }
     compress_work_free(&work);
+    intact = intact && scan.fault == RECORD_OK;
     if (!memory)
         (void)cli_fail(cli, CLI_FAILED, "out of memory");
     else if (!intact)
-        (void)cli_fail(cli, CLI_FAILED, REMOTE_METADATA_TOPIC " has a corrupt batch at offset %lld",
-                       (long long)*position);
+        report_corrupt(cli, partition, *position);
     return memory && intact;
 }
 
@@ -162,7 +170,12 @@ static bool fetch(struct catalog *catalog,
             : NULL;
     int16_t error = data != NULL ? data->error_code : response->error_code;
     int64_t before = *position;
-    if (error == 0 && data != NULL && !apply_batches(catalog, talk->cli, data->records, position))
+    if (error == KAFKA_CORRUPT_MESSAGE) {
+        report_corrupt(talk->cli, row->partition, *position);
+        return false;
+    }
+    if (error == 0 && data != NULL &&
+        !apply_batches(catalog, talk->cli, row->partition, data->records, position))
         return false;
     if (*position > before || (error == 0 && talk_backoff(talk, 0))) return true;
     (void)talk_fail(talk, "reading " REMOTE_METADATA_TOPIC,

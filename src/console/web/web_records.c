@@ -100,7 +100,6 @@ static enum record_fault put_batch(struct listing *listing,
             put_record(listing, &record);
         return legacy_iter_end(&legacy);
     }
-    if (!batch_crc_valid(header, batch)) return RECORD_CRC;
     record_iter_begin(&iter, &listing->work, header, batch);
     while (!is_full(listing) && record_next(&iter, &record))
         put_record(listing, &record);
@@ -132,7 +131,10 @@ static void put_partition(struct listing *listing, struct fetch_response_partiti
     JSON_PUT(&listing->writer, JSON_OBJECT(NULL), JSON_INT("partition", partition->partition_index),
              JSON_INT("errorCode", partition->error_code), JSON_ARRAY("records"));
     while (fault == RECORD_OK && !is_full(listing) && batch_next(&scan, &header, &batch)) {
-        if (!is_hidden(listing, partition, &header)) fault = put_batch(listing, &header, batch);
+        if (!batch_crc_valid(&header, batch))
+            fault = RECORD_CRC; /* Its attributes do not tell whether it is hidden. */
+        else if (!is_hidden(listing, partition, &header))
+            fault = put_batch(listing, &header, batch);
         if (fault == RECORD_OK && !is_full(listing))
             listing->next = MAX(listing->next, after(batch_last_offset(&header)));
     }
