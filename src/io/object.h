@@ -13,6 +13,7 @@
  *   -ENODEV     the bucket or folder does not exist
  *   -EACCES     the credentials are missing, wrong or not permitted
  *   -EINVAL     the key is malformed, or the store rejects the request for good
+ *   -ENODATA    a folder's disk cannot read these bytes (reads only); that may pass
  *   -ECANCELED  io_object_cancel()
  *   others      (-EIO, -ETIMEDOUT, -ENOSPC, -ENOMEM, ...) try again later
  * A write or deletion that failed or was cancelled may still take effect, even later.

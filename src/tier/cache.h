@@ -26,6 +26,7 @@ struct tier_cache_options {
     /* For cached and arriving data. One reader at a time may exceed it, by what its next batch
      * needs. */
     uint64_t limit_bytes;
+    bool unreadable_is_damaged; /* An unreadable sector gives TIER_E_DAMAGED, not TIER_E_STORE. */
     /* A call for this partition may now get further. May be NULL. Called from io_turn(). */
     void (*ready)(void *context, struct uuid topic_id, int32_t partition);
     void *context;

@@ -287,7 +287,9 @@ static enum tier_result download_failed(struct tier_load *load)
     const struct tier_entry_key *key = &load->entry->key;
     if (load->get.result != -ENOENT) {
         (void)snprintf(load->why, sizeof(load->why), "%s", load->get.error);
-        return TIER_E_STORE;
+        bool unreadable = load->get.result == -ENODATA;
+        return unreadable && load->cache->options.unreadable_is_damaged ? TIER_E_DAMAGED
+                                                                        : TIER_E_STORE;
     }
     if (load->whole && key->kind == TIER_ENTRY_INDEX && key->number == TIER_INDEX_TXN)
         return TIER_OK;

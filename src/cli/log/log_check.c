@@ -310,7 +310,9 @@ static void open_checkpoint(struct dump *dump,
     if (!dump_file_open(dump, path, out)) return;
     out->path = out->name = name;
     dump->files++;
-    if (!checkpoint_valid(out->bytes, true))
+    if (dump_file_report_unreadable(out))
+        dump_file_close(out);
+    else if (!checkpoint_valid(out->bytes, true))
         dump_problem(dump, out, -1, "malformed checkpoint file: it will be ignored");
 }
 
@@ -491,7 +493,8 @@ const struct cli_command command_log_check = {
     .arguments = "DIR... [--verbose] [--json]",
     .about = "DIR is an entry of log.dirs or a partition directory. Reads every byte and changes "
              "nothing. Validates the checksums, structure and order of batches and records, "
-             "indexes, leader epochs, producer snapshots, aborted transactions and checkpoints.\n\n"
+             "indexes, leader epochs, producer snapshots, aborted transactions and checkpoints. "
+             "Bytes that the disk cannot read are reported, and the check goes on.\n\n"
              "After an unclean shutdown it shows for each partition where log recovery would start "
              "and what it would truncate. It also finds corruption below the recovery point, which "
              "recovery does not read. A journal that needs `dohle log replay` is a problem.\n\n"

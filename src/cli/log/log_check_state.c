@@ -35,6 +35,12 @@ static bool open_named(struct replay *replay, struct dump_file *file, char *path
     return dump_file_open(replay->part->dump, path, file);
 }
 
+/* A file with unreadable bytes has been reported, and is compared with nothing. */
+static bool is_readable(const struct dump_file *file)
+{
+    return dump_file_is_readable(file, 0, file->bytes.size);
+}
+
 static bool open_numbered(struct replay *replay,
                           struct dump_file *file,
                           char *path,
@@ -91,7 +97,7 @@ static void compare_snapshot(struct replay *replay, int64_t number)
     char path[CHECK_PATH_BYTES];
     struct dump_file file;
     if (!open_numbered(replay, &file, path, number, "snapshot")) return;
-    struct view bytes = file.bytes;
+    struct view bytes = is_readable(&file) ? file.bytes : VIEW_EMPTY;
     uint32_t count = bytes.size < SNAPSHOT_HEAD_BYTES
                          ? 0
                          : (bytes.size - SNAPSHOT_HEAD_BYTES) / SNAPSHOT_ENTRY_BYTES;
@@ -131,6 +137,7 @@ static void compare_aborted(struct replay *replay,
                             const struct producer_ended *txn)
 {
     struct view bytes = replay->txns.bytes;
+    if (!is_readable(&replay->txns)) return;
     skip_removed_transactions(replay, txn->offset_last);
     if (bytes.size < replay->txn_at + INDEX_TXN_BYTES) {
         /* Above the recovery point the index need not be on disk yet; recovery rebuilds it. */
@@ -258,8 +265,8 @@ static void load_epochs(struct replay *replay)
     char path[CHECK_PATH_BYTES];
     struct dump_file file;
     if (!open_named(replay, &file, path, "leader-epoch-checkpoint")) return;
-    replay->has_epochs =
-        epochs_read(replay->part->dump->cli->mem, &replay->epochs, file.bytes) == LOG_OK;
+    replay->has_epochs = is_readable(&file) && epochs_read(replay->part->dump->cli->mem,
+                                                           &replay->epochs, file.bytes) == LOG_OK;
     dump_file_close(&file);
 }
 
@@ -298,7 +305,7 @@ void check_state(struct check_partition *part)
         part->bytes += file.bytes.size;
         sound = replay_segment(&replay, &file, base);
         skip_removed_transactions(&replay, part->end);
-        if (sound && replay.txn_at < replay.txns.bytes.size)
+        if (sound && is_readable(&replay.txns) && replay.txn_at < replay.txns.bytes.size)
             check_problem(
                 part,
                 "the transaction index of segment %lld has transactions that are not in the log",

@@ -105,7 +105,10 @@ void dump_one(struct dump *dump, struct dump_file *file)
     assert(kind >= 0);
     dump->files++;
     print_head(dump, file, kinds[kind].what);
-    kinds[kind].print(dump, file);
+    dumper *print = kinds[kind].print;
+    bool skips_unreadable = print == dump_segment || print == dump_offset_index ||
+                            print == dump_time_index || print == dump_txn_index;
+    if (!dump_file_report_unreadable(file) || skips_unreadable) print(dump, file);
 }
 
 static void dump_path(struct dump *dump, const char *path)
@@ -215,7 +218,8 @@ const struct cli_command command_log_dump = {
         "topics (offsets, groups, transactions, share groups, cluster metadata) are "
         "decoded.\n\n"
         "Field names are those of kafka-dump-log. An invalid checksum, length, count, order or "
-        "index entry is printed on a line that begins with PROBLEM, and the exit code is 1.\n\n"
+        "index entry is printed on a line that begins with PROBLEM, and the exit code is 1. "
+        "So is each range of bytes that the disk cannot read; the batches after it are printed.\n\n"
         "--verify prints only problems.",
     .options = options,
     .words_min = 1,

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "cli/cli.h"
+#include "cli/log/mapped_file.h"
 #include "record/batch.h"
 #include "text/json_writer.h"
 
@@ -28,12 +29,14 @@ struct dump {
     bool problem_line; /* It is a problem: printed in a quiet run too. */
 };
 
-/* One file, mapped. A file that shrinks meanwhile stops the program; logs only grow. */
+/* One file, mapped. */
 struct dump_file {
+    struct dump *dump;
+    struct mapped_file *mapped; /* NULL if it is empty. */
     const char *path;
-    const char *name; /* Behind the last slash. */
-    struct view bytes;
-    char topic[256]; /* From the folder's name; "" if that is no partition's. */
+    const char *name;  /* Behind the last slash. */
+    struct view bytes; /* Zeros where it is unreadable. */
+    char topic[256];   /* From the folder's name; "" if that is no partition's. */
     int32_t partition;
     int64_t number; /* The offset in a segment file's name, else 0. */
     uint32_t problems;
@@ -42,6 +45,12 @@ struct dump_file {
 /* Map a file. False: it could not be opened, and that was said. */
 MUST_USE bool dump_file_open(struct dump *dump, const char *path, struct dump_file *out);
 void dump_file_close(struct dump_file *file);
+
+/* Whether the disk could read all of the `size_bytes` at `at_bytes`. */
+bool dump_file_is_readable(const struct dump_file *file, uint32_t at_bytes, uint32_t size_bytes);
+
+/* Print a problem for each range of bytes that the disk could not read. False: there is none. */
+bool dump_file_report_unreadable(struct dump_file *file);
 
 /* The file beside `file` with the same number and another suffix ("log"). False: it is not there.
  */

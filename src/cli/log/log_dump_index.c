@@ -37,7 +37,8 @@ static uint32_t count_entries(struct index_pair *pair, uint32_t width)
         dump_problem(pair->dump, pair->file, (int64_t)count * width,
                      "the size is not a multiple of %u", width);
     static const uint8_t zeros[INDEX_TXN_BYTES];
-    while (count > 0 && memcmp(bytes.data + (size_t)(count - 1) * width, zeros, width) == 0)
+    while (count > 0 && memcmp(bytes.data + (size_t)(count - 1) * width, zeros, width) == 0 &&
+           dump_file_is_readable(pair->file, (count - 1) * width, width))
         count--;
     uint32_t reserved = bytes.size / width - count;
     /* A single zero entry is what an index of nothing may hold. */
@@ -62,6 +63,7 @@ static void check_offset(struct index_pair *pair, int64_t offset, uint32_t posit
                      position, log.size);
         return;
     }
+    if (!dump_file_is_readable(&pair->segment, position, BATCH_HEADER_BYTES)) return;
     struct view rest = view_of(log.data + position, log.size - position);
     if (batch_check(rest, 0, &header) != RECORD_OK)
         dump_problem(pair->dump, pair->file, at, "no batch begins at position %u", position);
@@ -78,6 +80,7 @@ void dump_offset_index(struct dump *dump, struct dump_file *file)
     int64_t last_offset = -1, last_position = -1;
     for (uint32_t i = 0; i < count && dump_flush(dump); i++) {
         uint32_t at = i * INDEX_OFFSET_BYTES;
+        if (!dump_file_is_readable(file, at, INDEX_OFFSET_BYTES)) continue;
         int64_t offset = file->number + (int32_t)load_be32(file->bytes.data + at);
         uint32_t position = load_be32(file->bytes.data + at + 4);
         dump_line(dump, "offsetIndexEntry", "");
@@ -125,6 +128,7 @@ static void check_time(struct index_pair *pair,
     int64_t offset = pair->file->number + entry.relative;
     if (!pair->has_segment) return;
     if (!walk_to(walk, offset)) {
+        if (walk->scan.bytes.size < pair->segment.bytes.size) return; /* The rest is not read. */
         dump_problem(dump, pair->file, at, "the segment has no batch with offset %lld",
                      (long long)offset);
         return;
@@ -148,11 +152,15 @@ void dump_time_index(struct dump *dump, struct dump_file *file)
 {
     struct index_pair pair = open_pair(dump, file);
     struct time_walk walk = {.max_timestamp = INT64_MIN};
+    struct mapped_range bad;
     if (pair.has_segment) walk.scan = batch_scan_of(pair.segment.bytes);
+    if (pair.has_segment && mapped_file_unreadable(pair.segment.mapped, 0, &bad))
+        walk.scan.bytes.size = bad.start;
     uint32_t count = count_entries(&pair, INDEX_TIME_BYTES);
     struct index_time last = {.timestamp_ms = INT64_MIN};
     for (uint32_t i = 0; i < count && dump_flush(dump); i++) {
         uint32_t at = i * INDEX_TIME_BYTES;
+        if (!dump_file_is_readable(file, at, INDEX_TIME_BYTES)) continue;
         struct index_time entry = {
             .timestamp_ms = (int64_t)load_be64(file->bytes.data + at),
             .relative = load_be32(file->bytes.data + at + 8),
@@ -183,6 +191,7 @@ void dump_txn_index(struct dump *dump, struct dump_file *file)
     int64_t before = -1;
     for (uint32_t i = 0; i < count && dump_flush(dump); i++) {
         uint32_t at = i * INDEX_TXN_BYTES;
+        if (!dump_file_is_readable(file, at, INDEX_TXN_BYTES)) continue;
         const uint8_t *p = file->bytes.data + at;
         int16_t version = (int16_t)load_be16(p);
         int64_t first = (int64_t)load_be64(p + 10), last = (int64_t)load_be64(p + 18);

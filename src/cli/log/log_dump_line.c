@@ -6,7 +6,6 @@
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -46,7 +45,7 @@ static void name_partition(struct dump_file *file)
 
 bool dump_file_open(struct dump *dump, const char *path, struct dump_file *out)
 {
-    *out = (struct dump_file){.path = path, .partition = -1};
+    *out = (struct dump_file){.dump = dump, .path = path, .partition = -1};
     const char *slash = strrchr(path, '/');
     out->name = slash == NULL ? path : slash + 1;
     if (out->name[0] >= '0' && out->name[0] <= '9') out->number = strtoll(out->name, NULL, 10);
@@ -60,24 +59,46 @@ bool dump_file_open(struct dump *dump, const char *path, struct dump_file *out)
         dump->problems++;
         return false;
     }
-    void *bytes = NULL; /* Mapped privately: FUSE with direct_io rejects shared mappings. */
-    if (stat.st_size > 0 && stat.st_size <= (off_t)UINT32_MAX)
-        bytes = mmap(NULL, (size_t)stat.st_size, PROT_READ, MAP_PRIVATE, file, 0);
+    const char *problem = stat.st_size > (off_t)UINT32_MAX ? "larger than 4 GiB" : NULL;
+    if (problem == NULL && stat.st_size > 0) {
+        out->mapped = mapped_file_open(dump->cli->mem, file, (uint32_t)stat.st_size);
+        if (out->mapped == NULL) problem = strerror(errno);
+    }
     (void)close(file);
-    if (stat.st_size > (off_t)UINT32_MAX || bytes == MAP_FAILED) {
-        (void)cli_fail(dump->cli, CLI_FAILED, "could not read \"%s\": %s", path,
-                       bytes == MAP_FAILED ? strerror(errno) : "larger than 4 GiB");
+    if (problem != NULL) {
+        (void)cli_fail(dump->cli, CLI_FAILED, "could not read \"%s\": %s", path, problem);
         dump->problems++;
         return false;
     }
-    out->bytes = view_of(bytes, (uint32_t)stat.st_size);
+    out->bytes = out->mapped != NULL ? mapped_file_bytes(out->mapped) : view_of(NULL, 0);
     return true;
 }
 
 void dump_file_close(struct dump_file *file)
 {
-    if (file->bytes.size > 0) (void)munmap((void *)(uintptr_t)file->bytes.data, file->bytes.size);
+    if (mapped_file_failed_later(file->mapped))
+        dump_problem(file->dump, file, -1,
+                     "the file shrank or became unreadable while it was read");
+    mapped_file_close(file->mapped);
+    file->mapped = NULL;
     file->bytes = VIEW_EMPTY;
+}
+
+bool dump_file_is_readable(const struct dump_file *file, uint32_t at_bytes, uint32_t size_bytes)
+{
+    struct mapped_range range;
+    return !mapped_file_unreadable(file->mapped, at_bytes, &range) ||
+           range.start - at_bytes >= size_bytes;
+}
+
+bool dump_file_report_unreadable(struct dump_file *file)
+{
+    struct mapped_range range = {0};
+    while (mapped_file_unreadable(file->mapped, range.end, &range))
+        dump_problem(file->dump, file, range.start,
+                     "bytes %u to %u cannot be read (input/output error)", range.start,
+                     range.end - 1);
+    return range.end > 0;
 }
 
 bool dump_file_sibling(struct dump *dump,

@@ -213,9 +213,9 @@ static bool all_zero(struct view bytes, uint32_t from)
 static void check_tail(struct segment_walk *walk, const struct batch_scan *scan)
 {
     struct dump_file *file = walk->file;
-    uint32_t left = file->bytes.size - scan->at;
+    uint32_t left = scan->bytes.size - scan->at;
     if (left == 0 || walk->stopped) return;
-    if (all_zero(file->bytes, scan->at))
+    if (all_zero(scan->bytes, scan->at))
         dump_problem(walk->dump, file, scan->at, "%u zero bytes after the last batch", left);
     else if (scan->fault == RECORD_OK)
         dump_problem(walk->dump, file, scan->at, "%u bytes of a truncated batch", left);
@@ -224,14 +224,54 @@ static void check_tail(struct segment_walk *walk, const struct batch_scan *scan)
                      record_fault_text(scan->fault));
 }
 
+/* The position of the first intact batch in `bytes` from `from` on that can follow the previous
+ * one, or the size of `bytes`. */
+static uint32_t find_batch(const struct segment_walk *walk, struct view bytes, uint32_t from)
+{
+    int64_t base = strstr(walk->file->name, ".log") != NULL ? walk->file->number : 0;
+    for (uint32_t at = from; at < bytes.size; at++) {
+        struct batch_header header;
+        struct view rest = view_of(bytes.data + at, bytes.size - at);
+        if (batch_check(rest, BATCH_CHECK_COUNTS, &header) == RECORD_OK &&
+            header.base_offset > walk->last_offset && header.base_offset >= base &&
+            header.base_offset - base <= INT32_MAX && batch_crc_valid(&header, rest))
+            return at;
+    }
+    return bytes.size;
+}
+
+static void report_skipped(struct segment_walk *walk, uint32_t position)
+{
+    if (walk->last_offset < 0)
+        dump_problem(walk->dump, walk->file, position, "the first readable batch has offset %lld",
+                     (long long)walk->header.base_offset);
+    else
+        dump_problem(walk->dump, walk->file, position,
+                     "the records after offset %lld and before offset %lld cannot be read",
+                     (long long)walk->last_offset, (long long)walk->header.base_offset);
+}
+
+/* Walk over the batches that lie within these readable bytes. */
+static void walk_readable(struct segment_walk *walk, struct mapped_range range)
+{
+    struct batch_scan scan = batch_scan_of(view_of(walk->file->bytes.data, range.end));
+    if (range.start > 0) scan.at = find_batch(walk, scan.bytes, range.start);
+    bool resumes = range.start > 0;
+    while (!walk->stopped && batch_next(&scan, &walk->header, &walk->batch)) {
+        walk->position = scan.at - walk->batch.size;
+        if (resumes) report_skipped(walk, walk->position);
+        resumes = false;
+        take_batch(walk);
+        walk->stopped |= !dump_flush(walk->dump);
+    }
+    if (range.end == walk->file->bytes.size || scan.fault != RECORD_OK) check_tail(walk, &scan);
+}
+
 void dump_segment(struct dump *dump, struct dump_file *file)
 {
     struct segment_walk walk = {.dump = dump, .file = file, .last_offset = -1, .last_record = -1};
-    struct batch_scan scan = batch_scan_of(file->bytes);
-    while (!walk.stopped && batch_next(&scan, &walk.header, &walk.batch)) {
-        walk.position = scan.at - walk.batch.size;
-        take_batch(&walk);
-        walk.stopped |= !dump_flush(dump);
-    }
-    check_tail(&walk, &scan);
+    uint32_t from = 0;
+    for (struct mapped_range bad; mapped_file_unreadable(file->mapped, from, &bad); from = bad.end)
+        walk_readable(&walk, (struct mapped_range){from, bad.start});
+    walk_readable(&walk, (struct mapped_range){from, file->bytes.size});
 }

@@ -8,6 +8,9 @@
 #include "log/format/partition_metadata.h"
 #include "log/format/scan.h"
 #include "log/format/set_aside.h"
+#include "sys/say.h"
+
+#define SCAN_WINDOW_BYTES 4096U /* An unreadable sector fails the whole read. */
 
 struct search {
     struct repair_run *run;
@@ -46,7 +49,7 @@ static bool note_first_segment(void *context, const char *name)
     return suffix == NULL || strcmp(suffix, ".log") != 0;
 }
 
-/* The offset after the last intact batch of the last segment; -1: it cannot be read. */
+/* The offset after the last intact batch of the last segment; -1: it cannot be opened. */
 static int64_t end_of(const struct search *search, const char *folder, struct log_tail tail)
 {
     struct io *io = search->node->io;
@@ -56,14 +59,19 @@ static int64_t end_of(const struct search *search, const char *folder, struct lo
     struct scan scan;
     int64_t end = tail.base;
     enum scan_result result = SCAN_END;
-    scan_begin(&scan, io, search->run->cli->mem, SCAN_WINDOW_LARGE);
+    scan_begin(&scan, io, search->run->cli->mem, SCAN_WINDOW_BYTES);
     scan_seek(&scan, file, 0, tail.size_bytes);
     scan.crc = true;
     while ((result = scan_next(&scan)) == SCAN_BATCH)
         end = batch_last_offset(&scan.header) + 1;
+    if (result == SCAN_FAILED)
+        findings_fact(
+            search->run,
+            "%s cannot be read after byte %llu (%s). `dohle log check` shows what follows.",
+            path.text, (unsigned long long)scan.at, say_errno((int)scan.error));
     scan_end(&scan);
     io_disk_close(io, file);
-    return result == SCAN_FAILED ? -1 : end;
+    return end;
 }
 
 static void list_copy(const struct search *search, uint32_t index, const char *name)

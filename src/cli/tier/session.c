@@ -74,8 +74,8 @@ static const char *connect_store(struct session *session, const struct tier_opti
     if (store->io == NULL) return strerror(errno);
     if (io_object_open(store->io, &session->config, &store->objects, session->op.error) != 0)
         return session->op.error;
-    session->cache = tier_cache_new(
-        &(struct tier_cache_options){.store = store, .limit_bytes = options->cache_bytes});
+    session->cache = tier_cache_new(&(struct tier_cache_options){
+        .store = store, .limit_bytes = options->cache_bytes, .unreadable_is_damaged = true});
     return session->cache != NULL ? NULL : "out of memory";
 }
 

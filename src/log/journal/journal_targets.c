@@ -135,7 +135,9 @@ static int read_topic_id(struct journal_targets *targets, struct journal_target 
     struct disk_path path = disk_join(journal_target_folder(target).text, PARTITION_METADATA_NAME);
     struct disk_bytes bytes;
     int error = disk_read_whole(targets->io, mem, path.text, COMPARED_BYTES, &bytes);
-    if (error < 0) return disk_is_bad_path(error) || error == -EFBIG ? 0 : error;
+    if (error < 0)
+        return disk_is_bad_path(error) || journal_is_media_error(error) || error == -EFBIG ? 0
+                                                                                           : error;
     if (!partition_metadata_parse(view_of(bytes.data, bytes.size_bytes), &target->topic_id))
         target->topic_id = (struct uuid){{0}};
     disk_free(mem, &bytes);

@@ -96,9 +96,15 @@ static int64_t get(struct folder *folder)
     if (result == 0 && !S_ISREG(status.st_mode))
         result = S_ISDIR(status.st_mode) ? -EISDIR : -ENXIO;
     if (result == 0) call->object_bytes = (uint64_t)status.st_size;
-    if (result == 0 && call->request.offset < call->object_bytes)
-        result = posix_readv(fd, &iov, 1, call->request.offset);
+    bool reads = result == 0 && call->request.offset < call->object_bytes;
+    if (reads) result = posix_readv(fd, &iov, 1, call->request.offset);
     (void)close(fd);
+    if (reads && (result == -EIO || result == -EBADMSG))
+        return object_fail(call, -ENODATA,
+                           "could not read bytes %" PRIu64 " to %" PRIu64 " of the file in %s: %s",
+                           call->request.offset,
+                           MIN(call->request.offset + call->request.size, call->object_bytes) - 1,
+                           folder->root, say_errno((int)result));
     return result < 0 ? fail(folder, "read the file", (int)-result) : result;
 }
 
