@@ -38,7 +38,7 @@ static void replace_page(int signal_number, siginfo_t *info, void *context)
 
 struct mapped_file *mapped_file_open(struct mem *mem, int fd, uint32_t size_bytes)
 {
-    uint32_t page_bytes = (uint32_t)sysconf(_SC_PAGESIZE);
+    uint32_t page_bytes = (uint32_t)getpagesize();
     uint32_t page_count = (size_bytes - 1) / page_bytes + 1;
     /* Mapped privately: FUSE with direct_io rejects shared mappings. */
     void *bytes = mmap(NULL, size_bytes, PROT_READ, MAP_PRIVATE, fd, 0);

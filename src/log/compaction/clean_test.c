@@ -227,8 +227,7 @@ static void producers_are_copied_in_slices(void **state)
         rig_append(rig, log, &(struct rig_batch){.count = 1, .producer_id = id});
     put(rig, log, 0, false);
     roll(rig, log);
-    while (!log_job_is_running(log, LOG_JOB_COMPACTION) ||
-           log_job_is_running(log, LOG_JOB_STORE_EPOCHS))
+    while (rig->logs->cleaner->pass == NULL || rig->logs->cleaner->pass->active_count == 0)
         rig_turn(rig);
     assert_in_range(rig->logs->cleaner->pass->active_count, 1, 2000);
     for (; id <= 6000; id++) /* The map grows during the copy. */
