@@ -190,10 +190,18 @@ class Pass:
         for test in sorted(tests, key=lambda test: zlib.crc32(test.name.encode())):
             grouped[test.class_name if "shared" in test.flags else test.name].append(test)
         return ["\t".join([group[0].class_name, "defer" if any(map(self.defers, group)) else "stop",
+                           "discard" if all(map(self.is_listed_as_failing, group)) else "keep",
                            *(test.name.partition("#")[2] for test in group)]) for group in grouped.values()]
 
     def defers(self, test: Test) -> bool:
         return test.name in self.expectations and self.expectations[test.name].outcome.endswith("assertions")
+
+    def is_listed_as_failing(self, test: Test) -> bool:
+        return test.name in self.expectations and self.expectations[test.name].outcome == "fails"
+
+    def kept_files(self, test: Test) -> Path:
+        """Where Runner.java keeps the nodes' files after a failure."""
+        return self.directory / "failures" / test.name
 
     def start_jvm(self, jobs: list[str], alone: bool, scratch: Path) -> subprocess.Popen[bytes]:
         scratch.mkdir()
@@ -222,6 +230,7 @@ class Pass:
         pending = self.pending()
         for test in pending:
             (self.directory / "failures" / f"{test.name}.txt").unlink(missing_ok=True)
+            shutil.rmtree(self.kept_files(test), ignore_errors=True)
         alone = [test for test in pending if "alone" in test.flags or ALONE.search(test.name) or self.name in ("connect", "kerberos")]
         serial = self.jobs(alone)
         count = min(self.options.serial_jvms, 1 + len(serial) // 10)
@@ -245,6 +254,8 @@ class Pass:
             problem = problem_of(result, expectation) if self.runs(test) else None
             if problem:
                 print(f"FAIL {test.name}: {problem}")
+                if self.kept_files(test).exists():
+                    print(f"     the nodes' logs, log directories and remote storage are in {self.kept_files(test)}")
             counts["unexpected" if problem else category_of(result, expectation)] += 1
         print(f"{self.name}: {len(self.tests)} test methods; failures are described in {self.directory / 'failures'}")
         for category, count in sorted(counts.items()):

@@ -25,7 +25,6 @@ import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.requests.AbstractResponse;
 import org.apache.kafka.common.requests.RequestHeader;
 import org.apache.kafka.common.security.auth.SecurityProtocol;
-import org.apache.kafka.common.utils.Utils;
 import org.apache.kafka.image.MetadataImage;
 
 /** One Dohle process, in the directories that Kafka's test harness has formatted. */
@@ -55,6 +54,7 @@ final class Node {
     volatile RemoteStorage remoteStorage;
 
     private final Path home = Files.createTempDirectory("node");
+    final NodeFiles files = new NodeFiles(this, home);
     private final MetadataReplay metadata = new MetadataReplay(this);
     private volatile Run run;
     private volatile boolean brokerUp;
@@ -271,15 +271,6 @@ final class Node {
             }
         }
         relay.close();
-    }
-
-    void deleteFiles() throws IOException {
-        Utils.delete(home.toFile());
-        for (String directory : config.logDirs()) {
-            if (directory.startsWith(System.getProperty("java.io.tmpdir"))) {
-                Utils.delete(new File(directory));
-            }
-        }
     }
 
     /** The configuration and the end of the log, for the report of a failure. */

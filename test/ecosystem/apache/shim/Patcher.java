@@ -213,6 +213,10 @@ public final class Patcher {
             .setBody("{ shim.TestContext.emulate(\"a wait for a quota\"); Thread.sleep(2000L); }");
     }
 
+    private void keepLogDirectories() throws NotFoundException, CannotCompileException {
+        method("org.apache.kafka.common.utils.Utils", "delete", 1).insertBefore("shim.NodeFiles.beforeDelete($1);");
+    }
+
     private void allowDeferredAssertions() throws NotFoundException, CannotCompileException {
         method("org.junit.jupiter.api.AssertionFailureBuilder", "buildAndThrow")
             .setBody("{ org.opentest4j.AssertionFailedError failure = build(); if (!shim.TestContext.defer(failure)) throw failure; }");
@@ -255,6 +259,7 @@ public final class Patcher {
     public static void main(String[] arguments) throws NotFoundException, CannotCompileException, IOException {
         Patcher patcher = new Patcher();
         patcher.replaceServers();
+        patcher.keepLogDirectories();
         patcher.write(Path.of(arguments[0], "servers"));
         patcher.useReleasedMetadataVersion();
         patcher.shareOneJvm();

@@ -2,6 +2,7 @@ package shim;
 
 import java.io.FileWriter;
 import java.io.IOException;
+import java.io.PrintStream;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.io.UncheckedIOException;
@@ -34,16 +35,19 @@ import org.junit.platform.launcher.core.LauncherFactory;
 /**
  * Usage: Runner JOBS RESULTS REPORTS THREADS SECONDS
  *
- * <p>Each line of JOBS has a class, "defer" or "stop" (what a failed assertion does), and methods
- * that run together. Each finished method appends a line to RESULTS: test, outcome, milliseconds,
- * places of deferred assertions, emulations, node exits, message. Fields are separated by tabs.
- * REPORTS gets a file for each failure. SECONDS limits one invocation of a method.
+ * <p>Each line of JOBS has a class, "defer" or "stop" (what a failed assertion does), "keep" or
+ * "discard" (the nodes' files after a failure), and methods that run together. Each finished method
+ * appends a line to RESULTS: test, outcome, milliseconds, places of deferred assertions, emulations,
+ * node exits, message. Fields are separated by tabs. REPORTS gets a file for each failure, and a
+ * directory for the files that are kept. SECONDS limits one invocation of a method.
  */
 public final class Runner {
     private static final long INTERRUPT_INTERVAL_MS = 5_000;
     private static final long RAMP_UP_MS = 20_000;
     private static final int INTERRUPTS_MAX = 6;
     private static final int MESSAGE_MAX = 600;
+    /** System.err, before it is redirected to the tests. */
+    private static final PrintStream CONSOLE = System.err;
 
     private final PrintWriter results;
     private final Path reports;
@@ -81,8 +85,8 @@ public final class Runner {
         Job(String line) {
             String[] fields = line.split("\t");
             className = fields[0];
-            context = new TestContext(className + "#" + fields[2], fields[1].equals("defer"));
-            Stream.of(fields).skip(2).forEach(method -> methods.put(method, new Result()));
+            context = new TestContext(className + "#" + fields[3], fields[1].equals("defer"), fields[2].equals("keep"));
+            Stream.of(fields).skip(3).forEach(method -> methods.put(method, new Result()));
             setDaemon(true);
         }
 
@@ -154,6 +158,9 @@ public final class Runner {
             if (failure != null || !context.deferred.isEmpty() || !context.exits.isEmpty()) {
                 writeReport(names.get(0), invocation, failure);
             }
+            if (context.keepsFiles && (failure != null || !context.exits.isEmpty())) {
+                keepFiles(names.get(0));
+            }
             context.deferred.clear();
             sinceMs = nowMs();
             timeout = null;
@@ -177,6 +184,18 @@ public final class Runner {
                     StandardOpenOption.CREATE, StandardOpenOption.APPEND);
             } catch (IOException e) {
                 throw new UncheckedIOException(e);
+            }
+        }
+
+        /** Only at a method's first failure. */
+        private void keepFiles(String method) {
+            Path target = reports.resolve(className + "#" + method);
+            try {
+                if (!context.nodes.isEmpty() && !Files.exists(target)) {
+                    NodeFiles.keep(context, target);
+                }
+            } catch (IOException | InterruptedException e) {
+                CONSOLE.println("could not keep the files in " + target + ": " + e);
             }
         }
 
@@ -213,7 +232,7 @@ public final class Runner {
             for (Node node : context.nodes) {
                 Servers.forget(node);
                 try {
-                    node.deleteFiles();
+                    node.files.delete();
                 } catch (IOException e) {
                     continue; // The whole temporary directory is deleted after the run.
                 }
@@ -267,7 +286,6 @@ public final class Runner {
     }
 
     public static void main(String[] arguments) throws Exception {
-        var err = System.err;
         System.setOut(TestContext.OUT);
         System.setErr(TestContext.ERR);
         int status = 0;
@@ -275,7 +293,7 @@ public final class Runner {
             new Runner(results, Path.of(arguments[2]), Long.parseLong(arguments[4]) * 1000)
                 .run(Files.readAllLines(Path.of(arguments[0])), Integer.parseInt(arguments[3]));
         } catch (IOException | RuntimeException e) {
-            e.printStackTrace(err);
+            e.printStackTrace(CONSOLE);
             status = 1;
         }
         Runtime.getRuntime().halt(status); // Tests leave threads behind.

@@ -39,7 +39,7 @@ public final class TestContext {
     private static final int DEFERRED_MAX = 200;
     private static final long KAFKA_DEFAULT_WAIT_MS = 15_000;
     private static final List<KeyPair> RSA_KEYS = new ArrayList<>();
-    private static final TestContext OUTSIDE_TESTS = new TestContext("", false);
+    private static final TestContext OUTSIDE_TESTS = new TestContext("", false, false);
 
     static final long WAIT_MS = 60_000;
     static final PrintStream OUT = router(false);
@@ -47,6 +47,8 @@ public final class TestContext {
 
     /** CLASS#METHOD; the first method, if several share a cluster. */
     final String name;
+    /** Whether a failure keeps the nodes' files; see {@link NodeFiles}. */
+    final boolean keepsFiles;
     final List<Node> nodes = new CopyOnWriteArrayList<>();
     /** What the shim did in place of Dohle, or skipped. */
     final Set<String> emulated = new ConcurrentSkipListSet<>();
@@ -66,8 +68,9 @@ public final class TestContext {
     private volatile Exit.Procedure exit;
     private volatile Exit.Procedure halt;
 
-    TestContext(String name, boolean defersAssertions) {
+    TestContext(String name, boolean defersAssertions, boolean keepsFiles) {
         this.name = name;
+        this.keepsFiles = keepsFiles;
         this.defersAssertions = defersAssertions;
         needsLongPoll = NEEDS_LONG_POLL.matcher(name).matches();
     }
