@@ -213,6 +213,22 @@ public final class Patcher {
             .setBody("{ shim.TestContext.emulate(\"a wait for a quota\"); Thread.sleep(2000L); }");
     }
 
+    /**
+     * A send() that throws because the transaction has failed still leaves its record in the producer's buffer. The sender
+     * thread looks for such records before it takes the lock under which it picks its next request. If send() and
+     * abortTransaction() both run in between, it sends EndTxn at once, and the record goes out with the next transaction.
+     */
+    private void closeRaceInAbortTransaction() throws NotFoundException, CannotCompileException {
+        method("org.apache.kafka.clients.producer.internals.Sender", "maybeSendAndPollTransactionalRequest").instrument(new ExprEditor() {
+            @Override
+            public void edit(MethodCall call) throws CannotCompileException {
+                if (call.getMethodName().equals("nextRequest")) {
+                    call.replace("synchronized ($0) { $_ = $proceed(this.accumulator.hasIncomplete()); }");
+                }
+            }
+        });
+    }
+
     private void keepLogDirectories() throws NotFoundException, CannotCompileException {
         method("org.apache.kafka.common.utils.Utils", "delete", 1).insertBefore("shim.NodeFiles.beforeDelete($1);");
     }
@@ -268,6 +284,7 @@ public final class Patcher {
         patcher.lengthenDefaultWaits();
         patcher.adaptTieredStorageHarness();
         patcher.skipChecksOfInternals();
+        patcher.closeRaceInAbortTransaction();
         patcher.allowDeferredAssertions();
         patcher.restoreMovedHelper();
         for (String jar : List.of(arguments).subList(1, arguments.length)) {
