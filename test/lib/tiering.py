@@ -62,10 +62,10 @@ class Broker:
         (result,) = self.ask("IncrementalAlterConfigs", 1, {"Resources": [resource]})["Responses"]
         assert result["ErrorCode"] == 0, result
 
-    def remote_metadata(self) -> list[Any]:
-        """The decoded records of the metadata topic's only partition."""
+    def remote_metadata(self, partition: int = 0) -> list[Any]:
+        """The decoded records of one partition of the metadata topic."""
         names = ("RemoteLogSegmentMetadataRecord", "RemoteLogSegmentMetadataUpdateRecord")
-        return [kmsg.decode(names[value[1]], 0, value[3:]) for _, value in Partition(self, METADATA).read(0)]
+        return [kmsg.decode(names[value[1]], 0, value[3:]) for _, value in Partition(self, METADATA, partition).read(0)]
 
     def states(self) -> list[list[int]]:
         """The states that each segment has gone through, without repetitions."""
@@ -74,7 +74,7 @@ class Broker:
             history.setdefault(record["RemoteLogSegmentId"]["Id"], {})[record["RemoteLogSegmentState"]] = None
         return [list(states) for states in history.values()]
 
-    def write_metadata(self, *records: dict[str, Any]) -> None:
+    def write_metadata(self, *records: dict[str, Any], partition: int = 0) -> None:
         """In one batch, so that the broker applies them together."""
         values = []
         for record in records:
@@ -82,7 +82,7 @@ class Broker:
             name = "RemoteLogSegmentMetadataUpdateRecord" if update else "RemoteLogSegmentMetadataRecord"
             fields = {field["name"]: record[field["name"]] for field in kmsg.schema(name)["fields"]}
             values.append(bytes([1, update, 0]) + kmsg.encode(name, 0, fields))
-        Partition(self, METADATA).send(batches.batch(values=values, first_ms=now_ms()))
+        Partition(self, METADATA, partition).send(batches.batch(values=values, first_ms=now_ms()))
 
 
 def now_ms() -> int:

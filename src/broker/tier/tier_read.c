@@ -11,6 +11,7 @@
 #include "broker/tier/tier_identity.h"
 #include "broker/tier_options.h"
 #include "log/log_remote.h"
+#include "log/partition/producers.h"
 
 #define AHEAD_SEGMENTS      16U /* Read-ahead crosses at most this many. */
 #define CLEAN_SPANS         64U
@@ -405,6 +406,7 @@ struct abort_scan {
     int64_t range_end;
     struct log_aborted *out;
     uint32_t capacity, count;
+    int64_t gap_end; /* If above `offset`: no remote segment has the offsets between them. */
     bool complete;
 };
 
@@ -451,7 +453,9 @@ static int scan_remote(struct replica *replica, struct abort_scan *scan, uint32_
         enum tier_lookup lookup = tier_find(replica, scan->offset, &found);
         if (lookup == TIER_LOADING) return LOG_LATER;
         scan->complete = i >= segments_max;
-        if (lookup == TIER_NOT_FOUND || scan->complete) break;
+        scan->gap_end =
+            lookup == TIER_FOUND ? MIN(found.segment->offset_first, local_start) : local_start;
+        if (scan->gap_end > scan->offset || scan->complete) break;
         found.offset_end = MIN(found.offset_end, local_start);
         if (!found.segment->txn_index_empty) {
             int result = scan_segment(replica, scan, &found);
@@ -467,6 +471,34 @@ static int scan_remote(struct replica *replica, struct abort_scan *scan, uint32_
     return LOG_OK;
 }
 
+/* A gap in the remote segments may hide an abort marker. That does not matter if the producer
+ * snapshot before the gap shows that all transactions of the range had ended there. */
+static int check_gap(struct replica *replica, const struct abort_scan *scan)
+{
+    struct tier_found found;
+    enum tier_lookup lookup = tier_find(replica, scan->offset - 1, &found);
+    if (lookup == TIER_LOADING) return LOG_LATER;
+    if (lookup == TIER_FOUND && found.segment->offset_end == scan->offset) {
+        struct tier_bytes snapshot;
+        int result = tier_read_index(replica, found.segment, TIER_INDEX_PRODUCERS, &snapshot);
+        if (result != LOG_OK) return result;
+        int64_t first_open = producers_snapshot_first_open(snapshot.bytes);
+        buf_release(snapshot.buf);
+        if (first_open >= scan->range_end) return LOG_OK;
+    }
+    struct view topic = log_topic(replica->log);
+    char why[TOPIC_NAME_MAX + 384];
+    (void)snprintf(why, sizeof(why),
+                   "read_committed needs the outcome of a transaction, but no remote segment has "
+                   "offsets %" PRId64 " to %" PRId64 ", which may hold its marker; to give up the "
+                   "records before them, run dohle topic delete-records %.*s --partition %d "
+                   "--before-offset %" PRId64,
+                   scan->offset, scan->gap_end - 1, (int)topic.size, topic.data, replica->partition,
+                   scan->gap_end);
+    log_failure_of(replica, why);
+    return -EIO;
+}
+
 int tier_read_aborted(struct replica *replica,
                       const struct log_read *in,
                       const struct tier_range *remote,
@@ -475,9 +507,14 @@ int tier_read_aborted(struct replica *replica,
                       uint32_t *count)
 {
     if (remote->data.buf == NULL) return log_aborted_in(replica->log, in, out, capacity, count);
-    struct abort_scan scan = {in->offset, in->offset_end, out, capacity, 0, false};
+    struct abort_scan scan = {
+        .offset = in->offset, .range_end = in->offset_end, .out = out, .capacity = capacity};
     int result =
         scan_remote(replica, &scan, remote->transactional ? UINT32_MAX : COURTESY_SEGMENTS);
+    if (result == LOG_OK && scan.gap_end > scan.offset) {
+        if (remote->transactional) result = check_gap(replica, &scan);
+        scan.complete = true;
+    }
     uint32_t stored = MIN(scan.count, capacity), local = 0;
     struct log_read rest = {.offset = log_local_start(replica->log), .offset_end = in->offset_end};
     if (result == LOG_OK && !scan.complete && remote->transactional &&

@@ -534,6 +534,17 @@ bool producers_snapshot_is_valid(struct view bytes)
            (uint64_t)count * SNAPSHOT_ENTRY_BYTES == reader_left(&in);
 }
 
+int64_t producers_snapshot_first_open(struct view bytes)
+{
+    int64_t oldest = INT64_MAX;
+    for (uint64_t end = SNAPSHOT_HEAD_BYTES + SNAPSHOT_ENTRY_BYTES; end <= bytes.size;
+         end += SNAPSHOT_ENTRY_BYTES) {
+        int64_t first = (int64_t)load_be64(bytes.data + end - sizeof(first)); /* The last field. */
+        if (first >= 0) oldest = MIN(oldest, first);
+    }
+    return oldest;
+}
+
 int producers_read(struct producers *producers,
                    struct view bytes,
                    int64_t wall_ms,

@@ -181,6 +181,10 @@ void producers_adopt_transactions(struct producers *producers,
 /* Whether `bytes` are a valid snapshot file. O(n). */
 bool producers_snapshot_is_valid(struct view bytes);
 
+/* The first offset of the oldest open transaction in a snapshot file, or INT64_MAX if it has none.
+ * The caller has verified the file's checksum. O(n). */
+int64_t producers_snapshot_first_open(struct view bytes);
+
 /* Load a snapshot into an empty state, without expired producers that have no open transaction.
  * LOG_OK, LOG_E_DAMAGED, or LOG_E_MEMORY after loading some of them. */
 MUST_USE int producers_read(struct producers *producers,
