@@ -49,6 +49,7 @@ struct process {
     struct controller *controller; /* NULL with process.roles=broker. */
     struct channel *channel;       /* To the active controller, on this node or another. */
     struct lifecycle *lifecycle;
+    struct clock_check *clock_check; /* NULL with process.roles=controller. */
     struct admission *admission;
     struct ignored_configs *ignored_configs;
     struct list creating; /* Topics being auto-created. */

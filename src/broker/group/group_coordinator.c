@@ -12,6 +12,7 @@
 #include "core/consumer_group/consumer_group.h"
 #include "core/group/offsets.h"
 #include "core/share_group/share_group.h"
+#include "log/retention/expiry_clock.h"
 
 /* One for each shard. */
 struct group_shared {
@@ -174,7 +175,7 @@ static enum step_result maintain(void *machine, struct step *step)
         m->purge_due = result != STEP_DONE;
     }
     if (result != STEP_DONE || !m->expiry_due) return result;
-    result = offsets_expire(m->groups, step);
+    result = offsets_expire(m->groups, step, expiry_clock_ms(m->node->logs));
     m->expiry_due = result != STEP_DONE;
     if (!m->expiry_due) expiry_schedule(m);
     return result;

@@ -7,6 +7,7 @@
 
 #include "broker/activity/meter.h"
 #include "broker/broker.h"
+#include "broker/clock/clock_check.h"
 #include "broker/controller/channel.h"
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
@@ -137,6 +138,7 @@ static void node_image_changed(struct image_watch *watch, const struct image_cha
     if (change->kind == IMAGE_QUOTA) quotas_follow(node, change);
     if (!node->options.broker_only) controller_follow(node, change);
     lifecycle_follow(node, change);
+    clock_check_follow(node, change);
     if (node->coordinator != NULL) coordinator_follow(node, change);
     tier_follow(node, change);
     if (change->kind != IMAGE_CONFIGS) return;
@@ -238,8 +240,10 @@ static void node_turn_end(struct shard *shard)
     next = sooner_ms(next, disks_turn(node));
     next = sooner_ms(next, replicas_turn(node));
     next = sooner_ms(next, followers_turn(node));
-    if (node->index == 0)
+    if (node->index == 0) {
         next = sooner_ms(next, added_directories_turn(node, &private_of(node)->added));
+        next = sooner_ms(next, clock_check_turn(node));
+    }
     private_of(node)->next_ms = sooner_ms(next, sooner_ms(logs_next, assignments_turn(node)));
     /* The logs tell of ends that moved only now: who waits for them acts in a turn of its own, at
      * once. */

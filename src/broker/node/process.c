@@ -7,6 +7,7 @@
 #include <errno.h>
 
 #include "broker/activity/meter.h"
+#include "broker/clock/clock_check.h"
 #include "broker/controller/channel.h"
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
@@ -158,6 +159,7 @@ static void begin_syncing(struct process *process)
     controller_close(first);
     process->raft = raft_free(process->raft);
     lifecycle_stop(first);
+    clock_check_close(first);
     for (uint32_t i = 0; i < process->shard_count; i++) {
         replicas_free(process->peers[i]);
         logs_stop(process->peers[i]->logs);
@@ -237,6 +239,7 @@ static bool has_registration(const struct node *node)
 /* Only with current metadata: replaying an old deletion could remove a newer topic's directory. */
 static void start_shards(struct process *process)
 {
+    (void)clock_check_turn(process->peers[0]);
     for (uint32_t i = 0; i < process->shard_count; i++) {
         replicas_loaded(process->peers[i]);
         private_of(process->peers[i])->started = true;
@@ -297,7 +300,9 @@ static int advance_electing(struct process *process)
     if (result != 0) return result;
     for (uint32_t i = 0; i < process->shard_count; i++)
         dynamic_apply(process->peers[i]);
-    if (!first->options.controller_only && !lifecycle_start(first)) return -ENOMEM;
+    if (!first->options.controller_only &&
+        (clock_check_open(first) != 0 || !lifecycle_start(first)))
+        return -ENOMEM;
     if (sole_voter || first->options.controller_only) start_shards(process);
     set_deadline(process);
     process_wake_metadata(process);

@@ -1,4 +1,5 @@
-/* versions.c - the features and the cluster id check of an ApiVersions response. */
+/* versions.c - the features, the clock and the cluster id check of an ApiVersions response. */
+#include "broker/clock/clock_check.h"
 #include "broker/node/node_inside.h"
 #include "gen/api_versions_request.h"
 #include "gen/api_versions_response.h"
@@ -55,6 +56,9 @@ int16_t node_api_versions(struct shard *shard, struct request *request, void *re
             in->node_id != node->options.node_id)
             return KAFKA_REBOOTSTRAP_REQUIRED;
     }
-    if (request->version >= 3) versions_features(node, request, response);
+    if (request->version < 3) return KAFKA_NONE;
+    struct api_versions_response *out = response;
+    versions_features(node, request, out);
+    out->tags = clock_check_response_tags(request, in->tags);
     return KAFKA_NONE;
 }

@@ -3,7 +3,9 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 
+#include "broker/clock/clock_check.h"
 #include "broker/disks.h"
 #include "broker/raft/raft.h"
 #include "broker/tier/tier.h"
@@ -74,6 +76,15 @@ static void check_quorum(struct subject subject, const struct node *node)
     }
 }
 
+static void check_clock(struct subject subject, const struct node *node)
+{
+    struct clock_difference difference = clock_check_difference(node);
+    if (difference.node_id >= 0)
+        report(subject, PROBLEM_CLOCK_DIFFERS, "its clock is %lld s %s that of node %d",
+               llabs(difference.ahead_ms) / 1000, difference.ahead_ms > 0 ? "ahead of" : "behind",
+               difference.node_id);
+}
+
 void problems_of_node(struct node *node, struct problem_sink *sink)
 {
     struct subject subject = {.sink = sink, .topic = VIEW_EMPTY, .partition = -1};
@@ -81,6 +92,7 @@ void problems_of_node(struct node *node, struct problem_sink *sink)
     for (uint32_t i = 0; i < node_dir_count(&node->options); i++)
         check_directory(subject, node, i);
     check_quorum(subject, node);
+    check_clock(subject, node);
 }
 
 /* ---- replicas -------------------------------------------------------------------------------- */

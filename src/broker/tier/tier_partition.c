@@ -13,6 +13,7 @@
 #include "log/compaction/deletions.h"
 #include "log/log_remote.h"
 #include "log/log_repair.h"
+#include "log/retention/expiry_clock.h"
 
 #define RETRY_MS       100  /* While a log is loaded or a segment is sealed. */
 #define POLL_MS        1000 /* While followers or a transaction are awaited. */
@@ -426,7 +427,7 @@ static void review_replica(struct tier_partition *p, struct replica *replica)
         .log_start = log_start(log),
         .local_start = log_local_start(log),
         .retention = {log_config_of(log)->retention_ms, log_config_of(log)->retention_bytes},
-        .wall_ms = io_wall_ms(p->tier->node->io),
+        .wall_ms = expiry_clock_log_ms(log),
     };
     struct remote_facts facts = {0};
     facts.fresh = tier_partition_fresh(p) && tier_lineage(p->tier, log, &state.lineage);

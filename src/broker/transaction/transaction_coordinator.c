@@ -5,6 +5,7 @@
 #include "broker/transaction/transaction_inside.h"
 #include "gen/init_producer_id_request.h"
 #include "gen/init_producer_id_response.h"
+#include "log/retention/expiry_clock.h"
 
 #define RELEASED_AT_ONCE 16u
 
@@ -165,7 +166,7 @@ static int64_t deadline_ms(void *machine)
 static bool tick(void *machine, struct step *step)
 {
     struct transaction_machine *m = machine;
-    return transactions_tick(&m->all, step, &m->timed_out);
+    return transactions_tick(&m->all, step, expiry_clock_ms(m->node->logs), &m->timed_out);
 }
 
 /* ---- the coordinator ------------------------------------------------------------------------- */

@@ -578,10 +578,10 @@ static void expiry(void **state)
     assert_int_equal(commit(rig, -1, "", 100), KAFKA_NONE);
     rig_step(rig, &step, 0);
     step.wall_ms += 604799999;
-    assert_int_equal(offsets_expire(rig->groups, &step), STEP_DONE);
+    assert_int_equal(offsets_expire(rig->groups, &step, step.wall_ms), STEP_DONE);
     assert_int_equal(step.record_count, 0);
     step.wall_ms += 1;
-    assert_int_equal(offsets_expire(rig->groups, &step), STEP_DONE);
+    assert_int_equal(offsets_expire(rig->groups, &step, step.wall_ms), STEP_DONE);
     assert_int_equal(step.record_count, 2);
     rig_commit(rig, &step);
     assert_null(group_of(rig));

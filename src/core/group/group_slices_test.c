@@ -126,12 +126,12 @@ static void expiry_resumes_after_its_group_is_deleted(void **state)
 {
     (void)state;
     f.wall_ms = RETENTION_MS;
-    assert_int_equal(offsets_expire(f.groups, new_step()), STEP_MORE);
+    assert_int_equal(offsets_expire(f.groups, new_step(), f.wall_ms), STEP_MORE);
     apply();
     delete_group(0);
     commit(500, 0);
     for (bool done = bounded(false); !done; apply())
-        done = bounded(offsets_expire(f.groups, new_step()) == STEP_DONE);
+        done = bounded(offsets_expire(f.groups, new_step(), f.wall_ms) == STEP_DONE);
     assert_int_equal(groups_count(f.groups), 1);
     assert_int_equal(committed(500, 0), 5);
 }
@@ -142,7 +142,7 @@ static void expiry_removes_a_group_that_spans_slices(void **state)
     for (; f.wall_ms <= RETENTION_MS; f.wall_ms += RETENTION_MS) {
         assert_int_equal(groups_count(f.groups), MANY);
         for (bool done = false; !done; apply())
-            done = bounded(offsets_expire(f.groups, new_step()) == STEP_DONE);
+            done = bounded(offsets_expire(f.groups, new_step(), f.wall_ms) == STEP_DONE);
     }
     assert_int_equal(groups_count(f.groups), 0);
 }

@@ -109,10 +109,10 @@ MUST_USE enum kafka_error offsets_delete_put(const struct groups *groups,
                                              struct view topic,
                                              int32_t partition);
 
-/* Tombstones for what has expired, and for groups that are left without anything.
+/* Tombstones for what has expired by `wall_ms`, and for groups that are left without anything.
  * One slice of a pass over all groups. STEP_MORE: append, apply, call again; other steps may come
  * in between. What a failed append leaves is found by the next pass. */
-MUST_USE enum step_result offsets_expire(struct groups *groups, struct step *step);
+MUST_USE enum step_result offsets_expire(struct groups *groups, struct step *step, int64_t wall_ms);
 
 /* The topic was deleted: reads no longer see its offsets. True: there are some, call
  * offsets_purge(). O(offsets of open transactions), no allocation. */

@@ -29,7 +29,10 @@ static bool group_unused(const struct group *group)
     return offsets_open(group->groups, group->id).count == 0;
 }
 
-static enum step_result group_expire(struct group *group, struct step *step, uint64_t work_end)
+static enum step_result group_expire(struct group *group,
+                                     struct step *step,
+                                     int64_t wall_ms,
+                                     uint64_t work_end)
 {
     struct groups *groups = group->groups;
     struct offset **at = &groups->expiring_offset;
@@ -40,7 +43,7 @@ static enum step_result group_expire(struct group *group, struct step *step, uin
     for (; *at != NULL; *at = offsets_next(group, *at)) {
         assert((*at)->topic->group == group);
         if (groups->work++ >= work_end) return STEP_MORE;
-        if (!offset_expired(group, *at, step->wall_ms)) continue;
+        if (!offset_expired(group, *at, wall_ms)) continue;
         if (checked != (*at)->topic) {
             checked = (*at)->topic;
             subscribed = offsets_is_subscribed(group, checked->name);
@@ -52,13 +55,13 @@ static enum step_result group_expire(struct group *group, struct step *step, uin
     return left == 0 && group_unused(group) ? group->type->tombstones(group, step) : STEP_DONE;
 }
 
-enum step_result offsets_expire(struct groups *groups, struct step *step)
+enum step_result offsets_expire(struct groups *groups, struct step *step, int64_t wall_ms)
 {
     uint64_t work_end = groups->work + GROUPS_SLICE_WORK;
     groups_begin(groups, step);
     for (struct group *group; (group = groups_cursor_resume(groups, &groups->expiring)) != NULL;) {
         if (groups->work++ >= work_end || step->record_count >= GROUPS_SLICE_WORK) return STEP_MORE;
-        enum step_result result = group_expire(group, step, work_end);
+        enum step_result result = group_expire(group, step, wall_ms, work_end);
         if (result != STEP_DONE) return result;
         groups_cursor_advance(&groups->expiring);
     }

@@ -56,7 +56,7 @@ static void expires(struct teller *t, int64_t at)
     teller_begin(t, &step, 0);
     step.wall_ms = TELLER_WALL + at;
     tell(t, "       cleaned at %lld\n", (long long)at);
-    assert_int_equal(offsets_expire(t->groups, &step), STEP_DONE);
+    assert_int_equal(offsets_expire(t->groups, &step, step.wall_ms), STEP_DONE);
     teller_commit(t, &step);
 }
 

@@ -240,6 +240,7 @@ enum kafka_error transaction_force_timeout(struct transactions *all,
 
 bool transactions_tick(struct transactions *all,
                        struct step *step,
+                       int64_t expiry_wall_ms,
                        const struct transaction **aborted)
 {
     *aborted = NULL;
@@ -250,6 +251,6 @@ bool transactions_tick(struct transactions *all,
     if (list_empty(&all->idle) || all->expire_at_ms > step->horizon_ms) return false;
     const struct transaction *oldest = container_of(all->idle.next, struct transaction, link);
     all->expire_at_ms = step->now_ms + all->options.expiration_interval_ms;
-    return oldest->now.update_wall_ms <= step->wall_ms - all->options.expiration_ms &&
+    return oldest->now.update_wall_ms <= expiry_wall_ms - all->options.expiration_ms &&
            transaction_record_add(all, step, oldest->by_id.key, NULL) == KAFKA_NONE;
 }

@@ -197,8 +197,10 @@ MUST_USE enum kafka_error transaction_force_timeout(struct transactions *all,
 /* When to call transactions_tick(); INT64_MAX: never. */
 int64_t transactions_deadline_ms(const struct transactions *all);
 
-/* Check one transaction for its timeout, or expire one id. False: nothing is due. `*aborted` is the
- * transaction that the step aborts, or NULL. If a step fails, the next check repeats it. */
+/* Check one transaction for its timeout, or expire one id as of `expiry_wall_ms`. False: nothing is
+ * due. `*aborted` is the transaction that the step aborts, or NULL. If a step fails, the next check
+ * repeats it. */
 bool transactions_tick(struct transactions *all,
                        struct step *step,
+                       int64_t expiry_wall_ms,
                        const struct transaction **aborted);

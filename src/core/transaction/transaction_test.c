@@ -136,7 +136,7 @@ static void advance_to(struct fixture *f, int64_t now_ms)
 {
     const struct transaction *aborted;
     f->now_ms = now_ms;
-    while (transactions_tick(&f->live, begin(f), &aborted))
+    while (transactions_tick(&f->live, begin(f), now_ms, &aborted))
         assert_int_equal(commit(f, KAFKA_NONE), KAFKA_NONE);
     assert_true(transactions_deadline_ms(&f->live) > now_ms);
 }

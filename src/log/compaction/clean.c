@@ -17,6 +17,7 @@
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/retention/epochs_flush.h"
+#include "log/retention/expiry_clock.h"
 #include "log/segment/index_cache.h"
 
 /* ---- the input of a pass --------------------------------------------------------------------- */
@@ -135,6 +136,7 @@ static struct clean *clean_new(struct log *log, const struct clean_range *range)
     compress_work_init(&clean->compress, &clean->memory.mem);
     clean->config = log->config;
     clean->wall_ms = io_wall_ms(logs->io);
+    clean->expiry_wall_ms = expiry_clock_log_ms(log);
     clean->keep_deletions = io_now_ms(logs->io) < log->cleaner.keep_deletions_ms;
     clean->watermark = log->watermark;
     clean->dirty_from = range->dirty_from;

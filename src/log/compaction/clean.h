@@ -65,7 +65,8 @@ struct clean {
     uint32_t active_buckets;       /* Of the producer map when that began. */
     struct log_config config;
     int64_t wall_ms;
-    bool keep_deletions; /* No tombstone or marker expires in this pass. */
+    int64_t expiry_wall_ms; /* Delete horizons up to this time have passed. */
+    bool keep_deletions;    /* No tombstone or marker expires in this pass. */
     int64_t watermark;
     int64_t dirty_from; /* First dirty offset. */
     int64_t dirty_end;  /* First uncleanable one: a segment's base. */

@@ -54,8 +54,8 @@ static int filter_transaction(struct filter *filter)
                                       seen.transaction.offset_last, seen.transaction.last_stable};
             index_add_txn(&clean->out.txns, &entry);
         }
-        bool over =
-            (header->attributes & BATCH_DELETE_HORIZON) && header->base_timestamp <= clean->wall_ms;
+        bool over = (header->attributes & BATCH_DELETE_HORIZON) &&
+                    header->base_timestamp <= clean->expiry_wall_ms;
         filter->empty_marker = seen.discardable;
         filter->discard = seen.discardable && over && !clean->keep_deletions;
         return 0;
@@ -95,7 +95,7 @@ static bool filter_tombstone_stays(const struct filter *filter)
     if (clean->keep_deletions) return true;
     if (filter->header.magic < 2) return true; /* It becomes a batch with a delete horizon. */
     if ((filter->header.attributes & BATCH_DELETE_HORIZON) == 0) return true;
-    return clean->wall_ms < filter->header.base_timestamp;
+    return clean->expiry_wall_ms < filter->header.base_timestamp;
 }
 
 static bool filter_record_stays(const struct filter *filter, const struct record *record)

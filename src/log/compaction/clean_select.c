@@ -100,7 +100,7 @@ static void clean_consider(void *context, struct map_node *node)
     struct log *log = container_of(node, struct log, node);
     if (!clean_retain(log) || !clean_eligible(log)) return;
     if (io_now_ms(logs->io) < log->cleaner.retry_ms) return;
-    struct clean_range range = clean_range_of(log, io_wall_ms(logs->io));
+    struct clean_range range = clean_range_of(log, expiry_clock_log_ms(log));
     if (!clean_is_due(log, &range)) return;
     log->cleaner.waits++;
     uint64_t rank = clean_rank(log, &range);
@@ -124,7 +124,7 @@ struct log *clean_select_result(struct logs *logs, struct clean_range *range)
     log = logs->cleaner->best;
     logs->cleaner->best = NULL;
     if (log == NULL) return NULL;
-    *range = clean_range_of(log, io_wall_ms(logs->io));
+    *range = clean_range_of(log, expiry_clock_log_ms(log));
     log->cleaner.waits = 0;
     logs->cleaner->was_overdue = range->overdue;
     return log;

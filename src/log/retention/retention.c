@@ -260,6 +260,11 @@ static enum log_removal_reason retention_reason(const struct log *log, uint32_t 
     return is_copying(log) ? LOG_REMOVAL_TIERED : LOG_REMOVAL_RETENTION;
 }
 
+static bool is_clock_pending(const struct logs *logs)
+{
+    return expiry_clock_get(logs).source == EXPIRY_CLOCK_PENDING;
+}
+
 int log_retention_run(struct log *log)
 {
     int usable = log_open(log);
@@ -276,7 +281,8 @@ int log_retention_run(struct log *log)
     uint32_t count = retention_by_start(log);
     if (ages) {
         count = retention_by_size(log, count);
-        count = retention_by_time(log, count, io_wall_ms(log->logs->io));
+        count = retention_by_time(log, count, expiry_clock_log_ms(log));
+        if (is_clock_pending(log->logs)) log->logs->retention->awaits_clock = true;
     }
     bool needs_copies = ages && is_copying(log);
     uint32_t copied = needs_copies ? retention_below(log, count, log->remote_end) : count;
@@ -408,6 +414,10 @@ void log_retention_init(struct logs *logs)
 int64_t logs_retention_turn(struct logs *logs, int64_t now_ms)
 {
     struct log_retention *retention = logs->retention;
+    if (retention->awaits_clock && !is_clock_pending(logs)) {
+        retention->awaits_clock = false;
+        retention->next_ms = now_ms;
+    }
     if (now_ms >= retention->next_ms && !retention->sweep.active) {
         retention->next_ms = log_after_ms(now_ms, logs->options.retention_interval_ms);
         retention->sweep = LOG_SWEEP_START;

@@ -4,12 +4,14 @@
 #pragma once
 
 #include "log/partition/partition.h"
+#include "log/retention/expiry_clock.h"
 
 struct log_retention {
     struct list due;        /* Logs to check, in order. */
     struct log_sweep sweep; /* Adds every log to `due`. */
     int64_t next_ms;        /* Monotonic: when the next sweep starts. */
     int64_t wait_ms;        /* Monotonic: until when the first of `due` is waited for, or 0. */
+    bool awaits_clock;      /* A log was checked while the clock was EXPIRY_CLOCK_PENDING. */
 };
 
 void log_retention_init(struct logs *logs);
@@ -17,7 +19,8 @@ void log_retention_init(struct logs *logs);
 /* Whether logs_retention_turn() has work. If not, `next_ms` is its deadline. */
 static inline bool log_retention_is_due(const struct log_retention *retention, int64_t now_ms)
 {
-    return now_ms >= retention->next_ms || retention->sweep.active || !list_empty(&retention->due);
+    return now_ms >= retention->next_ms || retention->sweep.active || retention->awaits_clock ||
+           !list_empty(&retention->due);
 }
 
 /* Check the logs that are due. Returns the next deadline, in monotonic milliseconds. */

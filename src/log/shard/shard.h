@@ -121,7 +121,9 @@ struct logs_limits {
     struct rate_limit compaction_rate, move_rate;
     struct log_space_report space[NET_SHARDS_MAX];
     _Atomic uint32_t shards_at_disk_limit;
-    _Atomic bool awaits_disk; /* Partitions are offline until a disk is mounted or given up. */
+    _Atomic bool awaits_disk;      /* Partitions are offline until a disk is mounted or given up. */
+    _Atomic uint32_t clock_source; /* Private to retention/expiry_clock.c. */
+    _Atomic int64_t clock_offset_ms;
     pthread_mutex_t
         placement_lock; /* Held from choosing a new replica's directory to counting it. */
 };
