@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 
 #include "broker/broker.h"
+#include "gen/problems.h"
 #include "log/directory/activity.h"
 
 #define STALLED_MS         2000 /* A sync that runs for this long no longer pauses the sockets. */
@@ -155,7 +156,7 @@ int64_t disks_watch_shutdown(struct node *node)
         if (io_disk_job_count(node->io, i) > 0 ||
             logs_dir_sync_started_ms(node->logs, i) != DISK_NO_SYNC)
             say(node->say, SAY_WARN, SAY_IN_LOG,
-                "the shutdown is waiting for directory \"%s\"; if its disk is hung, kill the process",
+                "the shutdown is waiting for directory \"%s\"; if its disk is hung, kill the process" SEE_DISK_HUNG,
                 node->options.log_dirs[i]);
     disks->shutdown_warn_ms = now_ms + SHUTDOWN_REPEAT_MS;
     return disks->shutdown_warn_ms;
@@ -228,12 +229,12 @@ static void log_change(const struct node *node, uint32_t index, const struct dis
     else if (report->condition == DISK_HUNG)
         say(node->say, SAY_ERROR, SAY_IN_LOG,
             "%s directory \"%s\" is hung: a sync has not returned for %d ms (dohle.disk.hung.ms); "
-            "check the disk",
+            "check the disk" SEE_DISK_HUNG,
             kind, path, report->latency_ms);
     else if (report->condition == DISK_SLOW)
         say(node->say, SAY_WARN, SAY_IN_LOG,
             "%s directory \"%s\" is slow: its syncs keep taking about %d ms (dohle.disk.slow.ms); "
-            "check the disk and its load",
+            "check the disk and its load" SEE_DISK_SLOW,
             kind, path, report->latency_ms);
 }
 

@@ -37,6 +37,7 @@ struct console_page {
 
 struct console_options {
     const struct say *say;
+    const char *version, *commit;     /* Of the program, for dohle_build_info. Static. */
     const char *address;              /* "127.0.0.1:9644", "[::1]:9644", or "": none. */
     bool address_is_default;          /* Then it is no error if it is taken: only said. */
     bool address_restricted;          /* Only the socket serves `pages` and per-client metrics. */

@@ -81,6 +81,7 @@ struct metrics_question {
     struct out quotas;  /* What they use of theirs. */
     struct scrape *scrape;
     enum scrape_status status;
+    const char *version, *commit;
 };
 
 static void fill_metrics(struct shard *shard, void *argument)
@@ -172,6 +173,9 @@ static bool print_own_names(struct metrics_question *question, struct console_re
 {
     prometheus_family(&reply->body, "dohle_ready", "gauge", "1 if the node is ready, else 0.");
     out_format(&reply->body, "dohle_ready %d\n", question->stats.missing[0] == '\0');
+    prometheus_family(&reply->body, "dohle_build_info", "gauge", "1; the labels name the release.");
+    out_format(&reply->body, "dohle_build_info{version=\"%s\",commit=\"%s\"} 1\n",
+               question->version, question->commit);
     put_values(&reply->body, &question->metrics);
     put_requests(&reply->body, &question->metrics);
     put_process(&reply->body);
@@ -198,6 +202,8 @@ static void scrape_page(struct console *console,
         text_reply(reply, 500, "out of memory");
         return;
     }
+    question->version = console->options.version;
+    question->commit = console->options.commit;
     memory_init(&question->mem, 0);
     metrics_init(&question->metrics, &question->mem, 1);
     out_init(&question->clients, &question->mem);

@@ -5,10 +5,9 @@
     problems.end("partition-offline", "-b", address, TOPIC="orders", PARTITION=0)
     problems.await_ended("partition-offline", "-b", address)
 
-From a shell: problems.py present|ended NAME [OPTION...], and problems.py command NAME [PLACEHOLDER=VALUE...]."""
+From a shell: problems.py present|ended NAME [OPTION...]."""
 import json
 import re
-import shlex
 import subprocess
 import sys
 from typing import Any
@@ -59,7 +58,4 @@ def end(name: str, *options: object, **values: object) -> subprocess.CompletedPr
 
 if __name__ == "__main__":
     action, problem, *rest = sys.argv[1:]
-    if action == "command":
-        print(shlex.join(["dohle", *command(problem, **dict(each.split("=", 1) for each in rest))]))
-    else:
-        {"present": await_present, "ended": await_ended}[action](problem, *rest)
+    {"present": await_present, "ended": await_ended}[action](problem, *rest)

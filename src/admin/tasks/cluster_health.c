@@ -12,7 +12,8 @@
 #include "sys/clock.h"
 #include "text/json_writer.h"
 
-#define OBSERVE_MS     3000 /* An idle voter fetches twice a second. */
+#define OBSERVE_MS     3000          /* An idle voter fetches twice a second. */
+#define ELECTION_MS    INT64_C(5000) /* A quorum that has no leader for longer has a problem. */
 #define POLL_FIRST_MS  10
 #define POLL_MAX_MS    200
 #define TOPIC_RESOURCE 2
@@ -20,6 +21,8 @@
 /* The quorum at the first sample and at the last; NULL: it could not be described. */
 struct quorum_samples {
     const struct describe_quorum_response_partition_data *first, *last;
+    struct cluster_problems *list; /* For cluster_health_check_quorum(); otherwise NULL. */
+    int16_t error;                 /* With `list`: of the last sample. */
 };
 
 void cluster_health_problem(struct health *health, const char *format, ...)
@@ -29,6 +32,48 @@ void cluster_health_problem(struct health *health, const char *format, ...)
     va_start(arguments, format);
     (void)vsnprintf(health->texts[health->problems - 1], sizeof(*health->texts), format, arguments);
     va_end(arguments);
+}
+
+static bool has_name(const struct cluster_problems *list, struct view name)
+{
+    for (const struct cluster_problem *at = list->first; at != NULL; at = at->next)
+        if (view_equal(at->report.name, name)) return true;
+    return false;
+}
+
+static void add_name(struct health *health, struct problem_report report)
+{
+    if (!has_name(&health->named, report.name))
+        (void)!cluster_problems_add(health->talk, &health->named, -1, report);
+}
+
+void cluster_health_name(struct health *health, enum problem problem)
+{
+    add_name(health, problem_report_of(problem, ""));
+}
+
+/* ---- the brokers' reports -------------------------------------------------------------------- */
+
+/* The checks here also work with Apache Kafka, and they have the last word on these. */
+static bool is_checked_here(enum problem problem)
+{
+    return problem == PROBLEM_DISK_FULL || problem == PROBLEM_DISK_HUNG ||
+           problem == PROBLEM_DISK_SLOW || problem == PROBLEM_LOG_DIRECTORY_OFFLINE ||
+           problem == PROBLEM_PARTITION_OFFLINE || problem == PROBLEM_PARTITION_UNDER_REPLICATED ||
+           problem == PROBLEM_QUORUM_NO_LEADER || problem == PROBLEM_RECORDS_SET_ASIDE;
+}
+
+static void report_brokers(struct health *health)
+{
+    for (const struct cluster_problem *at = health->reported.first; at != NULL; at = at->next) {
+        if (is_checked_here(problem_find(at->report.name))) continue;
+        add_name(health, at->report);
+        if (at->report.severity == SEVERITY_ERROR)
+            cluster_health_problem(health, "%s", cluster_problems_describe(at).bytes);
+        else if (health->note_count < CLUSTER_HEALTH_NOTES_MAX)
+            (void)snprintf(health->notes[health->note_count++], sizeof(*health->notes), "%.699s",
+                           cluster_problems_describe(at).bytes);
+    }
 }
 
 /* ---- the quorum ------------------------------------------------------------------------------ */
@@ -58,25 +103,60 @@ static bool quorum_in_doubt(const struct quorum_samples *quorum)
 
 static void sample_quorum(struct health *health, struct quorum_samples *quorum)
 {
-    quorum->last = cluster_state_quorum(health->talk);
+    quorum->last = quorum->list == NULL ? cluster_state_quorum(health->talk)
+                                        : cluster_state_try_quorum(health->talk, &quorum->error);
     if (quorum->first == NULL ||
         (quorum->last != NULL && quorum->last->leader_epoch != quorum->first->leader_epoch))
         quorum->first = quorum->last;
 }
 
+static void report_quorum_problem(struct health *health,
+                                  const struct quorum_samples *quorum,
+                                  enum problem problem,
+                                  const char *text)
+{
+    cluster_health_problem(health, "%s", text);
+    cluster_health_name(health, problem);
+    char *copy = quorum->list == NULL ? NULL : talk_get(health->talk, strlen(text) + 1);
+    if (copy != NULL)
+        (void)!cluster_problems_add(health->talk, quorum->list, -1,
+                                    problem_report_of(problem, memcpy(copy, text, strlen(text))));
+}
+
+/* A broker has reported its own disks. A disk that only recovers is no problem for a repair. */
+static bool is_for_repair(const struct cluster_problems *list, int32_t node, const char *line)
+{
+    for (const struct cluster_problem *at = list->first; at != NULL; at = at->next)
+        if (at->broker == node && at->report.name.size > 5 &&
+            memcmp(at->report.name.data, "disk-", 5) == 0)
+            return false;
+    return strstr(line, "and is recovering") == NULL;
+}
+
+static enum problem problem_of_disk(const char *line)
+{
+    const char *state = strrchr(line, '"') ?: line;
+    if (strstr(state, "full") != NULL) return PROBLEM_DISK_FULL;
+    return strstr(state, "hung") != NULL ? PROBLEM_DISK_HUNG : PROBLEM_DISK_SLOW;
+}
+
 /* Dohle's leader lists the sick metadata directories, a line "node ID: ..." for each, and other
  * problems as "quorum: ...". */
-static void report_leader_problems(struct health *health, struct view lines)
+static void report_leader_problems(struct health *health, const struct quorum_samples *quorum)
 {
+    struct view lines = quorum->last->error_message;
     char line[300];
     for (uint32_t at = 0, size = 0; at < lines.size; at += size + 1) {
         const uint8_t *end = memchr(lines.data + at, '\n', lines.size - at);
         size = end == NULL ? lines.size - at : (uint32_t)(end - lines.data) - at;
         (void)snprintf(line, sizeof(line), "%.*s", (int)size, (const char *)lines.data + at);
-        if (strncmp(line, "quorum: ", 8) == 0 ||
-            (strncmp(line, "node ", 5) == 0 &&
-             !cluster_health_brokers_know_disks(health, (int32_t)strtol(line + 5, NULL, 10))))
-            cluster_health_problem(health, "%s", line);
+        if (strncmp(line, "quorum: ", 8) == 0)
+            report_quorum_problem(health, quorum, PROBLEM_QUORUM_DIVERGED, line);
+        if (strncmp(line, "node ", 5) != 0) continue;
+        int32_t node = (int32_t)strtol(line + 5, NULL, 10);
+        if (quorum->list == NULL ? !cluster_health_brokers_know_disks(health, node)
+                                 : is_for_repair(quorum->list, node, line))
+            report_quorum_problem(health, quorum, problem_of_disk(line), line);
     }
 }
 
@@ -85,15 +165,16 @@ static void report_absent_voter(struct health *health,
                                 const struct quorum_samples *quorum,
                                 int32_t id)
 {
-    char advice[160] = "";
+    char advice[160] = "", text[240];
     for (int32_t i = 0; i < quorum->last->observers.count; i++)
         if (quorum->last->observers.items[i].replica_id == id)
             (void)snprintf(
                 advice, sizeof(advice),
                 "; if it has a new disk, run `dohle cluster remove-controller %d`, and then `dohle cluster add-controller %d HOST:PORT`",
                 id, id);
-    cluster_health_problem(health, "controller %d is not in sync with the quorum leader%s", id,
-                           advice);
+    (void)snprintf(text, sizeof(text), "controller %d is not in sync with the quorum leader%s", id,
+                   advice);
+    report_quorum_problem(health, quorum, PROBLEM_VOTER_OUT_OF_SYNC, text);
 }
 
 static void report_quorum(struct health *health, const struct quorum_samples *quorum)
@@ -102,9 +183,12 @@ static void report_quorum(struct health *health, const struct quorum_samples *qu
         cluster_health_problem(
             health,
             "could not check the quorum: it has no leader, or the user may not describe the cluster");
+        if (has_name(&health->reported,
+                     view_of_string(problem_defs[PROBLEM_QUORUM_NO_LEADER].name)))
+            cluster_health_name(health, PROBLEM_QUORUM_NO_LEADER);
         return;
     }
-    report_leader_problems(health, quorum->last->error_message);
+    report_leader_problems(health, quorum);
     for (int32_t i = 0; i < quorum->last->current_voters.count; i++)
         if (!voter_follows(quorum, &quorum->last->current_voters.items[i]))
             report_absent_voter(health, quorum, quorum->last->current_voters.items[i].replica_id);
@@ -170,10 +254,12 @@ static void report_topic(struct health *health,
         int32_t in_sync = replication_in_sync(p);
         if (p->leader_id < 0) {
             health->offline++;
+            cluster_health_name(health, PROBLEM_PARTITION_OFFLINE);
             cluster_health_problem(health, "%.*s-%d is offline: it has no leader", size, name,
                                    p->partition_index);
         } else if (cluster_health_brokers_is_gone(health, p->leader_id)) {
             health->offline++;
+            cluster_health_name(health, PROBLEM_PARTITION_OFFLINE);
             cluster_health_problem(health, "%.*s-%d is offline: its leader %d is not available",
                                    size, name, p->partition_index, p->leader_id);
         } else if (in_sync < p->replica_nodes.count &&
@@ -183,6 +269,7 @@ static void report_topic(struct health *health,
         } else if (in_sync < p->replica_nodes.count) {
             bool rejects = p->isr_nodes.count < MIN(min_isr, p->replica_nodes.count);
             health->under_replicated++;
+            cluster_health_name(health, PROBLEM_PARTITION_UNDER_REPLICATED);
             health->under_min_isr += rejects;
             cluster_health_problem(
                 health, "%.*s-%d is under-replicated: %d of %d replicas in sync, leader %d%s%s",
@@ -220,6 +307,7 @@ static void examine(struct health *health)
     int64_t observed_ms = observe(health, &quorum);
     cluster_health_brokers_report_disks(health);
     report_quorum(health, &quorum);
+    report_brokers(health);
     cluster_health_brokers_report_partitions(health, observed_ms);
     for (int32_t i = 0; i < health->talk->metadata->topics.count; i++)
         report_topic(health, &health->talk->metadata->topics.items[i], configs);
@@ -240,6 +328,44 @@ bool cluster_health_check(struct talk *talk, int32_t only_broker, struct health 
     return out->problems == 0;
 }
 
+static bool says_nothing_of_the_leader(int16_t error)
+{
+    return error == KAFKA_CLUSTER_AUTHORIZATION_FAILED || error == KAFKA_UNSUPPORTED_VERSION;
+}
+
+bool cluster_health_check_quorum(struct talk *talk, struct cluster_problems *list)
+{
+    struct health *health = talk_get(talk, sizeof(*health));
+    struct quorum_samples quorum = {.list = list};
+    if (health == NULL) return false;
+    *health = (struct health){.talk = talk, .only_broker = -1};
+    talk->budget_ms = MIN(talk->budget_ms, 2 * ELECTION_MS); /* A request gets half of it. */
+    int64_t until_ms = clock_now_ms() + ELECTION_MS;
+    for (sample_quorum(health, &quorum); quorum.last == NULL; sample_quorum(health, &quorum)) {
+        if (says_nothing_of_the_leader(quorum.error)) return true;
+        if (clock_now_ms() >= until_ms) break;
+        (void)usleep(POLL_MAX_MS * 1000);
+    }
+    if (quorum.last == NULL)
+        return cluster_problems_add(
+            talk, list, -1,
+            problem_report_of(PROBLEM_QUORUM_NO_LEADER, "no leader answers DescribeQuorum"));
+    (void)observe(health, &quorum);
+    if (quorum.last != NULL) report_quorum(health, &quorum);
+    return true;
+}
+
+static void put_names_and_notes(struct json_writer *w, const struct health *health)
+{
+    JSON_PUT(w, JSON_ARRAY("names"));
+    for (const struct cluster_problem *at = health->named.first; at != NULL; at = at->next)
+        JSON_PUT(w, JSON_STRING(NULL, at->report.name));
+    JSON_PUT(w, JSON_END, JSON_ARRAY("notes"));
+    for (int i = 0; i < health->note_count; i++)
+        JSON_PUT(w, JSON_TEXT(NULL, health->notes[i]));
+    JSON_PUT(w, JSON_END);
+}
+
 void cluster_health_put_json(struct out *out, const struct health *health)
 {
     struct json_writer w = {.out = out};
@@ -252,5 +378,6 @@ void cluster_health_put_json(struct out *out, const struct health *health)
              JSON_INT("underReplicated", health->under_replicated),
              JSON_INT("offline", health->offline), JSON_INT("underMinIsr", health->under_min_isr),
              JSON_UINT("setAsideBytes", health->set_aside_bytes));
+    put_names_and_notes(&w, health);
     json_writer_end_line(&w);
 }

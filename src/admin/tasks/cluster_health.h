@@ -6,11 +6,13 @@
  * Everything is allocated in the talk's arena. */
 #pragma once
 
+#include "admin/tasks/cluster_problems.h"
 #include "admin/tasks/cluster_state.h"
 #include "admin/tasks/replication.h"
 #include "text/out.h"
 
-#define CLUSTER_HEALTH_KEPT_MAX 50
+#define CLUSTER_HEALTH_KEPT_MAX  50
+#define CLUSTER_HEALTH_NOTES_MAX 5
 
 struct health_broker;
 
@@ -18,6 +20,10 @@ struct health {
     struct talk *talk;
     int32_t only_broker;                      /* See cluster_health_check(). */
     char texts[CLUSTER_HEALTH_KEPT_MAX][700]; /* Of the first problems. */
+    struct cluster_problems named;    /* One report for each name among the problems and notes. */
+    struct cluster_problems reported; /* By the brokers. */
+    char notes[CLUSTER_HEALTH_NOTES_MAX][700]; /* Of the first reports that do not fail it. */
+    int note_count;
     struct replication replication;
     int problems, partitions, offline, under_replicated, under_min_isr;
     int unavailable, set_aside_count; /* Leaders that return errors; -stray entries. */
@@ -29,6 +35,11 @@ struct health {
 /* Runs the checks on a talk that has a deadline. With `only_broker` >= 0, only that broker's disks
  * are checked. True: there is no problem. */
 bool cluster_health_check(struct talk *talk, int32_t only_broker, struct health *out);
+
+/* Checks only the quorum, and adds its problems to `list`, which has the brokers' reports. It waits
+ * a few seconds at most, and reports no error. A user who may not describe the quorum gets none.
+ * False: no memory. */
+MUST_USE bool cluster_health_check_quorum(struct talk *talk, struct cluster_problems *list);
 
 /* Appends the result as a line of JSON, while the talk is still open. */
 void cluster_health_put_json(struct out *out, const struct health *health);
@@ -55,3 +66,6 @@ bool cluster_health_brokers_is_gone(const struct health *health, int32_t id);
 bool cluster_health_brokers_know_disks(const struct health *health, int32_t node_id);
 
 void cluster_health_brokers_close(struct health *health);
+
+/* A problem that has been counted has this name. */
+void cluster_health_name(struct health *health, enum problem problem);

@@ -49,6 +49,7 @@ static const void *ask(struct health *health,
     if (result == DIAL_OK) return response;
     cluster_health_problem(health, "broker %d does not respond to %s: it %s", broker->id,
                            question->api->name, dial_result_text(&broker->dial, result));
+    cluster_health_name(health, PROBLEM_BROKER_DOWN);
     dial_close(&broker->dial);
     return NULL;
 }
@@ -86,6 +87,18 @@ static void sample_set_aside(struct health *health, struct health_broker *broker
     const struct describe_log_dirs_response *response =
         find_reports(broker, &unused) ? ask(health, broker, &question) : NULL;
     if (response != NULL) survey_each_set_aside(response, count_set_aside, health);
+}
+
+static void sample_problems(struct health *health, struct health_broker *broker)
+{
+    struct reader unused;
+    struct describe_log_dirs_request request = {.tags = PROBLEM_REPORT_TAGS};
+    struct dial_question question = {wire_api(wire_describe_log_dirs_request.api_key), &request, 4};
+    const struct describe_log_dirs_response *response =
+        find_reports(broker, &unused) ? ask(health, broker, &question) : NULL;
+    if (response != NULL &&
+        !cluster_problems_add_response(health->talk, &health->reported, broker->id, response))
+        cluster_health_problem(health, "the problems of broker %d were not checked", broker->id);
 }
 
 static bool is_offline(const struct health_broker *broker, struct view path)
@@ -126,6 +139,10 @@ static void report_disk(struct health *health, int32_t id, const struct disk_rep
                        disk->latency_ms);
     else
         return;
+    enum disk_condition worst = disk->symptom != DISK_HEALTHY ? disk->symptom : disk->condition;
+    cluster_health_name(health, worst == DISK_FULL   ? PROBLEM_DISK_FULL
+                                : worst == DISK_HUNG ? PROBLEM_DISK_HUNG
+                                                     : PROBLEM_DISK_SLOW);
     cluster_health_problem(health, "node %d: the %s directory \"%.*s\" %s", id,
                            disk->has_replicas ? "log" : "metadata", (int)disk->path.size,
                            (const char *)disk->path.data, state);
@@ -149,11 +166,13 @@ static void report_directories(struct health *health, const struct health_broker
             &broker->directories->results.items[i];
         bool full = directory->total_bytes > 0 && directory->usable_bytes < NO_SPACE_BYTES &&
                     !is_reported_full(broker, directory->log_dir);
-        if (directory->error_code != KAFKA_NONE || full)
-            cluster_health_problem(health, "node %d: the log directory \"%.*s\" is %s", broker->id,
-                                   (int)directory->log_dir.size,
-                                   (const char *)directory->log_dir.data,
-                                   directory->error_code != KAFKA_NONE ? "offline" : "full");
+        if (directory->error_code == KAFKA_NONE && !full) continue;
+        cluster_health_name(health, directory->error_code != KAFKA_NONE
+                                        ? PROBLEM_LOG_DIRECTORY_OFFLINE
+                                        : PROBLEM_DISK_FULL);
+        cluster_health_problem(health, "node %d: the log directory \"%.*s\" is %s", broker->id,
+                               (int)directory->log_dir.size, (const char *)directory->log_dir.data,
+                               directory->error_code != KAFKA_NONE ? "offline" : "full");
     }
 }
 
@@ -323,6 +342,7 @@ static void reach(struct health *health,
     talk->deadline_ms = deadline_ms;
     broker->id = listed->broker_id;
     broker->fenced = listed->is_fenced;
+    if (listed->is_fenced || error != NULL) cluster_health_name(health, PROBLEM_BROKER_DOWN);
     if (listed->is_fenced) {
         cluster_health_problem(health, "broker %d is fenced", broker->id);
     } else if (error != NULL) {
@@ -354,6 +374,7 @@ void cluster_health_brokers_sample(struct health *health)
             cluster_health_problem(health, "the partitions of broker %d were not checked",
                                    broker->id);
         sample_offsets(health, broker, broker->id);
+        sample_problems(health, broker); /* After the logs that it leads were opened. */
     }
 }
 

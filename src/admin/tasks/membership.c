@@ -61,7 +61,7 @@ bool membership_can_spare(struct talk *talk,
         return await_remaining_voters(talk, quorum, voter->replica_id);
     talk_report(
         talk, TALK_ERROR,
-        "the quorum is static, so its voters cannot change; to replace a disk, see docs/troubleshooting.md. With all voters running, `dohle cluster features kraft.version=1` makes it dynamic for good");
+        "the quorum is static, so its voters cannot change; to replace a disk, see `dohle help log-directory-unformatted`. With all voters running, `dohle cluster features kraft.version=1` makes it dynamic for good");
     return false;
 }
 

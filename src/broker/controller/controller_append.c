@@ -11,6 +11,7 @@
 #include "broker/controller/controller_inside.h"
 #include "gen/create_topics_response.h"
 #include "gen/partition_record.h"
+#include "gen/problems.h"
 #include "gen/topic_record.h"
 #include "net/watermark.h"
 
@@ -92,7 +93,7 @@ static void refused_say(struct controller *c, int result)
     if (result == LOG_E_FULL)
         say(c->node->say, SAY_ERROR, SAY_IN_CONTROLLER,
             "metadata changes are rejected with KAFKA_STORAGE_ERROR (%u so far): log directory "
-            "\"%s\" is full; free disk space or delete topics (no restart is needed)",
+            "\"%s\" is full; free disk space or delete topics (no restart is needed)" SEE_DISK_FULL,
             c->refused, log_dir_path(c));
     else
         say(c->node->say, SAY_ERROR, SAY_IN_CONTROLLER,

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "broker/controller/controller_inside.h"
+#include "gen/problems.h"
 
 static const char *const reason_words[] = {
     [CLUSTER_REASON_NONE] = "unchanged since the controller started",
@@ -55,8 +56,9 @@ static void say_fenced(struct controller *c,
     char silence[64];
     silence_words(c, view, silence, sizeof(silence));
     say(c->node->say, view->reason == CLUSTER_REASON_SESSION ? SAY_WARN : SAY_INFO,
-        SAY_IN_CONTROLLER, "broker %d is fenced: %s%s; %u partitions changed", now->id,
-        reason_words[view->reason], silence, view->moved);
+        SAY_IN_CONTROLLER, "broker %d is fenced: %s%s; %u partitions changed%s", now->id,
+        reason_words[view->reason], silence, view->moved,
+        view->reason == CLUSTER_REASON_SESSION ? SEE_BROKER_DOWN : "");
 }
 
 static void say_changed(struct controller *c,
@@ -83,8 +85,8 @@ static void say_changed(struct controller *c,
             now->id, view.moved);
     } else if (before->directory_count > now->directory_count) {
         say(to, SAY_WARN, SAY_IN_CONTROLLER,
-            "broker %d has an offline log directory: %u of %u remain online", now->id,
-            now->directory_count, before->directory_count);
+            "broker %d has an offline log directory: %u of %u remain online" SEE_LOG_DIRECTORY_OFFLINE,
+            now->id, now->directory_count, before->directory_count);
     }
 }
 

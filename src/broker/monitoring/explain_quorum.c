@@ -2,6 +2,7 @@
 #include "broker/monitoring/explain.h"
 
 #include "broker/raft/raft.h"
+#include "gen/problems.h"
 #include "log/format/meta_properties.h"
 #include "text/json_writer.h"
 
@@ -140,7 +141,8 @@ int explain_quorum_text(struct shard *shard, struct view rest, struct out *out)
     if (e.refusal.leader_id >= 0)
         out_format(
             out,
-            "  refusing node %d, the leader of epoch %d: it lacks metadata that this node has committed; see docs/troubleshooting.md\n",
+            "  refusing node %d, the leader of epoch %d: it lacks metadata that this node has committed" SEE_QUORUM_DIVERGED
+            "\n",
             e.refusal.leader_id, e.refusal.epoch);
     out_format(out, "  log end offset %lld, applied up to %lld, last record in epoch %d\n",
                (long long)status->log_end, (long long)status->applied, e.last_epoch);

@@ -4,11 +4,17 @@
 #include "broker/monitoring/scrape_inside.h"
 #include "sys/memory.h"
 
+static void count_problem(struct problem_sink *sink, const struct problem_report *report)
+{
+    container_of(sink, struct scrape, problem_sink)->problems[problem_find(report->name)]++;
+}
+
 struct scrape *scrape_new(void)
 {
     struct scrape *scrape = calloc(1, sizeof(*scrape));
     if (scrape == NULL) return NULL;
     scrape->references = 1;
+    scrape->problem_sink.add = count_problem;
     memory_init(&scrape->mem, 0);
     arena_init(&scrape->arena, &scrape->mem, SIZE_MAX / 2);
     return scrape;

@@ -5,6 +5,7 @@
 #include "broker/monitoring/scrape.h"
 #include "broker/node/listener_tls.h"
 #include "broker/replica/replica.h"
+#include "core/problem.h"
 #include "core/tier/remote_removal.h"
 #include "log/log_removal.h"
 #include "log/sweep.h"
@@ -118,6 +119,8 @@ struct scrape {
     struct scrape_requests *requests[LATENCY_APIS]; /* NULL: none. Fetch includes all fetches, */
     struct scrape_requests *consumer_fetches;       /* and these are not from replicas. */
     struct histogram syncs;
+    struct problem_sink problem_sink; /* Counts into `problems`. */
+    uint32_t problems[PROBLEM_COUNT];
     uint64_t log_removals[LOG_REMOVAL_REASONS];
     uint64_t remote_removals[REMOTE_REASONS];
     double idle_ratios[NET_SHARDS_MAX];

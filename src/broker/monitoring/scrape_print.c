@@ -244,6 +244,15 @@ static void put_disks(const struct scrape *scrape, struct out *out)
     }
 }
 
+static void put_problems(const struct scrape *scrape, struct out *out)
+{
+    const char *name = put_family(out, COLLECTED_PROBLEMS);
+    for (enum problem problem = 0; problem < PROBLEM_COUNT; problem++)
+        out_format(out, "%s{problem=\"%s\",kind=\"%s\"} %u\n", name, problem_defs[problem].name,
+                   problem_defs[problem].severity == SEVERITY_ERROR ? "error" : "note",
+                   scrape->problems[problem]);
+}
+
 static void put_removals(const struct scrape *scrape, struct out *out)
 {
     const char *name = put_family(out, COLLECTED_LOG_REMOVALS);
@@ -305,6 +314,7 @@ bool scrape_print(struct scrape *scrape, bool restricted, struct out *out)
     put_lags(scrape, restricted ? NULL : &scrape->lags, COLLECTED_GROUP_LAG, out);
     put_lags(scrape, restricted ? NULL : &scrape->share_lags, COLLECTED_SHARE_GROUP_LAG, out);
     put_disks(scrape, out);
+    put_problems(scrape, out);
     put_removals(scrape, out);
     put_node(scrape, out); /* Last, because it reports what the others dropped. */
     return !scrape->arena.failed && !out->failed;

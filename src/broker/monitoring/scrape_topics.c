@@ -1,5 +1,6 @@
 /* scrape_topics.c - traffic, sizes and replication state of the partitions on a shard. */
 #include "broker/monitoring/scrape_inside.h"
+#include "broker/problems/problems.h"
 #include "broker/tier/tier.h"
 #include "log/partition/producers_query.h"
 
@@ -118,6 +119,7 @@ static void visit_replica(void *context, struct map_node *entry)
     if (scrape->replicas.leaders > before.leaders)
         partition->replica_count = replica_metadata(replica)->counts[IMAGE_REPLICAS];
     read_tier(scrape, replica, partition->topic);
+    problems_of_replica(replica, &scrape->problem_sink);
     partition->topic->replicas++;
     partition->topic->under_replicated +=
         scrape->replicas.under_replicated - before.under_replicated;

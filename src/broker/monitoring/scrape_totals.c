@@ -3,6 +3,7 @@
 #include "broker/disks.h"
 #include "broker/follower/followers.h"
 #include "broker/monitoring/scrape_inside.h"
+#include "broker/problems/problems.h"
 #include "broker/raft/raft.h"
 #include "broker/registry/store.h"
 #include "broker/security/authorizer.h"
@@ -244,6 +245,7 @@ bool scrape_totals(struct scrape *scrape)
     collect_quorum(scrape, node->process->raft);
     collect_cluster(scrape, node);
     collect_disks(scrape, node);
+    problems_of_node(scrape->node, &scrape->problem_sink);
     collect_listeners(scrape, node);
     collect_security(scrape, node);
     collect_registry(scrape, node->process->registry);

@@ -10,6 +10,7 @@
 #include "broker/raft/raft.h"
 #include "broker/raft/raft_format.h"
 #include "core/config.h"
+#include "gen/problems.h"
 #include "log/journal/journal_files.h"
 
 #define NAME_ROOM_BYTES 96U /* Of a path, for the metadata log and a file in it. */
@@ -116,7 +117,7 @@ static int directories_stranger(struct node *node, const char *path)
     if (log_dir_stranger(node->io, path, name) != LOG_DIR_STRANGER) return 0;
     say(node->say, SAY_ERROR, SAY_IN_NODE,
         "\"%s\" is not a data directory and is not empty (it contains \"%s\"); set --data DIR or "
-        "log.dirs to an empty or new directory",
+        "log.dirs to an empty or new directory" SEE_START_REFUSED,
         path, name);
     return -ENOTEMPTY;
 }
@@ -133,7 +134,7 @@ static int directories_cluster(struct node *node)
         say(node->say, SAY_ERROR, SAY_IN_NODE,
             "\"%s\" is not formatted, and the controller quorum has other nodes; give the "
             "cluster's id with --cluster-id (cluster.id in another node's meta.properties). If this "
-            "node had data, mount its disk instead",
+            "node had data, mount its disk instead" SEE_LOG_DIRECTORY_UNFORMATTED,
             node->options.log_dirs[node->options.metadata_dir]);
         return -EINVAL;
     } else if (id[0] == '\0') {
@@ -143,7 +144,7 @@ static int directories_cluster(struct node *node)
     } else if (asked != NULL && strcmp(id, asked) != 0) {
         say(node->say, SAY_ERROR, SAY_IN_NODE,
             "cluster id mismatch: the data directories belong to cluster %s, not to %s; check the "
-            "cluster id, and that log.dirs names this node's directories",
+            "cluster id, and that log.dirs names this node's directories" SEE_LOG_DIRECTORY_FOREIGN,
             id, asked);
         return -EINVAL;
     }
@@ -194,7 +195,8 @@ static int directories_read(struct node *node, const char *path, bool optional, 
         memcpy(node->process->cluster_id, meta.cluster_id, sizeof(meta.cluster_id));
     if (*missing && directories_was_used(node, path)) {
         /* With a new directory id, the metadata would assign none of its replicas to it. */
-        say(node->say, SAY_ERROR, SAY_IN_NODE, DIRECTORIES_NO_IDENTITY, path);
+        say(node->say, SAY_ERROR, SAY_IN_NODE, DIRECTORIES_NO_IDENTITY SEE_META_PROPERTIES_MISSING,
+            path);
         return -ENOENT;
     }
     return *missing ? directories_stranger(node, path) : 0;
@@ -271,12 +273,12 @@ static int directories_check_voter(struct node *node, bool missing)
     bool new_cluster = options->format != NULL && options->format->new_cluster;
     if (missing && is_static && !new_cluster && directories_joins_quorum(options))
         say(node->say, SAY_ERROR, SAY_IN_NODE,
-            "\"%s\" is not formatted, and this node is one of several voters. Mount its disk. If that is lost, wait until the other voters have a leader, then run `dohle format --config FILE --cluster-id ID --ignore-formatted` (in the container: `/etc/kafka/docker/run format --ignore-formatted`). Only for a cluster that has never run, run it on every voter at once",
+            "\"%s\" is not formatted, and this node is one of several voters. Mount its disk. If that is lost, wait until the other voters have a leader, then run `dohle format --config FILE --cluster-id ID --ignore-formatted` (in the container: `/etc/kafka/docker/run format --ignore-formatted`). Only for a cluster that has never run, run it on every voter at once" SEE_LOG_DIRECTORY_UNFORMATTED,
             path);
     else if (!missing && directories_lost_metadata_log(node))
         say(node->say, SAY_ERROR, SAY_IN_NODE,
             "the metadata log \"%s/" QUORUM_TOPIC
-            "-0\" is missing or empty, and voting without it can lose metadata. Restore it, or %s, then run `dohle format --config FILE --cluster-id %s --ignore-formatted%s` (in the container: `/etc/kafka/docker/run format --ignore-formatted%s`)%s",
+            "-0\" is missing or empty, and voting without it can lose metadata. Restore it, or %s, then run `dohle format --config FILE --cluster-id %s --ignore-formatted%s` (in the container: `/etc/kafka/docker/run format --ignore-formatted%s`)%s" SEE_METADATA_LOG_DAMAGED,
             path,
             is_static ? "wait until the other voters have a leader"
                       : "remove this voter with `dohle cluster remove-controller`",
@@ -287,7 +289,7 @@ static int directories_check_voter(struct node *node, bool missing)
     else if (!missing && directories_lost_only_metadata_log(node))
         say(node->say, SAY_ERROR, SAY_IN_NODE,
             "the metadata log \"%s/" QUORUM_TOPIC
-            "-0\" has lost its .log files, and this node is the only voter. Restore them from a backup, or take another broker's copy; see \"A leader lacks committed metadata\" in docs/troubleshooting.md. To begin a new cluster without the old topics, run `dohle start --data DIR` with an empty directory",
+            "-0\" has lost its .log files, and this node is the only voter. Restore them from a backup, or take another broker's copy. To begin a new cluster without the old topics, run `dohle start --data DIR` with an empty directory" SEE_METADATA_LOG_LOST,
             path);
     else
         return 0;
@@ -306,7 +308,7 @@ static int directories_check_kraft(struct node *node)
 {
     const char *path = node->options.log_dirs[node->options.metadata_dir];
     if (!directories_use_zookeeper(node->io, path)) return 0;
-    say(node->say, SAY_ERROR, SAY_IN_NODE, DIRECTORIES_ZOOKEEPER, path);
+    say(node->say, SAY_ERROR, SAY_IN_NODE, DIRECTORIES_ZOOKEEPER SEE_START_REFUSED, path);
     return -EINVAL;
 }
 
@@ -320,14 +322,14 @@ static int directories_check_metadata(struct node *node, bool missing)
             !directories_has(node, options->log_dirs[i], QUORUM_TOPIC "-0"))
             continue;
         say(node->say, SAY_ERROR, SAY_IN_NODE,
-            "the metadata log is in \"%s\", but metadata.log.dir is \"%s\"; correct the setting",
+            "the metadata log is in \"%s\", but metadata.log.dir is \"%s\"; correct the setting" SEE_START_REFUSED,
             options->log_dirs[i], options->log_dirs[options->metadata_dir]);
         return -EINVAL;
     }
     if (!missing || node->process->cluster_id[0] == '\0') return 0;
     if (options->broker_only || directories_joins_quorum(options)) return 0;
     say(node->say, SAY_ERROR, SAY_IN_NODE,
-        "the metadata log directory \"%s\" is not formatted, but other log directories are; mount its disk, check metadata.log.dir, or add new directories at the end of log.dirs",
+        "the metadata log directory \"%s\" is not formatted, but other log directories are; mount its disk, check metadata.log.dir, or add new directories at the end of log.dirs" SEE_LOG_DIRECTORY_UNFORMATTED,
         node->options.log_dirs[node->options.metadata_dir]);
     return -ENOENT;
 }
@@ -337,12 +339,13 @@ static int directories_check(struct node *node, const char *path)
 {
     struct log_meta meta;
     if (log_meta_read(node->io, path, &meta) != LOG_META_OK)
-        say(node->say, SAY_ERROR, SAY_IN_NODE, "\"%s/meta.properties\" is invalid", path);
+        say(node->say, SAY_ERROR, SAY_IN_NODE,
+            "\"%s/meta.properties\" is invalid" SEE_META_PROPERTIES_INVALID, path);
     else if (meta.node_id != node->options.node_id ||
              strcmp(meta.cluster_id, node->options.cluster_id) != 0)
         say(node->say, SAY_ERROR, SAY_IN_NODE,
-            "\"%s\" belongs to node %d of cluster %s, not to node %d of cluster %s", path,
-            meta.node_id, meta.cluster_id, node->options.node_id, node->options.cluster_id);
+            "\"%s\" belongs to node %d of cluster %s, not to node %d of cluster %s" SEE_LOG_DIRECTORY_FOREIGN,
+            path, meta.node_id, meta.cluster_id, node->options.node_id, node->options.cluster_id);
     else
         return 0;
     return -EINVAL;
@@ -538,7 +541,7 @@ static int directories_check_data(struct node *node, const bool *missing)
         !directories_was_used(node, metadata))
         return 0;
     say(node->say, SAY_ERROR, SAY_IN_NODE,
-        "no directory of log.dirs is formatted, but metadata.log.dir \"%s\" has been used; mount the data disk, or run `dohle format --ignore-formatted` if it is lost (in the container: `/etc/kafka/docker/run format --ignore-formatted`)",
+        "no directory of log.dirs is formatted, but metadata.log.dir \"%s\" has been used; mount the data disk, or run `dohle format --ignore-formatted` if it is lost (in the container: `/etc/kafka/docker/run format --ignore-formatted`)" SEE_LOG_DIRECTORY_UNFORMATTED,
         metadata);
     return -ENOENT;
 }

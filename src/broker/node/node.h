@@ -49,3 +49,8 @@ void node_address(const struct process *process, struct io_address *out);
 /* Is the broker part registered, unfenced and its logs recovered? What is missing otherwise, in
  * words, or NULL. */
 const char *node_not_ready(const struct process *process);
+
+/* Run the startup of one shard until the metadata log is loaded, and close the node again. It opens
+ * no listener, key store or tiered store, but it writes to the log directories like any startup.
+ * 0, or -errno after logging the reason. Blocks. */
+MUST_USE int node_check_startup(const struct node_options *options);

@@ -341,16 +341,18 @@ static int advance_registering(struct process *process)
     return 0;
 }
 
-static int open_parts(struct process *process)
+enum parts { PARTS_ALL, PARTS_WITHOUT_SECURITY };
+
+static int open_parts(struct process *process, enum parts parts)
 {
     struct node *first = process->peers[0];
     struct raft_listener *listener = NULL;
     struct controller_validators validators = {dynamic_judge, dynamic_judge_all};
-    int result = sasl_node_open(first);
+    int result = parts == PARTS_ALL ? sasl_node_open(first) : 0;
     if (result == 0) result = directories_open(first, &private_of(first)->new_directories);
     for (uint32_t i = 0; result == 0 && i < process->shard_count; i++)
         result = node_open_shard(process->peers[i]);
-    if (result == 0) result = listener_tls_open(first);
+    if (result == 0 && parts == PARTS_ALL) result = listener_tls_open(first);
     if (result == 0) sasl_node_attach(process);
     if (result == 0) result = channel_open(first, validators);
     if (result == 0 && !first->options.broker_only)
@@ -402,9 +404,29 @@ struct process *node_start(const struct node_options *options)
         say_no_memory(options->say);
         return NULL;
     }
-    int result = open_parts(process);
+    int result = open_parts(process, PARTS_ALL);
     if (result != 0) fail_startup(process, result);
     return process;
+}
+
+int node_check_startup(const struct node_options *options)
+{
+    assert(options->shard_count <= 1);
+    struct process *process = allocate_all(options);
+    if (process == NULL) return -ENOMEM;
+    struct node *first = process->peers[0];
+    first->options.tier = NULL;
+    int result = open_parts(process, PARTS_WITHOUT_SECURITY);
+    while (result == 0 && !raft_loaded(process->raft) && raft_failure(process->raft) == NULL)
+        (void)shard_turn(first->shard, MIN(process->metadata_due_ms, private_of(first)->next_ms));
+    if (result == 0 && raft_failure(process->raft) != NULL) result = -EIO;
+    /* Only a sole voter knows that its metadata is current. */
+    if (result == 0 && options->tier == NULL && raft_sole_voter(process->raft) &&
+        !tiered_topics_check(first))
+        result = -ENOTSUP;
+    if (result != 0) fail_startup(process, result);
+    (void)node_close(process);
+    return result;
 }
 
 /* ---- the event loop -------------------------------------------------------------------------- */

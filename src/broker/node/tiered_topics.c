@@ -2,6 +2,7 @@
 #include "broker/node/tiered_topics.h"
 
 #include "core/config.h"
+#include "gen/problems.h"
 
 static bool has_replica(const struct image_topic *topic, int32_t broker)
 {
@@ -30,7 +31,7 @@ bool tiered_topics_check(const struct node *node)
         none = false;
         say(node->say, SAY_ERROR, SAY_IN_NODE,
             "topic %s has remote.storage.enable=true, but this node has no tiered storage; set "
-            "dohle.tier.url, or the remote.log.storage.* settings of the other brokers",
+            "dohle.tier.url, or the remote.log.storage.* settings of the other brokers" SEE_START_REFUSED,
             say_bytes(configs->resource, name, sizeof(name)));
     }
     return none;

@@ -9,6 +9,7 @@
 #include "broker/disks.h"
 #include "broker/raft/raft.h"
 #include "broker/tier/tier.h"
+#include "log/log_set_aside.h"
 #include "log/partition/producers_query.h"
 
 #define TIER_RETRIES_MS 5000 /* A shorter failure of the store is only a note. */
@@ -58,6 +59,14 @@ static void check_directory(struct subject subject, const struct node *node, uin
                disk_condition_name(disk.symptom), disk.at_limit ? " (dohle.disk.max.bytes)" : "");
 }
 
+static void check_set_aside(struct subject subject, const struct node *node, uint32_t index)
+{
+    uint32_t count = logs_set_aside(node->logs, index).count;
+    if (count > 0)
+        report(subject, PROBLEM_RECORDS_SET_ASIDE, "\"%s\" has %u set-aside entr%s",
+               node->options.log_dirs[index], count, count == 1 ? "y" : "ies");
+}
+
 static void check_quorum(struct subject subject, const struct node *node)
 {
     struct raft *raft = node->process->raft;
@@ -91,6 +100,8 @@ void problems_of_node(struct node *node, struct problem_sink *sink)
     assert(node->index == 0);
     for (uint32_t i = 0; i < node_dir_count(&node->options); i++)
         check_directory(subject, node, i);
+    for (uint32_t i = 0; i < logs_dir_count(node->logs); i++)
+        check_set_aside(subject, node, i);
     check_quorum(subject, node);
     check_clock(subject, node);
 }
@@ -106,6 +117,14 @@ static void check_log(struct subject subject, struct replica *replica)
         report(subject, PROBLEM_REPLICA_DAMAGED,
                "segments are missing between offsets %lld and %lld", (long long)copy.hole_start,
                (long long)copy.hole_end - 1);
+}
+
+static void check_isr(struct subject subject, const struct image_partition *state)
+{
+    int assigned = state->counts[IMAGE_REPLICAS] - state->counts[IMAGE_ADDING];
+    if (state->counts[IMAGE_ISR] < assigned)
+        report(subject, PROBLEM_PARTITION_UNDER_REPLICATED, "%d of %d replicas are in sync",
+               state->counts[IMAGE_ISR], assigned);
 }
 
 static void check_transactions(struct subject subject, const struct replica *replica)
@@ -145,5 +164,7 @@ void problems_of_replica(struct replica *replica, struct problem_sink *sink)
         report(subject, PROBLEM_PARTITION_OFFLINE, "it has no leader");
     check_log(subject, replica);
     check_tier(subject, replica);
-    if (state->leader == replica->node->options.node_id) check_transactions(subject, replica);
+    if (state->leader != replica->node->options.node_id) return;
+    check_isr(subject, state);
+    check_transactions(subject, replica);
 }

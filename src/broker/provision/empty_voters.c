@@ -9,6 +9,7 @@
 #include "broker/provision/formation_probe.h"
 #include "core/config.h"
 #include "core/raft/quorum_voters.h"
+#include "gen/problems.h"
 
 #define VOTERS_MAX      32U
 #define POLL_MS         10
@@ -132,7 +133,7 @@ static void report_waiting(const struct empty_voters *waiting, const struct form
     const struct formation_listener *listener = &waiting->listener;
     if (facts->callers == FORMATION_CALLERS_MEMBER)
         say(log, SAY_ERROR, SAY_IN_START,
-            "not forming a new cluster: this voter is empty, but node %d belongs to an existing cluster. Mount this voter's disk and restart it. If that is lost, a broker has a copy of the metadata; see \"A leader lacks committed metadata\" in docs/troubleshooting.md",
+            "not forming a new cluster: this voter is empty, but node %d belongs to an existing cluster. Mount this voter's disk and restart it. If that is lost, a broker has a copy of the metadata" SEE_METADATA_LOG_LOST,
             listener->member_id);
     if (facts->callers == FORMATION_CALLERS_UNKNOWN)
         say(log, SAY_ERROR, SAY_IN_START,

@@ -14,6 +14,7 @@
 #include "broker/raft/metadata_loss.h"
 #include "broker/raft/raft_inside.h"
 #include "core/raft/quorum_voters.h"
+#include "gen/problems.h"
 #include "gen/register_broker_record.h"
 #include "gen/snapshot_header_record.h"
 #include "gen/topic_record.h"
@@ -246,7 +247,7 @@ static void report_refusal(struct raft *raft, int64_t now_ms)
     if (refusal.leader_id < 0 || now_ms < raft->history.error_ms) return;
     raft->history.error_ms = now_ms + ERROR_INTERVAL_MS;
     say(raft->node->say, SAY_ERROR, SAY_IN_CONTROLLER,
-        "refusing to follow node %d, the leader of epoch %d: it lacks metadata that this node has committed (below offset %lld). One of the two was formatted again, restored from an older copy or made the only voter, and it may be this node. This node's data is unchanged. Before you change either directory, see \"A leader lacks committed metadata\" in docs/troubleshooting.md",
+        "refusing to follow node %d, the leader of epoch %d: it lacks metadata that this node has committed (below offset %lld). One of the two was formatted again, restored from an older copy or made the only voter, and it may be this node. This node's data is unchanged. Change neither directory yet" SEE_QUORUM_DIVERGED,
         refusal.leader_id, refusal.epoch, (long long)raft->committed);
 }
 
@@ -256,7 +257,7 @@ static void report_other_quorum(struct raft *raft, int64_t now_ms)
     if (sender < 0 || now_ms < raft->history.error_ms) return;
     raft->history.error_ms = now_ms + ERROR_INTERVAL_MS;
     say(raft->node->say, SAY_ERROR, SAY_IN_CONTROLLER,
-        "node %d leads another quorum with this cluster id, which counts this node as a voter. If this node was formatted after losing its disk, or made the only voter by mistake, stop it, and see \"A leader lacks committed metadata\" in docs/troubleshooting.md",
+        "node %d leads another quorum with this cluster id, which counts this node as a voter. If this node was formatted after losing its disk, or made the only voter by mistake, stop it" SEE_QUORUM_DIVERGED,
         sender);
 }
 

@@ -5,10 +5,11 @@
 #include "broker/raft/metadata_loss.h"
 #include "broker/raft/raft_format.h"
 #include "broker/raft/raft_inside.h"
+#include "gen/problems.h"
 
 #define QUORUM_STATE_BYTES 4096u
 #define OTHER_VOTERS                                                                               \
-    "it belongs to a quorum with other voters; start with that cluster's settings (process.roles, listeners, controller.listener.names, and controller.quorum.voters or controller.quorum.bootstrap.servers)"
+    "it belongs to a quorum with other voters; start with that cluster's settings (process.roles, listeners, controller.listener.names, and controller.quorum.voters or controller.quorum.bootstrap.servers)" SEE_START_REFUSED
 
 #define INVALID_SERVERS                                                                            \
     "controller.quorum.voters must list at most 32 id@host:port, and controller.quorum.bootstrap.servers at most 32 host:port"
@@ -25,10 +26,10 @@
 #define CORRUPT_VOTE "quorum-state is corrupt, so this node could vote twice; restore the file"
 
 #define FETCH_AGAIN                                                                                \
-    ", or wait until the other voters have a leader and run `dohle format --config FILE --cluster-id ID --ignore-formatted`, so that the node fetches the log again. For a voter of a dynamic quorum, run `dohle cluster remove-controller` first, add --no-initial-controllers, and run `dohle cluster add-controller` once the node has started; see \"Replace a voter's disk\" in docs/troubleshooting.md"
+    ", or wait until the other voters have a leader and run `dohle format --config FILE --cluster-id ID --ignore-formatted`, so that the node fetches the log again. For a voter of a dynamic quorum, run `dohle cluster remove-controller` first, add --no-initial-controllers, and run `dohle cluster add-controller` once the node has started" SEE_METADATA_LOG_DAMAGED
 
 #define NO_METADATA                                                                                \
-    "it is missing or empty; the directory with the cluster's metadata must be the first of log.dirs, or metadata.log.dir; if it is lost, see `dohle repair --node-config FILE`"
+    "it is missing or empty; the directory with the cluster's metadata must be the first of log.dirs, or metadata.log.dir; if it is lost, see `dohle repair --node-config FILE`" SEE_METADATA_LOG_LOST
 
 struct loading {
     struct raft *raft;
@@ -256,7 +257,7 @@ static bool is_only_copy(const struct raft *raft)
 static int refuse_gap(struct raft *raft)
 {
     if (is_only_copy(raft))
-        raft_fail(raft, GAP);
+        raft_fail(raft, GAP SEE_METADATA_LOG_LOST);
     else
         refuse_log(raft, GAP FETCH_AGAIN);
     return -EBADMSG;
@@ -389,8 +390,10 @@ bool raft_load(struct raft *raft)
     int result = raft->state == RAFT_OPENING ? open_log(raft) : LOG_OK;
     if (result == LOG_OK && raft->scan_offset < log_end_assigned(raft->log)) result = scan(raft);
     if (result == LOG_OK && raft->scan_offset >= log_end_assigned(raft->log)) finish_scan(raft);
-    if ((result == LOG_E_DAMAGED || result == -EBADMSG) && raft->failed == NULL &&
-        !is_only_copy(raft))
+    bool corrupt = (result == LOG_E_DAMAGED || result == -EBADMSG) && raft->failed == NULL;
+    if (corrupt && is_only_copy(raft))
+        raft_fail(raft, CORRUPT_LOG SEE_METADATA_LOG_LOST);
+    else if (corrupt)
         refuse_log(raft, CORRUPT_LOG FETCH_AGAIN);
     if (result != LOG_OK && result != LOG_LATER) raft_fail(raft, raft_error_text(result));
     return result == LOG_OK;

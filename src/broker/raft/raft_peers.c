@@ -3,12 +3,13 @@
 
 #include "broker/outbound.h"
 #include "broker/raft/raft_inside.h"
+#include "gen/problems.h"
 #include "net/client/client.h"
 
 #define PEERS_MAX                (4u * QUORUM_VOTERS_MAX)
 #define RECONNECT_BACKOFF_MAX_MS 500
 #define FORMATTED_AGAIN                                                                            \
-    "; it may have been formatted again or restored from an older copy; see docs/troubleshooting.md"
+    "; it may have been formatted again or restored from an older copy" SEE_QUORUM_DIVERGED
 
 struct raft_peer {
     struct list link;

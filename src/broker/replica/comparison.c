@@ -9,6 +9,7 @@
 #include "gen/alter_partition_response.h"
 #include "gen/offset_for_leader_epoch_request.h"
 #include "gen/offset_for_leader_epoch_response.h"
+#include "gen/problems.h"
 #include "log/log_missing_head.h"
 
 #define PAUSE_MIN_MS         10
@@ -100,13 +101,13 @@ static void warn_offline(const struct node *node, const struct item *item, struc
     if (choice.kind == LOG_CHOICE_AWAIT)
         say(node->say, SAY_WARN, SAY_IN_BROKER,
             "partition %.*s-%d stays offline until broker %d reports its log, which may have records "
-            "that this broker lacks; start that broker, or see `dohle explain partition`",
+            "that this broker lacks; start that broker, or see `dohle explain partition`" SEE_PARTITION_OFFLINE,
             (int)item->topic.size, (const char *)item->topic.data, item->key.partition,
             choice.broker);
     else
         say(node->say, SAY_WARN, SAY_IN_BROKER,
             "partition %.*s-%d stays offline: its logs on this broker and on broker %d differ from "
-            "offset %lld or earlier, and either may have the committed records; see `dohle repair`",
+            "offset %lld or earlier, and either may have the committed records; see `dohle repair`" SEE_PARTITION_OFFLINE,
             (int)item->topic.size, (const char *)item->topic.data, item->key.partition,
             choice.broker, (long long)peer_of(item, choice.broker)->epoch_end);
 }

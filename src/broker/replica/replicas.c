@@ -5,6 +5,7 @@
 #include "broker/replica/recopy.h"
 #include "broker/replica/replica_inside.h"
 #include "broker/shard/shards.h"
+#include "gen/problems.h"
 #include "log/log_set_aside.h"
 
 #define CREATES_PER_ITERATION 512U
@@ -106,7 +107,7 @@ static void replica_attach(struct replica *replica, const struct image_topic *to
         char name[TOPIC_NAME_MAX + 8];
         say(node->say, SAY_ERROR, SAY_IN_LOG,
             "partition %s-%d is offline: its log directory is offline or its partition directory "
-            "is missing; see `dohle repair`",
+            "is missing; see `dohle repair`" SEE_REPLICA_OFFLINE,
             say_bytes(topic->name, name, sizeof(name)), replica->partition);
         return;
     }

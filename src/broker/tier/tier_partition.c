@@ -10,6 +10,7 @@
 #include "broker/tier/tier_identity.h"
 #include "broker/tier/tier_match.h"
 #include "broker/tier/tier_metadata.h"
+#include "core/problem.h"
 #include "log/compaction/deletions.h"
 #include "log/log_remote.h"
 #include "log/log_repair.h"
@@ -114,9 +115,11 @@ void tier_partition_report(struct tier_partition *p, enum tier_task_kind kind, c
     if (failure->text == NULL) failure->since_ms = tier_now_ms(tier);
     if (failure->text == NULL) failure->text = mem_take(tier->node->mem, TIER_FAILURE_BYTES);
     if (failure->text != NULL) (void)snprintf(failure->text, TIER_FAILURE_BYTES, "%s", problem);
+    const char *see = kind == TIER_DELETE ? SEE_TIER_DELETE_FAILING : SEE_TIER_COPY_FAILING;
+    if (problem_named_in(view_of_string(problem), PROBLEM_COUNT) < PROBLEM_COUNT) see = "";
     if (say_allowed(&tier->failure_log, tier_now_ms(tier), &dropped))
-        say(tier->node->say, SAY_WARN, SAY_IN_LOG, "%s-%d: could not %s remote storage: %s%s",
-            p->topic, p->name.partition, action, problem, say_dropped_note(dropped, note));
+        say(tier->node->say, SAY_WARN, SAY_IN_LOG, "%s-%d: could not %s remote storage: %s%s%s",
+            p->topic, p->name.partition, action, problem, see, say_dropped_note(dropped, note));
 }
 
 bool tier_partition_may_start(struct tier_partition *p, enum tier_task_kind kind)

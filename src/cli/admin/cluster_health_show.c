@@ -16,6 +16,11 @@ static void put_text(struct out *out, const struct health *health)
     }
     if (health->problems > CLUSTER_HEALTH_KEPT_MAX)
         out_format(out, "and %d more\n", health->problems - CLUSTER_HEALTH_KEPT_MAX);
+    for (int i = 0; i < health->note_count; i++) {
+        out_text(out, "note: ");
+        out_escaped(out, view_of_string(health->notes[i]));
+        out_char(out, '\n');
+    }
     char size[CLIENT_NUMBER_BYTES];
     if (health->set_aside_count > 0)
         out_format(out, "note: %s of records are set aside; `dohle repair` lists them\n",
@@ -30,6 +35,11 @@ static void put_text(struct out *out, const struct health *health)
             "`dohle explain partition TOPIC N` on the leader or a replica gives the reason.\n");
     if (health->offline + health->unavailable > 0)
         out_text(out, "`dohle repair` lists the ways out, and what each would lose.\n");
+    for (const struct cluster_problem *at = health->named.first; at != NULL; at = at->next) {
+        out_text(out, at == health->named.first ? "`dohle help NAME` has the repair for: " : ", ");
+        out_escaped(out, at->report.name);
+        if (at->next == NULL) out_char(out, '\n');
+    }
 }
 
 /* It ends within --timeout, and by `latest_ms`. */
@@ -83,7 +93,7 @@ const struct cli_command command_cluster_health = {
     .arguments = "[-b HOST:PORT] [--wait SECONDS] [--json]",
     .about =
         "The exit code is 0 if every registered broker is unfenced and reachable, no disk is offline, full, hung or slow, every voter follows the quorum leader, "
-        "and every partition has a full ISR and a leader that commits its records. One check ends within --timeout. With ACLs, it checks the topics that the user may describe.",
+        "every partition has a full ISR and a leader that commits its records, and no broker reports a problem such as a damaged replica or a failing tiered store. One check ends within --timeout. With ACLs, it checks the topics that the user may describe.",
     .options = options,
     .run = run,
 };

@@ -50,11 +50,36 @@ static void begin_finding(struct repair_run *run, const char *kind, const char *
 {
     end_finding(run);
     run->in_finding = true;
+    char name[100];
+    struct text line;
+    bool named = run->next_name.size > 0;
+    (void)snprintf(name, sizeof(name), "%.*s", (int)run->next_name.size,
+                   named ? (const char *)run->next_name.data : "");
+    (void)snprintf(line.bytes, sizeof(line.bytes), "%.4400s [%s]", text, name);
+    run->next_name = VIEW_EMPTY;
+    run->any_named |= named;
     if (run->is_json)
         JSON_PUT(&run->json, JSON_OBJECT(NULL), JSON_TEXT("kind", kind), JSON_TEXT("text", text),
-                 JSON_ARRAY("facts"));
+                 JSON_IF(named, JSON_TEXT("name", name)), JSON_ARRAY("facts"));
     else
-        put_line(run, "", text);
+        put_line(run, "", named ? line.bytes : text);
+}
+
+void findings_name(struct repair_run *run, enum problem problem)
+{
+    run->next_name = view_of_string(problem_defs[problem].name);
+    run->listed[problem] = true;
+}
+
+void findings_begin_named(struct repair_run *run, struct view name, enum problem_severity severity)
+{
+    enum problem problem = problem_find(name);
+    const char *summary = problem < PROBLEM_COUNT
+                              ? problem_defs[problem].summary
+                              : "A broker reports a problem that only its later release explains.";
+    run->next_name = name;
+    if (problem < PROBLEM_COUNT) run->listed[problem] = true;
+    (severity == SEVERITY_ERROR ? findings_problem : findings_note)(run, "%s", summary);
 }
 
 void findings_problem(struct repair_run *run, const char *format, ...)
@@ -92,21 +117,55 @@ void findings_fact(struct repair_run *run, const char *format, ...)
         put_line(run, "  ", text.bytes);
 }
 
+/* `command` may be NULL. */
+static void put_choice(struct repair_run *run, const char *text, const char *command)
+{
+    assert(run->in_finding);
+    begin_choices(run);
+    if (run->is_json) {
+        JSON_ELEMENT(&run->json, JSON_TEXT("text", text),
+                     JSON_IF(command != NULL, JSON_TEXT("command", command ?: "")));
+        return;
+    }
+    put_line(run, "  - ", text);
+    if (command != NULL) put_line(run, "      ", command);
+}
+
 void findings_choice(struct repair_run *run, const char *arguments, const char *format, ...)
 {
     struct text text, command;
     FORMAT(text, format);
-    assert(run->in_finding);
-    begin_choices(run);
-    if (arguments != NULL)
-        (void)snprintf(command.bytes, sizeof(command.bytes), "dohle %s%s", arguments, run->where);
-    if (run->is_json) {
-        JSON_ELEMENT(&run->json, JSON_TEXT("text", text.bytes),
-                     JSON_IF(arguments != NULL, JSON_TEXT("command", command.bytes)));
-        return;
-    }
-    put_line(run, "  - ", text.bytes);
-    if (arguments != NULL) put_line(run, "      ", command.bytes);
+    (void)snprintf(command.bytes, sizeof(command.bytes), "dohle %s%s", arguments ?: "", run->where);
+    put_choice(run, text.bytes, arguments == NULL ? NULL : command.bytes);
+}
+
+/* FILE becomes the node's, if this command was given it. A command without FILE is for the cluster.
+ */
+static struct text command_of(const struct repair_run *run, const char *pattern)
+{
+    static const char of_node[] = " --node-config FILE";
+    const char *file = strstr(pattern, " FILE"), *option = strstr(pattern, of_node);
+    const char *config = cli_value(run->cli, "node-config");
+    bool stopped = config != NULL || cli_has(run->cli, "data");
+    struct text text;
+    if (stopped && option != NULL)
+        (void)snprintf(text.bytes, sizeof(text.bytes), "%.*s%s%s", (int)(option - pattern), pattern,
+                       run->where, option + strlen(of_node));
+    else if (config != NULL && file != NULL && strpbrk(config, " \t\n'\"\\$`&;|<>()*?[#~") == NULL)
+        (void)snprintf(text.bytes, sizeof(text.bytes), "%.*s %s%s", (int)(file - pattern), pattern,
+                       config, file + strlen(" FILE"));
+    else
+        (void)snprintf(text.bytes, sizeof(text.bytes), "%s%s", pattern,
+                       stopped || file != NULL ? "" : run->where);
+    return text;
+}
+
+void findings_repair(struct repair_run *run, enum problem problem)
+{
+    if (problem == PROBLEM_COUNT) return;
+    findings_fact(run, "Records at risk: %s", problem_defs[problem].risk);
+    put_choice(run, problem_defs[problem].repair,
+               command_of(run, problem_defs[problem].command).bytes);
 }
 
 int findings_end(struct repair_run *run)
@@ -123,5 +182,7 @@ int findings_end(struct repair_run *run)
     } else if (ok && run->done_count == 0 && (run->choice != CHOICE_LIST || run->note_count == 0)) {
         out_text(out, run->choice == CHOICE_LIST ? "nothing needs a repair\n" : "nothing to do\n");
     }
+    if (run->any_named && run->choice == CHOICE_LIST && !run->is_json)
+        cli_hint(run->cli, "for more about a name in brackets, run `dohle help NAME`");
     return ok ? CLI_OK : CLI_FAILED;
 }

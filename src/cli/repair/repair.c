@@ -46,6 +46,7 @@ void repair_list_set_aside(struct repair_run *run,
     if (broker >= 0) (void)snprintf(on, sizeof(on), " on broker %d", broker);
     if (entry->offset_first >= 0)
         (void)snprintf(from, sizeof(from), ", from offset %lld on", (long long)entry->offset_first);
+    findings_name(run, PROBLEM_RECORDS_SET_ASIDE);
     if (entry->topic.size > 0)
         findings_note(run, "%.*s-%d has records set aside%s: %s%s", (int)entry->topic.size,
                       (const char *)entry->topic.data, entry->partition, on, size, from);
@@ -208,17 +209,21 @@ extern const struct cli_command command_repair;
 const struct cli_command command_repair = {
     .name = "repair",
     .group = CLI_CHECK,
-    .summary = "explain why a partition or a node is offline, and repair it",
+    .summary = "list the problems of a cluster or a stopped node, and repair them",
     .arguments = "[TOPIC [PARTITION]] [--broker ID] [--all] [CHOICE] [-b HOST:PORT]\n"
                  "--node-config FILE | --data DIR [CHOICE]",
     .about =
-        "Lists the problems of a running cluster's replicas, or of a stopped node's log directories. "
+        "Lists the problems of a running cluster's disks, replicas, quorum and tiered storage. With "
+        "--node-config or --data, it says why a stopped node does not start. "
         "For each, it says what happened, which offsets each choice keeps and loses, and the command. "
         "It also lists set-aside records. The exit code is 1 if there is a problem.\n\n"
         "It changes nothing unless you give a choice, which is one of the first nine options. A choice "
         "can be repeated.\n\n"
-        "It does not diagnose the controller quorum, tiered storage, or full and slow disks; see "
-        "`dohle cluster health` for those. It does not read old records; `dohle log check` does.",
+        "Each problem has a name, which `dohle help NAME` explains. This command does not read old "
+        "records; `dohle log check` does.\n\n"
+        "    dohle repair\n"
+        "    dohle repair --node-config /etc/dohle/server.properties\n"
+        "    dohle repair orders 0 --accept-loss",
     .options = options,
     .words_max = 2,
     .run = run_repair,

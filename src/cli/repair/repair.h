@@ -3,6 +3,7 @@
 
 #include "admin/tasks/replica_survey.h"
 #include "cli/client/talk_open.h"
+#include "core/problem.h"
 #include "text/json_writer.h"
 
 /* The choice that an option has asked for. */
@@ -33,6 +34,9 @@ struct repair_run {
     bool is_json, in_finding, in_choices;
     int problem_count, note_count, done_count;
     bool failed;
+    struct view next_name;      /* Of the next finding; empty: it has none. */
+    bool listed[PROBLEM_COUNT]; /* A finding has had this name. */
+    bool any_named;
 };
 
 /* ---- findings.c: the output, as text or JSON. The texts may hold any bytes. ------------------ */
@@ -42,6 +46,16 @@ void findings_begin(struct repair_run *run);
 /* Begin a finding. A problem makes a listing fail, and a note does not. */
 PRINTF(2, 3) void findings_problem(struct repair_run *run, const char *format, ...);
 PRINTF(2, 3) void findings_note(struct repair_run *run, const char *format, ...);
+
+/* Give the next finding the name of this problem. A broker's reports of that name are then not
+ * listed again. */
+void findings_name(struct repair_run *run, enum problem problem);
+
+/* Begin a finding with the summary of the problem's row. A later release's name has no row. */
+void findings_begin_named(struct repair_run *run, struct view name, enum problem_severity severity);
+
+/* After the facts: add the records at risk and the repair from the problem's row, if it has one. */
+void findings_repair(struct repair_run *run, enum problem problem);
 
 /* Add a fact to it, and then its choices. `arguments` follow "dohle"; NULL: the choice
  * needs no such command. */
@@ -90,6 +104,14 @@ struct repair_directories {
 /* List the selected partitions that are in several of them, or carry out CHOICE_KEEP_COPY. A
  * failure is printed, and sets run->failed. */
 void repair_duplicates(struct repair_run *run, const struct repair_directories *node);
+
+/* repair_reports.c: list the selected problems that the brokers and the quorum report, unless a
+ * finding has had their name. False: no memory. */
+MUST_USE bool repair_reports(struct repair_run *run, const struct survey *survey);
+
+/* repair_start.c: list the reason for which a stopped node does not start, if there is one. */
+struct node_options;
+void repair_try_start(struct repair_run *run, const struct node_options *options);
 
 /* repair_cluster.c and repair_node.c. Each returns the command's exit code. */
 int repair_cluster(struct repair_run *run);

@@ -160,6 +160,7 @@ static void list_election(struct repair_run *run,
 
 static void list_offline(struct repair_run *run, const struct survey_partition *partition)
 {
+    findings_name(run, PROBLEM_PARTITION_OFFLINE);
     findings_problem(run, "%s is offline: no replica is known to have all committed records.",
                      name_of(partition).bytes);
     for (uint32_t i = 0; i < partition->count; i++)
@@ -187,6 +188,7 @@ static void list_online(struct repair_run *run, const struct survey_partition *p
             findings_note(run, "%s is being fetched again by broker %d from broker %d.",
                           name_of(partition).bytes, copy->broker, partition->state->leader_id);
         } else if (copy->condition == COPY_FAILED) {
+            findings_name(run, PROBLEM_REPLICA_OFFLINE);
             findings_problem(run, "%s has an offline replica.", name_of(partition).bytes);
             list_copy(run, partition, copy);
             findings_choice(
@@ -196,9 +198,11 @@ static void list_online(struct repair_run *run, const struct survey_partition *p
         } else if (copy->hole_end > 0) {
             struct text choice = {""};
             add(&choice, "--refetch --broker %d", copy->broker);
-            findings_note(run, "%s is missing segments between offsets %lld and %lld on broker %d.",
-                          name_of(partition).bytes, (long long)copy->hole_start,
-                          (long long)copy->hole_end - 1, copy->broker);
+            findings_name(run, PROBLEM_REPLICA_DAMAGED);
+            findings_problem(run,
+                             "%s is missing segments between offsets %lld and %lld on broker %d.",
+                             name_of(partition).bytes, (long long)copy->hole_start,
+                             (long long)copy->hole_end - 1, copy->broker);
             findings_fact(run,
                           "Unless the topic was compacted once, consumers skip records there.");
             findings_choice(
@@ -261,6 +265,13 @@ static void visit_set_aside(void *context, const struct survey_set_aside *report
     handle_set_aside(context, &entry);
 }
 
+static void list_silent_broker(const struct cluster_run *cluster, int32_t id)
+{
+    findings_name(cluster->run, PROBLEM_BROKER_DOWN);
+    findings_problem(cluster->run, "Broker %d does not respond: %s", id,
+                     talk_broker_problem(cluster->survey.talk, id) ?: "the request failed");
+}
+
 static void visit_brokers(struct cluster_run *cluster)
 {
     struct repair_run *run = cluster->run;
@@ -276,9 +287,7 @@ static void visit_brokers(struct cluster_run *cluster)
                 "Broker %d is Apache Kafka or an earlier release, so its damaged logs and set-aside records are not covered.",
                 broker->id);
         else
-            findings_problem(run, "Broker %d does not respond: %s", broker->id,
-                             talk_broker_problem(cluster->survey.talk, broker->id)
-                                 ?: "the request failed");
+            list_silent_broker(cluster, broker->id);
     }
 }
 
@@ -471,9 +480,12 @@ static int run_connected(struct repair_run *run, struct talk *talk)
     else if (run->choice == CHOICE_LIST || run->choice == CHOICE_DELETE)
         visit_brokers(&cluster);
     if (run->choice == CHOICE_LIST && cluster.has_down_replica) {
+        findings_name(run, PROBLEM_BROKER_DOWN);
         findings_note(run, "Some replicas were not examined, because their brokers are down.");
         findings_choice(run, "cluster health", "Start those brokers. This command names them:");
     }
+    if (run->choice == CHOICE_LIST && run->name == NULL && !repair_reports(run, &cluster.survey))
+        run->failed = cli_fail(run->cli, CLI_FAILED, "out of memory") != CLI_OK;
     int code = findings_end(run);
     if (run->choice == CHOICE_LIST && code == CLI_OK && !run->is_json)
         cli_hint(

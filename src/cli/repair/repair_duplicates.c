@@ -94,6 +94,7 @@ static void list_copy(const struct search *search, uint32_t index, const char *n
 static void list_partition(const struct search *search, const char *name, struct dir_name parsed)
 {
     const struct repair_directories *node = search->node;
+    findings_name(search->run, PROBLEM_PARTITION_DUPLICATED);
     findings_problem(search->run, "%s is in more than one log directory, so it is offline.", name);
     for (uint32_t i = 0; i < node->count; i++)
         if (has_copy(search, i, name)) list_copy(search, i, name);

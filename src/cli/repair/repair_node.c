@@ -119,6 +119,7 @@ static void list_lost_identity(struct node_run *node, const char *path, int resu
 {
     struct repair_run *run = node->run;
     char arguments[LOG_CLUSTER_ID_MAX + 40], id[LOG_CLUSTER_ID_MAX] = "ID";
+    findings_name(run, PROBLEM_META_PROPERTIES_MISSING);
     findings_problem(run, "%s has data but no meta.properties, so the node does not start.", path);
     if (result != LOST_IDENTITY_RESTORABLE && result != LOST_IDENTITY_NEEDS_CLUSTER_ID) {
         findings_fact(run, "The file cannot be written again, because %s.",
@@ -190,6 +191,8 @@ static void list_metadata(struct node_run *node)
     if (log_meta_read(node->io, path, &meta) != LOG_META_OK) return;
     enum directories_metadata state = directories_examine_metadata(&node->options);
     if (state == DIRECTORIES_METADATA_PRESENT) return;
+    findings_name(run, state == DIRECTORIES_METADATA_ELSEWHERE ? PROBLEM_METADATA_LOG_DAMAGED
+                                                               : PROBLEM_METADATA_LOG_LOST);
     findings_problem(
         run, "The metadata log in %s is missing or incomplete, so the node does not start.", path);
     findings_choice(run, NULL, "If its files still exist, put them back. That loses nothing.");
@@ -262,6 +265,7 @@ static void replace_metadata(struct node_run *node)
 
 static void list_journal(struct repair_run *run, const struct journal_replay *replay)
 {
+    findings_name(run, journal_problem(replay));
     findings_problem(run, "%s is offline because of its journal.", replay->directory);
     findings_fact(run, "The %s.", journal_describe_state(replay).text);
     if (replay->state == JOURNAL_NEWER) return;
@@ -454,6 +458,8 @@ static int visit_node(struct node_run *node)
         findings_begin(run);
         if (run->choice == CHOICE_LIST || run->choice == CHOICE_RESTORE_META) visit_identity(node);
         if (run->choice == CHOICE_LIST) list_metadata(node);
+        if (run->choice == CHOICE_LIST && run->problem_count == 0)
+            repair_try_start(run, &node->options);
         if (run->choice >= CHOICE_DROP_METADATA) replace_metadata(node);
         if (run->choice == CHOICE_LIST || run->choice == CHOICE_KEEP_COPY)
             repair_duplicates(

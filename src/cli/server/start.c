@@ -28,6 +28,7 @@
 #include "cli/testing/start_cluster.h"
 #include "cli/testing/start_secure.h"
 #include "cli/testing/start_single.h"
+#include "cli/version.h"
 #include "console/console.h"
 #include "console/web/web.h"
 #include "io/posix/posix.h"
@@ -265,6 +266,8 @@ static enum cli_exit open_console(struct start *start)
     (void)snprintf(path, sizeof(path), "%s/dohle.sock", settings->log_dirs[0]);
     struct console_options options = {
         .say = &start->say,
+        .version = DOHLE_VERSION,
+        .commit = version_commit,
         .address = (const char *)settings_value(settings, setting).data,
         .address_is_default = settings_given(settings, VIEW("dohle.http.listener")).null,
         .address_restricted =
@@ -450,6 +453,8 @@ static int32_t socket_buffer(const struct start *start, const char *name, bool s
 
 static enum cli_exit run_node(struct start *start)
 {
+    say(&start->say, SAY_INFO, SAY_IN_START, "starting dohle " DOHLE_VERSION ", commit %s",
+        version_commit);
     limit_memory(start);
     start->shard_count = (uint32_t)settings_number(&start->settings, "dohle.shards");
     struct posix_buffers buffers = {

@@ -281,7 +281,7 @@ void quorum_refuse_leader(struct quorum *quorum, const struct quorum_event *even
 int32_t quorum_followed(const struct quorum *quorum);
 
 #define QUORUM_SPLIT_TEXT                                                                          \
-    "the only voter is also a voter of another quorum with this cluster id; see \"A leader lacks committed metadata\" in docs/troubleshooting.md"
+    "the only voter is also a voter of another quorum with this cluster id; see `dohle help quorum-diverged`"
 
 /* Whether this node is the only voter, and the leader of another quorum keeps announcing itself. */
 bool quorum_is_split(const struct quorum *quorum, int64_t now_ms);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "gen/problems.h"
 #include "log/format/names.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
@@ -115,9 +116,10 @@ static void ballast_set_full(struct log_directory *directory, bool full)
     if (full ? (*count)++ > 0 : --*count > 0) return; /* The node reports it once. */
     if (first != directory) io_wake(first->logs->io);
     if (full)
-        logs_say(directory->logs,
-                 "log directory \"%s\" is full: appends are refused until there is space",
-                 directory->path);
+        logs_say(
+            directory->logs,
+            "log directory \"%s\" is full: appends are refused until there is space" SEE_DISK_FULL,
+            directory->path);
     else
         logs_say(directory->logs, "log directory \"%s\" has space again", directory->path);
 }

@@ -112,6 +112,14 @@ struct journal_message journal_describe_state(const struct journal_replay *repla
     return out;
 }
 
+enum problem journal_problem(const struct journal_replay *replay)
+{
+    if (replay->state == JOURNAL_NEWER) return PROBLEM_LOG_DIRECTORY_OFFLINE;
+    return replay->state == JOURNAL_UNGUARDED || replay->state == JOURNAL_FOREIGN
+               ? PROBLEM_JOURNAL_STALE
+               : PROBLEM_JOURNAL_DAMAGED;
+}
+
 static void describe_replay(struct journal_message *out, const struct journal_replay *replay)
 {
     unsigned long long bytes = replay->size_bytes;

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "gen/problems.h"
 #include "log/format/clean_shutdown.h"
 #include "log/format/creation_marker.h"
 #include "log/format/meta_properties.h"
@@ -82,7 +83,7 @@ static int open_check_meta(struct log_directory *directory,
         logs_say(
             logs,
             "log directory \"%s\" belongs to node %d, this is node %d; set node.id=%d, or give this "
-            "node a directory of its own",
+            "node a directory of its own" SEE_LOG_DIRECTORY_FOREIGN,
             directory->path, meta->node_id, logs->options.node_id, meta->node_id);
         return LOGS_E_META;
     }
@@ -90,7 +91,7 @@ static int open_check_meta(struct log_directory *directory,
     if (strcmp(common->cluster_id, meta->cluster_id) != 0) {
         logs_say(
             logs,
-            "log directory \"%s\" belongs to cluster %s, another one to %s; remove one of them from log.dirs",
+            "log directory \"%s\" belongs to cluster %s, another one to %s; remove one of them from log.dirs" SEE_LOG_DIRECTORY_FOREIGN,
             directory->path, meta->cluster_id, common->cluster_id);
         return LOGS_E_META;
     }
@@ -98,8 +99,10 @@ static int open_check_meta(struct log_directory *directory,
     if (uuid_is_zero(directory->id)) return open_name(directory, meta);
     for (uint32_t i = 0; i < directory->index; i++) {
         if (!uuid_equal(logs->directories[i].id, directory->id)) continue;
-        logs_say(logs, "log directories \"%s\" and \"%s\" have the same directory.id",
-                 logs->directories[i].path, directory->path);
+        logs_say(
+            logs,
+            "log directories \"%s\" and \"%s\" have the same directory.id" SEE_LOG_DIRECTORY_FOREIGN,
+            logs->directories[i].path, directory->path);
         return LOGS_E_META;
     }
     return LOGS_OK;
@@ -118,7 +121,7 @@ static int open_meta(struct log_directory *directory, struct log_meta *common, b
     if (result == LOG_META_INVALID) {
         logs_say(
             directory->logs,
-            "\"%s/meta.properties\" is not valid: it must have version=1, cluster.id and node.id",
+            "\"%s/meta.properties\" is not valid: it must have version=1, cluster.id and node.id" SEE_META_PROPERTIES_INVALID,
             directory->path);
         return LOGS_E_META;
     }
@@ -178,7 +181,11 @@ static bool replay_report(void *context, const struct journal_replay *replay, in
     if (error < 0) {
         replaying->result = open_path_failed(directory, error, "replay the journal:", replay->path);
     } else if (journal_is_refused(replay)) {
-        logs_say(directory->logs, "%s", journal_describe_state(replay).text);
+        enum problem problem = journal_problem(replay);
+        logs_say(directory->logs, "%s%s", journal_describe_state(replay).text,
+                 problem == PROBLEM_JOURNAL_STALE     ? SEE_JOURNAL_STALE
+                 : problem == PROBLEM_JOURNAL_DAMAGED ? SEE_JOURNAL_DAMAGED
+                                                      : "");
         log_directory_fail(directory, -EBADMSG, "replay",
                            journal_path(directory->path, replay->index).text);
     } else if (replay->state != JOURNAL_EMPTY) {

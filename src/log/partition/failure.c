@@ -1,6 +1,7 @@
 /* failure.c - see failure.h. */
 #include "log/partition/failure.h"
 
+#include "gen/problems.h"
 #include "log/partition/checkpoint_offsets.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/write.h"
@@ -24,8 +25,9 @@ void log_directory_fail(struct log_directory *directory,
     assert(error < 0);
     if (directory->error != 0) return;
     directory->error = (int)error;
-    logs_say(logs, "log directory \"%s\" is offline: could not %s \"%s\": %s", directory->path,
-             action, path, say_errno((int)error));
+    logs_say(logs,
+             "log directory \"%s\" is offline: could not %s \"%s\": %s" SEE_LOG_DIRECTORY_OFFLINE,
+             directory->path, action, path, say_errno((int)error));
     logs_each(logs, fail_log, directory);
     list_foreach (node, &logs->files->lru) { /* No commit will free their write slots. */
         struct log_file *file = container_of(node, struct log_file, lru);
@@ -68,8 +70,10 @@ void log_error(struct log *log, int64_t error, const char *action, const char *p
                log->state == LOG_LOADING) {
         log_warn(log->logs, error, action, path);
     } else {
-        log_report(log, "is offline: could not %s \"%s\": %s; fix the path and restart the node",
-                   action, path, say_errno((int)error));
+        log_report(
+            log,
+            "is offline: could not %s \"%s\": %s; fix the path and restart the node" SEE_REPLICA_OFFLINE,
+            action, path, say_errno((int)error));
         log_fail(log, (int)error);
     }
 }

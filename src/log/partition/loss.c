@@ -1,6 +1,7 @@
 /* loss.c - see loss.h. A crash before the marker is removed only repeats the warning. */
 #include "log/partition/loss.h"
 
+#include "gen/problems.h"
 #include "log/format/loss_marker.h"
 #include "log/log_missing_head.h"
 #include "log/log_repair.h"
@@ -17,10 +18,11 @@ void log_report_hole(struct log *log)
         log->hole.start = log->hole.end = 0;
         return;
     }
-    log_report(log,
-               "is missing segments between offsets %lld and %lld in \"%s\"; unless the topic was "
-               "compacted once, consumers skip records there; see `dohle repair`",
-               (long long)log->hole.start, (long long)log->hole.end - 1, log_dir_path(log).text);
+    log_report(
+        log,
+        "is missing segments between offsets %lld and %lld in \"%s\"; unless the topic was "
+        "compacted once, consumers skip records there; see `dohle repair`" SEE_REPLICA_DAMAGED,
+        (long long)log->hole.start, (long long)log->hole.end - 1, log_dir_path(log).text);
 }
 
 /* Retention or a truncation may have removed the hole since the log was loaded. */

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 
+#include "gen/problems.h"
 #include "log/format/partition_metadata.h"
 #include "log/partition/failure.h"
 #include "log/recovery/recovery.h"
@@ -88,7 +89,7 @@ int log_duplicates_resolve(struct logs *logs, const struct logs_replica *in, str
     if (other == NULL) return LOG_OK;
     log_report(
         *log,
-        "is offline: it exists in both \"%s\" and \"%s\"; stop the node, and choose a copy with `dohle repair --node-config FILE`",
+        "is offline: it exists in both \"%s\" and \"%s\"; stop the node, and choose a copy with `dohle repair --node-config FILE`" SEE_PARTITION_DUPLICATED,
         (*log)->directory->path, other->path);
     log_fail(*log, -EEXIST);
     return LOG_OK;

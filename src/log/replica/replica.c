@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "gen/problems.h"
 #include "log/format/partition_metadata.h"
 #include "log/partition/jobs.h"
 #include "log/partition/partition_dir.h"
@@ -184,10 +185,11 @@ static bool replica_report_unmounted(struct logs *logs, const struct logs_replic
         const char *path = logs->directories[i].path;
         if (!logs->directories[i].auto_formatted) continue;
         logs->limits->awaits_disk = true;
-        logs_say(logs,
-                 "partition %.*s-%d is offline: its log directory is missing, and \"%s\" was empty "
-                 "at a start; stop the node and mount the disk, or see `dohle repair`",
-                 (int)in->topic.size, (const char *)in->topic.data, in->partition, path);
+        logs_say(
+            logs,
+            "partition %.*s-%d is offline: its log directory is missing, and \"%s\" was empty "
+            "at a start; stop the node and mount the disk, or see `dohle repair`" SEE_PARTITION_OFFLINE,
+            (int)in->topic.size, (const char *)in->topic.data, in->partition, path);
         return true;
     }
     return false;

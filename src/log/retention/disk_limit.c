@@ -1,6 +1,7 @@
 /* disk_limit.c - see disk_limit.h. */
 #include "log/retention/disk_limit.h"
 
+#include "gen/problems.h"
 #include "log/retention/retention.h"
 
 #define SPACE_INTERVAL_MS 1000
@@ -123,7 +124,7 @@ static void space_set_full(struct logs *logs, bool full)
     if (full)
         logs_say(logs,
                  "the log segments have reached dohle.disk.max.bytes and none can be deleted: "
-                 "Produce requests are rejected until space is freed");
+                 "Produce requests are rejected until space is freed" SEE_DISK_FULL);
     else
         logs_say(logs, "disk usage is below dohle.disk.max.bytes again");
 }

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "gen/problems.h"
 #include "log/format/names.h"
 #include "log/shard/shard.h"
 #include "log/sweep.h"
@@ -204,7 +205,7 @@ bool log_missing_is_lost(struct logs *logs, struct view topic, int32_t partition
             logs_say(
                 logs,
                 "partition directory \"%s/%.*s-%d\" is missing, so the partition is offline; "
-                "unless another replica leads it, stop the node and restore the directory, or see `dohle repair`",
+                "unless another replica leads it, stop the node and restore the directory, or see `dohle repair`" SEE_PARTITION_OFFLINE,
                 directory->path, (int)topic.size, (const char *)topic.data, partition);
         entry->reported = directory->missing.offline = true;
         return true;

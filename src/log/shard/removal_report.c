@@ -1,6 +1,7 @@
 /* removal_report.c - see log/log_removal.h. */
 #include <stdio.h>
 
+#include "gen/problems.h"
 #include "log/log_removal.h"
 #include "log/shard/shard.h"
 
@@ -81,8 +82,9 @@ void logs_report_removal(struct logs *logs, const struct log_removal *removal)
     for (uint32_t i = 0; removal->kept_as != NULL && i < logs->directory_count; i++)
         log_set_aside_changed(&logs->directories[i]);
     if (removal->kept_as != NULL)
-        logs_say(logs, "%sset %s aside in \"%s\" (%s): %s; see `dohle repair`", subject, records,
-                 removal->kept_as, reasons[reason].name, reasons[reason].why);
+        logs_say(logs,
+                 "%sset %s aside in \"%s\" (%s): %s; see `dohle repair`" SEE_RECORDS_SET_ASIDE,
+                 subject, records, removal->kept_as, reasons[reason].name, reasons[reason].why);
     else if (logs->options.tell != NULL)
         say(logs->options.tell, SAY_INFO, SAY_IN_LOG, "%sdeleted %s (%s): %s", subject, records,
             reasons[reason].name, reasons[reason].why);

@@ -37,6 +37,11 @@ CASES = {
         ('dohle_offline_replicas{instance="a"}', "0x60", "1x60"),
         ('dohle_log_directories_offline{instance="a"}', "0x60", "0x60"),
     ],
+    "DohleProblem": [
+        ('dohle_problems{instance="a",problem="replica-damaged",kind="error"}', "0x60", "1x60"),
+        ('dohle_problems{instance="a",problem="disk-full",kind="error"}', "1x60", "0x60"),
+        ('dohle_problems{instance="a",problem="records-set-aside",kind="note"}', "1x60", "0x60"),
+    ],
     "DohleDiskFull": [
         ('dohle_log_directories_full{instance="a"}', "0x60", "1x60"),
         ('dohle_log_directory_condition{instance="a",directory="/d",condition="full"}', "0x60", "1x60"),

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import batches
+import problems
 from disks import Disks
 from dohle import DOHLE
 from nodes import Cluster, wait_for
@@ -72,8 +73,10 @@ def an_unmounted_store_is_not_used_until_it_is_adopted() -> None:
             cluster[1].start()
             t.await_problem(FOREIGN)
             assert wait_for("an error", lambda: t.fetch(0)["ErrorCode"]) == KAFKA_STORAGE_ERROR
-            assert tier(cluster, "adopt", "--tier", f"file://{other.path}").returncode == 0
+            assert problems.await_present("tier-store-foreign", "-b", cluster.bootstrap)["kind"] == "problem"
+            problems.end("tier-store-foreign", "--yes", "-b", cluster.bootstrap, FILE=cluster[1].config)
             t.await_offset(LOCAL_START, 12)
+            problems.await_ended("tier-store-foreign", "-b", cluster.bootstrap)
 
 
 def an_adopted_store_gets_the_local_segments_again() -> None:
@@ -249,7 +252,9 @@ def a_restored_controller_deletes_nothing() -> None:
             partition.verify(0, 13)
         assert tier(cluster, "delete", f"--topic-id={store.objects('longer')[0][7:29]}").returncode == 1
         assert tier(cluster, "delete", f"--topic-id={topic_id}").returncode == 0
-        assert tier(cluster, "confirm", "accepted").returncode == 0
+        problems.await_present("tier-segments-kept", "accepted", "-b", cluster.bootstrap)
+        problems.end("tier-segments-kept", "--yes", "-b", cluster.bootstrap, TOPIC="accepted")
+        problems.await_ended("tier-segments-kept", "accepted", "-b", cluster.bootstrap)
         wait_for("the deletions", lambda: not store.segments("new") and not store.segments("accepted"))
         assert new.broker.metric('remote_removals_total{reason="log_start"}') == 2
         assert tier(cluster, "confirm", "dropped").returncode == 0

@@ -1,0 +1,38 @@
+/* cluster_problems.h - the present problems that brokers report by name (core/problem.h).
+ *
+ * Everything is allocated in the talk's arena. */
+#pragma once
+
+#include "admin/talk.h"
+#include "core/problem.h"
+#include "gen/describe_log_dirs_response.h"
+
+struct cluster_problem {
+    struct cluster_problem *next;
+    int32_t broker; /* That reports it; -1: it concerns the cluster. */
+    struct problem_report report;
+};
+
+/* In the order in which they were added. Zero is the empty list. */
+struct cluster_problems {
+    struct cluster_problem *first, *last;
+};
+
+/* The report's views must live as long as the talk. False: no memory. */
+MUST_USE bool cluster_problems_add(struct talk *talk,
+                                   struct cluster_problems *list,
+                                   int32_t broker,
+                                   struct problem_report report);
+
+/* Add the reports in a broker's response to PROBLEM_REPORT_TAGS, except those about topics that the
+ * user may not describe. Apache Kafka and earlier releases send none. False: no memory. */
+MUST_USE bool cluster_problems_add_response(struct talk *talk,
+                                            struct cluster_problems *list,
+                                            int32_t broker,
+                                            const struct describe_log_dirs_response *response);
+
+/* One line, such as "orders-0 on broker 2: it has no leader". */
+struct cluster_problem_text {
+    char bytes[PROBLEM_DETAIL_BYTES + 320];
+};
+struct cluster_problem_text cluster_problems_describe(const struct cluster_problem *problem);

@@ -1,0 +1,107 @@
+/* repair_reports.c - the problems that the brokers and the quorum report by name. */
+#include "admin/tasks/cluster_health.h"
+#include "cli/repair/repair.h"
+#include "gen/describe_log_dirs_request.h"
+
+#define FACTS_MAX   10 /* Of one problem, in text. */
+#define VERSION_MAX 4
+
+static bool is_selected(const struct repair_run *run, const struct problem_report *report)
+{
+    return run->topic.null || (view_equal(run->topic, report->topic) &&
+                               (run->partition < 0 || run->partition == report->partition));
+}
+
+/* A broker that gives no other report gives none of these. False: no memory. */
+static bool ask_brokers(struct repair_run *run,
+                        const struct survey *survey,
+                        struct cluster_problems *list)
+{
+    struct describe_log_dirs_request request = {.tags = PROBLEM_REPORT_TAGS};
+    struct talk_question question = {&wire_describe_log_dirs_request, &request, VERSION_MAX, NULL};
+    for (int32_t i = 0; i < survey->broker_count; i++) {
+        int32_t id = survey->brokers[i].id;
+        if (survey->brokers[i].report == NULL || (run->broker >= 0 && run->broker != id)) continue;
+        struct dial *dial = talk_try_broker(survey->talk, id);
+        const struct describe_log_dirs_response *response =
+            dial == NULL ? NULL : talk_try(survey->talk, dial, &question);
+        if (response == NULL) {
+            findings_name(run, PROBLEM_BROKER_DOWN);
+            findings_problem(run, "Broker %d does not respond: %s", id, survey->talk->problem);
+        } else if (!problem_report_is_tagged(response->tags)) {
+            findings_note(
+                run,
+                "Broker %d runs an earlier release, so its disks and its tiered storage are not covered.",
+                id);
+        } else if (!cluster_problems_add_response(survey->talk, list, id, response)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A fenced broker is not in the metadata. False: no memory. */
+static bool add_fenced_brokers(struct talk *talk, struct cluster_problems *list)
+{
+    const struct describe_cluster_response *cluster = cluster_state_brokers(talk);
+    for (int32_t i = 0; cluster != NULL && i < cluster->brokers.count; i++)
+        if (cluster->brokers.items[i].is_fenced &&
+            !cluster_problems_add(talk, list, cluster->brokers.items[i].broker_id,
+                                  problem_report_of(PROBLEM_BROKER_DOWN, "the broker is fenced")))
+            return false;
+    return true;
+}
+
+static bool has_name(const struct repair_run *run,
+                     const struct cluster_problem *problem,
+                     struct view name)
+{
+    return view_equal(problem->report.name, name) && is_selected(run, &problem->report);
+}
+
+/* One finding for all reports with the name of `first`. */
+static void list_name(struct repair_run *run, const struct cluster_problem *first)
+{
+    struct view name = first->report.name;
+    enum problem_severity severity = SEVERITY_NOTE;
+    int count = 0;
+    for (const struct cluster_problem *at = first; at != NULL; at = at->next)
+        if (has_name(run, at, name)) severity = MAX(severity, at->report.severity);
+    findings_begin_named(run, name, severity);
+    for (const struct cluster_problem *at = first; at != NULL; at = at->next)
+        if (has_name(run, at, name) && (++count <= FACTS_MAX || run->is_json))
+            findings_fact(run, "%s", cluster_problems_describe(at).bytes);
+    if (count > FACTS_MAX && !run->is_json) findings_fact(run, "and %d more", count - FACTS_MAX);
+    findings_repair(run, problem_find(name));
+}
+
+static bool is_first_of_its_name(const struct repair_run *run,
+                                 const struct cluster_problems *list,
+                                 const struct cluster_problem *problem)
+{
+    const struct cluster_problem *at = list->first;
+    while (at != NULL && !has_name(run, at, problem->report.name))
+        at = at->next;
+    return at == problem;
+}
+
+bool repair_reports(struct repair_run *run, const struct survey *survey)
+{
+    struct cluster_problems list = {0};
+    if (!ask_brokers(run, survey, &list)) return false;
+    /* The quorum comes last, because a request that it does not answer ends the connection. */
+    if (run->topic.null && run->broker < 0 &&
+        !(add_fenced_brokers(survey->talk, &list) &&
+          cluster_health_check_quorum(survey->talk, &list)))
+        return false;
+    /* A broker that is down explains that. It is also no problem of the leader that reports it. */
+    if (run->listed[PROBLEM_BROKER_DOWN] || run->broker >= 0)
+        run->listed[PROBLEM_PARTITION_UNDER_REPLICATED] = true;
+    for (const struct cluster_problem *at = list.first; at != NULL; at = at->next) {
+        enum problem problem = problem_find(at->report.name);
+        if (problem < PROBLEM_COUNT ? !run->listed[problem] && is_selected(run, &at->report)
+                                    : is_first_of_its_name(run, &list, at))
+            list_name(run, at);
+    }
+    return true;
+}
