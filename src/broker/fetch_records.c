@@ -4,6 +4,7 @@
 static void fetch_range_done(struct net_range *range)
 {
     struct fetch_range *mine = container_of(range, struct fetch_range, net);
+    mine->log.suspect = range->unreadable;
     log_range_release(&mine->log);
 }
 

@@ -292,6 +292,15 @@ int64_t io_disk_read(struct io *io, struct io_file *file, void *out, size_t size
     return counted(io, io->backend->read(io, file, out, size, offset));
 }
 
+int64_t io_disk_read_direct(struct io *io,
+                            struct io_file *file,
+                            void *out,
+                            size_t size,
+                            uint64_t offset)
+{
+    return counted(io, io->backend->read_direct(io, file, out, size, offset));
+}
+
 int64_t io_disk_read_cached(struct io *io,
                             struct io_file *file,
                             void *out,

@@ -241,6 +241,13 @@ void io_disk_close(struct io *io,
 int io_disk_stat(struct io *io, const char *path, struct io_stat *out);
 int64_t io_disk_size(struct io *io, struct io_file *file);
 int64_t io_disk_read(struct io *io, struct io_file *file, void *out, size_t size, uint64_t offset);
+/* As io_disk_read(), but from the device, and without filling the page cache. Where the file system
+ * refuses that, it reads through the page cache. Nobody else may use `file` meanwhile. */
+int64_t io_disk_read_direct(struct io *io,
+                            struct io_file *file,
+                            void *out,
+                            size_t size,
+                            uint64_t offset);
 int64_t io_disk_write(struct io *io,
                       struct io_file *file,
                       const void *bytes,

@@ -6,6 +6,7 @@
 #include "log/format/partition_metadata.h"
 #include "log/format/sync_marker.h"
 #include "log/journal/journal_directory.h"
+#include "log/partition/loss.h"
 #include "record/crc.h"
 #include "test/storage/rig/journal.h"
 
@@ -645,7 +646,7 @@ static void an_interrupted_truncation_is_no_loss(void **state)
             crashed = dead(&f->run);
             struct fixture *cut = crash_as(f, SIM_CRASH_KILL, 0);
             assert_true(start(&cut->run) && open_log(&cut->run, false));
-            assert_false(cut->run.log->marked_lost);
+            assert_false(log_lacks_tail(cut->run.log));
             fixture_free(cut);
             fixture_free(f);
         }

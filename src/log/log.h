@@ -161,6 +161,7 @@ enum log_event {
     LOG_EVENT_READY = 4,   /* A call that returned LOG_LATER may be repeated. */
     LOG_EVENT_START = 8,   /* The log start offset rose. */
     LOG_EVENT_FAILED = 16, /* The directory went offline, or the log is damaged or deleted. */
+    LOG_EVENT_DAMAGE = 32, /* Its damaged ranges have changed (log_damage.h). */
 };
 
 struct log_watch {
@@ -201,6 +202,8 @@ struct log_range {
     uint32_t first_batch_bytes;
     uint32_t available_bytes; /* From the first batch to offset_end, or to the segment's end. */
     bool continues;           /* A later segment has offsets below offset_end. */
+    /* Its reader sets this if the bytes were invalid or unreadable. See log_suspect(). */
+    bool suspect;
 };
 
 /* Find the file range that answers a read.
@@ -209,11 +212,12 @@ struct log_range {
  * - LOG_E_OUT_OF_RANGE: the offset is below the log start or above the log end offset.
  * - LOG_E_REMOTE: it is below the local log start offset.
  * - LOG_LATER: an index or a page must be read first.
- * - LOG_E_DAMAGED: the batch at this offset is corrupt.
+ * - LOG_E_DAMAGED: the batch at this offset is corrupt, or in a damaged range (log_damage.h).
  * - LOG_E_DELETED, LOG_E_MEMORY.
  * - -errno: this read failed, or the directory is offline.
  *
- * No I/O at the tail; otherwise a binary search and a few kilobytes from the page cache. */
+ * No I/O at the tail; otherwise a binary search, and the first batch and a few kilobytes from the
+ * page cache. */
 MUST_USE int log_read(struct log *log, const struct log_read *in, struct log_range *out);
 
 /* Release the range's file, if it has one, and make the range empty. */

@@ -143,6 +143,7 @@ CRASH_TEST(expire)
 CRASH_TEST(lookups)
 CRASH_TEST(move)
 CRASH_TEST(resume)
+CRASH_TEST(heal)
 
 int main(void)
 {
@@ -160,6 +161,7 @@ int main(void)
         cmocka_unit_test(crash_expire),
         cmocka_unit_test(crash_resume),
         cmocka_unit_test(crash_move),
+        cmocka_unit_test(crash_heal),
     };
     if (getenv("CRASH_TEST") != NULL) cmocka_set_test_filter(getenv("CRASH_TEST"));
     return cmocka_run_group_tests(tests, NULL, NULL);

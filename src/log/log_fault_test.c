@@ -37,6 +37,7 @@ static const struct script scripts[] = {
     {"lookups",         script_lookups        },
     {"resume",          script_resume         },
     {"move",            script_move           },
+    {"heal",            script_heal           },
 };
 
 /* Let what is in flight come to an end, whatever it is. */

@@ -23,6 +23,7 @@ int64_t log_known_start(const struct log *log);
 /* The other replicas have no earlier records either. */
 void log_accept_head(struct log *log);
 
-/* If the loss is certain, warn. log_require_head() also makes log_require_complete() fail. */
+/* If the loss is certain, warn. log_require_head() then also does what log_require_complete() does
+ * after a loss, and has its results. */
 void log_report_missing_head(const struct log *log);
-void log_require_head(struct log *log);
+MUST_USE int log_require_head(struct log *log);

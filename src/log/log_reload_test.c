@@ -706,10 +706,19 @@ static void test_changed_throttle(void **state)
 static void test_scripts(void **state)
 {
     (void)state;
-    void (*const scripts[])(struct crash_run *) = {
-        script_append_and_roll, script_stop_and_start, script_truncate, script_restart,
-        script_delete_records,  script_transactions,   script_compact,  script_retain,
-        script_expire,          script_resume,         script_move,     script_lookups};
+    void (*const scripts[])(struct crash_run *) = {script_append_and_roll,
+                                                   script_stop_and_start,
+                                                   script_truncate,
+                                                   script_restart,
+                                                   script_delete_records,
+                                                   script_transactions,
+                                                   script_compact,
+                                                   script_retain,
+                                                   script_expire,
+                                                   script_resume,
+                                                   script_move,
+                                                   script_lookups,
+                                                   script_heal};
     for (size_t i = 0; i < ARRAY_SIZE(scripts); i++) {
         struct sim_world *world = rig_world(i);
         struct sim_node *node = sim_node_new(world, "n");

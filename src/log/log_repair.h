@@ -10,8 +10,8 @@ struct log_survey {
     int64_t start, end;             /* The records that it has. */
     int32_t last_epoch;             /* Of the last of them; -1: unknown. */
     int64_t known_start, known_end; /* The records that it is known to have had. */
-    int64_t hole_start, hole_end;   /* Segments are missing in this range. Both 0: none are. */
-    int64_t local_start;            /* Above `start` only in a tiered log. */
+    int64_t hole_start, hole_end; /* All damaged ranges lie in this one. Both 0: there are none. */
+    int64_t local_start;          /* Above `start` only in a tiered log. */
 };
 
 /* Of a log that is ready, or has failed with LOG_E_DAMAGED. */
@@ -26,9 +26,6 @@ struct log_survey logs_survey_missing(const struct logs *logs,
  * Those after a corrupt batch are set aside. A tiered log that has lost its leader epochs gives up
  * its remote offsets. LOG_OK, or LOG_E_BUSY: try again later. */
 MUST_USE int log_accept_damage(struct log *log);
-
-/* Forget the hole of a log that is ready, until the next start. */
-void log_accept_hole(struct log *log);
 
 /* Whether the partition's directory was set aside because the metadata did not assign it. Blocks
  * for one stat() if so. */

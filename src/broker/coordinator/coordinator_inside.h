@@ -29,6 +29,7 @@ struct coordinator_part {
     struct coordinator_chunk *chunk; /* The bytes being read or replayed; or NULL. */
     int64_t load_offset;             /* The next offset to read. */
     bool failed;                     /* Not loaded again until the partition's metadata changes. */
+    bool damaged;                    /* Not loaded again until its log has no damaged range. */
     bool tick_due, maintenance_due;
     struct slice_task task;
     struct list holds; /* Ordered by offset. */
@@ -70,6 +71,8 @@ void coordinator_part_schedule(struct coordinator_part *part);
 void coordinator_part_resign(struct coordinator_part *part, const char *reason);
 /* Continue after a backoff. `problem` is logged for the first of a series of retries. */
 void coordinator_part_retry(struct coordinator_part *part, const char *problem);
+/* Resign, and load the partition again once its log has no damaged range. */
+void coordinator_part_await_healing(struct coordinator_part *part);
 void coordinator_part_fail(struct coordinator_part *part, const char *problem);
 void coordinator_part_stop(struct coordinator_part *part);
 

@@ -11,7 +11,9 @@
 
 #include "broker/coordinator/coordinator_inside.h"
 #include "broker/replica/replica.h"
+#include "log/format/disk.h"
 #include "log/format/scan.h"
+#include "log/log_damage.h"
 #include "record/batch_build.h"
 #include "record/control.h"
 #include "record/legacy.h"
@@ -77,10 +79,11 @@ static void read_failed(struct coordinator_part *part, int result)
 {
     const char *problem = result < 0 ? strerror(-result) : "the log cannot be read";
     if (result == LOG_E_MEMORY) problem = "out of memory (dohle.memory.max)";
-    if (result == LOG_E_DAMAGED) problem = CORRUPT_LOG;
     if (result == LOG_E_FULL) problem = "the log directory is full";
     if (coordinator_is_shortage(result))
         coordinator_part_retry(part, problem);
+    else if (result == LOG_E_DAMAGED || disk_is_unreadable(result))
+        coordinator_part_await_healing(part);
     else
         coordinator_part_fail(part, problem);
 }
@@ -93,9 +96,11 @@ static void read_done(struct io_op *op)
     if (chunk->cancelled) {
         chunk_free(part);
     } else if (result != (int64_t)chunk->iov.iov_len) {
+        chunk->range.suspect = !io_is_shortage(result);
         chunk_free(part);
         read_failed(part, result < 0 ? (int)result : -EIO);
     } else if (scan_intact_bytes(chunk->batches.bytes, &chunk->range) != result) {
+        chunk->range.suspect = true;
         chunk_free(part);
         read_failed(part, LOG_E_DAMAGED);
     } else {
@@ -169,7 +174,8 @@ static int replay_record(struct coordinator_part *part,
     return c->type->load(part->machine, &c->arena, &loaded);
 }
 
-/* 0: the chunk is replayed. -EAGAIN: the slice ended first. -ENOMEM, -EBADMSG. */
+/* 0: the chunk is replayed. -EAGAIN: the slice ended first. -EILSEQ: a CRC is wrong. -ENOMEM,
+ * -EBADMSG. */
 static int replay_chunk(struct coordinator_part *part, struct coordinator_chunk *chunk)
 {
     while (!slice_exhausted(part->node->shard)) {
@@ -178,7 +184,7 @@ static int replay_chunk(struct coordinator_part *part, struct coordinator_chunk 
         if (!chunk->in_batch) {
             if (!batch_next(&chunk->batches, &chunk->header, &batch))
                 return chunk->batches.fault == RECORD_OK ? 0 : -EBADMSG;
-            if (!batch_crc_valid(&chunk->header, batch)) return -EBADMSG;
+            if (!batch_crc_valid(&chunk->header, batch)) return -EILSEQ;
             records_begin(chunk, batch);
         } else if (records_next(chunk, &record)) {
             int result = replay_record(part, &chunk->header, &record);
@@ -204,6 +210,10 @@ bool coordinator_load(struct coordinator_part *part)
         case -EAGAIN: coordinator_part_schedule(part); return false;
         case -ENOMEM: /* The record may be half applied: start over. */
             coordinator_part_reload(part);
+            return false;
+        case -EILSEQ:
+            log_suspect(part->wait.replica->log, part->chunk->header.base_offset);
+            coordinator_part_await_healing(part);
             return false;
         default: coordinator_part_fail(part, CORRUPT_LOG); return false;
         }

@@ -2,6 +2,8 @@
 #include "broker/coordinator/coordinator_inside.h"
 #include "broker/replica/replica.h"
 #include "broker/shard/shards.h"
+#include "gen/problems.h"
+#include "log/log_damage.h"
 
 static void transition(struct coordinator_part *part, enum part_state state)
 {
@@ -59,6 +61,11 @@ void coordinator_part_elect(struct coordinator_part *part)
         coordinator_part_retry(part, "the replica is offline");
         return;
     }
+    part->damaged &= log_has_suspects(replica->log) || log_damaged_range(replica->log, 0) != NULL;
+    if (part->damaged) {
+        coordinator_part_retry(part, "its log is damaged");
+        return;
+    }
     part->machine = c->type->create(node, part);
     if (part->machine == NULL) {
         coordinator_part_retry(part, "out of memory (dohle.memory.max)");
@@ -95,6 +102,13 @@ void coordinator_part_reload(struct coordinator_part *part)
 {
     coordinator_part_resign(part, NULL);
     coordinator_part_retry(part, "out of memory (dohle.memory.max)");
+}
+
+void coordinator_part_await_healing(struct coordinator_part *part)
+{
+    coordinator_part_resign(part, NULL);
+    part->damaged = true;
+    coordinator_part_retry(part, "the log has a corrupt or unreadable batch" SEE_REPLICA_DAMAGED);
 }
 
 void coordinator_part_fail(struct coordinator_part *part, const char *problem)

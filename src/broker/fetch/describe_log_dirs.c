@@ -230,12 +230,14 @@ static bool add_disk_reports(struct request *request, struct describe_log_dirs_r
     return true;
 }
 
-/* Brokers need no permission beyond ClusterAction to compare their disks. */
+/* Brokers need no permission beyond ClusterAction to compare their disks, or to heal. */
 static bool is_broker_asking_for_report(const struct request *request)
 {
     const struct describe_log_dirs_request *in = request->message;
     struct reader unused;
-    return in->topics.count == 0 && disk_report_find(in->tags, &unused) &&
+    struct heal_wanted wanted;
+    return in->topics.count == 0 &&
+           (disk_report_find(in->tags, &unused) || heal_wanted_read(in->tags, &wanted)) &&
            repair_byte_read(in->tags) < 0 && !problem_report_is_tagged(in->tags) &&
            auth_probe(request, AUTH_CLUSTER_ACTION, AUTH_CLUSTER, AUTH_CLUSTER_NAME);
 }
@@ -266,6 +268,7 @@ void handle_describe_log_dirs(struct shard *shard, struct request *request)
     out->results.count = (int32_t)count;
     for (uint32_t i = 0; i < count; i++)
         dir_describe(node, &request->arena, i, &out->results.items[i]);
+    if (replica_damage_respond_if_requested(request, out)) return;
     if (repair_list_if_requested(request, out) || problems_list_if_requested(request, out)) return;
     list->request = request;
     list->out = out;

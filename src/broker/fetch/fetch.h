@@ -36,7 +36,13 @@ struct fetch_reader {
     int16_t version;
     bool by_topic_id;
     bool read_committed;
+    bool heals; /* A broker that fetches a damaged range (core/replication/heal_plan.h). */
 };
+
+static inline bool fetch_is_from_broker(const struct fetch_reader *reader)
+{
+    return reader->replica_id >= 0 || reader->heals;
+}
 
 /* What the items before the next one have put in the response. */
 struct fetch_budget {
@@ -57,7 +63,7 @@ struct fetch_item {
     struct fetch_partition *cached; /* In the session; NULL without one. */
     int64_t sync_offset; /* The replica's acked_end when the request arrived; -1 before. */
 
-    /* What the last read has found. The home shard only reads these. */
+    /* What the last read has found. The home shard only reads these, and sets range.suspect. */
     struct fetch_wanted wanted;
     struct fetch_limit limit;
     struct log_range range;
@@ -65,9 +71,11 @@ struct fetch_item {
     /* Of a read_committed fetch: the aborted transactions in `range`. In the part's arena. */
     struct log_aborted *aborted;
     uint32_t aborted_count, aborted_capacity;
-    bool opening;  /* The log, or its remote data, is not in memory yet. */
-    bool unsynced; /* Acknowledged records after `range` wait for a sync. */
-    bool moved;    /* The client does not know its high watermark or log start offset. */
+    struct heal_peer peer; /* For a reader that heals. */
+    bool may_heal;         /* See log_may_heal(). */
+    bool opening;          /* The log, or its remote data, is not in memory yet. */
+    bool unsynced;         /* Acknowledged records after `range` wait for a sync. */
+    bool moved;            /* The client does not know its high watermark or log start offset. */
 
     /* The partition's entry in the response. The home shard may change these between reads. */
     uint64_t rank;                                  /* Its place in the order of all items. */

@@ -288,7 +288,9 @@ static void on_sent(void *owner, struct letter *letter)
 
 static void lent_range_done(struct net_range *range)
 {
-    struct fetch_part *part = range->context;
+    struct fetch_item *item = range->context;
+    struct fetch_part *part = item->part;
+    item->range.suspect = range->unreadable;
     assert(part->lends && part->lent_count > 0);
     if (--part->lent_count > 0) return;
     part->sent_message.open = on_sent;
@@ -309,7 +311,7 @@ struct view fetch_part_records(struct fetch_item *item)
                                 .offset = item->range.at_bytes,
                                 .size_bytes = item->size_bytes,
                                 .release = lent_range_done,
-                                .context = part};
+                                .context = item};
     item->lent = true;
     part->lent_count++;
     return request_ranges(request, range);

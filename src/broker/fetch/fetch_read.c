@@ -149,7 +149,7 @@ static int16_t locate(struct fetch_item *item)
                                                            : KAFKA_UNKNOWN_TOPIC_ID;
     if (item->cached != NULL) item->cached->known = topic != NULL;
     struct view name = topic != NULL ? topic->name : item->wanted.name;
-    bool allowed = part->reader.replica_id >= 0
+    bool allowed = fetch_is_from_broker(&part->reader)
                        ? auth_is_broker(part->request)
                        : auth_allows(part->request, AUTH_READ, AUTH_TOPIC, name);
     if (!allowed) return KAFKA_TOPIC_AUTHORIZATION_FAILED;
@@ -170,7 +170,7 @@ static int16_t locate(struct fetch_item *item)
 /* The offset below which this reader may read. */
 static int64_t readable_end(const struct fetch_reader *reader, const struct replica *replica)
 {
-    if (reader->replica_id != -1) return log_end_written(replica->log);
+    if (fetch_is_from_broker(reader)) return log_end_written(replica->log);
     return reader->read_committed ? log_last_stable(replica->log)
                                   : log_high_watermark(replica->log);
 }
@@ -227,7 +227,9 @@ static int16_t find_range(struct fetch_item *item, struct log_read read, bool un
         part->findings.downloading = true;
     else if (item->opening)
         part->findings.opening = true;
-    return item->opening ? KAFKA_NONE : replica_read_error(result);
+    item->may_heal = log_may_heal(replica->log, read.offset);
+    if (part->reader.heals && item->range.size_bytes > 0) replica_damage_lend(replica);
+    return item->opening ? KAFKA_NONE : replica_read_error(replica, read.offset, result);
 }
 
 /* NONE, also when the log is still being opened (`item->opening`), or the partition's error. */
@@ -243,7 +245,9 @@ static int16_t read_partition(struct fetch_item *item)
     if (item->opening) return KAFKA_NONE;
     if (result != LOG_OK) return replica_error(result);
     if (!fetch_may_read(reader, replica)) return KAFKA_NOT_LEADER_OR_FOLLOWER;
-    bool unsynced = reader->replica_id == -1 && replica_sync_pending(replica, item->sync_offset);
+    if (reader->heals) item->peer = replica_damage_describe(replica, item->wanted.fetch_offset);
+    bool unsynced =
+        !fetch_is_from_broker(reader) && replica_sync_pending(replica, item->sync_offset);
     item->high_watermark = log_high_watermark(replica->log);
     item->last_stable = log_last_stable(replica->log);
     item->log_start =
@@ -294,6 +298,7 @@ void fetch_item_read(struct fetch_item *item)
     item->high_watermark = item->last_stable = item->log_start = -1;
     item->diverging = item->opening = item->unsynced = false;
     item->read_replica = -1;
+    item->peer.damage_end = -1;
     item->error = read_partition(item);
     take_range(item);
     if (item->error != KAFKA_NONE) fetch_item_fail(item, item->error);

@@ -260,11 +260,12 @@ static void read_fields(struct fetch *fetch)
         .version = request->version,
         .by_topic_id = request->version >= 13,
         .read_committed = in->isolation_level == 1,
+        .heals = replica_id < 0 && heal_fetch_is_tagged(in->tags),
     };
     int64_t broker_max = broker_setting_kept(fetch->node, &fetch->node->fetches->max_bytes);
     int64_t max = request->version >= 3 ? MAX(in->max_bytes, 0) : INT32_MAX;
     fetch->max_bytes = (uint32_t)MIN(max, broker_max);
-    if (fetch->reader.replica_id == -1)
+    if (!fetch_is_from_broker(&fetch->reader))
         fetch->max_bytes = quotas_fetch_max(fetch->node, request, fetch->max_bytes);
     fetch->wait.min_bytes = MIN((uint32_t)MAX(in->min_bytes, 0), fetch->max_bytes);
 }
@@ -286,7 +287,7 @@ void handle_fetch(struct shard *shard, struct request *request)
     fetch_init(fetch, request);
     fetch->parts = parts;
     read_fields(fetch);
-    if (fetch->reader.replica_id >= 0 && !auth_is_broker(request)) {
+    if (fetch_is_from_broker(&fetch->reader) && !auth_is_broker(request)) {
         refuse_follower(request);
         return;
     }

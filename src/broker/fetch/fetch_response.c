@@ -51,7 +51,9 @@ static struct view records_of(struct fetch *fetch, uint32_t index)
     struct view records = fetch_part_records(item);
     if (records.external || records.size == 0) return records;
     records.size = scan_intact_bytes(records, &item->range);
-    if (records.size == 0) fetch_item_fail(item, KAFKA_CORRUPT_MESSAGE);
+    item->range.suspect = records.size < item->size_bytes;
+    if (records.size == 0)
+        fetch_item_fail(item, item->may_heal ? KAFKA_KAFKA_STORAGE_ERROR : KAFKA_CORRUPT_MESSAGE);
     return records;
 }
 
@@ -77,6 +79,7 @@ static void fill(struct fetch *fetch, uint32_t index, struct fetch_response_part
         out->diverging_epoch.end_offset = item->diverging_end;
     }
     fill_aborted(fetch, item, out);
+    if (fetch->reader.heals) out->tags = heal_peer_write(&fetch->request->arena, item->peer);
     if (item->error == KAFKA_NONE) return;
     request_error(fetch->request, item->error);
     fetch_hint_leader(fetch, fetch_topic(fetch->node, &fetch->reader, &item->wanted), out);
@@ -153,7 +156,7 @@ static void count_traffic(const struct fetch *fetch, const struct fetch_response
             int16_t error = sent->partitions.items[p].error_code;
             if (UNLIKELY(error != KAFKA_NONE)) counts.failed_reads += is_failure(error);
         }
-        if (fetch->reader.replica_id >= 0) counts.consumed_bytes = 0;
+        if (fetch_is_from_broker(&fetch->reader)) counts.consumed_bytes = 0;
         const struct image_topic *topic = uuid_is_zero(sent->topic_id)
                                               ? image_topic(node->image, sent->topic)
                                               : image_topic_by_id(node->image, sent->topic_id);
@@ -188,7 +191,7 @@ static void count_activity(struct fetch *fetch, bool sent)
 static bool charge(struct fetch *fetch, struct fetch_response *response)
 {
     struct request *request = fetch->request;
-    bool follower = fetch->reader.replica_id >= 0;
+    bool follower = fetch_is_from_broker(&fetch->reader);
     if (follower) request->charged = true; /* Brokers are exempt. */
     if (!follower && request->subrequest != NULL) return true;
     bool throttled = !follower && quotas_fetch(fetch->node, request, response);

@@ -108,7 +108,8 @@ static enum replica_step listed_remote_pending(struct listed *item, int result)
 {
     const struct request *request = item->base.request;
     int64_t until_ms = request->arrived_ms + remote_timeout_ms(request);
-    if (result != LOG_LATER) return replica_item_fail(&item->base, replica_read_error(result));
+    if (result != LOG_LATER)
+        return replica_item_fail(&item->base, replica_read_error(NULL, -1, result));
     if (io_now_ms(request->shard->io) >= until_ms)
         return replica_item_fail(&item->base, KAFKA_REQUEST_TIMED_OUT);
     tier_read_wake_at(item->base.wait.replica, until_ms);
@@ -206,7 +207,8 @@ static enum replica_step listed_by_time(struct listed *item)
     }
     if (query->result == LOG_NOT_FOUND) return listed_at_end(item);
     if (query->result != LOG_OK)
-        return replica_item_fail(&item->base, replica_read_error(query->result));
+        return replica_item_fail(&item->base,
+                                 replica_read_error(item->base.wait.replica, -1, query->result));
     /* The largest timestamp is often in a record that arrived after this request. */
     if (replica_sync_pending(item->base.wait.replica, query->offset + 1)) return REPLICA_STEP_WAIT;
     if (query->offset >= listed_end(item)) return listed_at_end(item);

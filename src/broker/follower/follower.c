@@ -88,8 +88,7 @@ void follower_fail(struct follower *follower, const char *problem)
 static const char *log_problem(int result)
 {
     switch (result) {
-    case LOG_E_INVALID:
-        return "the leader sent a corrupt batch; run `dohle log check` on its log directory";
+    case LOG_E_INVALID: return "the leader sent a corrupt batch; see `dohle repair`";
     case LOG_E_ORDER: return "the leader's batches overlap the local log";
     case LOG_E_FULL: return "the log directory is full";
     case LOG_E_MEMORY: return "out of memory (dohle.memory.max)";

@@ -12,6 +12,7 @@
 #include "broker/tier/tier.h"
 #include "broker/transaction/transaction_coordinator.h"
 #include "log/directory/commit.h"
+#include "log/log_damage.h"
 #include "log/log_set_aside.h"
 #include "net/utilization.h"
 
@@ -105,6 +106,10 @@ static void collect_replication(struct scrape *scrape, const struct node *node)
     scrape_add(scrape, COLLECTED_ISR_EXPANDS, replicas->isr.expands);
     scrape_add(scrape, COLLECTED_ISR_UPDATES_FAILED, replicas->isr.failures);
     scrape_add(scrape, COLLECTED_REPLICA_REPAIRS, replicas->repair_count);
+    struct logs_damage_totals damage = logs_damage_totals(node->logs);
+    scrape_add(scrape, COLLECTED_LOG_SCRUBBED_BYTES, damage.scrubbed_bytes);
+    scrape_add(scrape, COLLECTED_LOG_DAMAGED_RANGES_FOUND, damage.found_ranges);
+    scrape_add(scrape, COLLECTED_LOG_DAMAGED_RANGES_HEALED, damage.healed_ranges);
     scrape_add(scrape, COLLECTED_FOLLOWER_FAILING_PARTITIONS, followers.failing);
     scrape_add(scrape, COLLECTED_FOLLOWER_FETCHED_BYTES, followers.fetched_bytes);
     scrape_add(scrape, COLLECTED_FOLLOWER_TRUNCATIONS, followers.truncations);

@@ -15,6 +15,7 @@
 #include "broker/security/sasl_node.h"
 #include "broker/telemetry/client_metrics.h"
 #include "core/config.h"
+#include "log/log_damage.h"
 
 #define HOST_LIMITS_MAX 1000u /* Entries of max.connections.per.ip.overrides that are followed. */
 
@@ -165,7 +166,7 @@ static void apply_hosts(struct node *node, struct shard_limits *limits)
     limits->hosts = hosts;
 }
 
-static void apply_cleaner(struct node *node)
+static void apply_log_tasks(struct node *node)
 {
     int64_t map_bytes = broker_setting_number(node, "log.cleaner.dedupe.buffer.size");
     bool is_default = map_bytes == (int64_t)LOG_CLEANER_MAP_BYTES;
@@ -177,6 +178,8 @@ static void apply_cleaner(struct node *node)
                      limited ? MAX((uint64_t)rate, 1U) : 0);
     logs_clean_threads(node->logs, (uint32_t)broker_setting_number(node, "log.cleaner.threads"));
     logs_clean_every(node->logs, broker_setting_number(node, "log.cleaner.backoff.ms"));
+    logs_scrub_configure(node->logs, broker_setting_number(node, "dohle.scrub.interval.ms"),
+                         broker_setting_number(node, "dohle.scrub.max.bytes.per.second"));
 }
 
 /* Directories that get no new replicas (KIP-1066); the controller hears it by heartbeat. */
@@ -222,7 +225,7 @@ void dynamic_apply(struct node *node)
     shard_limit(node->shard, &limits);
     dynamic_apply_listeners(node);
     private_of(node)->listeners_due = true;
-    apply_cleaner(node);
+    apply_log_tasks(node);
     apply_cordons(node);
 }
 

@@ -15,6 +15,7 @@
 #include "broker/fetch/fetches.h"
 #include "broker/follower/followers.h"
 #include "broker/group/group_coordinator.h"
+#include "broker/healing/healer.h"
 #include "broker/node/dynamic.h"
 #include "broker/node/lifecycle.h"
 #include "broker/node/listening.h"
@@ -240,6 +241,7 @@ static void node_turn_end(struct shard *shard)
     next = sooner_ms(next, disks_turn(node));
     next = sooner_ms(next, replicas_turn(node));
     next = sooner_ms(next, followers_turn(node));
+    next = sooner_ms(next, healer_turn(node));
     if (node->index == 0) {
         next = sooner_ms(next, added_directories_turn(node, &private_of(node)->added));
         next = sooner_ms(next, clock_check_turn(node));

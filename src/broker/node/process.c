@@ -15,6 +15,7 @@
 #include "broker/fault/fault_inject.h"
 #include "broker/fetch/fetches.h"
 #include "broker/follower/followers.h"
+#include "broker/healing/healer.h"
 #include "broker/node/directories.h"
 #include "broker/node/dynamic.h"
 #include "broker/node/ignored_configs.h"
@@ -161,6 +162,7 @@ static void begin_syncing(struct process *process)
     lifecycle_stop(first);
     clock_check_close(first);
     for (uint32_t i = 0; i < process->shard_count; i++) {
+        healer_free(process->peers[i]);
         replicas_free(process->peers[i]);
         logs_stop(process->peers[i]->logs);
     }

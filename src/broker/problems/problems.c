@@ -9,10 +9,12 @@
 #include "broker/disks.h"
 #include "broker/raft/raft.h"
 #include "broker/tier/tier.h"
+#include "log/log_damage.h"
 #include "log/log_set_aside.h"
 #include "log/partition/producers_query.h"
 
 #define TIER_RETRIES_MS 5000 /* A shorter failure of the store is only a note. */
+#define RANGES_NAMED    8U
 
 /* What the reports are about. */
 struct subject {
@@ -108,15 +110,40 @@ void problems_of_node(struct node *node, struct problem_sink *sink)
 
 /* ---- replicas -------------------------------------------------------------------------------- */
 
+/* The first few ranges are named, and the others are counted. */
+static void check_ranges(struct subject subject, const struct replica *replica)
+{
+    static const char *const places[] = {[LOG_LOSS_HOLE] = "are missing",
+                                         [LOG_LOSS_CORRUPT] = "are corrupt or unreadable",
+                                         [LOG_LOSS_HEADER] = "have a wrong leader epoch"};
+    const struct log_loss *range = NULL;
+    const char *obstacle = replica->damage.obstacle;
+    for (uint32_t i = 0; (range = log_damaged_range(replica->log, i)) != NULL; i++) {
+        if (i == RANGES_NAMED) {
+            report(subject, PROBLEM_REPLICA_DAMAGED, "more ranges are damaged from offset %lld on",
+                   (long long)range->start);
+            return;
+        }
+        long long first = MAX(range->start, log_start(replica->log));
+        long long last = MAX(range->end - 1, first);
+        if (range->state == LOG_LOSS_NO_COPY)
+            report(subject, PROBLEM_RECORDS_LOST,
+                   "offsets %lld to %lld %s, and no other copy has them", first, last,
+                   places[range->place]);
+        else
+            report(subject, PROBLEM_REPLICA_DAMAGED, "offsets %lld to %lld %s; %s", first, last,
+                   places[range->place],
+                   obstacle != NULL ? obstacle : "the broker is healing them");
+    }
+}
+
 static void check_log(struct subject subject, struct replica *replica)
 {
     struct replica_copy copy = repair_copy_of(replica);
     if (copy.condition == COPY_FAILED)
         report(subject, PROBLEM_REPLICA_OFFLINE, "its log or its log directory cannot be used");
-    else if (copy.condition == COPY_INTACT && copy.hole_end > 0)
-        report(subject, PROBLEM_REPLICA_DAMAGED,
-               "segments are missing between offsets %lld and %lld", (long long)copy.hole_start,
-               (long long)copy.hole_end - 1);
+    else if (replica->log != NULL && log_is_ready(replica->log))
+        check_ranges(subject, replica);
 }
 
 static void check_isr(struct subject subject, const struct image_partition *state)

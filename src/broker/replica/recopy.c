@@ -40,6 +40,7 @@ static enum log_stray_verdict judge_copy(void *context,
         return LOG_STRAY_UNCLAIMED;
     const struct replica *replica = replica_find(node, topic->id, copy->partition);
     if (replica != NULL && replica->repair.fetched_gap) return LOG_STRAY_KEPT;
+    if (replica != NULL && replica_damage_is_lending(replica)) return LOG_STRAY_NEEDED;
     if (disk_full && state->leader != IMAGE_NO_LEADER && state->leader != id)
         return LOG_STRAY_REPLACED;
     bool replaced = replica != NULL && replica->log != NULL && log_is_ready(replica->log) &&

@@ -6,6 +6,7 @@
 #include "broker/shard/rpc.h"
 #include "gen/offset_for_leader_epoch_request.h"
 #include "gen/offset_for_leader_epoch_response.h"
+#include "log/log_damage.h"
 #include "log/log_missing_head.h"
 #include "log/log_remote.h"
 #include "log/log_repair.h"
@@ -65,6 +66,7 @@ struct replica_copy repair_copy_of(struct replica *replica)
 void repair_follow(struct replica *replica, const struct image_partition *state)
 {
     struct repair *repair = &replica->repair;
+    if (state->leader != replica->node->options.node_id) repair->hands_over = false;
     if (state->leader == IMAGE_NO_LEADER) repair->refetch = false; /* It may be the last copy. */
     if (has_other_leader(replica, state) ||
         (state->leader != IMAGE_NO_LEADER && state->leader_epoch > repair->leader_epoch))
@@ -76,6 +78,16 @@ bool repair_needs_new_epoch(const struct replica *replica)
     if (!replica->repair.accepted) return false;
     const struct image_partition *state = replica_metadata(replica);
     return state != NULL && state->leader == replica->node->options.node_id;
+}
+
+bool repair_hand_over(struct replica *replica)
+{
+    assert(replica_leads(replica));
+    if (replica->repair.hands_over || !directory_is_supported(replica->node)) return false;
+    replica->repair.hands_over = true;
+    replica->had_files = true; /* It stays trusted while the metadata names no real directory. */
+    replica_review_soon(replica);
+    return true;
 }
 
 /* ---- asking the leader ----------------------------------------------------------------------- */
@@ -223,20 +235,26 @@ static int16_t refetch(struct replica *replica, const struct image_partition *st
 int16_t repair_act(struct replica *replica, enum repair_action action)
 {
     const struct image_partition *state = replica_metadata(replica);
-    assert(action < REPAIR_ACTION_DELETE);
+    assert(action != REPAIR_ACTION_DELETE);
     if (state == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    if (action == REPAIR_ACTION_SCRUB) {
+        if (replica->log != NULL) log_scrub(replica->log);
+        return KAFKA_NONE;
+    }
     if (!replicas_registered(replica->node)) return KAFKA_REPLICA_NOT_AVAILABLE;
     (void)!replica_open(replica);
     struct replica_copy copy = repair_copy_of(replica);
     if (copy.condition == COPY_FAILED) return KAFKA_KAFKA_STORAGE_ERROR;
     if (copy.condition == COPY_OPENING) return KAFKA_REPLICA_NOT_AVAILABLE;
+    if (action == REPAIR_ACTION_ACCEPT_LOSS && copy.condition == COPY_INTACT && copy.hole_end > 0) {
+        log_accept_ranges(replica->log);
+        return KAFKA_NONE;
+    }
     if (action == REPAIR_ACTION_REFETCH) {
         bool under_way = copy.condition != COPY_INTACT && has_other_leader(replica, state);
         return under_way ? KAFKA_NONE : refetch(replica, state);
     }
     if (has_other_leader(replica, state)) return KAFKA_ELECTION_NOT_NEEDED;
-    if (copy.condition == COPY_INTACT && action == REPAIR_ACTION_ACCEPT_LOSS)
-        log_accept_hole(replica->log);
     if (copy.condition == COPY_INTACT || replica->repair.refetch) return KAFKA_NONE;
     if (action == REPAIR_ACTION_PUT_BACK && copy.condition != COPY_SET_ASIDE)
         return KAFKA_LOG_DIR_NOT_FOUND;

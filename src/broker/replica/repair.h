@@ -7,7 +7,6 @@
  * Thread: the shard's. */
 #pragma once
 
-#include "broker/replica/hole_check.h"
 #include "core/replication/repair_report.h"
 
 struct describe_log_dirs_response;
@@ -22,12 +21,12 @@ struct repair {
     /* With `answered`: the leader has no gap up to this offset, or -1 if that is not known, */
     int64_t leader_end;
     int32_t leader_epoch; /* in this epoch. With `accepted`: the epoch at that time. */
-    enum hole_check_state hole_check;
-    bool asking; /* A request to the leader is in flight. */
+    bool asking;          /* A request to the leader is in flight. */
     bool answered;
     bool accepted;    /* Its loss is accepted, and the partition has had no new leader since. */
     bool fetched_gap; /* While it caught up, its leader lacked offsets of a log that is not
                          compacted. */
+    bool hands_over;  /* It leads, and wants another replica to. */
     bool refetch;     /* An operator has asked to fetch it again, so it counts as damaged. */
 };
 
@@ -52,6 +51,10 @@ bool repair_leader_has_records(const struct replica *replica);
 /* Whether it led when its loss was accepted. It takes no role in that leader epoch, or followers
  * and consumers could not tell its new records from the lost ones. */
 bool repair_needs_new_epoch(const struct replica *replica);
+
+/* Let the controller elect another member of the ISR. The replica leaves the ISR for that, and then
+ * rejoins it. False: it is under way, or needs metadata.version 3.7-IV2. */
+bool repair_hand_over(struct replica *replica);
 
 /* What it has. `eligible` is not set. The partition is in the image. */
 struct replica_copy repair_copy_of(struct replica *replica);

@@ -4,6 +4,7 @@
 #include "broker/shard/log_dirs.h"
 #include "gen/describe_log_dirs_request.h"
 #include "gen/describe_log_dirs_response.h"
+#include "log/log_damage.h"
 #include "log/log_set_aside.h"
 
 #define REPLICAS_MAX 64U /* The bits of the set of eligible replicas. */
@@ -46,7 +47,10 @@ static void add_replica(struct request *request, directory_result *first, struct
     if (offline) (void)!replica_open(replica);
     struct replica_copy copy = repair_copy_of(replica);
     bool usable = copy.condition == COPY_INTACT || copy.condition == COPY_OPENING;
-    if (usable && !offline && copy.hole_end == 0) return;
+    if (replica->log != NULL)
+        copy.scrub_left_bytes =
+            MAX(log_scrub_left_bytes(replica->log), replica_damage_is_busy(replica));
+    if (usable && !offline && copy.hole_end == 0 && copy.scrub_left_bytes == 0) return;
     add_entry(
         request, first, image_topic_by_id(replica->node->image, replica->topic_id)->name,
         (partition_result){.partition_index = replica->partition,

@@ -185,6 +185,7 @@ void replica_update(struct replica *replica, const struct image_partition *state
     }
     if (replica_leads(replica)) isr_report(replica, state);
     replica_review_soon(replica);
+    replica_damage_review(replica);
     if (replica_is_opened(replica)) {
         int error = LOG_OK;
         if (log_is_ready(replica->log)) (void)replica_take_role(replica, &error);
@@ -201,12 +202,13 @@ void replica_update(struct replica *replica, const struct image_partition *state
 /* A replica that must fetch before it can be elected compares its start with the leader's then. */
 static int replica_require_complete(struct replica *replica)
 {
+    int result = LOG_OK;
     if (log_may_lack_head(replica->log)) {
         const struct image_partition *state = replica_metadata(replica);
         if (state == NULL || state->leader == IMAGE_NO_LEADER || replica_is_candidate(replica))
-            log_require_head(replica->log);
+            result = log_require_head(replica->log);
     }
-    return log_require_complete(replica->log);
+    return result != LOG_OK ? result : log_require_complete(replica->log);
 }
 
 static int replica_take(struct replica *replica, bool *moved)
@@ -240,6 +242,9 @@ void replica_log_changed(struct log_watch *watch, struct log *log, int events)
     (void)log;
     if (events & LOG_EVENT_READY) (void)!replica_take(replica, &moved);
     if (events & LOG_EVENT_READY) replica_review_soon(replica);
+    if ((events & LOG_EVENT_DAMAGE) ||
+        ((events & LOG_EVENT_READY) && list_empty(&replica->damage.link)))
+        replica_damage_review(replica);
     replica_advance(replica);
     replica_wake(replica, events);
 }

@@ -14,6 +14,7 @@
 #include "broker/replica/aside.h"
 #include "broker/replica/assignments.h"
 #include "broker/replica/comparison.h"
+#include "broker/replica/damage.h"
 #include "broker/replica/isr.h"
 #include "broker/replica/repair.h"
 #include "broker/replica/replica_history.h"
@@ -31,6 +32,7 @@
 
 struct follower;
 struct followers;
+struct healer;
 struct node;
 struct replica;
 
@@ -93,6 +95,7 @@ struct replica {
     int64_t acked_end;              /* End offset of acknowledged records, including acks=0. */
     enum log_removal_reason recopy_reason; /* While it is REPLICA_RECOPYING. */
     struct repair repair;
+    struct replica_damage damage;
     struct comparison comparison;
     struct catch_up catch_up; /* Owned by follower/. */
 };
@@ -114,6 +117,9 @@ struct replicas {
     uint32_t leader_checks; /* In flight, for damaged replicas (repair.c). */
     int64_t outdated_ms;    /* When recopy_turn() looks at the previous copies again, */
     bool has_outdated;      /* and whether there were any. */
+    struct list damaged;    /* Those with damaged ranges, for healing/, */
+    int64_t damaged_ms;     /* and when the first of them is due. */
+    struct healer *healer;  /* Owned by healing/. NULL unless it is at work. */
     struct comparisons comparisons;
     struct histories histories;
     struct isr_changes isr;

@@ -9,6 +9,8 @@
 
 #include "broker/replica/replica.h"
 #include "gen/errors.h"
+#include "log/log_damage.h"
+#include "log/log_remote.h"
 #include "net/request.h"
 
 struct replica_request;
@@ -61,11 +63,17 @@ enum replica_step replica_item_fail(struct replica_item *item, int16_t error);
 /* The item's job has finished. Not from inside `step`. */
 void replica_item_resume(struct replica_item *item);
 
-/* As replica_error(), for the result of reading records from an open log. */
-static inline int16_t replica_read_error(int log_result)
+/* As replica_error(), for the result of reading records at `offset` (-1: not known) from an open
+ * log. Clients retry KAFKA_STORAGE_ERROR, and give up at CORRUPT_MESSAGE. `replica` may be NULL. */
+static inline int16_t replica_read_error(const struct replica *replica,
+                                         int64_t offset,
+                                         int log_result)
 {
-    if (log_result == LOG_E_DAMAGED) return KAFKA_CORRUPT_MESSAGE;
-    return replica_error(log_result);
+    if (log_result != LOG_E_DAMAGED) return replica_error(log_result);
+    bool is_local = replica != NULL && replica->log != NULL &&
+                    (offset < 0 || offset >= log_local_start(replica->log));
+    return is_local && log_may_heal(replica->log, offset) ? KAFKA_KAFKA_STORAGE_ERROR
+                                                          : KAFKA_CORRUPT_MESSAGE;
 }
 
 /* Where a client should send its request instead (KIP-951). Valid until the image changes. */

@@ -29,6 +29,7 @@ void replicas_init(struct node *node)
     list_init(&node->replicas->to_review);
     list_init(&node->replicas->to_retry);
     list_init(&node->replicas->reviewed);
+    list_init(&node->replicas->damaged);
     isr_init(&node->replicas->isr);
     assignments_init(&node->replicas->assignments);
     peer_disks_init(&node->replicas->aside.peers);
@@ -66,6 +67,7 @@ static void replica_free(struct replica *replica)
     list_remove(&replica->link);
     list_remove(&replica->isr);
     list_remove(&replica->review);
+    list_remove(&replica->damage.link);
     list_remove(&replica->assignment.link);
     if (replica->log != NULL) log_watch_remove(&replica->watch);
     partition_free(replica->state);
@@ -138,6 +140,7 @@ static struct replica *replica_create(struct node *node,
     list_init(&replica->opening);
     list_init(&replica->isr);
     list_init(&replica->review);
+    list_init(&replica->damage.link);
     list_init(&replica->assignment.link);
     list_init(&replica->watch.link);
     replica->state = partition_new(node->mem, &options);
@@ -189,7 +192,7 @@ static enum log_removal_reason removal_reason(const struct replica *replica,
     if (change->offset < 0) return LOG_REMOVAL_UNASSIGNED;
     if (change->now == NULL) return LOG_REMOVAL_TOPIC_DELETED;
     bool verified =
-        change->before != NULL &&
+        change->before != NULL && !replica_damage_is_lending(replica) &&
         isr_history_removal_is_verified((const struct image_partition *)change->before,
                                         (const struct image_partition *)change->now,
                                         replica->node->options.node_id, replica->in_sync_epoch);

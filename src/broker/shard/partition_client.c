@@ -114,6 +114,7 @@ static void fetched(struct rpc_call *rpc, enum kafka_error error, const void *me
         return;
     }
     const struct fetch_response_partition_data *data = response->responses.items->partitions.items;
+    if (!heal_peer_read(data->tags, &reader->peer)) reader->peer = (struct heal_peer){-1, false};
     if (data->error_code != KAFKA_NONE)
         end_fetch(reader, data->error_code);
     else if (data->diverging_epoch.end_offset >= 0)
@@ -150,6 +151,8 @@ static void fetch(struct partition_reader *reader,
     wire_defaults(&wire_fetch_request, &reader->fetch);
     reader->fetch.topics.items = &reader->fetch_topic;
     reader->fetch.topics.count = 1;
+    if (at.broker_id != PARTITION_CLIENT_LEADER) reader->fetch.tags = HEAL_FETCH_TAGS;
+    reader->peer = (struct heal_peer){-1, false};
     reader->fetched = done;
     reader->rpc = (struct rpc_call){.type = uuid_is_zero(address->topic_id) ? &by_name : &by_id,
                                     .request = &reader->fetch,
@@ -167,10 +170,10 @@ void partition_client_fetch(struct partition_reader *reader,
     fetch(reader, (struct fetch_position){PARTITION_CLIENT_LEADER, offset, last_epoch}, done);
 }
 
-void partition_client_fetch_from(struct partition_reader *reader,
-                                 int32_t broker_id,
-                                 int64_t offset,
-                                 partition_fetch_done done)
+void partition_client_fetch_to_heal(struct partition_reader *reader,
+                                    int32_t broker_id,
+                                    int64_t offset,
+                                    partition_fetch_done done)
 {
     fetch(reader, (struct fetch_position){broker_id, offset, -1}, done);
 }

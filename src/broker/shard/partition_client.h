@@ -8,6 +8,7 @@
 #pragma once
 
 #include "broker/shard/rpc.h"
+#include "core/replication/heal_plan.h"
 #include "gen/fetch_request.h"
 #include "gen/list_offsets_request.h"
 #include "gen/produce_request.h"
@@ -34,6 +35,7 @@ struct partition_reader {
     struct partition_address address;
     int32_t leader_epoch; /* Fences a former leader, whose end offset may be out of date. */
     int32_t fetch_bytes;
+    struct heal_peer peer; /* Set by partition_client_fetch_to_heal(). */
 
     /* Private. */
     partition_list_done listed;
@@ -64,11 +66,12 @@ void partition_client_fetch(struct partition_reader *reader,
                             int32_t last_epoch,
                             partition_fetch_done done);
 
-/* The same from the replica of any broker, which serves it up to its high watermark. */
-void partition_client_fetch_from(struct partition_reader *reader,
-                                 int32_t broker_id,
-                                 int64_t offset,
-                                 partition_fetch_done done);
+/* The same from the replica of another broker, for a damaged range (core/replication/heal_plan.h).
+ */
+void partition_client_fetch_to_heal(struct partition_reader *reader,
+                                    int32_t broker_id,
+                                    int64_t offset,
+                                    partition_fetch_done done);
 
 struct partition_writer {
     struct partition_address address;

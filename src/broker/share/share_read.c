@@ -156,7 +156,8 @@ static int offer_all(struct pass *pass)
     scan_seek(&scan, pass->range.file, pass->range.at_bytes,
               pass->range.at_bytes + pass->range.size_bytes);
     scan.cached = true;
-    struct scan_offsets offsets = {pass->range.offset_first, pass->range.offset_next, -1};
+    struct scan_offsets offsets = {pass->range.offset_first, pass->range.offset_next, -1,
+                                   INT64_MAX};
     for (uint32_t i = 0; i < BATCHES_MAX && result == LOG_OK && !pass->acquisition.stopped &&
                          pass->offset < pass->offset_end;
          i++) {
@@ -168,6 +169,7 @@ static int offer_all(struct pass *pass)
             result = LOG_E_DAMAGED;
         slice_spend(p->node->shard, 1);
     }
+    pass->range.suspect = result == LOG_E_DAMAGED;
     if (result == LOG_LATER && pass->acquisition.records == 0) {
         pass->range.at_bytes = scan.window_at + scan.window_bytes; /* The first missing byte. */
         pass->range.size_bytes = (uint32_t)MIN(scan.end - pass->range.at_bytes, WARM_BYTES);
@@ -252,7 +254,7 @@ void share_read_acquire(struct share_item *item)
         item->out.acquired_records.items = pass.acquisition.acquired;
         item->out.acquired_records.count = pass.acquisition.acquired_count;
     } else if (result != LOG_LATER) {
-        item->out.error_code = replica_read_error(result);
+        item->out.error_code = replica_read_error(p->wait.replica, read.offset, result);
     }
     log_range_release(&pass.range);
     tier_read_release(p->node, &pass.remote, UINT32_MAX);

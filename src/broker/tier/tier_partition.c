@@ -12,6 +12,7 @@
 #include "broker/tier/tier_metadata.h"
 #include "core/problem.h"
 #include "log/compaction/deletions.h"
+#include "log/log_damage.h"
 #include "log/log_remote.h"
 #include "log/log_repair.h"
 #include "log/retention/expiry_clock.h"
@@ -242,8 +243,9 @@ static void copy_next(struct tier_partition *p,
         return;
     }
     /* The copy would claim the missing offsets, and the followers would delete theirs. */
-    struct log_survey survey = log_survey(log);
-    bool spans_hole = backlog->next.base < survey.hole_end && backlog->next.end > survey.hole_start;
+    const struct log_loss *range = log_damage_from(log, backlog->next.base);
+    bool spans_hole =
+        range != NULL && range->start < backlog->next.end && range->place == LOG_LOSS_HOLE;
     if (spans_hole && unfinished_copy_has_more(p, &backlog->next)) {
         p->delay = "an interrupted copy may have the offsets that the leader lacks";
         tier_partition_review_in(p, POLL_MS);
@@ -252,11 +254,11 @@ static void copy_next(struct tier_partition *p,
                                   "the leader is missing segments; see `dohle repair`");
         return;
     }
-    if (spans_hole && replica->replicated) {
+    if (spans_hole && range->state != LOG_LOSS_NO_COPY) {
         p->delay = "the other replicas are asked for offsets that the leader lacks";
         tier_partition_review_in(p, POLL_MS);
         if (p->failures[TIER_COPY].retry_ms <= tier_now_ms(p->tier) &&
-            hole_check_start(replica) == HOLE_ELSEWHERE)
+            replica->damage.obstacle != NULL)
             tier_partition_report(p, TIER_COPY,
                                   "the leader is missing segments; see `dohle repair`");
         return;

@@ -355,6 +355,21 @@ static int read_segment(struct replica *replica,
     return result;
 }
 
+int tier_read_copy(struct replica *replica, const struct log_read *in, struct tier_bytes *out)
+{
+    struct tier_found found;
+    if (replica->node->tier_reads == NULL || !log_is_tiered(replica->log)) return LOG_NOT_FOUND;
+    enum tier_lookup lookup = tier_find(replica, in->offset, &found);
+    if (lookup == TIER_LOADING) return LOG_LATER;
+    if (lookup == TIER_NOT_FOUND || found.segment->offset_first > in->offset ||
+        in->offset >= log_verified_end(replica->log))
+        return LOG_NOT_FOUND;
+    struct tier_batches batches = {.offset_first = in->offset};
+    int result = read_segment(replica, in, &batches);
+    if (result == LOG_OK) *out = batches.data;
+    return result;
+}
+
 int tier_read_records(struct replica *replica,
                       const struct log_read *in,
                       struct log_range *range,

@@ -59,6 +59,13 @@ MUST_USE int tier_read_records(struct replica *replica,
                                struct log_range *range,
                                struct tier_range *remote);
 
+/* Read the remote copy of local offsets, to heal them. LOG_OK: the caller owns `out->buf`, which
+ * may be NULL. LOG_NOT_FOUND: no copy is known to have the same records. LOG_LATER: call again
+ * soon. Other results are those of a failed read. */
+MUST_USE int tier_read_copy(struct replica *replica,
+                            const struct log_read *in,
+                            struct tier_bytes *out);
+
 /* Release the batches, if there are any. Only `used_bytes` of them stay charged to that limit. */
 void tier_read_release(struct node *node, struct tier_range *remote, uint32_t used_bytes);
 

@@ -30,6 +30,8 @@ struct replica_copy {
     int64_t hole_start, hole_end;   /* except for some or all of these. */
     int64_t known_start, known_end; /* The records that it is known to have had. */
     int64_t local_start; /* If above `start`, it relies on remote storage for those in between. */
+    uint64_t scrub_left_bytes; /* At least 1 while it checks or heals segments. */
+    bool heals;                /* Its release heals damaged ranges. Set by repair_copy_read(). */
 };
 
 /* The exit that keeps the most records. */

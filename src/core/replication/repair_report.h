@@ -5,15 +5,16 @@
  *   DescribeLogDirs response, tag 10020              int8: 1 while they are being listed
  *   DescribeLogDirs response, partition, tag 10020   a replica: int8 condition, int32 last epoch,
  *                                                    seven int64 as in struct replica_copy,
- *                                                    int64 bit set of the eligible replicas
+ *                                                    int64 bit set of the eligible replicas, and
+ *                                                    int64 bytes left to scrub (not in 0.3)
  *   DescribeLogDirs response, partition, tag 10021   set-aside records: int64 first offset
  *   AlterReplicaLogDirs request, tag 10020           int8 action
  *   OffsetForLeaderEpoch, partition, tag 10020       request: int8 0; response: the leader's
  * replica
  *
- * Such a DescribeLogDirs response lists only the replicas that are not intact, have a hole or have
- * no leader, all under the first log directory. For set-aside records, the topic is the name of the
- * entry in its log directory, and the partition is -1.
+ * Such a DescribeLogDirs response lists only the replicas that are not intact, have damaged ranges,
+ * are being scrubbed or have no leader, all under the first log directory. For set-aside records,
+ * the topic is the name of the entry in its log directory, and the partition is -1.
  *
  * Apache Kafka and earlier releases ignore the fields, and leave out that of the response. Pure. */
 #pragma once
@@ -23,10 +24,12 @@
 
 /* The values are sent over the network. */
 enum repair_action {
-    REPAIR_ACTION_ACCEPT_LOSS, /* The replica may lead with what it has. */
+    REPAIR_ACTION_ACCEPT_LOSS, /* The replica may lead with what it has, and goes on without its
+                                  damaged ranges. */
     REPAIR_ACTION_PUT_BACK,    /* Its set-aside directory gets its name back. */
     REPAIR_ACTION_REFETCH,     /* It is replaced by a copy of another replica. */
     REPAIR_ACTION_DELETE,      /* The topic names set-aside records in that log directory. */
+    REPAIR_ACTION_SCRUB,       /* Its segments are checked now. */
     REPAIR_ACTIONS,
 };
 

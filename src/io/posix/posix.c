@@ -501,6 +501,7 @@ const struct io_backend posix_backend = {
     .read_cached = posix_read_cached,
     .cached = posix_cached,
     .write = posix_write,
+    .read_direct = posix_read_direct,
     .write_direct = posix_write_direct,
     .has_name = posix_has_name,
     .truncate = posix_truncate,

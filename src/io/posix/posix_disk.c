@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -195,6 +196,31 @@ int posix_write_direct(struct io *io,
     if (error < 0) return error;
     file->direct = POSIX_DIRECT_REFUSED;
     return posix_writev_all(file->fd, iov, iov_count, offset, &done);
+}
+
+/* Direct I/O needs aligned memory and positions, so whole blocks are read into a buffer. A short
+ * result means the end of the file, where a second call would not be aligned. */
+int64_t posix_read_direct(struct io *io,
+                          struct io_file *file,
+                          void *out,
+                          size_t size,
+                          uint64_t offset)
+{
+    if (file->direct == POSIX_DIRECT_OFF)
+        file->direct = platform_set_direct(file->fd, true) ? POSIX_DIRECT_ON : POSIX_DIRECT_REFUSED;
+    if (file->direct != POSIX_DIRECT_ON) return posix_read(io, file, out, size, offset);
+    size_t skip = offset % IO_DIRECT_BYTES;
+    size_t span = (skip + size + IO_DIRECT_BYTES - 1) / IO_DIRECT_BYTES * IO_DIRECT_BYTES;
+    uint8_t *blocks = aligned_alloc(IO_DIRECT_BYTES, span);
+    if (blocks == NULL) return -ENOMEM;
+    int64_t got = PLATFORM_RETRY(pread(file->fd, blocks, span, (off_t)(offset - skip)));
+    got = got < 0 ? -errno : MIN(MAX(got - (int64_t)skip, 0), (int64_t)size);
+    if (got > 0) memcpy(out, blocks + skip, (size_t)got);
+    free(blocks);
+    if (got != -EINVAL && got != -EOPNOTSUPP) return got;
+    got = posix_read(io, file, out, size, offset);
+    if (file->direct == POSIX_DIRECT_OFF) file->direct = POSIX_DIRECT_REFUSED;
+    return got;
 }
 
 int posix_has_name(struct io *io, struct io_file *file, const char *path)

@@ -95,7 +95,7 @@ struct posix {
     uint64_t random[IO_RANDOM_STREAMS][4];
 };
 
-/* Whether a descriptor bypasses the page cache. It does only between io_disk_write_direct() and the
+/* Whether a descriptor bypasses the page cache. It does only between a direct call and the
  * next io_disk_read() or io_disk_write(). */
 enum posix_direct { POSIX_DIRECT_OFF, POSIX_DIRECT_ON, POSIX_DIRECT_REFUSED };
 
@@ -165,6 +165,11 @@ int64_t posix_write(struct io *io,
                     const void *bytes,
                     size_t size,
                     uint64_t offset);
+int64_t posix_read_direct(struct io *io,
+                          struct io_file *file,
+                          void *out,
+                          size_t size,
+                          uint64_t offset);
 int posix_write_direct(struct io *io,
                        struct io_file *file,
                        const struct iovec *iov,

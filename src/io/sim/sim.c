@@ -386,6 +386,7 @@ const struct io_backend sim_backend = {
     .read_cached = sim_read_cached,
     .cached = sim_cached,
     .write = sim_write,
+    .read_direct = sim_read,
     .write_direct = sim_write_direct,
     .has_name = sim_has_name,
     .truncate = sim_truncate,

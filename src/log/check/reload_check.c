@@ -6,6 +6,7 @@
 
 #include "log/directory/checkpointer.h"
 #include "log/format/names.h"
+#include "log/partition/damage.h"
 #include "log/partition/jobs.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/replay.h"
@@ -81,9 +82,9 @@ static int64_t last_offset_of(const struct producer *producer)
 
 /* ---- a log against its batches --------------------------------------------------------------- */
 
-static bool replay_segment(struct replay *replay,
-                           const struct segment *segment,
-                           struct io_file *file)
+static bool replay_one_segment(struct replay *replay,
+                               const struct segment *segment,
+                               struct io_file *file)
 {
     const struct batch_header *header = &replay->scan.header;
     int64_t max_ms = -1;
@@ -117,7 +118,7 @@ static bool replay_segments(struct replay *replay, const struct log *loaded)
         struct io_file *file;
         if (io_disk_open(replay->check->io, path.text, IO_OPEN_READ, &file) < 0)
             return differs(replay->check, "\"%s\" cannot be opened", path.text);
-        good = replay_segment(replay, segment, file);
+        good = replay_one_segment(replay, segment, file);
         replay->scan.file = NULL;
         io_disk_close(replay->check->io, file);
     }
@@ -308,8 +309,10 @@ static bool load_and_compare(struct reload_check *check, const struct log *log, 
     }
     if (result != LOG_OK) return differs(check, "the log does not open: result %d", result);
     /* A loss that the log has found itself is found again until the next checkpoint. */
-    bool known_loss = !check->checkpoint && loaded->lost_end == log->lost_end;
-    if (loaded->lost_end != 0 && !known_loss)
+    bool known_loss = !check->checkpoint && log_loss_at(log, LOG_LOSS_TAIL) != NULL;
+    const struct log_loss *tail = log_loss_at(loaded, LOG_LOSS_TAIL);
+    if (known_loss && tail != NULL) known_loss = tail->end == log_loss_at(log, LOG_LOSS_TAIL)->end;
+    if (tail != NULL && tail->state == LOG_LOSS_CERTAIN && !known_loss)
         return differs(check, "a restart reports lost records");
     return same(check, "the log end offset", log->end, loaded->end) &&
            same_segments(check, log, loaded) && same_start(check, log, loaded) &&

@@ -11,6 +11,7 @@
 #include "log/compaction/clean_job.h"
 #include "log/compaction/clean_select.h"
 #include "log/compaction/cleaner.h"
+#include "log/partition/damage.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
 #include "log/partition/missing_head.h"
@@ -206,7 +207,7 @@ static void clean_take_group(struct clean *clean)
     struct segment *kept = log->segments[from];
     int64_t end = log->segments[from + count - 1]->written_end;
     int64_t at_ms = log_after_ms(io_now_ms(logs->io), log->config.file_delete_delay_ms);
-    log_hints_drop(log, NULL);
+    log_forget_positions(log);
     for (uint32_t i = from; i < from + count; i++) {
         struct segment *segment = log->segments[i];
         log_set_size(log, log->size_bytes - segment->size_bytes);
@@ -231,6 +232,7 @@ static void clean_take_group(struct clean *clean)
     kept->txns = out->txns;
     kept->txns.stored = kept->txns.count;
     kept->txns_unverified = 0;
+    kept->txns_bad = false;
     /* The segment owns it now. */
     uint64_t moved = (uint64_t)kept->txns.capacity * kept->txns.width;
     clean->memory.mem.used_bytes -= moved;
@@ -261,13 +263,17 @@ static void clean_end(struct clean *clean, int64_t result)
     if (result < 0)
         logs->cleaner->next_ms =
             io_now_ms(logs->io) + MIN(logs->options.cleaner_backoff_ms, CLEAN_RETRY_MS);
-    bool corrupt = result == -EBADMSG || result == -EFBIG;
+    bool corrupt = result == -EBADMSG || result == -EFBIG ||
+                   (disk_is_unreadable(result) && clean->scan.error == result);
+    if (corrupt && clean->source < clean->source_count)
+        log_suspect(log, clean->sources[clean->source].base);
     bool swapping = clean->phase == CLEAN_SWAP && clean->begun;
     if (corrupt || (disk_is_bad_path(result) && !swapping)) {
-        log->cleaner.uncleanable = true; /* As in Kafka, until the node restarts. */
-        log_report(log, "is uncleanable until the next start: could not compact \"%s\": %s",
-                   log_dir_path(log).text,
-                   corrupt ? "corrupt record batch" : say_errno((int)result));
+        log->cleaner.uncleanable = true; /* Until it is healed or the node restarts. */
+        log_report(
+            log,
+            "is uncleanable until it is healed or the node restarts: could not compact \"%s\": %s",
+            log_dir_path(log).text, corrupt ? "corrupt record batch" : say_errno((int)result));
     } else if (result == 0 && clean->phase == CLEAN_DONE) {
         log->checkpoint.cleaner = clean->map.offset_end;
         log->cleaner.failures = 0;

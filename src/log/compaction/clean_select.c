@@ -2,6 +2,7 @@
 #include "log/compaction/clean_select.h"
 
 #include "log/compaction/cleaner.h"
+#include "log/log_damage.h"
 #include "log/partition/jobs.h"
 #include "log/partition/time_query.h"
 #include "log/retention/retention.h"
@@ -67,8 +68,8 @@ static bool clean_eligible(const struct log *log)
 {
     return log->configured && log->config.cleanup_compact && log->has_dir &&
            log->kind != LOG_KIND_FUTURE && !log->cleaner.uncleanable &&
-           log->directory->error == 0 && !log->directory->full &&
-           log_job_may_start(log, LOG_JOB_COMPACTION);
+           log_damaged_range(log, 0) == NULL && log->directory->error == 0 &&
+           !log->directory->full && log_job_may_start(log, LOG_JOB_COMPACTION);
 }
 
 /* The highest rank goes first: the log that has waited longest, and of those the dirtiest. An

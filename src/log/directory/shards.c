@@ -106,6 +106,7 @@ void shards_inherit(struct logs *logs)
         directory->id = known->id;
         directory->clean = known->clean;
         directory->durable_watermarks = known->durable_watermarks;
+        directory->after_other_server = known->after_other_server;
         directory->previous_epoch = known->previous_epoch;
         if (known->error != 0 && directory->error == 0) directory->error = known->error;
     }

@@ -24,6 +24,31 @@ struct disk_path disk_path_of(const char *text)
     return path;
 }
 
+int disk_read_exactly(struct io *io, struct io_file *file, void *out, size_t size, uint64_t at)
+{
+    int64_t got = io_disk_read(io, file, out, size, at);
+    if (disk_is_unreadable(got)) got = io_disk_read(io, file, out, size, at);
+    if (got < 0) return (int)got;
+    return (size_t)got == size ? 0 : -EIO;
+}
+
+int disk_read_around_errors(struct io *io,
+                            struct io_file *file,
+                            uint8_t *out,
+                            size_t size,
+                            uint64_t at)
+{
+    int error = disk_read_exactly(io, file, out, size, at);
+    if (!disk_is_unreadable(error)) return error;
+    for (size_t done = 0, piece = 0; done < size; done += piece) {
+        piece = MIN(size - done, IO_DIRECT_BYTES - (size_t)((at + done) % IO_DIRECT_BYTES));
+        error = disk_read_exactly(io, file, out + done, piece, at + done);
+        if (error < 0 && !disk_is_unreadable(error)) return error;
+        if (error < 0) memset(out + done, 0, piece);
+    }
+    return 0;
+}
+
 int disk_read_whole(struct io *io,
                     struct mem *mem,
                     const char *path,
@@ -40,8 +65,7 @@ int disk_read_whole(struct io *io,
     if (size > 0) {
         out->data = mem_get(mem, (size_t)size);
         out->size_bytes = (uint32_t)size;
-        int64_t got = out->data == NULL ? -ENOMEM : io_disk_read(io, file, out->data, size, 0);
-        if (got >= 0 && got != size) got = -EIO; /* The file has shrunk. */
+        int got = out->data == NULL ? -ENOMEM : disk_read_exactly(io, file, out->data, size, 0);
         if (got < 0) {
             size = got;
             if (out->data == NULL) out->size_bytes = 0;

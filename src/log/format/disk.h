@@ -94,6 +94,28 @@ static inline bool disk_is_full(int64_t error)
     return error == -ENOSPC || error == -EDQUOT;
 }
 
+/* Whether a read that failed with `error` has met bytes that the device or the file system cannot
+ * return, as with a bad sector. XFS, btrfs and ZFS report a wrong checksum in the same way. */
+static inline bool disk_is_unreadable(int64_t error)
+{
+    return error == -EIO || error == -EBADMSG || error == -ENODATA;
+}
+
+/* Read exactly `size` bytes. A failed read is repeated once, so that a passing fault is not taken
+ * for a bad sector. 0, -EIO if the file is shorter, or another -errno. */
+MUST_USE int disk_read_exactly(struct io *io,
+                               struct io_file *file,
+                               void *out,
+                               size_t size,
+                               uint64_t at);
+
+/* The same, but unreadable pages become zeros. */
+MUST_USE int disk_read_around_errors(struct io *io,
+                                     struct io_file *file,
+                                     uint8_t *out,
+                                     size_t size,
+                                     uint64_t at);
+
 /* Can an operation that failed with `error` succeed later without a restart? */
 static inline bool disk_is_temporary(int64_t error)
 {

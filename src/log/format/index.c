@@ -2,6 +2,7 @@
 #include "log/format/index.h"
 
 #include <errno.h>
+#include <stdio.h>
 
 #include "log/format/disk.h"
 
@@ -246,8 +247,7 @@ int index_load(struct io *io,
         uint32_t count = (uint32_t)size / width;
         size = (int64_t)count * width;
         if (!index_reserve(mem, &loaded, count)) size = -ENOMEM;
-        int64_t got = size < 0 ? size : io_disk_read(io, file, loaded.entries, size, 0);
-        if (got >= 0 && got != size) got = -EIO;
+        int64_t got = size < 0 ? size : disk_read_exactly(io, file, loaded.entries, size, 0);
         if (got < 0) index_unload(mem, &loaded);
         size = got;
         loaded.count = loaded.stored = got < 0 ? 0 : count;
@@ -323,4 +323,16 @@ int index_store_grouped(struct io *io,
     if (error == 0) return sync_group_add_file(group, io, file);
     io_disk_close(io, file);
     return error;
+}
+
+int index_replace(struct io *io, const char *path, const struct index *index)
+{
+    struct disk_path temporary;
+    struct index all = *index;
+    all.stored = 0;
+    if (snprintf(temporary.text, sizeof(temporary.text), "%s.tmp", path) >=
+        (int)sizeof(temporary.text))
+        return -ENAMETOOLONG;
+    int error = index_store(io, temporary.text, &all);
+    return error < 0 ? error : disk_rename(io, temporary.text, path);
 }

@@ -112,7 +112,11 @@ MUST_USE int index_extend(struct io *io, const char *path, uint32_t at, const st
  * The caller updates `stored`. 0 or -errno. Blocks. */
 MUST_USE int index_store(struct io *io, const char *path, const struct index *index);
 
-/* The same, but the file is durable only when `group` has been flushed (NULL: at once). */
+/* Replace the file by one with all entries, through PATH.tmp. So a crash cannot leave fewer, and a
+ * bad sector in the old one does no harm. The caller updates `stored`. 0 or -errno. Blocks. */
+MUST_USE int index_replace(struct io *io, const char *path, const struct index *index);
+
+/* As index_store(), but the file is durable only when `group` has been flushed (NULL: at once). */
 MUST_USE int index_store_grouped(struct io *io,
                                  const char *path,
                                  const struct index *index,

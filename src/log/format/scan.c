@@ -3,11 +3,21 @@
 
 #include <errno.h>
 
+#include "log/format/disk.h"
 #include "record/crc.h"
 
 /* The largest batch that the event loop reads to verify its length, and the size of each read. */
 #define SCAN_VERIFY_BYTES_MAX   (4u * 1024u * 1024u)
 #define SCAN_VERIFY_PIECE_BYTES (64u * 1024u)
+
+static int64_t scan_read(const struct scan *scan, size_t size)
+{
+    uint8_t *out = scan->window + scan->window_bytes;
+    uint64_t from = scan->window_at + scan->window_bytes;
+    if (scan->cached) return io_disk_read_cached(scan->io, scan->file, out, size, from);
+    return scan->direct ? io_disk_read_direct(scan->io, scan->file, out, size, from)
+                        : io_disk_read(scan->io, scan->file, out, size, from);
+}
 
 /* Make [at, at + size) part of the window. `size` <= capacity, and within `end`. */
 static bool scan_fill(struct scan *scan, uint64_t at, uint32_t size)
@@ -25,9 +35,15 @@ static bool scan_fill(struct scan *scan, uint64_t at, uint32_t size)
     scan->window_bytes = keep;
     uint64_t from = at + keep;
     size_t want = (size_t)MIN((uint64_t)(scan->capacity - keep), scan->end - from);
-    int64_t got = scan->cached
-                      ? io_disk_read_cached(scan->io, scan->file, scan->window + keep, want, from)
-                      : io_disk_read(scan->io, scan->file, scan->window + keep, want, from);
+    /* A bad sector must not fail the bytes before it, and each read of one can take seconds. */
+    size_t needed =
+        MIN(want,
+            (size - keep + IO_DIRECT_BYTES - 1 + from) / IO_DIRECT_BYTES * IO_DIRECT_BYTES - from);
+    int64_t got = scan_read(scan, from < scan->careful_end ? needed : want);
+    if (disk_is_unreadable(got)) {
+        if (from >= scan->careful_end) scan->careful_end = from + want;
+        got = scan_read(scan, needed);
+    }
     if (got > 0) scan->window_bytes += (uint32_t)got;
     if (scan->window_bytes >= size) return true;
     scan->error = got < 0 ? got : scan->cached ? -EAGAIN : -EIO; /* The file ends before `end`. */
@@ -58,7 +74,7 @@ void scan_end(struct scan *scan)
 
 void scan_seek(struct scan *scan, struct io_file *file, uint64_t at, uint64_t end)
 {
-    if (file != scan->file) scan->window_bytes = 0;
+    if (file != scan->file) scan->window_bytes = scan->careful_end = 0;
     scan->file = file;
     scan->at = at;
     scan->end = MAX(at, end);
@@ -153,7 +169,7 @@ enum scan_result scan_next_verified(struct scan *scan, struct scan_offsets *offs
     if (batch.magic >= 2 && batch.base_offset < offsets->least) return SCAN_BAD;
 
     enum scan_result next = scan_next(scan);
-    if (next == SCAN_FAILED) return next;
+    if (next == SCAN_FAILED && !disk_is_unreadable(scan->error)) return next;
     bool framed = next == SCAN_BATCH || next == SCAN_END;
     int64_t following = next == SCAN_BATCH ? scan->header.base_offset : offsets->end;
     /* One of two overlapping batches has a wrong base offset. */
@@ -162,7 +178,7 @@ enum scan_result scan_next_verified(struct scan *scan, struct scan_offsets *offs
     scan->header = batch;
     scan->at = batch_end;
     offsets->least = last + 1;
-    if (framed && following == last + 1) return SCAN_BATCH;
+    if (framed && following == last + 1 && last < offsets->crc_from) return SCAN_BATCH;
     if (batch_size(&batch) <= SCAN_VERIFY_BYTES_MAX) return scan_verify_crc(scan);
     return framed ? SCAN_BATCH : SCAN_BAD;
 }
@@ -174,20 +190,29 @@ uint32_t scan_intact_bytes(struct view bytes, const struct log_range *range)
                         .window = (uint8_t *)(uintptr_t)bytes.data,
                         .capacity = bytes.size,
                         .window_bytes = bytes.size};
-    struct scan_offsets offsets = {range->offset_first, range->offset_next, -1};
+    struct scan_offsets offsets = {range->offset_first, range->offset_next, -1, 0};
     uint32_t intact = 0;
     while (scan_next_verified(&scan, &offsets) == SCAN_BATCH)
         intact = (uint32_t)scan.at;
     return intact;
 }
 
+static struct view scan_view(struct scan *scan, uint64_t at, uint32_t size)
+{
+    scan->error = 0;
+    if (!scan_grow(scan, size) || !scan_fill(scan, at, size)) return VIEW_NULL;
+    return view_of(scan_bytes(scan, at), size);
+}
+
 struct view scan_batch(struct scan *scan)
 {
     uint32_t size = batch_size(&scan->header);
-    scan->error = 0;
-    uint64_t at = scan->at - size;
-    if (!scan_grow(scan, size) || !scan_fill(scan, at, size)) return VIEW_NULL;
-    return view_of(scan_bytes(scan, at), size);
+    return scan_view(scan, scan->at - size, size);
+}
+
+struct view scan_peek(struct scan *scan, uint32_t size)
+{
+    return scan_view(scan, scan->at, size);
 }
 
 int scan_failure(const struct scan *scan)

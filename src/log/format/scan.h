@@ -35,8 +35,10 @@ struct scan {
     uint32_t window_max; /* The window's normal size limit. */
     uint64_t window_at;
     uint32_t window_bytes;
-    bool cached; /* Read only from the page cache. */
-    bool crc;    /* Check each batch's CRC. */
+    uint64_t careful_end; /* A read has failed below this position, so it does not read ahead. */
+    bool cached;          /* Read only from the page cache. */
+    bool direct;          /* Read past the page cache; see io_disk_read_direct(). */
+    bool crc;             /* Check each batch's CRC. */
     int64_t error;
     struct batch_header header;
 };
@@ -57,21 +59,26 @@ struct scan_offsets {
     int64_t least;        /* Raised past each batch. */
     int64_t end;          /* Exclusive; INT64_MAX: not known. */
     int64_t indexed_last; /* The first batch's last offset according to an index, or -1. */
+    int64_t crc_from;     /* The CRC of each batch that reaches this offset is checked. */
 };
 
 /* As scan_next(), but SCAN_BAD also if the length or base offset is damaged; the CRC covers
  * neither. Normally the next header proves both by continuing the offsets. If it does not, the
- * batch is read to check its CRC. After any result but SCAN_BATCH, `at` and `header` are undefined.
+ * batch is read to check its CRC. No CRC is checked in a batch of over 4 MiB. After any result but
+ * SCAN_BATCH, `at` and `header` are undefined.
  */
 MUST_USE enum scan_result scan_next_verified(struct scan *scan, struct scan_offsets *offsets);
 
 /* The size of the longest prefix of `bytes`, a copy of the whole range, that scan_next_verified()
- * accepts. Uses only the range's offsets. Any thread; no I/O, no allocation. */
+ * accepts with every CRC. Uses only the range's offsets. Any thread; no I/O, no allocation. */
 MUST_USE uint32_t scan_intact_bytes(struct view bytes, const struct log_range *range);
 
 /* The bytes of the last batch returned, valid until the next call. After a failure, the null view,
  * with the reason in `error`. */
 MUST_USE struct view scan_batch(struct scan *scan);
+
+/* The same for the next `size` bytes, which must lie in the range. The position stays. */
+MUST_USE struct view scan_peek(struct scan *scan, uint32_t size);
 
 /* The result for SCAN_FAILED: LOG_LATER (only if `cached`), LOG_E_MEMORY or -errno. */
 int scan_failure(const struct scan *scan);

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "log/format/checkpoint.h"
@@ -46,7 +47,7 @@ int shutdown_checksum_write(struct io *io, const char *path, int64_t broker_epoc
     return disk_is_full(error) || io_is_shortage(error) ? 0 : error;
 }
 
-int shutdown_checksum_differs(struct io *io, const char *path, int64_t broker_epoch)
+int shutdown_checksum_verify(struct io *io, const char *path, int64_t broker_epoch)
 {
     if (broker_epoch < 0) return 0;
     struct disk_bytes stored;
@@ -59,6 +60,13 @@ int shutdown_checksum_differs(struct io *io, const char *path, int64_t broker_ep
     bool differs = error == 0 && stored.size_bytes == size &&
                    memcmp(stored.data, line, size - CRC_BYTES) == 0 &&
                    memcmp(stored.data, line, size) != 0;
+    char text[LINE_BYTES_MAX + 1] = {0};
+    if (stored.size_bytes > 0) memcpy(text, stored.data, stored.size_bytes);
     disk_free(io_mem(io), &stored);
-    return error < 0 ? error : differs;
+    if (error < 0) return error;
+    if (differs) return SHUTDOWN_CHANGED;
+    char *rest = NULL;
+    int64_t stored_epoch = strtoll(text, &rest, 10);
+    bool is_older = rest != text && strlen(rest) == 1 + CRC_BYTES && stored_epoch < broker_epoch;
+    return is_older ? SHUTDOWN_OTHER_SERVER : SHUTDOWN_TRUSTED;
 }

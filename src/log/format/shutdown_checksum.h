@@ -15,6 +15,11 @@
  * is short: without it the clean shutdown file is trusted, as Kafka's is. 0 or -errno. */
 MUST_USE int shutdown_checksum_write(struct io *io, const char *path, int64_t broker_epoch);
 
-/* Whether the shutdown in this broker epoch is known to have left another checkpoint than the
- * directory has now. 1, 0 or -errno. */
-MUST_USE int shutdown_checksum_differs(struct io *io, const char *path, int64_t broker_epoch);
+enum shutdown_verdict {
+    SHUTDOWN_TRUSTED,
+    SHUTDOWN_CHANGED,      /* It left another checkpoint than the directory has now. */
+    SHUTDOWN_OTHER_SERVER, /* Dohle has stopped here in an earlier broker epoch, but not in this. */
+};
+
+/* What is known about the clean shutdown in this broker epoch. A verdict or -errno. */
+MUST_USE int shutdown_checksum_verify(struct io *io, const char *path, int64_t broker_epoch);

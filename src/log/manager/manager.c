@@ -78,6 +78,7 @@ static void init_layers(struct log_manager *manager)
     logs->expiry = &manager->expiry;
     logs->recoveries = &manager->recoveries;
     logs->cleaner = &manager->cleaner;
+    logs->healing = &manager->healing;
     logs->replicas = &manager->replicas;
     logs->truncations = &manager->truncations;
     logs->flusher = &manager->flusher;
@@ -99,6 +100,7 @@ static void init_layers(struct log_manager *manager)
     disk_limit_init(logs);
     producer_expiry_init(logs);
     logs_clean_init(logs);
+    logs_healing_init(logs);
     logs_flush_init(logs);
 }
 
@@ -141,6 +143,7 @@ void logs_abandon(struct logs *logs)
     while (!list_empty(&logs->feeds))
         list_remove(logs->feeds.next);
     logs_clean_abandon(logs);
+    logs_healing_abandon(logs);
     logs_moves_abandon(logs);
     logs_inventory_free(logs);
     shards_free(logs);
@@ -233,7 +236,10 @@ static int64_t turn_tasks(struct logs *logs, int64_t now_ms)
 {
     const struct log_manager *manager = log_manager_of(logs);
     int64_t next_ms = logs_clean_turn(logs, now_ms);
-    if (logs->stopping) return INT64_MAX;
+    int64_t healing_ms = logs_healing_is_due(logs, now_ms) ? logs_healing_turn(logs, now_ms)
+                                                           : manager->healing.scrub.sweep_ms;
+    if (logs->stopping) return logs->healing->rewrite != NULL ? healing_ms : INT64_MAX;
+    next_ms = sooner_ms(next_ms, healing_ms);
     if (index_cache_is_over(&manager->indexes)) index_cache_trim(logs);
     if (logs_flush_turn(logs, now_ms)) next_ms = MIN(next_ms, now_ms);
     bool due = log_retention_is_due(&manager->retention, now_ms);

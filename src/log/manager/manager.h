@@ -10,6 +10,7 @@
 #include "log/directory/journal_commit.h"
 #include "log/directory/journal_open.h"
 #include "log/directory/shards.h"
+#include "log/healing/healing.h"
 #include "log/recovery/recovery.h"
 #include "log/replica/replica.h"
 #include "log/retention/disk_limit.h"
@@ -44,6 +45,7 @@ struct log_manager {
     struct producer_expiry expiry;
     struct log_recoveries recoveries;
     struct log_cleaner cleaner;
+    struct log_healing healing;
     struct log_replicas replicas;
     struct log_truncations truncations;
     struct log_flusher flusher;

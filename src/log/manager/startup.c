@@ -396,6 +396,10 @@ static int open_checkpoint(struct log_directory *directory, enum checkpoint_kind
     struct disk_path path = disk_join(directory->path, name);
     int error = disk_read_whole(logs->io, logs->mem, path.text, CHECKPOINT_BYTES_MAX, &bytes);
     if (error == -ENOENT || error == -EISDIR || error == -ENXIO || error == -ELOOP) return LOGS_OK;
+    if (disk_is_unreadable(error)) { /* A failing disk fails the next write too. */
+        logs_say(logs, "ignoring the unreadable checkpoint file \"%s\"", path.text);
+        return LOGS_OK;
+    }
     if (error < 0) return open_failed(directory, error, "read", name);
     struct view text = view_of(bytes.data, bytes.size_bytes);
     bool enough = true;
@@ -418,9 +422,10 @@ static int open_markers(struct log_directory *directory)
     int error =
         log_mark_take(logs->io, directory->path, &directory->clean, &directory->previous_epoch);
     if (error < 0) return open_failed(directory, error, "remove", LOG_MARK_NAME);
-    int restored = shutdown_checksum_differs(logs->io, directory->path, directory->previous_epoch);
-    if (restored < 0) return open_failed(directory, restored, "verify", SHUTDOWN_CHECKSUM_NAME);
-    if (restored > 0) {
+    int verdict = shutdown_checksum_verify(logs->io, directory->path, directory->previous_epoch);
+    if (verdict < 0) return open_failed(directory, verdict, "verify", SHUTDOWN_CHECKSUM_NAME);
+    directory->after_other_server = verdict == SHUTDOWN_OTHER_SERVER;
+    if (verdict == SHUTDOWN_CHANGED) {
         logs_say(logs,
                  "\"%s\" has changed since the clean shutdown, as after restoring a backup; the "
                  "broker registers as after a crash",

@@ -6,6 +6,7 @@
  *    batches, and apply them to the log (update.h). */
 #include <errno.h>
 
+#include "log/log_damage.h"
 #include "log/partition/journaling.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/roll.h"
@@ -285,10 +286,19 @@ static void append_apply(struct append *append, struct log_write *write)
     struct view batch;
     while (scan.at < bytes.size && batch_next(&scan, &header, &batch)) {
         uint32_t at_bytes = active->size_bytes + (uint32_t)(batch.data - bytes.data);
+        /* A follower has been sent a gap. */
+        if (UNLIKELY(header.base_offset > log->end) && header.magic >= 2 &&
+            !log->config.cleanup_compact)
+            log_suspect(log, log->end);
         segment_add_batch(active, log->config.index_interval_bytes, &header, at_bytes);
         log_apply_batch(log, &header, batch);
-        struct log_hint hint = {active,     header.base_offset, at_bytes,
-                                batch.size, header.base_offset, batch_last_offset(&header)};
+        struct log_hint hint = {active,
+                                header.base_offset,
+                                at_bytes,
+                                batch.size,
+                                header.base_offset,
+                                batch_last_offset(&header),
+                                io_now_ms(log->logs->io) + LOG_HINT_TRUST_MS};
         log_hint_add(log, &hint);
     }
     active->size_bytes += append->size_bytes;

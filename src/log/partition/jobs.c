@@ -40,6 +40,7 @@ static const struct job_rule rules[LOG_JOB_KINDS] = {
     [LOG_JOB_STORE_EPOCHS]    = {IN(READY),      JOB(STORE_EPOCHS)},
     [LOG_JOB_STORE_MISSING]   = {IN(READY),      0},
     [LOG_JOB_STORE_VERIFIED]  = {IN(READY),      0},
+    [LOG_JOB_STORE_STATE]     = {IN(READY),      JOB(STORE_STATE)},
     [LOG_JOB_RESUME_POINT]    = {IN(READY),      JOB(RESUME_POINT)},
     [LOG_JOB_READ_TIMES]      = {~IN(SWAPPING),  JOB(READ_TIMES)},
     [LOG_JOB_LOOKUP]          = {READABLE,       JOB(LOOKUP)},

@@ -23,6 +23,7 @@ enum log_job_kind {
     LOG_JOB_STORE_EPOCHS,
     LOG_JOB_STORE_MISSING,
     LOG_JOB_STORE_VERIFIED,
+    LOG_JOB_STORE_STATE,
     LOG_JOB_RESUME_POINT,
     LOG_JOB_READ_TIMES,
     LOG_JOB_RETENTION,
@@ -33,7 +34,7 @@ enum log_job_kind {
 
     /* These run from log_job_begin() to log_job_end(). */
     LOG_JOB_LOOKUP,
-    LOG_JOB_COMPACTION,
+    LOG_JOB_COMPACTION,  /* Or healing, which replaces a sealed segment too. */
     LOG_JOB_MOVE_COPY,   /* A move has begun to copy it. */
     LOG_JOB_MOVE_TARGET, /* A move fills this future replica. */
     LOG_JOB_MOVE_SWAP,   /* A move renames its directory. */

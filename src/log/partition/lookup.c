@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "log/format/names.h"
+#include "log/partition/damage.h"
 #include "log/partition/jobs.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
@@ -14,6 +15,7 @@ struct lookup {
     struct lookup_job job;
     struct batch_search find;
     struct index_loader index;
+    struct log_stretch intact; /* The search stays in it. */
     bool load;
 };
 
@@ -96,15 +98,16 @@ static int64_t lookup_run(struct io *io, void *argument)
     scan_begin(&scan, io, &lookup->job.memory.mem, SCAN_WINDOW_LARGE);
     int error = lookup->load ? index_loader_run(&lookup->index, &scan) : 0;
     if (error == 0) {
-        uint32_t from = lookup_floor(lookup);
+        uint32_t from = MAX(lookup_floor(lookup), lookup->intact.at_bytes);
         uint32_t prefetch = lookup->find.prefetch_bytes;
         assert(prefetch <= from);
         /* A read error is reported when those bytes are sent. */
         (void)io_disk_prefetch(io, lookup->index.file->file, from - prefetch, prefetch);
         lookup->find.least = lookup->index.base;
-        scan_seek(&scan, lookup->index.file->file, from, lookup->index.bytes);
+        scan_seek(&scan, lookup->index.file->file, from, lookup->intact.end_bytes);
         int result = batch_search_run(&scan, &lookup->find);
-        if (result < 0) error = result; /* The repeated read reports the others. */
+        /* The repeated read reports the others. With the indexes, it may need other pages. */
+        if (result < 0 && !(lookup->load && disk_is_unreadable(result))) error = result;
     }
     scan_end(&scan);
     return error;
@@ -150,6 +153,8 @@ int lookup_start(struct log *log, struct segment *segment, const struct batch_se
     segment_loader_init(&lookup->index, segment);
     log_file_hold(lookup->index.file);
     lookup->find = *find;
+    uint32_t at_bytes = find->at_bytes;
+    lookup->intact = (struct log_stretch){at_bytes, log_stretch_end(segment, at_bytes), 0};
     lookup->load = !segment->offsets.loaded;
     lookup->job.read_only = !lookup->load;
     lookup_begin(&lookup->job, log, segment, lookup_run, lookup_done);

@@ -10,67 +10,84 @@
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 
-void log_report_hole(struct log *log)
+bool log_lacks_tail(const struct log *log)
 {
-    if (log->hole.end == 0 || log->hole.reported) return;
-    log->hole.reported = true;
-    if (log->config.cleanup_compact) {
-        log->hole.start = log->hole.end = 0;
-        return;
-    }
-    log_report(
-        log,
-        "is missing segments between offsets %lld and %lld in \"%s\"; unless the topic was "
-        "compacted once, consumers skip records there; see `dohle repair`" SEE_REPLICA_DAMAGED,
-        (long long)log->hole.start, (long long)log->hole.end - 1, log_dir_path(log).text);
+    const struct log_loss *tail = log_loss_at(log, LOG_LOSS_TAIL);
+    return tail != NULL && tail->state != LOG_LOSS_ACCEPTED;
 }
 
-/* Retention or a truncation may have removed the hole since the log was loaded. */
-static bool has_hole(const struct log *log)
+int64_t log_lost_snapshot_at(const struct log *log)
 {
-    uint32_t after = log_segment_floor(log, log->hole.end);
-    return log->hole.end > log->start && after != UINT32_MAX && after > 0 &&
-           log->segments[after]->base == log->hole.end;
+    const struct log_loss *snapshot = log_loss_at(log, LOG_LOSS_SNAPSHOT);
+    return snapshot != NULL && log->start < snapshot->end ? snapshot->end : 0;
+}
+
+/* Without the epochs, remote retention would take the remote segments for an abandoned branch. */
+void log_confirm_losses(struct log *log)
+{
+    struct log_loss *snapshot = log_loss_at(log, LOG_LOSS_SNAPSHOT);
+    if (log_lost_snapshot_at(log) > 0 && snapshot->state == LOG_LOSS_SUSPECTED) {
+        snapshot->state = LOG_LOSS_CERTAIN;
+        log_report(log,
+                   "has no producer snapshot at offset %lld: until it is restored, transactions "
+                   "below that offset may not be readable with read_committed",
+                   (long long)snapshot->end);
+    }
+    if (log->start == log->local_start) log_loss_drop(log, LOG_LOSS_EPOCHS);
+    struct log_loss *epochs = log_loss_at(log, LOG_LOSS_EPOCHS);
+    if (epochs == NULL || log->state != LOG_READY) return;
+    epochs->state = LOG_LOSS_CERTAIN;
+    log_report(
+        log,
+        "is offline: \"%s\" is missing or incomplete, and offsets %lld to %lld cannot be found "
+        "in remote storage without it",
+        log_path(log, CHECKPOINT_EPOCHS).text, (long long)log->start,
+        (long long)log->local_start - 1);
+    log_fail(log, LOG_E_DAMAGED);
+}
+
+/* A hole that no record follows, or NULL. No follower could ever reach the log end offset. */
+static const struct log_loss *hole_at_end(const struct log *log)
+{
+    const struct log_loss *range = log_damage_from(log, log->end - 1);
+    return range != NULL && range->place == LOG_LOSS_HOLE ? range : NULL;
 }
 
 struct log_survey log_survey(const struct log *log)
 {
-    if (log->damage.corrupt)
+    const struct log_loss *corrupt = log_loss_at(log, LOG_LOSS_CORRUPT_TAIL);
+    if (corrupt != NULL) {
+        const struct log_loss *head = log_loss_at(log, LOG_LOSS_HEAD);
+        int64_t start = log->losses->intact_start;
         return (struct log_survey){
-            .start = log->damage.start,
-            .local_start = log->damage.start,
-            .end = log->damage.end,
-            .last_epoch = log->damage.last_epoch,
-            .known_start = log->damage.known_start,
-            .known_end = MAX(log->checkpoint.recovery_point, log->checkpoint.watermark),
+            .start = start,
+            .local_start = start,
+            .end = corrupt->start,
+            .last_epoch = corrupt->epoch,
+            .known_start = head != NULL && !head->sparse ? MIN(head->start, start) : start,
+            .known_end = corrupt->end,
         };
+    }
+    const struct log_loss *last = log->state == LOG_OFFLINE ? hole_at_end(log) : NULL;
     struct log_survey survey = {.start = log->start,
                                 .local_start = log->local_start,
-                                .end = log->end,
-                                .last_epoch = log_epoch_at(log, log->end - 1),
+                                .end = last == NULL ? log->end : MAX(last->start, log->start),
                                 .known_start = log_known_start(log),
                                 .known_end = log->end};
-    if (has_hole(log)) {
-        survey.hole_start = MAX(log->hole.start, log->start);
-        survey.hole_end = log->hole.end;
+    survey.last_epoch = log_epoch_at(log, survey.end - 1);
+    const struct log_loss *range = NULL;
+    for (uint32_t i = 0; (range = log_damaged_range(log, i)) != NULL && range != last; i++) {
+        if (range->place == LOG_LOSS_HEADER) continue;
+        if (survey.hole_end == 0) survey.hole_start = MAX(range->start, log->start);
+        survey.hole_end = range->end;
     }
     if (log->state != LOG_OFFLINE) return survey;
-    /* log_require_complete() remembers any loss by a recovery point just above the end. */
-    bool lost_older = survey.known_start < survey.start || survey.hole_end > 0;
-    if (log->lost_end > log->end + lost_older) survey.known_end = log->lost_end;
-    if (survey.hole_end == log->end && survey.hole_end > 0) {
-        survey.end = MAX(log->hole.tail_start, log->start);
-        survey.last_epoch = log_epoch_at(log, survey.end - 1);
-        survey.hole_end = log->hole.inner_end > log->start ? log->hole.inner_end : 0;
-        if (survey.hole_end == 0) survey.hole_start = 0;
-    }
-    if (log->lost_epochs) survey.start = log->local_start;
+    /* After a restart, any loss that log_await_copy() has remembered looks like one last record. */
+    bool lost_older = survey.known_start < survey.start || survey.hole_end > 0 || last != NULL;
+    const struct log_loss *tail = log_loss_at(log, LOG_LOSS_TAIL);
+    if (log_lacks_tail(log) && tail->end > log->end + lost_older) survey.known_end = tail->end;
+    if (log_loss_at(log, LOG_LOSS_EPOCHS) != NULL) survey.start = log->local_start;
     return survey;
-}
-
-void log_accept_hole(struct log *log)
-{
-    log->hole.start = log->hole.end = 0;
 }
 
 struct log_survey logs_survey_missing(const struct logs *logs, struct view topic, int32_t partition)
@@ -79,18 +96,32 @@ struct log_survey logs_survey_missing(const struct logs *logs, struct view topic
                                .known_end = log_missing_end(logs, topic, partition)};
 }
 
-int log_require_complete(struct log *log)
+static int go_offline(struct log *log)
 {
-    /* With no record after a hole, no follower could ever reach the log end offset. */
-    if (log->hole.end == log->end && has_hole(log)) log->lost_end = MAX(log->lost_end, log->end);
-    if (log->lost_end == 0 && !log->marked_lost) return LOG_OK;
     log_report(log, "is offline until it is fetched again from another replica; if none leads it, "
                     "see `dohle repair`");
     log_fail(log, LOG_E_DAMAGED);
-    if (log->lost_end != 0) /* So that it is also detected after a restart. */
-        log->checkpoint.recovery_point = MAX(log->lost_end, log->end + 1);
     (void)log_checkpoint_barrier(log->directory);
     return LOG_E_DAMAGED;
+}
+
+/* Released versions remember a loss by a recovery point above the end, so this one does too. */
+int log_await_copy(struct log *log)
+{
+    int result = go_offline(log);
+    int64_t lost_end = log_lacks_tail(log) ? log_loss_at(log, LOG_LOSS_TAIL)->end : 0;
+    log->checkpoint.recovery_point = MAX(lost_end, log->end + 1);
+    return result;
+}
+
+int log_require_complete(struct log *log)
+{
+    const struct log_loss *tail = log_loss_at(log, LOG_LOSS_TAIL);
+    const struct log_loss *snapshot = log_loss_at(log, LOG_LOSS_SNAPSHOT);
+    if ((tail != NULL && tail->state == LOG_LOSS_CERTAIN) || hole_at_end(log) != NULL ||
+        (log_lost_snapshot_at(log) > 0 && snapshot->state == LOG_LOSS_CERTAIN))
+        return log_await_copy(log);
+    return log_lacks_tail(log) ? go_offline(log) : LOG_OK; /* Its loss marker remembers that. */
 }
 
 struct unmark_job {
@@ -115,10 +146,10 @@ static void unmark_finish(struct log_work *work, int64_t result)
 
 bool log_accept_loss(struct log *log)
 {
-    if (!log->marked_lost) return true;
+    if (!log_lacks_tail(log)) return true;
     struct unmark_job *job = mem_get(log->logs->mem, sizeof(*job));
     if (job == NULL) return false;
-    log->marked_lost = false;
+    log_loss_at(log, LOG_LOSS_TAIL)->state = LOG_LOSS_ACCEPTED;
     job->folder = log_dir_path(log);
     job->work.kind = LOG_JOB_ACCEPT_LOSS;
     job->work.retry_shortage = true;

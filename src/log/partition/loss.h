@@ -1,14 +1,24 @@
 /* loss.h - what a replica does about records that it knows it has lost.
  *
  * Loading finds the loss: the log ends below its recovery point, lacks a segment, or has a loss
- * marker (format/loss_marker.h). log_require_complete() then takes a replica that has others
+ * marker (recovery/evidence.h). log_require_complete() then takes a replica that has others
  * offline. One that has none leads with what it has. Thread: the shard's. */
 #pragma once
 
-#include "log/partition/partition.h"
+#include "log/partition/damage.h"
 
-/* Once the loaded log has its topic's config: report a hole that compaction does not explain. */
-void log_report_hole(struct log *log);
+/* Once the loaded log has its topic's config, which decides whether they matter: confirm or drop
+ * the losses that loading has suspected. A tiered log without its leader epochs goes offline. */
+void log_confirm_losses(struct log *log);
 
-/* The log begins to lead: remove its loss marker, if it has one. False: no memory. */
+/* Whether records after its end are lost, and that is not accepted. */
+bool log_lacks_tail(const struct log *log);
+
+/* See log_lost_snapshot(). */
+int64_t log_lost_snapshot_at(const struct log *log);
+
+/* Take it offline until it is fetched again, also across a restart. Returns LOG_E_DAMAGED. */
+int log_await_copy(struct log *log);
+
+/* The log begins to lead: accept a lost tail, and remove its marker. False: no memory. */
 MUST_USE bool log_accept_loss(struct log *log);

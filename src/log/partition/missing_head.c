@@ -5,50 +5,54 @@
 #include "log/log_missing_head.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
+#include "log/partition/loss.h"
 #include "log/partition/partition_dir.h"
 
-/* Retention and DeleteRecords make the range obsolete, and tiered storage explains it. */
-static bool range_applies(const struct log *log)
+/* The loss, unless retention or DeleteRecords has made it obsolete, or tiered storage explains it.
+ * Its range is empty once those records are no longer wanted. */
+static struct log_loss *head_of(const struct log *log)
 {
-    bool tiered = log->config.remote_storage ||
-                  (log->config.remote_protected && log->missing_head.maybe_tiered);
-    return log->missing_head.end > 0 && log->missing_head.end == log->start && !tiered;
+    struct log_loss *head = log_loss_at(log, LOG_LOSS_HEAD);
+    if (head == NULL || head->end == 0 || head->end != log->start) return NULL;
+    bool tiered = log->config.remote_storage || (log->config.remote_protected && head->sparse);
+    return tiered ? NULL : head;
 }
 
 bool log_may_lack_head(const struct log *log)
 {
-    return range_applies(log) && log->missing_head.start < log->missing_head.end;
+    const struct log_loss *head = head_of(log);
+    return head != NULL && head->start < head->end;
 }
 
 bool log_lacks_head(const struct log *log)
 {
-    return log_may_lack_head(log) && log->missing_head.certain;
+    return log_may_lack_head(log) && head_of(log)->state == LOG_LOSS_CERTAIN;
 }
 
 int64_t log_known_start(const struct log *log)
 {
-    return log_may_lack_head(log) ? log->missing_head.start : log->start;
+    const struct log_loss *head = head_of(log);
+    return head != NULL ? head->start : log->start;
 }
 
 void log_report_missing_head(const struct log *log)
 {
     if (!log_lacks_head(log)) return;
     log_report(log, "has lost offsets %lld to %lld: its oldest segments are missing from \"%s\"",
-               (long long)log->missing_head.start, (long long)log->missing_head.end - 1,
-               log_dir_path(log).text);
+               (long long)log_known_start(log), (long long)log->start - 1, log_dir_path(log).text);
 }
 
-void log_require_head(struct log *log)
+int log_require_head(struct log *log)
 {
     log_report_missing_head(log);
-    if (log_lacks_head(log)) log->lost_end = MAX(log->lost_end, log->end);
+    return log_lacks_head(log) ? log_await_copy(log) : LOG_OK;
 }
 
 void log_missing_head_delete(struct log *log, int64_t offset)
 {
-    if (!log_may_lack_head(log) || offset <= log->missing_head.start) return;
-    log->missing_head.start = MIN(offset, log->missing_head.end);
-    if (log->missing_head.file == LOG_FILE_CURRENT) log->missing_head.file = LOG_FILE_OUTDATED;
+    if (!log_may_lack_head(log) || offset <= log_known_start(log)) return;
+    head_of(log)->start = MIN(offset, log->start);
+    if (log->missing_file == LOG_FILE_CURRENT) log->missing_file = LOG_FILE_OUTDATED;
     log_missing_head_store(log);
     log_notify(log, LOG_EVENT_START);
 }
@@ -65,36 +69,40 @@ void log_accept_head(struct log *log)
  * log keeps its stored epochs, so a new file is needed only if they lack the former start. */
 static bool needs_file(const struct log *log)
 {
+    const struct log_loss *head = log_loss_at(log, LOG_LOSS_HEAD);
+    if (head == NULL) return false;
     if (!log->configured)
-        return log->missing_head.start < log->missing_head.end && log->lost_epochs;
-    return log_may_lack_head(log) || (range_applies(log) && log->epochs_flushed_end <= log->start);
+        return head->start < head->end && log_loss_at(log, LOG_LOSS_EPOCHS) != NULL;
+    return log_may_lack_head(log) ||
+           (head_of(log) != NULL && log->epochs_flushed_end <= log->start);
 }
 
 bool log_missing_head_is_unstored(const struct log *log)
 {
-    return needs_file(log) && log->missing_head.start < log->missing_head.end &&
-           log->missing_head.file != LOG_FILE_CURRENT;
+    struct missing_segments range = log_missing_head_range(log);
+    return range.start < range.end && log->missing_file != LOG_FILE_CURRENT;
 }
 
 void log_missing_head_restarted(struct log *log, struct missing_segments range, bool written)
 {
-    log->missing_head.start = range.start;
-    log->missing_head.end = range.end;
-    log->missing_head.file = written ? LOG_FILE_CURRENT : LOG_FILE_OUTDATED;
-    log->missing_head.certain = log->missing_head.maybe_tiered = false;
+    bool added = log_loss_add(
+        log, &(struct log_loss){.start = range.start, .end = range.end, .place = LOG_LOSS_HEAD});
+    assert(added);
+    log->missing_file = written ? LOG_FILE_CURRENT : LOG_FILE_OUTDATED;
 }
 
 struct missing_segments log_missing_head_range(const struct log *log)
 {
     if (!needs_file(log)) return (struct missing_segments){0};
-    return (struct missing_segments){log->missing_head.start, log->missing_head.end};
+    const struct log_loss *head = log_loss_at(log, LOG_LOSS_HEAD);
+    return (struct missing_segments){head->start, head->end};
 }
 
 static bool needs_store(const struct log *log)
 {
     enum log_file_state wanted = needs_file(log) ? LOG_FILE_CURRENT : LOG_FILE_ABSENT;
-    return log->missing_head.file != wanted && (log->configured || needs_file(log)) &&
-           log->has_dir && log->directory->error == 0;
+    return log->missing_file != wanted && (log->configured || needs_file(log)) && log->has_dir &&
+           log->directory->error == 0;
 }
 
 /* An obsolete file that stays behind only causes a comparison after the next start. */
@@ -132,7 +140,7 @@ static void store_finish(struct log_work *work, int64_t result)
         log_report(log, "could not remove \"%s\", which it no longer needs: %s", path.text,
                    say_errno((int)result));
     } else if (result < 0) {
-        log->missing_head.file = LOG_FILE_OUTDATED;
+        log->missing_file = LOG_FILE_OUTDATED;
         log_error(log, result, job->range.end > 0 ? "write" : "remove", path.text);
     }
     mem_put(log->logs->mem, job, sizeof(*job));
@@ -145,7 +153,7 @@ void log_missing_head_store(struct log *log)
     if (job == NULL) return;
     job->folder = log_dir_path(log);
     job->range = log_missing_head_range(log);
-    log->missing_head.file = job->range.end > 0 ? LOG_FILE_CURRENT : LOG_FILE_ABSENT;
+    log->missing_file = job->range.end > 0 ? LOG_FILE_CURRENT : LOG_FILE_ABSENT;
     job->work.kind = LOG_JOB_STORE_MISSING;
     job->work.retry_shortage = true;
     job->work.run = store_run;

@@ -21,7 +21,8 @@ MUST_USE int log_missing_head_store_now(struct log *log);
 /* Whether the leader epochs must not be stored yet, because the file lacks the former start. */
 bool log_missing_head_is_unstored(const struct log *log);
 
-/* A restart has emptied the log, and has written `range` to the file unless it has failed. */
+/* A restart has emptied the log, and has written `range` to the file unless it has failed. The
+ * caller has reserved the entry with log_losses_reserve(). */
 void log_missing_head_restarted(struct log *log, struct missing_segments range, bool written);
 
 /* The records below `offset` are deleted on request, so they are no longer missing. */

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "log/partition/damage.h"
 #include "log/partition/failure.h"
 #include "log/partition/loss.h"
 #include "log/partition/missing_head.h"
@@ -42,12 +43,13 @@ void log_init(struct log *log, struct log_directory *directory)
     log->directory = directory;
     log->config = log->logs->options.config;
     log->state = LOG_CLOSED;
-    log->checkpoint.start = log->checkpoint.cleaner = -1;
+    log->checkpoint.start = log->checkpoint.cleaner = log->scrub.offset = -1;
     log->truncation.recovery_cap = INT64_MAX;
     struct list *const lists[] = {
         &log->writes,     &log->ready,           &log->names,          &log->read_queue,
         &log->queries,    &log->watches,         &log->notifying,      &log->works,
-        &log->recovering, &log->truncation.link, &log->retention.link, &log->retention.expiring};
+        &log->recovering, &log->truncation.link, &log->retention.link, &log->retention.expiring,
+        &log->scrub.link};
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         list_init(lists[i]);
     log_update_begin_load(log, 0);
@@ -62,7 +64,7 @@ void log_close(struct log *log)
     log->segments = mem_put(mem, log->segments, log->segment_capacity * sizeof(log->segments[0]));
     log->segment_count = log->segment_capacity = 0;
     log_update_unload(log);
-    log_hints_drop(log, NULL);
+    log_forget_positions(log);
     if (log->state == LOG_LOADING || log_is_loaded(log)) log_set_state(log, LOG_CLOSED);
 }
 
@@ -72,13 +74,15 @@ void log_destroy(struct log *log)
     assert(list_empty(&log->writes));
     struct list *const links[] = {
         &log->ready,      &log->names,           &log->read_queue,     &log->notifying,
-        &log->recovering, &log->truncation.link, &log->retention.link, &log->retention.expiring};
+        &log->recovering, &log->truncation.link, &log->retention.link, &log->retention.expiring,
+        &log->scrub.link};
     for (size_t i = 0; i < ARRAY_SIZE(links); i++)
         list_remove(links[i]);
     while (list_pop(&log->watches) != NULL)
         continue;
     log_metadata_close(log);
     if (log->state != LOG_DELETED) log_set_state(log, LOG_DELETED);
+    log_losses_free(log);
     log_close(log);
     log_set_size(log, 0);
 }
@@ -222,9 +226,9 @@ void logs_deliver_events(struct logs *logs)
 
 void log_queues_init(struct log_queues *queues, struct mem *mem)
 {
-    struct list *const lists[] = {&queues->notifying,   &queues->ready,    &queues->write_queue,
-                                  &queues->read_queue,  &queues->deferred, &queues->grouped,
-                                  &queues->spare_writes};
+    struct list *const lists[] = {&queues->notifying,    &queues->ready,    &queues->write_queue,
+                                  &queues->read_queue,   &queues->deferred, &queues->grouped,
+                                  &queues->spare_writes, &queues->damaged};
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         list_init(lists[i]);
     compress_work_init(&queues->compress, mem);
@@ -288,7 +292,7 @@ static void hold_remote(struct log *log)
 {
     struct log_config *config = &log->config;
     if (!config->remote_protected || !log_is_loaded(log) || log->start == log->local_start ||
-        log->lost_epochs)
+        log_loss_at(log, LOG_LOSS_EPOCHS) != NULL)
         return;
     config->remote_storage = config->remote_copy_disabled = config->remote_held = true;
     config->retention_ms = config->retention_bytes = -1;
@@ -305,33 +309,15 @@ void log_configure(struct log *log, const struct log_config *config)
     log_apply_tiering(log);
 }
 
-/* Without the epochs, remote retention would take the remote segments for an abandoned branch. */
 void log_apply_tiering(struct log *log)
 {
     if (log->checkpoint.start >= 0) hold_remote(log); /* It lists every tiered log. */
     if (!log->config.remote_storage) log->remote_end = 0;
     if (!log->configured) log_missing_head_store(log);
     if (!log_is_loaded(log) || !log->configured) return;
-    log_report_hole(log);
     if (!log->config.remote_storage) log_raise_start(log, log->local_start);
     log_missing_head_store(log);
-    if (log->lost_transactions && log->start < log->lost_snapshot) {
-        log_report(log,
-                   "has no producer snapshot at offset %lld: until it is restored, transactions "
-                   "below that offset may not be readable with read_committed",
-                   (long long)log->lost_snapshot);
-        log->lost_end = MAX(log->lost_end, log->end); /* Another replica can repair that. */
-    }
-    log->lost_transactions = false;
-    log->lost_epochs &= log->start < log->local_start;
-    if (!log->lost_epochs || log->state != LOG_READY) return;
-    log_report(
-        log,
-        "is offline: \"%s\" is missing or incomplete, and offsets %lld to %lld cannot be found "
-        "in remote storage without it",
-        log_path(log, CHECKPOINT_EPOCHS).text, (long long)log->start,
-        (long long)log->local_start - 1);
-    log_fail(log, LOG_E_DAMAGED);
+    log_confirm_losses(log);
 }
 
 /* ---- leader epochs --------------------------------------------------------------------------- */

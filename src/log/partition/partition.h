@@ -43,11 +43,22 @@ struct log_hint {
     uint32_t batch_bytes;    /* 0: its size and its offsets are not known. */
     int64_t base_offset;
     int64_t last_offset;
+    int64_t trusted_ms; /* Monotonic: until then, the batch counts as just appended. */
 };
 #define LOG_HINTS 8u
 
+/* For so long after its append, a batch is in the page cache, and a read does not check its CRC. */
+#define LOG_HINT_TRUST_MS 1000
+
 /* How a file compares with memory, once the queued jobs have run. */
 enum log_file_state { LOG_FILE_ABSENT, LOG_FILE_CURRENT, LOG_FILE_OUTDATED };
+
+/* What an operator has asked of the next load. */
+enum log_next_load {
+    LOG_LOAD_PLAIN,
+    LOG_LOAD_PUT_BACK,  /* First rename its -stray directory, by `suffix_id`. */
+    LOG_LOAD_ACCEPTING, /* Go on without what is missing. */
+};
 
 /* Values of log_task.kind. */
 enum log_truncation_kind { LOG_TRUNCATE_TO, LOG_TRUNCATE_FULLY, LOG_RESTORE_SNAPSHOT };
@@ -64,24 +75,21 @@ struct log {
     struct uuid suffix_id; /* The UUID in its -future, -delete or -stray name. */
     enum log_kind kind;
     enum log_state state;
-    int error;        /* If offline: an enum log_result or -errno. */
-    uint32_t jobs;    /* Private to jobs.c. */
-    uint32_t holds;   /* Jobs and queries that point to it. It is not freed before they end. */
-    bool has_dir;     /* Its directory exists. */
-    bool configured;  /* It has its topic's config. No record is deleted before that. */
-    bool modified;    /* A clean shutdown has files to write for it. */
-    bool background;  /* Only a periodic task has used it, so it may be closed again. */
-    bool marked_lost; /* It has a loss marker (loss.h). */
-    bool marked_new;  /* It has a creation marker (format/creation_marker.h). */
-    bool lost_epochs; /* Loading found no leader epochs for the offsets below `local_start`. */
-    bool lost_transactions; /* `lost_snapshot` is not reported yet. */
+    int error;       /* If offline: an enum log_result or -errno. */
+    uint32_t jobs;   /* Private to jobs.c. */
+    uint32_t holds;  /* Jobs and queries that point to it. It is not freed before they end. */
+    bool has_dir;    /* Its directory exists. */
+    bool configured; /* It has its topic's config. No record is deleted before that. */
+    bool modified;   /* A clean shutdown has files to write for it. */
+    bool background; /* Only a periodic task has used it, so it may be closed again. */
+    bool marked_new; /* It has a creation marker (format/creation_marker.h). */
+    bool has_copies; /* See log_set_has_copies(). */
 
     /* Offsets, leader epochs and producers (update.c). */
-    int64_t start;         /* Log start offset: the lowest that clients may read. */
-    int64_t local_start;   /* Local log start offset: the lowest of those in a local segment. */
-    int64_t lost_snapshot; /* See log_lost_snapshot(); it applies while it is above `start`. */
-    int64_t remote_end;    /* See log_set_remote_end(). */
-    struct {               /* See log_recheck_offset(). */
+    int64_t start;       /* Log start offset: the lowest that clients may read. */
+    int64_t local_start; /* Local log start offset: the lowest of those in a local segment. */
+    int64_t remote_end;  /* See log_set_remote_end(). */
+    struct {             /* See log_recheck_offset(). */
         int64_t wanted_end, passed_end;
     } recheck;
     int64_t watermark;    /* High watermark. */
@@ -114,6 +122,7 @@ struct log {
     uint64_t size_bytes;
     struct log_hint *hints; /* LOG_HINTS entries, or NULL. */
     uint32_t hint_next;
+    uint32_t positions_epoch; /* Changes when a byte position in a segment may have changed. */
 
     /* Writes (write.c, file_slots.c). */
     bool write_queued;             /* `ready` is on the write queue. */
@@ -141,29 +150,15 @@ struct log {
 
     /* The progress of jobs in higher layers: recovery, truncation, retention, compaction, moves. */
     struct log_recovery recovery;
-    struct list recovering;       /* Linked while it needs recovery. */
-    int64_t lost_end;             /* The end of flushed records that loading found missing, or 0. */
-    struct {                      /* See log_missing_head.h. */
-        int64_t start, end;       /* The offsets that loading found missing; both 0: none. */
-        enum log_file_state file; /* See missing_head.h. */
-        bool certain;
-        bool maybe_tiered; /* The checkpoint had its log start offset, as for every tiered log. */
-    } missing_head;
-    struct {                /* See recovery/load_holes.c. */
-        int64_t start, end; /* Loading found segments missing in this range; both 0: none. */
-        /* If `end` is the log end offset: where the last hole starts, and where the others end. */
-        int64_t tail_start, inner_end;
-        bool reported;
-    } hole;
-    struct {
-        int64_t start, end;  /* With `corrupt`: the records before the corrupt batch, */
-        int32_t last_epoch;  /* and the leader epoch of the last one. */
-        int64_t known_start; /* Below `start` if the oldest segments are missing too. */
-        int64_t empty_base;  /* With `accepted`: an empty last segment that follows a hole, or 0. */
-        bool put_back;       /* The next load first renames its -stray directory, by `suffix_id`. */
-        bool corrupt;        /* The last load stopped at a corrupt batch. */
-        bool accepted;       /* The next load goes on without what is missing. */
-    } damage;
+    struct list recovering;           /* Linked while it needs recovery. */
+    struct log_losses *losses;        /* NULL unless it has lost something (damage.h). */
+    enum log_file_state missing_file; /* See missing_head.h. */
+    enum log_next_load next_load;
+    struct { /* See healing/scrub.c. */
+        struct list link;
+        int64_t done_wall_ms; /* When its last scrub ended; 0: none has. */
+        int64_t offset;       /* That the next one has reached; -1: it has not begun. */
+    } scrub;
     int open_error; /* The result of a failed load that may be repeated; reported once. */
     int load_error; /* The same as -errno, until the next attempt starts. */
     struct {
@@ -184,7 +179,7 @@ struct log {
         int64_t retry_ms;          /* Monotonic: no compaction starts earlier. */
         uint32_t waits;            /* Sweeps that found it cleanable since its last compaction. */
         uint32_t failures;         /* Consecutive failed compactions. */
-        bool uncleanable;          /* Corrupt: not compacted until the node restarts. */
+        bool uncleanable;          /* Not compacted until it is healed or the node restarts. */
     } cleaner;
     struct log_move *move; /* Its move to another log directory, or NULL. */
 };
@@ -198,6 +193,8 @@ struct log_queues {
     struct list read_queue;          /* Logs waiting to open a segment for reading. */
     struct list deferred;            /* struct log_work that cannot start yet, by `retry_ms`. */
     struct list grouped;             /* struct log_work in or waiting for a recovery group. */
+    struct list damaged;             /* struct log_losses that have ranges, or are unstored. */
+    int64_t damaged_ms;              /* Monotonic: when one of them needs something. */
     struct list spare_writes;        /* struct log_write, for reuse. */
     uint32_t spare_write_count;
     struct compress_work compress; /* For batches that log_append() validates itself. */

@@ -3,12 +3,13 @@
  * The search starts at the nearest hint or offset index entry, and scans batch headers in the page
  * cache from there. Appends and reads leave hints, so sequential reads and those at the tail need
  * no I/O. If an index or a page is not in memory, a job reads it (lookup.h) and the caller
- * retries. */
+ * retries. No search enters a damaged range, and no read reaches beyond the start of one. */
 #include "log/partition/read.h"
 
 #include <errno.h>
 
 #include "log/log_remote.h"
+#include "log/partition/damage.h"
 #include "log/partition/file_slots.h"
 #include "log/partition/lookup.h"
 #include "log/partition/segment_list.h"
@@ -28,6 +29,8 @@
 void log_range_release(struct log_range *range)
 {
     if (range->hold != NULL) {
+        const struct segment *segment = range->hold->segment;
+        if (UNLIKELY(range->suspect) && segment != NULL) log_suspect(segment->log, segment->base);
         if (--range->hold->ranges == 0) range->hold->logs->files->in_ranges--;
         log_file_release(range->hold);
     }
@@ -54,7 +57,13 @@ static struct log_hint read_floor(const struct log *log, struct segment *segment
             best.last_offset = -1;
         }
     }
-    return best;
+    if (log->losses == NULL) return best;
+    struct log_stretch intact = log_stretch_of(segment, offset);
+    if (intact.at_bytes <= best.at_bytes) return best;
+    return (struct log_hint){.segment = segment,
+                             .offset = intact.offset,
+                             .at_bytes = intact.at_bytes,
+                             .last_offset = -1};
 }
 
 /* The same by position: the last known batch start at or before `at_bytes`. */
@@ -86,7 +95,7 @@ static int read_walk_from(struct segment *segment,
     struct log *log = segment->log;
     struct scan scan;
     scan_begin(&scan, log->logs->io, log->logs->mem, READ_WINDOW_BYTES);
-    scan_seek(&scan, segment->file->file, from->at_bytes, segment->written_bytes);
+    scan_seek(&scan, segment->file->file, from->at_bytes, log_stretch_end(segment, from->at_bytes));
     scan.cached = true;
     find->least = from->batch_bytes > 0 ? from->base_offset : segment->base;
     find->end = segment->written_end;
@@ -127,8 +136,10 @@ static int read_walk_cached(struct segment *segment,
     return lookup_start(log, segment, find);
 }
 
-/* Answer the search from a hint, if one describes the batch of that offset. */
-static bool read_hinted(const struct log *log, struct segment *segment, struct batch_search *find)
+/* Answer the search from a hint, if one describes the batch of that offset. Returns it, or NULL. */
+static const struct log_hint *read_hinted(const struct log *log,
+                                          struct segment *segment,
+                                          struct batch_search *find)
 {
     for (uint32_t i = 0; i < log_hint_count(log); i++) {
         const struct log_hint *hint = &log->hints[i];
@@ -139,17 +150,18 @@ static bool read_hinted(const struct log *log, struct segment *segment, struct b
         find->batch_bytes = hint->batch_bytes;
         find->base_offset = hint->base_offset;
         find->last_offset = hint->last_offset;
-        return true;
+        return hint;
     }
-    return false;
+    return NULL;
 }
 
 static void read_remember(struct log *log, struct segment *segment, const struct batch_search *find)
 {
     int64_t offset = find->base_offset;
     if (!find->by_position) offset = MIN(offset, find->offset);
-    struct log_hint hint = {segment,           offset,           find->at_bytes, find->batch_bytes,
-                            find->base_offset, find->last_offset};
+    struct log_hint hint = {
+        segment,           offset, find->at_bytes, find->batch_bytes, find->base_offset,
+        find->last_offset, 0};
     log_hint_add(log, &hint);
 }
 
@@ -157,7 +169,7 @@ static void read_remember(struct log *log, struct segment *segment, const struct
  * segment ends below it. The file must be open. */
 static int read_find_offset(struct log *log, struct segment *segment, struct batch_search *find)
 {
-    if (read_hinted(log, segment, find)) return LOG_OK;
+    if (read_hinted(log, segment, find) != NULL) return LOG_OK;
     struct log_hint from = read_floor(log, segment, find->offset);
     find->at_bytes = from.at_bytes; /* For a lookup that needs no index. */
     find->expect_last = -1;
@@ -177,16 +189,23 @@ static struct log_hint read_start_at(const struct batch_search *found)
                              .last_offset = -1};
 }
 
-/* The first batch of a read. The file may have been damaged since a hint was made. */
+/* The first batch of a read, verified. The file may have been damaged since a hint was made. */
 static int read_find_first(struct log *log, struct segment *segment, struct batch_search *find)
 {
-    if (!read_hinted(log, segment, find)) return read_find_offset(log, segment, find);
-    if (segment == log_active(log) &&
+    const struct log_hint *hinted = read_hinted(log, segment, find);
+    if (hinted != NULL && segment == log_active(log) &&
         segment->written_bytes - find->at_bytes <= SCAN_UNVERIFIED_BYTES_MAX)
         return LOG_OK;
+    int result = hinted != NULL ? LOG_OK : read_find_offset(log, segment, find);
+    if (result != LOG_OK) return result;
     struct log_hint hint = read_start_at(find);
-    struct batch_search found = {.by_position = true, .position = find->at_bytes};
-    int result = read_walk_from(segment, &hint, &found);
+    struct batch_search found = {
+        .by_position = true,
+        .position = find->at_bytes,
+        .offset = find->offset,
+        .verify = hinted == NULL || hinted->trusted_ms <= io_now_ms(log->logs->io),
+    };
+    result = read_walk_from(segment, &hint, &found);
     if (result != LOG_OK) return result;
     return found.batch_bytes == find->batch_bytes && found.last_offset == find->last_offset
                ? LOG_OK
@@ -205,6 +224,13 @@ static int read_end(struct log *log,
                     struct read_limit *limit)
 {
     *limit = (struct read_limit){segment->written_bytes, segment->written_end};
+    const struct log_loss *barrier =
+        log->losses == NULL ? NULL : log_barrier_from(log, offset_end - 1);
+    if (barrier != NULL && barrier->start == offset_end && barrier->state != LOG_LOSS_SUSPECTED &&
+        barrier->segment == segment->base) {
+        *limit = (struct read_limit){barrier->at_bytes, offset_end};
+        return LOG_OK;
+    }
     if (offset_end >= segment->written_end) return LOG_OK;
     limit->offset_next = offset_end;
     if (offset_end == segment->flushed_end) {
@@ -257,6 +283,11 @@ static int read_cut(struct log *log,
     return LOG_OK;
 }
 
+static bool is_damage(int result)
+{
+    return result == LOG_E_DAMAGED || disk_is_unreadable(result);
+}
+
 /* Answer the read from one segment. LOG_NOT_FOUND: try the next segment. */
 static int read_segment(struct log *log,
                         struct segment *segment,
@@ -276,8 +307,9 @@ static int read_segment(struct log *log,
     result = read_end(log, segment, in->offset_end, &limit);
     struct read_limit end = limit;
     if (result == LOG_OK) result = read_cut(log, segment, &first, max_bytes, &limit);
-    if (result == LOG_E_DAMAGED && first.last_offset < in->offset_end) {
+    if (is_damage(result) && first.last_offset < in->offset_end) {
         /* A later batch is corrupt. Return one batch at a time until the reader reaches it. */
+        log_suspect(log, segment->base);
         limit.at_bytes = first.at_bytes + (first.batch_bytes <= max_bytes ? first.batch_bytes : 0);
         limit.offset_next = first.last_offset + 1;
         result = LOG_OK;
@@ -339,14 +371,20 @@ int log_read_segments(struct log *log, const struct log_read *in, struct log_ran
     if (in->offset >= read.offset_end) return LOG_OK;
     uint32_t at = log_segment_floor(log, in->offset);
     if (at == UINT32_MAX) return LOG_E_OUT_OF_RANGE;
+    const struct log_loss *barrier = log->losses == NULL ? NULL : log_barrier_from(log, in->offset);
+    if (barrier != NULL && barrier->start <= in->offset) return LOG_E_DAMAGED;
+    bool barred = barrier != NULL && barrier->start < read.offset_end;
+    if (barred) read.offset_end = barrier->start;
     for (; at < log->segment_count; at++) {
         struct segment *segment = log->segments[at];
-        if (segment->base >= read.offset_end) return LOG_OK;
+        if (segment->base >= read.offset_end) break;
         if (segment->written_bytes == 0) continue;
         int result = read_segment(log, segment, &read, out);
+        if (is_damage(result) || result == -ENOENT) log_suspect(log, segment->base);
+        if (result == LOG_OK && barred && out->first_batch_bytes > 0) out->continues = true;
         if (result != LOG_NOT_FOUND) return result;
     }
-    return LOG_OK;
+    return barred ? LOG_E_DAMAGED : LOG_OK; /* Only a gap lies before the damaged range. */
 }
 
 bool log_segment_age(const struct log *log, uint32_t index, int64_t *base, int64_t *modified_ms)

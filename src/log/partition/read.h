@@ -9,3 +9,7 @@ MUST_USE int log_read_segments(struct log *log, const struct log_read *in, struc
 /* Check the segment's transaction index against its batches, once. LOG_OK, LOG_E_MEMORY, -errno, or
  * LOG_LATER: call again after LOG_EVENT_READY. */
 MUST_USE int log_txn_index_verify(struct log *log, struct segment *segment);
+
+/* The segment's transaction index lacks entries, or its file is damaged. Its next verification
+ * writes the file again. */
+void log_txn_index_distrust(struct segment *segment);

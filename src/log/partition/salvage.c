@@ -37,8 +37,7 @@ static int copy_bytes(const struct scan *scan,
     int64_t result = buffer == NULL ? -ENOMEM : 0;
     for (uint64_t at = range->at; at < range->end && result >= 0; at += BUFFER_BYTES) {
         size_t size = (size_t)MIN((uint64_t)BUFFER_BYTES, range->end - at);
-        result = io_disk_read(scan->io, range->file, buffer, size, at);
-        if (result >= 0 && (size_t)result != size) result = -EIO;
+        result = disk_read_around_errors(scan->io, range->file, buffer, size, at);
         if (result >= 0) result = io_disk_write(scan->io, to, buffer, size, at - range->at);
     }
     mem_put(scan->mem, buffer, BUFFER_BYTES);
@@ -83,9 +82,9 @@ static int find_batch(struct scan *scan,
     *found = *range;
     for (uint64_t at = range->at; at + MAGIC_AT < range->end; at += BUFFER_BYTES - MAGIC_AT) {
         size_t size = (size_t)MIN((uint64_t)BUFFER_BYTES, range->end - at);
-        int64_t got = io_disk_read(scan->io, range->file, buffer, size, at);
-        if (got < 0) return (int)got;
-        for (size_t i = 0; i + MAGIC_AT < (size_t)got; i++) {
+        int error = disk_read_around_errors(scan->io, range->file, buffer, size, at);
+        if (error < 0) return error;
+        for (size_t i = 0; i + MAGIC_AT < size; i++) {
             if (buffer[i + MAGIC_AT] != 2) continue;
             uint64_t offset = load_be64(buffer + i);
             uint64_t batch_end = at + i + load_be32(buffer + i + sizeof(offset));
@@ -93,7 +92,7 @@ static int find_batch(struct scan *scan,
             if (candidates++ == CANDIDATES_MAX) return 0;
             scan_seek(scan, range->file, at + i, range->end);
             enum scan_result result = scan_next(scan);
-            if (result == SCAN_FAILED) return (int)scan->error;
+            if (result == SCAN_FAILED && !disk_is_unreadable(scan->error)) return (int)scan->error;
             if (result != SCAN_BATCH) continue;
             found->at = at + i;
             found->offset = (int64_t)offset;
@@ -121,7 +120,14 @@ int log_salvage_tail(struct log_salvage *salvage,
     if (error < 0 || (only_if_valid && valid.at == range->end)) return error;
     corrupt.end = valid.at;
     error = copy_range(salvage, scan, &valid, ".log");
-    return error < 0 ? error : copy_range(salvage, scan, &corrupt, ".corrupt");
+    return error < 0 ? error : log_salvage_corrupt(salvage, scan, &corrupt);
+}
+
+int log_salvage_corrupt(struct log_salvage *salvage,
+                        const struct scan *scan,
+                        const struct log_salvage_range *range)
+{
+    return copy_range(salvage, scan, range, ".corrupt");
 }
 
 int log_salvage_segment(struct log_salvage *salvage, struct scan *scan, int64_t base)

@@ -30,6 +30,11 @@ MUST_USE int log_salvage_tail(struct log_salvage *salvage,
                               const struct log_salvage_range *range,
                               bool only_if_valid);
 
+/* Copy the range into OFFSET.corrupt. Unreadable pages become zeros. The results are the same. */
+MUST_USE int log_salvage_corrupt(struct log_salvage *salvage,
+                                 const struct scan *scan,
+                                 const struct log_salvage_range *range);
+
 /* Move the segment file `base` out of the partition directory, unless it is missing or empty. The
  * caller syncs that directory. 0 or -errno. */
 MUST_USE int log_salvage_segment(struct log_salvage *salvage, struct scan *scan, int64_t base);

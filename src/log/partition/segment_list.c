@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "log/format/names.h"
+#include "log/partition/damage.h"
 #include "log/partition/file_slots.h"
 #include "log/partition/partition_dir.h"
 #include "log/segment/index_cache.h"
@@ -22,7 +23,7 @@ uint32_t log_segment_floor(const struct log *log, int64_t offset)
     return low == 0 ? UINT32_MAX : low - 1;
 }
 
-bool segment_push(struct mem *mem, struct log *log, struct segment *segment)
+bool segment_insert(struct mem *mem, struct log *log, uint32_t at, struct segment *segment)
 {
     if (log->segment_count == log->segment_capacity) {
         uint32_t capacity = log->segment_capacity == 0 ? 2 : log->segment_capacity * 2;
@@ -34,9 +35,17 @@ bool segment_push(struct mem *mem, struct log *log, struct segment *segment)
         log->segments = segments;
         log->segment_capacity = capacity;
     }
-    assert(log->segment_count == 0 || log->segments[log->segment_count - 1]->base < segment->base);
-    log->segments[log->segment_count++] = segment;
+    assert(at == 0 || log->segments[at - 1]->base < segment->base);
+    assert(at == log->segment_count || segment->base < log->segments[at]->base);
+    for (uint32_t i = log->segment_count++; i > at; i--)
+        log->segments[i] = log->segments[i - 1];
+    log->segments[at] = segment;
     return true;
+}
+
+bool segment_push(struct mem *mem, struct log *log, struct segment *segment)
+{
+    return segment_insert(mem, log, log->segment_count, segment);
 }
 
 void segment_snapshot_free(struct mem *mem, struct segment *segment)
@@ -156,8 +165,12 @@ bool log_aborts_below_segments(const struct log *log)
 
 void log_lose_first_snapshot(struct log *log)
 {
-    log->lost_snapshot = log->segments[0]->base;
+    int64_t base = log->segments[0]->base;
+    (void)log_loss_add(log, &(struct log_loss){.start = MIN(log->start, base),
+                                               .end = base,
+                                               .place = LOG_LOSS_SNAPSHOT,
+                                               .state = LOG_LOSS_CERTAIN});
     log->remote_end = 0;
     log_report(log, "has no producer snapshot at offset %lld, and deletes no segment without it",
-               (long long)log->lost_snapshot);
+               (long long)base);
 }

@@ -29,6 +29,12 @@ uint32_t log_segment_floor(const struct log *log, int64_t offset);
 /* Add a segment at the end; the log then owns it. False: no memory. */
 MUST_USE bool segment_push(struct mem *mem, struct log *log, struct segment *segment);
 
+/* The same at index `at`. */
+MUST_USE bool segment_insert(struct mem *mem,
+                             struct log *log,
+                             uint32_t at,
+                             struct segment *segment);
+
 /* Free a segment of a log, or NULL. The caller takes it out of the list. */
 void log_segment_free(struct mem *mem, struct segment *segment);
 void segment_snapshot_free(struct mem *mem, struct segment *segment);

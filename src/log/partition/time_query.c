@@ -7,6 +7,7 @@
 
 #include <errno.h>
 
+#include "log/log_damage.h"
 #include "log/partition/jobs.h"
 #include "log/partition/lookup.h"
 #include "log/partition/segment_list.h"
@@ -62,6 +63,7 @@ static int query_search_batch(struct log_query *query,
     struct batch_header header = scan->header;
     struct view batch = scan_batch(scan);
     if (batch.null) return scan->error == -ENOMEM ? LOG_E_MEMORY : (int)scan->error;
+    if (!batch_crc_valid(&header, batch)) return LOG_E_DAMAGED;
 
     struct record_spot spot = {-1, -1};
     enum record_fault fault = latest
@@ -133,6 +135,8 @@ static void query_ran(struct io_op *op)
         return;
     }
     query->log->logs->in_flight--;
+    if (op->result == LOG_E_DAMAGED || disk_is_unreadable(op->result))
+        log_suspect(query->log, work->offsets.least);
     query_done(query, (int)op->result);
 }
 
@@ -224,7 +228,8 @@ static void query_step(struct log_query *query)
     log_file_hold(work->file);
     work->from_bytes = query_from(query, segment);
     work->end_bytes = segment->written_bytes;
-    work->offsets = (struct scan_offsets){segment->base, segment->written_end, work->from_offset};
+    work->offsets =
+        (struct scan_offsets){segment->base, segment->written_end, work->from_offset, INT64_MAX};
     work->start = log->start;
     work->max_timestamp_ms = segment->max_time.max_timestamp_ms;
     memory_share(&work->memory, log->logs->mem, 0);
@@ -284,7 +289,7 @@ static int times_read_first(struct index_loader *loader, struct scan *scan)
     scan_seek(scan, loader->file->file, 0, loader->bytes);
     enum scan_result result = scan_next(scan);
     loader->first_timestamp_ms = result == SCAN_BATCH ? scan->header.max_timestamp : -1;
-    return result == SCAN_FAILED ? (int)scan->error : 0;
+    return result == SCAN_FAILED && !disk_is_unreadable(scan->error) ? (int)scan->error : 0;
 }
 
 static bool times_missing(const struct segment *segment)

@@ -3,7 +3,7 @@
  * The file has no checksum, and a wrong entry would show aborted records to a read_committed
  * consumer. So its first use replays the segment in a job, from the producer snapshot at its base.
  * If the results differ and all CRCs match, the replay wins. Segments without such a snapshot are
- * not verified, nor are compacted logs, whose entries can describe removed batches. */
+ * not verified, nor are compacted ones, whose entries can describe removed batches. */
 #include <errno.h>
 
 #include "log/format/names.h"
@@ -13,8 +13,6 @@
 #include "log/partition/replay.h"
 #include "log/partition/segment_list.h"
 
-#define SNAPSHOT_MAX (512u * 1024u * 1024u)
-
 struct txn_check {
     struct lookup_job job;
     struct log_file *file; /* Held. */
@@ -23,6 +21,8 @@ struct txn_check {
     uint32_t bytes;      /* The size to replay. Later batches were appended by this process. */
     int64_t end;         /* The offset at that position. */
     bool sealed;         /* The job rewrites the file. Otherwise sealing does. */
+    bool replays;        /* Compaction has not removed any of its batches. */
+    bool file_bad;       /* The file is written in any case. */
     bool different;      /* `found` replaces the index. */
     struct index before; /* A copy of the entries when the job began. */
     uint32_t unverified; /* How many of them came from the file. */
@@ -31,21 +31,6 @@ struct txn_check {
 
 /* ---- in the job ------------------------------------------------------------------------------ */
 
-/* Load the producer snapshot at the segment's base. LOG_NOT_FOUND: there is no valid one. */
-static int txns_begin(const struct txn_check *check, struct io *io, struct producers *producers)
-{
-    if (check->job.base == 0) return LOG_OK;
-    struct disk_bytes bytes;
-    int error =
-        disk_read_whole(io, producers->mem, check->snapshot_path.text, SNAPSHOT_MAX, &bytes);
-    if (disk_is_bad_path(error) || error == -EFBIG) return LOG_NOT_FOUND;
-    if (error < 0) return error;
-    int result = producers_read(producers, view_of(bytes.data, bytes.size_bytes), 0, INT64_MAX);
-    disk_free(producers->mem, &bytes);
-    if (result == LOG_E_MEMORY) return -ENOMEM;
-    return result == LOG_OK ? LOG_OK : LOG_NOT_FOUND;
-}
-
 /* Replay the segment into `found`. LOG_NOT_FOUND: it cannot be replayed. */
 static int txns_find(struct txn_check *check, struct scan *scan, bool crc)
 {
@@ -53,7 +38,9 @@ static int txns_find(struct txn_check *check, struct scan *scan, bool crc)
     producers_init(&producers, scan->mem, 0); /* No seed: the server assigns producer IDs. */
     index_unload(scan->mem, &check->found);
     check->found = index_new(INDEX_TXN_BYTES);
-    int result = txns_begin(check, scan->io, &producers);
+    int result = check->job.base == 0
+                     ? LOG_OK
+                     : replay_snapshot(scan->io, check->snapshot_path.text, &producers);
     scan_seek(scan, check->file->file, 0, check->bytes);
     scan->crc = crc;
     enum scan_result next = SCAN_END;
@@ -87,13 +74,15 @@ static int64_t txns_run(struct io *io, void *argument)
     struct txn_check *check = container_of(argument, struct txn_check, job);
     struct scan scan;
     scan_begin(&scan, io, &check->job.memory.mem, SCAN_WINDOW_LARGE);
-    int result = txns_find(check, &scan, false);
+    int result = check->replays ? txns_find(check, &scan, false) : LOG_NOT_FOUND;
     if (result == LOG_OK && !txns_same(check)) {
         result = txns_find(check, &scan, true);
         check->different = result == LOG_OK && !txns_same(check);
     }
-    if (check->different && check->sealed)
-        result = index_store(io, check->path.text, &check->found);
+    if (disk_is_unreadable(result)) result = LOG_NOT_FOUND; /* Its readers report that. */
+    const struct index *right = check->different ? &check->found : &check->before;
+    if (result >= 0 && check->sealed && (check->different || check->file_bad))
+        result = index_replace(io, check->path.text, right);
     scan_end(&scan);
     return result == LOG_NOT_FOUND || disk_is_full(result) ? 0 : result;
 }
@@ -131,8 +120,10 @@ static void txns_done(struct io_op *op)
     struct mem *mem = log->logs->mem;
     struct segment *segment = lookup_end(&check->job);
     if (op->result == 0 && segment != NULL && txns_unchanged(check, segment) &&
-        (!check->different || txns_adopt(check, segment)))
+        (!check->different || txns_adopt(check, segment))) {
         segment->txns_unverified = 0;
+        segment->txns_bad = false;
+    }
     index_unload(mem, &check->before);
     index_unload(mem, &check->found);
     log_file_release(check->file);
@@ -147,6 +138,8 @@ static int txns_start(struct log *log, struct segment *segment, struct txn_check
     check->bytes = segment->written_bytes;
     check->end = segment->written_end;
     check->sealed = segment->sealed;
+    check->replays = !log->config.cleanup_compact || segment->base >= log->checkpoint.cleaner;
+    check->file_bad = segment->txns_bad;
     check->before = check->found = index_new(INDEX_TXN_BYTES);
     if (!index_copy(log->logs->mem, &check->before, &segment->txns)) return LOG_E_MEMORY;
     check->unverified = MIN(segment->txns_unverified, segment->txns.count);
@@ -160,10 +153,16 @@ static int txns_start(struct log *log, struct segment *segment, struct txn_check
     return LOG_OK;
 }
 
+void log_txn_index_distrust(struct segment *segment)
+{
+    segment->txns_bad = true;
+    segment->txns_unverified = MAX(segment->txns.count, 1U);
+}
+
 int log_txn_index_verify(struct log *log, struct segment *segment)
 {
     struct logs *logs = log->logs;
-    if (log->config.cleanup_compact) segment->txns_unverified = 0;
+    if (log->config.cleanup_compact && !segment->txns_bad) segment->txns_unverified = 0;
     if (segment->txns_unverified == 0) return LOG_OK;
     if (segment->sealing) return LOG_LATER;
     int result = lookup_admit(log, segment);

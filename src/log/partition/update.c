@@ -170,7 +170,7 @@ int log_epoch_begin(struct log *log, int32_t epoch)
     assert(epoch >= 0);
     /* An epoch without records is only in memory, so it need not wait for the end of a move, which
      * may hang. Removing a loss marker needs the directory's path, and must wait. */
-    int result = log->marked_lost ? log_open_for_change(log) : log_open(log);
+    int result = log_lacks_tail(log) ? log_open_for_change(log) : log_open(log);
     if (result != LOG_OK) return result;
     if (!epochs_reserve(log->logs->mem, &log->epochs, 1) || !log_accept_loss(log))
         return LOG_E_MEMORY;

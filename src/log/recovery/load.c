@@ -11,6 +11,7 @@
 #include <errno.h>
 
 #include "log/format/names.h"
+#include "log/partition/damage.h"
 #include "log/partition/failure.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
@@ -30,7 +31,7 @@ static int load_epochs(struct load *load)
     struct disk_path path = log_path(log, CHECKPOINT_EPOCHS);
     load->path = path;
     int error = disk_read_whole(load->io, load->mem, path.text, CHECKPOINT_BYTES_MAX, &bytes);
-    if (error < 0 && !disk_is_bad_path(error) && error != -EFBIG) return error;
+    if (error < 0 && !load_may_rebuild(error)) return error;
     int result = LOG_E_DAMAGED; /* A file that ends before its second line is torn. */
     if (error == 0 && bytes.size_bytes >= strlen("0\n0\n"))
         result = log_load_epochs(log, load->mem, view_of(bytes.data, bytes.size_bytes));
@@ -65,27 +66,45 @@ static int load_open_all(struct load *load)
     return 0;
 }
 
+/* Where the hole ends that a missing segment leaves, or -1 if no check could find it again. */
+static int64_t load_hole_end(const struct load *load, const struct load_base *at, bool has_earlier)
+{
+    const struct load_base *end = load->bases + load->base_count;
+    if (!has_earlier || !load->seeks_holes || !load->configured ||
+        at->base < load->log->checkpoint.cleaner)
+        return -1;
+    while (at < end && (at->kinds & LOAD_LOG) == 0)
+        at++;
+    return at < end ? at->base : -1;
+}
+
 /* An index without its segment means lost records, unless a crash or a failed retention explains
  * it: retention and compaction leave .deleted files, and a segment from the recovery point on may
- * not have been synced. */
-static void load_note_missing(struct load *load, const struct load_base *at)
+ * not have been synced. `has_earlier`: a segment precedes it. */
+static int load_note_missing(struct load *load, const struct load_base *at, bool has_earlier)
 {
-    if ((at->kinds & LOAD_LOG) != 0 || at->kinds == LOAD_SNAPSHOT) return;
+    if ((at->kinds & LOAD_LOG) != 0 || at->kinds == LOAD_SNAPSHOT) return 0;
     bool interrupted =
         load->unclean || at->base < load->log->checkpoint.start || load->config.remote_storage;
-    if (interrupted && at->base <= load->deleted_max) return;
-    if (load->unclean && at->base >= load->recovery_point) return;
+    if (interrupted && at->base <= load->deleted_max) return 0;
+    if (load->unclean && at->base >= load->recovery_point) return 0;
     if (load->missing_count++ == 0) load->missing_first = at->base;
     load->missing_last = at->base;
+    int64_t hole_end = load_hole_end(load, at, has_earlier);
+    load->lacks_segments |= hole_end < 0;
+    return hole_end < 0 ? 0 : load_suspect(load, LOG_LOSS_HOLE, at->base, hole_end);
 }
 
 /* Remove the indexes whose segment is missing. Snapshots stay. */
 static int load_drop_orphans(struct load *load)
 {
     uint32_t kept = 0;
+    bool has_earlier = false;
     for (uint32_t i = 0; i < load->base_count; i++) {
         struct load_base *at = &load->bases[i];
-        load_note_missing(load, at);
+        int noted = load_note_missing(load, at, has_earlier);
+        if (noted < 0) return noted;
+        has_earlier |= (at->kinds & LOAD_LOG) != 0;
         static const struct {
             int kind;
             const char *suffix;
@@ -364,7 +383,7 @@ static int load_promote(struct load *load, const char *suffix)
 static int load_directory(struct load *load)
 {
     int error = load->log->kind == LOG_KIND_PROMOTED ? load_promote(load, "future") : 0;
-    if (load->log->damage.put_back) error = load_promote(load, "stray");
+    if (load->puts_back) error = load_promote(load, "stray");
     if (error < 0) return error;
     load->renamed = true;
     error = load_metadata(load, &load->stray);
@@ -376,13 +395,12 @@ static int load_directory(struct load *load)
         return load_ends(load);
     }
     error = load_settle_swaps(load);
-    if (error == 0 && load->accepts_damage && load->log->damage.empty_base > 0)
-        error = load_delete_segment(load, load->log->damage.empty_base);
+    if (error == 0 && load->empty_base > 0) error = load_delete_segment(load, load->empty_base);
     if (error == 0) error = load_list(load);
     if (error == 0) error = load_read_missing_head(load);
     if (error == 0) error = load_drop_orphans(load);
     if (error == 0) error = load_state(load);
-    return error;
+    return load->damaged && disk_is_unreadable(error) ? 0 : error;
 }
 
 static int64_t load_run(struct io *io, void *argument)
@@ -394,6 +412,7 @@ static int64_t load_run(struct io *io, void *argument)
     log_update_use_memory(log, load->mem);
     scan_begin(&load->scan, io, load->mem, SCAN_WINDOW_LARGE);
     int error = load->has_dir ? load_directory(load) : load_ends(load);
+    if (error == 0) error = load_judge(load);
     scan_end(&load->scan);
     mem_put(load->mem, load->bases, load->base_capacity * sizeof(load->bases[0]));
     load->bases = NULL;
@@ -415,28 +434,14 @@ static void load_ready(struct load *load)
     }
     log->modified |= log_needs_recovery(log) || log->recovery.index_errors > 0;
     log->retention.failed = false;
-    log->marked_lost = load->marked_lost;
-    if (load->seeks_holes) {
-        log->hole.start = load->hole_start;
-        log->hole.end = load->hole_end;
-        log->hole.inner_end = load->hole_inner_end;
-        log->hole.tail_start = load->hole_tail_start;
-    }
     log->logs->changed.high_watermarks |= load->lost_watermark > 0;
-    if (log->recovery.durable_lost > 0 || load->missing_count > 0)
-        log->lost_end = log->end + log->recovery.durable_lost;
     if (log_needs_recovery(log)) {
         log_recovery_done(log);
         log_retention_catch_up(log);
     }
     log_set_state(log, LOG_READY);
-    /* A replica that fetched a compacted log has no epoch below its first batch. */
-    log->lost_epochs = load->epochs_start < 0 || load->epochs_start >= log->local_start;
-    log->lost_transactions = load->lost_snapshot;
-    log->lost_snapshot = load->lost_snapshot ? log->segments[0]->base : 0;
     log_apply_tiering(log);
-    if (load->accepts_damage) log->lost_end = 0;
-    log->damage.accepted = false;
+    log->next_load = LOG_LOAD_PLAIN;
 }
 
 /* The directory has been renamed to -stray. The next such rename needs another UUID. */
@@ -473,22 +478,13 @@ static bool load_must_repeat(struct log *log, const struct load *load, int64_t r
 static void load_failed(const struct load *load, int error)
 {
     struct log *log = load->log;
-    if (load->damaged) {
-        log->damage.corrupt = true;
-        log->damage.start = MIN(MAX(log->segments[0]->base, log->checkpoint.start), load->end);
-        load_note_missing_head(load);
-        log->damage.known_start = log->damage.start;
-        if (log->missing_head.end > 0 && !log->missing_head.maybe_tiered)
-            log->damage.known_start = MIN(log->missing_head.start, log->damage.start);
-        log->damage.end = load->end;
-        log->damage.last_epoch = log_epoch_at(log, load->end - 1);
-    }
     log_close(log);
-    if (load->damaged) {
+    if (error == 0) {
         log_report(log,
-                   "is offline: \"%s\" is corrupt at offset %lld, below the recovery point; "
+                   "is offline: \"%s\" is %s at offset %lld%s; "
                    "unless another replica leads it, see `dohle repair`",
-                   load->path.text, (long long)load->end);
+                   load->path.text, load->unreadable ? "unreadable" : "corrupt",
+                   (long long)load->end, load->unreadable ? "" : ", below the recovery point");
         log_fail(log, LOG_E_DAMAGED);
     } else if (disk_is_temporary(error)) {
         log->load_error = error;
@@ -542,6 +538,13 @@ static void load_report_removals(const struct load *load)
         log_report_removal(log, LOG_REMOVAL_TORN_WRITE, load->end, -1, NULL);
 }
 
+static void load_free(struct load *load)
+{
+    struct mem *mem = load->log->logs->mem;
+    loss_list_free(mem, &load->found);
+    mem_put(mem, load, sizeof(*load));
+}
+
 static void load_finish(struct log_work *work, int64_t result)
 {
     struct load *load = container_of(work, struct load, work);
@@ -555,37 +558,37 @@ static void load_finish(struct log_work *work, int64_t result)
     load_report_removals(load);
     if (log->state == LOG_DELETED) { /* Deleted while it was being opened. */
         log_close(log);
-        mem_put(logs->mem, load, sizeof(*load));
+        load_free(load);
         log_truncation_done(log, LOG_E_DELETED);
         return;
     }
     if (result == -ECANCELED && log->background) { /* Its group ended before it was read. */
         log_close(log);
-        mem_put(logs->mem, load, sizeof(*load));
+        load_free(load);
         return;
     }
     load_report_missing(load); /* Even if loading failed: the indexes are already removed. */
     if (load_must_repeat(log, load, result)) {
-        mem_put(logs->mem, load, sizeof(*load));
+        load_free(load);
         if (log->state == LOG_LOADING) return;
         log_notify(log, LOG_EVENT_READY);
         log_truncation_done(log, log->open_error);
         return;
     }
-    if (log->damage.put_back && load->renamed) {
-        log->damage.put_back = false;
+    if (load->puts_back && load->renamed) {
+        log->next_load = LOG_LOAD_PLAIN;
         log_set_aside_changed(log->directory);
     }
     if (uuid_is_zero(log->topic_id)) log->topic_id = load->topic_id;
+    if (result == 0 && !load_adopt_losses(load)) result = -ENOMEM;
     if (result == 0 && !load->damaged) {
-        load_note_missing_head(load);
         load_ready(load);
         load_report(log);
         load_report_loss(load);
     } else {
         load_failed(load, (int)result);
     }
-    mem_put(logs->mem, load, sizeof(*load));
+    load_free(load);
     log_notify(log, LOG_EVENT_READY);
     if (log_is_readable(log))
         log_truncation_done(log, LOG_OK);
@@ -597,8 +600,17 @@ static void load_finish(struct log_work *work, int64_t result)
 static int load_empty(struct log *log)
 {
     struct logs *logs = log->logs;
-    struct load load = {.log = log, .mem = logs->mem, .wall_ms = io_wall_ms(logs->io)};
+    struct load load = {.log = log,
+                        .mem = logs->mem,
+                        .wall_ms = io_wall_ms(logs->io),
+                        .head_is_known = true,
+                        .accepts_damage = log->next_load == LOG_LOAD_ACCEPTING,
+                        .epochs_start = -1,
+                        .scrub_offset = -1};
     int error = load_ends(&load);
+    if (error == 0) error = load_judge(&load);
+    if (error == 0 && !load_adopt_losses(&load)) error = -ENOMEM;
+    loss_list_free(logs->mem, &load.found);
     assert(error == 0 || error == -ENOMEM);
     if (error < 0) {
         log_close(log);
@@ -634,7 +646,7 @@ int log_load_start(struct log *log)
     load->log = log;
     load->salvage.log = log;
     load->has_dir = true;
-    load->deleted_max = load->epochs_start = -1;
+    load->deleted_max = load->epochs_start = load->scrub_offset = -1;
     load->tiered = log_may_be_tiered(log);
     load->path = log_dir_path(log);
     load->config = log->config;
@@ -643,9 +655,16 @@ int log_load_start(struct log *log)
     load->work.grouped = log_load_is_grouped(log);
     load->wall_ms = io_wall_ms(logs->io);
     load->asked = log->topic_id;
-    load->seeks_holes = log->kind == LOG_KIND_REPLICA && (!log->modified || log->damage.accepted) &&
+    load->configured = log->configured;
+    load->after_clean_shutdown = log->directory->clean && !load->unclean;
+    load->head_is_known = log->kind != LOG_KIND_REPLICA || log->modified;
+    load->puts_back = log->next_load == LOG_LOAD_PUT_BACK;
+    load->accepts_damage = log->next_load == LOG_LOAD_ACCEPTING;
+    const struct log_loss *tail = log_loss_at(log, LOG_LOSS_TAIL);
+    if (load->accepts_damage && tail != NULL && tail->start < tail->end)
+        load->empty_base = tail->end;
+    load->seeks_holes = log->kind == LOG_KIND_REPLICA && (!log->modified || load->accepts_damage) &&
                         !log->config.cleanup_compact;
-    load->accepts_damage = log->damage.accepted;
     load->recovery_point = log->checkpoint.recovery_point;
     load->recover_from = log_needs_recovery(log) ? log->checkpoint.recovery_point : INT64_MAX;
     load->work.kind = LOG_JOB_LOAD;

@@ -6,6 +6,7 @@
 #include "log/format/missing_segments.h"
 #include "log/format/scan.h"
 #include "log/partition/jobs.h"
+#include "log/partition/loss_list.h"
 #include "log/partition/salvage.h"
 
 enum load_file_kind {
@@ -44,12 +45,16 @@ struct load {
         resume_bytes;    /* Where reading the first segment to be recovered begins; 0: its base. */
     bool has_dir;        /* The partition directory exists. */
     bool epochs_rebuild; /* leader-epoch-checkpoint is missing or invalid. */
+    bool configured;     /* `config` is the topic's. */
     bool tiered;         /* log_may_be_tiered(). */
     bool lost_snapshot;  /* See log_lost_snapshot(). */
     bool found_at_start; /* Its directory is older than this process. */
     bool unclean;        /* After an unclean shutdown. */
-    bool damaged;        /* A batch below the recovery point is corrupt. */
-    bool renamed;        /* The directory has its final name; see LOG_KIND_PROMOTED. */
+    bool after_clean_shutdown; /* See log_evidence.clean, */
+    bool head_is_known;        /* and the field of this name. */
+    bool damaged;    /* It cannot go on at `end`: a flushed batch is corrupt, or unreadable. */
+    bool unreadable; /* The reason is the latter. */
+    bool renamed;    /* The directory has its final name; see LOG_KIND_PROMOTED. */
     bool gap_in_transaction;  /* The replay has passed removed batches with a transaction open. */
     bool stray;               /* The directory was another topic's and has been renamed. */
     struct uuid asked;        /* The expected topic ID; zero: any. */
@@ -57,7 +62,9 @@ struct load {
     struct disk_path path;    /* The file or directory last used, for error messages. */
     struct log_config config; /* A copy: the shard may reconfigure the log meanwhile. */
 
+    bool puts_back;         /* See LOG_LOAD_PUT_BACK. */
     bool accepts_damage;    /* See log_accept_damage(). */
+    int64_t empty_base;     /* With that: an empty last segment that follows a hole, or 0. */
     bool has_loss_marker;   /* The directory lists one. */
     bool marked_lost;       /* It applies, or this load has written it. */
     int64_t lost_watermark; /* The checkpointed high watermark if the log ends below it, or 0. */
@@ -68,13 +75,17 @@ struct load {
 
     bool has_verified_file; /* The directory lists VERIFIED_OFFSET_NAME. */
 
+    bool has_state_file; /* The directory lists PARTITION_STATE_NAME. */
     bool seeks_holes;
-    int64_t hole_start, hole_end, hole_inner_end, hole_tail_start; /* For the log's `hole`. */
+    struct loss_list found;  /* The suspected ranges, and at the end the log's other losses. */
+    bool missing_is_current; /* See struct log_verdict. */
+    int64_t scrubbed_wall_ms, scrub_offset; /* From the state file; 0 and -1 without it. */
 
     int64_t deleted_max;    /* Highest base offset of a .deleted file, or -1. */
     uint32_t missing_count; /* Segments of which only indexes remain. */
     int64_t missing_first;  /* Base offset of the first of them. */
     int64_t missing_last;   /* Base offset of the last of them. */
+    bool lacks_segments;    /* One of them is no hole between two other segments. */
 
     struct log_salvage salvage; /* What the job has cut off and kept, */
     enum log_removal_reason salvage_reason;
@@ -84,6 +95,13 @@ struct load {
 /* The path of `name` in the partition directory, or of the directory for NULL. Valid until the next
  * call, and named in the message if loading fails. */
 const char *load_path(struct load *load, const char *name);
+
+/* Whether a file that reading has failed on with `error` counts as missing, if it can be derived.
+ */
+static inline bool load_may_rebuild(int error)
+{
+    return disk_is_bad_path(error) || disk_is_unreadable(error) || error == -EFBIG;
+}
 
 /* load_files.c. Each returns 0 or -errno. */
 MUST_USE int load_list(struct load *load);
@@ -135,11 +153,18 @@ MUST_USE int load_verified_end(struct load *load);
 /* Read MISSING_SEGMENTS_NAME, if the directory lists it. 0 or -errno. */
 MUST_USE int load_read_missing_head(struct load *load);
 
-/* load_loss.c, on the shard, before the log is ready: see log_missing_head.h. */
-void load_note_missing_head(const struct load *load);
+/* load_loss.c, the job's last step: judge the evidence, and complete `found`. 0 or -errno. */
+MUST_USE int load_judge(struct load *load);
 
-/* load_holes.c: once the log has its segments and offsets, set `hole_start` and `hole_end`. 0 or
- * -errno. */
+/* load_loss.c, on the shard, before the log is ready or closed: give it the losses that were found.
+ * False: no memory, and nothing has changed. */
+MUST_USE bool load_adopt_losses(const struct load *load);
+
+/* load_loss.c: add a suspected range to `found`, unless it is there. 0 or -ENOMEM. */
+MUST_USE int load_suspect(struct load *load, enum log_loss_place place, int64_t start, int64_t end);
+
+/* load_holes.c: once the log has its segments and offsets, add its holes to `found`. 0 or -errno.
+ */
 MUST_USE int load_find_holes(struct load *load);
 
 /* load_remote.c: these set `lost_snapshot`. Call the first after opening the segments, and the

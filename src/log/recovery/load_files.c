@@ -16,6 +16,7 @@
 #include "log/format/loss_marker.h"
 #include "log/format/names.h"
 #include "log/format/partition_metadata.h"
+#include "log/format/partition_state.h"
 #include "log/format/verified_offset.h"
 #include "log/partition/partition_dir.h"
 #include "log/recovery/load.h"
@@ -62,7 +63,8 @@ static struct load_name name_parse(const char *name)
 {
     struct load_name out = {.state = NAME_OTHER};
     static const char *const temporary[] = {PARTITION_METADATA_NAME ".tmp",
-                                            CHECKPOINT_EPOCHS ".tmp", "quorum-state.tmp"};
+                                            CHECKPOINT_EPOCHS ".tmp", "quorum-state.tmp",
+                                            PARTITION_STATE_NAME ".tmp"};
     for (size_t i = 0; i < ARRAY_SIZE(temporary); i++)
         if (strcmp(name, temporary[i]) == 0) out.state = NAME_TMP;
     int64_t base;
@@ -134,6 +136,7 @@ static bool list_name(void *context, const char *name)
     listing->load->has_loss_marker |= strcmp(name, LOSS_MARKER_NAME) == 0;
     listing->load->has_missing_file |= strcmp(name, MISSING_SEGMENTS_NAME) == 0;
     listing->load->has_verified_file |= strcmp(name, VERIFIED_OFFSET_NAME) == 0;
+    listing->load->has_state_file |= strcmp(name, PARTITION_STATE_NAME) == 0;
     if (parsed.state != NAME_PLAIN) return true;
     struct load_base *base = base_get(listing->load, parsed.base);
     if (base == NULL) {
@@ -287,7 +290,8 @@ int load_metadata(struct load *load, bool *stray)
     *stray = false;
     int error = disk_read_whole(load->io, load->mem, load_path(load, PARTITION_METADATA_NAME), 4096,
                                 &bytes);
-    if (error == -ENOENT || error == -EFBIG || error == -EISDIR || error == -ENXIO)
+    if (error == -ENOENT || error == -EFBIG || error == -EISDIR || error == -ENXIO ||
+        (disk_is_unreadable(error) && !uuid_is_zero(load->asked)))
         return metadata_rewrite(load);
     if (error < 0) return error;
     bool valid = partition_metadata_parse(view_of(bytes.data, bytes.size_bytes), &load->topic_id);

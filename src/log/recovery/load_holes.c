@@ -4,8 +4,8 @@
  * not every segment is examined. The one before a hole seems to have too many offsets for its size.
  * Segments are therefore examined in that order, until a few have turned out to be complete.
  *
- * Compaction leaves the same trace. It usually leaves gaps inside a segment too, and otherwise
- * log_report_hole() decides once the topic's config is known.
+ * Compaction leaves the same trace. It usually leaves gaps inside a segment too, and otherwise the
+ * segment's check decides once the topic's config is known. The scrubber finds the other holes.
  */
 #include "base/bytes.h"
 #include "log/format/names.h"
@@ -109,6 +109,7 @@ int load_find_holes(struct load *load)
     const struct log *log = load->log;
     struct suspect suspect = {UINT64_MAX, UINT32_MAX};
     uint32_t complete = 0;
+    bool found = false;
     if (!load->seeks_holes) return 0;
     for (uint32_t i = 0; i < EXAMINED_MAX && complete < COMPLETE_MAX; i++) {
         if (!next_suspect(log, &suspect)) break;
@@ -119,15 +120,12 @@ int load_find_holes(struct load *load)
             complete++;
             continue;
         }
-        int compacted = load->hole_end == 0 ? was_compacted(load, log->segments[suspect.index]) : 0;
+        int compacted = found ? 0 : was_compacted(load, log->segments[suspect.index]);
         if (io_is_shortage(compacted)) return compacted;
         if (compacted > 0) return 0;
-        if (next_base == log->end)
-            load->hole_tail_start = end;
-        else
-            load->hole_inner_end = MAX(load->hole_inner_end, next_base);
-        load->hole_start = load->hole_end == 0 ? end : MIN(load->hole_start, end);
-        load->hole_end = MAX(load->hole_end, next_base);
+        found = true;
+        int error = load_suspect(load, LOG_LOSS_HOLE, end, next_base);
+        if (error < 0) return error;
     }
     return 0;
 }

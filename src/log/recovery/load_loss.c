@@ -1,12 +1,16 @@
-/* load_loss.c - finds acknowledged records that a log has lost above its recovery point. */
+/* load_loss.c - gathers the evidence of lost records, and gives the log what evidence.h makes of
+ * it. */
 #include <errno.h>
 
 #include "log/format/loss_marker.h"
-#include "log/log_missing_head.h"
+#include "log/format/partition_state.h"
 #include "log/log_repair.h"
+#include "log/partition/damage.h"
 #include "log/partition/partition_dir.h"
+#include "log/recovery/evidence.h"
 #include "log/recovery/load.h"
 #include "log/recovery/recovery.h"
+#include "gen/problems.h"
 
 int load_check_loss(struct load *load)
 {
@@ -44,48 +48,127 @@ int load_read_missing_head(struct load *load)
     return error;
 }
 
-/* The log start offset according to the stored leader epochs and the checkpoint. */
-static int64_t stored_start(const struct load *load)
+int load_suspect(struct load *load, enum log_loss_place place, int64_t start, int64_t end)
+{
+    for (uint32_t i = 0; i < load->found.count; i++)
+        if (load->found.items[i].start < end && start < load->found.items[i].end) return 0;
+    struct log_loss range = {.start = start, .end = end, .place = place};
+    return loss_list_add(load->mem, &load->found, &range) ? 0 : -ENOMEM;
+}
+
+static int take_state_line(void *context, struct partition_state_line line)
+{
+    struct load *load = context;
+    if (line.kind == PARTITION_STATE_SCRUBBED) {
+        load->scrubbed_wall_ms = line.first;
+        load->scrub_offset = MAX(line.second, -1);
+        return 0;
+    }
+    int64_t start = MAX(line.first, load->log->segments[0]->base);
+    int64_t end = MIN(line.second, load->end);
+    if (start >= end) return 0;
+    return load_suspect(load, line.kind == PARTITION_STATE_HOLE ? LOG_LOSS_HOLE : LOG_LOSS_CORRUPT,
+                        start, end);
+}
+
+static struct log_evidence evidence_of(const struct load *load)
 {
     const struct log *log = load->log;
     int64_t base = log->segments[0]->base;
-    /* A young log may have crashed before it stored any epoch. */
-    int64_t first = load->unclean && load->epochs_rebuild ? 0 : load->epochs_start;
-    if (first < 0) first = load->missing_segments.end > 0 ? load->missing_segments.end : base;
-    /* The retention of Kafka and of earlier releases may not have stored the epochs, but leaves
-     * .deleted files. Compaction leaves them too. */
-    if (load->deleted_max >= first && log->checkpoint.cleaner <= 0) first = base;
-    return MAX(first, log->checkpoint.start);
+    return (struct log_evidence){
+        .start = log->start,
+        .local_start = log->local_start,
+        .first_base = base,
+        .end = load->end,
+        .last_epoch = log_epoch_at(log, load->end - 1),
+        .corrupt = load->damaged,
+        .recovery_point = load->recovery_point,
+        .watermark = log->checkpoint.watermark,
+        .checkpoint_start = log->checkpoint.start,
+        .cleaner = log->checkpoint.cleaner,
+        .clean = load->after_clean_shutdown,
+        .unclean = load->unclean,
+ /* If the log knows of a missing head, this process has written the file. */
+        .after_other_server =
+            log->directory->after_other_server && log_loss_at(log, LOG_LOSS_HEAD) == NULL,
+        .accepted = load->accepts_damage,
+        .head_is_known = load->head_is_known,
+        .has_loss_marker = load->marked_lost,
+        .epochs_invalid = load->epochs_rebuild,
+        .epochs_start = load->epochs_start,
+ /* Too early a start only causes a comparison with the other replicas. */
+        .missing =
+            load->missing_unknown ? (struct missing_segments){0, base}
+               : load->missing_segments,
+        .deleted_max = load->deleted_max,
+        .lacks_snapshot = load->lost_snapshot,
+        .lacks_segments = load->lacks_segments && load->end > 0,
+    };
 }
 
-/* A recovery point of 0 accepts the loss, as log_accept_damage() does. */
-void load_note_missing_head(const struct load *load)
+int load_judge(struct load *load)
+{
+    int error = 0;
+    if (load->has_state_file && !load->head_is_known)
+        error = partition_state_read(load->io, load->mem, log_dir_path(load->log).text,
+                                     take_state_line, load);
+    struct log_evidence evidence = evidence_of(load);
+    struct log_verdict verdict = log_losses_of(&evidence);
+    load->missing_is_current = verdict.missing_is_current && !load->missing_unknown;
+    for (uint32_t i = 0; i < verdict.count && error == 0; i++)
+        if (!loss_list_add(load->mem, &load->found, &verdict.losses[i])) error = -ENOMEM;
+    return error;
+}
+
+static void adopt_head(const struct load *load)
 {
     struct log *log = load->log;
-    if (log->kind != LOG_KIND_REPLICA || log->modified) return;
     int64_t base = log->segments[0]->base;
-    /* Too early a start only causes a comparison with the other replicas. */
-    const struct missing_segments *known =
-        load->missing_unknown ? &(struct missing_segments){0, base} : &load->missing_segments;
+    log_loss_drop(log, LOG_LOSS_HEAD);
+    log->missing_file = load->has_missing_file ? LOG_FILE_OUTDATED : LOG_FILE_ABSENT;
+    if (load->missing_is_current) log->missing_file = LOG_FILE_CURRENT;
     if (load->missing_unknown && base > 0)
         log_report(log,
                    "cannot read \"%s\"; it assumes that other replicas may still have offsets "
                    "below %lld",
                    log_path(log, MISSING_SEGMENTS_NAME).text, (long long)base);
-    int64_t stored = stored_start(load);
-    /* Otherwise the log has been cut since the file was written. */
-    bool applies = known->end > 0 && stored <= known->end && known->end <= base;
-    int64_t start = applies ? MAX(known->start, log->checkpoint.start) : stored;
-    bool current = applies && !load->missing_unknown && known->start == start && known->end == base;
-    log->missing_head.file = current                  ? LOG_FILE_CURRENT
-                             : load->has_missing_file ? LOG_FILE_OUTDATED
-                                                      : LOG_FILE_ABSENT;
-    bool found = applies || stored < base;
-    log->missing_head.start = found ? start : 0;
-    log->missing_head.end = found ? base : 0;
-    log->missing_head.certain = stored < base && load->epochs_start >= 0 && log->directory->clean &&
-                                !load->unclean && load->recovery_point > 0;
-    log->missing_head.maybe_tiered = log->checkpoint.start >= 0;
+}
+
+/* The ranges of an earlier load stay until their checks, as far as the log still has them. */
+static void drop_outdated_ranges(const struct load *load)
+{
+    struct loss_list *list = &load->log->losses->list;
+    for (uint32_t i = list->count; i-- > 0;) {
+        struct log_loss *loss = &list->items[i];
+        if (!log_loss_is_range(loss)) continue;
+        loss->end = MIN(loss->end, load->end);
+        if (loss->start >= load->end || (load->seeks_holes && loss->place == LOG_LOSS_HOLE))
+            loss_list_remove(list, loss);
+    }
+}
+
+bool load_adopt_losses(const struct load *load)
+{
+    struct log *log = load->log;
+    if (load->found.count > 0 && !log_losses_reserve(log, load->found.count)) return false;
+    if (!load->head_is_known) adopt_head(load);
+    if (load->scrubbed_wall_ms > 0 || load->scrub_offset >= 0) {
+        log->scrub.done_wall_ms = MAX(log->scrub.done_wall_ms, load->scrubbed_wall_ms);
+        if (list_empty(&log->scrub.link)) log->scrub.offset = load->scrub_offset;
+    }
+    if (log->losses == NULL) return true;
+    log_loss_drop(log, LOG_LOSS_CORRUPT_TAIL);
+    log_loss_drop(log, LOG_LOSS_EPOCHS);
+    log_loss_drop(log, LOG_LOSS_SNAPSHOT);
+    if (load->accepts_damage) log_loss_drop(log, LOG_LOSS_TAIL);
+    drop_outdated_ranges(load);
+    log->losses->intact_start = MIN(MAX(log->segments[0]->base, log->checkpoint.start), load->end);
+    for (uint32_t i = 0; i < load->found.count; i++) {
+        const struct log_loss *loss = &load->found.items[i];
+        bool listed = log_loss_is_range(loss) && log_has_damage(log, loss->start, loss->end);
+        if (!listed) (void)log_loss_add(log, loss);
+    }
+    return true;
 }
 
 int log_accept_damage(struct log *log)
@@ -95,29 +178,51 @@ int log_accept_damage(struct log *log)
         log_job_is_running(log, LOG_JOB_COMPACTION) || !list_empty(&log->names))
         return LOG_E_BUSY;
     struct log_survey survey = log_survey(log);
-    int64_t end = survey.end;
-    log->damage.empty_base = !log->damage.corrupt && end < log->end ? log->end : 0;
-    if (log->lost_epochs && !log->damage.corrupt) {
+    bool loaded = log_loss_at(log, LOG_LOSS_CORRUPT_TAIL) == NULL;
+    struct log_loss tail = {.start = survey.end,
+                            .end = loaded ? log->end : survey.end,
+                            .place = LOG_LOSS_TAIL,
+                            .state = LOG_LOSS_ACCEPTED};
+    if (!log_loss_add(log, &tail)) return LOG_E_BUSY;
+    if (log_loss_at(log, LOG_LOSS_EPOCHS) != NULL) {
         log->checkpoint.start = survey.start;
         log->logs->changed.start_offsets = true;
     }
     log_close(log);
     log_set_state(log, LOG_CLOSED);
-    log->missing_head.certain = false; /* A follower that returns may still have those records. */
+    struct log_loss *head = log_loss_at(log, LOG_LOSS_HEAD);
+    if (head != NULL) head->state = LOG_LOSS_ACCEPTED; /* A follower may still have the records. */
+    log_loss_drop(log, LOG_LOSS_CORRUPT_TAIL);
     log->error = LOG_OK;
-    log->lost_end = 0;
-    log->marked_lost = log->damage.corrupt = false;
-    log->modified = log->damage.accepted = true;
-    log->checkpoint.recovery_point = MIN(log->checkpoint.recovery_point, end);
-    log->checkpoint.watermark = MIN(log->checkpoint.watermark, end);
+    log->modified = true;
+    log->next_load = LOG_LOAD_ACCEPTING;
+    log->checkpoint.recovery_point = MIN(log->checkpoint.recovery_point, survey.end);
+    log->checkpoint.watermark = MIN(log->checkpoint.watermark, survey.end);
     (void)log_checkpoint_barrier(log->directory);
     log_recovery_require(log);
     return LOG_OK;
 }
 
+/* The holes between two segments, in one message. */
+static void report_holes(const struct load *load)
+{
+    int64_t start = INT64_MAX;
+    int64_t end = 0;
+    for (uint32_t i = 0; i < load->found.count && !load->log->config.cleanup_compact; i++) {
+        if (load->found.items[i].place != LOG_LOSS_HOLE) continue;
+        start = MIN(start, load->found.items[i].start);
+        end = MAX(end, load->found.items[i].end);
+    }
+    if (end == 0 || !load->log->configured) return;
+    log_report(load->log,
+               "is missing segments between offsets %lld and %lld in \"%s\"; see `dohle repair`" SEE_REPLICA_DAMAGED,
+               (long long)start, (long long)end - 1, log_dir_path(load->log).text);
+}
+
 void load_report_loss(const struct load *load)
 {
     const struct log *log = load->log;
+    report_holes(load);
     if (load->lost_watermark > 0 && log->directory->durable_watermarks)
         log_report(log,
                    "has lost offsets %lld to %lld: the log in \"%s\" ends below its high "

@@ -3,9 +3,11 @@
  * Opening trusts an inactive segment's files, whose indexes are loaded at first use, and scans the
  * active segment from its last index entry to find the end. Recovering checks every batch's CRC,
  * rebuilds the indexes, replays epochs and producers, and truncates an invalid tail. No CRC covers
- * a base offset, so a batch that does not follow its predecessor is invalid too. */
+ * a base offset, so a batch that does not follow its predecessor is invalid too. Invalid bytes
+ * among flushed batches become a suspected range of the log, if the replay can do without them. */
 #include <errno.h>
 
+#include "log/format/batch_walk.h"
 #include "log/format/names.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/replay.h"
@@ -89,29 +91,76 @@ static int load_feed_producers(struct load *load, struct index *txns)
 
 /* ---- recovery -------------------------------------------------------------------------------- */
 
-/* DeleteRecords is the way past a corrupt batch, which stays until its segment goes. Steps over the
- * invalid batch at the segment's end so far, if what follows shows that it is below the log start
- * offset. SCAN_BATCH: it has done so. */
-static enum scan_result recover_skip_deleted(struct load *load, struct segment *segment)
+/* The offset after a segment, or INT64_MAX for the last. */
+static int64_t load_segment_end(const struct load *load, const struct segment *segment)
+{
+    uint32_t next = log_segment_floor(load->log, segment->base) + 1;
+    return next < load->log->segment_count ? load->log->segments[next]->base : INT64_MAX;
+}
+
+/* Whether a replay may pass invalid bytes with the offsets from `load->end` to below `end`. They
+ * must have been flushed, or they may be a torn write. A lost transaction marker would leave the
+ * producer state wrong for good, unless DeleteRecords has removed those records. */
+static bool load_may_skip(const struct load *load, int64_t end)
+{
+    const struct log *log = load->log;
+    if (end > load->recovery_point) return false;
+    if (end <= log->checkpoint.start || end <= log->producers.offset_end) return true;
+    return log->kind == LOG_KIND_REPLICA && list_empty(&log->producers.open) &&
+           !producers_have_markers(&log->producers);
+}
+
+/* Go on after the invalid or unreadable bytes at `at_bytes`. SCAN_BATCH: the scan is at the next
+ * intact batch or at the end, and the range is listed. SCAN_BAD: the replay must stop. */
+static enum scan_result load_skip(struct load *load,
+                                  const struct segment *segment,
+                                  uint32_t at_bytes)
 {
     struct scan *scan = &load->scan;
-    int64_t start = MIN(load->log->checkpoint.start, load->recovery_point);
-    if (load->end >= start) return SCAN_BAD;
-    scan->at = segment->size_bytes;
-    scan->crc = false;
-    enum scan_result result = scan_next(scan);
-    scan->crc = true;
-    if (result != SCAN_BATCH) return result;
-    uint64_t after = scan->at;
-    int64_t last = batch_last_offset(&scan->header);
-    result = load_next(load, segment);
-    if (result == SCAN_BATCH) last = scan->header.base_offset - 1;
-    if (result != SCAN_BATCH && result != SCAN_END) return result;
-    if (last < load->end || last >= start) return SCAN_BAD;
-    scan->at = after;
-    segment->size_bytes = (uint32_t)after;
-    load->end = last + 1;
-    return SCAN_BATCH;
+    if (load->end >= load->recovery_point) return SCAN_BAD;
+    bool crc = scan->crc;
+    struct batch_walk walk = {
+        .scan = scan,
+        .base = segment->base,
+        .end = load_segment_end(load, segment),
+        .sparse = !load->configured || load->config.cleanup_compact,
+        .size_bytes = (uint32_t)scan->end,
+        .at_bytes = at_bytes,
+        .next = load->end,
+    };
+    enum batch_walk_step step = BATCH_WALK_SEARCH;
+    while (step == BATCH_WALK_SEARCH)
+        step = batch_walk_next(&walk);
+    scan->crc = crc;
+    if (step == BATCH_WALK_FAILED) return SCAN_FAILED;
+    if (step != BATCH_WALK_DAMAGE) return SCAN_BAD;
+    /* DeleteRecords up to the log end offset is the way past a corrupt last batch. */
+    bool all_deleted = load->log->checkpoint.start == load->recovery_point;
+    int64_t end =
+        walk.damage.end == INT64_MAX && all_deleted ? load->recovery_point : walk.damage.end;
+    if (!load_may_skip(load, end)) return SCAN_BAD;
+    scan->error = load_suspect(load, LOG_LOSS_CORRUPT, load->end, end);
+    scan->at = walk.at_bytes;
+    load->end = end;
+    return scan->error < 0 ? SCAN_FAILED : SCAN_BATCH;
+}
+
+/* As load_next(), but passes the bytes that load_skip() may pass. A read error at which it stops
+ * gives SCAN_BAD too, and sets `unreadable`. `*intact_bytes` is where the result begins. */
+static enum scan_result load_next_intact(struct load *load,
+                                         const struct segment *segment,
+                                         uint32_t *intact_bytes)
+{
+    for (;;) {
+        *intact_bytes = (uint32_t)load->scan.at;
+        enum scan_result result = load_next(load, segment);
+        bool unreadable = result == SCAN_FAILED && disk_is_unreadable(load->scan.error);
+        if (result == SCAN_BATCH || result == SCAN_END || (result == SCAN_FAILED && !unreadable))
+            return result;
+        result = load_skip(load, segment, *intact_bytes);
+        load->unreadable = result == SCAN_BAD && unreadable;
+        if (result != SCAN_BATCH) return result;
+    }
 }
 
 /* Index and replay every valid batch. `*why` is what ended the scan, and `*durable` is the number
@@ -123,15 +172,12 @@ static int recover_scan(struct load *load,
 {
     *durable = segment->size_bytes;
     for (;;) {
-        *why = load_next(load, segment);
-        if (*why == SCAN_BAD) {
-            *why = recover_skip_deleted(load, segment);
-            if (*why == SCAN_BATCH) continue;
-        }
+        uint32_t at_bytes = 0;
+        *why = load_next_intact(load, segment, &at_bytes);
+        if (at_bytes > segment->size_bytes) *durable = segment->size_bytes = at_bytes;
         if (*why == SCAN_FAILED) return (int)load->scan.error;
         if (*why != SCAN_BATCH) return 0;
         const struct batch_header *header = &load->scan.header;
-        uint32_t at_bytes = (uint32_t)(load->scan.at - batch_size(header));
         if (!segment_reserve_entries(load->mem, segment, 1)) return -ENOMEM;
         if (batch_last_offset(header) < load->recovery_point) *durable = (uint32_t)load->scan.at;
         segment_add_batch(segment, load->config.index_interval_bytes, header, at_bytes);
@@ -225,7 +271,10 @@ int load_segment_recover(struct load *load, struct segment *segment, bool *cut)
         found->scanned_bytes += (uint64_t)size - from;
     }
     *cut = why != SCAN_END;
-    if (error == 0 && *cut && load->end < load->recovery_point) load->damaged = true;
+    /* A read error says nothing about what was written, so only an operator lets that be cut. */
+    if (error == 0 && *cut &&
+        (load->end < load->recovery_point || (load->unreadable && !load->accepts_damage)))
+        load->damaged = true;
     if (error == 0 && *cut && !load->damaged)
         error = recover_cut(load, segment, file, (uint64_t)size);
     if (error == 0 && !load->damaged)
@@ -253,7 +302,14 @@ int load_index(struct load *load, struct segment *segment, struct index *index)
                                                             : ".txnindex";
     struct segment_name name = names_segment_file(segment->base, suffix);
     int error = index_load(load->io, load->mem, load_path(load, name.text), LOAD_INDEX_MAX, index);
-    if (error == -EFBIG || disk_is_bad_path(error)) return LOG_NOT_FOUND;
+    if (disk_is_unreadable(error)) { /* Writing a part of a bad sector would fail too. */
+        struct segment_name offsets = names_segment_file(segment->base, ".index");
+        int removed = disk_unlink_if_there(load->io, load_path(load, offsets.text));
+        if (removed == 0) removed = io_disk_sync_dir(load->io, load_path(load, NULL));
+        if (removed == 0) removed = disk_unlink_if_there(load->io, load_path(load, name.text));
+        if (removed < 0) return removed;
+    }
+    if (load_may_rebuild(error)) return LOG_NOT_FOUND;
     return error < 0 ? error : LOG_OK;
 }
 
@@ -277,7 +333,8 @@ static int open_tail(struct load *load, struct segment *segment, struct io_file 
     bool first = from > 0;
     for (;;) {
         enum scan_result result = load_next(load, segment);
-        if (result == SCAN_FAILED) return (int)load->scan.error;
+        if (result == SCAN_FAILED && !disk_is_unreadable(load->scan.error))
+            return (int)load->scan.error;
         if (result == SCAN_END) return LOG_OK;
         if (result != SCAN_BATCH) return LOG_NOT_FOUND;
         int64_t last = batch_last_offset(&load->scan.header);
@@ -297,7 +354,8 @@ int load_first(struct load *load, struct segment *segment, struct io_file *file)
     if (segment->size_bytes == 0) return LOG_OK;
     scan_seek(&load->scan, file, 0, segment->size_bytes);
     enum scan_result result = scan_next(&load->scan);
-    if (result == SCAN_FAILED) return (int)load->scan.error;
+    if (result == SCAN_FAILED && !disk_is_unreadable(load->scan.error))
+        return (int)load->scan.error;
     if (result == SCAN_BATCH) segment->first_timestamp_ms = load->scan.header.max_timestamp;
     return LOG_OK;
 }
@@ -379,7 +437,8 @@ int load_each(struct load *load, int64_t from, int64_t to, int (*feed)(struct lo
         scan_seek(&load->scan, file, 0, segment->size_bytes);
         load->end = segment->base;
         enum scan_result result = SCAN_END;
-        while (error == 0 && (result = load_next(load, segment)) == SCAN_BATCH) {
+        uint32_t at_bytes = 0;
+        while (error == 0 && (result = load_next_intact(load, segment, &at_bytes)) == SCAN_BATCH) {
             int64_t last = batch_last_offset(&load->scan.header);
             load->end = last + 1;
             if (last >= to) break;
@@ -387,6 +446,10 @@ int load_each(struct load *load, int64_t from, int64_t to, int (*feed)(struct lo
         }
         if (error == 0 && result == SCAN_FAILED) error = (int)load->scan.error;
         load_close_file(load, file);
+        if (error == 0 && result == SCAN_BAD && load->unreadable && load->end < to) {
+            load->damaged = true;
+            return -EIO;
+        }
     }
     load->end = end;
     return error;
@@ -474,7 +537,7 @@ int load_producers_snapshot(struct load *load, int64_t at_most)
         load->path = path;
         struct disk_bytes bytes;
         int error = disk_read_whole(load->io, load->mem, path.text, LOAD_INDEX_MAX, &bytes);
-        if (error < 0 && error != -EFBIG && !disk_is_bad_path(error)) return error;
+        if (error < 0 && !load_may_rebuild(error)) return error;
         int result = LOG_E_DAMAGED;
         if (error == 0)
             result = log_load_producers(log, view_of(bytes.data, bytes.size_bytes), at->base,

@@ -1,5 +1,6 @@
 /* remote.c - the offsets, epochs and segments of a tiered log; see log_remote.h. */
 #include "log/log_remote.h"
+#include "log/partition/loss.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/time_query.h"
 #include "log/partition/update.h"
@@ -48,7 +49,7 @@ void log_recheck_failed(struct log *log)
 
 int64_t log_lost_snapshot(const struct log *log)
 {
-    return log->start < log->lost_snapshot ? log->lost_snapshot : 0;
+    return log_lost_snapshot_at(log);
 }
 
 int64_t log_remote_end(const struct log *log)

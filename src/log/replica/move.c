@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "log/partition/jobs.h"
+#include "log/partition/loss.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/read.h"
 #include "log/partition/roll.h"
@@ -316,7 +317,7 @@ static void move_open(struct log_move *move)
         move_pause(move, MOVE_RETRY_MS);
         return;
     }
-    if (log->start < log->lost_snapshot) { /* The copy would not know of the loss. */
+    if (log_lost_snapshot_at(log) > 0) { /* The copy would not know of the loss. */
         move_pause(move, MOVE_RETRY_MS);
         return;
     }
@@ -402,6 +403,7 @@ static void move_read_done(struct io_op *op)
     struct view bytes = view_of(move->buf->data, move->buf->size_bytes);
     bool whole = op->result == (int64_t)bytes.size;
     bool intact = whole && scan_intact_bytes(bytes, &move->range) == bytes.size;
+    move->range.suspect = !intact && !io_is_shortage(op->result);
     log_range_release(&move->range);
     if (!intact || move->dropped) {
         buf_release(move->buf);
@@ -415,7 +417,7 @@ static void move_read_done(struct io_op *op)
         move_fail(move,
                   op->result < 0 ? say_errno((int)op->result) : "a segment file is truncated");
     else if (!intact)
-        move_fail(move, "a record batch is corrupt; find it with `dohle log check`");
+        move_fail(move, "a record batch is corrupt; see `dohle repair`");
 }
 
 static int64_t move_rate(const struct log_move *move)

@@ -12,6 +12,7 @@
 
 #include "log/format/creation_marker.h"
 #include "log/format/names.h"
+#include "log/partition/damage.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
 #include "log/partition/missing_head.h"
@@ -235,7 +236,7 @@ static void swap_segments(struct log *log, struct log *future)
 {
     struct segment **segments = log->segments;
     uint32_t count = log->segment_count, capacity = log->segment_capacity;
-    log_hints_drop(log, NULL);
+    log_forget_positions(log);
     log_hints_drop(future, NULL);
     log->segments = future->segments;
     log->segment_count = future->segment_count;
@@ -263,7 +264,7 @@ static void swap_take(struct log_move *move)
     log->has_dir = log->modified = true;
     log->marked_new = false;
     log->verified.stored = 0;
-    log->missing_head.file = move->paths->missing.end > 0 ? LOG_FILE_OUTDATED : LOG_FILE_ABSENT;
+    log->missing_file = move->paths->missing.end > 0 ? LOG_FILE_OUTDATED : LOG_FILE_ABSENT;
     log->retention.failed = future->retention.failed;
     log_epochs_storing(log);
     log_epochs_stored(log, log->end);

@@ -143,7 +143,7 @@ int logs_put_back(struct logs *logs, const struct logs_replica *replica)
     struct log *log = log_new(directory, replica->topic, replica->partition);
     if (log == NULL) return LOG_E_MEMORY;
     log->suffix_id = names_parse(stray->name).suffix_id;
-    log->damage.put_back = true;
+    log->next_load = LOG_LOAD_PUT_BACK;
     log->has_dir = true;
     log->modified = true; /* So its recovery syncs the new name. */
     log_recovery_require(log);

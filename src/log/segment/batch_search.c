@@ -4,7 +4,7 @@
 int batch_search_run(struct scan *scan, struct batch_search *find)
 {
     struct scan_offsets offsets = {find->least, find->end > 0 ? find->end : INT64_MAX,
-                                   find->expect_last};
+                                   find->expect_last, find->verify ? find->offset : INT64_MAX};
     for (;;) {
         enum scan_result result = scan_next_verified(scan, &offsets);
         if (result == SCAN_FAILED) return scan_failure(scan);

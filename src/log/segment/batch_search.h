@@ -13,6 +13,7 @@ struct batch_search {
     int64_t expect_last;     /* The first batch's last offset according to the index, or -1. */
     int64_t least;           /* No base offset is lower. */
     int64_t end;             /* All batches end below this offset; 0: not known. */
+    bool verify;             /* Check the CRC of the batch with `offset`. */
     uint32_t prefetch_bytes; /* A lookup job first reads this much before `at_bytes`. */
 
     /* The batch that was found. */

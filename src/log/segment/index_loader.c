@@ -33,7 +33,7 @@ static int rebuild(struct index_loader *loader, struct scan *scan)
         if (!index_reserve(scan->mem, &loader->offsets, 1)) return -ENOMEM;
         if (!index_reserve(scan->mem, &loader->times, 2)) return -ENOMEM;
         enum scan_result result = scan_next(scan);
-        if (result == SCAN_FAILED) return (int)scan->error;
+        if (result == SCAN_FAILED && !disk_is_unreadable(scan->error)) return (int)scan->error;
         damaged = result != SCAN_END;
         if (result != SCAN_BATCH) break;
         uint32_t size = batch_size(&scan->header);
@@ -51,8 +51,8 @@ static int rebuild(struct index_loader *loader, struct scan *scan)
         stored.max_timestamp_ms > loader->max_time.max_timestamp_ms)
         loader->max_time = stored;
     segment_index_last_time(&out);
-    int error = index_store(scan->io, loader->offsets_path.text, &loader->offsets);
-    if (error == 0) error = index_store(scan->io, loader->times_path.text, &loader->times);
+    int error = index_replace(scan->io, loader->offsets_path.text, &loader->offsets);
+    if (error == 0) error = index_replace(scan->io, loader->times_path.text, &loader->times);
     loader->offsets.stored = loader->offsets.count;
     loader->times.stored = loader->times.count;
     return disk_is_temporary(error) || disk_is_bad_path(error) ? 0 : error;
@@ -75,7 +75,7 @@ int index_loader_verify_times(struct index_loader *loader,
     scan_seek(scan, file, entered ? from.at_bytes : 0, loader->bytes);
     for (;;) {
         enum scan_result result = scan_next(scan);
-        if (result == SCAN_FAILED) return (int)scan->error;
+        if (result == SCAN_FAILED && !disk_is_unreadable(scan->error)) return (int)scan->error;
         if (result != SCAN_BATCH) break;
         int64_t relative = batch_last_offset(&scan->header) - loader->base;
         if (entered && relative != from.relative) *valid = false;
@@ -99,7 +99,8 @@ int index_loader_run(struct index_loader *loader, struct scan *scan)
     if (error == 0)
         error = index_load(scan->io, scan->mem, loader->times_path.text, INDEX_BYTES_MAX,
                            &loader->times);
-    if (disk_is_bad_path(error) || error == -EFBIG) return rebuild(loader, scan);
+    if (disk_is_bad_path(error) || disk_is_unreadable(error) || error == -EFBIG)
+        return rebuild(loader, scan);
     if (error < 0) return error;
     bool valid = index_valid(&loader->offsets, loader->base, loader->bytes) &&
                  index_valid(&loader->times, loader->base, loader->bytes);

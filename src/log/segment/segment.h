@@ -52,6 +52,7 @@ struct segment {
     struct index txns;
     uint32_t since_index_bytes; /* Appended since the last index entry. */
     uint32_t txns_unverified;   /* Leading entries of `txns` not yet checked against the batches. */
+    bool txns_bad;              /* See log_txn_index_distrust(). */
     bool index_bad;             /* The index files contradict the batches and must be rebuilt. */
 
     struct segment_times max_time;

@@ -44,6 +44,7 @@ struct log_directory {
     /* Found at startup. */
     bool clean;                  /* It had the clean shutdown file. */
     bool durable_watermarks;     /* Its high watermarks covered only durable records. */
+    bool after_other_server;     /* Apache Kafka has stopped cleanly on it since Dohle last did. */
     bool auto_formatted;         /* It has the file LOG_AUTO_FORMAT_NAME. */
     bool metadata_unrecovered;   /* It holds a metadata log that nobody has asked to recover. */
     _Atomic bool entries_synced; /* A recovery has synced the entries that it had. */
@@ -118,7 +119,7 @@ struct log_space_report {
 /* The limits of the node, on which the logs of all shards draw. The first shard allocates them. */
 struct logs_limits {
     struct budget compaction_bytes, index_bytes, disk_bytes;
-    struct rate_limit compaction_rate, move_rate;
+    struct rate_limit compaction_rate, move_rate, scrub_rate;
     struct log_space_report space[NET_SHARDS_MAX];
     _Atomic uint32_t shards_at_disk_limit;
     _Atomic bool awaits_disk;      /* Partitions are offline until a disk is mounted or given up. */
@@ -161,6 +162,7 @@ struct logs {
     struct producer_expiry *expiry;
     struct log_recoveries *recoveries;
     struct log_cleaner *cleaner;
+    struct log_healing *healing;
     struct log_replicas *replicas;
     struct log_truncations *truncations;
     struct log_flusher *flusher;

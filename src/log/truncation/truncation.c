@@ -25,6 +25,7 @@
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
 #include "log/partition/journaling.h"
+#include "log/partition/loss.h"
 #include "log/partition/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/salvage.h"
@@ -41,6 +42,7 @@ struct truncation {
     bool restart;
     bool restore;      /* LOG_RESTORE_SNAPSHOT; `offset` is the log end offset. */
     bool unsealed;     /* A segment that stays has incomplete index files. */
+    bool damaged;      /* The batches at the offset are invalid or unreadable. */
     bool begun;        /* Files have been changed, perhaps not all. */
     struct index txns; /* A copy, of the segment that is cut. */
     uint32_t cut_bytes;
@@ -120,11 +122,11 @@ static int truncation_cut_indexes(struct truncation *job, struct scan *scan)
     scan_seek(scan, loader->file->file, from.at_bytes, job->cut_bytes);
     while ((result = scan_next(scan)) == SCAN_BATCH) {
         int64_t last = batch_last_offset(&scan->header);
-        if (last < end || last - loader->base > INT32_MAX) return -EIO;
+        if (last < end || last - loader->base > INT32_MAX) return -EBADMSG;
         segment_index_batch(&indexes, &scan->header, 0, false);
         end = last + 1;
     }
-    if (result != SCAN_END) return result == SCAN_FAILED ? (int)scan->error : -EIO;
+    if (result != SCAN_END) return result == SCAN_FAILED ? (int)scan->error : -EBADMSG;
     segment_index_last_time(&indexes);
     job->gap = end < job->cut_end;
     return 0;
@@ -143,7 +145,7 @@ static int truncation_find(struct truncation *job, struct scan *scan)
     scan_seek(scan, loader->file->file, found ? from.at_bytes : 0, loader->bytes);
     int result = batch_search_run(scan, &find);
     if (result < 0 || result == LOG_E_MEMORY) return result < 0 ? result : -ENOMEM;
-    if (result != LOG_OK && result != LOG_NOT_FOUND) return -EIO;
+    if (result != LOG_OK && result != LOG_NOT_FOUND) return -EBADMSG;
     bool whole = result == LOG_NOT_FOUND; /* It ends below the offset already. */
     job->cut_bytes = whole ? loader->bytes : find.at_bytes;
     job->cut_end = whole ? job->offset : MIN(job->offset, MAX(find.base_offset, loader->base));
@@ -221,6 +223,7 @@ static int64_t truncation_run(struct io *io, void *argument)
     struct scan scan;
     scan_begin(&scan, io, mem, SCAN_WINDOW_LARGE);
     int error = job->restart ? 0 : truncation_find(job, &scan);
+    job->damaged = error == -EBADMSG || (error < 0 && disk_is_unreadable(scan.error));
     if (error == 0 && !job->restart && log_removal_keeps(job->reason)) {
         struct log_salvage_range tail = {job->index.file->file, job->cut_bytes, job->index.bytes,
                                          job->cut_end};
@@ -270,9 +273,14 @@ static void truncation_finish(struct log_work *work, int64_t result)
     if (result < 0 && !(disk_is_temporary(result) && job->begun)) {
         /* Nothing has changed, or the log goes offline. */
         if (job->begun) log->truncation.recovery_cap = job->recovery_point;
+        bool damaged = job->damaged;
         truncation_free(job);
         if (log->state == LOG_TRUNCATING) log_set_state(log, LOG_READY);
-        if (no_room_to_keep)
+        if (damaged && log->kind == LOG_KIND_REPLICA && log->state == LOG_READY) {
+            log_report(log, "cannot be truncated, because its batches at offset %lld are damaged",
+                       (long long)offset);
+            error = log_await_copy(log);
+        } else if (no_room_to_keep)
             log_warn(log->logs, result, "keep the committed records that the leader lacks, of",
                      log_dir_path(log).text);
         else
@@ -388,6 +396,7 @@ static int truncation_prepare(struct log *log, struct truncation *job)
         if (log->kind == LOG_KIND_REPLICA && !log->config.remote_storage)
             job->missing = (struct missing_segments){
                 job->offset - log->truncation.task->missing_count, job->offset};
+        if (job->missing.end > 0 && !log_losses_reserve(log, 1)) return LOG_E_MEMORY;
     }
     job->recovery_point = log_recovery_point(log);
     return job->epochs.fault == SINK_OK ? LOG_OK : LOG_E_MEMORY;

@@ -16,6 +16,7 @@ struct net_range {
     uint64_t offset;
     const uint8_t *bytes; /* If `file` is NULL. */
     uint32_t size_bytes;
+    bool unreadable; /* Set before `release` if reading the file has failed. */
     void (*release)(struct net_range *range); /* NULL: nothing to release. */
     void *context;                            /* For `release`. */
     struct list link;                         /* Private to net: in request.ranges. */

@@ -2,6 +2,7 @@
  * it, and a model of its batches. Shared by the reload test and the test of job pairs. */
 #pragma once
 
+#include "log/partition/damage.h"
 #include "log/partition/segment_list.h"
 #include "test/storage/rig/script.h"
 
@@ -122,7 +123,7 @@ static inline void jobs_start(struct jobs *jobs)
     };
     jobs_require(jobs, logs_replica(rig->logs, &replica, &jobs->log) == LOG_OK);
     jobs_await(jobs, log_open(jobs->log) == LOG_OK);
-    jobs_require(jobs, jobs->log->lost_end == 0);
+    jobs_require(jobs, log_loss_at(jobs->log, LOG_LOSS_TAIL) == NULL);
 }
 
 static inline struct jobs *jobs_new(uint64_t seed, enum log_ack ack, bool compact)

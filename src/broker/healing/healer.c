@@ -1,0 +1,418 @@
+/* healer.c - see healer.h.
+ *
+ * A round takes the ranges of one replica in the order of their offsets:
+ *
+ *   IDLE -> CHOOSING -> SEEKING <-> WRITING
+ *    ^       ^  |  |       |
+ *    |       |  |  +-> COMMITTING (the ranges of one segment are done)
+ *    |       +--|----------+--+
+ *    +----------+
+ *
+ * A round ends early whenever something does not fit, and the next one starts afresh. */
+#include "broker/healing/healer.h"
+
+#include <errno.h>
+
+#include "broker/broker.h"
+#include "broker/healing/patch.h"
+#include "broker/healing/sources.h"
+#include "gen/problems.h"
+#include "log/compaction/deletions.h"
+#include "log/log_remote.h"
+
+#define POLL_MS            20
+#define RETRY_MIN_MS       100
+#define RETRY_MAX_MS       5000
+#define RETRY_NO_COPY_MS   30000
+#define WAIT_MAX_MS        10000 /* For the log or the remote storage, while other replicas wait. */
+#define HAND_OVER_WAIT_MS  1000  /* Most ranges are healed sooner. */
+#define HAND_OVER_PAUSE_MS 30000
+#define STEPS_PER_TURN     8U
+
+enum healer_state {
+    HEALER_IDLE,
+    HEALER_CHOOSING,
+    HEALER_SEEKING,
+    HEALER_WRITING,
+    HEALER_COMMITTING
+};
+
+struct healer {
+    enum healer_state state;
+    struct replica_key key;
+    int64_t progress_ms;  /* Monotonic: when the round last advanced. */
+    const char *obstacle; /* See struct replica_damage. */
+
+    struct log_loss range; /* The current one, or the last one. */
+    int64_t offset;        /* The next that is wanted of it. */
+    bool is_whole;         /* No offset of it was passed over. */
+    bool is_streak;        /* The source has sent the offsets before `offset`. */
+    bool has_intact_peer;  /* A replica in the ISR has sent batches of it, and has no damage. */
+    struct heal_search search;
+    int64_t resume; /* The lowest offset above `offset` that a source may have. */
+    struct heal_splice splice;
+    struct source source;
+    struct patch patch; /* In HEALER_WRITING: what is still to be put. */
+};
+
+/* The result of a step: 0 to go on at once, or when to try again. */
+#define GO_ON 0
+
+static bool is_in_isr(const struct replica *replica, int32_t broker)
+{
+    return image_ids_have(image_list(replica_metadata(replica), IMAGE_ISR), broker);
+}
+
+/* ---- the end of a round ---------------------------------------------------------------------- */
+
+static int64_t pause_ms(const struct replica *replica)
+{
+    const struct log_loss *range = NULL;
+    for (uint32_t i = 0; (range = log_damaged_range(replica->log, i)) != NULL; i++)
+        if (range->state != LOG_LOSS_NO_COPY)
+            return MIN((int64_t)RETRY_MIN_MS << MIN(replica->damage.attempts, 8U), RETRY_MAX_MS);
+    return RETRY_NO_COPY_MS;
+}
+
+/* `replica` is NULL if it is gone. A review during the round has left `search_ms` 0. */
+static int64_t end_round(struct node *node, struct replica *replica)
+{
+    struct healer *healer = node->replicas->healer;
+    log_heal_end(node->logs);
+    source_clear(&healer->source);
+    healer->state = HEALER_IDLE;
+    node->replicas->damaged_ms = 0;
+    if (replica == NULL || replica->log == NULL) return GO_ON;
+    replica->damage.obstacle = healer->obstacle;
+    if (replica->damage.search_ms == 0) return GO_ON;
+    replica->damage.search_ms = io_now_ms(node->io) + pause_ms(replica);
+    replica->damage.attempts++;
+    return GO_ON;
+}
+
+static int64_t end_round_after(struct replica *replica, int log_result)
+{
+    struct healer *healer = replica->node->replicas->healer;
+    if (log_result == LOG_E_FULL)
+        healer->obstacle = "its log directory has no room for a new copy of the segment";
+    else if (log_result == LOG_E_MEMORY)
+        healer->obstacle = "there is not enough memory (dohle.memory.max)";
+    else if (log_result < 0 && log_result != -ECANCELED)
+        healer->obstacle = "the segment cannot be written again; the broker's log has the reason";
+    return end_round(replica->node, replica);
+}
+
+static int64_t poll_or_end(struct replica *replica)
+{
+    int64_t now_ms = io_now_ms(replica->node->io);
+    if (now_ms < replica->node->replicas->healer->progress_ms + WAIT_MAX_MS)
+        return now_ms + POLL_MS;
+    return end_round(replica->node, replica);
+}
+
+/* ---- leadership ------------------------------------------------------------------------------ */
+
+static void hand_over_if_due(struct replica *replica)
+{
+    struct node *node = replica->node;
+    struct replica_damage *damage = &replica->damage;
+    int64_t now_ms = io_now_ms(node->io);
+    if (!node->replicas->healer->has_intact_peer || !replica_leads(replica)) return;
+    if (damage->hand_over_ms == 0) damage->hand_over_ms = now_ms + HAND_OVER_WAIT_MS;
+    if (now_ms < damage->hand_over_ms || !repair_hand_over(replica)) return;
+    damage->hand_over_ms = now_ms + HAND_OVER_PAUSE_MS;
+    struct view topic = log_topic(replica->log);
+    say(node->say, SAY_WARN, SAY_IN_BROKER,
+        "partition %.*s-%d hands its leadership over, because another replica is intact" SEE_REPLICA_DAMAGED,
+        (int)topic.size, (const char *)topic.data, replica->partition);
+}
+
+/* ---- choosing a range ------------------------------------------------------------------------ */
+
+/* The first checked range that is `from` or follows it, or NULL. */
+static const struct log_loss *range_from(const struct log *log, const struct log_loss *from)
+{
+    const struct log_loss *range = NULL;
+    for (uint32_t i = 0; (range = log_damaged_range(log, i)) != NULL; i++)
+        if (range->state != LOG_LOSS_SUSPECTED &&
+            (range->start != from->start ? range->start > from->start : range->end >= from->end))
+            break;
+    return range;
+}
+
+/* The current range as the log has it now, or NULL. */
+static const struct log_loss *current_range(const struct healer *healer, const struct log *log)
+{
+    const struct log_loss *range = range_from(log, &healer->range);
+    return range != NULL && range->start == healer->range.start && range->end == healer->range.end
+               ? range
+               : NULL;
+}
+
+static void begin_search(struct healer *healer, const struct replica *replica, int64_t offset)
+{
+    healer->offset = offset;
+    healer->resume = healer->range.end;
+    healer->is_streak = false;
+    source_first(&healer->source, replica);
+    healer->state = HEALER_SEEKING;
+}
+
+static int64_t commit(struct node *node)
+{
+    log_heal_commit(node->logs);
+    node->replicas->healer->state = HEALER_COMMITTING;
+    return GO_ON;
+}
+
+static int64_t choose(struct healer *healer, struct replica *replica)
+{
+    struct log *log = replica->log;
+    struct log_loss after = {.start = healer->range.start, .end = healer->range.end + 1};
+    const struct log_loss *range = range_from(log, &after);
+    if (log_heal_status(replica->node->logs) == LOG_OK &&
+        (range == NULL || !log_heal_covers(replica->node->logs, range, range->start)))
+        return commit(replica->node);
+    if (range == NULL) return end_round(replica->node, replica);
+    healer->range = *range;
+    healer->is_whole = true;
+    healer->search = (struct heal_search){.accepted = range->state == LOG_LOSS_ACCEPTED,
+                                          .attempts = replica->damage.attempts};
+    healer->splice = (struct heal_splice){
+        .compacted = log_config_of(log)->cleanup_compact,
+        .cleaned = range->end <= log_cleaned_end(log),
+        .never_held = range->place == LOG_LOSS_HOLE && !log_heal_inserts(log, range),
+        .had_bytes = range->end_bytes - range->at_bytes,
+        .age_ms = INT64_MAX,
+        .delete_retention_ms = log_config_of(log)->delete_retention_ms,
+    };
+    begin_search(healer, replica,
+                 range->place == LOG_LOSS_HEADER ? range->end
+                                                 : MAX(range->start, log_local_start(log)));
+    return GO_ON;
+}
+
+/* ---- seeking its batches --------------------------------------------------------------------- */
+
+static bool replace_whole_log(const struct healer *healer, struct replica *replica)
+{
+    if (!healer->is_whole || !healer->has_intact_peer || heal_splice_is_safe(&healer->splice) ||
+        repair_act(replica, REPAIR_ACTION_REFETCH) != KAFKA_NONE)
+        return false;
+    struct view topic = log_topic(replica->log);
+    say(replica->node->say, SAY_WARN, SAY_IN_BROKER,
+        "partition %.*s-%d is fetched again whole, because offsets %lld to %lld of the other "
+        "replica may not fit the rest of this log" SEE_REPLICA_DAMAGED,
+        (int)topic.size, (const char *)topic.data, replica->partition,
+        (long long)healer->range.start, (long long)healer->range.end - 1);
+    return true;
+}
+
+static void report_no_copy(const struct replica *replica, const struct log_loss *range)
+{
+    struct view topic = log_topic(replica->log);
+    if (range->state == LOG_LOSS_NO_COPY) return;
+    say(replica->node->say, SAY_ERROR, SAY_IN_BROKER,
+        "partition %.*s-%d has no intact copy of offsets %lld to %lld" SEE_RECORDS_LOST,
+        (int)topic.size, (const char *)topic.data, replica->partition, (long long)range->start,
+        (long long)range->end - 1);
+}
+
+/* The search has reached the end of the range. */
+static int64_t end_range(struct healer *healer,
+                         struct replica *replica,
+                         const struct log_loss *range)
+{
+    enum heal_outcome outcome = heal_outcome_of(&healer->search);
+    if (range->place != LOG_LOSS_HEADER && replace_whole_log(healer, replica))
+        return end_round(replica->node, replica);
+    if (!healer->is_whole && outcome == HEAL_RETRY) {
+        healer->obstacle = healer->search.replica_down
+                               ? "a replica that may have them is down"
+                               : "a copy that may have them cannot be read at present";
+        if (healer->search.accepted) return end_round(replica->node, replica);
+    }
+    if (healer->is_whole || outcome == HEAL_GIVE_UP) {
+        int result = log_heal_status(replica->node->logs) == LOG_OK
+                         ? LOG_OK
+                         : log_heal_begin(replica->log, range);
+        if (result != LOG_OK)
+            return result == LOG_LATER ? poll_or_end(replica) : end_round_after(replica, result);
+    } else if (healer->splice.fetched_bytes == 0 && outcome == HEAL_NO_COPY) {
+        report_no_copy(replica, range);
+        log_damage_sought(replica->log, range->start, LOG_LOSS_NO_COPY);
+    }
+    healer->state = HEALER_CHOOSING;
+    return GO_ON;
+}
+
+static void take_response(struct healer *healer,
+                          struct replica *replica,
+                          const struct log_loss *range)
+{
+    struct source *source = &healer->source;
+    bool peer_in_isr = source->kind == SOURCE_REPLICA && is_in_isr(replica, source->broker);
+    struct patch_request request = {
+        .log = replica->log,
+        .range = range,
+        .offset = healer->offset,
+        .least =
+            healer->is_whole && healer->splice.fetched_bytes == 0 ? range->start : healer->offset,
+        .in_sync = peer_in_isr && is_in_isr(replica, replica->node->options.node_id),
+    };
+    healer->patch = patch_of(&request, source->batches);
+    if (healer->patch.found.end > healer->offset) {
+        healer->has_intact_peer |= peer_in_isr && !source->has_damage;
+        log_damage_sought(replica->log, range->start, LOG_LOSS_CERTAIN);
+        healer->state = HEALER_WRITING;
+        return;
+    }
+    if (healer->is_streak) {
+        begin_search(healer, replica, healer->offset);
+        return;
+    }
+    int64_t next = MIN(source->next, healer->patch.next);
+    if (next > healer->offset) healer->resume = MIN(healer->resume, next);
+    healer->search.source_failed |= source->state == SOURCE_FAILED || healer->patch.corrupt;
+    healer->search.replica_down |= source->state == SOURCE_DOWN;
+    source_next(source, replica);
+}
+
+static int64_t seek(struct healer *healer, struct replica *replica, const struct log_loss *range)
+{
+    struct source *source = &healer->source;
+    if (healer->offset >= range->end) return end_range(healer, replica, range);
+    if (source->kind == SOURCE_NONE) {
+        healer->is_whole = false;
+        begin_search(healer, replica, healer->resume);
+        return GO_ON;
+    }
+    if (source->state == SOURCE_UNASKED) source_ask(source, replica, healer->offset);
+    if (source->state == SOURCE_ASKING) return INT64_MAX;
+    int64_t now_ms = io_now_ms(replica->node->io);
+    if (source->state == SOURCE_UNASKED && now_ms < healer->progress_ms + WAIT_MAX_MS)
+        return now_ms + POLL_MS;
+    if (source->state == SOURCE_UNASKED) source->state = SOURCE_FAILED;
+    healer->progress_ms = now_ms;
+    take_response(healer, replica, range);
+    return GO_ON;
+}
+
+/* The next request goes to the same source. */
+static int64_t put_patch(struct healer *healer,
+                         struct replica *replica,
+                         const struct log_loss *range)
+{
+    struct logs *logs = replica->node->logs;
+    struct patch *patch = &healer->patch;
+    int result = log_heal_status(logs) == LOG_OK ? LOG_OK : log_heal_begin(replica->log, range);
+    if (result != LOG_OK)
+        return result == LOG_LATER ? poll_or_end(replica) : end_round_after(replica, result);
+    if (!log_heal_covers(logs, range, patch->found.start)) return commit(replica->node);
+    patch->found.buf = healer->source.buf;
+    log_heal_put(logs, &patch->found);
+    healer->splice.fetched_bytes += patch->found.batches.size;
+    healer->splice.transactional |= patch->transactional;
+    if (patch->first_ms >= 0)
+        healer->splice.age_ms = io_wall_ms(replica->node->io) - patch->first_ms;
+    healer->offset = patch->found.end;
+    healer->state = HEALER_SEEKING;
+    source_clear(&healer->source);
+    /* The sources before it lacked an earlier offset, so they are asked again if it runs out. */
+    healer->is_streak = true;
+    return GO_ON;
+}
+
+/* ---- rounds ---------------------------------------------------------------------------------- */
+
+/* The replica that is due, or NULL. */
+static struct replica *next_replica(struct node *node)
+{
+    struct replicas *replicas = node->replicas;
+    replicas->damaged_ms = INT64_MAX;
+    list_foreach (link, &replicas->damaged) {
+        struct replica *replica = container_of(link, struct replica, damage.link);
+        if (replica->log == NULL || !log_is_ready(replica->log) ||
+            log_damaged_range(replica->log, 0) == NULL) {
+            list_remove(link);
+            replica->damage.hand_over_ms = 0;
+            replica->damage.obstacle = NULL;
+        } else if (replica->damage.search_ms <= io_now_ms(node->io)) {
+            return replica;
+        } else {
+            replicas->damaged_ms = MIN(replicas->damaged_ms, replica->damage.search_ms);
+        }
+    }
+    return NULL;
+}
+
+static int64_t begin_round(struct node *node)
+{
+    struct replicas *replicas = node->replicas;
+    int64_t now_ms = io_now_ms(node->io);
+    if (process_closing(node->process)) return INT64_MAX;
+    if (now_ms < replicas->damaged_ms) return replicas->damaged_ms;
+    if (!replicas_registered(node) || log_heal_status(node->logs) != LOG_NOT_FOUND)
+        return now_ms + POLL_MS;
+    struct replica *replica = next_replica(node);
+    if (replica == NULL) return replicas->damaged_ms;
+    replicas->damaged_ms = 0;
+    if (replicas->healer == NULL) replicas->healer = mem_take(node->mem, sizeof(*replicas->healer));
+    if (replicas->healer == NULL) return now_ms + RETRY_MIN_MS;
+    *replicas->healer = (struct healer){
+        .state = HEALER_CHOOSING, .key = replica->key, .progress_ms = now_ms, .range = {-1, -1}
+    };
+    replica->damage.search_ms = now_ms + 1;
+    list_remove(&replica->damage.link); /* The others go first next time. */
+    list_append(&replicas->damaged, &replica->damage.link);
+    return GO_ON;
+}
+
+static int64_t step(struct node *node)
+{
+    struct healer *healer = node->replicas->healer;
+    if (healer == NULL || healer->state == HEALER_IDLE) return begin_round(node);
+    if (healer->source.state == SOURCE_ASKING) return INT64_MAX;
+    struct replica *replica = replica_find(node, healer->key.topic_id, healer->key.partition);
+    if (replica == NULL || replica->log == NULL || !log_is_ready(replica->log) ||
+        replica_metadata(replica) == NULL || replica->repair.refetch ||
+        process_closing(node->process))
+        return end_round(node, replica);
+    hand_over_if_due(replica);
+    int status = log_heal_status(node->logs);
+    if (status == LOG_LATER) {
+        healer->progress_ms = io_now_ms(node->io);
+        return healer->progress_ms + RETRY_MIN_MS; /* The end of its job starts a turn too. */
+    }
+    if (status != LOG_OK && status != LOG_NOT_FOUND) return end_round_after(replica, status);
+    if (healer->state == HEALER_COMMITTING) {
+        log_heal_end(node->logs);
+        healer->state = HEALER_CHOOSING;
+        return GO_ON;
+    }
+    if (healer->state == HEALER_CHOOSING) return choose(healer, replica);
+    const struct log_loss *range = current_range(healer, replica->log);
+    if (range == NULL) return end_round(node, replica);
+    return healer->state == HEALER_SEEKING ? seek(healer, replica, range)
+                                           : put_patch(healer, replica, range);
+}
+
+int64_t healer_turn(struct node *node)
+{
+    if (list_empty(&node->replicas->damaged) && node->replicas->healer == NULL) return INT64_MAX;
+    int64_t next_ms = GO_ON;
+    for (uint32_t i = 0; i < STEPS_PER_TURN && next_ms == GO_ON; i++)
+        next_ms = step(node);
+    if (next_ms != GO_ON && node->replicas->healer != NULL &&
+        node->replicas->healer->state == HEALER_IDLE)
+        healer_free(node);
+    return next_ms;
+}
+
+void healer_free(struct node *node)
+{
+    struct healer *healer = node->replicas->healer;
+    if (healer == NULL) return;
+    source_clear(&healer->source);
+    node->replicas->healer = mem_put(node->mem, healer, sizeof(*healer));
+}

@@ -1,0 +1,65 @@
+/* patch.c - see patch.h. */
+#include "broker/healing/patch.h"
+
+#include "log/format/batch_walk.h"
+
+/* The same offset in the same leader epoch is the same record. */
+static bool has_right_epoch(const struct patch_request *request, const struct batch_header *header)
+{
+    const struct log *log = request->log;
+    int64_t last = batch_last_offset(header);
+    int32_t own = log_epoch_at(log, last);
+    if (header->magic < 2 || header->leader_epoch == -1 || header->leader_epoch == own) return true;
+    int32_t after = log_epoch_at(log, request->range->end);
+    return request->in_sync && last < log_high_watermark(log) &&
+           header->leader_epoch >= log_epoch_at(log, request->range->start - 1) &&
+           header->leader_epoch <= (after < 0 ? log_epoch_latest(log) : after);
+}
+
+/* Whether the batch continues the patch. If not, `patch` says what the source has instead. */
+static bool continues(const struct patch_request *request,
+                      const struct batch_header *header,
+                      struct patch *patch)
+{
+    const struct log_loss *range = request->range;
+    int64_t first = batch_walk_first(header);
+    int64_t last = batch_last_offset(header);
+    bool has_gap = first > patch->found.end && header->magic >= 2;
+    if (has_gap && !range->sparse) {
+        patch->next = first;
+    } else if (first >= range->end) {
+        patch->found.end = range->end; /* Compaction has removed the rest. */
+    } else if (log_heal_is_filler(header)) {
+        patch->next = MIN(last, range->end) + 1;
+    } else {
+        int64_t least = patch->found.batches.size == 0 ? request->least : patch->found.end;
+        return first >= least && last >= first && last < range->end &&
+               has_right_epoch(request, header);
+    }
+    return false;
+}
+
+struct patch patch_of(const struct patch_request *request, struct view batches)
+{
+    struct patch patch = {
+        .found = {.start = request->offset, .end = request->offset, .batches = VIEW_EMPTY},
+        .next = INT64_MAX,
+        .first_ms = -1,
+    };
+    struct batch_scan scan = batch_scan_of(batches);
+    struct batch_header header;
+    struct view batch;
+    while (patch.found.end < request->range->end && batch_next(&scan, &header, &batch)) {
+        patch.corrupt = !batch_crc_valid(&header, batch);
+        if (patch.corrupt) break;
+        if (patch.found.batches.size == 0 && batch_last_offset(&header) < request->offset) continue;
+        if (!continues(request, &header, &patch)) break;
+        if (patch.found.batches.size == 0) patch.found.batches.data = batch.data;
+        if (header.base_offset == request->range->start) patch.first_ms = header.max_timestamp;
+        patch.found.batches.size += batch.size;
+        patch.found.start = MIN(patch.found.start, batch_walk_first(&header));
+        patch.found.end = batch_last_offset(&header) + 1;
+        patch.transactional |= header.magic >= 2 && (header.attributes & BATCH_TRANSACTIONAL) != 0;
+    }
+    return patch;
+}

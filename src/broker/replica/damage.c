@@ -1,0 +1,119 @@
+/* damage.c - see damage.h. */
+#include "broker/replica/damage.h"
+
+#include "broker/broker.h"
+#include "broker/replica/replica.h"
+#include "broker/security/auth.h"
+#include "gen/describe_log_dirs_request.h"
+#include "gen/describe_log_dirs_response.h"
+#include "log/compaction/deletions.h"
+#include "log/log_heal.h"
+
+/* Longer than the pause between two searches of a replica that cannot heal yet. */
+#define LENDING_MS 60000
+
+/* So many searches take about six seconds. */
+#define BUSY_ATTEMPTS 7U
+
+void replica_damage_review(struct replica *replica)
+{
+    struct replicas *replicas = replica->node->replicas;
+    if (replica->log == NULL) return;
+    log_set_has_copies(replica->log,
+                       replica->replicated || log_config_of(replica->log)->remote_storage);
+    if (log_damaged_range(replica->log, 0) == NULL) return;
+    if (list_empty(&replica->damage.link)) list_append(&replicas->damaged, &replica->damage.link);
+    replica->damage.search_ms = replicas->damaged_ms = 0;
+    replica->damage.attempts = 0;
+    io_wake(replica->node->io);
+}
+
+bool replica_damage_is_busy(const struct replica *replica)
+{
+    const struct log_loss *range = NULL;
+    if (replica->log == NULL || !log_is_ready(replica->log)) return false;
+    for (uint32_t i = 0; (range = log_damaged_range(replica->log, i)) != NULL; i++)
+        if (range->state != LOG_LOSS_NO_COPY && replica->damage.attempts < BUSY_ATTEMPTS)
+            return true;
+    return log_is_being_checked(replica->log);
+}
+
+void replica_damage_lend(struct replica *replica)
+{
+    replica->damage.needed_ms = io_now_ms(replica->node->io) + LENDING_MS;
+}
+
+bool replica_damage_is_lending(const struct replica *replica)
+{
+    return io_now_ms(replica->node->io) < replica->damage.needed_ms;
+}
+
+struct heal_peer replica_damage_describe(const struct replica *replica, int64_t offset)
+{
+    const struct log_loss *range = log_damage_from(replica->log, offset);
+    bool applies = range != NULL && range->start <= offset && range->state != LOG_LOSS_SUSPECTED;
+    return (struct heal_peer){applies ? range->end : -1,
+                              log_damaged_range(replica->log, 0) != NULL};
+}
+
+/* ---- batches that are set aside -------------------------------------------------------------- */
+
+struct lookup {
+    struct set_aside_read read;
+    struct mem *mem;
+    struct request *request; /* NULL: its connection has closed. */
+    struct describe_log_dirs_response *out;
+};
+
+static void lookup_gone(struct request *request)
+{
+    struct lookup *lookup = request->parked;
+    lookup->request = NULL;
+    request_finish(request);
+}
+
+static void lookup_done(struct set_aside_read *read)
+{
+    struct lookup *lookup = container_of(read, struct lookup, read);
+    struct request *request = lookup->request;
+    if (request != NULL) {
+        struct heal_found found = {read->next, sink_view(&read->batches)};
+        if (read->result == LOG_OK) lookup->out->tags = heal_found_write(&request->arena, &found);
+        if (read->result != LOG_OK) lookup->out->error_code = KAFKA_UNKNOWN_SERVER_ERROR;
+        request->gone = NULL;
+        broker_answer(request, lookup->out, !request->arena.failed);
+    }
+    sink_free(&read->batches);
+    mem_put(lookup->mem, lookup, sizeof(*lookup));
+}
+
+/* Every shard gets the request. The first reads, and the partition's keeps its old copies. */
+bool replica_damage_respond_if_requested(struct request *request,
+                                         struct describe_log_dirs_response *out)
+{
+    const struct describe_log_dirs_request *in = request->message;
+    struct node *node = node_of(request->shard);
+    struct heal_wanted wanted;
+    if (!heal_wanted_read(in->tags, &wanted)) return false;
+    if (!auth_is_broker(request)) out->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    struct replica *replica = replica_find(node, wanted.topic_id, wanted.partition);
+    if (out->error_code == KAFKA_NONE && replica != NULL) replica_damage_lend(replica);
+    bool reads = out->error_code == KAFKA_NONE && node->index == 0;
+    struct lookup *lookup =
+        reads && !process_closing(node->process) ? mem_get(node->mem, sizeof(*lookup)) : NULL;
+    if (lookup == NULL) {
+        if (reads) out->error_code = KAFKA_UNKNOWN_SERVER_ERROR;
+        request_reply(request, out);
+        return true;
+    }
+    *lookup = (struct lookup){.mem = node->mem, .request = request, .out = out};
+    lookup->read = (struct set_aside_read){.topic_id = wanted.topic_id,
+                                           .partition = wanted.partition,
+                                           .epoch = wanted.epoch,
+                                           .offset = wanted.offset,
+                                           .done = lookup_done};
+    request->parked = lookup;
+    request->gone = lookup_gone;
+    log_set_aside_read(node->logs, &lookup->read);
+    return true;
+}

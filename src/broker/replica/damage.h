@@ -1,0 +1,42 @@
+/* damage.h - a replica's part in healing damaged ranges (log/log_damage.h), its own and those of
+ * the other replicas. broker/healing fetches the ranges.
+ *
+ * Thread: the shard's. */
+#pragma once
+
+#include "base/list.h"
+#include "core/replication/heal_plan.h"
+
+struct describe_log_dirs_response;
+struct replica;
+struct request;
+
+/* Part of struct replica. Times are monotonic. */
+struct replica_damage {
+    struct list link;     /* In replicas.damaged while its log has damaged ranges. */
+    int64_t search_ms;    /* When their copies are sought next. */
+    uint32_t attempts;    /* Searches since the ranges last changed. */
+    const char *obstacle; /* Static: why the last search has left one unhealed; or NULL. */
+    int64_t hand_over_ms; /* When it hands over, if it still leads with damage; 0: not planned. */
+    int64_t needed_ms;    /* Until then, another replica may need its records. */
+};
+
+/* Its ranges or its partition have changed: seek the copies soon, if it has any ranges. */
+void replica_damage_review(struct replica *replica);
+
+/* Whether its segments are being checked or healed, and that has not failed repeatedly. */
+bool replica_damage_is_busy(const struct replica *replica);
+
+/* Another replica heals a range from this one, or from a copy that this broker has set aside. */
+void replica_damage_lend(struct replica *replica);
+
+/* Whether that has happened lately, so that no copy of the partition may be deleted here. */
+bool replica_damage_is_lending(const struct replica *replica);
+
+/* For the response to a Fetch that heals. The log is open. */
+struct heal_peer replica_damage_describe(const struct replica *replica, int64_t offset);
+
+/* If the DescribeLogDirs request asks for batches that are set aside, add them to `out`, which has
+ * its log directories, and send it. False: it does not ask. */
+MUST_USE bool replica_damage_respond_if_requested(struct request *request,
+                                                  struct describe_log_dirs_response *out);

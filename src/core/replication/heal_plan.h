@@ -1,0 +1,79 @@
+/* heal_plan.h - the decisions about a damaged range of a replica, and the tagged fields with which
+ * brokers ask each other for one.
+ *
+ *   Fetch request, tag 10022                  empty: read any replica, up to its log end offset
+ *   Fetch response, partition, tag 10022      struct heal_peer: int64 damage end, int8 has damage
+ *   DescribeLogDirs request, tag 10023        struct heal_wanted: uuid, int32 partition, int32
+ *                                             leader epoch, int64 offset
+ *   DescribeLogDirs response, tag 10023       int64 next offset, then batches that are set aside
+ *
+ * Both requests need ClusterAction. Apache Kafka and earlier releases ignore the fields, and serve
+ * the Fetch as a consumer's. Pure. */
+#pragma once
+
+#include "base/arena.h"
+
+/* ---- decisions ------------------------------------------------------------------------------- */
+
+/* How the search has ended for offsets that no source has sent. */
+struct heal_search {
+    bool replica_down;  /* A replica's broker is fenced. */
+    bool source_failed; /* A source that runs could not say whether it has them. */
+    bool accepted;      /* An operator has accepted their loss. */
+    uint32_t attempts;  /* Earlier searches since the damage last changed. */
+};
+
+enum heal_outcome {
+    HEAL_RETRY,   /* A copy may still exist. */
+    HEAL_NO_COPY, /* Every source lacks them. */
+    HEAL_GIVE_UP, /* The log goes on without them. */
+};
+
+enum heal_outcome heal_outcome_of(const struct heal_search *search);
+
+/* The batches that were fetched for a whole range, compared with what it had. */
+struct heal_splice {
+    bool compacted;     /* The topic is. */
+    bool cleaned;       /* This replica's cleaner has passed the range. */
+    bool never_held;    /* The replica has copied a log without these offsets. */
+    bool transactional; /* One of the batches is. */
+    uint64_t had_bytes, fetched_bytes;
+    int64_t age_ms; /* Of the batch at the range's first offset; INT64_MAX: none has come. */
+    int64_t delete_retention_ms;
+};
+
+/* Whether the batches fit the rest of this log. If not, a whole new copy is better: a deleted key
+ * could return, or a transaction could lack its start or its marker. */
+bool heal_splice_is_safe(const struct heal_splice *splice);
+
+/* ---- tagged fields --------------------------------------------------------------------------- */
+
+#define HEAL_FETCH_TAGS VIEW("\xa6\x4e\x00")
+bool heal_fetch_is_tagged(struct view tags);
+
+/* What a replica says about itself in a Fetch response. */
+struct heal_peer {
+    int64_t damage_end; /* Of the damaged range that has the fetch offset; -1: none has it. */
+    bool has_damage;    /* Anywhere in its log. */
+};
+
+struct heal_wanted {
+    struct uuid topic_id;
+    int32_t partition;
+    int32_t epoch;
+    int64_t offset;
+};
+
+struct heal_found {
+    int64_t next; /* Without batches: the next offset that is set aside, or INT64_MAX. */
+    struct view batches;
+};
+
+/* The writers return `tags` in `arena`, or the null view without memory. The readers return false
+ * if the field is missing or invalid. `batches` is a view of `tags`. */
+MUST_USE struct view heal_peer_write(struct arena *arena, struct heal_peer peer);
+MUST_USE bool heal_peer_read(struct view tags, struct heal_peer *out);
+MUST_USE struct view heal_wanted_write(struct arena *arena, const struct heal_wanted *wanted);
+MUST_USE bool heal_wanted_read(struct view tags, struct heal_wanted *out);
+MUST_USE struct view heal_found_write(struct arena *arena, const struct heal_found *found);
+MUST_USE bool heal_found_read(struct view tags, struct heal_found *out);

@@ -1,0 +1,77 @@
+/* heal_plan_test.c - when a range is given up, and when fetched batches fit a log. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "core/replication/heal_plan.h"
+
+static void only_an_operator_gives_a_range_up(void **state)
+{
+    (void)state;
+    for (uint32_t bits = 0; bits < 4 * 100; bits++) {
+        struct heal_search search = {.replica_down = (bits & 1U) != 0,
+                                     .source_failed = (bits & 2U) != 0,
+                                     .attempts = bits / 4};
+        assert_int_equal(heal_outcome_of(&search), bits % 4 == 0 ? HEAL_NO_COPY : HEAL_RETRY);
+    }
+}
+
+static void a_failing_source_delays_an_accepted_loss_but_does_not_block_it(void **state)
+{
+    (void)state;
+    struct heal_search search = {.accepted = true, .replica_down = true};
+    assert_int_equal(heal_outcome_of(&search), HEAL_GIVE_UP);
+    search.source_failed = true;
+    assert_int_equal(heal_outcome_of(&search), HEAL_RETRY);
+    search.attempts = 100;
+    assert_int_equal(heal_outcome_of(&search), HEAL_GIVE_UP);
+}
+
+static void compacted_batches_fit_if_no_tombstone_can_have_expired(void **state)
+{
+    (void)state;
+    static const struct {
+        uint64_t fetched_bytes;
+        int64_t age_ms;
+        bool cleaned, safe;
+    } cases[] = {
+        {100, 900, false, true }, /* The same batches. */
+        {50,  900, true,  true }, /* This log has no older value of their keys. */
+        {50,  900, false, false}, /* A tombstone may be gone, and its value still here. */
+        {150, 900, true,  false}, /* A value may return whose tombstone is gone here. */
+        {50,  400, false, true },
+        {150, 400, true,  true },
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct heal_splice splice = {.compacted = true,
+                                     .cleaned = cases[i].cleaned,
+                                     .had_bytes = 100,
+                                     .fetched_bytes = cases[i].fetched_bytes,
+                                     .age_ms = cases[i].age_ms,
+                                     .delete_retention_ms = 1000};
+        assert_int_equal(heal_splice_is_safe(&splice), cases[i].safe);
+        splice.compacted = false;
+        assert_true(heal_splice_is_safe(&splice));
+    }
+}
+
+static void a_log_that_never_had_a_transaction_does_not_get_a_part_of_it(void **state)
+{
+    (void)state;
+    assert_true(heal_splice_is_safe(&(struct heal_splice){.never_held = true}));
+    assert_false(
+        heal_splice_is_safe(&(struct heal_splice){.never_held = true, .transactional = true}));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_an_operator_gives_a_range_up),
+        cmocka_unit_test(a_failing_source_delays_an_accepted_loss_but_does_not_block_it),
+        cmocka_unit_test(compacted_batches_fit_if_no_tombstone_can_have_expired),
+        cmocka_unit_test(a_log_that_never_had_a_transaction_does_not_get_a_part_of_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,158 @@
+/* batch_walk.c - see batch_walk.h. */
+#include "log/format/batch_walk.h"
+
+#include "base/bytes.h"
+#include "log/format/disk.h"
+
+enum verdict { INTACT, INVALID, UNDECIDED };
+
+/* What follows a batch. */
+struct successor {
+    enum { SUCCESSOR_KNOWN, SUCCESSOR_INVALID, SUCCESSOR_UNKNOWN } kind;
+    int64_t first;      /* Its first offset, or that after the segment. */
+    uint32_t end_bytes; /* 0: the segment ends. */
+};
+
+static bool is_about_bytes(const struct scan *scan, enum scan_result result)
+{
+    return result != SCAN_FAILED || disk_is_unreadable(scan->error);
+}
+
+static enum scan_result read_at(const struct batch_walk *walk, uint64_t at_bytes, bool crc)
+{
+    scan_seek(walk->scan, walk->scan->file, at_bytes, walk->size_bytes);
+    walk->scan->crc = crc;
+    return scan_next(walk->scan);
+}
+
+/* Of the batch just read, to which the scan returns. False: scan->error. */
+static bool read_successor(const struct batch_walk *walk, struct successor *out)
+{
+    struct scan *scan = walk->scan;
+    struct batch_header batch = scan->header;
+    uint64_t batch_end = scan->at;
+    enum scan_result result = read_at(walk, batch_end, false);
+    if (!is_about_bytes(scan, result)) return false;
+    *out = (struct successor){result == SCAN_FAILED ? SUCCESSOR_UNKNOWN : SUCCESSOR_INVALID, 0, 0};
+    if (result == SCAN_BATCH)
+        *out = (struct successor){SUCCESSOR_KNOWN, batch_walk_first(&scan->header),
+                                  (uint32_t)scan->at};
+    if (result == SCAN_END)
+        *out = (struct successor){walk->end == INT64_MAX ? SUCCESSOR_UNKNOWN : SUCCESSOR_KNOWN,
+                                  walk->end, 0};
+    scan->header = batch;
+    scan->at = batch_end;
+    return true;
+}
+
+static bool fits(const struct batch_walk *walk, const struct batch_header *header)
+{
+    int64_t first = batch_walk_first(header);
+    int64_t last = batch_last_offset(header);
+    return first >= walk->next && last >= first && last < walk->end &&
+           last - walk->base <= INT32_MAX;
+}
+
+/* A batch that continues the offsets is confirmed by that. Any other needs its successor. */
+static enum verdict examine(struct batch_walk *walk, uint32_t at_bytes)
+{
+    const struct batch_header *header = &walk->scan->header;
+    enum scan_result result = read_at(walk, at_bytes, true);
+    if (!is_about_bytes(walk->scan, result)) return UNDECIDED;
+    if (result != SCAN_BATCH || !fits(walk, header)) return INVALID;
+    bool searching = walk->state == BATCH_WALK_SEARCHING;
+    if (header->magic < 2 || (!searching && header->base_offset == walk->next)) return INTACT;
+    struct successor next;
+    if (!read_successor(walk, &next)) return UNDECIDED;
+    /* A record's value may be a batch too, but other bytes follow that. */
+    if (next.kind != SUCCESSOR_KNOWN)
+        return searching && next.kind == SUCCESSOR_INVALID ? INVALID : INTACT;
+    int64_t end = batch_last_offset(header) + 1;
+    if (next.first < end) {
+        /* One of the two has a wrong base offset. Only a log without gaps shows which. */
+        if (next.first - walk->next != end - header->base_offset)
+            walk->distrusted_bytes = next.end_bytes;
+        return INVALID;
+    }
+    if (!searching || walk->sparse || next.first == end || walk->doubted) return INTACT;
+    walk->doubted = true;
+    return INVALID;
+}
+
+static enum batch_walk_step end_search(struct batch_walk *walk, uint32_t at_bytes, int64_t offset)
+{
+    walk->damage.end = MAX(offset, walk->damage.start);
+    walk->damage.end_bytes = walk->at_bytes = at_bytes;
+    walk->next = walk->damage.end;
+    walk->state = BATCH_WALK_READING;
+    return BATCH_WALK_DAMAGE;
+}
+
+/* Most damage leaves the length of a batch as it was, which saves the search. */
+static enum batch_walk_step begin_search(struct batch_walk *walk)
+{
+    struct scan *scan = walk->scan;
+    walk->damage.start = walk->next;
+    walk->damage.at_bytes = walk->at_bytes++;
+    walk->state = BATCH_WALK_SEARCHING;
+    walk->doubted = false;
+    enum scan_result result = read_at(walk, walk->damage.at_bytes, false);
+    if (!is_about_bytes(scan, result)) return BATCH_WALK_FAILED;
+    uint32_t after = (uint32_t)scan->at;
+    if (result != SCAN_BATCH || after < walk->distrusted_bytes) return BATCH_WALK_SEARCH;
+    bool any_offset = walk->sparse || scan->header.magic < 2;
+    int64_t count = (int64_t)scan->header.last_offset_delta + 1;
+    enum verdict verdict = examine(walk, after);
+    if (verdict == UNDECIDED) return BATCH_WALK_FAILED;
+    walk->doubted = false;
+    int64_t first = batch_walk_first(&scan->header);
+    return verdict == INTACT && (any_offset || first - walk->next == count)
+               ? end_search(walk, after, first)
+               : BATCH_WALK_SEARCH;
+}
+
+static bool may_begin_batch(const struct batch_walk *walk, const uint8_t *bytes, uint32_t at_bytes)
+{
+    uint64_t relative = load_be64(bytes + BATCH_AT_BASE_OFFSET) - (uint64_t)walk->next;
+    return bytes[BATCH_AT_MAGIC] == 2 && relative <= INT32_MAX &&
+           load_be32(bytes + BATCH_AT_LENGTH) <= walk->size_bytes - at_bytes;
+}
+
+/* Examine the next candidate that begins in the current page. */
+static enum batch_walk_step search(struct batch_walk *walk)
+{
+    struct scan *scan = walk->scan;
+    uint32_t from = walk->at_bytes = MAX(walk->at_bytes, walk->distrusted_bytes);
+    if (walk->size_bytes - from < BATCH_HEADER_BYTES)
+        return end_search(walk, walk->size_bytes, walk->end);
+    uint32_t page_end = from - from % IO_DIRECT_BYTES + IO_DIRECT_BYTES;
+    uint32_t to = MIN(page_end, walk->size_bytes - BATCH_MAGIC_BYTES);
+    scan_seek(scan, scan->file, from, walk->size_bytes);
+    struct view bytes = scan_peek(scan, to - from + BATCH_MAGIC_BYTES);
+    if (bytes.null && disk_is_unreadable(scan->error) && to - from > BATCH_MAGIC_BYTES)
+        bytes = scan_peek(scan, to - from); /* Only the next page may be unreadable. */
+    if (bytes.null && !disk_is_unreadable(scan->error)) return BATCH_WALK_FAILED;
+    walk->at_bytes = to;
+    for (uint32_t i = 0; i + BATCH_MAGIC_BYTES < bytes.size; i++) {
+        if (!may_begin_batch(walk, bytes.data + i, from + i)) continue;
+        enum verdict verdict = examine(walk, from + i);
+        if (verdict == UNDECIDED) return BATCH_WALK_FAILED;
+        if (verdict == INTACT) return end_search(walk, from + i, scan->header.base_offset);
+        walk->at_bytes = from + i + 1;
+        break;
+    }
+    return BATCH_WALK_SEARCH;
+}
+
+enum batch_walk_step batch_walk_next(struct batch_walk *walk)
+{
+    assert(walk->at_bytes <= walk->size_bytes);
+    if (walk->state == BATCH_WALK_SEARCHING) return search(walk);
+    if (walk->at_bytes == walk->size_bytes) return BATCH_WALK_END;
+    enum verdict verdict = examine(walk, walk->at_bytes);
+    if (verdict == UNDECIDED) return BATCH_WALK_FAILED;
+    if (verdict == INVALID) return begin_search(walk);
+    walk->at_bytes = (uint32_t)walk->scan->at;
+    walk->next = batch_last_offset(&walk->scan->header) + 1;
+    return BATCH_WALK_BATCH;
+}

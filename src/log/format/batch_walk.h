@@ -1,0 +1,45 @@
+/* batch_walk.h - reads a segment that may be damaged, and tells intact batches from the rest.
+ *
+ * A batch is intact if its CRC matches and its offsets fit between those of its neighbours. After
+ * invalid or unreadable bytes, the walk searches for the next intact batch. Each step reads about
+ * one batch or one page, so a caller can work in slices. For jobs: the calls block. */
+#pragma once
+
+#include "log/format/scan.h"
+
+enum batch_walk_step {
+    BATCH_WALK_BATCH,  /* scan->header is an intact batch, which ends at scan->at. */
+    BATCH_WALK_DAMAGE, /* `damage` is set. An intact batch follows it, or the end. */
+    BATCH_WALK_SEARCH, /* Nothing new; call again. */
+    BATCH_WALK_END,
+    BATCH_WALK_FAILED, /* scan->error is -errno, and says nothing about the bytes. */
+};
+
+struct batch_walk {
+    /* Set by the caller; the rest starts zeroed. */
+    struct scan *scan; /* Its file is the segment's. */
+    int64_t base;      /* Of the segment. */
+    int64_t end;       /* All batches end below this offset; INT64_MAX: it is not known. */
+    bool sparse;       /* Compaction may have left gaps between the offsets. */
+    uint32_t size_bytes;
+    uint32_t at_bytes; /* Of the next batch. It grows with each step of a search too. */
+    int64_t next;      /* No later batch begins below this offset. */
+
+    struct {
+        int64_t start, end; /* The offsets between the intact neighbours. */
+        uint32_t at_bytes, end_bytes;
+    } damage;
+
+    /* Private. */
+    enum { BATCH_WALK_READING, BATCH_WALK_SEARCHING } state;
+    uint32_t distrusted_bytes; /* No search ends below this position. */
+    bool doubted;              /* The search has passed a batch only because a gap follows it. */
+};
+
+MUST_USE enum batch_walk_step batch_walk_next(struct batch_walk *walk);
+
+/* The first offset of a batch. Of a compressed message of magic 0 or 1, only the last is known. */
+static inline int64_t batch_walk_first(const struct batch_header *header)
+{
+    return header->magic < 2 ? batch_last_offset(header) : header->base_offset;
+}

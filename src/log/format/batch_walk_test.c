@@ -1,0 +1,119 @@
+/* batch_walk_test.c - damage costs the batches that it touches, and no wrong batch passes. */
+#include "log/format/batch_walk.h"
+
+#include "base/bytes.h"
+#include "test/storage/rig/rig.h"
+
+#define BATCHES      6U
+#define RECORDS      3
+#define BASE         100
+#define BYTES_MAX    32768U
+#define SECTOR_BYTES 512U
+
+struct sample {
+    struct rig *rig;
+    struct io_file *file;
+    uint8_t bytes[BYTES_MAX];
+    uint32_t at_bytes[BATCHES + 1];
+};
+
+static void sample_make(struct sample *sample, struct rig *rig, uint32_t value_bytes)
+{
+    *sample = (struct sample){.rig = rig};
+    for (uint32_t i = 0; i < BATCHES; i++) {
+        struct buf *buf =
+            rig_batch(rig, &(struct rig_batch){.count = RECORDS, .value_bytes = value_bytes + i});
+        uint8_t *batch = sample->bytes + sample->at_bytes[i];
+        sample->at_bytes[i + 1] = sample->at_bytes[i] + buf->size_bytes;
+        assert_true(sample->at_bytes[i + 1] <= BYTES_MAX);
+        memcpy(batch, buf->data, buf->size_bytes);
+        store_be64(batch + BATCH_AT_BASE_OFFSET, BASE + (uint64_t)i * RECORDS);
+        buf_release(buf);
+    }
+
+    assert_int_equal(io_disk_open(rig->io, disk_join(rig->dir, "segment").text,
+                                  IO_OPEN_WRITE | IO_OPEN_CREATE, &sample->file),
+                     0);
+}
+
+/* The set of the batches that the walk calls intact. Together with the damage, they must cover
+ * every offset once. */
+static uint32_t intact_batches(const struct sample *sample, const uint8_t *bytes)
+{
+    uint32_t size_bytes = sample->at_bytes[BATCHES];
+    assert_int_equal(io_disk_write(sample->rig->io, sample->file, bytes, size_bytes, 0),
+                     size_bytes);
+    struct scan scan;
+    scan_begin(&scan, sample->rig->io, &sample->rig->mem, BYTES_MAX);
+    scan.file = sample->file;
+    struct batch_walk walk = {.scan = &scan,
+                              .base = BASE,
+                              .next = BASE,
+                              .end = BASE + BATCHES * RECORDS,
+                              .size_bytes = size_bytes};
+    uint32_t intact = 0;
+    int64_t next = BASE;
+    for (enum batch_walk_step step; (step = batch_walk_next(&walk)) != BATCH_WALK_END;) {
+        assert_int_not_equal(step, BATCH_WALK_FAILED);
+        if (step == BATCH_WALK_SEARCH) continue;
+        assert_int_equal(step == BATCH_WALK_BATCH ? scan.header.base_offset : walk.damage.start,
+                         next);
+        next = walk.next;
+        if (step == BATCH_WALK_DAMAGE) continue;
+        uint32_t index = (uint32_t)(scan.header.base_offset - BASE) / RECORDS;
+        assert_int_equal(scan.at, sample->at_bytes[index + 1]);
+        intact |= 1U << index;
+    }
+    assert_int_equal(next, walk.end);
+    scan_end(&scan);
+    return intact;
+}
+
+#define ALL_BUT(set) (((1U << BATCHES) - 1) & ~(set))
+
+static void a_flipped_bit_costs_its_batch(void **state)
+{
+    static struct sample sample;
+    sample_make(&sample, *state, 5);
+    for (uint32_t i = 0; i < BATCHES; i++) {
+        for (uint32_t bit = sample.at_bytes[i] * 8; bit < sample.at_bytes[i + 1] * 8; bit++) {
+            uint32_t within = bit / 8 - sample.at_bytes[i];
+            bool is_epoch = within >= BATCH_AT_LENGTH + 4 &&
+                            within < BATCH_AT_MAGIC; /* The caller's to check. */
+            sample.bytes[bit / 8] ^= (uint8_t)(1U << bit % 8);
+            uint32_t intact = intact_batches(&sample, sample.bytes);
+            sample.bytes[bit / 8] ^= (uint8_t)(1U << bit % 8);
+            if (intact != ALL_BUT(is_epoch ? 0 : 1U << i))
+                fail_msg("bit %u of batch %u: %x", within * 8 + bit % 8, i, intact);
+        }
+    }
+    io_disk_close(sample.rig->io, sample.file);
+}
+
+static void a_zeroed_sector_costs_the_batches_in_it(void **state)
+{
+    static struct sample sample;
+    static uint8_t bytes[BYTES_MAX];
+    sample_make(&sample, *state, 1000);
+    for (uint32_t at = 0; at < sample.at_bytes[BATCHES]; at += SECTOR_BYTES) {
+        memcpy(bytes, sample.bytes, sizeof(bytes));
+        memset(bytes + at, 0, SECTOR_BYTES);
+        uint32_t hit = 0;
+        for (uint32_t i = 0; i < BATCHES; i++)
+            if (memcmp(bytes + sample.at_bytes[i], sample.bytes + sample.at_bytes[i],
+                       sample.at_bytes[i + 1] - sample.at_bytes[i]) != 0)
+                hit |= 1U << i;
+        assert_int_equal(intact_batches(&sample, bytes), ALL_BUT(hit));
+    }
+    io_disk_close(sample.rig->io, sample.file);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_flipped_bit_costs_its_batch, rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(a_zeroed_sector_costs_the_batches_in_it, rig_open,
+                                        rig_close),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

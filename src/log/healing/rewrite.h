@@ -1,0 +1,73 @@
+/* rewrite.h - the state of log/log_heal.h. Private to this folder.
+ *
+ * The job owns the struct while it runs, apart from `state` and `dropped`. */
+#pragma once
+
+#include "log/log_heal.h"
+#include "log/partition/damage.h"
+#include "log/partition/salvage.h"
+
+enum rewrite_state {
+    REWRITE_WAITING,  /* For the caller's next put or commit. */
+    REWRITE_COPYING,  /* Jobs copy intact batches, up to the patch or to the end. */
+    REWRITE_SWAPPING, /* A job syncs the new files and renames them. */
+    REWRITE_ADOPTING, /* They are in place, and the log's list of segments needs memory. */
+    REWRITE_UNDOING,  /* A job removes them. */
+    REWRITE_ENDED,    /* With `result`. It no longer holds its log. */
+};
+
+struct rewrite {
+    struct io_op op;
+    struct logs *logs;
+    struct log *log;
+    enum rewrite_state state;
+    bool dropped; /* The caller has called log_heal_end(). */
+    int result;
+    struct log_file *held; /* The segment's old file, for its readers during the swap. */
+
+    /* Input of the jobs. */
+    struct memory_share memory;
+    struct disk_path folder;
+    int64_t source;      /* The base offset of the segment that has the ranges, */
+    uint32_t size_bytes; /* and its size. 0 if the result is a new segment. */
+    bool inserts;        /* The result is a new segment after `source`. */
+    int64_t base;        /* Of the result; -1 until the first patch of a new segment. */
+    int64_t end;         /* Its batches end below this offset. */
+    int64_t log_start;
+    int64_t modified_wall_ms;
+    uint32_t interval_bytes; /* index.interval.bytes */
+    uint32_t segment_bytes;  /* A new segment is committed once it has this size. */
+    struct loss_list ranges;
+    int64_t *bases; /* For a new segment: those of the segments before it. */
+    uint32_t base_count;
+    struct log_patch patch; /* For the commit, it is empty and starts at INT64_MAX. */
+
+    /* Progress of the jobs. */
+    struct io_file *file; /* The source. */
+    struct scan scan;
+    uint32_t at_bytes;   /* In the source. */
+    uint32_t next_range; /* In `ranges`. */
+    int64_t next;        /* All below is written or given up. */
+    bool range_is_short; /* Something of `next_range` was given up. */
+    bool source_bad;     /* It has damage that is not in `ranges`. */
+    bool replaced;       /* The new .log file has its final name. */
+    struct log_salvage salvage;
+    struct loss_list left;            /* What stays damaged. */
+    int64_t healed_count, lost_count; /* Offsets that got batches, or whose loss was accepted. */
+    uint32_t healed_ranges;
+
+    /* The result. */
+    struct io_file *out;
+    struct sink buffer; /* Not written yet. */
+    uint32_t out_bytes; /* Including the buffer. */
+    uint32_t since_index_bytes;
+    struct index offsets, times, txns;
+    struct segment_times max_time;
+    int64_t first_timestamp_ms;
+};
+
+/* rewrite_job.c, on the log directory's worker thread. Each returns LOG_OK or -errno. Copying
+ * returns LOG_LATER until it has written the patch, or for the commit everything. */
+int64_t rewrite_copy(struct io *io, void *argument);
+int64_t rewrite_swap(struct io *io, void *argument);
+int64_t rewrite_undo(struct io *io, void *argument);

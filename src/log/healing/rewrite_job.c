@@ -1,0 +1,346 @@
+/* rewrite_job.c - writes the healed segment, and puts it in place.
+ *
+ * The new files end in .tmp, which loading removes. The indexes get their names first, and the .log
+ * file last, in one rename over the old one. A crash in between leaves the damaged batches with
+ * indexes that may not fit them, which reads notice, and the ranges are healed again.
+ *
+ * Offsets that stay damaged get an empty batch with a wrong CRC. So the new file has no unreadable
+ * sector, and still nobody takes it for intact. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "log/format/batch_walk.h"
+#include "log/format/names.h"
+#include "log/healing/rewrite.h"
+#include "log/partition/replay.h"
+#include "record/crc.h"
+
+#define SLICE_BYTES  (4U * 1024U * 1024U)
+#define BUFFER_BYTES (1024U * 1024U)
+
+/* Healing must not fill the disk, which would stop the other partitions. */
+#define SPARE_BYTES (1024U * 1024U)
+
+/* A larger range is not tried as one batch with a damaged header. */
+#define RESTAMP_BYTES_MAX (16U * 1024U * 1024U)
+
+/* In the order in which they are renamed. */
+static const char *const suffixes[] = {".txnindex", ".timeindex", ".index", ".log"};
+
+static struct disk_path path_of(const struct rewrite *job, int64_t base, const char *suffix)
+{
+    return disk_join(job->folder.text, names_segment_file(base, suffix).text);
+}
+
+static struct disk_path new_path(const struct rewrite *job, const char *suffix)
+{
+    char temporary[32];
+    (void)snprintf(temporary, sizeof(temporary), "%s.tmp", suffix);
+    return path_of(job, job->base, temporary);
+}
+
+bool log_heal_is_filler(const struct batch_header *header)
+{
+    return header->magic == 2 && header->record_count == 0 &&
+           header->producer_id == BATCH_NO_PRODUCER && header->max_timestamp == BATCH_NO_TIMESTAMP;
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+static int flush(struct rewrite *job)
+{
+    struct sink *buffer = &job->buffer;
+    if (buffer->size_bytes == 0) return 0;
+    int64_t put = io_disk_write(job->scan.io, job->out, buffer->data, buffer->size_bytes,
+                                job->out_bytes - buffer->size_bytes);
+    sink_reset(buffer);
+    return put < 0 ? (int)put : 0;
+}
+
+/* Add the batch that has just been put into the buffer. */
+static int index_last(struct rewrite *job, const struct batch_header *header)
+{
+    struct mem *mem = job->scan.mem;
+    uint32_t size = batch_size(header);
+    if (job->buffer.fault != SINK_OK || !index_reserve(mem, &job->offsets, 1) ||
+        !index_reserve(mem, &job->times, 2))
+        return -ENOMEM;
+    if (size > INT32_MAX - job->out_bytes || batch_last_offset(header) - job->base > INT32_MAX)
+        return -EFBIG;
+    assert(batch_last_offset(header) >= job->next);
+    bool due = job->since_index_bytes > job->interval_bytes;
+    if (job->out_bytes == 0) job->first_timestamp_ms = header->max_timestamp;
+    segment_index_batch(
+        &(struct segment_indexes){job->base, &job->offsets, &job->times, &job->max_time}, header,
+        job->out_bytes, due);
+    job->since_index_bytes = (due ? 0 : job->since_index_bytes) + size;
+    job->out_bytes += size;
+    job->next = batch_last_offset(header) + 1;
+    return job->buffer.size_bytes >= BUFFER_BYTES ? flush(job) : 0;
+}
+
+/* Set the fields that no CRC covers. */
+static void stamp(uint8_t *batch, uint32_t size, int64_t offset, int32_t epoch)
+{
+    store_be64(batch + BATCH_AT_BASE_OFFSET, (uint64_t)offset);
+    store_be32(batch + BATCH_AT_LENGTH, size - BATCH_FRAME_BYTES);
+    store_be32(batch + BATCH_AT_LEADER_EPOCH, (uint32_t)epoch);
+    batch[BATCH_AT_MAGIC] = 2;
+}
+
+/* An empty batch for the offsets from `job->next` to below `end`. */
+static int write_empty(struct rewrite *job, int64_t end, int32_t epoch, bool valid)
+{
+    uint8_t batch[BATCH_HEADER_BYTES];
+    struct batch_header header;
+    memset(batch, 0xff, sizeof(batch)); /* No timestamps, producer or sequence. */
+    stamp(batch, sizeof(batch), job->next, epoch);
+    store_be16(batch + BATCH_AT_ATTRIBUTES, 0);
+    store_be32(batch + BATCH_AT_LAST_OFFSET_DELTA, (uint32_t)(end - 1 - job->next));
+    store_be32(batch + BATCH_AT_RECORD_COUNT, 0);
+    uint32_t crc =
+        crc_32c_more(0, batch + BATCH_AT_ATTRIBUTES, sizeof(batch) - BATCH_AT_ATTRIBUTES);
+    store_be32(batch + BATCH_AT_CRC, valid ? crc : ~crc);
+    enum record_fault fault = batch_header_load(view_of(batch, sizeof(batch)), &header);
+    assert(fault == RECORD_OK);
+    sink_put(&job->buffer, batch, sizeof(batch));
+    return index_last(job, &header);
+}
+
+/* ---- intact batches -------------------------------------------------------------------------- */
+
+static int source_failed(struct rewrite *job, int error)
+{
+    job->source_bad = disk_is_unreadable(error) || error == -ENOENT;
+    return error;
+}
+
+/* Copy the batch at `at_bytes`. `range` is the next one, or NULL. */
+static int copy_batch(struct rewrite *job, const struct log_loss *range)
+{
+    struct scan *scan = &job->scan;
+    bool restamps = range != NULL && range->at_bytes == job->at_bytes;
+    if (job->file == NULL) return source_failed(job, -ENOENT);
+    scan_seek(scan, job->file, job->at_bytes,
+              range == NULL || restamps ? job->size_bytes : range->at_bytes);
+    enum scan_result result = scan_next(scan);
+    if (result != SCAN_BATCH)
+        return source_failed(job, result == SCAN_FAILED ? (int)scan->error : -EBADMSG);
+    struct batch_header header = scan->header;
+    struct view batch = scan_batch(scan);
+    if (batch.null) return source_failed(job, (int)scan->error);
+    int64_t end = range == NULL ? job->end : restamps ? range->end : range->start;
+    if (!batch_crc_valid(&header, batch) || batch_walk_first(&header) < job->next ||
+        batch_last_offset(&header) < batch_walk_first(&header) || batch_last_offset(&header) >= end)
+        return source_failed(job, -EBADMSG);
+    sink_put(&job->buffer, batch.data, batch.size);
+    if (restamps && job->buffer.fault == SINK_OK) {
+        stamp(job->buffer.data + job->buffer.size_bytes - batch.size, batch.size,
+              header.base_offset, range->epoch);
+        job->healed_ranges++;
+        job->next_range++;
+    }
+    job->at_bytes += batch.size;
+    return index_last(job, &header);
+}
+
+/* ---- damaged ranges -------------------------------------------------------------------------- */
+
+/* If the range is one batch whose CRC matches, only its header was damaged, and its neighbours show
+ * what that was. LOG_OK: it is written. LOG_NOT_FOUND or -errno. */
+static int write_restamped(struct rewrite *job, const struct log_loss *range)
+{
+    uint32_t size = range->end_bytes - range->at_bytes;
+    struct batch_header header;
+    if (job->file == NULL || size <= BATCH_HEADER_BYTES || size > RESTAMP_BYTES_MAX)
+        return LOG_NOT_FOUND;
+    uint8_t *batch = sink_room(&job->buffer, size);
+    if (batch == NULL) return -ENOMEM;
+    int error = disk_read_exactly(job->scan.io, job->file, batch, size, range->at_bytes);
+    if (error < 0) return disk_is_unreadable(error) ? LOG_NOT_FOUND : error;
+    stamp(batch, size, range->start, range->epoch);
+    if (batch_header_load(view_of(batch, size), &header) != RECORD_OK ||
+        batch_last_offset(&header) != range->end - 1 ||
+        !batch_crc_valid(&header, view_of(batch, size)))
+        return LOG_NOT_FOUND;
+    sink_used(&job->buffer, size);
+    job->healed_count += range->end - range->start;
+    return index_last(job, &header);
+}
+
+/* No batch has come for the range's offsets from `job->next` to below `end`. */
+static int give_up(struct rewrite *job, const struct log_loss *range, int64_t end)
+{
+    job->next = MAX(job->next, range->start);
+    if (job->next == range->start && end == range->end && end > job->next) {
+        int result = write_restamped(job, range);
+        if (result != LOG_NOT_FOUND) return result;
+    }
+    job->next = MAX(job->next, MIN(job->log_start, end)); /* Those records are deleted. */
+    if (end <= job->next) return 0;
+    job->range_is_short = true;
+    int64_t reach = MIN(end, job->base + INT32_MAX); /* Of the segment's relative offsets. */
+    if (range->state == LOG_LOSS_ACCEPTED && reach > job->next) {
+        job->lost_count += reach - job->next;
+        int error = write_empty(job, reach, range->epoch, true);
+        if (error < 0 || reach == end) return error;
+    }
+    struct log_loss left = {.start = job->next, .end = end, .place = range->place};
+    if (!loss_list_add(job->scan.mem, &job->left, &left)) return -ENOMEM;
+    if (range->place == LOG_LOSS_CORRUPT)
+        return reach == end ? write_empty(job, end, range->epoch, false) : -EFBIG;
+    job->next = end;
+    return 0;
+}
+
+static int end_range(struct rewrite *job, const struct log_loss *range)
+{
+    int error = give_up(job, range, range->end);
+    bool replaced = !job->range_is_short && range->start < range->end;
+    job->healed_ranges += !job->range_is_short;
+    /* An earlier rewrite has already set aside what its empty batch stands for. */
+    if (error == 0 && !replaced && job->file != NULL &&
+        range->end_bytes - range->at_bytes != BATCH_HEADER_BYTES)
+        error = log_salvage_corrupt(&job->salvage, &job->scan,
+                                    &(struct log_salvage_range){job->file, range->at_bytes,
+                                                                range->end_bytes, range->start});
+    job->at_bytes = range->end_bytes;
+    job->range_is_short = false;
+    job->next_range++;
+    return error;
+}
+
+static int write_patch(struct rewrite *job, const struct log_loss *range)
+{
+    struct batch_scan batches = batch_scan_of(job->patch.batches);
+    struct batch_header header;
+    struct view batch;
+    int error = give_up(job, range, job->patch.start);
+    while (error == 0 && batch_next(&batches, &header, &batch)) {
+        sink_put(&job->buffer, batch.data, batch.size);
+        error = index_last(job, &header);
+    }
+    job->healed_count += job->patch.end - job->patch.start;
+    job->next = MAX(job->next, job->patch.end);
+    return error;
+}
+
+/* ---- copying --------------------------------------------------------------------------------- */
+
+static int open_files(struct rewrite *job)
+{
+    struct io *io = job->scan.io;
+    struct io_space space;
+    if (io_disk_space(io, job->folder.text, &space) == 0 &&
+        space.free_bytes < (uint64_t)job->size_bytes + SPARE_BYTES)
+        return -ENOSPC;
+    if (job->size_bytes > 0) {
+        int error =
+            io_disk_open(io, path_of(job, job->source, ".log").text, IO_OPEN_READ, &job->file);
+        if (error < 0) job->file = NULL;
+        if (error < 0 && error != -ENOENT) return error;
+    }
+    return disk_create(io, new_path(job, ".log").text, IO_OPEN_TRUNCATE, &job->out);
+}
+
+/* LOG_OK, LOG_LATER or -errno. */
+static int copy_step(struct rewrite *job)
+{
+    const struct log_loss *range =
+        job->next_range < job->ranges.count ? &job->ranges.items[job->next_range] : NULL;
+    int error = 0;
+    if (job->at_bytes < (range == NULL ? job->size_bytes : range->at_bytes) ||
+        (range != NULL && range->place == LOG_LOSS_HEADER))
+        error = copy_batch(job, range);
+    else if (range == NULL)
+        return job->patch.start == INT64_MAX ? LOG_OK : -ECANCELED;
+    else if (job->patch.start >= range->end)
+        error = end_range(job, range);
+    else
+        return write_patch(job, range);
+    return error < 0 ? error : LOG_LATER;
+}
+
+/* It syncs as it goes, so that one large sync at the end does not stall a commit. */
+int64_t rewrite_copy(struct io *io, void *argument)
+{
+    struct rewrite *job = argument;
+    job->scan.io = io;
+    int result = job->out == NULL ? open_files(job) : 0;
+    if (result < 0) return result;
+    uint64_t until_bytes = (uint64_t)job->out_bytes + SLICE_BYTES;
+    do
+        result = copy_step(job);
+    while (result == LOG_LATER && job->out_bytes < until_bytes);
+    int error = result < 0 ? result : flush(job);
+    if (error == 0) error = io_disk_sync(io, job->out);
+    return error < 0 ? error : result;
+}
+
+/* ---- swapping -------------------------------------------------------------------------------- */
+
+/* A new segment's aborted transactions may have begun in earlier segments. Damage in those leaves
+ * the result as good as the log can know it. */
+static int build_txn_index(struct rewrite *job)
+{
+    struct producers producers;
+    uint32_t at = job->base_count;
+    producers_init(&producers, job->scan.mem, 0); /* No seed: the server assigns producer IDs. */
+    int result =
+        replay_snapshot(job->scan.io, path_of(job, job->base, ".snapshot").text, &producers);
+    while (result == LOG_NOT_FOUND && at > 0)
+        result = replay_snapshot(job->scan.io, path_of(job, job->bases[--at], ".snapshot").text,
+                                 &producers);
+    job->scan.crc = true;
+    for (; at < job->base_count && result >= 0; at++) {
+        result =
+            replay_segment(&job->scan, path_of(job, job->bases[at], ".log").text, &producers, NULL);
+        if (disk_is_unreadable(result)) result = LOG_E_DAMAGED;
+    }
+    if (result >= 0)
+        result = replay_segment(&job->scan, new_path(job, ".log").text, &producers, &job->txns);
+    producers_free(&producers);
+    return result == LOG_E_DAMAGED ? -EIO : result;
+}
+
+static int store_indexes(struct rewrite *job, struct io *io)
+{
+    segment_index_last_time(
+        &(struct segment_indexes){job->base, &job->offsets, &job->times, &job->max_time});
+    int error = job->inserts ? build_txn_index(job) : 0;
+    if (error == 0 && job->txns.count > 0)
+        error = index_store(io, new_path(job, ".txnindex").text, &job->txns);
+    if (error == 0) error = index_store(io, new_path(job, ".timeindex").text, &job->times);
+    if (error == 0) error = index_store(io, new_path(job, ".index").text, &job->offsets);
+    return error;
+}
+
+int64_t rewrite_swap(struct io *io, void *argument)
+{
+    struct rewrite *job = argument;
+    job->scan.io = io;
+    /* Retention and format/verified_offset.h rely on the time. */
+    io_disk_set_modified(io, job->out, job->modified_wall_ms);
+    int error = io_disk_sync(io, job->out);
+    if (error == 0) error = store_indexes(job, io);
+    for (size_t i = job->txns.count == 0; i < ARRAY_SIZE(suffixes) && error == 0; i++) {
+        bool last = i + 1 == ARRAY_SIZE(suffixes);
+        if (last) error = io_disk_sync_dir(io, job->folder.text);
+        if (error == 0)
+            error = disk_rename(io, new_path(job, suffixes[i]).text,
+                                path_of(job, job->base, suffixes[i]).text);
+        job->replaced = last && error == 0;
+    }
+    return error < 0 ? error : io_disk_sync_dir(io, job->folder.text);
+}
+
+int64_t rewrite_undo(struct io *io, void *argument)
+{
+    struct rewrite *job = argument;
+    io_disk_close(io, job->out);
+    job->out = NULL;
+    for (size_t i = 0; i < ARRAY_SIZE(suffixes); i++)
+        (void)io_disk_unlink(io, new_path(job, suffixes[i]).text); /* Or the next start does. */
+    return LOG_OK;
+}

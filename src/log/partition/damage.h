@@ -1,0 +1,63 @@
+/* damage.h - a log's list of losses (log/log_damage.h), for the layers that change it.
+ *
+ * A log that has ranges in its list is on log_queues.damaged, where healing/scrub.c finds it.
+ * Thread: the shard's. */
+#pragma once
+
+#include "log/partition/loss_list.h"
+#include "log/partition/partition.h"
+
+struct log_losses {
+    struct log *log;
+    struct loss_list list;
+    struct list link;   /* On log_queues.damaged. */
+    int64_t suspect_ms; /* Monotonic: no suspected range is checked earlier. */
+    int64_t recheck_ms; /* Monotonic: when the other ranges are checked again. */
+    int64_t rechecked;  /* The base offset of the segment that was checked last. */
+    bool check_fails; /* The last one could not read the segment for another reason than damage. */
+    bool unstored;    /* The ranges differ from those in the partition's state file. */
+    /* With LOG_LOSS_CORRUPT_TAIL, the log is not loaded. Its readable records begin here. */
+    int64_t intact_start;
+};
+
+/* The entry of a place that is no range, or NULL. */
+static inline struct log_loss *log_loss_at(const struct log *log, enum log_loss_place place)
+{
+    return log->losses == NULL ? NULL : loss_list_find(&log->losses->list, place);
+}
+
+/* Let the next `more` calls of log_loss_add() succeed. False: no memory. */
+MUST_USE bool log_losses_reserve(struct log *log, uint32_t more);
+
+/* Add a loss, in place of any other at a place that is no range. False: no memory. */
+bool log_loss_add(struct log *log, const struct log_loss *loss);
+
+/* Remove the entry of a place that is no range, if there is one. */
+void log_loss_drop(struct log *log, enum log_loss_place place);
+
+void log_losses_free(struct log *log);
+
+/* The ranges have changed: tell the watchers, and have the state file written. */
+void log_ranges_changed(struct log *log);
+
+/* Whether the range belongs to the segment with this base offset. The log is loaded. */
+bool log_range_is_in(const struct log *log, const struct log_loss *range, int64_t base);
+
+/* The segments' files have been replaced, or are no longer known. Forget the hints, and have the
+ * damaged ranges located again. */
+void log_forget_positions(struct log *log);
+
+/* The first range that has `offset` or lies after it, and that reads must not enter; or NULL. */
+const struct log_loss *log_barrier_from(const struct log *log, int64_t offset);
+
+/* The intact bytes of a segment around a batch. */
+struct log_stretch {
+    uint32_t at_bytes, end_bytes;
+    int64_t offset; /* No batch in them begins below it. */
+};
+
+/* The stretch that has `offset`, or the one after the damaged range that has it. */
+struct log_stretch log_stretch_of(const struct segment *segment, int64_t offset);
+
+/* Where the stretch that has this position ends. */
+uint32_t log_stretch_end(const struct segment *segment, uint32_t at_bytes);
