@@ -233,6 +233,24 @@ bool survey_partition(const struct survey *survey,
 
 /* ---- set-aside records ----------------------------------------------------------------------- */
 
+void survey_each_copy(const struct describe_log_dirs_response *report,
+                      void (*each)(void *context,
+                                   struct view topic,
+                                   int32_t partition,
+                                   const struct replica_copy *copy),
+                      void *context)
+{
+    for (int32_t t = 0; t < report->results.items->topics.count; t++) {
+        const reported_topic *topic = &report->results.items->topics.items[t];
+        for (int32_t p = 0; p < topic->partitions.count; p++) {
+            struct replica_copy copy = {0};
+            uint64_t eligible = 0;
+            if (repair_copy_read(topic->partitions.items[p].tags, &copy, &eligible))
+                each(context, topic->name, topic->partitions.items[p].partition_index, &copy);
+        }
+    }
+}
+
 void survey_each_set_aside(const struct describe_log_dirs_response *report,
                            void (*each)(void *context, const struct survey_set_aside *entry),
                            void *context)
@@ -255,9 +273,12 @@ void survey_each_set_aside(const struct describe_log_dirs_response *report,
 static int16_t action_error(const void *response)
 {
     const struct alter_replica_log_dirs_response *out = response;
-    if (out->results.count != 1 || out->results.items->partitions.count != 1)
+    if (out->results.count != 1 || out->results.items->partitions.count < 1)
         return KAFKA_UNKNOWN_SERVER_ERROR;
-    return out->results.items->partitions.items->error_code;
+    int16_t error = KAFKA_NONE;
+    for (int32_t i = 0; i < out->results.items->partitions.count && error == KAFKA_NONE; i++)
+        error = out->results.items->partitions.items[i].error_code;
+    return error;
 }
 
 static const char *advice_for(int16_t error)
@@ -265,6 +286,7 @@ static const char *advice_for(int16_t error)
     switch (error) {
     case KAFKA_CLUSTER_AUTHORIZATION_FAILED:
         return "this needs the Alter permission on the cluster";
+    case KAFKA_INVALID_REQUEST: return "its release cannot do that";
     case KAFKA_ELECTION_NOT_NEEDED: return "another broker leads it now, so nothing was changed";
     case KAFKA_NOT_ENOUGH_REPLICAS: return "no other replica is in sync to fetch it from";
     case KAFKA_UNSUPPORTED_VERSION: return "this needs metadata.version 3.7-IV2 or later";
@@ -279,6 +301,16 @@ bool survey_act(const struct survey *survey,
                 enum repair_action action,
                 const struct survey_target *target)
 {
+    int32_t partition = target->partition;
+    return survey_act_on_all(survey, action, target, &partition, 1);
+}
+
+bool survey_act_on_all(const struct survey *survey,
+                       enum repair_action action,
+                       const struct survey_target *target,
+                       int32_t *partitions,
+                       int32_t count)
+{
     struct talk *talk = survey->talk;
     const struct survey_broker *broker = find_broker(survey, target->broker);
     /* Any other broker would take the request for a move. */
@@ -290,9 +322,8 @@ bool survey_act(const struct survey *survey,
         return false;
     }
     uint8_t tags[REPAIR_BYTE_TAGS_BYTES];
-    int32_t index = target->partition;
     struct alter_replica_log_dirs_request_alter_replica_log_dir_topic topic = {
-        .name = target->topic, .partitions = {&index, 1}
+        .name = target->topic, .partitions = {partitions, count}
     };
     struct alter_replica_log_dirs_request_alter_replica_log_dir directory = {
         .path = action == REPAIR_ACTION_DELETE ? target->directory : VIEW_EMPTY,
@@ -316,7 +347,7 @@ bool survey_act(const struct survey *survey,
         return true;
     talk_report(talk, TALK_ERROR, "%s: broker %d did not repair %.*s-%d: %s",
                 kafka_error_name(error), target->broker, (int)target->topic.size,
-                (const char *)target->topic.data, index, advice_for(error));
+                (const char *)target->topic.data, partitions[0], advice_for(error));
     return false;
 }
 

@@ -68,10 +68,25 @@ void survey_each_set_aside(const struct describe_log_dirs_response *report,
                            void (*each)(void *context, const struct survey_set_aside *entry),
                            void *context);
 
+/* Call `each` for the replicas in a broker's report. Their `broker` and `eligible` are not set. */
+void survey_each_copy(const struct describe_log_dirs_response *report,
+                      void (*each)(void *context,
+                                   struct view topic,
+                                   int32_t partition,
+                                   const struct replica_copy *copy),
+                      void *context);
+
 /* Have a broker carry out the action. False: it failed, which was reported. */
 MUST_USE bool survey_act(const struct survey *survey,
                          enum repair_action action,
                          const struct survey_target *target);
+
+/* The same for `count` partitions of the target's topic, in place of its one. */
+MUST_USE bool survey_act_on_all(const struct survey *survey,
+                                enum repair_action action,
+                                const struct survey_target *target,
+                                int32_t *partitions,
+                                int32_t count);
 
 /* After the loss of this broker's replica was accepted: wait until it can be elected, or the
  * partition has a new leader. Returns the partition's state then, or NULL after reporting why not.

@@ -9,9 +9,9 @@
 
 /* By enum repair_choice, from its second value on. */
 static const char *const choice_options[] = {
-    "accept-loss",        "put-back",     "refetch",      "delete-set-aside",
-    "keep-copy",          "force-replay", "restore-meta", "set-metadata-aside",
-    "copy-metadata-from", NULL,
+    "accept-loss", "put-back",     "refetch",      "delete-set-aside",   "scrub",
+    "keep-copy",   "force-replay", "restore-meta", "set-metadata-aside", "copy-metadata-from",
+    NULL,
 };
 
 bool repair_selects(const struct repair_run *run, const struct survey_set_aside *entry)
@@ -73,11 +73,12 @@ void repair_list_set_aside(struct repair_run *run,
 
 void repair_keep_set_aside(struct repair_run *run,
                            int32_t broker,
-                           const struct survey_set_aside *entry)
+                           const struct survey_set_aside *entry,
+                           const char *who)
 {
-    findings_problem(run, "%.*s/%.*s was not deleted, because an offline partition may need it.",
+    findings_problem(run, "%.*s/%.*s was not deleted, because %s may need it.",
                      (int)entry->directory.size, (const char *)entry->directory.data,
-                     (int)entry->name.size, (const char *)entry->name.data);
+                     (int)entry->name.size, (const char *)entry->name.data, who);
     list_deletion(run, broker, entry);
 }
 
@@ -117,6 +118,8 @@ static const char *place_conflict_of(const struct repair_run *run, bool stopped)
     bool named = stopped && run->choice == CHOICE_PUT_BACK;
     if (stopped && (run->broker >= 0 || run->choice == CHOICE_REFETCH))
         return "--broker and --refetch are for a running cluster; omit --data and --node-config";
+    if (stopped && run->choice == CHOICE_SCRUB)
+        return "--scrub is for a running cluster; on a stopped node, run `dohle log check DIR`";
     if (!stopped && (of_node || run->choice == CHOICE_KEEP_COPY || cli_has(run->cli, "cluster-id")))
         return "this is for a stopped node; give --node-config FILE or --data DIR";
     if (view_is(view_of_string(cli_value(run->cli, "cluster-id")), "ID"))
@@ -140,7 +143,8 @@ static const char *selection_conflict_of(const struct repair_run *run, bool stop
     if (run->choice == CHOICE_REFETCH)
         return run->topic.null || run->broker < 0 ? "--refetch needs TOPIC and --broker" : NULL;
     if (selected && cli_has(run->cli, "all")) return "--all excludes TOPIC, --broker and --name";
-    if (run->choice != CHOICE_LIST && !selected && !cli_has(run->cli, "all"))
+    if (run->choice != CHOICE_LIST && run->choice != CHOICE_SCRUB && !selected &&
+        !cli_has(run->cli, "all"))
         return "say what this is for: TOPIC [PARTITION], --broker ID or --all";
     return NULL;
 }
@@ -167,13 +171,17 @@ static const struct cli_option options[] = {
     CLI_FLAG(
         "accept-loss",
         0,
-        "Let the best copy of an offline partition lead. On a stopped node, give up what its journals cannot replay."),
+        "Let the best copy of an offline partition lead, or go on without the damaged ranges of TOPIC that no copy has. On a stopped node, give up what its journals cannot replay."),
     CLI_FLAG(
         "put-back",
         0,
         "Use a set-aside partition directory again, where the replica has none. On a stopped node, also replay a set-aside journal."),
     CLI_FLAG("refetch", 0, "Set the replica on --broker aside, and fetch it from another one."),
     CLI_FLAG("delete-set-aside", 0, "Delete set-aside records for good."),
+    CLI_FLAG(
+        "scrub",
+        0,
+        "Have the brokers read all records now, and wait until they have healed what they can. Then list what is left."),
     CLI_OPTION(
         "keep-copy",
         0,
@@ -217,10 +225,10 @@ const struct cli_command command_repair = {
         "--node-config or --data, it says why a stopped node does not start. "
         "For each, it says what happened, which offsets each choice keeps and loses, and the command. "
         "It also lists set-aside records. The exit code is 1 if there is a problem.\n\n"
-        "It changes nothing unless you give a choice, which is one of the first nine options. A choice "
+        "It changes nothing unless you give a choice, which is one of the first ten options. A choice "
         "can be repeated.\n\n"
-        "Each problem has a name, which `dohle help NAME` explains. This command does not read old "
-        "records; `dohle log check` does.\n\n"
+        "Each problem has a name, which `dohle help NAME` explains. Old records are read only "
+        "with --scrub.\n\n"
         "    dohle repair\n"
         "    dohle repair --node-config /etc/dohle/server.properties\n"
         "    dohle repair orders 0 --accept-loss",

@@ -13,6 +13,7 @@ enum repair_choice {
     CHOICE_PUT_BACK,
     CHOICE_REFETCH,
     CHOICE_DELETE,
+    CHOICE_SCRUB,
     CHOICE_KEEP_COPY,
     CHOICE_FORCE_REPLAY, /* This and the following are for a whole stopped node. */
     CHOICE_RESTORE_META,
@@ -79,10 +80,12 @@ void repair_list_set_aside(struct repair_run *run,
                            int32_t broker,
                            const struct survey_set_aside *entry);
 
-/* Refuse to delete them without --name, because an offline partition may need them. */
+/* Refuse to delete them without --name, because `who` may need them. */
+#define REPAIR_OFFLINE_PARTITION "an offline partition"
 void repair_keep_set_aside(struct repair_run *run,
                            int32_t broker,
-                           const struct survey_set_aside *entry);
+                           const struct survey_set_aside *entry,
+                           const char *who);
 
 struct repair_option {
     const char *name, *value;
@@ -91,6 +94,18 @@ struct repair_option {
 /* Append " --NAME VALUE" to a printed command of `capacity` bytes, quoted for a shell if need be.
  */
 void repair_add_option(char *command, size_t capacity, struct repair_option option);
+
+/* ---- repair_damage.c ------------------------------------------------------------------------- */
+
+/* A note for each broker that is scrubbing selected replicas. */
+void repair_list_scrubs(struct repair_run *run, const struct survey *survey);
+
+/* Wait until no broker checks or heals a selected replica, and take the survey again. This renews
+ * the talk and its metadata. False: it failed, which was reported. */
+MUST_USE bool repair_await_brokers(struct repair_run *run, struct survey *survey);
+
+/* Start a scrub of the selected replicas, and then do the same. */
+MUST_USE bool repair_scrub(struct repair_run *run, struct survey *survey);
 
 /* ---- repair_duplicates.c --------------------------------------------------------------------- */
 

@@ -16,9 +16,10 @@ struct cluster_run {
     struct repair_run *run;
     struct survey survey;
     int32_t broker; /* Whose set-aside records are being visited. */
-    /* The offline partitions: all of them for CHOICE_DELETE, else those that need an election. */
+    /* For CHOICE_DELETE, the partitions that may need records. Else those that need an election. */
     struct survey_partition *offline;
     uint32_t offline_count;
+    bool has_accepted_ranges;
     bool has_down_replica; /* In a partition that has a leader. */
 };
 
@@ -195,7 +196,7 @@ static void list_online(struct repair_run *run, const struct survey_partition *p
                 run, NULL,
                 "Stop broker %d, and run `dohle repair --node-config FILE` on its machine. Remove the cause that its log names, and start it. Nothing is lost.",
                 copy->broker);
-        } else if (copy->hole_end > 0) {
+        } else if (copy->hole_end > 0 && !copy->heals) {
             struct text choice = {""};
             add(&choice, "--refetch --broker %d", copy->broker);
             findings_name(run, PROBLEM_REPLICA_DAMAGED);
@@ -219,21 +220,46 @@ static void list_online(struct repair_run *run, const struct survey_partition *p
     }
 }
 
-/* Whether a partition that may have records in this entry is offline. A journal can have those of
- * any partition of its broker. */
-static bool is_needed(const struct cluster_run *cluster, const struct survey_set_aside *entry)
+static bool is_offline(const struct survey_partition *partition)
 {
-    for (uint32_t i = 0; i < cluster->offline_count; i++) {
-        const struct survey_partition *partition = &cluster->offline[i];
-        for (uint32_t k = 0; entry->topic.size == 0 && k < partition->count; k++)
-            if (partition->copies[k].broker == cluster->broker) return true;
-        if (entry->topic.size > 0 && entry->partition == partition->state->partition_index &&
-            partition->topic.size >= entry->topic.size && /* The entry's name may be shortened. */
-            (partition->topic.size == entry->topic.size || entry->name.size >= NAME_MAX) &&
-            memcmp(partition->topic.data, entry->topic.data, entry->topic.size) == 0)
+    return partition->plan.exit > REPAIR_AUTOMATIC;
+}
+
+/* Whether a replica has damaged ranges or an unfinished copy. The one on `broker`, or for -1 any,
+ * also counts as unfinished while it is outside the ISR. */
+static bool is_incomplete(const struct survey_partition *partition, int32_t broker)
+{
+    struct image_ids isr = {partition->state->isr_nodes.items,
+                            (uint32_t)MAX(partition->state->isr_nodes.count, 0)};
+    for (uint32_t i = 0; i < partition->count; i++) {
+        const struct replica_copy *copy = &partition->copies[i];
+        if (copy->hole_end > 0 ||
+            (copy->condition >= COPY_PARTIAL && copy->condition <= COPY_SET_ASIDE) ||
+            ((broker < 0 || copy->broker == broker) && !image_ids_have(isr, copy->broker)))
             return true;
     }
     return false;
+}
+
+/* Who may need the records in this entry, or NULL. A journal can have those of any partition of its
+ * broker. */
+static const char *needed_by(const struct cluster_run *cluster,
+                             const struct survey_set_aside *entry)
+{
+    for (uint32_t i = 0; i < cluster->offline_count; i++) {
+        const struct survey_partition *partition = &cluster->offline[i];
+        for (uint32_t k = 0;
+             entry->topic.size == 0 && is_offline(partition) && k < partition->count; k++)
+            if (partition->copies[k].broker == cluster->broker) return REPAIR_OFFLINE_PARTITION;
+        if (entry->topic.size == 0 || entry->partition != partition->state->partition_index ||
+            partition->topic.size < entry->topic.size || /* The entry's name may be shortened. */
+            (partition->topic.size != entry->topic.size && entry->name.size < NAME_MAX) ||
+            memcmp(partition->topic.data, entry->topic.data, entry->topic.size) != 0)
+            continue;
+        if (is_offline(partition)) return REPAIR_OFFLINE_PARTITION;
+        if (is_incomplete(partition, cluster->broker)) return "a damaged or unfinished replica";
+    }
+    return NULL;
 }
 
 static void handle_set_aside(struct cluster_run *cluster, const struct survey_set_aside *entry)
@@ -243,8 +269,8 @@ static void handle_set_aside(struct cluster_run *cluster, const struct survey_se
     if (!repair_selects(run, entry)) return;
     if (run->choice == CHOICE_LIST)
         repair_list_set_aside(run, cluster->broker, entry);
-    else if (is_needed(cluster, entry))
-        repair_keep_set_aside(run, cluster->broker, entry);
+    else if (needed_by(cluster, entry) != NULL)
+        repair_keep_set_aside(run, cluster->broker, entry, needed_by(cluster, entry));
     else if (survey_act(&cluster->survey, REPAIR_ACTION_DELETE, &target))
         findings_done(run, "broker %d is deleting %.*s/%.*s", cluster->broker,
                       (int)entry->directory.size, (const char *)entry->directory.data,
@@ -315,16 +341,20 @@ static void accept_loss(struct cluster_run *cluster, const struct survey_partiti
         cluster->offline[cluster->offline_count++] = *partition;
 }
 
-static void accept_hole(struct cluster_run *cluster, const struct survey_partition *partition)
+/* An earlier release accepts a hole only on the leader. */
+static void accept_ranges(struct cluster_run *cluster, const struct survey_partition *partition)
 {
     for (uint32_t i = 0; i < partition->count; i++) {
         const struct replica_copy *copy = &partition->copies[i];
-        if (copy->hole_end > 0 && copy->broker == partition->state->leader_id &&
-            act(cluster, partition, REPAIR_ACTION_ACCEPT_LOSS, copy->broker))
-            findings_done(cluster->run,
-                          "%s: broker %d goes on without offsets between %lld and %lld",
-                          name_of(partition).bytes, copy->broker, (long long)copy->hole_start,
-                          (long long)copy->hole_end - 1);
+        if (copy->hole_end == 0 || copy->condition != COPY_INTACT ||
+            !(copy->heals || copy->broker == partition->state->leader_id) ||
+            !act(cluster, partition, REPAIR_ACTION_ACCEPT_LOSS, copy->broker))
+            continue;
+        cluster->has_accepted_ranges |= copy->heals;
+        findings_done(cluster->run, "%s: broker %d goes on without offsets between %lld and %lld%s",
+                      name_of(partition).bytes, copy->broker, (long long)copy->hole_start,
+                      (long long)copy->hole_end - 1,
+                      copy->heals ? ", as far as they are damaged and no copy has them" : "");
     }
 }
 
@@ -364,14 +394,14 @@ static bool has_down_replica(const struct repair_run *run, const struct survey_p
 static void visit_partition(struct cluster_run *cluster, const struct survey_partition *partition)
 {
     struct repair_run *run = cluster->run;
-    bool offline = partition->plan.exit > REPAIR_AUTOMATIC;
+    bool offline = is_offline(partition);
     cluster->has_down_replica |= !offline && has_down_replica(run, partition);
     if (run->choice == CHOICE_LIST) (offline ? list_offline : list_online)(run, partition);
     if (run->choice == CHOICE_ACCEPT_LOSS && offline) accept_loss(cluster, partition);
     /* Another replica may have those offsets, so the topic must be named. */
     if (run->choice == CHOICE_ACCEPT_LOSS && !offline && !run->topic.null)
-        accept_hole(cluster, partition);
-    if (run->choice == CHOICE_DELETE && offline)
+        accept_ranges(cluster, partition);
+    if (run->choice == CHOICE_DELETE && (offline || is_incomplete(partition, -1)))
         cluster->offline[cluster->offline_count++] = *partition;
     if (run->choice == CHOICE_REFETCH &&
         act(cluster, partition, REPAIR_ACTION_REFETCH, run->broker))
@@ -467,13 +497,24 @@ static int check_selection(const struct repair_run *run, struct talk *talk)
     return CLI_OK;
 }
 
+/* A broker needs a moment and some room to write its segments without the ranges. */
+static void confirm_acceptance(struct repair_run *run, struct survey *survey)
+{
+    for (uint32_t i = 0; i < PROBLEM_COUNT; i++)
+        run->listed[i] = i != PROBLEM_REPLICA_DAMAGED && i != PROBLEM_RECORDS_LOST;
+    if (!repair_await_brokers(run, survey) || !repair_reports(run, survey)) run->failed = true;
+}
+
 static int run_connected(struct repair_run *run, struct talk *talk)
 {
     struct cluster_run cluster = {.run = run};
     if (check_selection(run, talk) != CLI_OK || !open_logs(run, talk)) return CLI_FAILED;
-    const struct metadata_response *metadata = talk->metadata;
     if (!survey_take(talk, &cluster.survey))
         return cli_fail(run->cli, CLI_FAILED, "%s", talk->problem);
+    bool scrubs = run->choice == CHOICE_SCRUB;
+    if (scrubs && !repair_scrub(run, &cluster.survey)) return CLI_FAILED;
+    if (scrubs) run->choice = CHOICE_LIST;
+    const struct metadata_response *metadata = talk->metadata;
     findings_begin(run);
     if (run->name == NULL && !visit_partitions(&cluster, metadata))
         run->failed = cli_fail(run->cli, CLI_FAILED, "out of memory") != CLI_OK;
@@ -486,11 +527,13 @@ static int run_connected(struct repair_run *run, struct talk *talk)
     }
     if (run->choice == CHOICE_LIST && run->name == NULL && !repair_reports(run, &cluster.survey))
         run->failed = cli_fail(run->cli, CLI_FAILED, "out of memory") != CLI_OK;
+    if (run->choice == CHOICE_LIST) repair_list_scrubs(run, &cluster.survey);
+    if (cluster.has_accepted_ranges) confirm_acceptance(run, &cluster.survey);
     int code = findings_end(run);
-    if (run->choice == CHOICE_LIST && code == CLI_OK && !run->is_json)
+    if (run->choice == CHOICE_LIST && code == CLI_OK && !run->is_json && !scrubs)
         cli_hint(
             run->cli,
-            "this command does not look for corrupt batches; if consumers or followers are stuck at an offset, run `dohle log check DIR` on the leader's machine");
+            "brokers find damaged records when they read them, and in a weekly scrub; to look for them now, run `dohle repair --scrub`");
     return code;
 }
 

@@ -418,7 +418,7 @@ static void visit_set_aside(void *context, const struct set_aside *found)
         put_back(node, &entry, path.text);
     } else if (run->choice == CHOICE_DELETE && run->name == NULL &&
                (is_journal || can_put_back(&entry))) {
-        repair_keep_set_aside(run, -1, &entry);
+        repair_keep_set_aside(run, -1, &entry, REPAIR_OFFLINE_PARTITION);
     } else if (run->choice == CHOICE_DELETE) {
         int error = disk_remove_tree(node->io, path.text);
         if (error < 0) fail(node, "delete", path.text, error);
