@@ -2,7 +2,7 @@
  *
  * Once a segment is uploaded, every replica deletes its own copy, so damage must be found first.
  * One job reads the producer snapshot, or replays the log to rebuild it. Further jobs check a slice
- * of the batches each, and build the offset and time index from them.
+ * of the batches each, and build the offset, time and transaction index from them.
  *
  * The only file written is a rebuilt snapshot. A crash may leave it torn, and so still invalid. */
 #include <errno.h>
@@ -33,6 +33,11 @@ struct export_job {
     uint32_t since_index_bytes;     /* Checked since the last index entry. */
     struct log_content_crc checked; /* Its offset is the lowest that the next batch may have. */
     struct segment_times max_time;
+
+    struct producers producers; /* After the batches checked so far. */
+    bool knows_producers;       /* False: it may lack transactions that began in lost segments. */
+    struct index local_txns;    /* The segment's own index, which may be wrong. */
+    uint32_t local_at;          /* Its first entry that is not below the batches checked so far. */
 
     struct index offsets, times, txns;
     struct sink snapshot, epochs;
@@ -82,7 +87,8 @@ static int snapshot_replay(const struct export_job *job,
     return next == SCAN_FAILED ? (int)scan->error : LOG_E_DAMAGED;
 }
 
-/* Load the newest snapshot at a base offset, and set `*at` to that segment, or to the first. */
+/* Load the newest snapshot at a base offset, and set `*at` to that segment. LOG_NOT_FOUND: there is
+ * none, and `*at` is 0. */
 static int snapshot_find(struct export_job *job, struct io *io, struct producers *out, uint32_t *at)
 {
     for (*at = job->base_count; *at > 0;) {
@@ -94,7 +100,26 @@ static int snapshot_find(struct export_job *job, struct io *io, struct producers
         disk_free(out->mem, &bytes);
         return result;
     }
-    return job->needs_snapshot ? LOG_E_REMOTE : LOG_OK;
+    return LOG_NOT_FOUND;
+}
+
+/* Put the state after the first `count` segments into the empty `out`. */
+static int snapshot_after(struct export_job *job,
+                          struct io *io,
+                          uint32_t count,
+                          struct producers *out)
+{
+    struct scan scan;
+    uint32_t at;
+    int result = snapshot_find(job, io, out, &at);
+    job->knows_producers = result == LOG_OK || job->bases[0] == 0;
+    if (result == LOG_NOT_FOUND) result = job->needs_snapshot ? LOG_E_REMOTE : LOG_OK;
+    scan_begin(&scan, io, out->mem, SCAN_WINDOW_LARGE);
+    scan.crc = true;
+    for (; at < count && result == LOG_OK; at++)
+        result = snapshot_replay(job, &scan, job->bases[at], out);
+    scan_end(&scan);
+    return result;
 }
 
 /* Compaction deletes snapshots, and so did old releases of Kafka. The result is stored, so that the
@@ -103,15 +128,8 @@ static int snapshot_rebuild(struct export_job *job, struct io *io)
 {
     struct mem *mem = &job->work.memory.mem;
     struct producers producers;
-    struct scan scan;
-    uint32_t at;
     producers_init(&producers, mem, 0); /* No seed: the server assigns producer IDs. */
-    scan_begin(&scan, io, mem, SCAN_WINDOW_LARGE);
-    scan.crc = true;
-    int result = snapshot_find(job, io, &producers, &at);
-    for (; at < job->base_count && result == LOG_OK; at++)
-        result = snapshot_replay(job, &scan, job->bases[at], &producers);
-    scan_end(&scan);
+    int result = snapshot_after(job, io, job->base_count, &producers);
     if (result == LOG_OK) {
         struct producers_snapshot snapshot;
         producers_snapshot_begin(&producers, &snapshot);
@@ -137,10 +155,50 @@ static int64_t snapshot_run(struct io *io, void *argument)
     } else if (result == LOG_NOT_FOUND) {
         result = snapshot_rebuild(job, io);
     }
-    return result == LOG_OK && job->snapshot.fault != SINK_OK ? LOG_E_MEMORY : result;
+    if (result != LOG_OK) return result;
+    if (job->snapshot.fault != SINK_OK) return LOG_E_MEMORY;
+    producers_init(&job->producers, &job->work.memory.mem, 0);
+    result = snapshot_after(job, io, job->base_count - 1, &job->producers);
+    if (result != LOG_E_REMOTE && result != LOG_E_DAMAGED && result != -ENOENT) return result;
+    /* An earlier segment is damaged or gone. That does not keep this one from being copied. */
+    job->knows_producers = false;
+    producers_clear(&job->producers, job->export->base);
+    return LOG_OK;
 }
 
 /* ---- the batches ----------------------------------------------------------------------------- */
+
+/* The local index's entry for this batch, if it is a marker. */
+static bool slice_local_abort(struct export_job *job,
+                              const struct batch_header *header,
+                              struct index_txn *out)
+{
+    if (header->magic < 2 || (header->attributes & BATCH_CONTROL) == 0) return false;
+    for (; job->local_at < job->local_txns.count; job->local_at++) {
+        *out = index_get_txn(&job->local_txns, job->local_at);
+        if (out->offset_last >= header->base_offset)
+            return out->offset_last == header->base_offset &&
+                   out->producer_id == header->producer_id;
+    }
+    return false;
+}
+
+/* Index the batch if it aborts a transaction. The local index is used only for what a replay cannot
+ * know: a transaction that began before the state was lost, or whose batches were compacted away.
+ * 0 or -errno. */
+static int slice_index_abort(struct export_job *job, struct scan *scan)
+{
+    struct index_txn local;
+    uint32_t count = job->txns.count;
+    int result = replay_batch(scan, &job->producers, &job->txns);
+    if (result < 0 || !slice_local_abort(job, &scan->header, &local) ||
+        (job->txns.count > count && job->knows_producers))
+        return result;
+    job->txns.count = count;
+    if (!index_reserve(scan->mem, &job->txns, 1)) return -ENOMEM;
+    index_add_txn(&job->txns, &local);
+    return 0;
+}
 
 /* LOG_OK, LOG_E_DAMAGED, LOG_E_MEMORY or -errno. */
 static int slice_check_batch(struct export_job *job, struct scan *scan)
@@ -168,7 +226,7 @@ static int slice_check_batch(struct export_job *job, struct scan *scan)
     job->at_bytes = (uint32_t)scan->at;
     log_content_crc_add(&job->checked, &scan->header);
     if (job->at_bytes == info->size_bytes) segment_index_last_time(&out);
-    return LOG_OK;
+    return slice_index_abort(job, scan);
 }
 
 static int64_t slice_run(struct io *io, void *argument)
@@ -288,7 +346,7 @@ static int export_prepare(struct export_job *job)
     for (; job->base_count <= at; job->base_count++)
         job->bases[job->base_count] = log->segments[job->base_count]->base;
     epochs_write(&log->epochs, export->info.end, &job->epochs);
-    if (job->epochs.fault != SINK_OK || !index_copy(mem, &job->txns, &segment->txns))
+    if (job->epochs.fault != SINK_OK || !index_copy(mem, &job->local_txns, &segment->txns))
         return LOG_E_MEMORY;
     result = epochs_read(mem, &job->known, sink_view(&job->epochs));
     if (result != LOG_OK) return result;
@@ -310,7 +368,7 @@ static struct export_job *export_job_new(struct log_export *export)
     job->max_time = (struct segment_times){-1, -1};
     job->offsets = index_new(INDEX_OFFSET_BYTES);
     job->times = index_new(INDEX_TIME_BYTES);
-    job->txns = index_new(INDEX_TXN_BYTES);
+    job->txns = job->local_txns = index_new(INDEX_TXN_BYTES);
     sink_init(&job->epochs, mem, UINT32_MAX);
     sink_init(&job->snapshot, mem, SNAPSHOT_BYTES_MAX);
     job->work.kind = LOG_JOB_EXPORT;
@@ -354,6 +412,8 @@ void log_export_release(struct log_export *export)
     index_unload(mem, &job->offsets);
     index_unload(mem, &job->times);
     index_unload(mem, &job->txns);
+    index_unload(mem, &job->local_txns);
+    if (job->producers.mem != NULL) producers_free(&job->producers);
     sink_free(&job->snapshot);
     sink_free(&job->epochs);
     epochs_free(mem, &job->known);
