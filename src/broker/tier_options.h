@@ -7,7 +7,8 @@
 struct tier_options {
     struct io_object_config store;
     struct tier_format format;
-    uint64_t cache_bytes; /* For the whole node. */
+    uint64_t cache_bytes;   /* For the whole node. */
+    bool verifies_contents; /* dohle.tier.verify.contents */
     /* For creating __remote_log_metadata; 0: not given. */
     int32_t metadata_partitions;
     int16_t metadata_replication;

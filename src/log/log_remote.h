@@ -112,6 +112,17 @@ void log_content_crc_add(struct log_content_crc *crc, const struct batch_header 
  * offset has reached `end`. LOG_OK: the offset has risen. Otherwise a result of log_read(). */
 MUST_USE int log_content_crc_advance(struct log *log, struct log_content_crc *crc, int64_t end);
 
+struct index; /* log/format/index.h */
+
+/* Sets `*found` if a transaction that began at or after the log start offset has its abort marker
+ * at a local offset from `first` to below `end`, and the transaction index `listed` lacks it.
+ * LOG_OK, or a result of log_aborted_in(). */
+MUST_USE int log_has_other_aborts(struct log *log,
+                                  int64_t first,
+                                  int64_t end,
+                                  const struct index *listed,
+                                  bool *found);
+
 /* Everything that is uploaded for one segment. The caller embeds it. */
 struct log_export {
     /* Set by the caller. */
@@ -138,7 +149,7 @@ struct log_export {
     void *work;
 };
 
-/* Collect the files of a segment, and verify its batches and indexes, in short jobs. It cannot be
+/* Verify the batches of a segment, and build its indexes from them, in short jobs. It cannot be
  * cancelled: the caller keeps `export` until `done`. The log need not be open. */
 void log_export_start(struct log_export *export);
 

@@ -177,7 +177,7 @@ void tier_cache_finished(struct tier_call *call, const struct tier_cursor *curso
     }
 }
 
-/* Drop what is cached of the call's segment. Damage is rare, so this may take O(entries). */
+/* Drop what is cached of the call's segment. O(entries). */
 static void forget_segment(struct tier_call *call, const struct tier_entry *except)
 {
     struct tier_cache *cache = call->cache;
@@ -422,12 +422,9 @@ enum tier_result tier_cache_index(struct tier_cache *cache,
     return tier_call_end(&call, result);
 }
 
-void tier_cache_forget_manifest(struct tier_cache *cache, struct tier_ref ref)
+void tier_cache_forget(struct tier_cache *cache, struct tier_ref ref)
 {
-    struct tier_call call = {.cache = cache, .ref = ref};
-    struct tier_want want = {.kind = TIER_ENTRY_MANIFEST};
-    struct tier_entry *entry = entry_find(cache, key_of(&call, &want));
-    if (entry != NULL && entry->state == TIER_ENTRY_READY) entry_free(cache, entry);
+    forget_segment(&(struct tier_call){.cache = cache, .ref = ref}, NULL);
 }
 
 enum tier_result tier_cache_describe(struct tier_cache *cache,

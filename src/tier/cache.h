@@ -160,5 +160,5 @@ MUST_USE enum tier_result tier_cache_describe(struct tier_cache *cache,
                                               struct tier_ref ref,
                                               struct tier_description *out);
 
-/* Make the next call for the segment download its manifest again. */
-void tier_cache_forget_manifest(struct tier_cache *cache, struct tier_ref ref);
+/* Make the next calls for the segment download its objects again. */
+void tier_cache_forget(struct tier_cache *cache, struct tier_ref ref);

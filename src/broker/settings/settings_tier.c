@@ -517,6 +517,7 @@ static void read_options(struct settings *settings, struct view url, bool strict
     } else {
         r.out->format.prefix = "";
         r.out->cache_bytes = (uint64_t)settings_number(settings, "dohle.tier.cache.bytes");
+        r.out->verifies_contents = settings_switch(settings, "dohle.tier.verify.contents");
         read_metadata_manager(&r);
         upload_rate = read_storage_manager(&r, url);
     }

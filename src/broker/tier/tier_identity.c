@@ -247,7 +247,7 @@ static void note_marker(struct tier_identity *identity, struct view text)
         !view_equal(text, view_of(identity->marker, identity->marker_size))) {
         map_foreach (node, &identity->tier->partitions) {
             struct tier_partition *p = container_of(node, struct tier_partition, by_key);
-            remote_index_forget_presence(&p->index);
+            remote_index_forget_objects(&p->index);
             tier_partition_wake(p);
         }
     }

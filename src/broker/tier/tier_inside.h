@@ -104,7 +104,6 @@ struct tier_partition {
         int64_t from; /* The verified offset at the last review. It falls if the log is replaced. */
         int64_t end;  /* Of the pass. The copies before that one are compared up to here. */
         struct log_content_crc crc; /* Of the local batches at the offsets of that copy. */
-        struct uuid unreadable;     /* The last copy whose download was of no use. */
     } match;
     int64_t match_logged_base;
     uint64_t lag_bytes;

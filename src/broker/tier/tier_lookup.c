@@ -1,5 +1,6 @@
 /* tier_lookup.c - the lookups and the status of tier.h. */
 #include "broker/tier/tier_identity.h"
+#include "broker/tier/tier_match.h"
 #include "broker/tier/tier_metadata.h"
 #include "log/log_remote.h"
 
@@ -104,7 +105,7 @@ enum tier_lookup tier_highest_offset(struct replica *replica, int64_t *out)
     if (result != TIER_FOUND) return result;
     int64_t local_start = log_local_start(replica->log);
     int64_t copied_end =
-        remote_index_covered_end(&p->index, &lineage, local_start, REMOTE_UNCHECKED);
+        remote_index_covered_end(&p->index, &lineage, local_start, REMOTE_USE_COUNT_AS_COPIED);
     if (copied_end > log_start(replica->log)) *out = copied_end - 1;
     return end(p, *out >= 0);
 }
@@ -136,6 +137,10 @@ bool tier_status(struct replica *replica, struct tier_status *out)
         const struct tier_failure *failure = &p->failures[kinds[i]];
         out->blocked = failure->text;
         if (failure->text != NULL) out->blocked_ms = tier_now_ms(tier) - failure->since_ms;
+    }
+    if (out->blocked == NULL && tier_match_problem(p) != NULL) {
+        out->blocked = tier_match_problem(p);
+        out->blocked_ms = INT64_MAX;
     }
     out->delete_failure = p->failures[TIER_DELETE].text;
     out->failing = out->blocked != NULL || out->delete_failure != NULL;

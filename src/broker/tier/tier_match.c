@@ -1,9 +1,9 @@
 /* tier_match.c - see tier_match.h.
  *
- * A leader need not check its own uploads. A follower compares the content CRC of a copy that was
- * recorded since this process started. Any other copy is downloaded, and must have every
- * readable local batch. The log stores how far that is known, so that a restart does not repeat it.
- * Copies may overlap, and a read may use any of them, so each is compared.
+ * core/tier/remote_verdict.h chooses how each copy is compared, and judges the result. A downloaded
+ * copy must have every readable local batch. The log stores how far the comparison has come, so
+ * that a restart does not repeat it. Copies may overlap, and a read may use any of them, so each is
+ * compared.
  *
  * One partition of a shard compares at a time, and a small piece in each review. */
 #include "broker/tier/tier_match.h"
@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "broker/tier/tier_read.h"
+#include "gen/problems.h"
 #include "log/log_remote.h"
 
 #define LOAD_RETRY_MS    100
@@ -23,6 +24,7 @@ enum match {
     MATCH_SAME,
     MATCH_OTHER, /* The copy lacks a local batch. */
     MATCH_UNREADABLE,
+    /* These have no result yet. */
     MATCH_FAILED,
     MATCH_LOADING,
     MATCH_UNFINISHED, /* A piece was the same. */
@@ -70,19 +72,19 @@ static enum match compare_piece(struct replica *replica,
                                 int64_t *offset,
                                 int64_t end)
 {
-    struct tier_bytes piece = {0};
+    struct tier_batches piece = {0};
     struct log_read read = {.offset = *offset, .offset_end = end, .max_bytes = PIECE_BYTES};
     int result = tier_read_segment(replica, copy, &read, &piece);
     if (result != LOG_OK) return match_of_failure(result);
-    if (piece.buf == NULL) return compare_up_to(replica->log, NULL, offset, end);
-    struct batch_scan scan = batch_scan_of(piece.bytes);
+    if (piece.data.buf == NULL) return compare_up_to(replica->log, NULL, offset, end);
+    struct batch_scan scan = batch_scan_of(piece.data.bytes);
     struct batch_header remote;
     struct view bytes;
     enum match match = MATCH_SAME;
     while (match == MATCH_SAME && batch_next(&scan, &remote, &bytes))
         match =
             compare_up_to(replica->log, &remote, offset, MIN(batch_last_offset(&remote) + 1, end));
-    buf_release(piece.buf);
+    buf_release(piece.data.buf);
     return match == MATCH_SAME && *offset < end ? MATCH_UNFINISHED : match;
 }
 
@@ -121,60 +123,77 @@ void tier_match_yield(struct tier_partition *p)
 
 /* ---- one partition --------------------------------------------------------------------------- */
 
-/* The CRC tells what was uploaded, but not whether the object has been damaged since. A copy that
- * seems new to the leader and is not its own may be an old one whose record was written again. */
-static bool crc_suffices(const struct tier_partition *p, const struct remote_segment *copy)
+/* Whether the log still has all offsets of the copy that anyone may read. */
+static bool is_local(const struct log *log, const struct remote_segment *copy)
 {
-    if (copy->origin == REMOTE_ORIGIN_UNKNOWN || copy->content_crc == 0) return false;
-    if (!remote_index_readable(copy) || remote_index_presence(copy) == REMOTE_INCOMPLETE)
-        return true;
-    return p->leader_epoch < 0 && !uuid_equal(copy->id, p->match.unreadable);
+    return MAX(copy->offset_first, log_start(log)) >= log_local_start(log);
 }
 
-/* Compare the copy's content CRC with that of the local batches. MATCH_OTHER: it proves nothing. */
-static enum match match_content_crc(struct tier_partition *p,
-                                    struct log *log,
-                                    const struct remote_segment *copy)
+static enum remote_method method_for(const struct tier_partition *p,
+                                     const struct remote_segment *copy,
+                                     int64_t usable_end)
 {
-    struct log_content_crc *crc = &p->match.crc;
-    if (copy->origin == REMOTE_ORIGIN_OWN && copy->leader_epoch == p->leader_epoch)
-        return MATCH_SAME;
-    if (!crc_suffices(p, copy)) return MATCH_OTHER;
-    if (crc->offset >= copy->offset_end) {
-        if (crc->value != copy->content_crc) return MATCH_OTHER;
-        remote_index_set_compared(&p->index, copy->id);
-        return MATCH_SAME;
-    }
+    const struct log_content_crc *crc = &p->match.crc;
+    enum remote_role role = p->leader_epoch < 0                     ? REMOTE_ROLE_FOLLOWER
+                            : p->leader_epoch == copy->leader_epoch ? REMOTE_ROLE_LEADER_OF_COPY
+                                                                    : REMOTE_ROLE_LEADER;
+    bool has_crc = copy->content_crc != 0 && usable_end == copy->offset_end &&
+                   (crc->offset < copy->offset_end || crc->value == copy->content_crc);
+    return remote_verdict_method(remote_index_evidence(copy), role, has_crc);
+}
+
+/* Compute more of the CRC of the local batches. MATCH_SAME: it is complete. */
+static enum match advance_crc(struct tier_partition *p, struct log *log, int64_t end)
+{
+    if (p->match.crc.offset >= end) return MATCH_SAME;
     if (!request_turn(p)) return MATCH_QUEUED;
-    int result = log_content_crc_advance(log, crc, copy->offset_end);
+    int result = log_content_crc_advance(log, &p->match.crc, end);
     if (result == LOG_LATER) return MATCH_LOADING;
-    if (result != LOG_OK) *crc = (struct log_content_crc){.offset = copy->offset_end};
+    if (result != LOG_OK) p->match.crc = (struct log_content_crc){.offset = end};
     return MATCH_UNFINISHED;
 }
 
-/* Advance p->match.offset towards p->match.end, as far as the copy has the local records. An
- * unfinished copy is never read, but it may be deleted if it has those records. */
+static enum match download(struct tier_partition *p,
+                           struct replica *replica,
+                           const struct remote_segment *copy,
+                           int64_t end)
+{
+    if (!request_turn(p)) return MATCH_QUEUED;
+    enum match match = compare_piece(replica, copy, &p->match.offset, end);
+    p->wants_comparison = match == MATCH_LOADING || match == MATCH_UNFINISHED;
+    return match;
+}
+
+/* Advance p->match.offset towards p->match.end, as far as the copy has the local records.
+ * MATCH_SAME: its verdict lets the local segments go. */
 static enum match match_copy(struct tier_partition *p,
                              struct replica *replica,
                              const struct remote_segment *copy,
                              const struct remote_lineage *lineage)
 {
+    static const enum remote_records results[] = {[MATCH_SAME] = REMOTE_RECORDS_EQUAL,
+                                                  [MATCH_OTHER] = REMOTE_RECORDS_UNEQUAL,
+                                                  [MATCH_UNREADABLE] = REMOTE_RECORDS_UNREADABLE};
     int64_t usable_end = remote_index_usable_end(copy, lineage);
     int64_t end = MIN(usable_end, p->match.end);
-    bool readable = remote_index_readable(copy);
-    if (p->match.offset >= end || (!readable && copy->state != REMOTE_COPY_STARTED) ||
-        remote_index_presence(copy) == REMOTE_MISSING)
+    if (p->match.offset >= end ||
+        (!remote_index_readable(copy) && copy->state != REMOTE_COPY_STARTED))
         return MATCH_SAME;
-    if (usable_end == copy->offset_end) {
-        enum match by_crc = match_content_crc(p, replica->log, copy);
-        if (by_crc != MATCH_OTHER) return by_crc;
-    }
-    if (!readable) return MATCH_SAME;
-    if (remote_index_presence(copy) == REMOTE_INCOMPLETE) return MATCH_UNREADABLE;
-    if (!request_turn(p)) return MATCH_QUEUED;
-    enum match match = compare_piece(replica, copy, &p->match.offset, end);
-    if (match == MATCH_UNREADABLE) p->match.unreadable = copy->id;
-    p->wants_comparison = match == MATCH_LOADING || match == MATCH_UNFINISHED;
+    struct remote_evidence evidence = remote_index_evidence(copy);
+    enum remote_method method = method_for(p, copy, usable_end);
+    if (method == REMOTE_METHOD_NONE)
+        return remote_verdict_permits(evidence, REMOTE_USE_DELETE_LOCAL) ? MATCH_SAME
+                                                                         : MATCH_UNREADABLE;
+    enum match match = method == REMOTE_METHOD_CRC ? advance_crc(p, replica->log, copy->offset_end)
+                                                   : download(p, replica, copy, end);
+    if (match >= ARRAY_SIZE(results)) return match;
+    /* An equal part says nothing about the offsets that the log no longer has, or not yet. */
+    bool whole =
+        method == REMOTE_METHOD_CRC || (end == copy->offset_end && is_local(replica->log, copy));
+    if (match != MATCH_SAME || whole)
+        remote_index_set_records(&p->index, copy->id, results[match]);
+    else if (evidence.records != REMOTE_RECORDS_EQUAL)
+        remote_index_set_records(&p->index, copy->id, REMOTE_RECORDS_NOT_COMPARED);
     return match;
 }
 
@@ -248,25 +267,32 @@ static void report_kept(struct tier_partition *p, struct log *log, int64_t offse
     say(node->say, SAY_WARN, SAY_IN_LOG,
         "%s-%d: keeping the local segments from offset %lld on, because %s copy the records that "
         "you need to another topic, and then run `dohle topic delete-records %s --partition %d "
-        "--before-offset %lld`",
+        "--before-offset %lld`" SEE_TIER_COPY_FAILING,
         p->topic, p->name.partition, (long long)segment.base, reason, p->topic, p->name.partition,
         (long long)segment.end);
+}
+
+const char *tier_match_problem(const struct tier_partition *p)
+{
+    if (p->match_logged == MATCH_SAME || p->mode == REMOTE_MODE_OFF) return NULL;
+    return "a remote segment is unreadable or has other records, so local segments are kept; "
+           "this broker's log has the remedy";
 }
 
 const struct remote_segment *tier_match_unchecked(const struct tier_partition *p)
 {
     const struct remote_segment *copy = remote_index_get(&p->index, p->match.copy);
     if (copy == NULL || !remote_index_readable(copy)) return NULL;
-    enum remote_presence presence = remote_index_presence(copy);
-    return presence == REMOTE_UNCHECKED || presence == REMOTE_INCOMPLETE ? copy : NULL;
+    struct remote_evidence evidence = remote_index_evidence(copy);
+    bool settled = evidence.objects == REMOTE_OBJECTS_FOUND ||
+                   remote_verdict_permits(evidence, REMOTE_USE_DELETE_COPY);
+    return settled ? NULL : copy;
 }
 
-bool tier_match_is_known(const struct tier_partition *p, const struct remote_segment *copy)
+bool tier_match_has_passed(const struct tier_partition *p, const struct remote_segment *copy)
 {
     const struct replica *replica = tier_partition_replica(p);
-    if (copy->origin >= REMOTE_ORIGIN_COMPARED) return true;
-    return replica != NULL &&
-           MAX(copy->offset_first, log_start(replica->log)) >= log_local_start(replica->log) &&
+    return replica != NULL && is_local(replica->log, copy) &&
            copy->offset_end <= log_verified_end(replica->log);
 }
 
@@ -303,7 +329,7 @@ int64_t tier_match_end(struct tier_partition *p,
             replica == NULL ? MATCH_FAILED : match_copies(p, replica, &state->lineage, from, end);
     if (match == MATCH_SAME || !uuid_equal(before, p->match.copy)) log_store_verified_end(log);
     switch (match) {
-    case MATCH_SAME:
+    case MATCH_SAME: p->match_logged = MATCH_SAME; break;
     case MATCH_QUEUED: break;
     case MATCH_OTHER:
     case MATCH_UNREADABLE: report_kept(p, log, p->match.offset, match); break;

@@ -14,13 +14,16 @@ int64_t tier_match_end(struct tier_partition *p,
                        const struct remote_log *state,
                        int64_t end);
 
-/* The copy at which the comparison stands, if it is unchecked or incomplete; or NULL. A copy whose
- * log object turns out to be missing no longer holds up the comparison. */
+/* Why the comparison is stuck, as static text; or NULL. */
+const char *tier_match_problem(const struct tier_partition *p);
+
+/* The copy at which the comparison stands, if its objects are unchecked or broken; or NULL. A copy
+ * whose log object turns out to be missing no longer holds up the comparison. */
 const struct remote_segment *tier_match_unchecked(const struct tier_partition *p);
 
-/* Whether this process has uploaded the copy, or has compared all its offsets from the log start
- * offset on. */
-bool tier_match_is_known(const struct tier_partition *p, const struct remote_segment *copy);
+/* Whether all offsets of the copy from the log start offset on are local, and below the verified
+ * offset. That may have been stored by an earlier process. */
+bool tier_match_has_passed(const struct tier_partition *p, const struct remote_segment *copy);
 
 /* Whether this partition is the one on its shard that may compare now. */
 bool tier_match_has_turn(const struct tier_partition *p);

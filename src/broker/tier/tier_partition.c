@@ -438,9 +438,10 @@ static void review_replica(struct tier_partition *p, struct replica *replica)
     facts.fresh = tier_partition_fresh(p) && tier_lineage(p->tier, log, &state.lineage);
     facts.has_remote_offsets = state.log_start < state.local_start;
     facts.snapshot_lost = log_lost_snapshot(log) > 0;
-    state.copied_end = facts.fresh ? remote_index_covered_end(&p->index, &state.lineage,
-                                                              state.local_start, REMOTE_UNCHECKED)
-                                   : log_remote_end(log);
+    state.copied_end = facts.fresh
+                           ? remote_index_covered_end(&p->index, &state.lineage, state.local_start,
+                                                      REMOTE_USE_COUNT_AS_COPIED)
+                           : log_remote_end(log);
     tier_removal_facts(p, facts.fresh ? &state : NULL, &facts);
     struct remote_plan plan = tier_partition_plan(p, &facts);
     if (plan.phase == REMOTE_PHASE_LEADING) {

@@ -6,10 +6,12 @@
 
 #include "broker/tier/tier_match.h"
 #include "broker/tier/tier_read.h"
+#include "broker/tier_options.h"
 #include "log/log_remote.h"
 
-#define MANIFEST_POLL_MS 50
-#define REMEDY_BYTES     512U
+#define POLL_MS      50 /* While the cache downloads. */
+#define PIECE_BYTES  (1024U * 1024U)
+#define REMEDY_BYTES 512U
 
 /* ---- looking --------------------------------------------------------------------------------- */
 
@@ -43,35 +45,109 @@ static void distrust(const struct tier_presence *check)
 {
     struct remote_index *index = &check->partition->index;
     const struct remote_segment *segment = remote_index_get(index, check->segment->id);
-    if (segment != NULL && remote_index_presence(segment) == REMOTE_PRESENT)
-        remote_index_set_presence(index, segment->id, REMOTE_UNCHECKED);
+    if (segment != NULL && remote_index_evidence(segment).objects == REMOTE_OBJECTS_FOUND)
+        remote_index_set_objects(index, segment->id, REMOTE_OBJECTS_UNCHECKED);
 }
 
-/* The log object may be compressed or encrypted, and only the manifest knows its size then. */
-static void compare_with_manifest(struct tier_presence *check)
+/* Each of the next three returns a result of tier_read.h, and after LOG_OK has set the next state.
+ *
+ * The log object may be compressed or encrypted, and only the manifest knows its size then. */
+static int read_manifest(struct tier_presence *check, struct replica *replica)
+{
+    uint64_t stored_bytes = 0;
+    check->object = TIER_OBJECT_MANIFEST;
+    int result = tier_read_stored_bytes(replica, check->segment, &stored_bytes);
+    if (result != LOG_OK) return result;
+    check->object = TIER_OBJECT_LOG;
+    check->state = check->log_bytes < stored_bytes ? TIER_PRESENCE_TRUNCATED : TIER_PRESENCE_ABORTS;
+    return LOG_OK;
+}
+
+/* Sets `*lacks` if the log has an abort at the copy's offsets that `file` does not list. This
+ * process has built the index of its own upload from the batches, so that is only not to be lost.
+ */
+static int find_lacking_abort(const struct tier_presence *check,
+                              struct log *log,
+                              struct tier_bytes file,
+                              bool *lacks)
+{
+    struct tier_partition *p = check->partition;
+    const struct remote_segment *copy = remote_index_get(&p->index, check->segment->id);
+    struct remote_lineage lineage;
+    *lacks = copy != NULL && copy->origin == REMOTE_ORIGIN_OWN && !copy->txn_index_empty &&
+             file.bytes.size == 0;
+    if (copy == NULL || copy->origin == REMOTE_ORIGIN_OWN) return LOG_OK;
+    bool known = tier_lineage(p->tier, log, &lineage);
+    int64_t end = known ? remote_index_usable_end(copy, &lineage) : 0;
+    arena_reset(&p->tier->scratch);
+    struct index listed = tier_cache_entries(file, INDEX_TXN_BYTES);
+    return known ? log_has_other_aborts(log, copy->offset_first, end, &listed, lacks)
+                 : LOG_E_MEMORY;
+}
+
+/* Equal batches are not enough: without its entry in the index, an aborted transaction is served as
+ * committed. The index is downloaded only if there is something to look for. */
+static int read_aborts(struct tier_presence *check, struct replica *replica)
+{
+    struct tier_bytes file = {0};
+    bool lacks = false;
+    bool aiven = check->partition->tier->store.format->layout == TIER_LAYOUT_AIVEN;
+    check->object = aiven ? TIER_OBJECT_INDEXES : TIER_OBJECT_FIRST_INDEX + TIER_INDEX_TXN;
+    int result = find_lacking_abort(check, replica->log, file, &lacks);
+    if (result == LOG_OK && lacks && !check->segment->txn_index_empty) {
+        result = tier_read_index(replica, check->segment, TIER_INDEX_TXN, &file);
+        if (result == LOG_OK) result = find_lacking_abort(check, replica->log, file, &lacks);
+        buf_release(file.buf);
+    }
+    if (result != LOG_OK) return result;
+    bool reads = check->thorough && replica->node->options.tier->verifies_contents;
+    check->offset = check->segment->offset_first;
+    check->state = lacks   ? TIER_PRESENCE_LACKS_ABORTS
+                   : reads ? TIER_PRESENCE_BATCHES
+                           : TIER_PRESENCE_FOUND;
+    return LOG_OK;
+}
+
+/* The cache verifies every batch that it returns. One piece is read in each review. */
+static int read_batches(struct tier_presence *check, struct replica *replica)
+{
+    const struct remote_segment *copy =
+        remote_index_get(&check->partition->index, check->segment->id);
+    struct log_read read = {check->offset, check->segment->offset_end, PIECE_BYTES, true};
+    struct tier_batches piece = {.offset_next = read.offset_end};
+    check->object = TIER_OBJECT_LOG;
+    int result = copy == NULL ? LOG_OK : tier_read_segment(replica, copy, &read, &piece);
+    if (result != LOG_OK) return result;
+    buf_release(piece.data.buf);
+    check->offset = piece.offset_next;
+    if (check->offset >= read.offset_end) check->state = TIER_PRESENCE_FOUND;
+    return LOG_OK;
+}
+
+/* Go on with the states that read through the cache. */
+static void read_contents(struct tier_presence *check)
 {
     struct replica *replica = tier_partition_replica(check->partition);
-    uint64_t stored_bytes = 0;
-    check->state = TIER_PRESENCE_MANIFEST;
-    check->object = TIER_OBJECT_MANIFEST;
-    if (replica == NULL || check->partition->tier->stopped) {
-        end(check, TIER_PRESENCE_CANCELED);
-        return;
-    }
-    int result = tier_read_stored_bytes(replica, check->segment, &stored_bytes);
-    if (result == LOG_LATER) {
-        tier_partition_review_in(check->partition, MANIFEST_POLL_MS);
-    } else if (result == LOG_E_DAMAGED || result == LOG_E_REMOTE) {
+    int result = LOG_OK;
+    if (replica == NULL || check->partition->tier->stopped) check->state = TIER_PRESENCE_CANCELED;
+    if (check->state == TIER_PRESENCE_MANIFEST) result = read_manifest(check, replica);
+    if (check->state == TIER_PRESENCE_ABORTS) result = read_aborts(check, replica);
+    if (check->state == TIER_PRESENCE_BATCHES) result = read_batches(check, replica);
+    if (check->state >= TIER_PRESENCE_FOUND) {
+        check->done(check);
+    } else if (result == LOG_OK || result == LOG_LATER) {
+        tier_partition_review_in(check->partition, result == LOG_OK ? 1 : POLL_MS);
+    } else if (check->state == TIER_PRESENCE_MANIFEST &&
+               (result == LOG_E_DAMAGED || result == LOG_E_REMOTE)) {
         /* The copy may be intact, so it must not be replaced. */
         distrust(check);
         fail(
             check,
             "it is corrupt, or this broker lacks the key pair that encrypted it; restore it, or correct the key pair");
-    } else if (result != LOG_OK) {
-        fail(check, "it could not be read");
+    } else if (result == LOG_E_DAMAGED) {
+        end(check, TIER_PRESENCE_CORRUPT);
     } else {
-        check->object = TIER_OBJECT_LOG;
-        end(check, check->log_bytes < stored_bytes ? TIER_PRESENCE_TRUNCATED : TIER_PRESENCE_FOUND);
+        fail(check, "it could not be read");
     }
 }
 
@@ -83,13 +159,14 @@ static void get_next_object(struct tier_presence *check)
     while (check->object < TIER_OBJECT_COUNT &&
            (!tier_format_has(format, check->object) ||
             check->object == TIER_OBJECT_FIRST_INDEX + TIER_INDEX_TXN));
-    if (check->object < TIER_OBJECT_COUNT)
+    if (check->object < TIER_OBJECT_COUNT) {
         get_object(check);
-    else if (format->layout == TIER_LAYOUT_AIVEN &&
-             (check->reads_manifest || check->log_bytes != check->segment->size_bytes))
-        compare_with_manifest(check);
-    else
-        end(check, TIER_PRESENCE_FOUND);
+        return;
+    }
+    bool needs_manifest = format->layout == TIER_LAYOUT_AIVEN &&
+                          (check->thorough || check->log_bytes != check->segment->size_bytes);
+    check->state = needs_manifest ? TIER_PRESENCE_MANIFEST : TIER_PRESENCE_ABORTS;
+    read_contents(check);
 }
 
 static bool is_truncated(const struct tier_presence *check)
@@ -121,8 +198,7 @@ static void got_object(struct io_object_op *op)
 void tier_presence_start(struct tier_presence *check)
 {
     struct replica *replica = tier_partition_replica(check->partition);
-    if (check->reads_manifest && replica != NULL)
-        tier_read_forget_manifest(replica, check->segment);
+    if (check->thorough && replica != NULL) tier_read_forget(replica, check->segment);
     check->state = TIER_PRESENCE_GETTING;
     check->object = TIER_OBJECT_LOG;
     check->get.done = got_object;
@@ -131,8 +207,8 @@ void tier_presence_start(struct tier_presence *check)
 
 void tier_presence_review(struct tier_presence *check)
 {
-    if (check->state == TIER_PRESENCE_MANIFEST)
-        compare_with_manifest(check);
+    if (check->state >= TIER_PRESENCE_MANIFEST && check->state < TIER_PRESENCE_FOUND)
+        read_contents(check);
     else if (check->state == TIER_PRESENCE_GETTING && check->partition->tier->stopped)
         io_object_cancel(check->partition->tier->store.objects, &check->get);
 }
@@ -144,35 +220,29 @@ bool tier_presence_records_are_gone(const struct tier_presence *check)
     return check->state == TIER_PRESENCE_ABSENT && check->object == TIER_OBJECT_LOG;
 }
 
-static void record_unfinished(const struct tier_presence *check)
+static enum remote_objects objects_of(const struct tier_presence *check)
 {
-    struct tier_partition *p = check->partition;
-    const struct remote_segment *segment = remote_index_get(&p->index, check->segment->id);
-    if (segment == NULL || segment->state != REMOTE_COPY_STARTED) return;
-    remote_index_set_presence(&p->index, segment->id,
-                              tier_presence_records_are_gone(check) ? REMOTE_MISSING
-                                                                    : REMOTE_INCOMPLETE);
-    if (!tier_presence_records_are_gone(check))
-        say(p->tier->node->say, SAY_INFO, SAY_IN_LOG,
-            "%s-%d: keeping the unfinished remote segment with offsets %lld to %lld until "
-            "retention passes it, because it may have other records than the finished segments",
-            p->topic, p->name.partition, (long long)segment->offset_first,
-            (long long)segment->offset_end - 1);
+    if (tier_presence_records_are_gone(check)) return REMOTE_OBJECTS_GONE;
+    if (check->state == TIER_PRESENCE_CORRUPT || check->state == TIER_PRESENCE_LACKS_ABORTS)
+        return REMOTE_OBJECTS_CORRUPT;
+    bool whole =
+        check->state == TIER_PRESENCE_FOUND && check->segment->state != REMOTE_COPY_STARTED;
+    return whole ? REMOTE_OBJECTS_FOUND : REMOTE_OBJECTS_INCOMPLETE;
 }
 
 /* The operator may be told to delete the log object only if other copies have its offsets, or if
  * this broker will copy them again. A follower cannot tell the leader that the object is gone. */
-static void describe_remedy(struct tier_partition *p,
+static void describe_remedy(const struct tier_presence *check,
                             const struct remote_segment *segment,
-                            enum remote_presence presence,
                             char remedy[REMEDY_BYTES])
 {
+    struct tier_partition *p = check->partition;
     const struct replica *replica = tier_partition_replica(p);
     struct remote_lineage lineage;
     (void)snprintf(remedy, REMEDY_BYTES, "restore it");
     if (replica == NULL || !tier_lineage(p->tier, replica->log, &lineage)) return;
     int64_t first = MAX(segment->offset_first, log_start(replica->log));
-    int64_t covered = remote_index_covered_end(&p->index, &lineage, first, REMOTE_PRESENT);
+    int64_t covered = remote_index_covered_end(&p->index, &lineage, first, REMOTE_USE_REPLACE_COPY);
     int64_t remote_end = MIN(segment->offset_end, log_local_start(replica->log));
     arena_reset(&p->tier->scratch);
     if (covered < remote_end)
@@ -186,28 +256,12 @@ static void describe_remedy(struct tier_partition *p,
         (void)snprintf(
             remedy, REMEDY_BYTES,
             "restore it, or make this broker the leader with `dohle cluster rebalance` or, if it is the preferred leader, with `dohle cluster elect`");
-    else if (presence == REMOTE_INCOMPLETE)
+    else if (!remote_index_permits(segment, REMOTE_USE_DELETE_COPY) &&
+             check->state != TIER_PRESENCE_LACKS_ABORTS)
         (void)snprintf(remedy, REMEDY_BYTES,
                        "restore it, or delete the segment's .log object to give up this copy");
     else
         (void)snprintf(remedy, REMEDY_BYTES, "the local segments stay until they are copied again");
-}
-
-/* A missing copy is made again and then deleted. But a copy from before a restore has other records
- * than the new copy, and its log object is all that has them. */
-static enum remote_presence record_finished(const struct tier_presence *check)
-{
-    struct tier_partition *p = check->partition;
-    bool known = tier_match_is_known(p, check->segment);
-    enum remote_presence presence = check->state == TIER_PRESENCE_FOUND ? REMOTE_PRESENT
-                                    : known || tier_presence_records_are_gone(check)
-                                        ? REMOTE_MISSING
-                                        : REMOTE_INCOMPLETE;
-    remote_index_set_presence(&p->index, check->segment->id, presence);
-    /* The new copy will lower the verified offset. */
-    if (known && presence == REMOTE_MISSING)
-        remote_index_set_compared(&p->index, check->segment->id);
-    return presence;
 }
 
 static const char *describe(const struct tier_presence *check,
@@ -226,13 +280,28 @@ const char *tier_presence_record(const struct tier_presence *check,
 {
     assert(check->state >= TIER_PRESENCE_FOUND && check->state != TIER_PRESENCE_CANCELED);
     if (check->state == TIER_PRESENCE_FAILED) return describe(check, check->failure, "", problem);
-    if (check->segment->state == REMOTE_COPY_STARTED) {
-        record_unfinished(check);
-        return NULL;
-    }
-    enum remote_presence presence = record_finished(check);
+    struct tier_partition *p = check->partition;
+    const struct remote_segment *copy = remote_index_get(&p->index, check->segment->id);
+    if (copy == NULL || copy->state != check->segment->state) return NULL;
+    enum remote_objects objects = objects_of(check);
+    /* The new copy will lower the verified offset. That offset skips a copy that is gone. */
+    if (objects != REMOTE_OBJECTS_FOUND && copy->state == REMOTE_COPY_FINISHED &&
+        remote_index_evidence(copy).objects != REMOTE_OBJECTS_GONE &&
+        tier_match_has_passed(p, copy))
+        remote_index_set_records(&p->index, copy->id, REMOTE_RECORDS_EQUAL);
+    remote_index_set_objects(&p->index, copy->id, objects);
+    if (copy->state == REMOTE_COPY_STARTED && objects != REMOTE_OBJECTS_GONE)
+        say(p->tier->node->say, SAY_INFO, SAY_IN_LOG,
+            "%s-%d: keeping the unfinished remote segment with offsets %lld to %lld until "
+            "retention passes it, because it may have other records than the finished segments",
+            p->topic, p->name.partition, (long long)copy->offset_first,
+            (long long)copy->offset_end - 1);
+    if (copy->state == REMOTE_COPY_STARTED || objects == REMOTE_OBJECTS_FOUND) return NULL;
     char remedy[REMEDY_BYTES];
-    if (presence == REMOTE_PRESENT) return NULL;
-    describe_remedy(check->partition, check->segment, presence, remedy);
-    return describe(check, "it is missing or truncated; ", remedy, problem);
+    describe_remedy(check, copy, remedy);
+    return describe(check,
+                    check->state == TIER_PRESENCE_LACKS_ABORTS ? "it lacks aborted transactions; "
+                    : check->state == TIER_PRESENCE_CORRUPT    ? "it is corrupt; "
+                                                               : "it is missing or truncated; ",
+                    remedy, problem);
 }

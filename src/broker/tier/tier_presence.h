@@ -1,5 +1,5 @@
 /* tier_presence.h - looks for the objects of one remote segment, and records in the index what it
- * has found (enum remote_presence).
+ * has found (enum remote_objects).
  *
  * The caller embeds a `struct tier_presence`, sets its first members, and keeps it and the segment
  * until `done`. Thread: the shard's. */
@@ -12,7 +12,9 @@
 struct tier_presence {
     struct tier_partition *partition;
     const struct remote_segment *segment;
-    bool reads_manifest; /* From the store, even if the log object has the segment's size. */
+    /* Read the manifest from the store, even if the log object has the segment's size. With
+     * dohle.tier.verify.contents, read the batches too. */
+    bool thorough;
     /* Called once, never inside tier_presence_start(). It may free the check. */
     void (*done)(struct tier_presence *check);
 
@@ -20,10 +22,14 @@ struct tier_presence {
         TIER_PRESENCE_IDLE,
         TIER_PRESENCE_GETTING,  /* One byte of `object`. */
         TIER_PRESENCE_MANIFEST, /* For the size that the log object must have. */
+        TIER_PRESENCE_ABORTS,   /* For the aborted transactions that the log knows. */
+        TIER_PRESENCE_BATCHES,  /* From `offset` on. */
         /* At `done`: */
         TIER_PRESENCE_FOUND,
         TIER_PRESENCE_ABSENT, /* `object` does not exist. */
         TIER_PRESENCE_TRUNCATED,
+        TIER_PRESENCE_CORRUPT,
+        TIER_PRESENCE_LACKS_ABORTS,
         TIER_PRESENCE_FAILED,   /* `object` could not be read. */
         TIER_PRESENCE_CANCELED, /* The node stops, or the replica is gone. */
     } state;
@@ -32,6 +38,7 @@ struct tier_presence {
     struct io_object_op get;
     enum tier_object object;
     uint64_t log_bytes;
+    int64_t offset;
     const char *failure;
     uint8_t byte;
 };

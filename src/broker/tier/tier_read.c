@@ -229,11 +229,11 @@ int tier_read_index(struct replica *replica,
     return result_of(replica, tier_cache_index(replica->node->tier_reads->cache, ref, index, out));
 }
 
-void tier_read_forget_manifest(struct replica *replica, const struct remote_segment *segment)
+void tier_read_forget(struct replica *replica, const struct remote_segment *segment)
 {
     struct remote_partition partition = partition_of(replica);
     struct tier_ref ref = {&partition, segment};
-    tier_cache_forget_manifest(replica->node->tier_reads->cache, ref);
+    tier_cache_forget(replica->node->tier_reads->cache, ref);
 }
 
 int tier_read_stored_bytes(struct replica *replica,
@@ -252,7 +252,7 @@ int tier_read_stored_bytes(struct replica *replica,
 int tier_read_segment(struct replica *replica,
                       const struct remote_segment *segment,
                       const struct log_read *in,
-                      struct tier_bytes *out)
+                      struct tier_batches *out)
 {
     struct remote_partition partition = partition_of(replica);
     struct tier_ref ref = {&partition, segment};
@@ -261,11 +261,8 @@ int tier_read_segment(struct replica *replica,
                              .offset_end = in->offset_end,
                              .max_bytes = in->max_bytes,
                              .min_one = true};
-    struct tier_batches batches = {0};
-    int result =
-        result_of(replica, tier_cache_read(replica->node->tier_reads->cache, &read, &batches));
-    *out = batches.data;
-    if (result == LOG_OK) tier_totals(replica->node)->fetch_bytes += out->bytes.size;
+    int result = result_of(replica, tier_cache_read(replica->node->tier_reads->cache, &read, out));
+    if (result == LOG_OK) tier_totals(replica->node)->fetch_bytes += out->data.bytes.size;
     return result;
 }
 

@@ -27,8 +27,8 @@ MUST_USE int tier_read_index(struct replica *replica,
                              enum tier_index index,
                              struct tier_bytes *out);
 
-/* Make the next use of the segment download its manifest again. */
-void tier_read_forget_manifest(struct replica *replica, const struct remote_segment *segment);
+/* Make the next use of the segment download its objects again. */
+void tier_read_forget(struct replica *replica, const struct remote_segment *segment);
 
 /* The size of a remote segment's log object, as its manifest states it. */
 MUST_USE int tier_read_stored_bytes(struct replica *replica,
@@ -36,12 +36,12 @@ MUST_USE int tier_read_stored_bytes(struct replica *replica,
                                     uint64_t *out);
 
 /* At least one verified batch of a remote segment, even if the local log has those offsets too.
- * After LOG_OK the caller releases out->buf, which is NULL if the range has no batch. The fetch
- * quota does not apply. */
+ * After LOG_OK the caller releases out->data.buf, which is NULL if the range has no batch. The
+ * fetch quota does not apply. */
 MUST_USE int tier_read_segment(struct replica *replica,
                                const struct remote_segment *segment,
                                const struct log_read *in,
-                               struct tier_bytes *out);
+                               struct tier_batches *out);
 
 /* Whether the offset exists only in remote storage. */
 bool tier_read_is_remote(const struct replica *replica, int64_t offset);

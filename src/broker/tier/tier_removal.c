@@ -247,8 +247,8 @@ static void verify(struct tier_partition *p, struct log *log, const struct remot
         (p->index.finished_segments > 0 || verdict == TIER_STORE_FOREIGN))
         tier_identity_refresh(p->tier);
     if (p->mode == REMOTE_MODE_OFF) return;
-    int64_t end =
-        remote_index_covered_end(&p->index, &state->lineage, state->local_start, REMOTE_PRESENT);
+    int64_t end = remote_index_covered_end(&p->index, &state->lineage, state->local_start,
+                                           REMOTE_USE_COMPARE);
     if (end > state->local_start) tier_identity_refresh(p->tier);
     end = tier_match_end(p, log, state, end);
     if (!fenced) end = MAX(state->local_start, MIN(end, log_remote_end(log)));

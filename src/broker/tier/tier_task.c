@@ -189,7 +189,8 @@ static void record_presence(struct tier_task *task)
 {
     struct tier_partition *p = task->partition;
     const struct remote_segment *known = remote_index_get(&p->index, task->segment.id);
-    bool first_result = known != NULL && remote_index_presence(known) == REMOTE_UNCHECKED &&
+    bool first_result = known != NULL &&
+                        remote_index_evidence(known).objects == REMOTE_OBJECTS_UNCHECKED &&
                         task->presence.state != TIER_PRESENCE_FAILED;
     const struct replica *replica = tier_partition_replica(p);
     if (replica != NULL && task->presence.state == TIER_PRESENCE_FOUND)
@@ -209,7 +210,7 @@ static void delete_if_still_gone(struct tier_task *task)
         start_deletion(task, REMOTE_REASON_DUPLICATE);
         return;
     }
-    remote_index_set_presence(&task->partition->index, task->segment.id, REMOTE_UNCHECKED);
+    remote_index_set_objects(&task->partition->index, task->segment.id, REMOTE_OBJECTS_UNCHECKED);
     finish(task, NULL);
 }
 
@@ -239,12 +240,14 @@ static void objects_looked_for(struct tier_presence *presence)
 
 static void look_for_objects(struct tier_task *task)
 {
-    bool after_failure = task->partition->failures[TIER_VERIFY].backoff_ms != 0;
-    task->presence =
-        (struct tier_presence){.partition = task->partition,
-                               .segment = &task->segment,
-                               .reads_manifest = task->recheck_end > 0 || after_failure,
-                               .done = objects_looked_for};
+    const struct tier_partition *p = task->partition;
+    const struct remote_segment *known = remote_index_get(&p->index, task->segment.id);
+    bool after_failure = p->failures[TIER_VERIFY].backoff_ms != 0 ||
+                         remote_index_evidence(known).objects == REMOTE_OBJECTS_CORRUPT;
+    task->presence = (struct tier_presence){.partition = task->partition,
+                                            .segment = &task->segment,
+                                            .thorough = task->recheck_end > 0 || after_failure,
+                                            .done = objects_looked_for};
     tier_presence_start(&task->presence);
 }
 

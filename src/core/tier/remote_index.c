@@ -10,7 +10,8 @@ struct remote_entry {
     uint32_t finish_order;
     uint32_t finish_hash; /* That of the index when this copy had finished. */
     bool condemned;
-    uint8_t presence; /* enum remote_presence */
+    uint8_t objects; /* enum remote_objects */
+    uint8_t records; /* enum remote_records */
     struct remote_epoch epochs[];
 };
 
@@ -135,7 +136,6 @@ static bool add(struct remote_index *index, const struct remote_segment *segment
     if (entry == NULL) return false;
     memcpy(entry->epochs, segment->epochs, segment->epoch_count * sizeof(*entry->epochs));
     entry->segment = *segment;
-    entry->presence = REMOTE_UNCHECKED;
     entry->segment.epochs = entry->epochs;
     entry->segment.custom_metadata = VIEW_NULL;
     entry->by_id.key = view_of(entry->segment.id.bytes, sizeof(entry->segment.id.bytes));
@@ -187,7 +187,7 @@ bool remote_index_apply(struct remote_index *index, const struct remote_segment 
     if (segment->state == before) return true;
     entry->segment.state = segment->state;
     if (segment->state == REMOTE_COPY_FINISHED) {
-        entry->presence = REMOTE_UNCHECKED;
+        entry->objects = REMOTE_OBJECTS_UNCHECKED;
         entry->finish_order = ++index->finish_count;
         index->finish_hash = 31 * index->finish_hash + load_be32(segment->id.bytes);
         entry->finish_hash = index->finish_hash;
@@ -213,17 +213,17 @@ void remote_index_acquit_all(struct remote_index *index)
     index->has_condemned = false;
 }
 
-static void set_presence(struct remote_index *index,
-                         struct remote_entry *entry,
-                         enum remote_presence presence)
+static void set_objects(struct remote_index *index,
+                        struct remote_entry *entry,
+                        enum remote_objects objects)
 {
-    if (entry->presence == REMOTE_MISSING && presence != REMOTE_MISSING &&
-        entry->segment.origin < REMOTE_ORIGIN_COMPARED) {
+    if (entry->objects == REMOTE_OBJECTS_GONE && objects != REMOTE_OBJECTS_GONE &&
+        !remote_verdict_knows_records(remote_index_evidence(&entry->segment))) {
         int64_t first = remote_index_take_returned(index);
         index->returned_first = MIN(first, entry->segment.offset_first);
         index->has_returned = true;
     }
-    entry->presence = (uint8_t)presence;
+    entry->objects = (uint8_t)objects;
 }
 
 int64_t remote_index_take_returned(struct remote_index *index)
@@ -233,33 +233,36 @@ int64_t remote_index_take_returned(struct remote_index *index)
     return first;
 }
 
-void remote_index_set_presence(struct remote_index *index,
-                               struct uuid id,
-                               enum remote_presence presence)
+void remote_index_set_objects(struct remote_index *index,
+                              struct uuid id,
+                              enum remote_objects objects)
 {
     struct remote_entry *entry = entry_find(index, id);
-    if (entry != NULL) set_presence(index, entry, presence);
+    if (entry != NULL) set_objects(index, entry, objects);
 }
 
-void remote_index_set_compared(struct remote_index *index, struct uuid id)
+void remote_index_set_records(struct remote_index *index,
+                              struct uuid id,
+                              enum remote_records records)
 {
     struct remote_entry *entry = entry_find(index, id);
-    if (entry == NULL) return;
-    if (entry->segment.origin != REMOTE_ORIGIN_OWN) entry->segment.origin = REMOTE_ORIGIN_COMPARED;
-    if (entry->presence == REMOTE_INCOMPLETE) entry->presence = REMOTE_MISSING;
+    if (entry != NULL) entry->records = (uint8_t)records;
 }
 
-void remote_index_forget_presence(struct remote_index *index)
+void remote_index_forget_objects(struct remote_index *index)
 {
     for (uint32_t i = 0; i < remote_index_count(index); i++)
-        set_presence(index, index->slots[index->first + i], REMOTE_UNCHECKED);
+        set_objects(index, index->slots[index->first + i], REMOTE_OBJECTS_UNCHECKED);
 }
 
 /* ---- lookups --------------------------------------------------------------------------------- */
 
-enum remote_presence remote_index_presence(const struct remote_segment *segment)
+struct remote_evidence remote_index_evidence(const struct remote_segment *segment)
 {
-    return entry_of(segment)->presence;
+    return (struct remote_evidence){.origin = segment->origin,
+                                    .objects = entry_of(segment)->objects,
+                                    .records = entry_of(segment)->records,
+                                    .unfinished = !remote_index_was_finished(segment)};
 }
 
 uint32_t remote_index_first_reaching(const struct remote_index *index, int64_t offset)
@@ -349,11 +352,10 @@ int64_t remote_index_first_changed(const struct remote_index *index, uint64_t ve
  * can still come later in the topic, if an operator has written them again. */
 bool remote_index_prefers(const struct remote_segment *a, const struct remote_segment *b)
 {
-    bool whole = remote_index_presence(a) >= REMOTE_UNCHECKED;
     if (b == NULL) return true;
-    if (whole != (remote_index_presence(b) >= REMOTE_UNCHECKED)) return whole;
-    bool compared = a->origin >= REMOTE_ORIGIN_COMPARED;
-    if (compared != (b->origin >= REMOTE_ORIGIN_COMPARED)) return compared;
+    uint32_t rank = remote_verdict_read_rank(remote_index_evidence(a));
+    uint32_t other = remote_verdict_read_rank(remote_index_evidence(b));
+    if (rank != other) return rank > other;
     return a->upload_s != b->upload_s ? a->upload_s > b->upload_s : finished_later(a, b);
 }
 
@@ -418,13 +420,13 @@ const struct remote_segment *remote_index_find_epoch(const struct remote_index *
 int64_t remote_index_covered_end(const struct remote_index *index,
                                  const struct remote_lineage *lineage,
                                  int64_t offset,
-                                 enum remote_presence least)
+                                 enum remote_use use)
 {
     for (int64_t covered = offset, end = offset;; offset = end) {
         uint32_t position = position_above(index, offset);
         for (const struct remote_segment *segment;
              (segment = containing(index, offset, &position)) != NULL;) {
-            if (remote_index_presence(segment) < least) continue;
+            if (!remote_index_permits(segment, use)) continue;
             int64_t common_end = remote_segment_common_end(segment, lineage);
             end = MAX(end, common_end);
             if (common_end == segment->offset_end) covered = MAX(covered, common_end);

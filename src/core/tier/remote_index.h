@@ -8,7 +8,7 @@
 #pragma once
 
 #include "base/map.h"
-#include "core/tier/remote_segment.h"
+#include "core/tier/remote_verdict.h"
 
 struct remote_entry;
 
@@ -23,14 +23,6 @@ struct remote_index {
     bool has_condemned;
     bool has_returned;
     int64_t returned_first; /* See remote_index_take_returned(). */
-};
-
-/* What this broker has seen of a segment's objects, in ascending order of trust. */
-enum remote_presence {
-    REMOTE_MISSING,    /* It is unusable, and has no records that the log never had. */
-    REMOTE_INCOMPLETE, /* It is unusable, but its log object may have such records. */
-    REMOTE_UNCHECKED,
-    REMOTE_PRESENT,
 };
 
 void remote_index_init(struct remote_index *index, struct mem *mem, uint64_t seed);
@@ -49,21 +41,26 @@ void remote_index_condemn(struct remote_index *index, struct uuid id);
 /* The fence has risen, so those writes can no longer take effect. */
 void remote_index_acquit_all(struct remote_index *index);
 
-/* A segment is REMOTE_UNCHECKED when its copy starts, and again when it finishes. An unknown id is
- * ignored. */
-void remote_index_set_presence(struct remote_index *index,
-                               struct uuid id,
-                               enum remote_presence presence);
-void remote_index_forget_presence(struct remote_index *index); /* Of all segments. O(n). */
-enum remote_presence remote_index_presence(const struct remote_segment *segment);
+/* What is known about a segment of an index. `repeated` is left false. */
+struct remote_evidence remote_index_evidence(const struct remote_segment *segment);
 
-/* The lowest first offset of the segments that have ceased to be REMOTE_MISSING since the last
- * call, and were never compared; or INT64_MAX. */
+static inline bool remote_index_permits(const struct remote_segment *segment, enum remote_use use)
+{
+    return remote_verdict_permits(remote_index_evidence(segment), use);
+}
+
+/* Each ignores an unknown id. The objects are unchecked again when a copy finishes. */
+void remote_index_set_objects(struct remote_index *index,
+                              struct uuid id,
+                              enum remote_objects objects);
+void remote_index_set_records(struct remote_index *index,
+                              struct uuid id,
+                              enum remote_records records);
+void remote_index_forget_objects(struct remote_index *index); /* Of all segments. O(n). */
+
+/* The lowest first offset of the segments with unknown records that have ceased to be
+ * REMOTE_OBJECTS_GONE since the last call; or INT64_MAX. */
 int64_t remote_index_take_returned(struct remote_index *index);
-
-/* Remember that the segment had the log's records. If it was REMOTE_INCOMPLETE, it is now
- * REMOTE_MISSING. An unknown id is ignored. */
-void remote_index_set_compared(struct remote_index *index, struct uuid id);
 
 /* Whether the copy of a segment of an index is finished, and the segment is not condemned. */
 bool remote_index_readable(const struct remote_segment *segment);
@@ -101,7 +98,7 @@ int64_t remote_index_usable_end(const struct remote_segment *segment,
                                 const struct remote_lineage *lineage);
 
 /* Whether reads use `a` rather than `b`, which may be NULL, for an offset that both have. They use
- * one that is not known to lack an object, then one with the log's records, then the latest. */
+ * the higher remote_verdict_read_rank(), and then the later upload. */
 bool remote_index_prefers(const struct remote_segment *a, const struct remote_segment *b);
 
 /* The preferred readable segment whose usable part has `offset`, or else the next one above
@@ -136,8 +133,8 @@ const struct remote_segment *remote_index_find_epoch(const struct remote_index *
 /* How far the offsets from `offset` on are covered without a gap by readable segments of the
  * lineage; `offset` if it is not covered. A segment that ends in an abandoned branch counts only if
  * an entirely valid one follows, since a new follower could not start from its producer snapshot.
- * Only segments with at least the presence `least` count. */
+ * Only segments that permit `use` count. */
 int64_t remote_index_covered_end(const struct remote_index *index,
                                  const struct remote_lineage *lineage,
                                  int64_t offset,
-                                 enum remote_presence least);
+                                 enum remote_use use);

@@ -87,7 +87,7 @@ static void copy(struct rig *rig,
 {
     start(rig, number, end, epochs, count);
     update(rig, number, REMOTE_COPY_FINISHED);
-    remote_index_set_presence(&rig->index, id_of(number), REMOTE_PRESENT);
+    remote_index_set_objects(&rig->index, id_of(number), REMOTE_OBJECTS_FOUND);
 }
 
 /* The log starts with its first epoch, and is led in its last. */
@@ -102,7 +102,7 @@ static void lead(struct rig *rig,
     rig->log.log_start = epochs[0].start;
     rig->log.local_start = local;
     rig->log.copied_end =
-        remote_index_covered_end(&rig->index, &rig->log.lineage, local, REMOTE_UNCHECKED);
+        remote_index_covered_end(&rig->index, &rig->log.lineage, local, REMOTE_USE_COUNT_AS_COPIED);
 }
 
 static void expect_find(struct rig *rig, int64_t offset, int64_t number, int64_t end)
@@ -202,7 +202,8 @@ static void test_a_former_leaders_copy_is_deleted_only_when_others_cover_it(void
 {
     struct rig *rig = *state;
     start(rig, 1, 100, EPOCHS({0, 0}));
-    remote_index_set_presence(&rig->index, id_of(1), REMOTE_MISSING); /* It has no log object. */
+    remote_index_set_objects(&rig->index, id_of(1),
+                             REMOTE_OBJECTS_GONE); /* It has no log object. */
     copy(rig, 2, 60, EPOCHS({0, 0}));
     lead(rig, 0, 200, EPOCHS({0, 0}, {150, 1}));
     assert_int_equal(garbage(rig, 0), NONE);
@@ -327,7 +328,7 @@ static void test_only_verified_copies_replace_an_incomplete_one(void **state)
     lead(rig, 100, 200, EPOCHS({0, 0}));
     assert_int_equal(garbage(rig, 0), NONE);
     assert_int_equal(number_of(remote_removal_unverified(&rig->log)), 2);
-    remote_index_set_presence(&rig->index, id_of(2), REMOTE_MISSING);
+    remote_index_set_objects(&rig->index, id_of(2), REMOTE_OBJECTS_GONE);
     assert_int_equal(garbage(rig, 0), NONE);
     lead(rig, 0, 200, EPOCHS({0, 0}));
     assert_int_equal(rig->log.copied_end, 0);
@@ -348,11 +349,11 @@ static void test_an_unfinished_copy_that_may_have_other_records_stays(void **sta
     lead(rig, 100, 200, EPOCHS({0, 0}));
     assert_int_equal(garbage(rig, 0), NONE);
     assert_int_equal(number_of(remote_removal_unverified(&rig->log)), 1);
-    remote_index_set_presence(&rig->index, id_of(1), REMOTE_INCOMPLETE);
+    remote_index_set_objects(&rig->index, id_of(1), REMOTE_OBJECTS_INCOMPLETE);
     assert_null(remote_removal_unverified(&rig->log));
     assert_int_equal(garbage(rig, 0), NONE);
     assert_int_equal(garbage(rig, 80), 1);
-    remote_index_set_presence(&rig->index, id_of(1), REMOTE_MISSING);
+    remote_index_set_objects(&rig->index, id_of(1), REMOTE_OBJECTS_GONE);
     assert_int_equal(garbage(rig, 0), 1);
     update(rig, 1, REMOTE_COPY_FINISHED); /* By a former leader. */
     assert_int_equal(garbage(rig, 0), NONE);

@@ -80,7 +80,7 @@ static bool walk_next(const struct remote_log *log, struct walk *walk)
     walk->bytes = remote_policy_bytes_from(segment->size_bytes, first, segment->offset_end, from) -
                   remote_policy_bytes_from(segment->size_bytes, first, segment->offset_end,
                                            walk->cursor.offset);
-    if (segment->origin < REMOTE_ORIGIN_COMPARED)
+    if (!remote_index_permits(segment, REMOTE_USE_DECIDE_RETENTION))
         walk->bytes = least_bytes(log, MAX(from, first), walk->cursor.offset, walk->bytes);
     walk->segment = segment;
     return true;
@@ -105,7 +105,7 @@ static int64_t expired_end(const struct remote_log *log, const struct walk *walk
 {
     int64_t end = walk->cursor.offset;
     if (!remote_policy_expired(log, walk->segment)) return from;
-    if (walk->segment->origin >= REMOTE_ORIGIN_COMPARED) return end;
+    if (remote_index_permits(walk->segment, REMOTE_USE_DECIDE_RETENTION)) return end;
     for (uint32_t i = remote_index_first_reaching(log->index, from);
          i < remote_index_count(log->index); i++) {
         const struct remote_segment *other = remote_index_at(log->index, i);

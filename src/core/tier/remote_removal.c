@@ -31,22 +31,21 @@ static bool is_of_successor(const struct remote_log *log, const struct remote_se
     return segment->epochs[segment->epoch_count - 1].epoch > log->leader_epoch;
 }
 
-/* A former leader may still finish such a copy, or the record of its end was lost. */
-static bool is_incomplete(const struct remote_segment *segment)
+static bool is_broken(const struct remote_segment *segment)
 {
-    return segment->state == REMOTE_COPY_STARTED ||
-           (remote_index_readable(segment) && remote_index_presence(segment) == REMOTE_MISSING);
+    return remote_verdict_of(remote_index_evidence(segment)) == REMOTE_VERDICT_BROKEN;
 }
 
-/* Whether it is incomplete, and other segments hold its offsets from `first` on. */
+/* Whether it is broken, and other segments that permit `use` hold its offsets from `first` on. */
 static bool is_covered(const struct remote_log *log,
                        const struct remote_segment *segment,
                        int64_t first,
-                       enum remote_presence least)
+                       enum remote_use use)
 {
-    return is_incomplete(segment) &&
+    return (segment->state == REMOTE_COPY_STARTED || remote_index_readable(segment)) &&
+           is_broken(segment) &&
            remote_index_usable_end(segment, &log->lineage) == segment->offset_end &&
-           remote_index_covered_end(log->index, &log->lineage, first, least) >= segment->offset_end;
+           remote_index_covered_end(log->index, &log->lineage, first, use) >= segment->offset_end;
 }
 
 /* Whether the same batches were copied again, as after a crash during the upload. */
@@ -56,7 +55,7 @@ static bool was_repeated(const struct remote_index *index, const struct remote_s
          i < remote_index_count(index); i++) {
         const struct remote_segment *other = remote_index_at(index, i);
         if (other->offset_first > segment->offset_first) break;
-        if (remote_index_readable(other) && remote_index_presence(other) == REMOTE_PRESENT &&
+        if (remote_index_readable(other) && remote_index_permits(other, REMOTE_USE_REPLACE_COPY) &&
             other->offset_first == segment->offset_first &&
             other->offset_end == segment->offset_end && other->size_bytes == segment->size_bytes &&
             other->content_crc == segment->content_crc && segment->content_crc != 0)
@@ -65,12 +64,11 @@ static bool was_repeated(const struct remote_index *index, const struct remote_s
     return false;
 }
 
-/* An unfinished copy from before a restore has other records than later copies of its offsets. */
-static bool may_have_other_records(const struct remote_log *log,
-                                   const struct remote_segment *segment)
+static bool may_be_deleted(const struct remote_log *log, const struct remote_segment *segment)
 {
-    return remote_index_presence(segment) != REMOTE_MISSING &&
-           segment->origin < REMOTE_ORIGIN_COMPARED && !was_repeated(log->index, segment);
+    struct remote_evidence evidence = remote_index_evidence(segment);
+    evidence.repeated = was_repeated(log->index, segment);
+    return remote_verdict_permits(evidence, REMOTE_USE_DELETE_COPY);
 }
 
 /* REMOTE_REASONS: it stays. */
@@ -79,8 +77,9 @@ static enum remote_reason judge_tiered(const struct remote_log *log,
                                        int64_t common_start)
 {
     if (segment->offset_end <= common_start) return REMOTE_REASON_LOG_START;
-    if (is_covered(log, segment, MAX(segment->offset_first, common_start), REMOTE_PRESENT) &&
-        !may_have_other_records(log, segment))
+    if (is_covered(log, segment, MAX(segment->offset_first, common_start),
+                   REMOTE_USE_REPLACE_COPY) &&
+        may_be_deleted(log, segment))
         return REMOTE_REASON_DUPLICATE;
     /* Another unclean election can bring a branch back, and after the loss of a disk it is the only
      * copy of its records. So it stays until retention passes it. */
@@ -133,26 +132,28 @@ struct remote_removal remote_removal_next(const struct remote_log *log,
 
 bool remote_removal_rests_on_absence(struct remote_removal removal)
 {
-    return removal.reason == REMOTE_REASON_DUPLICATE &&
-           remote_index_presence(removal.segment) == REMOTE_MISSING &&
-           removal.segment->origin < REMOTE_ORIGIN_COMPARED;
+    struct remote_evidence evidence = remote_index_evidence(removal.segment);
+    return removal.reason == REMOTE_REASON_DUPLICATE && evidence.objects == REMOTE_OBJECTS_GONE &&
+           !remote_verdict_knows_records(evidence);
 }
 
-/* The first segment with a presence from `least` to `most` that would extend the verified offsets
- * from `first` on. */
+static bool is_unchecked(const struct remote_segment *segment)
+{
+    return remote_index_evidence(segment).objects == REMOTE_OBJECTS_UNCHECKED;
+}
+
+/* The first wanted segment that would extend the verified offsets from `first` on. */
 static const struct remote_segment *unverified_in(const struct remote_log *log,
                                                   int64_t first,
                                                   int64_t end,
-                                                  enum remote_presence least,
-                                                  enum remote_presence most)
+                                                  bool (*wanted)(const struct remote_segment *))
 {
-    first = remote_index_covered_end(log->index, &log->lineage, first, REMOTE_PRESENT);
+    first = remote_index_covered_end(log->index, &log->lineage, first, REMOTE_USE_COMPARE);
     for (uint32_t i = remote_index_first_reaching(log->index, first);
          first < end && i < remote_index_count(log->index); i++) {
         const struct remote_segment *segment = remote_index_at(log->index, i);
-        enum remote_presence presence = remote_index_presence(segment);
         if (segment->offset_first >= end) break;
-        if (remote_index_readable(segment) && presence >= least && presence <= most &&
+        if (remote_index_readable(segment) && wanted(segment) &&
             remote_segment_common_end(segment, &log->lineage) > MAX(first, segment->offset_first))
             return segment;
     }
@@ -164,19 +165,19 @@ static const struct remote_segment *unverified_for(const struct remote_log *log,
                                                    const struct remote_segment *segment)
 {
     int64_t first = MAX(segment->offset_first, log->log_start);
-    if (first >= segment->offset_end || !is_covered(log, segment, first, REMOTE_UNCHECKED))
+    if (first >= segment->offset_end ||
+        !is_covered(log, segment, first, REMOTE_USE_COUNT_AS_COPIED))
         return NULL;
     const struct remote_segment *next =
-        unverified_in(log, first, segment->offset_end, REMOTE_UNCHECKED, REMOTE_UNCHECKED);
-    bool undecided = next == NULL && remote_index_presence(segment) == REMOTE_UNCHECKED &&
-                     may_have_other_records(log, segment);
+        unverified_in(log, first, segment->offset_end, is_unchecked);
+    bool undecided = next == NULL && is_unchecked(segment) && !may_be_deleted(log, segment);
     return undecided ? segment : next;
 }
 
 const struct remote_segment *remote_removal_unverified(const struct remote_log *log)
 {
-    const struct remote_segment *next = unverified_in(log, log->local_start, log->lineage.log_end,
-                                                      REMOTE_UNCHECKED, REMOTE_UNCHECKED);
+    const struct remote_segment *next =
+        unverified_in(log, log->local_start, log->lineage.log_end, is_unchecked);
     for (uint32_t i = 0;
          next == NULL && log->leader_epoch >= 0 && i < remote_index_count(log->index); i++)
         next = unverified_for(log, remote_index_at(log->index, i));
@@ -190,7 +191,7 @@ const struct remote_segment *remote_removal_relied_on(const struct remote_log *l
          i < remote_index_count(log->index); i++) {
         const struct remote_segment *segment = remote_index_at(log->index, i);
         if (segment->offset_first > offset) break;
-        if (remote_index_readable(segment) && remote_index_presence(segment) == REMOTE_PRESENT &&
+        if (remote_index_readable(segment) && remote_index_permits(segment, REMOTE_USE_COMPARE) &&
             remote_segment_common_end(segment, &log->lineage) > offset &&
             remote_index_prefers(segment, best))
             best = segment;
@@ -200,6 +201,5 @@ const struct remote_segment *remote_removal_relied_on(const struct remote_log *l
 
 const struct remote_segment *remote_removal_missing(const struct remote_log *log)
 {
-    return unverified_in(log, log->local_start, log->lineage.log_end, REMOTE_MISSING,
-                         REMOTE_INCOMPLETE);
+    return unverified_in(log, log->local_start, log->lineage.log_end, is_broken);
 }

@@ -53,7 +53,7 @@ struct remote_removal remote_removal_next(const struct remote_log *log,
  * duplicate can be deleted, or NULL. It may be an unfinished segment. O(n). */
 const struct remote_segment *remote_removal_unverified(const struct remote_log *log);
 
-/* The first segment that lacked an object, and would let a local segment go if it had all. NULL:
+/* The first broken segment that would let a local segment go if it were intact. NULL:
  * none. O(n). */
 const struct remote_segment *remote_removal_missing(const struct remote_log *log);
 

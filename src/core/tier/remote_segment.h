@@ -17,12 +17,11 @@ enum remote_state {
     REMOTE_DELETE_FINISHED,
 };
 
-/* What this process knows about the records of a segment, in ascending order of trust. */
+/* How this process has learned of a segment. */
 enum remote_origin {
-    REMOTE_ORIGIN_UNKNOWN,  /* It was recorded before this process had read the metadata. */
-    REMOTE_ORIGIN_RECENT,   /* It was recorded later, but the record may be an old one. */
-    REMOTE_ORIGIN_COMPARED, /* It was found to have the records of the local log. */
-    REMOTE_ORIGIN_OWN,      /* This process has uploaded it. */
+    REMOTE_ORIGIN_UNKNOWN, /* It was recorded before this process had read the metadata. */
+    REMOTE_ORIGIN_RECENT,  /* It was recorded later, but the record may be an old one. */
+    REMOTE_ORIGIN_OWN,     /* This process has uploaded it. */
 };
 
 /* An epoch covers the offsets from `start` to the next entry's start. */

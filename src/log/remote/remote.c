@@ -1,6 +1,7 @@
 /* remote.c - the offsets, epochs and segments of a tiered log; see log_remote.h. */
 #include "log/log_remote.h"
 #include "log/partition/loss.h"
+#include "log/partition/read.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/time_query.h"
 #include "log/partition/update.h"
@@ -87,6 +88,35 @@ int log_adopt_gap_epochs(struct log *log,
         log_epoch_at(log, next) < epochs[count - 1].epoch)
         return LOG_NOT_FOUND;
     return log_replace_epochs(log, epochs, count, end) ? LOG_OK : LOG_E_MEMORY;
+}
+
+int log_has_other_aborts(struct log *log,
+                         int64_t first,
+                         int64_t end,
+                         const struct index *listed,
+                         bool *found)
+{
+    int result = log_open(log);
+    uint32_t at = result == LOG_OK ? log_segment_floor(log, first) : 0;
+    uint32_t next = 0; /* In `listed`. Both are in the order of their markers. */
+    *found = false;
+    for (at = at == UINT32_MAX ? 0 : at;
+         result == LOG_OK && at < log->segment_count && log->segments[at]->base < end; at++) {
+        const struct index *txns = &log->segments[at]->txns;
+        result = log_txn_index_verify(log, log->segments[at]);
+        for (uint32_t i = 0; result == LOG_OK && i < txns->count; i++) {
+            struct index_txn txn = index_get_txn(txns, i);
+            if (txn.offset_last < first || txn.offset_last >= end || txn.offset_first < log->start)
+                continue;
+            while (next < listed->count &&
+                   index_get_txn(listed, next).offset_last < txn.offset_last)
+                next++;
+            *found |= next == listed->count ||
+                      index_get_txn(listed, next).offset_last != txn.offset_last ||
+                      index_get_txn(listed, next).producer_id != txn.producer_id;
+        }
+    }
+    return result;
 }
 
 int log_segment_describe(struct log *log, uint32_t index, struct log_segment_info *out)

@@ -148,8 +148,10 @@ def server_with_a_damaged_copy() -> Iterator[tuple[Server, Partition, str, bytes
         s.configure("t", {"local.retention.bytes": 1})
         wait_for("the warning", lambda: "because this broker cannot read the remote segment" in s.node.said())
         assert t.offset(LOCAL_START) == 0
+        t.await_problem("a remote segment is unreadable or has other records")
         yield s, t, key, intact
         t.await_offset(LOCAL_START, 4)
+        wait_for("the end of the problem", lambda: not t.status()["failing"])
         t.verify(0, 5)
 
 
