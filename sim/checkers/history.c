@@ -45,10 +45,15 @@ bool history_value_read(struct view bytes, struct history_value *out)
     return size == bytes.size && memcmp(expected, bytes.data, size) == 0;
 }
 
+int64_t history_earliest_ms(uint32_t number)
+{
+    return 1790000000000 + (int64_t)number * 4;
+}
+
 int64_t history_timestamp_ms(struct history_value value)
 {
     uint64_t place = chance_mixed(((uint64_t)value.number << 32 | value.producer) + 99);
-    return 1790000000000 + (int64_t)value.number * 4 + (int64_t)(place % 400) * 3;
+    return history_earliest_ms(value.number) + (int64_t)(place % 400) * 3;
 }
 
 static struct history_entry *entry_at(struct history_log *log, int64_t offset)

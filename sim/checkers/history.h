@@ -90,6 +90,9 @@ bool history_value_read(struct view bytes, struct history_value *out);
  * at which worlds begin, so that no rule of a topic's refuses or deletes it. */
 int64_t history_timestamp_ms(struct history_value value);
 
+/* No record with this number or a higher one has an earlier timestamp. */
+int64_t history_earliest_ms(uint32_t number);
+
 /* A reply says that the record lies there. */
 void history_claim(struct history *history,
                    uint32_t log,

@@ -48,6 +48,10 @@ static void want(struct copies *copies, struct copies_batch *batch, bool wanted)
 static enum copies_duty duty_of(const struct world *world, const struct copies_batch *batch)
 {
     bool deletable = batch->offset + batch->count <= world->history.logs[batch->log].deletable;
+    const struct copies_expiry *expiry = &world->copies.expiry[batch->log];
+    if (batch->sent_bytes > 0)
+        deletable = deletable || batch->timestamp_ms < expiry->timestamp_ms ||
+                    batch->sent_us < expiry->sent_us || batch->sent_bytes <= expiry->sent_bytes;
     for (uint32_t i = 0; i < world->copies.deleted_count; i++)
         deletable = deletable || uuid_equal(world->copies.deleted_topics[i], batch->topic_id);
     return deletable ? MAX(batch->duty, COPIES_DELETED) : batch->duty;
@@ -234,6 +238,7 @@ static bool is_being_deleted(const struct world *world, const char *key)
 static void read_object(void *context, const char *key, struct view bytes)
 {
     struct search *search = context;
+    if (search->level == COPIES_SERVE && remote_risks_damaged(search->world, key)) return;
     if (is_data_segment(key) && !(search->durable && is_being_deleted(search->world, key)))
         read_batches(search, bytes);
 }
@@ -434,6 +439,11 @@ void copies_allow_aside_taken(struct world *world, const struct server *server)
 void copies_changed_by_hand(struct world *world)
 {
     memset(world->copies.watermarks, 0, sizeof(world->copies.watermarks));
+    copies_excuse_destroyed(world);
+}
+
+void copies_excuse_destroyed(struct world *world)
+{
     world->copies.changed_us = sim_now_us(world->sim);
     excuse_missing(world, 0);
 }

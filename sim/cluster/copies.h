@@ -10,10 +10,11 @@
  *
  * The first store that a cluster writes to becomes its own. So while the real store is empty,
  * without even the cluster's marker, a mount point that a broker uses in its place counts as the
- * store.
+ * store. A remote segment with a damaged object is not served.
  *
  * - After each unlink, truncation, overwrite, rename over a file and object deletion, every batch
- *   that the call has destroyed is still kept, unless somebody has asked to delete it.
+ *   that the call has destroyed is still kept, unless somebody has asked to delete it or it has
+ *   expired.
  * - At the end, every batch that nobody has deleted or given up is served. */
 #pragma once
 
@@ -42,6 +43,8 @@ struct copies_batch {
     struct history_value first;
     struct uuid topic_id; /* Zero if no operator deletes topics. */
     int64_t sent_us;      /* When it was first sent, if an operator may have acted since; else 0. */
+    int64_t timestamp_ms; /* No later record of its writer is older. */
+    int64_t sent_bytes;   /* By its writer, up to its end. 0: it never expires. */
 
     /* Zero for copies_acknowledged(). */
     enum copies_duty duty;
@@ -53,7 +56,15 @@ struct copies_batch {
     bool wanted;   /* By the search that is under way. */
 };
 
+/* A log's retention has passed the batches that are below any of these. */
+struct copies_expiry {
+    int64_t timestamp_ms;
+    int64_t sent_us;
+    int64_t sent_bytes;
+};
+
 struct copies {
+    struct copies_expiry expiry[HISTORY_LOGS_MAX];
     struct copies_batch *batches;
     uint32_t count, capacity;
     uint32_t wanted_count;
@@ -101,6 +112,9 @@ void copies_allow_aside_taken(struct world *world, const struct server *server);
 /* The operator has changed them. Excuse what has no durable copy now,
  * apart from replicas and objects that are to be deleted. */
 void copies_changed_by_hand(struct world *world);
+
+/* Damage has hit the store. Excuse what has no durable copy now. */
+void copies_excuse_destroyed(struct world *world);
 
 /* An operator has given up the log's batches outside the offsets of `kept`, unless the store has
  * them. */

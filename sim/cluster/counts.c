@@ -65,6 +65,7 @@ static const char *const names[COUNTS] = {
     [COUNT_REMOTE_COMPARED] = "remote batches compared",
     [COUNT_REBUILDS] = "replicas rebuilt from tiered storage",
     [COUNT_STORE_FAULTS] = "object store faults",
+    [COUNT_OBJECTS_DAMAGED] = "damaged objects",
     [COUNT_REMOVALS_CHECKED] = "removals of acknowledged records checked",
     [COUNT_LOSSES_ACCEPTED] = "losses accepted by an operator",
     [COUNT_MISTAKES] = "mistakes by an operator",

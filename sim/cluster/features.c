@@ -63,6 +63,9 @@ static const struct {
     [FEATURE_TIERED_STORAGE] = {"tiered-storage",            10},
     [FEATURE_STORE_FAULTS] = {"store-faults",              60},
     [FEATURE_LAST_TIERED_OFFSET] = {"last-tiered-offset",        30},
+    [FEATURE_REMOTE_RETENTION] = {"remote-retention",          35},
+    [FEATURE_DAMAGED_OBJECTS] = {"damaged-objects",           35},
+    [FEATURE_WRONG_CLOCKS] = {"wrong-clocks",              35},
 
     [FEATURE_RELOAD_CHECKS] = {"reload-checks",             30},
     [FEATURE_EAGER_COMPACTION] = {"eager-compaction",          2 },
@@ -96,6 +99,7 @@ static const struct {
     [FEATURE_UNMOUNTED_STORE] = {"unmounted-store",           0 },
     [FEATURE_TIERING_OFF_AND_ON] = {"tiering-off-and-on",        0 },
     [FEATURE_DELETED_ORPHANS] = {"deleted-orphans",           0 },
+    [FEATURE_STALE_COPIES] = {"stale-copies",              0 },
 };
 
 /* With one node, every other seed has three shards; see --shards. */
@@ -117,6 +121,9 @@ static const bool needs_cluster[FEATURES] = {
     [FEATURE_LASTING_OUTAGES] = true,
     [FEATURE_STORE_FAULTS] = true,
     [FEATURE_LAST_TIERED_OFFSET] = true,
+    [FEATURE_REMOTE_RETENTION] = true,
+    [FEATURE_DAMAGED_OBJECTS] = true,
+    [FEATURE_WRONG_CLOCKS] = true,
     [FEATURE_REASSIGNMENTS] = true,
     [FEATURE_THROTTLES] = true,
     [FEATURE_MISTAKES] = true,
@@ -159,6 +166,7 @@ static const struct {
     {FEATURE_ACCEPTED_LOSS,             "journal"                                                     },
     {FEATURE_UNMOUNTED_STORE,           "tiered-storage"                                              },
     {FEATURE_TIERING_OFF_AND_ON,        "tiered-storage"                                              },
+    {FEATURE_STALE_COPIES,              "tiered-storage"                                              },
     {FEATURE_DELETED_ORPHANS,           "tiered-storage"                                              },
 };
 
@@ -166,7 +174,8 @@ static const struct {
  * assume one history, or, for a dynamic quorum, commands that the simulator cannot run. */
 static const char with_mistakes[] =
     "shards,log-dirs,journal,few-open-files,partial-recovery,tiered-storage,"
-    "store-faults,last-tiered-offset,reassignments,delete-records";
+    "store-faults,last-tiered-offset,remote-retention,damaged-objects,wrong-clocks,"
+    "reassignments,delete-records";
 
 const char *features_name(enum feature feature)
 {

@@ -64,6 +64,9 @@ enum feature {
     FEATURE_TIERED_STORAGE,
     FEATURE_STORE_FAULTS,
     FEATURE_LAST_TIERED_OFFSET, /* follower.fetch.last.tiered.offset.enable */
+    FEATURE_REMOTE_RETENTION,   /* These three need mistakes too; see remote_risks.h. */
+    FEATURE_DAMAGED_OBJECTS,
+    FEATURE_WRONG_CLOCKS,
 
     FEATURE_RELOAD_CHECKS, /* The checker of reload.h, which is too slow for every seed. */
 
@@ -101,6 +104,7 @@ enum feature {
     FEATURE_UNMOUNTED_STORE,
     FEATURE_TIERING_OFF_AND_ON,
     FEATURE_DELETED_ORPHANS,
+    FEATURE_STALE_COPIES,
 
     FEATURES
 };

@@ -2,6 +2,7 @@
 #include "sim/cluster/tiered.h"
 
 #include <errno.h>
+#include <stdio.h>
 
 #include "broker/tier/tier_inside.h"
 #include "io/sim/sim_object.h"
@@ -30,6 +31,7 @@ void tiered_configure(struct world *world)
         chance_percent(chance, 30) ? TIER_LAYOUT_LOCAL : TIER_LAYOUT_AIVEN;
     tiered->options.format.chunk_bytes = chance_percent(chance, 50) ? 1000 : TIER_CHUNK_BYTES;
     tiered->options.metadata_partitions = 1 + (int32_t)chance_below(chance, 2);
+    tiered->options.verifies_contents = world->mistakes.risks.flips_bits;
     uint32_t interval_ms = chance_percent(chance, 50) ? 100 : 300;
     for (uint32_t i = 0; i < world->server_count; i++) {
         struct cluster *base = &world->servers[i].base;
@@ -60,11 +62,21 @@ int32_t tiered_topic_configs(struct world *world,
         return 0;
     const char *const *retention =
         retentions[chance_mixed(world->seed + number) % ARRAY_SIZE(retentions)];
+    static const char *const longer[] = {"local.retention.bytes", "8000"};
+    bool mistakes = world->features[FEATURE_MISTAKES];
+    if (mistakes && world->features[FEATURE_DAMAGED_OBJECTS]) retention = longer;
     out[0] = (struct create_topics_request_creatable_topic_config){
         .name = VIEW("remote.storage.enable"), .value = VIEW("true")};
     out[1] = (struct create_topics_request_creatable_topic_config){
         .name = view_of_string(retention[0]), .value = view_of_string(retention[1])};
-    return TIERED_CONFIGS_MAX;
+    struct remote_limits total = world->mistakes.risks.retention;
+    if (!mistakes || MAX(total.ms, total.bytes) < 0) return 2;
+    (void)snprintf(world->tiered.retention, sizeof(world->tiered.retention), "%lld",
+                   (long long)MAX(total.ms, total.bytes));
+    out[2] = (struct create_topics_request_creatable_topic_config){
+        .name = total.ms >= 0 ? VIEW("retention.ms") : VIEW("retention.bytes"),
+        .value = view_of_string(world->tiered.retention)};
+    return 3;
 }
 
 /* ---- faults ---------------------------------------------------------------------------------- */
@@ -197,8 +209,9 @@ static bool may_stay(struct world *world,
 {
     char key[IO_OBJECT_KEY_BYTES];
     tier_format_key(&world->tiered.options.format, &p->name, segment, TIER_OBJECT_LOG, key);
-    return remote_index_presence(segment) == REMOTE_INCOMPLETE &&
-           segment->origin < REMOTE_ORIGIN_COMPARED && !sim_object_peek(world->sim, key).null;
+    return remote_index_evidence(segment).objects == REMOTE_OBJECTS_INCOMPLETE &&
+           !remote_index_permits(segment, REMOTE_USE_DELETE_COPY) &&
+           !sim_object_peek(world->sim, key).null;
 }
 
 static const char *leader_problem(struct world *world, const struct replica *replica)

@@ -13,7 +13,7 @@
 #include "gen/create_topics_request.h"
 #include "sim/harness/chance.h"
 
-#define TIERED_CONFIGS_MAX 2U
+#define TIERED_CONFIGS_MAX 3U
 
 struct log;
 struct server;
@@ -24,7 +24,8 @@ struct tiered {
     struct tier_options options;
     struct chance chance;
     int64_t next_fault_us;
-    bool faulty; /* The store has faults now. */
+    char retention[24]; /* The value of a topic config. */
+    bool faulty;        /* The store has faults now. */
 };
 
 /* Give the servers tiered storage, if the seed has it. Before their other settings. */

@@ -9,7 +9,8 @@
 #include "sim/clients/calls.h"
 #include "sim/cluster/operator/operator_tools.h"
 
-#define PRODUCE_VERSION 13 /* It names the topic by its id. */
+#define PRODUCE_VERSION       13  /* It names the topic by its id. */
+#define RECORD_OVERHEAD_BYTES 11U /* At most, with its key. */
 
 struct writer {
     struct actor actor;
@@ -83,12 +84,21 @@ static void produce(struct writer *writer, int32_t leader, struct uuid topic_id)
         .count = 1 + chance_below(&writer->actor.chance, 12),
         .producer_id = -1
     };
-    writer->next_number += batch.count;
-    writer->batch = (struct copies_batch){.log = batch.log,
-                                          .count = batch.count,
-                                          .first = batch.first,
-                                          .topic_id = topic_id,
-                                          .sent_us = actor_now_us(&writer->actor)};
+    int64_t *sent_bytes = &writer->actor.world->mistakes.sent_bytes[writer->index];
+    *sent_bytes += BATCH_HEADER_BYTES;
+    for (uint32_t i = 0; i < batch.count; i++) {
+        uint8_t value[HISTORY_VALUE_MAX];
+        struct history_value next = {writer->index, writer->next_number++};
+        *sent_bytes += RECORD_OVERHEAD_BYTES + history_value_bytes(next, value);
+    }
+    writer->batch = (struct copies_batch){
+        .log = batch.log,
+        .count = batch.count,
+        .first = batch.first,
+        .topic_id = topic_id,
+        .timestamp_ms = history_earliest_ms(batch.first.number + batch.count - 1),
+        .sent_bytes = *sent_bytes,
+        .sent_us = actor_now_us(&writer->actor)};
     writer->actor.world->history.topics[mistakes_topic(writer->index)].id = topic_id;
     calls_produce_to(&writer->actor, &batch, leader, PRODUCE_VERSION);
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/replica/replica.h"
+#include "core/tier/remote_record.h"
 #include "gen/incremental_alter_configs_request.h"
 #include "io/sim/sim_files.h"
 #include "io/sim/sim_object.h"
@@ -185,21 +186,59 @@ static void restore_under_journal(struct world *world)
     end_outage(world, server);
 }
 
+/* Replace the backup's replicas of the metadata topic by the node's present ones. */
+static void restore_but_remote_metadata(struct world *world,
+                                        struct server *server,
+                                        struct backup *backup)
+{
+    struct backup present = {0};
+    uint32_t kept = 0;
+    backup_add_log_dirs(&present, server);
+    for (uint32_t i = 0; i < backup->count; i++) {
+        if (strstr(backup->entries[i].path, "/" REMOTE_METADATA_TOPIC "-") == NULL) {
+            backup->entries[kept++] = backup->entries[i];
+            continue;
+        }
+        free(backup->entries[i].path);
+        free(backup->entries[i].bytes);
+    }
+    backup->count = kept;
+    for (uint32_t i = 0; i < present.count; i++)
+        if (present.entries[i].bytes == NULL &&
+            strstr(present.entries[i].path, "/" REMOTE_METADATA_TOPIC "-") != NULL)
+            backup_add(backup, server, present.entries[i].path);
+    backup_free(&present);
+    restore(world, server, backup, OPERATOR_ALL);
+}
+
 /* All nodes go back, and the store does not. */
-static void restore_and_delete_orphans(struct world *world)
+static void restore_all(struct world *world, bool keeps_remote_metadata)
 {
     struct backup backups[WORLD_SERVERS_MAX] = {0};
-    if (happens(world, 70)) {
-        for (uint32_t i = 0; i < world->server_count; i++)
-            backup_add_log_dirs(&backups[i], &world->servers[i]);
-        pass_ms(world, 500, 1200);
-        for (uint32_t i = 0; i < world->server_count; i++)
-            operator_stop(world, &world->servers[i], OPERATOR_KILL);
-        for (uint32_t i = 0; i < world->server_count; i++)
+    for (uint32_t i = 0; i < world->server_count; i++)
+        backup_add_log_dirs(&backups[i], &world->servers[i]);
+    pass_ms(world, 500, keeps_remote_metadata ? 2500 : 1200);
+    for (uint32_t i = 0; i < world->server_count; i++)
+        operator_stop(world, &world->servers[i], OPERATOR_KILL);
+    for (uint32_t i = 0; i < world->server_count; i++)
+        if (keeps_remote_metadata)
+            restore_but_remote_metadata(world, &world->servers[i], &backups[i]);
+        else
             restore(world, &world->servers[i], &backups[i], OPERATOR_ALL);
-        for (uint32_t i = 0; i < world->server_count; i++)
-            operator_start(world, &world->servers[i]);
-    }
+    for (uint32_t i = 0; i < world->server_count; i++)
+        operator_start(world, &world->servers[i]);
+}
+
+/* The brokers then know copies of other records, at the offsets that they write next. */
+static void restore_with_stale_copies(struct world *world)
+{
+    restore_all(world, true);
+    pass_ms(world, 1000, 3000);
+}
+
+static void restore_and_delete_orphans(struct world *world)
+{
+    if (happens(world, 70)) restore_all(world, false);
     for (uint32_t runs = 0; runs < 4; runs++) {
         pass_ms(world, 200, 800);
         operator_delete_orphans(world);
@@ -563,6 +602,7 @@ void mistakes_tick(struct world *world)
     if (image != NULL && world->features[FEATURE_TIERING_OFF_AND_ON])
         world->mistakes.tiering_off = is_tiering(world, image, "false");
     if (world->mistakes.tiering_off) copies_give_up_remote(world, mistakes_log(0));
+    remote_risks_tick(world);
 }
 
 void mistakes_configure(struct world *world)
@@ -573,6 +613,7 @@ void mistakes_configure(struct world *world)
         (int16_t)(1 + chance_below(&mistakes->chance, (uint32_t)world->replication_factor));
     mistakes->prefers_older_metadata = happens(world, 50);
     mistakes->topic_count = 1;
+    remote_risks_configure(world);
     for (uint32_t i = 0; i < world->server_count; i++) {
         struct cluster *base = &world->servers[i].base;
         cluster_set(base, "log.segment.bytes", world->features[FEATURE_JOURNAL] ? 4096 : 2048);
@@ -618,6 +659,7 @@ void mistakes_run(struct world *world)
         [FEATURE_UNMOUNTED_STORE] = leave_store_unmounted,
         [FEATURE_TIERING_OFF_AND_ON] = switch_tiering,
         [FEATURE_DELETED_ORPHANS] = restore_and_delete_orphans,
+        [FEATURE_STALE_COPIES] = restore_with_stale_copies,
     };
     world_await(world, "startup", has_records);
     world->next_fault_us = sim_now_us(world->sim);

@@ -6,6 +6,7 @@
 
 #include "log/format/disk.h"
 #include "sim/cluster/copies.h"
+#include "sim/cluster/operator/remote_risks.h"
 #include "sim/harness/chance.h"
 
 /* Their topics have one partition each. The second is created late. */
@@ -20,7 +21,9 @@ struct mistakes {
     int16_t replication_factor;          /* Of those topics. */
     uint32_t topic_count;                /* The writers of so many topics are at work. */
     int64_t written_us[MISTAKES_TOPICS]; /* When the last acknowledged batch was sent. */
-    uint32_t eligible[MISTAKES_TOPICS];  /* Bit i: node i was last seen in the ISR or the ELR. */
+    int64_t sent_bytes[MISTAKES_TOPICS]; /* At most, in all batches so far. */
+    struct remote_risks risks;
+    uint32_t eligible[MISTAKES_TOPICS]; /* Bit i: node i was last seen in the ISR or the ELR. */
     int32_t partition_epochs[MISTAKES_TOPICS];
     uint32_t starts[COPIES_NODES_MAX]; /* Of each server, when it was last looked at. */
     struct actor *client;              /* The operator's. */
