@@ -539,11 +539,12 @@ static void d8_read_fails(void **state)
     bed_fill(bed, 14);
     stop(&bed->run);
     assert_true(start(&bed->run) && open_log(&bed->run, false));
-    bed_fault(bed, SIM_CALL_READ, -EIO);
+    sim_node_fault(bed->run.node, &(struct sim_fault){.calls = SIM_CALL_READ, .for_good = true});
     struct log_read in = {0, INT64_MAX, 1000, true};
     struct log_range range;
     assert_int_equal(rig_read(bed->run.rig, bed->run.log, &in, &range), -EIO);
     assert_int_equal(bed_info(bed).error, 0);
+    sim_node_heal(bed->run.node);
     bed_good(bed);
     bed_fill(bed, 1);
     bed_free(bed);

@@ -118,4 +118,6 @@ void fetch_follower_sent(const struct fetch_item *item)
         partition_replica(replica->state, item->part->reader.replica_id);
     if (member != NULL)
         throttle_record(replica, THROTTLE_LEADER, item->size_bytes, is_in_sync(member));
+    if (member != NULL && replica->log != NULL)
+        replica_damage_note_sent(replica, member->id, item->wanted.fetch_offset);
 }

@@ -15,6 +15,10 @@
 /* So many searches take about six seconds. */
 #define BUSY_ATTEMPTS 7U
 
+/* A lost response causes one repeat. A follower that is silent for this long is not the slowest. */
+#define SENDS_BEFORE_CHECK 3U
+#define SENT_EXPIRY_MS     30000
+
 void replica_damage_review(struct replica *replica)
 {
     struct replicas *replicas = replica->node->replicas;
@@ -26,6 +30,21 @@ void replica_damage_review(struct replica *replica)
     replica->damage.search_ms = replicas->damaged_ms = 0;
     replica->damage.attempts = 0;
     io_wake(replica->node->io);
+}
+
+void replica_damage_note_sent(struct replica *replica, int32_t broker, int64_t offset)
+{
+    struct replica_damage *damage = &replica->damage;
+    int64_t now_ms = io_now_ms(replica->node->io);
+    bool is_other = broker != damage->sent.broker;
+    if (is_other && damage->sent.count > 0 && offset >= damage->sent.offset &&
+        now_ms < damage->sent.at_ms + SENT_EXPIRY_MS)
+        return;
+    if (is_other || offset != damage->sent.offset) damage->sent.count = 0;
+    damage->sent.broker = broker;
+    damage->sent.offset = offset;
+    damage->sent.at_ms = now_ms;
+    if (++damage->sent.count == SENDS_BEFORE_CHECK) log_suspect(replica->log, offset);
 }
 
 bool replica_damage_is_busy(const struct replica *replica)

@@ -19,10 +19,19 @@ struct replica_damage {
     const char *obstacle; /* Static: why the last search has left one unhealed; or NULL. */
     int64_t hand_over_ms; /* When it hands over, if it still leads with damage; 0: not planned. */
     int64_t needed_ms;    /* Until then, another replica may need its records. */
+    struct {
+        int64_t offset, at_ms;
+        int32_t broker;
+        uint32_t count;
+    } sent; /* The records that the slowest follower was sent last, and how often. */
 };
 
 /* Its ranges or its partition have changed: seek the copies soon, if it has any ranges. */
 void replica_damage_review(struct replica *replica);
+
+/* A follower was sent the records from `offset` on. It has no way to report a corrupt batch among
+ * them, except that it keeps fetching the same offset. */
+void replica_damage_note_sent(struct replica *replica, int32_t broker, int64_t offset);
 
 /* Whether its segments are being checked or healed, and that has not failed repeatedly. */
 bool replica_damage_is_busy(const struct replica *replica);

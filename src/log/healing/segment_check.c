@@ -5,11 +5,14 @@
 
 #include "gen/problems.h"
 #include "log/healing/healing.h"
+#include "log/log_remote.h"
 #include "log/partition/jobs.h"
 #include "log/partition/lookup.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/read.h"
 #include "log/partition/segment_list.h"
+#include "log/partition/update.h"
+#include "log/retention/epochs_flush.h"
 #include "log/segment/index_cache.h"
 
 /* A damaged segment is checked again, in case its bytes were restored or the fault has passed. That
@@ -58,7 +61,6 @@ static void describe(struct segment_check *check, const struct segment *segment)
         .next = segment->base,
     };
     check->epoch_before = log_epoch_at(log, MAX(segment->base, log->start));
-    check->last_epoch = log_epoch_at(log, check->walk.end - 1);
     check->max_timestamp_ms = -1;
     check->offsets = index_new(INDEX_OFFSET_BYTES);
     check->times = index_new(INDEX_TIME_BYTES);
@@ -78,8 +80,11 @@ int segment_check_new(struct segment *segment, bool direct, struct segment_check
     scan_begin(&check->scan, logs->io, &check->memory.mem, SCAN_WINDOW_LARGE);
     check->scan.direct = direct;
     describe(check, segment);
-    int result =
-        index_copy(&check->memory.mem, &check->txns, &segment->txns) ? LOG_OK : LOG_E_MEMORY;
+    bool copied = index_copy(&check->memory.mem, &check->txns, &segment->txns) &&
+                  epochs_reserve(&check->memory.mem, &check->epochs, log->epochs.count);
+    for (uint32_t i = 0; copied && i < log->epochs.count; i++)
+        epochs_assign(&check->epochs, log->epochs.entries[i].epoch, log->epochs.entries[i].start);
+    int result = copied ? LOG_OK : LOG_E_MEMORY;
     if (result == LOG_OK)
         result = io_disk_open(logs->io, segment_path(segment).text, IO_OPEN_READ, &check->file);
     if (result < 0) check->file = NULL;
@@ -99,6 +104,7 @@ struct segment_check *segment_check_free(struct segment_check *check)
     index_unload(mem, &check->offsets);
     index_unload(mem, &check->times);
     index_unload(mem, &check->txns);
+    epochs_free(mem, &check->epochs);
     loss_list_free(mem, &check->found);
     check->log->holds--;
     return mem_put(logs->mem, check, sizeof(*check));
@@ -175,6 +181,24 @@ static bool remove_known(struct segment_check *check)
     return changed;
 }
 
+/* The wrong entry may reach into the neighbouring segments, so they are checked next. */
+static void correct_epochs(const struct segment_check *check)
+{
+    struct log *log = check->log;
+    struct log_epoch epoch = {check->epochs_bad.epoch, MAX(check->epochs_bad.start, log->start)};
+    int64_t end = check->epochs_bad.end;
+    if (epoch.start >= end || log_open_for_change(log) != LOG_OK ||
+        !log_replace_epochs(log, &epoch, 1, end))
+        return;
+    log_report(log, "corrects \"%s\": the batches at offsets %lld to %lld have leader epoch %d",
+               log_path(log, CHECKPOINT_EPOCHS).text, (long long)epoch.start, (long long)end - 1,
+               epoch.epoch);
+    log_epochs_flush(log);
+    log_suspect(log, check->walk.base - 1);
+    log_suspect(log, check->walk.base);
+    log_suspect(log, check->walk.end);
+}
+
 /* False: no memory, and nothing has changed. */
 static bool adopt(struct segment_check *check, struct segment *segment)
 {
@@ -222,6 +246,7 @@ static void slice_done(struct io_op *op)
         check->state = CHECK_READING;
     else if (adopt(check, segment))
         check->state = CHECK_REBUILDING;
+    if (check->state == CHECK_REBUILDING) correct_epochs(check);
 }
 
 /* If this fails, the next read of the segment tries again. */

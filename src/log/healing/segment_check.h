@@ -39,7 +39,7 @@ struct segment_check {
     bool sealed;
     bool checks_snapshot; /* The one at its base is complete, and the log can do without it. */
     struct index txns;    /* A copy of the transaction index in memory. */
-    int32_t last_epoch;   /* According to the log's leader epochs. */
+    struct epochs epochs; /* The same of the leader epochs. */
     uint32_t slice_bytes; /* The limit of the next slice, and then what it has read. */
 
     /* Progress of the job. */
@@ -54,6 +54,11 @@ struct segment_check {
     /* Its findings. */
     struct loss_list found;
     bool index_bad, txns_bad;
+    /* The first offsets whose batches agree on an epoch that `epochs` does not have for them. */
+    struct {
+        int64_t start, end;
+        int32_t epoch;
+    } epochs_bad;
 };
 
 /* `direct`: read past the page cache. LOG_OK; LOG_LATER: the log or the segment is busy;

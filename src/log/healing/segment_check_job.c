@@ -101,6 +101,27 @@ static int note_epoch(struct segment_check *check, int32_t after)
     return add(check, check->previous);
 }
 
+static bool contradicts(const struct epochs *epochs, int64_t offset, int32_t epoch)
+{
+    int32_t known = epochs_at(epochs, offset);
+    return known >= 0 && epoch >= 0 && known != epoch;
+}
+
+/* No checksum covers either side. One batch may be wrong itself, but two that agree are not. */
+static void compare_epochs(struct segment_check *check, const struct batch_header *header)
+{
+    const struct log_loss *previous = &check->previous;
+    int32_t epoch = header->leader_epoch;
+    if (header->magic < 2 || check->batch_count < 2 || previous->epoch != epoch) return;
+    if (check->epochs_bad.end == 0 && contradicts(&check->epochs, previous->start, epoch) &&
+        contradicts(&check->epochs, header->base_offset, epoch)) {
+        check->epochs_bad.start = previous->start;
+        check->epochs_bad.end = previous->end;
+        check->epochs_bad.epoch = epoch;
+    }
+    if (check->epochs_bad.end == previous->end) check->epochs_bad.end = check->walk.next;
+}
+
 /* An entry that matches no batch stops its index, so that entries are left at the end. */
 static void compare_indexes(struct segment_check *check,
                             const struct batch_header *header,
@@ -141,6 +162,7 @@ static int note_batch(struct segment_check *check, int64_t expected)
                                                 !log_heal_is_filler(header));
     int error = note_gap(check, expected, batch_walk_first(header), at_bytes);
     if (error == 0 && check->batch_count++ > 0) error = note_epoch(check, header->leader_epoch);
+    compare_epochs(check, header);
     check->previous = (struct log_loss){
         .start = batch_walk_first(header),
         .end = check->walk.next,
@@ -157,7 +179,8 @@ static int finish(struct segment_check *check)
 {
     const struct index *times = &check->times;
     int error = note_gap(check, check->walk.next, check->walk.end, check->walk.size_bytes);
-    if (error == 0 && check->batch_count > 1) error = note_epoch(check, check->last_epoch);
+    if (error == 0 && check->batch_count > 1)
+        error = note_epoch(check, epochs_at(&check->epochs, check->walk.end - 1));
     int64_t last_ms = times->count == 0 ? -1 : index_get_time(times, times->count - 1).timestamp_ms;
     check->index_bad |= check->sealed && (check->next_offset_entry < check->offsets.count ||
                                           check->next_time_entry < times->count ||

@@ -13,6 +13,7 @@
 #include "log/format/names.h"
 #include "log/format/set_aside.h"
 #include "log/format/shutdown_checksum.h"
+#include "log/format/start_checksum.h"
 #include "log/format/sync_marker.h"
 #include "log/journal/journal_directory.h"
 #include "log/journal/journal_messages.h"
@@ -401,6 +402,11 @@ static int open_checkpoint(struct log_directory *directory, enum checkpoint_kind
         return LOGS_OK;
     }
     if (error < 0) return open_failed(directory, error, "read", name);
+    if (kind == CHECKPOINT_OF_STARTS && !directory->after_other_server &&
+        start_checksum_correct(logs->io, directory->path, &bytes) && logs_is_first_shard(logs)) {
+        logs_say(logs, "correcting a flipped bit in the checkpoint file \"%s\"", path.text);
+        logs->changed.start_offsets = true;
+    }
     struct view text = view_of(bytes.data, bytes.size_bytes);
     bool enough = true;
     if (text.size > 0 && !checkpoint_valid(text, true)) { /* An empty file has no entries. */

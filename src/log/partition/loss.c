@@ -119,7 +119,7 @@ int log_require_complete(struct log *log)
     const struct log_loss *tail = log_loss_at(log, LOG_LOSS_TAIL);
     const struct log_loss *snapshot = log_loss_at(log, LOG_LOSS_SNAPSHOT);
     if ((tail != NULL && tail->state == LOG_LOSS_CERTAIN) || hole_at_end(log) != NULL ||
-        (log_lost_snapshot_at(log) > 0 && snapshot->state == LOG_LOSS_CERTAIN))
+        (snapshot != NULL && snapshot->state == LOG_LOSS_CERTAIN))
         return log_await_copy(log);
     return log_lacks_tail(log) ? go_offline(log) : LOG_OK; /* Its loss marker remembers that. */
 }

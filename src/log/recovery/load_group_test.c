@@ -97,10 +97,11 @@ static void failed_sync_fails_the_group(void **state)
 static void failed_read_fails_one_log(void **state)
 {
     struct disk_path path = log_dir_path(log_of(3));
-    sim_node_fault(node, &(struct sim_fault){.calls = SIM_CALL_READ, .under = path.text});
+    sim_node_fault(
+        node, &(struct sim_fault){.calls = SIM_CALL_READ, .under = path.text, .for_good = true});
     open_all();
     for (int32_t i = 0; i < LOGS; i++)
-        assert_int_equal(log_open(log_of(i)), i == 3 ? -EIO : LOG_OK);
+        assert_int_equal(log_open(log_of(i)), i == 3 ? LOG_E_DAMAGED : LOG_OK);
 }
 
 static void request_overtakes_background_recovery(void **state)

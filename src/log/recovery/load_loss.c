@@ -2,6 +2,7 @@
  * it. */
 #include <errno.h>
 
+#include "gen/problems.h"
 #include "log/format/loss_marker.h"
 #include "log/format/partition_state.h"
 #include "log/log_repair.h"
@@ -10,7 +11,6 @@
 #include "log/recovery/evidence.h"
 #include "log/recovery/load.h"
 #include "log/recovery/recovery.h"
-#include "gen/problems.h"
 
 int load_check_loss(struct load *load)
 {
@@ -214,9 +214,10 @@ static void report_holes(const struct load *load)
         end = MAX(end, load->found.items[i].end);
     }
     if (end == 0 || !load->log->configured) return;
-    log_report(load->log,
-               "is missing segments between offsets %lld and %lld in \"%s\"; see `dohle repair`" SEE_REPLICA_DAMAGED,
-               (long long)start, (long long)end - 1, log_dir_path(load->log).text);
+    log_report(
+        load->log,
+        "is missing segments between offsets %lld and %lld in \"%s\"; see `dohle repair`" SEE_REPLICA_DAMAGED,
+        (long long)start, (long long)end - 1, log_dir_path(load->log).text);
 }
 
 void load_report_loss(const struct load *load)

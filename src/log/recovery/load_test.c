@@ -1,6 +1,7 @@
 /* load_test.c - what a start finds of one log on real files: after a stop, after a crash, damaged,
  * with what others left there. Numbers are those of test/cases/broker.md. */
 #include "log/directory/flush.h"
+#include "log/log_damage.h"
 #include "log/partition/checkpoint_offsets.h"
 #include "log/partition/jobs.h"
 #include "test/storage/rig/rig.h"
@@ -257,10 +258,9 @@ static void recovery_point_waits_for_the_epochs_file(void **state)
     assert_int_equal(log_recovery_point(log), 20);
 }
 
-/* S4: damage below the recovery point is no torn tail: the log is fenced, its files stay. */
-static void damage_below_is_fenced(void **state)
+/* Opens a log of 30 batches with a recovery point of 30, of which one is damaged. */
+static int open_damaged(struct rig *rig, uint64_t at_bytes, struct log **out)
 {
-    struct rig *rig = *state;
     rig_fill(rig, rig_log(rig), 30, 100);
     rig_stop(rig);
     rig_start(rig);
@@ -269,15 +269,34 @@ static void damage_below_is_fenced(void **state)
     (void)snprintf(path, sizeof(path), "%s/t-0/00000000000000000000.log", rig->dir);
     struct io_file *file;
     assert_int_equal(io_disk_open(rig->io, path, IO_OPEN_WRITE, &file), 0);
-    assert_int_equal(io_disk_write(rig->io, file, "X", 1, 1570), 1);
+    assert_int_equal(io_disk_write(rig->io, file, "X", 1, at_bytes), 1);
     io_disk_close(rig->io, file);
     rig_start(rig);
     struct log *log = logs_find(rig->logs, VIEW("t"), 0);
     int result = LOG_LATER;
     for (int i = 0; i < 1000 && (result = log_open(log)) == LOG_LATER; i++)
         rig_turn(rig);
-    assert_int_equal(result, LOG_E_DAMAGED);
     assert_int_equal(rig_file_size(rig, "00000000000000000000.log"), 3000);
+    *out = log;
+    return result;
+}
+
+static void damage_below_costs_its_range(void **state)
+{
+    struct log *log = NULL;
+    assert_int_equal(open_damaged(*state, 1570, &log), LOG_OK);
+    rig_settle(*state);
+    const struct log_loss *range = log_damaged_range(log, 0);
+    assert_true(range != NULL && range->start == 15 && range->end == 16);
+    assert_int_equal(rig_read_all(*state, log, 16), 14);
+}
+
+/* S4: damage below the recovery point is no torn tail: the log is fenced, its files stay. */
+static void damage_below_is_fenced(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = NULL;
+    assert_int_equal(open_damaged(rig, 2970, &log), LOG_E_DAMAGED);
     rig_stop(rig);
     rig_start(rig);
     struct log_dir_info info;
@@ -367,6 +386,7 @@ int main(void)
         LOG_TEST(epochs_of_before_the_recovery_point),
         LOG_TEST(no_memory_is_no_damage),
         LOG_TEST(recovery_point_waits_for_the_epochs_file),
+        LOG_TEST(damage_below_costs_its_range),
         LOG_TEST(damage_below_is_fenced),
         LOG_TEST(leftovers_of_kafkas_compaction),
         LOG_TEST(checkpoints_that_do_not_hold),

@@ -562,6 +562,8 @@ static inline void script_heal(struct crash_run *run)
     log_heal_end(run->rig->logs);
     if (!run->trouble) assert_true(result == LOG_OK && log_damaged_range(run->log, 0) == NULL);
     if (log_damaged_range(run->log, 0) != NULL) log_scrub(run->log);
+    for (int i = 0; i < 3000 && !dead(run) && log_damaged_range(run->log, 0) != NULL; i++)
+        rig_turn(run->rig);
     settle(run);
 }
 
