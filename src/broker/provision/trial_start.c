@@ -12,8 +12,8 @@
 #include "security/tls/tls.h"
 
 #define CHUNK_BYTES      (1024U * 1024U)
-#define COPIED_MAX_BYTES (UINT64_C(1) << 30)
-#define SMALL_FILE_BYTES (UINT64_C(64) << 20) /* A checkpoint file of a million partitions. */
+#define COPIED_MAX_BYTES (UINT64_C(512) << 20) /* The trial needs twice as much memory. */
+#define SMALL_FILE_BYTES (UINT64_C(64) << 20)  /* A checkpoint file of a million partitions. */
 
 struct trial {
     struct io *real, *simulated;

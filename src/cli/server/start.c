@@ -239,6 +239,9 @@ static enum cli_exit open_node(struct start *start)
     start->node = node_start(&options);
     stopping.node = start->node;
     if (start->node == NULL) return CLI_FAILED;
+    if (node_error(start->node) == 0) /* A refusal stands alone. */
+        say(&start->say, SAY_INFO, SAY_IN_START, "starting dohle " DOHLE_VERSION ", commit %s",
+            version_commit);
     empty_voters_finish(&options);
     return CLI_OK;
 }
@@ -453,8 +456,6 @@ static int32_t socket_buffer(const struct start *start, const char *name, bool s
 
 static enum cli_exit run_node(struct start *start)
 {
-    say(&start->say, SAY_INFO, SAY_IN_START, "starting dohle " DOHLE_VERSION ", commit %s",
-        version_commit);
     limit_memory(start);
     start->shard_count = (uint32_t)settings_number(&start->settings, "dohle.shards");
     struct posix_buffers buffers = {
