@@ -51,7 +51,7 @@ static enum copies_duty duty_of(const struct world *world, const struct copies_b
     const struct copies_expiry *expiry = &world->copies.expiry[batch->log];
     if (batch->sent_bytes > 0)
         deletable = deletable || batch->timestamp_ms < expiry->timestamp_ms ||
-                    batch->sent_us < expiry->sent_us || batch->sent_bytes <= expiry->sent_bytes;
+                    batch->sent_bytes <= expiry->sent_bytes;
     for (uint32_t i = 0; i < world->copies.deleted_count; i++)
         deletable = deletable || uuid_equal(world->copies.deleted_topics[i], batch->topic_id);
     return deletable ? MAX(batch->duty, COPIES_DELETED) : batch->duty;

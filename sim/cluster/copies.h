@@ -56,10 +56,9 @@ struct copies_batch {
     bool wanted;   /* By the search that is under way. */
 };
 
-/* A log's retention has passed the batches that are below any of these. */
+/* A log's retention has passed the batches that are below either of these. */
 struct copies_expiry {
     int64_t timestamp_ms;
-    int64_t sent_us;
     int64_t sent_bytes;
 };
 

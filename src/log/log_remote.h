@@ -131,7 +131,8 @@ struct log_export {
     void (*done)(struct log_export *export); /* Called once, from io_turn() or logs_turn(). */
 
     /* LOG_OK; LOG_NOT_FOUND: the log no longer has that sealed segment; LOG_E_DAMAGED: a batch is
-     * corrupt; LOG_E_BUSY: try again later; LOG_E_MEMORY; LOG_E_DELETED; -errno. */
+     * corrupt, or the segment has a damaged range (log_damage.h); LOG_E_BUSY: try again later;
+     * LOG_E_MEMORY; LOG_E_DELETED; -errno. */
     int result;
 
     /* For LOG_OK, valid until log_export_release(), even if the segment or the log is deleted. A
@@ -139,6 +140,7 @@ struct log_export {
     struct log_segment_info info;
     struct io_file *file; /* The .log file, for io_read(): `info.size_bytes` from position 0. */
     uint32_t content_crc; /* See struct log_content_crc. */
+    bool has_gap; /* No batch has some of its offsets. Only a check can tell if that is damage. */
     struct view offset_index;
     struct view time_index;
     struct view txn_index;         /* Empty if the segment has no abort marker. */

@@ -41,14 +41,10 @@ static void note_expiry(struct world *world, const struct server *server, uint32
     const struct replica *replica = operator_replica(server, id, 0);
     if (risks->retention.bytes >= 0)
         expiry->sent_bytes = world->mistakes.sent_bytes[topic] - risks->retention.bytes;
-    if (risks->retention.ms < 0 || replica == NULL || replica->log == NULL ||
-        (!replica_leads(replica) && log_is_tiered(replica->log)))
-        return;
-    if (server == risks->wrong_clock && risks->clock_error_ms > 0)
-        expiry->sent_us = sim_now_us(world->sim) + 1000LL * TICK_MS;
-    else
-        expiry->timestamp_ms = MAX(expiry->timestamp_ms,
-                                   io_wall_ms(replica->node->io) + TICK_MS - risks->retention.ms);
+    if (risks->retention.ms < 0 || replica == NULL) return;
+    int64_t wall_ms = io_wall_ms(replica->node->io);
+    if (server == risks->wrong_clock) wall_ms -= risks->clock_error_ms;
+    expiry->timestamp_ms = MAX(expiry->timestamp_ms, wall_ms + TICK_MS - risks->retention.ms);
 }
 
 /* One broker at a time has a clock that is minutes ahead or behind. */

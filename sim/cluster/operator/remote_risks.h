@@ -2,7 +2,7 @@
  * total retention, damaged objects and wrong clocks.
  *
  * The checker of copies.h holds the rule: no acknowledged record within its retention loses its
- * last intact copy. A record's age counts by the clock of its partition's leader only. */
+ * last intact copy. A wrong clock does not make a record older. */
 #pragma once
 
 #include "core/tier/remote_segment.h"

@@ -106,6 +106,7 @@ struct tier_partition {
         struct log_content_crc crc; /* Of the local batches at the offsets of that copy. */
     } match;
     int64_t match_logged_base;
+    int64_t suspected_end; /* Of the last segment whose gap a copy has had checked. */
     uint64_t lag_bytes;
     uint32_t lag_segments;
     uint8_t last_kind;    /* enum tier_task_kind: the other one goes first next time. */
@@ -264,7 +265,8 @@ void tier_task_verify(struct tier_partition *p,
 /* Repeat the last record of a finished segment, to put this leader's stamp in the topic. */
 void tier_task_stamp(struct tier_partition *p, const struct remote_segment *segment);
 
-/* Whether the task, which may be NULL, uploads that segment. */
+/* Whether the task, which may be NULL, uploads that segment, and it has no hole that could be
+ * healed later. */
 bool tier_task_copies(const struct tier_task *task, struct uuid id);
 
 /* End the task early if the node is stopping, or if it is a copy that is no longer allowed. */

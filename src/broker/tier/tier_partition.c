@@ -276,9 +276,10 @@ static void copy_next(struct tier_partition *p,
         return;
     case REMOTE_COPY_NOW: break;
     }
-    if (!backlog->next.sealed) tier_partition_review_in(p, RETRY_MS);
-    if (!backlog->next.sealed || awaits_cleanup(p, backlog->next.base) ||
-        !tier_partition_may_start(p, TIER_COPY))
+    bool ready =
+        backlog->next.sealed && !(p->suspected_end == backlog->next.end && log_has_suspects(log));
+    if (!ready) tier_partition_review_in(p, RETRY_MS);
+    if (!ready || awaits_cleanup(p, backlog->next.base) || !tier_partition_may_start(p, TIER_COPY))
         return;
     int64_t wait_ms = p->prepaid ? 0 : charge_quota(p->tier, backlog->next.size_bytes);
     p->prepaid = false;

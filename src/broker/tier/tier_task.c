@@ -13,6 +13,7 @@
 #include "broker/tier/tier_identity.h"
 #include "broker/tier/tier_metadata.h"
 #include "broker/tier/tier_presence.h"
+#include "log/log_damage.h"
 #include "log/log_remote.h"
 #include "tier/transfer.h"
 
@@ -32,7 +33,8 @@ struct tier_task {
     struct tier_presence presence;
     int64_t recheck_end; /* See tier_task_verify(). */
     bool exporting;      /* `export` is to be released. */
-    bool copy_failed;    /* That is reported, and the rest is the clean-up. */
+    bool has_hole;
+    bool copy_failed; /* That is reported, and the rest is the clean-up. */
 };
 
 static void record_state(struct tier_task *task, enum remote_state state);
@@ -373,6 +375,17 @@ static void export_checked(struct tier_identity_wait *wait,
         record_state(task, REMOTE_COPY_STARTED);
 }
 
+/* Compaction leaves gaps too, so the log's own check of the segment decides. If it finds a hole,
+ * the next attempt is refused. */
+static bool awaits_check(struct tier_partition *p, const struct log_export *export)
+{
+    if (export->result != LOG_OK || !export->has_gap || p->suspected_end == export->info.end)
+        return false;
+    log_suspect(export->log, export->base);
+    if (log_has_suspects(export->log)) p->suspected_end = export->info.end;
+    return true;
+}
+
 static void exported(struct log_export *export)
 {
     struct tier_task *task = container_of(export, struct tier_task, export);
@@ -383,7 +396,8 @@ static void exported(struct log_export *export)
         end(task);
         return;
     }
-    if (export->result == LOG_NOT_FOUND || export->result == LOG_E_BUSY) {
+    if (export->result == LOG_NOT_FOUND || export->result == LOG_E_BUSY ||
+        awaits_check(p, export)) {
         p->prepaid = true;
         p->failures[TIER_COPY].retry_ms = tier_now_ms(p->tier) + 100;
         end(task);
@@ -418,6 +432,7 @@ static void exported(struct log_export *export)
         .content_crc = export->content_crc,
         .txn_index_empty = export->txn_index.size == 0,
     };
+    task->has_hole = log_has_damage(export->log, export->base, export->info.end);
     set_epochs(task, tier_partition_replica(p)->log);
     bool fits = set_custom_metadata(task, export->info.size_bytes); /* Before paying for it. */
     task->segment.custom_metadata = VIEW_NULL;
@@ -564,5 +579,6 @@ void tier_task_review(struct tier_task *task)
 
 bool tier_task_copies(const struct tier_task *task, struct uuid id)
 {
-    return task != NULL && task->kind == TIER_COPY && uuid_equal(task->segment.id, id);
+    return task != NULL && task->kind == TIER_COPY && !task->has_hole &&
+           uuid_equal(task->segment.id, id);
 }

@@ -301,6 +301,10 @@ static void adopt(struct rewrite *job)
     segment->first_timestamp_ms = job->first_timestamp_ms;
     segment->times_known = segment->first_known = true;
     log->modified = true;
+    /* The remote copies were compared without the healed batches. */
+    log->verified.end = MIN(log->verified.end, job->ranges.items[0].start);
+    log->verified.stored = 0;
+    log->remote_end = MIN(log->remote_end, log->verified.end);
     log->cleaner.uncleanable = false;
     report(job, segment);
     replace_ranges(job);

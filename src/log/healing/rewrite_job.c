@@ -12,6 +12,7 @@
 
 #include "log/format/batch_walk.h"
 #include "log/format/names.h"
+#include "log/format/verified_offset.h"
 #include "log/healing/rewrite.h"
 #include "log/partition/replay.h"
 #include "record/crc.h"
@@ -320,7 +321,8 @@ int64_t rewrite_swap(struct io *io, void *argument)
 {
     struct rewrite *job = argument;
     job->scan.io = io;
-    /* Retention and format/verified_offset.h rely on the time. */
+    /* A remote copy may lack the healed batches. Retention relies on the time. */
+    (void)io_disk_unlink(io, disk_join(job->folder.text, VERIFIED_OFFSET_NAME).text);
     io_disk_set_modified(io, job->out, job->modified_wall_ms);
     int error = io_disk_sync(io, job->out);
     if (error == 0) error = store_indexes(job, io);

@@ -8,6 +8,7 @@
 #include <errno.h>
 
 #include "log/format/names.h"
+#include "log/log_damage.h"
 #include "log/log_remote.h"
 #include "log/partition/jobs.h"
 #include "log/partition/partition_dir.h"
@@ -33,6 +34,7 @@ struct export_job {
     uint32_t since_index_bytes;     /* Checked since the last index entry. */
     struct log_content_crc checked; /* Its offset is the lowest that the next batch may have. */
     struct segment_times max_time;
+    bool has_gap;
 
     struct producers producers; /* After the batches checked so far. */
     bool knows_producers;       /* False: it may lack transactions that began in lost segments. */
@@ -60,47 +62,22 @@ static int snapshot_read(struct export_job *job,
     struct mem *mem = &job->work.memory.mem;
     int error = disk_read_whole(io, mem, export_path(job, offset, ".snapshot").text,
                                 SNAPSHOT_BYTES_MAX, out);
-    if (error < 0) return disk_is_bad_path(error) || error == -EFBIG ? LOG_NOT_FOUND : error;
+    if (disk_is_bad_path(error) || disk_is_unreadable(error) || error == -EFBIG)
+        return LOG_NOT_FOUND;
+    if (error < 0) return error;
     if (producers_snapshot_is_valid(view_of(out->data, out->size_bytes))) return LOG_OK;
     disk_free(mem, out);
     return LOG_NOT_FOUND;
-}
-
-/* LOG_OK, LOG_E_DAMAGED or -errno. */
-static int snapshot_replay(const struct export_job *job,
-                           struct scan *scan,
-                           int64_t base,
-                           struct producers *producers)
-{
-    struct disk_path path = export_path(job, base, ".log");
-    struct io_stat stat;
-    struct io_file *file;
-    int result = io_disk_stat(scan->io, path.text, &stat);
-    if (result == 0) result = io_disk_open(scan->io, path.text, IO_OPEN_READ, &file);
-    if (result < 0) return result;
-    enum scan_result next = SCAN_END;
-    scan_seek(scan, file, 0, stat.size_bytes);
-    while (result == 0 && (next = scan_next(scan)) == SCAN_BATCH)
-        result = replay_batch(scan, producers, NULL);
-    io_disk_close(scan->io, file);
-    if (result < 0 || next == SCAN_END) return result;
-    return next == SCAN_FAILED ? (int)scan->error : LOG_E_DAMAGED;
 }
 
 /* Load the newest snapshot at a base offset, and set `*at` to that segment. LOG_NOT_FOUND: there is
  * none, and `*at` is 0. */
 static int snapshot_find(struct export_job *job, struct io *io, struct producers *out, uint32_t *at)
 {
-    for (*at = job->base_count; *at > 0;) {
-        struct disk_bytes bytes;
-        int result = snapshot_read(job, io, job->bases[--*at], &bytes);
-        if (result == LOG_NOT_FOUND) continue;
-        if (result != LOG_OK) return result;
-        result = producers_read(out, view_of(bytes.data, bytes.size_bytes), 0, INT64_MAX);
-        disk_free(out->mem, &bytes);
-        return result;
-    }
-    return LOG_NOT_FOUND;
+    int result = LOG_NOT_FOUND;
+    for (*at = job->base_count; *at > 0 && result == LOG_NOT_FOUND;)
+        result = replay_snapshot(io, export_path(job, job->bases[--*at], ".snapshot").text, out);
+    return result;
 }
 
 /* Put the state after the first `count` segments into the empty `out`. */
@@ -117,7 +94,7 @@ static int snapshot_after(struct export_job *job,
     scan_begin(&scan, io, out->mem, SCAN_WINDOW_LARGE);
     scan.crc = true;
     for (; at < count && result == LOG_OK; at++)
-        result = snapshot_replay(job, &scan, job->bases[at], out);
+        result = replay_segment(&scan, export_path(job, job->bases[at], ".log").text, out, NULL);
     scan_end(&scan);
     return result;
 }
@@ -159,7 +136,9 @@ static int64_t snapshot_run(struct io *io, void *argument)
     if (job->snapshot.fault != SINK_OK) return LOG_E_MEMORY;
     producers_init(&job->producers, &job->work.memory.mem, 0);
     result = snapshot_after(job, io, job->base_count - 1, &job->producers);
-    if (result != LOG_E_REMOTE && result != LOG_E_DAMAGED && result != -ENOENT) return result;
+    if (result != LOG_E_REMOTE && result != LOG_E_DAMAGED && result != -ENOENT &&
+        !disk_is_unreadable(result))
+        return result;
     /* An earlier segment is damaged or gone. That does not keep this one from being copied. */
     job->knows_producers = false;
     producers_clear(&job->producers, job->export->base);
@@ -219,6 +198,7 @@ static int slice_check_batch(struct export_job *job, struct scan *scan)
     if (scan->header.magic >= 2 && scan->header.leader_epoch != -1 && epoch >= 0 &&
         scan->header.leader_epoch != epoch)
         return LOG_E_DAMAGED;
+    job->has_gap |= scan->header.magic >= 2 && first > job->checked.offset;
     struct segment_indexes out = {info->base, &job->offsets, &job->times, &job->max_time};
     bool due = job->since_index_bytes > job->interval_bytes;
     segment_index_batch(&out, &scan->header, job->at_bytes, due);
@@ -262,6 +242,7 @@ static void export_done(struct log_export *export, int result)
             export->info.largest_ms = job->max_time.max_timestamp_ms;
         export->file = job->file->file;
         export->content_crc = job->checked.value;
+        export->has_gap = job->has_gap || job->checked.offset < export->info.end;
         export->offset_index = index_view(&job->offsets);
         export->time_index = index_view(&job->times);
         export->txn_index = index_view(&job->txns);
@@ -285,6 +266,31 @@ static int export_find(const struct log_export *export, uint32_t *at)
     return found ? LOG_OK : LOG_NOT_FOUND;
 }
 
+/* A hole that no other copy can fill does not keep the rest of the segment from being copied. */
+static bool export_meets_damage(const struct log_export *export)
+{
+    const struct log_loss *range;
+    for (uint32_t i = 0; (range = log_damaged_range(export->log, i)) != NULL; i++)
+        if (range->start < export->info.end && range->end > export->base &&
+            (range->place != LOG_LOSS_HOLE || range->state != LOG_LOSS_NO_COPY))
+            return true;
+    return false;
+}
+
+/* Have the segment checked and healed if the jobs have found anything wrong with it. */
+static void export_report(const struct export_job *job, struct segment *segment, int result)
+{
+    struct log *log = segment->log;
+    bool wrong_txns = result == LOG_OK && job->knows_producers &&
+                      !view_equal(index_view(&job->txns), index_view(&job->local_txns));
+    if (wrong_txns) log_txn_index_distrust(segment);
+    if (wrong_txns || result == LOG_E_DAMAGED || disk_is_unreadable(result))
+        log_suspect(log, segment->base);
+    if (result == LOG_E_DAMAGED)
+        log_report(log, "cannot be copied to remote storage: \"%s\" is corrupt at offset %lld",
+                   segment_path(segment).text, (long long)job->checked.offset);
+}
+
 static void slice_done(struct io_op *op);
 
 /* After each job: start the next slice, or end. */
@@ -296,12 +302,12 @@ static void export_continue(struct export_job *job, int result)
     int found = export_find(export, &at); /* After a truncation, a short file is no damage. */
     if (found != LOG_OK)
         result = found == LOG_LATER ? LOG_E_BUSY : found;
-    else if (log->segments[at]->size_bytes != export->info.size_bytes)
-        result = LOG_NOT_FOUND;
-    if (found == LOG_OK && result == LOG_E_DAMAGED)
-        log_report(log, "cannot be copied to remote storage: \"%s\" is corrupt at offset %lld",
-                   segment_path(log->segments[at]).text, (long long)job->checked.offset);
+    else if (log->segments[at]->size_bytes != export->info.size_bytes ||
+             log_segment_end(log, at) != export->info.end)
+        result = LOG_NOT_FOUND; /* It was healed meanwhile. */
     if (result != LOG_OK || job->at_bytes == export->info.size_bytes) {
+        if (found == LOG_OK) export_report(job, log->segments[at], result);
+        if (result == LOG_OK && export_meets_damage(export)) result = LOG_E_DAMAGED;
         export_done(export, result);
         return;
     }
@@ -338,6 +344,7 @@ static int export_prepare(struct export_job *job)
     struct segment *segment = log->segments[at];
     if (!log_job_may_start(log, LOG_JOB_EXPORT)) return LOG_E_BUSY;
     result = log_segment_describe(log, at, &export->info);
+    if (result == LOG_OK && export_meets_damage(export)) result = LOG_E_DAMAGED;
     if (result == LOG_OK) result = log_txn_index_verify(log, segment);
     if (result == LOG_OK) result = segment_file(segment, false);
     if (result != LOG_OK) return result;

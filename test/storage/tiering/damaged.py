@@ -5,12 +5,12 @@ from collections.abc import Callable
 from pathlib import Path
 
 import batches
-from dohle import check_dohle
+from dohle import check_dohle, run_dohle
 from incomplete import DELETE_LOCAL, await_local_start, keys_of
 from nodes import Cluster, wait_for
 from tiered_node import SEVERAL_REVIEWS, first_committed_fetch, server, transactional_producer
-from tiering import HIGHEST_REMOTE, LATEST, LOCAL_START, METADATA, TIERED, Broker, Partition, now_ms, settings
-from tier_stores import Folder
+from tiering import BATCH_BYTES, HIGHEST_REMOTE, LATEST, LOCAL_START, METADATA, TIERED, Broker, Partition, now_ms, settings
+from tier_stores import Folder, new_store
 from verifying import KEEP_LOCAL
 
 ONE_COORDINATOR = {"transaction.state.log.num.partitions": 1, "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1}
@@ -96,6 +96,68 @@ def a_follower_keeps_the_aborts_that_a_copy_lacks() -> None:
             assert first_committed_fetch(follower)["AbortedTransactions"] == aborted
 
 
+def healed_before_the_upload(name: str, change: Callable[[bytes], bytes]) -> Callable[[], None]:
+    """Only the upload reads the leader's damaged segment. The follower's is intact."""
+    def test() -> None:
+        extra = {"rlmm.config.remote.log.metadata.topic.replication.factor": 1}
+        with new_store() as store, Cluster(combined=["dohle"], brokers=["dohle"], settings=settings(store) | extra) as cluster:
+            cluster.start()
+            cluster.create_topic(METADATA, assignment=[[1]], configs={"retention.ms": -1})
+            cluster.create_topic("t", assignment=[[2, 1]], configs=TIERED | NO_COPYING)
+            replicas = [Partition(Broker(cluster[node].port, cluster[node].http), "t") for node in (2, 1)]
+            replicas[0].produce(13)
+            assert cluster[2].stop() == 0
+            segment = cluster[2].directory / f"t-0/{4:020}.log"
+            segment.write_bytes(change(segment.read_bytes()))
+            cluster[2].start()
+            cluster.wait_in_sync()
+            wait_for("the damaged leader", lambda: cluster.elect_preferred_leaders() and cluster.partitions("t")[0]["LeaderId"] == 2)
+            replicas[0].broker.configure("t", {"remote.log.copy.disable": "false"} | DELETE_LOCAL)
+            for replica in replicas:
+                await_local_start(replica, 12)
+            assert "has healed" in cluster[2].output(10**7)
+            cluster.wait_in_sync()
+            wait_for("the healed leader", lambda: cluster.elect_preferred_leaders() and cluster.partitions("t")[0]["LeaderId"] == 2)
+            replicas[0].verify(0, 13)
+    test.__name__ = f"a_segment_{name}_is_healed_before_its_upload"
+    return test
+
+
+def a_healed_segment_is_compared_with_its_copy_again() -> None:
+    """The copy has the hole that the leader had. Broker 2 has had it too, and has verified the copy."""
+    extra = {"rlmm.config.remote.log.metadata.topic.replication.factor": 1}
+    with new_store() as store, Cluster(combined=["dohle"], brokers=["dohle"], settings=settings(store) | extra) as cluster:
+        cluster.start()
+        cluster.create_topic(METADATA, assignment=[[1]], configs={"retention.ms": -1})
+        cluster.create_topic("t", assignment=[[2, 1]], configs=TIERED | NO_COPYING)
+        t, other = (Partition(Broker(cluster[node].port, cluster[node].http), "t") for node in (2, 1))
+        t.produce(13)
+        paths = [cluster[node].directory / f"t-0/{4:020}.log" for node in (2, 1)]
+        intact = paths[0].read_bytes()
+        assert cluster[2].stop() == 0 and cluster[1].stop() == 0
+        for path in paths:
+            path.write_bytes(without_a_batch(intact))
+        cluster.start()
+        cluster.wait_in_sync()
+        t.broker.configure("t", {"remote.log.copy.disable": "false"} | KEEP_LOCAL)
+        wait_for("the copies", lambda: t.status().get("copiedEndOffset") == 12)
+        assert cluster[2].stop() == 0 and cluster[1].stop() == 0
+        paths[1].write_bytes(intact)
+        cluster.start()
+        cluster.wait_in_sync()
+        run_dohle("repair", "--scrub", "-b", cluster[1].address)
+        wait_for("the healing", lambda: paths[0].read_bytes() == intact)
+        t.broker.configure("t", DELETE_LOCAL)
+        for replica in (t, other):
+            wait_for("the local retention", lambda replica=replica: replica.status().get("localStartOffset", 0) >= 4)
+        time.sleep(SEVERAL_REVIEWS)
+        assert t.status()["localStartOffset"] == 4 and t.status()["failing"]
+
+
+def without_a_batch(segment: bytes) -> bytes:
+    return segment[:BATCH_BYTES] + segment[2 * BATCH_BYTES:]
+
+
 def replaced_with_a_flipped_bit(name: str, extra: dict[str, object]) -> Callable[[], None]:
     def test() -> None:
         with server({"dohle.tier.verify.contents": "true", "dohle.shards": 8} | extra, dirs=2) as s:
@@ -119,5 +181,9 @@ CASES = (
     corrected_on_upload("that_is_empty_without_a_snapshot", lambda index: b"", lost_snapshot=True),
     corrected_on_upload("with_a_wrong_offset_and_no_snapshot", lambda index: index[:17] + b"\x03" + index[18:], lost_snapshot=True),
     a_copy_that_is_recorded_without_aborts_is_replaced, a_follower_keeps_the_aborts_that_a_copy_lacks,
+    healed_before_the_upload("without_a_batch", without_a_batch),
+    healed_before_the_upload("without_its_last_batch", lambda segment: segment[:-BATCH_BYTES]),
+    healed_before_the_upload("with_a_flipped_bit", lambda segment: segment[:400] + bytes([segment[400] ^ 1]) + segment[401:]),
+    a_healed_segment_is_compared_with_its_copy_again,
     replaced_with_a_flipped_bit("a_copy_with_a_flipped_bit_is_replaced", {}),
     replaced_with_a_flipped_bit("a_compressed_copy_with_a_flipped_bit_is_replaced", {"rsm.config.compression.enabled": "true"}))
