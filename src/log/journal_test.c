@@ -4,6 +4,7 @@
 
 #include "log/directory/activity.h"
 #include "log/format/clean_shutdown.h"
+#include "log/journal/journal_messages.h"
 #include "log/journal/journal_replay.h"
 #include "log/partition/journaling.h"
 #include "log/partition/partition.h"
@@ -516,6 +517,24 @@ static void an_unreadable_page_is_reported_or_harmless(void **state)
     fixture_free(f);
 }
 
+static void an_unreadable_segment_is_named_with_the_position(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct fixture *cut = power_cut(f);
+    struct sim_fault fault = {.calls = SIM_CALL_READ, .under = SEGMENT, .error = -EIO};
+    sim_node_fault(cut->run.node, &fault);
+    struct journal_replay replay = {.directory = "/tmp/d"};
+    assert_int_equal(journal_replay_run(cut->run.rig->io, &replay), 0);
+    assert_int_equal(replay.state, JOURNAL_BLOCKED);
+    char text[64];
+    (void)snprintf(text, sizeof(text), "(input/output error) near byte %lld;",
+                   (long long)size_of(cut, SEGMENT));
+    assert_non_null(strstr(journal_describe_state(&replay).text, text));
+    fixture_free(cut);
+    fixture_free(f);
+}
+
 static void displace(struct fixture *f, int how)
 {
     struct io *io = f->run.rig->io;
@@ -624,6 +643,7 @@ int main(void)
         cmocka_unit_test(a_flipped_bit_in_any_sector_is_reported_or_harmless),
         cmocka_unit_test(lost_parts_are_reported),
         cmocka_unit_test(an_unreadable_page_is_reported_or_harmless),
+        cmocka_unit_test(an_unreadable_segment_is_named_with_the_position),
         cmocka_unit_test(a_displaced_journal_is_noticed_and_replaced),
         cmocka_unit_test(a_failed_sync_acknowledges_nothing),
         cmocka_unit_test(a_running_commit_counts_for_a_hung_disk),

@@ -30,7 +30,7 @@ static struct journal_message begin(const struct journal_replay *replay)
 }
 
 /* Follows the name of a segment. */
-static const char *describe_fit(enum journal_fit fit)
+static const char *fit_text(enum journal_fit fit)
 {
     switch (fit) {
     case JOURNAL_FIT_OK: break;
@@ -46,13 +46,22 @@ static const char *describe_fit(enum journal_fit fit)
     return "fits";
 }
 
+static struct journal_message describe_fit(const struct journal_replay *replay)
+{
+    struct journal_message out = {""};
+    add(&out, "%s", fit_text(replay->fit));
+    if (replay->fit == JOURNAL_FIT_UNREADABLE)
+        add(&out, " near byte %llu", (unsigned long long)replay->unfit_bytes);
+    return out;
+}
+
 static void describe_block(struct journal_message *out, const struct journal_replay *replay)
 {
     if (replay->fit == JOURNAL_FIT_NO_FOLDER || replay->fit == JOURNAL_FIT_NO_SEGMENT)
         add(out, "needs the missing segment \"%s\"; restore it, or ", replay->path.text);
     else
         add(out, "does not fit the segment \"%s\", which %s; put the original back, or ",
-            replay->path.text, describe_fit(replay->fit));
+            replay->path.text, describe_fit(replay).text);
     add(out, ACCEPT_LOSS, replay->directory);
     if (replay->fit == JOURNAL_FIT_NO_FOLDER && replay->other_count < 2)
         add(out, "; if the partition was moved to another entry of log.dirs, give both");
@@ -133,7 +142,7 @@ static void describe_replay(struct journal_message *out, const struct journal_re
             replay->kept ? " and renamed to *.stray" : "");
     if (replay->skipped > 0)
         add(out, "; %llu writes were skipped, such as those to \"%s\", which %s",
-            (unsigned long long)replay->skipped, replay->path.text, describe_fit(replay->fit));
+            (unsigned long long)replay->skipped, replay->path.text, describe_fit(replay).text);
 }
 
 struct journal_message journal_describe_result(const struct journal_replay *replay)

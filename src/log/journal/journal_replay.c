@@ -45,6 +45,7 @@ static int compare_entry(struct replayer *replayer, const struct journal_entry *
     replayer->superseded |= journal_target_is_superseded(target);
     if (target->fit > replay->fit) {
         replay->fit = target->fit;
+        replay->unfit_bytes = entry->at_bytes;
         replay->path = journal_target_path(target);
     }
     return 0;
@@ -238,6 +239,7 @@ static int write_entry(struct replayer *replayer, const struct journal_entry *en
     if (!replay->accept_loss || !journal_is_media_error(error) || target->file == NULL)
         return error;
     replay->fit = target->fit = JOURNAL_FIT_UNREADABLE;
+    replay->unfit_bytes = entry->at_bytes;
     replay->skipped++;
     target->fitting_end = 0;
     return 0;

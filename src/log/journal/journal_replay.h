@@ -49,6 +49,7 @@ struct journal_replay {
     uint64_t size_bytes;      /* Of the batches of those that fit. */
     uint64_t skipped;         /* Entries that do not fit their segment. */
     enum journal_fit fit;     /* Why, for the segment `path`. */
+    uint64_t unfit_bytes;     /* Where in that segment the first of them belongs. */
     uint64_t damage_bytes;    /* Where in the file the damage begins. */
     bool unreadable;          /* The disk reports an error there. */
     bool kept;                /* It was set aside, */
