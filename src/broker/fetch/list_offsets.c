@@ -218,6 +218,19 @@ static enum replica_step listed_by_time(struct listed *item)
     return REPLICA_STEP_DONE;
 }
 
+/* A follower starts after a copy of `offset`. If that had other records than the log, a
+ * reassignment would delete the only replica with the skipped ones. */
+static enum replica_step listed_for_new_follower(struct listed *item, int64_t offset)
+{
+    const struct list_offsets_request *in = item->base.request->message;
+    if (in->replica_id < 0) return REPLICA_STEP_DONE;
+    enum tier_lookup lookup = tier_find_start(item->base.wait.replica, offset);
+    if (lookup == TIER_FOUND) return REPLICA_STEP_DONE;
+    item->out->offset = item->out->leader_epoch = -1;
+    return lookup == TIER_LOADING ? listed_remote_pending(item, LOG_LATER)
+                                  : replica_item_fail(&item->base, KAFKA_OFFSET_NOT_AVAILABLE);
+}
+
 /* The highest remote offset, or the first offset that is still to be copied. Unlike Kafka's, the
  * latter may be the end of the log: a new follower asks for it, and would stall on -1. */
 static enum replica_step listed_tiered(struct listed *item)
@@ -235,7 +248,7 @@ static enum replica_step listed_tiered(struct listed *item)
     if (offset >= end) return listed_at_end(item);
     item->out->offset = offset;
     item->out->leader_epoch = log_epoch_at(replica->log, offset);
-    return REPLICA_STEP_DONE;
+    return listed_for_new_follower(item, offset - (item->timestamp == OFFSET_EARLIEST_PENDING));
 }
 
 /* Version 0 knows no times of records: it lists where segments begin, and the end, each with the
@@ -311,7 +324,7 @@ static enum replica_step listed_step(struct replica_item *base)
         item->out->offset =
             item->timestamp == OFFSET_EARLIEST ? log_start(log) : log_local_start(log);
         item->out->leader_epoch = log_epoch_at(log, item->out->offset);
-        return REPLICA_STEP_DONE;
+        return listed_for_new_follower(item, item->out->offset - 1);
     case OFFSET_LATEST_TIERED:
     case OFFSET_EARLIEST_PENDING: return listed_tiered(item);
     default: return listed_by_time(item);

@@ -96,6 +96,25 @@ bool tier_has_offsets(struct replica *replica, int64_t from, int64_t to)
            remote_index_first_missing(&p->index, from) >= to;
 }
 
+enum tier_lookup tier_find_start(struct replica *replica, int64_t offset)
+{
+    struct tier_partition *p = NULL;
+    struct remote_lineage lineage;
+    struct log *log = replica->log;
+    if (offset < log_start(log) || log_holds_remote(log)) return TIER_FOUND;
+    enum tier_lookup result = begin(replica, &p, &lineage);
+    if (result != TIER_FOUND) return result == TIER_LOADING ? result : TIER_FOUND;
+    int64_t safe_end = MAX(log_local_start(log), log_verified_end(log));
+    bool safe = true;
+    for (uint32_t i = remote_index_first_reaching(&p->index, offset);
+         i < remote_index_count(&p->index); i++) {
+        const struct remote_segment *copy = remote_index_at(&p->index, i);
+        if (copy->offset_first > offset) break;
+        safe &= !remote_index_readable(copy) || remote_index_usable_end(copy, &lineage) <= safe_end;
+    }
+    return end(p, safe);
+}
+
 enum tier_lookup tier_highest_offset(struct replica *replica, int64_t *out)
 {
     struct tier_partition *p = NULL;
