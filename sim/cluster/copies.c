@@ -223,6 +223,7 @@ static void read_server(struct search *search, const struct server *server)
 static bool is_being_deleted(const struct world *world, const char *key)
 {
     char words[96];
+    if (remote_risks_deleting(world, key)) return true;
     (void)snprintf(words, sizeof(words),
                    " %.*s-0: deleting the remote segment with offsets %lld to ",
                    (int)strcspn(key, "-"), key, strtoll(strrchr(key, '/') + 1, NULL, 10));

@@ -215,9 +215,14 @@ static void restore_but_remote_metadata(struct world *world,
 static void restore_all(struct world *world, bool keeps_remote_metadata)
 {
     struct backup backups[WORLD_SERVERS_MAX] = {0};
-    for (uint32_t i = 0; i < world->server_count; i++)
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        /* Both histories then begin with a restart, and often use the same leader epochs. */
+        if (keeps_remote_metadata) operator_stop(world, &world->servers[i], OPERATOR_KILL);
         backup_add_log_dirs(&backups[i], &world->servers[i]);
-    pass_ms(world, 500, keeps_remote_metadata ? 2500 : 1200);
+        if (keeps_remote_metadata) operator_start(world, &world->servers[i]);
+    }
+    if (keeps_remote_metadata) pass_ms(world, 3000, 4000);
+    pass_ms(world, 500, 1200);
     for (uint32_t i = 0; i < world->server_count; i++)
         operator_stop(world, &world->servers[i], OPERATOR_KILL);
     for (uint32_t i = 0; i < world->server_count; i++)
@@ -233,7 +238,7 @@ static void restore_all(struct world *world, bool keeps_remote_metadata)
 static void restore_with_stale_copies(struct world *world)
 {
     restore_all(world, true);
-    pass_ms(world, 1000, 3000);
+    pass_ms(world, 3000, 5000);
 }
 
 static void restore_and_delete_orphans(struct world *world)

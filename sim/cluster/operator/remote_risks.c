@@ -6,6 +6,7 @@
 
 #include "broker/broker.h"
 #include "broker/replica/replica.h"
+#include "broker/tier/tier_inside.h"
 #include "io/sim/sim_object.h"
 #include "log/log_remote.h"
 #include "log/partition/partition.h"
@@ -63,6 +64,39 @@ static void set_clock(struct world *world)
         world_trace(world, "fault: the clock of %s is off by %lld ms", risks->wrong_clock->name,
                     (long long)risks->clock_error_ms);
         sim_node_wall_jump(risks->wrong_clock->base.machine, risks->clock_error_ms);
+    }
+}
+
+/* ---- recorded deletions ---------------------------------------------------------------------- */
+
+static bool is_deleting(const struct remote_risks *risks, struct uuid id)
+{
+    for (uint32_t i = 0; i < MIN(risks->deleting_count, ARRAY_SIZE(risks->deleting)); i++)
+        if (uuid_equal(risks->deleting[i], id)) return true;
+    return false;
+}
+
+bool remote_risks_deleting(const struct world *world, const char *key)
+{
+    struct tier_parsed_key parsed;
+    return world->mistakes.risks.deleting_count > 0 &&
+           tier_format_parse_key(&world->tiered.options.format, key, &parsed) &&
+           is_deleting(&world->mistakes.risks, parsed.segment_id);
+}
+
+static void note_deletions(struct world *world, const struct server *server, uint32_t topic)
+{
+    struct remote_risks *risks = &world->mistakes.risks;
+    struct uuid id = world->history.topics[mistakes_topic(topic)].id;
+    const struct replica *replica = operator_replica(server, id, 0);
+    if (!world->features[FEATURE_STALE_COPIES] || replica == NULL || replica->node->tier == NULL)
+        return;
+    const struct tier_partition *p = tier_partition_find(replica->node->tier, id, 0);
+    for (uint32_t i = 0; p != NULL && i < remote_index_count(&p->index); i++) {
+        const struct remote_segment *copy = remote_index_at(&p->index, i);
+        if ((copy->state == REMOTE_DELETE_STARTED || remote_index_condemned(copy)) &&
+            !is_deleting(risks, copy->id))
+            risks->deleting[risks->deleting_count++ % ARRAY_SIZE(risks->deleting)] = copy->id;
     }
 }
 
@@ -147,8 +181,10 @@ void remote_risks_tick(struct world *world)
     if (!world->features[FEATURE_TIERED_STORAGE]) return;
     if (world->features[FEATURE_WRONG_CLOCKS] && now_us >= risks->next_jump_us) set_clock(world);
     for (uint32_t topic = 0; topic < MISTAKES_TOPICS; topic++)
-        for (uint32_t i = world->first_broker; i < world->server_count; i++)
+        for (uint32_t i = world->first_broker; i < world->server_count; i++) {
             note_expiry(world, &world->servers[i], topic);
+            note_deletions(world, &world->servers[i], topic);
+        }
     if (world->features[FEATURE_DAMAGED_OBJECTS] && world->storm && now_us >= risks->next_damage_us)
         damage_any_object(world);
 }

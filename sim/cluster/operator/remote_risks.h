@@ -22,6 +22,8 @@ struct remote_risks {
     int64_t clock_error_ms;
     struct uuid damaged[REMOTE_RISKS_DAMAGED_MAX]; /* Segment ids. */
     uint32_t damaged_count;
+    struct uuid deleting[64]; /* The last segments whose deletion was recorded, as a ring. */
+    uint32_t deleting_count;
     bool flips_bits; /* The brokers then run with dohle.tier.verify.contents. */
 };
 
@@ -30,6 +32,10 @@ void remote_risks_configure(struct world *world);
 
 /* Damage an object or set a clock, and tell the checker what has expired. After every tick. */
 void remote_risks_tick(struct world *world);
+
+/* With stale-copies: whether a broker has recorded the deletion of the object's segment. That
+ * record outlives the restore. */
+bool remote_risks_deleting(const struct world *world, const char *key);
 
 /* Whether the object with this key belongs to a segment that was damaged. */
 bool remote_risks_damaged(const struct world *world, const char *key);

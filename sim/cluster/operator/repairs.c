@@ -6,7 +6,9 @@
 
 #include "broker/raft/raft.h"
 #include "broker/replica/replica.h"
+#include "broker/tier/tier_match.h"
 #include "core/replication/log_comparison.h"
+#include "gen/alter_partition_reassignments_request.h"
 #include "gen/alter_replica_log_dirs_request.h"
 #include "gen/delete_records_request.h"
 #include "gen/elect_leaders_request.h"
@@ -283,6 +285,63 @@ static bool repair_partition(struct world *world)
     return false;
 }
 
+static void delete_records(struct world *world,
+                           const struct server *leader,
+                           uint32_t index,
+                           int64_t offset)
+{
+    const char *name = world->history.topics[mistakes_topic(index)].name;
+    struct delete_records_request_delete_records_partition partition = {.offset = offset};
+    struct delete_records_request_delete_records_topic topic = {
+        .name = view_of_string(name), .partitions = {&partition, 1}
+    };
+    struct delete_records_request request = {
+        .topics = {&topic, 1},
+          .timeout_ms = ACTOR_TIMEOUT_MS
+    };
+    world_trace(world, "operator: deletes the records of %s before %lld", name, (long long)offset);
+    history_delete_asked(&world->history, mistakes_log(index), offset);
+    operator_request(world, leader, API_DELETE_RECORDS, 2, &request);
+}
+
+static void cancel_reassignment(struct world *world, const struct server *server, uint32_t index)
+{
+    const char *name = world->history.topics[mistakes_topic(index)].name;
+    struct alter_partition_reassignments_request_reassignable_partition partition = {
+        .replicas.count = -1};
+    struct alter_partition_reassignments_request_reassignable_topic topic = {
+        .name = view_of_string(name), .partitions = {&partition, 1}
+    };
+    struct alter_partition_reassignments_request request = {
+        .timeout_ms = ACTOR_TIMEOUT_MS, .topics = {&topic, 1}
+    };
+    world_trace(world, "operator: cancels the reassignment of %s", name);
+    operator_request(world, server, API_ALTER_PARTITION_REASSIGNMENTS, 0, &request);
+}
+
+/* Do what a leader logs if a copy from before a restore has other records than its log. Until then,
+ * a new replica waits, which can hold the high watermark back. */
+static bool give_up_differing_offsets(struct world *world, const struct server *server)
+{
+    for (uint32_t i = 0; world->features[FEATURE_STALE_COPIES] && i < MISTAKES_TOPICS; i++) {
+        struct uuid id = world->history.topics[mistakes_topic(i)].id;
+        const struct replica *replica = operator_replica(server, id, 0);
+        if (replica == NULL || replica->log == NULL || !replica_leads(replica)) continue;
+        const struct tier_partition *p = tier_partition_find(replica->node->tier, id, 0);
+        if (p == NULL || tier_match_problem(p) == NULL) continue;
+        struct log_segment_info segment;
+        for (uint32_t k = 0; log_segment_describe(replica->log, k, &segment) == LOG_OK; k++) {
+            if (segment.base != p->match_logged_base) continue;
+            if (segment.end <= log_high_watermark(replica->log))
+                delete_records(world, server, i, segment.end);
+            else
+                cancel_reassignment(world, server, i);
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Do what a leader logs if __remote_log_metadata has lost the record of its remote offsets. */
 static bool give_up_remote_offsets(struct world *world,
                                    const struct server *server,
@@ -301,19 +360,7 @@ static bool give_up_remote_offsets(struct world *world,
         (void)snprintf(subject, sizeof(subject), " %s-0: ", name);
         const struct image_partition *state = operator_partition(operator_image(world), name);
         if (strstr(line, subject) == NULL || state == NULL || state->leader != server->id) continue;
-        struct delete_records_request_delete_records_partition partition = {
-            .offset = strtoll(number + strlen(advice), NULL, 10) + 1};
-        struct delete_records_request_delete_records_topic topic = {
-            .name = view_of_string(name), .partitions = {&partition, 1}
-        };
-        struct delete_records_request request = {
-            .topics = {&topic, 1},
-              .timeout_ms = ACTOR_TIMEOUT_MS
-        };
-        world_trace(world, "operator: deletes the records of %s before %lld", name,
-                    (long long)partition.offset);
-        history_delete_asked(&world->history, mistakes_log(i), partition.offset);
-        operator_request(world, server, API_DELETE_RECORDS, 2, &request);
+        delete_records(world, server, i, strtoll(number + strlen(advice), NULL, 10) + 1);
         return true;
     }
     return false;
@@ -344,6 +391,7 @@ static bool follow_advice(struct world *world)
 {
     for (uint32_t i = world->first_broker; i < world->server_count; i++) {
         struct cluster *base = &world->servers[i].base;
+        if (give_up_differing_offsets(world, &world->servers[i])) return true;
         for (uint32_t k = 0; k < CLUSTER_SAID_MAX; k++) {
             if (!give_up_remote_offsets(world, &world->servers[i], base->said[k]) &&
                 !refetch_follower(world, &world->servers[i], base->said[k]))
