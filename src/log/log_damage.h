@@ -54,7 +54,7 @@ static inline bool log_loss_is_range(const struct log_loss *loss)
  * until the check has found something. Without memory, nothing happens. */
 void log_suspect(struct log *log, int64_t offset);
 
-/* Damaged range number `index`, by offset; NULL: there are no more. Those below the log start
+/* Damaged range number `index`, by offset; NULL: there are no more. Holes below the log start
  * offset are left out, and so are the offsets of log_suspect(). Valid until the log changes.
  * O(index). */
 const struct log_loss *log_damaged_range(const struct log *log, uint32_t index);
@@ -82,6 +82,12 @@ bool log_may_heal(const struct log *log, int64_t offset);
 /* Give the checked range that begins at `start` the state CERTAIN or NO_COPY, unless its loss is
  * accepted. */
 void log_damage_sought(struct log *log, int64_t start, enum log_loss_state state);
+
+/* Compaction may have left gaps below this offset, here or on a replica that was copied. */
+int64_t log_sparse_end(const struct log *log);
+
+/* Another replica has a hole of this log too, below its log_sparse_end(), which is `end`. */
+void log_explain_gaps(struct log *log, int64_t end);
 
 /* Accept the loss of the checked ranges, as far as no copy of them is found. */
 void log_accept_ranges(struct log *log);

@@ -649,6 +649,7 @@ static bool has_all_deletions(struct follower *follower,
 static bool append(struct follower *follower, struct view records, struct buf *buf)
 {
     struct replica *replica = follower->wait.replica;
+    records.size = verify_confirmed_bytes(records);
     struct log_append in = {
         .buf = buf,
         .at_bytes = (uint32_t)(records.data - buf->data),

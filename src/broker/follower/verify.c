@@ -19,6 +19,21 @@ struct verify_result verify_tail(const struct log *log, int64_t offset, struct v
     return result;
 }
 
+uint32_t verify_confirmed_bytes(struct view records)
+{
+    struct batch_scan scan = batch_scan_of(records);
+    struct batch_header header;
+    struct view batch;
+    uint32_t size_bytes = records.size;
+    for (int64_t last = INT64_MAX; batch_next(&scan, &header, &batch);
+         last = batch_last_offset(&header)) {
+        bool follows_gap =
+            header.magic >= 2 && header.base_offset > last && header.base_offset - 1 > last;
+        size_bytes = follows_gap ? (uint32_t)(batch.data - records.data) : records.size;
+    }
+    return size_bytes;
+}
+
 bool verify_has_gap(int64_t offset, struct view records)
 {
     struct batch_scan scan = batch_scan_of(records);

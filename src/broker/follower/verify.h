@@ -16,5 +16,9 @@ struct verify_result {
 /* `records` were fetched at `offset`, below which the logs are known to agree. O(batches). */
 struct verify_result verify_tail(const struct log *log, int64_t offset, struct view records);
 
+/* The size of `records` without a last batch that follows a gap. No CRC covers its base offset, and
+ * no later batch confirms it. The leader verifies it as the first batch of the next response. */
+uint32_t verify_confirmed_bytes(struct view records);
+
 /* Whether compaction may have removed a record from `records`, fetched at `offset`. O(batches). */
 bool verify_has_gap(int64_t offset, struct view records);

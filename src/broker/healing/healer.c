@@ -196,7 +196,7 @@ static int64_t choose(struct healer *healer, struct replica *replica)
 
 static bool replace_whole_log(const struct healer *healer, struct replica *replica)
 {
-    if (!healer->is_whole || !healer->has_intact_peer || heal_splice_is_safe(&healer->splice) ||
+    if (!healer->is_whole || !healer->has_intact_peer ||
         repair_act(replica, REPAIR_ACTION_REFETCH) != KAFKA_NONE)
         return false;
     struct view topic = log_topic(replica->log);
@@ -224,8 +224,17 @@ static int64_t end_range(struct healer *healer,
                          const struct log_loss *range)
 {
     enum heal_outcome outcome = heal_outcome_of(&healer->search);
-    if (range->place != LOG_LOSS_HEADER && replace_whole_log(healer, replica))
-        return end_round(replica->node, replica);
+    bool fits = range->place == LOG_LOSS_HEADER || range->end <= log_local_start(replica->log) ||
+                heal_splice_is_safe(&healer->splice) ||
+                (!healer->is_whole && healer->splice.fetched_bytes <= healer->splice.had_bytes);
+    if (!fits && replace_whole_log(healer, replica)) return end_round(replica->node, replica);
+    if (!fits && !healer->search.accepted) {
+        healer->obstacle = "their only copy could bring a deleted key back or split a transaction; "
+                           "`dohle repair TOPIC PARTITION --accept-loss` takes it all the same";
+        log_heal_end(replica->node->logs);
+        healer->state = HEALER_CHOOSING;
+        return GO_ON;
+    }
     if (!healer->is_whole && outcome == HEAL_RETRY) {
         healer->obstacle = healer->search.replica_down
                                ? "a replica that may have them is down"
@@ -265,6 +274,14 @@ static void take_response(struct healer *healer,
         healer->has_intact_peer |= peer_in_isr && !source->has_damage;
         log_damage_sought(replica->log, range->start, LOG_LOSS_CERTAIN);
         healer->state = HEALER_WRITING;
+        return;
+    }
+    if (range->place == LOG_LOSS_HOLE && source->kind == SOURCE_REPLICA &&
+        healer->offset == range->start && healer->patch.next == range->end &&
+        source->reader.peer.sparse_end >= range->end) {
+        log_explain_gaps(replica->log, source->reader.peer.sparse_end);
+        log_heal_end(replica->node->logs);
+        healer->state = HEALER_CHOOSING;
         return;
     }
     if (healer->is_streak) {

@@ -1,6 +1,7 @@
 /* store_load.c - the job that applies fetched batches to the image. */
 #include "broker/registry/record_json.h"
 #include "broker/registry/store_inside.h"
+#include "log/log_heal.h"
 #include "record/batch.h"
 
 #define LOGGED_SUBJECTS_MAX 1000U
@@ -96,6 +97,9 @@ static enum store_load_result apply_batch(struct loading *loading,
         (header->base_offset > position->next_offset ||
          header->record_count != (int64_t)header->last_offset_delta + 1))
         return LOAD_GAP;
+    if (log_heal_is_filler(header) &&
+        !registry_skip_ids(&loading->store->image, (int64_t)header->last_offset_delta + 1))
+        return LOAD_NO_MEMORY;
     if ((header->attributes & BATCH_CONTROL) == 0) {
         struct record_iter iter;
         struct record record;

@@ -114,7 +114,8 @@ static void fetched(struct rpc_call *rpc, enum kafka_error error, const void *me
         return;
     }
     const struct fetch_response_partition_data *data = response->responses.items->partitions.items;
-    if (!heal_peer_read(data->tags, &reader->peer)) reader->peer = (struct heal_peer){-1, false};
+    if (!heal_peer_read(data->tags, &reader->peer))
+        reader->peer = (struct heal_peer){.damage_end = -1};
     if (data->error_code != KAFKA_NONE)
         end_fetch(reader, data->error_code);
     else if (data->diverging_epoch.end_offset >= 0)
@@ -152,7 +153,7 @@ static void fetch(struct partition_reader *reader,
     reader->fetch.topics.items = &reader->fetch_topic;
     reader->fetch.topics.count = 1;
     if (at.broker_id != PARTITION_CLIENT_LEADER) reader->fetch.tags = HEAL_FETCH_TAGS;
-    reader->peer = (struct heal_peer){-1, false};
+    reader->peer = (struct heal_peer){.damage_end = -1};
     reader->fetched = done;
     reader->rpc = (struct rpc_call){.type = uuid_is_zero(address->topic_id) ? &by_name : &by_id,
                                     .request = &reader->fetch,

@@ -10,6 +10,8 @@
 #include "broker/tier/tier.h"
 #include "broker/tier/tier_identity.h"
 #include "broker/tier_options.h"
+#include "core/tier/remote_index.h"
+#include "log/log_damage.h"
 #include "log/log_remote.h"
 #include "log/partition/producers.h"
 
@@ -358,8 +360,13 @@ int tier_read_copy(struct replica *replica, const struct log_read *in, struct ti
     if (replica->node->tier_reads == NULL || !log_is_tiered(replica->log)) return LOG_NOT_FOUND;
     enum tier_lookup lookup = tier_find(replica, in->offset, &found);
     if (lookup == TIER_LOADING) return LOG_LATER;
-    if (lookup == TIER_NOT_FOUND || found.segment->offset_first > in->offset ||
-        in->offset >= log_verified_end(replica->log))
+    if (lookup == TIER_NOT_FOUND || found.segment->offset_first > in->offset) return LOG_NOT_FOUND;
+    struct remote_evidence copy = remote_index_evidence(found.segment);
+    const struct log_loss *range = log_damage_from(replica->log, in->offset);
+    bool last_resort = range != NULL && range->state == LOG_LOSS_ACCEPTED &&
+                       copy.records != REMOTE_RECORDS_UNEQUAL;
+    if (in->offset >= log_verified_end(replica->log) && !remote_verdict_knows_records(copy) &&
+        !last_resort)
         return LOG_NOT_FOUND;
     struct tier_batches batches = {.offset_first = in->offset};
     int result = read_segment(replica, in, &batches);

@@ -60,8 +60,9 @@ MUST_USE int tier_read_records(struct replica *replica,
                                struct tier_range *remote);
 
 /* Read the remote copy of local offsets, to heal them. LOG_OK: the caller owns `out->buf`, which
- * may be NULL. LOG_NOT_FOUND: no copy is known to have the same records. LOG_LATER: call again
- * soon. Other results are those of a failed read. */
+ * may be NULL. LOG_NOT_FOUND: no copy is known to have the same records; once the loss is accepted,
+ * one that was never compared will do. LOG_LATER: call again soon. Other results are those of a
+ * failed read. */
 MUST_USE int tier_read_copy(struct replica *replica,
                             const struct log_read *in,
                             struct tier_bytes *out);

@@ -173,25 +173,10 @@ static void hint_at_repairs(const struct check_partition *part,
     if (!part->damaged || part->end < part->start ||
         part->end >= checkpoint_of(&directory->recovery, part, 0))
         return;
-    int64_t resume = part->resume_offset;
-    for (uint32_t i = 0; resume == 0 && i < part->segment_count; i++)
-        if (part->segments[i] > part->damage_base) resume = part->segments[i];
-    cli_hint(cli,
-             "if another replica of %s-%d is in sync, replace this one with `dohle repair %s %d "
-             "--refetch --broker ID`, where ID is this node's id",
-             part->topic, part->partition, part->topic, part->partition);
-    cli_hint(cli, "if the partition is offline, `dohle repair %s` shows which records can be kept",
-             part->topic);
-    char option[48] = "--all";
-    char loss[64] = "all its records";
-    if (resume > 0) {
-        (void)snprintf(option, sizeof(option), "--before-offset %lld", (long long)resume);
-        (void)snprintf(loss, sizeof(loss), "its records below offset %lld", (long long)resume);
-    }
-    cli_hint(cli,
-             "otherwise restore the file, or let consumers and followers go on with `dohle topic "
-             "delete-records %s --partition %d %s`, which deletes %s",
-             part->topic, part->partition, option, loss);
+    cli_hint(
+        cli,
+        "on the running cluster, `dohle repair %s %d --scrub` heals it from another copy, or shows which records can be kept",
+        part->topic, part->partition);
 }
 
 static void say_partition(const struct check_partition *part,

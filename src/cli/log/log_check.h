@@ -35,7 +35,6 @@ struct check_partition {
     uint32_t damage_at;    /* where in it, */
     uint32_t damage_bytes; /* and how many bytes there are up to its end. */
     bool damage_is_cut;    /* They are the beginning of a batch, not something else. */
-    int64_t resume_offset; /* Of the first batch known to follow the damage; 0: none. */
     uint32_t problems;
 };
 

@@ -244,7 +244,6 @@ static bool replay_segment(struct replay *replay, const struct dump_file *file, 
             bool resumes = batch_next(&scan, &header, &batch) && batch_holds(part, &header, batch);
             if (!resumes || header.base_offset > part->start) { /* Else recovery skips it too. */
                 note_damage(part, base, &at_damage, damage_at);
-                part->resume_offset = resumes ? header.base_offset : 0;
                 return false;
             }
         }

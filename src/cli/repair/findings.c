@@ -1,4 +1,5 @@
 /* findings.c - the output of `dohle repair`; see repair.h. */
+#include <ctype.h>
 #include <stdarg.h>
 
 #include "cli/repair/repair.h"
@@ -166,6 +167,36 @@ void findings_repair(struct repair_run *run, enum problem problem)
     findings_fact(run, "Records at risk: %s", problem_defs[problem].risk);
     put_choice(run, problem_defs[problem].repair,
                command_of(run, problem_defs[problem].command).bytes);
+}
+
+/* Whether a shell and the option parser take it as it is. */
+static bool is_plain_word(struct view word)
+{
+    for (uint32_t i = 0; i < word.size; i++)
+        if (isalnum(word.data[i]) == 0 && word.data[i] != '.' && word.data[i] != '_' &&
+            (i == 0 || word.data[i] != '-'))
+            return false;
+    return word.size > 0;
+}
+
+void findings_repair_partition(struct repair_run *run,
+                               enum problem problem,
+                               struct view topic,
+                               int32_t partition)
+{
+    static const char placeholders[] = "TOPIC PARTITION";
+    const char *command = problem == PROBLEM_COUNT ? "" : problem_defs[problem].command;
+    const char *at = strstr(command, placeholders);
+    struct text filled;
+    if (at == NULL || !is_plain_word(topic)) {
+        findings_repair(run, problem);
+        return;
+    }
+    (void)snprintf(filled.bytes, sizeof(filled.bytes), "%.*s%.*s %d%s%s", (int)(at - command),
+                   command, (int)topic.size, (const char *)topic.data, partition,
+                   at + strlen(placeholders), run->where);
+    findings_fact(run, "Records at risk: %s", problem_defs[problem].risk);
+    put_choice(run, problem_defs[problem].repair, filled.bytes);
 }
 
 int findings_end(struct repair_run *run)

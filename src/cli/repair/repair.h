@@ -58,6 +58,12 @@ void findings_begin_named(struct repair_run *run, struct view name, enum problem
 /* After the facts: add the records at risk and the repair from the problem's row, if it has one. */
 void findings_repair(struct repair_run *run, enum problem problem);
 
+/* The same for a problem of one partition, whose name then stands in the command. */
+void findings_repair_partition(struct repair_run *run,
+                               enum problem problem,
+                               struct view topic,
+                               int32_t partition);
+
 /* Add a fact to it, and then its choices. `arguments` follow "dohle"; NULL: the choice
  * needs no such command. */
 PRINTF(2, 3) void findings_fact(struct repair_run *run, const char *format, ...);

@@ -354,7 +354,12 @@ static void accept_ranges(struct cluster_run *cluster, const struct survey_parti
         findings_done(cluster->run, "%s: broker %d goes on without offsets between %lld and %lld%s",
                       name_of(partition).bytes, copy->broker, (long long)copy->hole_start,
                       (long long)copy->hole_end - 1,
-                      copy->heals ? ", as far as they are damaged and no copy has them" : "");
+                      copy->heals ? ", as far as they are damaged and no running broker has them"
+                                  : "");
+        for (uint32_t k = 0; k < partition->count; k++)
+            if (partition->copies[k].condition == COPY_DOWN)
+                findings_fact(cluster->run, "Broker %d is down, so it was not asked for them.",
+                              partition->copies[k].broker);
     }
 }
 

@@ -65,14 +65,23 @@ static void list_name(struct repair_run *run, const struct cluster_problem *firs
     struct view name = first->report.name;
     enum problem_severity severity = SEVERITY_NOTE;
     int count = 0;
-    for (const struct cluster_problem *at = first; at != NULL; at = at->next)
-        if (has_name(run, at, name)) severity = MAX(severity, at->report.severity);
+    bool one_partition = first->report.partition >= 0;
+    for (const struct cluster_problem *at = first; at != NULL; at = at->next) {
+        if (!has_name(run, at, name)) continue;
+        severity = MAX(severity, at->report.severity);
+        one_partition &= at->report.partition == first->report.partition &&
+                         view_equal(at->report.topic, first->report.topic);
+    }
     findings_begin_named(run, name, severity);
     for (const struct cluster_problem *at = first; at != NULL; at = at->next)
         if (has_name(run, at, name) && (++count <= FACTS_MAX || run->is_json))
             findings_fact(run, "%s", cluster_problems_describe(at).bytes);
     if (count > FACTS_MAX && !run->is_json) findings_fact(run, "and %d more", count - FACTS_MAX);
-    findings_repair(run, problem_find(name));
+    if (one_partition)
+        findings_repair_partition(run, problem_find(name), first->report.topic,
+                                  first->report.partition);
+    else
+        findings_repair(run, problem_find(name));
 }
 
 static bool is_first_of_its_name(const struct repair_run *run,

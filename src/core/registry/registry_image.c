@@ -156,6 +156,16 @@ static struct registry_context *context_get(struct registry_image *image, struct
     return mem_put(image->mem, context, sizeof(*context) + name.size);
 }
 
+bool registry_skip_ids(struct registry_image *image, int64_t count)
+{
+    if (context_get(image, REGISTRY_DEFAULT_CONTEXT) == NULL) return false;
+    map_foreach (node, &image->contexts) {
+        struct registry_context *context = container_of(node, struct registry_context, by_name);
+        context->highest_id += (int32_t)MIN(count, INT32_MAX - context->highest_id);
+    }
+    return true;
+}
+
 static struct registry_schema *schema_get(struct registry_image *image,
                                           struct view context_name,
                                           int32_t id)

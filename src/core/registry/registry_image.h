@@ -123,6 +123,10 @@ const struct registry_subject *registry_find_subject(const struct registry_image
 const struct registry_version *registry_find_version(const struct registry_subject *subject,
                                                      int32_t number);
 
+/* So many records are lost. Each may have had a new id, which no other schema must get. False: no
+ * memory. */
+MUST_USE bool registry_skip_ids(struct registry_image *image, int64_t count);
+
 const struct registry_context *registry_find_context(const struct registry_image *image,
                                                      struct view name);
 

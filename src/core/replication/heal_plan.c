@@ -38,9 +38,10 @@ bool heal_fetch_is_tagged(struct view tags)
 
 struct view heal_peer_write(struct arena *arena, struct heal_peer peer)
 {
-    uint8_t value[sizeof(peer.damage_end) + 1];
+    uint8_t value[sizeof(peer.damage_end) + 1 + sizeof(peer.sparse_end)];
     store_be64(value, (uint64_t)peer.damage_end);
     value[sizeof(peer.damage_end)] = peer.has_damage;
+    store_be64(value + sizeof(peer.damage_end) + 1, (uint64_t)peer.sparse_end);
     return tagged_field_encode(arena, FETCH_TAG, view_of(value, sizeof(value)));
 }
 
@@ -50,6 +51,7 @@ bool heal_peer_read(struct view tags, struct heal_peer *out)
     if (!reader_find_tag(tags, FETCH_TAG, &in)) return false;
     out->damage_end = (int64_t)reader_be64(&in);
     out->has_damage = reader_u8(&in) != 0;
+    out->sparse_end = (int64_t)reader_be64(&in);
     return in.fault == READER_OK;
 }
 

@@ -2,7 +2,8 @@
  * brokers ask each other for one.
  *
  *   Fetch request, tag 10022                  empty: read any replica, up to its log end offset
- *   Fetch response, partition, tag 10022      struct heal_peer: int64 damage end, int8 has damage
+ *   Fetch response, partition, tag 10022      struct heal_peer: int64 damage end, int8 has damage,
+ *                                             int64 sparse end
  *   DescribeLogDirs request, tag 10023        struct heal_wanted: uuid, int32 partition, int32
  *                                             leader epoch, int64 offset
  *   DescribeLogDirs response, tag 10023       int64 next offset, then batches that are set aside
@@ -55,6 +56,7 @@ bool heal_fetch_is_tagged(struct view tags);
 struct heal_peer {
     int64_t damage_end; /* Of the damaged range that has the fetch offset; -1: none has it. */
     bool has_damage;    /* Anywhere in its log. */
+    int64_t sparse_end; /* Compaction explains its gaps below this offset. */
 };
 
 struct heal_wanted {

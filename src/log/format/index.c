@@ -229,6 +229,23 @@ bool index_valid(const struct index *index, int64_t base, uint32_t segment_bytes
     return true;
 }
 
+struct index_ends index_ends_of(const struct index *offsets, const struct index *times)
+{
+    struct index_ends ends = {0};
+    if (offsets->count > 0) ends.offset = index_get_offset(offsets, offsets->count - 1);
+    if (times->count > 0) ends.time = index_get_time(times, times->count - 1);
+    return ends;
+}
+
+int64_t index_ends_beyond(struct index_ends ends, uint32_t size_bytes, int64_t max_timestamp_ms)
+{
+    int64_t relative = -1;
+    if (ends.offset.at_bytes >= MAX(size_bytes, 1U)) relative = ends.offset.relative;
+    if (ends.time.timestamp_ms > MAX(max_timestamp_ms, 0))
+        relative = MAX(relative, (int64_t)ends.time.relative);
+    return relative;
+}
+
 int index_load(struct io *io,
                struct mem *mem,
                const char *path,

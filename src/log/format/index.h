@@ -121,3 +121,16 @@ MUST_USE int index_store_grouped(struct io *io,
                                  const char *path,
                                  const struct index *index,
                                  struct sync_group *group);
+
+/* The last entries of a segment's offset and time index. Zeroed, there are none. */
+struct index_ends {
+    struct index_offset offset;
+    struct index_time time;
+};
+
+struct index_ends index_ends_of(const struct index *offsets, const struct index *times);
+
+/* The highest relative offset that they name beyond batches of this size and largest timestamp, or
+ * -1. If it is above the last batch too, the segment has lost its end: one flipped bit cannot make
+ * both numbers of an entry say so. */
+int64_t index_ends_beyond(struct index_ends ends, uint32_t size_bytes, int64_t max_timestamp_ms);

@@ -13,6 +13,7 @@ static const char *const words[] = {
     [PARTITION_STATE_SCRUBBED] = "scrubbed ",
     [PARTITION_STATE_HOLE] = "hole ",
     [PARTITION_STATE_CORRUPT] = "corrupt ",
+    [PARTITION_STATE_SPARSE] = "sparse ",
 };
 
 void partition_state_print(struct sink *text, struct partition_state_line line)

@@ -9,6 +9,7 @@
  * |                      | the offset that the next one has reached; -1: it has not begun    |
  * | hole START END       | No batch had the offsets from START to below END                  |
  * | corrupt START END    | The bytes of those offsets were invalid or unreadable             |
+ * | sparse 0 END         | Compaction on another replica explains the gaps below END         |
  *
  * A reader skips the lines that it does not know. Nothing relies on the file: a range is checked
  * again before it counts, and a lost line only changes the time of a check. Calls block. */
@@ -23,6 +24,7 @@ enum partition_state_kind {
     PARTITION_STATE_SCRUBBED,
     PARTITION_STATE_HOLE,
     PARTITION_STATE_CORRUPT,
+    PARTITION_STATE_SPARSE,
 };
 
 struct partition_state_line {

@@ -1,7 +1,6 @@
 /* rewrite.c - the shard's part of log/log_heal.h.
  *
- * It changes a sealed segment as compaction does, so it counts as LOG_JOB_COMPACTION, and gives way
- * to the same jobs. */
+ * It changes a sealed segment as compaction does, so it counts as LOG_JOB_COMPACTION. */
 #include "log/healing/rewrite.h"
 
 #include <errno.h>
@@ -46,6 +45,8 @@ static void free_files(struct rewrite *job)
     index_unload(mem, &job->offsets);
     index_unload(mem, &job->times);
     index_unload(mem, &job->txns);
+    index_unload(mem, &job->aborted);
+    producers_free(&job->producers);
     loss_list_free(mem, &job->ranges);
     loss_list_free(mem, &job->left);
     job->bases = mem_put(mem, job->bases, job->base_count * sizeof(job->bases[0]));
@@ -67,11 +68,15 @@ static bool gather(struct rewrite *job, const struct log_loss *first, uint32_t a
         if (job->inserts) range.at_bytes = range.end_bytes = 0;
         range.epoch = log_epoch_at(log, MAX(range.start, log->start));
         if (!loss_list_add(mem, &job->ranges, &range)) return false;
+        job->replays |= job->inserts || range.state == LOG_LOSS_ACCEPTED;
     }
-    if (!job->inserts) return true;
-    job->bases = mem_get(mem, (at + 1) * sizeof(job->bases[0]));
+    if (!job->replays) return true;
+    if (!job->inserts && !index_copy(mem, &job->aborted, &log->segments[at]->txns)) return false;
+    uint32_t count = job->inserts ? at + 1 : at;
+    if (count == 0) return true;
+    job->bases = mem_get(mem, count * sizeof(job->bases[0]));
     if (job->bases == NULL) return false;
-    for (job->base_count = 0; job->base_count <= at; job->base_count++)
+    for (job->base_count = 0; job->base_count < count; job->base_count++)
         job->bases[job->base_count] = log->segments[job->base_count]->base;
     return true;
 }
@@ -88,8 +93,6 @@ static void describe(struct rewrite *job, const struct log_loss *range, uint32_t
     job->source = segment->base;
     job->size_bytes = job->inserts ? 0 : segment->size_bytes;
     job->base = job->next = job->inserts ? -1 : segment->base;
-    if (job->inserts && range->state == LOG_LOSS_ACCEPTED)
-        job->base = job->next = MAX(range->start, log->local_start);
     job->end = log_segment_end(log, at);
     job->log_start = log->local_start;
     job->modified_wall_ms = segment->modified_wall_ms;
@@ -98,7 +101,8 @@ static void describe(struct rewrite *job, const struct log_loss *range, uint32_t
     job->salvage.log = log;
     job->offsets = index_new(INDEX_OFFSET_BYTES);
     job->times = index_new(INDEX_TIME_BYTES);
-    job->txns = index_new(INDEX_TXN_BYTES);
+    job->txns = job->aborted = index_new(INDEX_TXN_BYTES);
+    producers_init(&job->producers, &job->memory.mem, 0); /* The server assigns producer IDs. */
     job->max_time = (struct segment_times){-1, -1};
     job->first_timestamp_ms = -1;
 }
@@ -116,7 +120,7 @@ int log_heal_begin(struct log *log, const struct log_loss *range)
     if (segment == log_active(log)) result = log_roll(log);
     if (result != LOG_OK) return result;
     if (!segment->sealed || segment->sealing || logs->healing->rewrite != NULL ||
-        !log_job_may_start(log, LOG_JOB_COMPACTION))
+        !log_job_may_start(log, LOG_JOB_HEALING))
         return LOG_LATER;
     struct rewrite *job = mem_get(logs->mem, sizeof(*job));
     if (job == NULL) return LOG_E_MEMORY;
@@ -155,7 +159,8 @@ static void end(struct rewrite *job, int result)
     struct log *log = job->log;
     const char *kept_as = log_salvage_path(&job->salvage);
     if (kept_as != NULL)
-        log_report_removal(log, LOG_REMOVAL_DAMAGED, job->ranges.items[0].start, -1, kept_as);
+        log_report_removal(log, LOG_REMOVAL_DAMAGED, job->ranges.items[0].start,
+                           job->ranges.items[job->ranges.count - 1].end, kept_as);
     free_files(job);
     log_job_end(log, LOG_JOB_COMPACTION);
     log->holds--;
@@ -208,7 +213,7 @@ static void fail(struct rewrite *job, int error)
 static bool must_stop(const struct rewrite *job)
 {
     return job->dropped || job->logs->stopping || job->log->directory->error != 0 ||
-           !log_job_may_start(job->log, LOG_JOB_COMPACTION_STEP);
+           job->log->state != LOG_READY || log_job_is_running(job->log, LOG_JOB_TRUNCATION);
 }
 
 /* ---- taking the result ----------------------------------------------------------------------- */
@@ -392,6 +397,10 @@ void log_heal_put(struct logs *logs, const struct log_patch *patch)
     assert(job->state == REWRITE_WAITING && patch->start >= job->next);
     job->patch = *patch;
     if (patch->buf != NULL) buf_hold(patch->buf);
+    const struct log_loss *first = &job->ranges.items[0];
+    /* The batch with the log start offset may begin below it. */
+    if (job->base < 0 && first->state == LOG_LOSS_ACCEPTED)
+        job->base = job->next = MIN(patch->start, MAX(first->start, job->log_start));
     if (job->base < 0 && patch->start == INT64_MAX) {
         end(job, -ECANCELED); /* There is nothing to insert. */
         return;

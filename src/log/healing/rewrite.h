@@ -6,6 +6,7 @@
 #include "log/log_heal.h"
 #include "log/partition/damage.h"
 #include "log/partition/salvage.h"
+#include "record/control.h"
 
 enum rewrite_state {
     REWRITE_WAITING,  /* For the caller's next put or commit. */
@@ -38,19 +39,22 @@ struct rewrite {
     uint32_t interval_bytes; /* index.interval.bytes */
     uint32_t segment_bytes;  /* A new segment is committed once it has this size. */
     struct loss_list ranges;
-    int64_t *bases; /* For a new segment: those of the segments before it. */
+    bool replays; /* The producer state is needed: for a new segment, or for an accepted loss. */
+    struct index aborted; /* Then a copy of the transaction index, unless the segment is new, */
+    int64_t *bases;       /* and the base offsets of the segments before it. */
     uint32_t base_count;
     struct log_patch patch; /* For the commit, it is empty and starts at INT64_MAX. */
 
     /* Progress of the jobs. */
     struct io_file *file; /* The source. */
     struct scan scan;
-    uint32_t at_bytes;   /* In the source. */
-    uint32_t next_range; /* In `ranges`. */
-    int64_t next;        /* All below is written or given up. */
-    bool range_is_short; /* Something of `next_range` was given up. */
-    bool source_bad;     /* It has damage that is not in `ranges`. */
-    bool replaced;       /* The new .log file has its final name. */
+    uint32_t at_bytes;          /* In the source. */
+    uint32_t next_range;        /* In `ranges`. */
+    int64_t next;               /* All below is written or given up. */
+    bool range_is_short;        /* Something of `next_range` was given up. */
+    bool source_bad;            /* It has damage that is not in `ranges`. */
+    bool replaced;              /* The new .log file has its final name. */
+    struct producers producers; /* At `next`, if it `replays`. */
     struct log_salvage salvage;
     struct loss_list left;            /* What stays damaged. */
     int64_t healed_count, lost_count; /* Offsets that got batches, or whose loss was accepted. */
@@ -71,3 +75,10 @@ struct rewrite {
 int64_t rewrite_copy(struct io *io, void *argument);
 int64_t rewrite_swap(struct io *io, void *argument);
 int64_t rewrite_undo(struct io *io, void *argument);
+
+/* lost_markers.c: the first marker among the range's offsets from `job->next` to below `end`.
+ * LOG_OK, LOG_NOT_FOUND or -errno. */
+MUST_USE int rewrite_lost_marker(struct rewrite *job,
+                                 const struct log_loss *range,
+                                 int64_t end,
+                                 struct control_marker_batch *out);

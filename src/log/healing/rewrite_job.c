@@ -59,6 +59,22 @@ static int flush(struct rewrite *job)
     return put < 0 ? (int)put : 0;
 }
 
+/* Only a new segment needs a new transaction index. False: no memory. */
+static bool replay_last(struct rewrite *job, const struct batch_header *header)
+{
+    uint32_t size = batch_size(header);
+    struct view batch = view_of(job->buffer.data + job->buffer.size_bytes - size, size);
+    struct index_txn entry;
+    if (!producers_reserve(&job->producers, header->producer_id)) return false;
+    bool aborts = producers_apply_batch(&job->producers, header, batch, &entry);
+    producers_watermark(&job->producers, batch_last_offset(header) + 1);
+    producers_trim(&job->producers);
+    if (!aborts || !job->inserts) return true;
+    if (!index_reserve(job->scan.mem, &job->txns, 1)) return false;
+    index_add_txn(&job->txns, &entry);
+    return true;
+}
+
 /* Add the batch that has just been put into the buffer. */
 static int index_last(struct rewrite *job, const struct batch_header *header)
 {
@@ -70,6 +86,7 @@ static int index_last(struct rewrite *job, const struct batch_header *header)
     if (size > INT32_MAX - job->out_bytes || batch_last_offset(header) - job->base > INT32_MAX)
         return -EFBIG;
     assert(batch_last_offset(header) >= job->next);
+    if (job->replays && !replay_last(job, header)) return -ENOMEM;
     bool due = job->since_index_bytes > job->interval_bytes;
     if (job->out_bytes == 0) job->first_timestamp_ms = header->max_timestamp;
     segment_index_batch(
@@ -109,6 +126,32 @@ static int write_empty(struct rewrite *job, int64_t end, int32_t epoch, bool val
     return index_last(job, &header);
 }
 
+static int write_marker(struct rewrite *job, const struct control_marker_batch *marker)
+{
+    uint8_t batch[CONTROL_MARKER_BYTES];
+    struct batch_header header;
+    control_marker_store(marker, batch);
+    enum record_fault fault = batch_header_load(view_of(batch, sizeof(batch)), &header);
+    assert(fault == RECORD_OK);
+    sink_put(&job->buffer, batch, sizeof(batch));
+    return index_last(job, &header);
+}
+
+/* What stands for the lost offsets from `job->next` to below `end`. */
+static int write_lost(struct rewrite *job, const struct log_loss *range, int64_t end)
+{
+    int error = 0;
+    while (error == 0 && job->next < end) {
+        struct control_marker_batch marker;
+        int found = rewrite_lost_marker(job, range, end, &marker);
+        if (found < 0) return found;
+        int64_t until = found == LOG_OK ? marker.base_offset : end;
+        if (until > job->next) error = write_empty(job, until, range->epoch, true);
+        if (error == 0 && found == LOG_OK) error = write_marker(job, &marker);
+    }
+    return error;
+}
+
 /* ---- intact batches -------------------------------------------------------------------------- */
 
 static int source_failed(struct rewrite *job, int error)
@@ -123,6 +166,7 @@ static int copy_batch(struct rewrite *job, const struct log_loss *range)
     struct scan *scan = &job->scan;
     bool restamps = range != NULL && range->at_bytes == job->at_bytes;
     if (job->file == NULL) return source_failed(job, -ENOENT);
+    scan->crc = false;
     scan_seek(scan, job->file, job->at_bytes,
               range == NULL || restamps ? job->size_bytes : range->at_bytes);
     enum scan_result result = scan_next(scan);
@@ -184,7 +228,7 @@ static int give_up(struct rewrite *job, const struct log_loss *range, int64_t en
     int64_t reach = MIN(end, job->base + INT32_MAX); /* Of the segment's relative offsets. */
     if (range->state == LOG_LOSS_ACCEPTED && reach > job->next) {
         job->lost_count += reach - job->next;
-        int error = write_empty(job, reach, range->epoch, true);
+        int error = write_lost(job, range, reach);
         if (error < 0 || reach == end) return error;
     }
     struct log_loss left = {.start = job->next, .end = end, .place = range->place};
@@ -201,7 +245,7 @@ static int end_range(struct rewrite *job, const struct log_loss *range)
     bool replaced = !job->range_is_short && range->start < range->end;
     job->healed_ranges += !job->range_is_short;
     /* An earlier rewrite has already set aside what its empty batch stands for. */
-    if (error == 0 && !replaced && job->file != NULL &&
+    if (error == 0 && !replaced && job->file != NULL && range->end_bytes > range->at_bytes &&
         range->end_bytes - range->at_bytes != BATCH_HEADER_BYTES)
         error = log_salvage_corrupt(&job->salvage, &job->scan,
                                     &(struct log_salvage_range){job->file, range->at_bytes,
@@ -229,6 +273,26 @@ static int write_patch(struct rewrite *job, const struct log_loss *range)
 
 /* ---- copying --------------------------------------------------------------------------------- */
 
+/* Transactions may have begun in earlier segments. Damage in those leaves the state as good as the
+ * log can know it. */
+static int replay_earlier_segments(struct rewrite *job)
+{
+    struct io *io = job->scan.io;
+    uint32_t at = job->base_count;
+    int result = replay_snapshot(io, path_of(job, job->base, ".snapshot").text, &job->producers);
+    while (result == LOG_NOT_FOUND && at > 0)
+        result =
+            replay_snapshot(io, path_of(job, job->bases[--at], ".snapshot").text, &job->producers);
+    job->scan.crc = true;
+    for (; at < job->base_count && result >= 0; at++) {
+        result = replay_segment(&job->scan, path_of(job, job->bases[at], ".log").text,
+                                &job->producers, NULL);
+        if (disk_is_unreadable(result) || result == -ENOENT) result = LOG_E_DAMAGED;
+    }
+    job->scan.file = NULL; /* The source may get the address of a closed file. */
+    return MIN(result, 0);
+}
+
 static int open_files(struct rewrite *job)
 {
     struct io *io = job->scan.io;
@@ -236,6 +300,8 @@ static int open_files(struct rewrite *job)
     if (io_disk_space(io, job->folder.text, &space) == 0 &&
         space.free_bytes < (uint64_t)job->size_bytes + SPARE_BYTES)
         return -ENOSPC;
+    int replayed = job->replays ? replay_earlier_segments(job) : 0;
+    if (replayed < 0) return replayed;
     if (job->size_bytes > 0) {
         int error =
             io_disk_open(io, path_of(job, job->source, ".log").text, IO_OPEN_READ, &job->file);
@@ -281,37 +347,12 @@ int64_t rewrite_copy(struct io *io, void *argument)
 
 /* ---- swapping -------------------------------------------------------------------------------- */
 
-/* A new segment's aborted transactions may have begun in earlier segments. Damage in those leaves
- * the result as good as the log can know it. */
-static int build_txn_index(struct rewrite *job)
-{
-    struct producers producers;
-    uint32_t at = job->base_count;
-    producers_init(&producers, job->scan.mem, 0); /* No seed: the server assigns producer IDs. */
-    int result =
-        replay_snapshot(job->scan.io, path_of(job, job->base, ".snapshot").text, &producers);
-    while (result == LOG_NOT_FOUND && at > 0)
-        result = replay_snapshot(job->scan.io, path_of(job, job->bases[--at], ".snapshot").text,
-                                 &producers);
-    job->scan.crc = true;
-    for (; at < job->base_count && result >= 0; at++) {
-        result =
-            replay_segment(&job->scan, path_of(job, job->bases[at], ".log").text, &producers, NULL);
-        if (disk_is_unreadable(result)) result = LOG_E_DAMAGED;
-    }
-    if (result >= 0)
-        result = replay_segment(&job->scan, new_path(job, ".log").text, &producers, &job->txns);
-    producers_free(&producers);
-    return result == LOG_E_DAMAGED ? -EIO : result;
-}
-
 static int store_indexes(struct rewrite *job, struct io *io)
 {
     segment_index_last_time(
         &(struct segment_indexes){job->base, &job->offsets, &job->times, &job->max_time});
-    int error = job->inserts ? build_txn_index(job) : 0;
-    if (error == 0 && job->txns.count > 0)
-        error = index_store(io, new_path(job, ".txnindex").text, &job->txns);
+    int error = 0;
+    if (job->txns.count > 0) error = index_store(io, new_path(job, ".txnindex").text, &job->txns);
     if (error == 0) error = index_store(io, new_path(job, ".timeindex").text, &job->times);
     if (error == 0) error = index_store(io, new_path(job, ".index").text, &job->offsets);
     return error;

@@ -56,7 +56,7 @@ static void describe(struct segment_check *check, const struct segment *segment)
         .scan = &check->scan,
         .base = segment->base,
         .end = complete ? log_segment_end(log, at) : segment->written_end,
-        .sparse = log->config.cleanup_compact || segment->base < log->checkpoint.cleaner,
+        .sparse = log->config.cleanup_compact || segment->base < log_sparse_end(log),
         .size_bytes = segment->written_bytes,
         .next = segment->base,
     };
@@ -119,7 +119,8 @@ static void sift(struct segment_check *check)
     for (uint32_t i = check->found.count; i-- > 0;) {
         struct log_loss *range = &check->found.items[i];
         int32_t epoch = log_epoch_at(log, range->end - 1);
-        bool explained = range->place == LOG_LOSS_HOLE && check->walk.sparse;
+        bool explained =
+            range->place == LOG_LOSS_HOLE && (check->walk.sparse || range->end <= log->local_start);
         if (range->place == LOG_LOSS_HEADER) explained = epoch < 0 || epoch == range->epoch;
         range->epoch = epoch;
         range->sparse = check->walk.sparse;
@@ -135,7 +136,7 @@ static void report(const struct segment *segment, const struct log_loss *range)
     long long first = range->start;
     long long last = MAX(range->end - 1, range->start);
     struct disk_path path = segment_path(segment);
-    if (range->place == LOG_LOSS_HOLE)
+    if (range->place != LOG_LOSS_HEADER && range->at_bytes == range->end_bytes)
         log_report(log,
                    "has no records at offsets %lld to %lld, in or after \"%s\"" SEE_REPLICA_DAMAGED,
                    first, last, path.text);
@@ -205,6 +206,11 @@ static bool adopt(struct segment_check *check, struct segment *segment)
     struct log *log = check->log;
     sift(check);
     bool intact = check->found.count == 0;
+    /* Its batches show that it was compacted once. Compaction has cleaned everything before such a
+     * segment too. */
+    if (check->walk.sparse && !log->config.cleanup_compact &&
+        check->walk.base >= log_sparse_end(log))
+        log->scrub.sparse_end = check->walk.end;
     if (!intact && !log_losses_reserve(log, check->found.count)) return false;
     if (intact && check->index_bad && segment->sealed) {
         log_report(log, "rebuilds the damaged indexes of \"%s\"", segment_path(segment).text);

@@ -175,10 +175,24 @@ static int note_batch(struct segment_check *check, int64_t expected)
     return error < 0 ? error : note_marker(check);
 }
 
+static bool has_lost_its_end(const struct segment_check *check)
+{
+    const struct batch_walk *walk = &check->walk;
+    int64_t last = walk->base + index_ends_beyond(index_ends_of(&check->offsets, &check->times),
+                                                  walk->size_bytes, check->max_timestamp_ms);
+    return last >= walk->next && last < walk->end;
+}
+
 static int finish(struct segment_check *check)
 {
     const struct index *times = &check->times;
     int error = note_gap(check, check->walk.next, check->walk.end, check->walk.size_bytes);
+    if (error == 0 && check->walk.sparse && has_lost_its_end(check))
+        error = add(check, (struct log_loss){.start = check->walk.next,
+                                             .end = check->walk.end,
+                                             .place = LOG_LOSS_CORRUPT,
+                                             .at_bytes = check->walk.size_bytes,
+                                             .end_bytes = check->walk.size_bytes});
     if (error == 0 && check->batch_count > 1)
         error = note_epoch(check, epochs_at(&check->epochs, check->walk.end - 1));
     int64_t last_ms = times->count == 0 ? -1 : index_get_time(times, times->count - 1).timestamp_ms;

@@ -48,6 +48,9 @@ bool log_state_store(struct log *log)
     partition_state_print(&job->text, (struct partition_state_line){PARTITION_STATE_SCRUBBED,
                                                                     log->scrub.done_wall_ms,
                                                                     log->scrub.offset});
+    if (log->scrub.sparse_end > 0)
+        partition_state_print(&job->text, (struct partition_state_line){PARTITION_STATE_SPARSE, 0,
+                                                                        log->scrub.sparse_end});
     const struct log_loss *range = NULL;
     for (uint32_t i = 0; i < RANGES_MAX && (range = log_damaged_range(log, i)) != NULL; i++) {
         enum partition_state_kind kind =

@@ -116,6 +116,21 @@ void log_damage_sought(struct log *log, int64_t start, enum log_loss_state state
     }
 }
 
+int64_t log_sparse_end(const struct log *log)
+{
+    return MAX(log->checkpoint.cleaner, log->scrub.sparse_end);
+}
+
+void log_explain_gaps(struct log *log, int64_t end)
+{
+    struct loss_list *list = &log->losses->list;
+    log->scrub.sparse_end = MAX(log->scrub.sparse_end, MIN(end, log->end));
+    for (uint32_t i = list->count; i-- > 0;)
+        if (list->items[i].place == LOG_LOSS_HOLE && list->items[i].end <= end)
+            loss_list_remove(list, &list->items[i]);
+    log_ranges_changed(log);
+}
+
 void log_accept_ranges(struct log *log)
 {
     const struct loss_list *list = list_of(log);
@@ -130,7 +145,10 @@ void log_accept_ranges(struct log *log)
 static bool is_wanted_range(const struct log *log, const struct log_loss *loss)
 {
     bool hunch = loss->state == LOG_LOSS_SUSPECTED && loss->start == loss->end;
-    return log_loss_is_range(loss) && !hunch && loss->end > log->local_start;
+    /* Corrupt bytes stop compaction and recovery, even if their records are deleted. */
+    bool has_bytes = loss->place == LOG_LOSS_CORRUPT && loss->state != LOG_LOSS_SUSPECTED &&
+                     log->segment_count > 0 && loss->segment >= log->segments[0]->base;
+    return log_loss_is_range(loss) && !hunch && (loss->end > log->local_start || has_bytes);
 }
 
 const struct log_loss *log_damaged_range(const struct log *log, uint32_t index)

@@ -49,6 +49,8 @@ static const struct job_rule rules[LOG_JOB_KINDS] = {
     [LOG_JOB_COMPACTION]      = {IN(READY),      JOB(COMPACTION) | JOB(READ_TIMES) |
                                                  JOB(TRUNCATION) | JOB(MOVE_COPY)},
     [LOG_JOB_COMPACTION_STEP] = {IN(READY),      JOB(TRUNCATION) | JOB(MOVE_COPY)},
+    [LOG_JOB_HEALING]         = {IN(READY),      JOB(COMPACTION) | JOB(READ_TIMES) |
+                                                 JOB(TRUNCATION)},
     [LOG_JOB_TRUNCATION]      = {IN(TRUNCATING), FILE_JOBS | APPENDS},
     [LOG_JOB_MOVE_COPY]       = {READABLE,       JOB(COMPACTION)},
     [LOG_JOB_MOVE_PREPARE]    = {READABLE,       FILE_JOBS | APPENDS},

@@ -43,6 +43,8 @@ enum log_job_kind {
     /* These are steps that only have to wait for others. */
     LOG_JOB_RESEAL, /* A periodic sweep queues the seals that have failed. */
     LOG_JOB_COMPACTION_STEP,
+    LOG_JOB_HEALING, /* It runs as LOG_JOB_COMPACTION, but removes no records, so a move may go on.
+                      */
     LOG_JOB_MOVE_PREPARE,
     LOG_JOB_CLOSE,    /* Closing an unused log. */
     LOG_JOB_SHUTDOWN, /* Closing it at shutdown. */

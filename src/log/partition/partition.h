@@ -158,6 +158,7 @@ struct log {
         struct list link;
         int64_t done_wall_ms; /* When its last scrub ended; 0: none has. */
         int64_t offset;       /* That the next one has reached; -1: it has not begun. */
+        int64_t sparse_end;   /* See log_explain_gaps(). */
     } scrub;
     int open_error; /* The result of a failed load that may be repeated; reported once. */
     int load_error; /* The same as -errno, until the next attempt starts. */

@@ -363,6 +363,16 @@ int log_read_header(struct log *log, int64_t offset, struct batch_header *out)
     return result;
 }
 
+/* The read has passed over offsets. Returns whether they are now suspected. */
+static bool suspect_gap(struct log *log, int64_t start, int64_t end)
+{
+    bool explained = !log->configured || log->config.cleanup_compact || start < log_sparse_end(log);
+    return start < end && log->kind == LOG_KIND_REPLICA && !explained &&
+           !log_has_damage(log, start, end) &&
+           log_loss_add(log,
+                        &(struct log_loss){.start = start, .end = end, .place = LOG_LOSS_HOLE});
+}
+
 int log_read_segments(struct log *log, const struct log_read *in, struct log_range *out)
 {
     *out = (struct log_range){.offset_first = in->offset, .offset_next = in->offset};
@@ -381,6 +391,12 @@ int log_read_segments(struct log *log, const struct log_read *in, struct log_ran
         if (segment->written_bytes == 0) continue;
         int result = read_segment(log, segment, &read, out);
         if (is_damage(result) || result == -ENOENT) log_suspect(log, segment->base);
+        if (result == LOG_OK && UNLIKELY(out->offset_first > in->offset) &&
+            suspect_gap(log, MAX(in->offset, log->local_start), out->offset_first) &&
+            log->has_copies) {
+            log_range_release(out);
+            return LOG_E_DAMAGED;
+        }
         if (result == LOG_OK && barred && out->first_batch_bytes > 0) out->continues = true;
         if (result != LOG_NOT_FOUND) return result;
     }

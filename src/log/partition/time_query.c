@@ -350,6 +350,7 @@ static void times_finish(struct log_work *work, int64_t result)
         if (!segment->first_known) segment->first_timestamp_ms = load->items[i].first_timestamp_ms;
         segment->times_known = segment->first_known = true;
         log->recovery.index_errors += load->items[i].rebuilt;
+        if (load->items[i].is_short) log_suspect(log, load->items[i].base);
     }
     times_free(log, load);
     log_notify(log, LOG_EVENT_READY);

@@ -64,6 +64,10 @@ static int take_state_line(void *context, struct partition_state_line line)
         load->scrub_offset = MAX(line.second, -1);
         return 0;
     }
+    if (line.kind == PARTITION_STATE_SPARSE) {
+        load->sparse_end = MIN(line.second, load->end);
+        return 0;
+    }
     int64_t start = MAX(line.first, load->log->segments[0]->base);
     int64_t end = MIN(line.second, load->end);
     if (start >= end) return 0;
@@ -156,6 +160,7 @@ bool load_adopt_losses(const struct load *load)
         log->scrub.done_wall_ms = MAX(log->scrub.done_wall_ms, load->scrubbed_wall_ms);
         if (list_empty(&log->scrub.link)) log->scrub.offset = load->scrub_offset;
     }
+    log->scrub.sparse_end = MAX(log->scrub.sparse_end, load->sparse_end);
     if (log->losses == NULL) return true;
     log_loss_drop(log, LOG_LOSS_CORRUPT_TAIL);
     log_loss_drop(log, LOG_LOSS_EPOCHS);

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 
+#include "log/log_damage.h"
 #include "log/partition/jobs.h"
 #include "log/partition/loss.h"
 #include "log/partition/partition_dir.h"
@@ -259,12 +260,18 @@ static void move_back_off(struct log_move *move)
     log_unfreeze(move->log);
 }
 
+static bool awaits_healing(const struct log *log)
+{
+    return log_has_suspects(log) || log_damaged_range(log, 0) != NULL;
+}
+
 /* Back off after a temporary error, and fail the move after any other. */
 static void move_refused(struct log_move *move, int result)
 {
     if (result == LOG_E_BUSY)
         move_pause(move, MOVE_RETRY_MS);
-    else if (result == LOG_E_MEMORY || result == LOG_E_FULL || io_is_shortage(result))
+    else if (result == LOG_E_MEMORY || result == LOG_E_FULL || io_is_shortage(result) ||
+             ((result == LOG_E_DAMAGED || disk_is_unreadable(result)) && awaits_healing(move->log)))
         move_back_off(move);
     else if (result != LOG_LATER)
         move_fail(move, result < 0 ? say_errno(result) : "corrupt record batch");
@@ -411,7 +418,7 @@ static void move_read_done(struct io_op *op)
     }
     if (move->dropped)
         log_move_free(move);
-    else if (io_is_shortage(op->result))
+    else if (io_is_shortage(op->result) || (!intact && awaits_healing(move->log)))
         move_back_off(move);
     else if (!whole)
         move_fail(move,

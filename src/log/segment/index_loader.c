@@ -18,6 +18,7 @@ void index_loader_free(struct index_loader *loader, struct mem *mem)
 static int rebuild(struct index_loader *loader, struct scan *scan)
 {
     struct segment_times stored = loader->max_time;
+    struct index_ends ends = index_ends_of(&loader->offsets, &loader->times);
     index_loader_free(loader, scan->mem);
     loader->offsets = index_new(INDEX_OFFSET_BYTES);
     loader->times = index_new(INDEX_TIME_BYTES);
@@ -51,8 +52,14 @@ static int rebuild(struct index_loader *loader, struct scan *scan)
         stored.max_timestamp_ms > loader->max_time.max_timestamp_ms)
         loader->max_time = stored;
     segment_index_last_time(&out);
-    int error = index_replace(scan->io, loader->offsets_path.text, &loader->offsets);
-    if (error == 0) error = index_replace(scan->io, loader->times_path.text, &loader->times);
+    loader->is_short =
+        !damaged &&
+        loader->base + index_ends_beyond(ends, loader->bytes, loader->max_time.max_timestamp_ms) >
+            previous;
+    int error =
+        loader->is_short ? 0 : index_replace(scan->io, loader->offsets_path.text, &loader->offsets);
+    if (error == 0 && !loader->is_short)
+        error = index_replace(scan->io, loader->times_path.text, &loader->times);
     loader->offsets.stored = loader->offsets.count;
     loader->times.stored = loader->times.count;
     return disk_is_temporary(error) || disk_is_bad_path(error) ? 0 : error;

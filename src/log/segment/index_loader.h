@@ -20,7 +20,8 @@ struct index_loader {
     struct index times;
     struct segment_times max_time;
     int64_t first_timestamp_ms; /* Set by log_times_load() only. */
-    bool rebuilt;               /* The index files were replaced. */
+    bool rebuilt;               /* The index files were wrong. They were replaced, unless: */
+    bool is_short;              /* they show that the segment has lost its end. */
 };
 
 /* 0 or -errno. The indexes take the scan's memory. */
