@@ -228,6 +228,14 @@ static bool unfinished_copy_has_more(const struct tier_partition *p,
     return false;
 }
 
+/* Whether the segment is complete on disk, and waits for no check of its gaps. */
+static bool is_ready(const struct tier_partition *p,
+                     const struct log *log,
+                     const struct log_segment_info *next)
+{
+    return next->sealed && !(p->suspected_end == next->end && log_has_suspects(log));
+}
+
 static void copy_next(struct tier_partition *p,
                       struct replica *replica,
                       const struct backlog *backlog)
@@ -276,8 +284,7 @@ static void copy_next(struct tier_partition *p,
         return;
     case REMOTE_COPY_NOW: break;
     }
-    bool ready =
-        backlog->next.sealed && !(p->suspected_end == backlog->next.end && log_has_suspects(log));
+    bool ready = is_ready(p, log, &backlog->next);
     if (!ready) tier_partition_review_in(p, RETRY_MS);
     if (!ready || awaits_cleanup(p, backlog->next.base) || !tier_partition_may_start(p, TIER_COPY))
         return;
