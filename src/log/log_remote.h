@@ -43,6 +43,10 @@ void log_recheck_failed(struct log *log);
 /* The local records below this offset were found to be the same in remote storage. After a restart
  * or a truncation it is at most the value of the last log_store_verified_end(). */
 int64_t log_verified_end(const struct log *log);
+
+/* Below this offset, the remote copies have no other records than the log. Healing lowers
+ * log_verified_end(), because they may lack the healed ones, but not this. */
+int64_t log_trusted_end(const struct log *log);
 void log_raise_verified_end(struct log *log, int64_t end);
 
 /* The caller's name for the remote segments that log_verified_end() applies to. It is stored with

@@ -365,7 +365,7 @@ int tier_read_copy(struct replica *replica, const struct log_read *in, struct ti
     const struct log_loss *range = log_damage_from(replica->log, in->offset);
     bool last_resort = range != NULL && range->state == LOG_LOSS_ACCEPTED &&
                        copy.records != REMOTE_RECORDS_UNEQUAL;
-    if (in->offset >= log_verified_end(replica->log) && !remote_verdict_knows_records(copy) &&
+    if (in->offset >= log_trusted_end(replica->log) && !remote_verdict_knows_records(copy) &&
         !last_resort)
         return LOG_NOT_FOUND;
     struct tier_batches batches = {.offset_first = in->offset};

@@ -307,6 +307,7 @@ static void adopt(struct rewrite *job)
     segment->times_known = segment->first_known = true;
     log->modified = true;
     /* The remote copies were compared without the healed batches. */
+    log->verified.trusted_end = MAX(log->verified.trusted_end, log->verified.end);
     log->verified.end = MIN(log->verified.end, job->ranges.items[0].start);
     log->verified.stored = 0;
     log->remote_end = MIN(log->remote_end, log->verified.end);

@@ -99,7 +99,8 @@ struct log {
     int64_t end;          /* Log end offset. */
     int64_t unstable_end; /* Below this high watermark, the last stable offset is unknown. */
     struct {
-        int64_t end;     /* See log_verified_end(). */
+        int64_t end;         /* See log_verified_end(). */
+        int64_t trusted_end; /* `end` before healing lowered it; see log_trusted_end(). */
         int64_t stored;  /* The offset that its file has or is being given; 0: write it again. */
         uint64_t copies; /* See log_verified_copies(). */
     } verified;

@@ -638,7 +638,7 @@ int log_load_start(struct log *log)
     assert(log_job_may_start(log, LOG_JOB_LOAD));
     log_set_size(log, 0); /* The job determines it again. */
     log->recovery = (struct log_recovery){0};
-    log->verified.end = log->verified.stored = 0;
+    log->verified.end = log->verified.trusted_end = log->verified.stored = 0;
     log_update_begin_load(log, io_random(logs->io, IO_RANDOM_HASH));
     if (!log->has_dir) return load_empty(log);
     struct load *load = mem_get(logs->mem, sizeof(*load));

@@ -14,6 +14,11 @@ int64_t log_verified_end(const struct log *log)
     return log->verified.end;
 }
 
+int64_t log_trusted_end(const struct log *log)
+{
+    return MAX(log->verified.end, log->verified.trusted_end);
+}
+
 void log_raise_verified_end(struct log *log, int64_t end)
 {
     log->verified.end = MAX(log->verified.end, MIN(end, log->end));
@@ -28,6 +33,7 @@ void log_set_verified_copies(struct log *log, uint64_t copies, int64_t end)
 {
     log->verified.copies = copies;
     log->verified.end = MIN(log->verified.end, end);
+    log->verified.trusted_end = MIN(log->verified.trusted_end, end);
     if (end < log->verified.stored) log->verified.stored = 0;
 }
 
