@@ -227,7 +227,12 @@ int64_t sim_read(struct io *io, struct io_file *file, void *out, size_t size, ui
     visit.size = size;
     const struct sim_bytes *bytes = &file->inode->now;
     size_t got = offset < bytes->size ? (size_t)MIN(size, bytes->size - offset) : 0;
-    if (visit.error == 0 && got > 0) memcpy(out, bytes->data + offset, got);
+    const struct sim_flaws *flaws = &file->inode->flaws;
+    if (visit.error == 0 && sim_flaws_readable(flaws, offset, got) < got) visit.error = -EIO;
+    if (visit.error == 0 && got > 0) {
+        memcpy(out, bytes->data + offset, got);
+        sim_flaws_flip(flaws, offset, out, got);
+    }
     return sim_visit_end(&visit, visit.error != 0 ? visit.error : (int64_t)got);
 }
 
@@ -249,7 +254,8 @@ size_t sim_cached(struct io *io, struct io_file *file, uint64_t offset, size_t s
     uint64_t there = file->inode->now.size;
     if (sim_draw_below(node, SIM_SITE_CACHE, 100) < node->world->options.cache_miss_percent)
         return 0;
-    return offset < there ? (size_t)MIN((uint64_t)size, there - offset) : 0;
+    size = offset < there ? (size_t)MIN((uint64_t)size, there - offset) : 0;
+    return sim_flaws_readable(&file->inode->flaws, offset, size);
 }
 
 int64_t sim_write(struct io *io,

@@ -117,6 +117,7 @@ static void remember(struct sim_inode *inode, struct sim_change *change)
     change->sequence = ++inode->sequence;
     list_append(&inode->changes, &change->link);
     inode->change_count++;
+    sim_flaws_change(inode, change);
     apply(&inode->now, change);
     charge(inode);
     if (inode->change_count > SIM_CHANGES_MAX) {
@@ -430,6 +431,7 @@ static void content_copy(struct sim_inode *to, const struct sim_inode *from)
 {
     bytes_copy(&to->now, &from->now);
     bytes_copy(&to->stable, &from->stable);
+    to->flaws = from->flaws;
     to->sequence = from->sequence;
     to->modified_wall_ms = from->modified_wall_ms;
     to->reserved_end = from->reserved_end;

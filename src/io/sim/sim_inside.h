@@ -7,6 +7,7 @@
 #include "io/backend.h"
 #include "io/sim/sim.h"
 #include "io/sim/sim_files.h"
+#include "io/sim/sim_flaws.h"
 
 /* Where a choice is made. Choices are drawn by (seed, node, site, count), so that one more draw at
  * one site does not change those of the others. */
@@ -84,6 +85,7 @@ struct sim_inode {
     uint64_t reserved_end; /* Bytes reserved from 0. */
     uint64_t charged_bytes;
     int64_t last_write_us; /* Submitted writes take effect in order: after this. */
+    struct sim_flaws flaws;
     /* A directory: */
     struct sim_names names, stable_names;
     struct sim_inode *parent; /* Borrowed; NULL for the root. */
@@ -355,6 +357,14 @@ struct view sim_bytes_view(const struct sim_bytes *bytes);
 /* Before a destructive call. True: sim_removal_end() must follow it. */
 bool sim_removal_begin(const struct sim_removal *removal);
 void sim_removal_end(const struct sim_removal *removal);
+
+/* sim_flaws.c */
+/* How many of these bytes come before the first unreadable one. */
+size_t sim_flaws_readable(const struct sim_flaws *flaws, uint64_t offset, size_t size);
+/* Flip the bits in bytes that were read at `offset`. */
+void sim_flaws_flip(const struct sim_flaws *flaws, uint64_t offset, uint8_t *bytes, size_t size);
+/* Before a change is applied: end the flaws that it replaces. */
+void sim_flaws_change(struct sim_inode *inode, struct sim_change *change);
 
 /* sim_op.c: submitted operations. */
 void sim_submit(struct io *io, struct io_op *op);

@@ -548,12 +548,21 @@ int64_t sim_send_file(struct io *io,
     size_t there = offset < bytes->size ? (size_t)MIN(size, bytes->size - offset) : 0;
     visit.offset = offset;
     visit.size = size;
+    const struct sim_flaws *flaws = &file->inode->flaws;
+    size_t readable = sim_flaws_readable(flaws, offset, there);
+    if (visit.error == 0 && there > 0 && readable == 0) visit.error = -EIO;
     int64_t result = sim_visit_end(&visit, visit.error);
     if (result != 0 || there == 0) return result;
     struct pipe *pipe = &stream->connection->pipe[stream->side];
     uint64_t from = pipe->sent;
-    size_t take = taken_of(shard->node, stream, there);
+    size_t take = taken_of(shard->node, stream, readable);
+    struct sim_flaws sent = {0};
+    for (uint32_t i = 0; i < flaws->count; i++)
+        if (!flaws->items[i].spares_send_file) sent.items[sent.count++] = flaws->items[i];
+    sim_flaws_flip(&sent, offset, bytes->data + offset, take);
     put(pipe, bytes->data + offset, take);
+    sim_flaws_flip(&sent, offset, bytes->data + offset,
+                   take); /* The file keeps what was written. */
     dispatch(shard->node, stream, from);
     return (int64_t)take;
 }
