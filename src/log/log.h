@@ -204,6 +204,11 @@ struct log_range {
     bool continues;           /* A later segment has offsets below offset_end. */
     /* Its reader sets this if the bytes were invalid or unreadable. See log_suspect(). */
     bool suspect;
+    /* The first and the last leader epoch of its batches; zero if they are not known. */
+    struct log_range_epochs {
+        int32_t first, last;
+        int64_t first_start, first_end, last_start; /* Offsets. */
+    } epochs;
 };
 
 /* Find the file range that answers a read.

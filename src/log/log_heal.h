@@ -21,6 +21,9 @@ bool log_heal_inserts(const struct log *log, const struct log_loss *range);
 /* The offset below which compaction has cleaned the log, or -1. */
 int64_t log_cleaned_end(const struct log *log);
 
+/* Whether one of the log's producers has written a transaction. O(producers). */
+bool log_has_transactions(const struct log *log);
+
 /* Begin to heal the segment of a checked range, for the ranges from that one on. LOG_OK; LOG_LATER:
  * the segment is not sealed yet or another job is in the way, so call again soon; LOG_E_FULL,
  * LOG_E_MEMORY, or a result of log_open(). */

@@ -51,9 +51,11 @@ static struct view records_of(struct fetch *fetch, uint32_t index)
     struct view records = fetch_part_records(item);
     if (records.external || records.size == 0) return records;
     records.size = scan_intact_bytes(records, &item->range);
+    bool retriable = item->may_heal || records.size > 0;
+    records.size = scan_fitting_bytes(records, &item->range);
     item->range.suspect = records.size < item->size_bytes;
     if (records.size == 0)
-        fetch_item_fail(item, item->may_heal ? KAFKA_KAFKA_STORAGE_ERROR : KAFKA_CORRUPT_MESSAGE);
+        fetch_item_fail(item, retriable ? KAFKA_KAFKA_STORAGE_ERROR : KAFKA_CORRUPT_MESSAGE);
     return records;
 }
 
@@ -79,6 +81,9 @@ static void fill(struct fetch *fetch, uint32_t index, struct fetch_response_part
         out->diverging_epoch.end_offset = item->diverging_end;
     }
     fill_aborted(fetch, item, out);
+    bool has_unsent =
+        out->records.size == 0 && (item->opening || item->range.first_batch_bytes > 0);
+    if (has_unsent && fetch->reader.replica_id >= 0) out->tags = heal_unsent_tags();
     if (fetch->reader.heals) out->tags = heal_peer_write(&fetch->request->arena, item->peer);
     if (item->error == KAFKA_NONE) return;
     request_error(fetch->request, item->error);

@@ -5,6 +5,7 @@
 #include "broker/replica/replica.h"
 #include "broker/tier/tier.h"
 #include "broker/tier/tier_read.h"
+#include "core/replication/heal_plan.h"
 #include "core/tier/remote_record.h"
 #include "log/compaction/deletions.h"
 #include "log/log_missing_head.h"
@@ -566,7 +567,9 @@ static void note_offsets(struct follower *follower,
     replica->catch_up.continuous = false;
 }
 
-/* Above the leader's high watermark, no further response may come. */
+/* A response may end early, at a size limit or at damage, and this log may then have the only
+ * intact copy of what follows. So only an empty one shows where the leader's log ends. Above its
+ * high watermark, a session would not send that. */
 static void verify(struct follower *follower, const struct fetch_response_partition_data *data)
 {
     struct replica *replica = follower->wait.replica;
@@ -575,10 +578,16 @@ static void verify(struct follower *follower, const struct fetch_response_partit
     follower->fetcher->all->fetched_bytes += data->records.size;
     follower->verified_end = result.end;
     note_offsets(follower, data);
-    if (result.end < log_end_assigned(replica->log) &&
-        (result.differs || result.end >= data->high_watermark))
+    bool has_more = result.end < log_end_assigned(replica->log);
+    bool is_uncommitted = has_more && result.end >= data->high_watermark;
+    bool must_ask = is_uncommitted && !result.differs &&
+                    (data->records.size > 0 || heal_has_unsent(data->tags));
+    follower->fetcher->session_stale |= must_ask;
+    if ((has_more && result.differs) || (is_uncommitted && !must_ask))
         truncate_to(follower, result.end,
                     result.skips && !log_config_of(replica->log)->cleanup_compact);
+    else if (must_ask && data->records.size == 0)
+        delay(follower, BACKOFF_MIN_MS);
     else
         follower_resume(follower);
 }

@@ -181,6 +181,7 @@ static int64_t choose(struct healer *healer, struct replica *replica)
     healer->splice = (struct heal_splice){
         .compacted = log_config_of(log)->cleanup_compact,
         .cleaned = range->end <= log_cleaned_end(log),
+        .has_markers = log_has_transactions(log),
         .never_held = range->place == LOG_LOSS_HOLE && !log_heal_inserts(log, range),
         .had_bytes = range->end_bytes - range->at_bytes,
         .age_ms = INT64_MAX,

@@ -156,8 +156,8 @@ static int offer_all(struct pass *pass)
     scan_seek(&scan, pass->range.file, pass->range.at_bytes,
               pass->range.at_bytes + pass->range.size_bytes);
     scan.cached = true;
-    struct scan_offsets offsets = {pass->range.offset_first, pass->range.offset_next, -1,
-                                   INT64_MAX};
+    /* A share consumer rejects a batch with a wrong CRC, and its records are never delivered. */
+    struct scan_offsets offsets = {pass->range.offset_first, pass->range.offset_next, -1, 0};
     for (uint32_t i = 0; i < BATCHES_MAX && result == LOG_OK && !pass->acquisition.stopped &&
                          pass->offset < pass->offset_end;
          i++) {
@@ -165,11 +165,13 @@ static int offer_all(struct pass *pass)
         if (found == SCAN_END) break;
         if (found == SCAN_FAILED)
             result = scan_failure(&scan);
+        else if (found == SCAN_BATCH && !scan_epoch_fits(&scan.header, &pass->range.epochs))
+            result = -EIO; /* Always retriable. */
         else if (found != SCAN_BATCH || !offer(pass, &scan.header, scan.at))
             result = LOG_E_DAMAGED;
         slice_spend(p->node->shard, 1);
     }
-    pass->range.suspect = result == LOG_E_DAMAGED;
+    pass->range.suspect = result == LOG_E_DAMAGED || result == -EIO;
     if (result == LOG_LATER && pass->acquisition.records == 0) {
         pass->range.at_bytes = scan.window_at + scan.window_bytes; /* The first missing byte. */
         pass->range.size_bytes = (uint32_t)MIN(scan.end - pass->range.at_bytes, WARM_BYTES);

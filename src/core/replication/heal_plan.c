@@ -7,6 +7,7 @@
 
 #define FETCH_TAG     10022U
 #define SET_ASIDE_TAG 10023U
+#define UNSENT_TAG    10024U
 
 /* A source that keeps failing must not block the operator's way out. */
 #define ATTEMPTS_BEFORE_GIVING_UP 4U
@@ -20,13 +21,15 @@ enum heal_outcome heal_outcome_of(const struct heal_search *search)
 }
 
 /* Replicas compact at different times. The source may still have a value whose tombstone this log
- * has removed, or lack a tombstone whose older value this log still has. Half of the retention
+ * has removed, or lack a tombstone whose older value this log still has. The same goes for a marker
+ * whose records this log still has, even if its cleaner has passed them. Half of the retention
  * allows for wrong clocks, as in catch_up.h. */
 bool heal_splice_is_safe(const struct heal_splice *splice)
 {
     if (splice->never_held) return !splice->transactional;
     if (!splice->compacted || splice->fetched_bytes == splice->had_bytes) return true;
-    if (splice->cleaned && splice->fetched_bytes < splice->had_bytes) return true;
+    if (splice->cleaned && !splice->has_markers && splice->fetched_bytes < splice->had_bytes)
+        return true;
     return splice->age_ms < splice->delete_retention_ms / 2;
 }
 
@@ -34,6 +37,18 @@ bool heal_fetch_is_tagged(struct view tags)
 {
     struct reader unused;
     return reader_find_tag(tags, FETCH_TAG, &unused);
+}
+
+struct view heal_unsent_tags(void)
+{
+    static const uint8_t tags[] = {UNSENT_TAG % 0x80 + 0x80, UNSENT_TAG / 0x80, 0};
+    return view_of(tags, sizeof(tags));
+}
+
+bool heal_has_unsent(struct view tags)
+{
+    struct reader unused;
+    return reader_find_tag(tags, UNSENT_TAG, &unused);
 }
 
 struct view heal_peer_write(struct arena *arena, struct heal_peer peer)

@@ -7,6 +7,7 @@
  *   DescribeLogDirs request, tag 10023        struct heal_wanted: uuid, int32 partition, int32
  *                                             leader epoch, int64 offset
  *   DescribeLogDirs response, tag 10023       int64 next offset, then batches that are set aside
+ *   Fetch response, partition, tag 10024      empty: the leader has records that it has not sent
  *
  * Both requests need ClusterAction. Apache Kafka and earlier releases ignore the fields, and serve
  * the Fetch as a consumer's. Pure. */
@@ -36,6 +37,7 @@ enum heal_outcome heal_outcome_of(const struct heal_search *search);
 struct heal_splice {
     bool compacted;     /* The topic is. */
     bool cleaned;       /* This replica's cleaner has passed the range. */
+    bool has_markers;   /* This log has transactions, so the range may have had a marker. */
     bool never_held;    /* The replica has copied a log without these offsets. */
     bool transactional; /* One of the batches is. */
     uint64_t had_bytes, fetched_bytes;
@@ -70,6 +72,10 @@ struct heal_found {
     int64_t next; /* Without batches: the next offset that is set aside, or INT64_MAX. */
     struct view batches;
 };
+
+/* For a follower whose response has no records, although its leader's log goes on. A constant. */
+struct view heal_unsent_tags(void);
+bool heal_has_unsent(struct view tags);
 
 /* The writers return `tags` in `arena`, or the null view without memory. The readers return false
  * if the field is missing or invalid. `batches` is a view of `tags`. */

@@ -73,7 +73,10 @@ static enum scan_result clean_next(struct clean *clean, struct io *io, uint32_t 
             if (clean->scan.error < 0) return SCAN_FAILED;
         }
         enum scan_result result = scan_next(&clean->scan);
-        if (result == SCAN_BATCH && !clean_in_order(clean)) return SCAN_BAD;
+        if (result == SCAN_BATCH &&
+            (!clean_in_order(clean) ||
+             !scan_epoch_fits(&clean->scan.header, &clean->sources[clean->source].epochs)))
+            return SCAN_BAD;
         if (result != SCAN_END) return result;
         clean_close_source(clean, io);
         clean->source++;

@@ -64,6 +64,9 @@ static enum verdict examine(struct batch_walk *walk, uint32_t at_bytes)
     if (header->magic < 2 || (!searching && header->base_offset == walk->next)) return INTACT;
     struct successor next;
     if (!read_successor(walk, &next)) return UNDECIDED;
+    /* Damage after it hides whether the gap before it is real. */
+    if (next.kind != SUCCESSOR_KNOWN && !searching && !walk->sparse && walk->end != INT64_MAX)
+        return INVALID;
     /* A record's value may be a batch too, but other bytes follow that. */
     if (next.kind != SUCCESSOR_KNOWN)
         return searching && next.kind == SUCCESSOR_INVALID ? INVALID : INTACT;

@@ -2,6 +2,7 @@
 #include "log/format/batch_walk.h"
 
 #include "base/bytes.h"
+#include "io/sim/sim_flaws.h"
 #include "test/storage/rig/rig.h"
 
 #define BATCHES      6U
@@ -12,6 +13,7 @@
 
 struct sample {
     struct rig *rig;
+    struct io *io; /* Of the file. */
     struct io_file *file;
     uint8_t bytes[BYTES_MAX];
     uint32_t at_bytes[BATCHES + 1];
@@ -19,7 +21,7 @@ struct sample {
 
 static void sample_make(struct sample *sample, struct rig *rig, uint32_t value_bytes)
 {
-    *sample = (struct sample){.rig = rig};
+    *sample = (struct sample){.rig = rig, .io = rig->io};
     for (uint32_t i = 0; i < BATCHES; i++) {
         struct buf *buf =
             rig_batch(rig, &(struct rig_batch){.count = RECORDS, .value_bytes = value_bytes + i});
@@ -38,13 +40,11 @@ static void sample_make(struct sample *sample, struct rig *rig, uint32_t value_b
 
 /* The set of the batches that the walk calls intact. Together with the damage, they must cover
  * every offset once. */
-static uint32_t intact_batches(const struct sample *sample, const uint8_t *bytes)
+static uint32_t walk_file(const struct sample *sample)
 {
     uint32_t size_bytes = sample->at_bytes[BATCHES];
-    assert_int_equal(io_disk_write(sample->rig->io, sample->file, bytes, size_bytes, 0),
-                     size_bytes);
     struct scan scan;
-    scan_begin(&scan, sample->rig->io, &sample->rig->mem, BYTES_MAX);
+    scan_begin(&scan, sample->io, &sample->rig->mem, BYTES_MAX);
     scan.file = sample->file;
     struct batch_walk walk = {.scan = &scan,
                               .base = BASE,
@@ -67,6 +67,13 @@ static uint32_t intact_batches(const struct sample *sample, const uint8_t *bytes
     assert_int_equal(next, walk.end);
     scan_end(&scan);
     return intact;
+}
+
+static uint32_t intact_batches(const struct sample *sample, const uint8_t *bytes)
+{
+    uint32_t size_bytes = sample->at_bytes[BATCHES];
+    assert_int_equal(io_disk_write(sample->io, sample->file, bytes, size_bytes, 0), size_bytes);
+    return walk_file(sample);
 }
 
 #define ALL_BUT(set) (((1U << BATCHES) - 1) & ~(set))
@@ -108,12 +115,55 @@ static void a_zeroed_sector_costs_the_batches_in_it(void **state)
     io_disk_close(sample.rig->io, sample.file);
 }
 
+static void an_unreadable_sector_costs_the_batches_in_it(void **state)
+{
+    static struct sample sample;
+    sample_make(&sample, *state, 1000);
+    io_disk_close(sample.io, sample.file);
+    struct sim_world *world = sim_world_new(1, NULL);
+    struct sim_node *node = sim_node_new(world, "node");
+    sample.io = sim_node_start(node);
+    assert_int_equal(
+        io_disk_open(sample.io, "/segment", IO_OPEN_WRITE | IO_OPEN_CREATE, &sample.file), 0);
+
+    uint32_t size_bytes = sample.at_bytes[BATCHES];
+    for (uint32_t at = 0; at < size_bytes; at += SIM_FLAW_SECTOR_BYTES) {
+        /* The write also replaces the previous sector. */
+        assert_int_equal(intact_batches(&sample, sample.bytes), ALL_BUT(0));
+        assert_int_equal(io_disk_sync(sample.io, sample.file), 0);
+        assert_true(sim_flaws_add(node, "/segment", sim_flaw_of_sector(at, size_bytes)));
+        uint32_t hit = 0;
+        for (uint32_t i = 0; i < BATCHES; i++)
+            if (sample.at_bytes[i] < at + SIM_FLAW_SECTOR_BYTES && sample.at_bytes[i + 1] > at)
+                hit |= 1U << i;
+        assert_int_equal(walk_file(&sample), ALL_BUT(hit));
+    }
+    sim_world_free(world);
+}
+
+static void damage_does_not_hide_a_wrong_base_offset_before_it(void **state)
+{
+    static struct sample sample;
+    sample_make(&sample, *state, 5);
+    sample.bytes[BATCH_AT_LENGTH - 1] ^= 1;
+    sample.bytes[sample.at_bytes[1] + BATCH_AT_MAGIC] ^= 0x40;
+    assert_int_equal(intact_batches(&sample, sample.bytes), ALL_BUT(3U));
+
+    struct log_range range = {.offset_first = BASE, .offset_next = BASE + BATCHES * RECORDS};
+    assert_int_equal(scan_intact_bytes(view_of(sample.bytes, sample.at_bytes[BATCHES]), &range), 0);
+    io_disk_close(sample.io, sample.file);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_flipped_bit_costs_its_batch, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(a_zeroed_sector_costs_the_batches_in_it, rig_open,
                                         rig_close),
+        cmocka_unit_test_setup_teardown(an_unreadable_sector_costs_the_batches_in_it, rig_open,
+                                        rig_close),
+        cmocka_unit_test_setup_teardown(damage_does_not_hide_a_wrong_base_offset_before_it,
+                                        rig_open, rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -46,10 +46,10 @@ int log_mark_take(struct io *io, const char *path, bool *there, int64_t *broker_
     if (error == 0) {
         *broker_epoch = mark_epoch(view_of(bytes.data, bytes.size_bytes));
         disk_free(mem, &bytes);
-    } else if (error != -EFBIG) {
+    } else if (error != -EFBIG && !disk_is_unreadable(error)) {
         return error;
     }
-    *there = true;
+    *there = !disk_is_unreadable(error); /* Recovery needs nothing from it. */
     error = disk_unlink_if_there(io, mark.text);
     return error < 0 ? error : io_disk_sync_dir(io, path);
 }

@@ -72,7 +72,8 @@ int loss_marker_applies(struct io *io, struct mem *mem, const char *folder)
     struct disk_path path = disk_join(folder, LOSS_MARKER_NAME);
     int error = disk_read_whole(io, mem, path.text, MARKER_BYTES_MAX, &bytes);
     if (error == -ENOENT) return 0;
-    if (error < 0) return disk_is_bad_path(error) || error == -EFBIG ? 1 : error;
+    if (error < 0)
+        return disk_is_bad_path(error) || disk_is_unreadable(error) || error == -EFBIG ? 1 : error;
     struct log_tail marked, now;
     bool valid = marker_parse(&bytes, &marked);
     disk_free(mem, &bytes);

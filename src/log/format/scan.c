@@ -175,6 +175,7 @@ enum scan_result scan_next_verified(struct scan *scan, struct scan_offsets *offs
     /* One of two overlapping batches has a wrong base offset. */
     bool confirmed = batch.base_offset == offsets->least || last == offsets->indexed_last;
     if (following <= last && scan->header.magic >= 2 && !confirmed) return SCAN_BAD;
+    if (!framed && !confirmed && batch.magic >= 2) return SCAN_BAD; /* Nothing proves its offset. */
     scan->header = batch;
     scan->at = batch_end;
     offsets->least = last + 1;
@@ -195,6 +196,28 @@ uint32_t scan_intact_bytes(struct view bytes, const struct log_range *range)
     while (scan_next_verified(&scan, &offsets) == SCAN_BATCH)
         intact = (uint32_t)scan.at;
     return intact;
+}
+
+bool scan_epoch_fits(const struct batch_header *header, const struct log_range_epochs *epochs)
+{
+    int32_t epoch = header->leader_epoch;
+    int64_t last = batch_last_offset(header);
+    if (epochs->first_end == 0 || last < epochs->first_start || header->magic < 2 || epoch == -1)
+        return true;
+    if (last < epochs->first_end) return epoch == epochs->first;
+    if (last >= epochs->last_start) return epoch == epochs->last;
+    return epoch > epochs->first && epoch < epochs->last;
+}
+
+uint32_t scan_fitting_bytes(struct view bytes, const struct log_range *range)
+{
+    struct batch_scan scan = batch_scan_of(bytes);
+    struct batch_header header;
+    struct view batch;
+    uint32_t fitting = 0;
+    while (batch_next(&scan, &header, &batch) && scan_epoch_fits(&header, &range->epochs))
+        fitting += batch.size;
+    return fitting;
 }
 
 static struct view scan_view(struct scan *scan, uint64_t at, uint32_t size)

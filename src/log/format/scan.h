@@ -73,6 +73,14 @@ MUST_USE enum scan_result scan_next_verified(struct scan *scan, struct scan_offs
  * accepts with every CRC. Uses only the range's offsets. Any thread; no I/O, no allocation. */
 MUST_USE uint32_t scan_intact_bytes(struct view bytes, const struct log_range *range);
 
+/* Whether a batch of a range can have its leader epoch. If not, either the batch or the log's
+ * epochs are damaged. A check of the segment ends that, so the reader should try again. */
+MUST_USE bool scan_epoch_fits(const struct batch_header *header,
+                              const struct log_range_epochs *epochs);
+
+/* The size of the longest prefix of intact batches for which that holds. Any thread. */
+MUST_USE uint32_t scan_fitting_bytes(struct view bytes, const struct log_range *range);
+
 /* The bytes of the last batch returned, valid until the next call. After a failure, the null view,
  * with the reason in `error`. */
 MUST_USE struct view scan_batch(struct scan *scan);

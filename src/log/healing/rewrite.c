@@ -28,6 +28,11 @@ bool log_heal_inserts(const struct log *log, const struct log_loss *range)
     return at != UINT32_MAX && needs_new_segment(range, log->segments[at]);
 }
 
+bool log_has_transactions(const struct log *log)
+{
+    return !list_empty(&log->producers.open) || producers_have_markers(&log->producers);
+}
+
 int64_t log_cleaned_end(const struct log *log)
 {
     return log->checkpoint.cleaner;
@@ -284,6 +289,15 @@ static void report(const struct rewrite *job, const struct segment *segment)
                    segment_path(segment).text, (long long)job->healed_count, job->left.count);
 }
 
+/* The other copy may have had values that compaction had removed here. If they counted as cleaned,
+ * they would outlive their tombstones. */
+static void mark_dirty(struct log *log, const struct segment *segment)
+{
+    if (!log->config.cleanup_compact || log->checkpoint.cleaner <= segment->base) return;
+    log->checkpoint.cleaner = MAX(segment->base, log->start);
+    log->logs->changed.cleaner_offsets = true;
+}
+
 static void adopt(struct rewrite *job)
 {
     struct log *log = job->log;
@@ -299,6 +313,7 @@ static void adopt(struct rewrite *job)
     segment->offsets = (struct index){.width = INDEX_OFFSET_BYTES};
     segment->times = (struct index){.width = INDEX_TIME_BYTES};
     segment->index_bad = false;
+    if (job->out_bytes > segment->size_bytes) mark_dirty(log, segment);
     log_set_size(log, log->size_bytes - segment->size_bytes + job->out_bytes);
     segment->size_bytes = job->out_bytes;
     segment_set_flushed(segment, job->end);

@@ -61,6 +61,7 @@ static void describe(struct segment_check *check, const struct segment *segment)
         .next = segment->base,
     };
     check->epoch_before = log_epoch_at(log, MAX(segment->base, log->start));
+    check->trusts_epochs = segment->epochs == SEGMENT_EPOCHS_AGREE;
     check->max_timestamp_ms = -1;
     check->offsets = index_new(INDEX_OFFSET_BYTES);
     check->times = index_new(INDEX_TIME_BYTES);
@@ -200,6 +201,15 @@ static void correct_epochs(const struct segment_check *check)
     log_suspect(log, check->walk.end);
 }
 
+static void note_epochs(const struct segment_check *check, struct segment *segment)
+{
+    if (check->trusts_epochs || loss_list_find(&check->found, LOG_LOSS_HEADER) != NULL) return;
+    if (check->epochs_differ)
+        segment->epochs = SEGMENT_EPOCHS_DIFFER;
+    else if (check->found.count == 0)
+        segment->epochs = SEGMENT_EPOCHS_AGREE;
+}
+
 /* False: no memory, and nothing has changed. */
 static bool adopt(struct segment_check *check, struct segment *segment)
 {
@@ -212,6 +222,7 @@ static bool adopt(struct segment_check *check, struct segment *segment)
         check->walk.base >= log_sparse_end(log))
         log->scrub.sparse_end = check->walk.end;
     if (!intact && !log_losses_reserve(log, check->found.count)) return false;
+    note_epochs(check, segment);
     if (intact && check->index_bad && segment->sealed) {
         log_report(log, "rebuilds the damaged indexes of \"%s\"", segment_path(segment).text);
         index_cache_evict(log->logs, segment);

@@ -40,6 +40,7 @@ struct segment_check {
     bool checks_snapshot; /* The one at its base is complete, and the log can do without it. */
     struct index txns;    /* A copy of the transaction index in memory. */
     struct epochs epochs; /* The same of the leader epochs. */
+    bool trusts_epochs;   /* The segment has SEGMENT_EPOCHS_AGREE. */
     uint32_t slice_bytes; /* The limit of the next slice, and then what it has read. */
 
     /* Progress of the job. */
@@ -54,6 +55,7 @@ struct segment_check {
     /* Its findings. */
     struct loss_list found;
     bool index_bad, txns_bad;
+    bool epochs_differ; /* A batch contradicts `epochs`. */
     /* The first offsets whose batches agree on an epoch that `epochs` does not have for them. */
     struct {
         int64_t start, end;

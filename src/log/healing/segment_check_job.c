@@ -95,6 +95,7 @@ static int note_epoch(struct segment_check *check, int32_t after)
     int32_t before = check->epoch_before;
     int32_t epoch = check->previous.epoch;
     check->epoch_before = epoch;
+    if (check->trusts_epochs) return 0;
     if (before < 0 || before > after || epoch == -1 || (before <= epoch && epoch <= after))
         return 0;
     check->epoch_before = before;
@@ -112,7 +113,9 @@ static void compare_epochs(struct segment_check *check, const struct batch_heade
 {
     const struct log_loss *previous = &check->previous;
     int32_t epoch = header->leader_epoch;
-    if (header->magic < 2 || check->batch_count < 2 || previous->epoch != epoch) return;
+    if (header->magic < 2 || check->trusts_epochs || check->batch_count < 2 ||
+        previous->epoch != epoch)
+        return;
     if (check->epochs_bad.end == 0 && contradicts(&check->epochs, previous->start, epoch) &&
         contradicts(&check->epochs, header->base_offset, epoch)) {
         check->epochs_bad.start = previous->start;
@@ -171,6 +174,11 @@ static int note_batch(struct segment_check *check, int64_t expected)
         .at_bytes = at_bytes,
         .end_bytes = at_bytes,
     };
+    int32_t known = epochs_at(&check->epochs, check->walk.next - 1);
+    bool differs = header->magic >= 2 && header->leader_epoch != -1 && known >= 0 &&
+                   known != header->leader_epoch;
+    check->epochs_differ |= differs;
+    if (error == 0 && differs && check->trusts_epochs) error = add(check, check->previous);
     compare_indexes(check, header, at_bytes);
     return error < 0 ? error : note_marker(check);
 }

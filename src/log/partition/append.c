@@ -277,6 +277,7 @@ static void append_apply(struct append *append, struct log_write *write)
     struct log *log = append->log;
     struct segment *active = log_active(log);
     append_stamp(append);
+    if (active->size_bytes == 0) active->epochs = SEGMENT_EPOCHS_AGREE;
 
     struct view bytes = view_of(append_bytes(append), append->size_bytes);
     struct iovec piece = {append_bytes(append), append->size_bytes};

@@ -77,7 +77,8 @@ int32_t epochs_latest(const struct epochs *epochs)
     return epochs->count == 0 ? -1 : epochs->entries[epochs->count - 1].epoch;
 }
 
-int32_t epochs_at(const struct epochs *epochs, int64_t offset)
+/* The number of entries that start at or below the offset. */
+static uint32_t count_up_to(const struct epochs *epochs, int64_t offset)
 {
     uint32_t low = 0;
     uint32_t high = epochs->count;
@@ -88,7 +89,27 @@ int32_t epochs_at(const struct epochs *epochs, int64_t offset)
         else
             high = middle;
     }
-    return low == 0 ? -1 : epochs->entries[low - 1].epoch;
+    return low;
+}
+
+int32_t epochs_at(const struct epochs *epochs, int64_t offset)
+{
+    uint32_t count = count_up_to(epochs, offset);
+    return count == 0 ? -1 : epochs->entries[count - 1].epoch;
+}
+
+struct log_range_epochs epochs_of_range(const struct epochs *epochs, int64_t start, int64_t end)
+{
+    uint32_t first = count_up_to(epochs, start);
+    if (first == 0 || end <= start) return (struct log_range_epochs){0};
+    const struct epoch_entry *last = &epochs->entries[count_up_to(epochs, end - 1) - 1];
+    return (struct log_range_epochs){
+        .first = epochs->entries[first - 1].epoch,
+        .last = last->epoch,
+        .first_start = start,
+        .first_end = first < epochs->count ? epochs->entries[first].start : INT64_MAX,
+        .last_start = last->start,
+    };
 }
 
 void epochs_end(const struct epochs *epochs,

@@ -43,6 +43,9 @@ void epochs_free(struct mem *mem, struct epochs *epochs);
 int32_t epochs_latest(const struct epochs *epochs);
 int32_t epochs_at(const struct epochs *epochs, int64_t offset);
 
+/* The epochs of the offsets from `start` to below `end`. O(log n). */
+struct log_range_epochs epochs_of_range(const struct epochs *epochs, int64_t start, int64_t end);
+
 /* Kafka's OffsetForLeaderEpoch: the largest known epoch <= `epoch` and where it ends; -1 and -1 if
  * unknown. `log_end` ends the newest. */
 void epochs_end(const struct epochs *epochs,

@@ -331,6 +331,8 @@ static int read_segment(struct log *log,
     out->at_bytes = first.at_bytes;
     out->size_bytes = limit.at_bytes - first.at_bytes;
     out->offset_next = limit.offset_next;
+    if (segment->epochs != SEGMENT_EPOCHS_DIFFER && log->kind == LOG_KIND_REPLICA)
+        out->epochs = epochs_of_range(&log->epochs, first.last_offset, limit.offset_next);
     return LOG_OK;
 }
 

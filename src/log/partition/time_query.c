@@ -21,6 +21,7 @@ struct query_work {
     int64_t from_offset; /* The last offset of that batch according to the index, or -1. */
     uint32_t end_bytes;
     struct scan_offsets offsets; /* Of the segment. */
+    bool trusts_epochs;          /* The segment has SEGMENT_EPOCHS_AGREE. */
     int64_t expect_offset;       /* The offset of the time index entry to verify, or -1. */
     int64_t expect_ms;           /* That entry's timestamp. */
     int64_t start;               /* The log start offset. */
@@ -137,6 +138,10 @@ static void query_ran(struct io_op *op)
     query->log->logs->in_flight--;
     if (op->result == LOG_E_DAMAGED || disk_is_unreadable(op->result))
         log_suspect(query->log, work->offsets.least);
+    /* No CRC covers the epoch in the batch. */
+    if (op->result == LOG_OK && work->trusts_epochs && query->leader_epoch != -1 &&
+        log_epoch_at(query->log, query->offset) >= 0)
+        query->leader_epoch = log_epoch_at(query->log, query->offset);
     query_done(query, (int)op->result);
 }
 
@@ -230,6 +235,7 @@ static void query_step(struct log_query *query)
     work->end_bytes = segment->written_bytes;
     work->offsets =
         (struct scan_offsets){segment->base, segment->written_end, work->from_offset, INT64_MAX};
+    work->trusts_epochs = segment->epochs == SEGMENT_EPOCHS_AGREE;
     work->start = log->start;
     work->max_timestamp_ms = segment->max_time.max_timestamp_ms;
     memory_share(&work->memory, log->logs->mem, 0);

@@ -291,7 +291,7 @@ int load_metadata(struct load *load, bool *stray)
     int error = disk_read_whole(load->io, load->mem, load_path(load, PARTITION_METADATA_NAME), 4096,
                                 &bytes);
     if (error == -ENOENT || error == -EFBIG || error == -EISDIR || error == -ENXIO ||
-        (disk_is_unreadable(error) && !uuid_is_zero(load->asked)))
+        disk_is_unreadable(error))
         return metadata_rewrite(load);
     if (error < 0) return error;
     bool valid = partition_metadata_parse(view_of(bytes.data, bytes.size_bytes), &load->topic_id);

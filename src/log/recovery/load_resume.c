@@ -64,7 +64,7 @@ static int resume_batch(struct load *load,
     scan->crc = true;
     enum scan_result result = scan_next(scan);
     scan->crc = false;
-    if (result == SCAN_FAILED) return (int)scan->error;
+    if (result == SCAN_FAILED && !disk_is_unreadable(scan->error)) return (int)scan->error;
     if (result != SCAN_BATCH || scan->header.magic < 2) return LOG_NOT_FOUND;
     const struct batch_header *header = &scan->header;
     bool meant = header->base_offset >= segment->base && header->last_offset_delta >= 0 &&

@@ -47,7 +47,15 @@ static enum scan_result load_check_after_gap(struct load *load)
     return wrong ? SCAN_BAD : scan_next(scan);
 }
 
-/* Scan the next batch. It is invalid if it begins below `load->end`. */
+/* The offset after a segment, or INT64_MAX for the last. */
+static int64_t load_segment_end(const struct load *load, const struct segment *segment)
+{
+    uint32_t next = log_segment_floor(load->log, segment->base) + 1;
+    return next < load->log->segment_count ? load->log->segments[next]->base : INT64_MAX;
+}
+
+/* Scan the next batch. It is invalid if it begins below `load->end`, or if a gap takes it into the
+ * next segment. */
 static enum scan_result load_next(struct load *load, const struct segment *segment)
 {
     struct scan *scan = &load->scan;
@@ -55,6 +63,10 @@ static enum scan_result load_next(struct load *load, const struct segment *segme
     if (result != SCAN_BATCH) return result;
     const struct batch_header *header = &scan->header;
     if (header->magic >= 2 && header->base_offset > load->end) {
+        if (batch_last_offset(header) >= load_segment_end(load, segment)) {
+            scan->at -= batch_size(header);
+            return SCAN_BAD;
+        }
         result = load_check_after_gap(load);
         if (result != SCAN_BATCH) return result;
     }
@@ -90,13 +102,6 @@ static int load_feed_producers(struct load *load, struct index *txns)
 }
 
 /* ---- recovery -------------------------------------------------------------------------------- */
-
-/* The offset after a segment, or INT64_MAX for the last. */
-static int64_t load_segment_end(const struct load *load, const struct segment *segment)
-{
-    uint32_t next = log_segment_floor(load->log, segment->base) + 1;
-    return next < load->log->segment_count ? load->log->segments[next]->base : INT64_MAX;
-}
 
 /* Whether a replay may pass invalid bytes with the offsets from `load->end` to below `end`. They
  * must have been flushed, or they may be a torn write. A lost transaction marker would leave the
@@ -446,7 +451,8 @@ int load_each(struct load *load, int64_t from, int64_t to, int (*feed)(struct lo
         }
         if (error == 0 && result == SCAN_FAILED) error = (int)load->scan.error;
         load_close_file(load, file);
-        if (error == 0 && result == SCAN_BAD && load->unreadable && load->end < to) {
+        bool needs_all = load->unreadable || load->scan.crc;
+        if (error == 0 && result == SCAN_BAD && needs_all && load->end < to) {
             load->damaged = true;
             return -EIO;
         }
@@ -490,7 +496,10 @@ static int replay_feed(struct load *load)
 
 int load_producers_replay(struct load *load, int64_t from, int64_t to)
 {
+    /* A skipped or corrupt batch can hide an open transaction, so another copy is better. */
+    load->scan.crc = load->log->has_copies && !load->accepts_damage;
     int error = from < to ? load_each(load, from, to, replay_feed) : 0;
+    load->scan.crc = false;
     load_note_gap(load, to);
     log_replayed_to(load->log, to);
     return error;

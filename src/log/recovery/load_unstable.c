@@ -86,7 +86,8 @@ static int window_replay(struct load *load,
             if (scan->header.base_offset < watermark) producers_watermark(found, watermark);
         }
         if (result == SCAN_FAILED) error = (int)scan->error;
-        if (result == SCAN_BAD || result == SCAN_PART) error = LOG_NOT_FOUND;
+        if (result == SCAN_BAD || result == SCAN_PART || disk_is_unreadable(error))
+            error = LOG_NOT_FOUND;
         load_close_file(load, file);
     }
     if (error != 0 || whole_log) return error;

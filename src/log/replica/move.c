@@ -410,15 +410,16 @@ static void move_read_done(struct io_op *op)
     struct view bytes = view_of(move->buf->data, move->buf->size_bytes);
     bool whole = op->result == (int64_t)bytes.size;
     bool intact = whole && scan_intact_bytes(bytes, &move->range) == bytes.size;
-    move->range.suspect = !intact && !io_is_shortage(op->result);
+    bool fits = intact && scan_fitting_bytes(bytes, &move->range) == bytes.size;
+    move->range.suspect = !fits && !io_is_shortage(op->result);
     log_range_release(&move->range);
-    if (!intact || move->dropped) {
+    if (!fits || move->dropped) {
         buf_release(move->buf);
         move->buf = NULL;
     }
     if (move->dropped)
         log_move_free(move);
-    else if (io_is_shortage(op->result) || (!intact && awaits_healing(move->log)))
+    else if (io_is_shortage(op->result) || (intact ? !fits : awaits_healing(move->log)))
         move_back_off(move);
     else if (!whole)
         move_fail(move,

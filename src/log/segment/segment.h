@@ -73,6 +73,13 @@ struct segment {
     bool seal_awaits_sync; /* `sealing` lasts only until its last bytes are flushed. */
     bool sealed;           /* It is no longer active, and its batches and indexes are on disk. */
     bool swapping;         /* Compaction is replacing it: its files may not be opened by name. */
+
+    /* No checksum covers the leader epochs of its batches, nor those of the log. */
+    enum {
+        SEGMENT_EPOCHS_UNCHECKED,
+        SEGMENT_EPOCHS_AGREE,  /* They did once, so a batch that differs now is damaged. */
+        SEGMENT_EPOCHS_DIFFER, /* Nothing shows which side is wrong, so reads do not compare. */
+    } epochs;
 };
 
 /* The indexes that are being built for a segment, by itself or by a job. */

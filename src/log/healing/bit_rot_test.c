@@ -1,0 +1,161 @@
+/* bit_rot_test.c - damage that no CRC covers, or that loading meets first. */
+#include "log/format/names.h"
+#include "log/format/scan.h"
+#include "log/log_heal.h"
+#include "test/storage/rig/rig.h"
+
+#define BATCH_BYTES 300U
+
+static struct disk_path path_of(const struct rig *rig, int64_t base)
+{
+    return disk_join(disk_join(rig->dir, "t-0").text, names_segment_file(base, ".log").text);
+}
+
+static void flip(struct rig *rig, int64_t base, uint32_t at_bytes, uint8_t bits)
+{
+    struct io_file *file = NULL;
+    uint8_t byte = 0;
+    assert_int_equal(io_disk_open(rig->io, path_of(rig, base).text, IO_OPEN_WRITE, &file), 0);
+    assert_int_equal(io_disk_read(rig->io, file, &byte, 1, at_bytes), 1);
+    byte ^= bits;
+    assert_int_equal(io_disk_write(rig->io, file, &byte, 1, at_bytes), 1);
+    io_disk_close(rig->io, file);
+}
+
+/* One batch of one record. */
+static void append(struct rig *rig, struct log *log)
+{
+    (void)rig_append(rig, log, &(struct rig_batch){.count = 1, .value_bytes = BATCH_BYTES});
+    rig_settle(rig);
+    log_set_high_watermark(log, log_end_assigned(log));
+}
+
+static void roll(struct rig *rig, struct log *log)
+{
+    assert_int_equal(log_roll(log), LOG_OK);
+    rig_settle(rig);
+}
+
+static void await_checks(struct rig *rig, struct log *log)
+{
+    for (int i = 0; i < 1000 && log_has_suspects(log); i++)
+        rig_turn(rig);
+    assert_false(log_has_suspects(log));
+}
+
+static void heal(struct rig *rig, struct log *log, const struct log_loss *range)
+{
+    assert_non_null(range);
+    assert_int_equal(log_heal_begin(log, range), LOG_OK);
+    log_heal_commit(rig->logs);
+    for (int i = 0; i < 1000 && log_heal_status(rig->logs) == LOG_LATER; i++)
+        rig_turn(rig);
+    assert_int_equal(log_heal_status(rig->logs), LOG_OK);
+    log_heal_end(rig->logs);
+    await_checks(rig, log);
+}
+
+/* Whether a Fetch would send all that a read at offset 0 finds. */
+static bool epochs_fit(struct rig *rig, struct log *log)
+{
+    uint8_t bytes[4 * BATCH_BYTES];
+    struct log_range range;
+    assert_int_equal(
+        rig_read(rig, log, &(struct log_read){0, INT64_MAX, sizeof(bytes), true}, &range), LOG_OK);
+    assert_int_equal(io_disk_read(rig->io, range.file, bytes, range.size_bytes, range.at_bytes),
+                     range.size_bytes);
+    bool fits = scan_fitting_bytes(view_of(bytes, range.size_bytes), &range) == range.size_bytes;
+    range.suspect = !fits;
+    log_range_release(&range);
+    return fits;
+}
+
+static void a_wrong_epoch_of_the_only_batch_is_not_served_but_healed(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    roll(rig, log);
+    assert_true(epochs_fit(rig, log));
+
+    flip(rig, 0, BATCH_AT_MAGIC - 1, 0x40);
+    assert_false(epochs_fit(rig, log));
+    await_checks(rig, log);
+    heal(rig, log, log_damaged_range(log, 0));
+    assert_true(epochs_fit(rig, log));
+}
+
+static void an_epoch_that_differed_at_loading_is_served_after_a_check(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    roll(rig, log);
+    append(rig, log);
+    rig_stop(rig);
+    flip(rig, 0, BATCH_AT_MAGIC - 1, 0x40);
+
+    rig_start(rig);
+    log = rig_log(rig);
+    assert_false(epochs_fit(rig, log));
+    await_checks(rig, log);
+    assert_null(log_damaged_range(log, 0));
+    assert_true(epochs_fit(rig, log));
+}
+
+static void recovery_refuses_a_base_offset_beyond_the_next_segment(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    roll(rig, log);
+    append(rig, log);
+    rig_crash(rig);
+    flip(rig, 0, BATCH_AT_LENGTH - 2, 0x80);
+    assert_int_equal(
+        disk_unlink_if_there(rig->io, disk_join(rig->dir, "recovery-point-offset-checkpoint").text),
+        0);
+
+    rig_start(rig);
+    assert_true(log_end_assigned(rig_log(rig)) <= 2);
+}
+
+static void ignore(struct log_task *task)
+{
+    (void)task;
+}
+
+/* With a wrong producer state, consumers would read the open transaction. */
+static void a_replica_does_not_replay_its_producers_past_corruption(void **state)
+{
+    struct rig *rig = *state;
+    rig->config.index_interval_bytes = 1;
+    struct log *log = rig_log(rig);
+    log_set_has_copies(log, true);
+    (void)rig_append(rig, log,
+                     &(struct rig_batch){.count = 1, .producer_id = 7, .transactional = true});
+    for (int i = 0; i < 4; i++)
+        (void)rig_append(rig, log, &(struct rig_batch){.count = 1});
+    rig_settle(rig);
+
+    flip(rig, 0, BATCH_AT_ATTRIBUTES + 1, BATCH_TRANSACTIONAL);
+    struct log_task task = {.done = ignore, .result = LOG_LATER};
+    log_truncate(log, 4, &task);
+    rig_settle(rig);
+    assert_int_equal(log_open(log), LOG_E_DAMAGED);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_wrong_epoch_of_the_only_batch_is_not_served_but_healed,
+                                        rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(an_epoch_that_differed_at_loading_is_served_after_a_check,
+                                        rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(recovery_refuses_a_base_offset_beyond_the_next_segment,
+                                        rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(a_replica_does_not_replay_its_producers_past_corruption,
+                                        rig_open, rig_close),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
