@@ -18,7 +18,9 @@
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
 #include "gen/fetch_snapshot_response.h"
+#include "gen/problems.h"
 #include "gen/vote_response.h"
+#include "log/format/disk.h"
 
 #define RAFT_SNAPSHOT_PIECE_BYTES                                                                  \
     (1u << 20)                      /* One answer of FetchSnapshot carries at most this.           \
@@ -71,6 +73,22 @@ static int raft_read(struct raft *raft, const struct quorum_read *read, struct l
     return log_read(raft->log, &in, range);
 }
 
+/* The fetcher would wait for ever, although a majority of the voters has what is committed. */
+static void resign_if_damaged(struct raft *raft,
+                              const struct quorum_event *event,
+                              int64_t offset,
+                              int read_result)
+{
+    if ((read_result != LOG_E_DAMAGED && !disk_is_unreadable(read_result)) ||
+        offset >= quorum_high_watermark(raft->quorum) || quorum_sole_voter(raft->quorum))
+        return;
+    say(raft->node->say, SAY_WARN, SAY_IN_CONTROLLER,
+        "resigning as the active controller: the metadata log in \"%s\" is damaged at offset %lld" SEE_METADATA_LOG_DAMAGED,
+        raft->log_dir, (long long)offset);
+    quorum_resign(raft->quorum, event);
+    io_wake(raft->node->io);
+}
+
 /* Answer if there is something to say, or if it is the last time. False: it waits on. */
 static bool raft_fetch_try(struct raft_fetch *fetch, bool last)
 {
@@ -94,6 +112,7 @@ static bool raft_fetch_try(struct raft_fetch *fetch, bool last)
     int result = answer == QUORUM_READ ? raft_read(raft, &read, &range) : LOG_OK;
     bool empty = range.size_bytes == 0;
     fetch->looking = result == LOG_LATER;
+    resign_if_damaged(raft, &moment.event, read.offset, result);
     if (answer == QUORUM_READ && empty && (read.wait || fetch->looking) && !last) return false;
     if (answer == QUORUM_E_MEMORY) {
         request_close(request, "not enough memory for a Fetch of the metadata log");
