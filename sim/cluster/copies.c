@@ -8,6 +8,7 @@
 #include "core/metadata/image.h"
 #include "core/replication/repair_plan.h"
 #include "io/sim/sim_files.h"
+#include "io/sim/sim_flaws.h"
 #include "io/sim/sim_object.h"
 #include "log/format/loss_marker.h"
 #include "log/journal/journal_format.h"
@@ -32,6 +33,7 @@ struct search {
     bool skips_journals;
     enum copies_duty duty_max; /* With `collects`. */
     uint64_t from, to;         /* With `collects`: the bytes of interest. */
+    struct sim_flaws flaws;    /* Of the segment that is read. A batch with one is no copy. */
 };
 
 static uint32_t *bucket_of(struct copies *copies, uint32_t log, int64_t offset)
@@ -101,7 +103,8 @@ static void read_batches(struct search *search, struct view bytes)
         struct batch_header header;
         struct view batch;
         if (!batch_next(&scan, &header, &batch) || !batch_crc_valid(&header, batch)) continue;
-        if (!search->collects || (at < search->to && at + batch.size > search->from))
+        if (search->collects ? at < search->to && at + batch.size > search->from
+                             : !sim_flaws_touch(&search->flaws, at, at + batch.size))
             visit_batch(search, &header, batch);
         at += batch.size - 1;
     }
@@ -202,10 +205,14 @@ static void read_entry(void *context, const struct sim_entry *entry)
     if (search->durable && search->level == COPIES_SERVE && is_marked_lost(search, entry->path))
         return;
     struct view bytes = search->durable ? entry->synced : entry->content;
-    if (is_journal(entry->path))
+    if (is_journal(entry->path)) {
         read_journal(search, bytes);
-    else
-        read_batches(search, bytes);
+        return;
+    }
+    struct search segment = *search;
+    segment.flaws =
+        sim_flaws_of(search->world->servers[search->node_id - 1].base.machine, entry->path);
+    read_batches(&segment, bytes);
 }
 
 static void read_server(struct search *search, const struct server *server)

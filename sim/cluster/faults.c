@@ -1,6 +1,7 @@
 /* faults.c - see faults.h. */
 #include "sim/cluster/faults.h"
 
+#include "sim/cluster/disks/bit_rot.h"
 #include "sim/cluster/disks/sick_disk.h"
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
@@ -100,8 +101,9 @@ static void cut_links(struct world *world, struct server *server, bool isolate)
     }
 }
 
-static void fail_disk(struct chance *chance, struct sim_node *machine)
+static void fail_disk(struct world *world, struct sim_node *machine)
 {
+    struct chance *chance = &world->faults;
     static const char *const under[] = {NULL, "/data/topic", ("/data/" KEYED_NAME),
                                         "/data/__cluster", "/data/__"};
     static const uint32_t calls[] = {
@@ -112,6 +114,8 @@ static void fail_disk(struct chance *chance, struct sim_node *machine)
     fault.under = under[chance_below(chance, ARRAY_SIZE(under))];
     fault.nth = 1 + chance_below(chance, chance_percent(chance, 70) ? 6 : 20);
     fault.for_good = chance_percent(chance, 50);
+    /* That would damage the copies that `bit-rot` counts on. */
+    if (world->bit_rot != NULL && fault.calls == SIM_CALL_READ) fault.for_good = false;
     sim_node_fault(machine, &fault);
 }
 
@@ -132,7 +136,7 @@ static void impair(struct world *world, struct server *server, enum count fault)
     world->history.troubles++;
     if (fault == FAULT_DISK_ERROR) {
         server->needs_restart = true; /* A failed log directory stays offline. */
-        fail_disk(chance, server->base.machine);
+        fail_disk(world, server->base.machine);
     } else if (fault == FAULT_DIRECTORY) {
         server->needs_restart = true;
         fail_directory(world, server);
@@ -304,7 +308,9 @@ static void tend(struct world *world, struct server *server)
         world_trace(world, "%s reaches all nodes", server->name);
     }
     if (is_due(world, server->loss_us)) server->loss_us = 0;
-    if (server->loss_us != 0 && inspect_dispensable(world, server)) complete_loss(world, server);
+    if (server->loss_us != 0 && inspect_dispensable(world, server) &&
+        !bit_rot_needs_copies(world, server))
+        complete_loss(world, server);
     if (server->base.io == NULL && server->loss_us == 0 && !world->closing &&
         server->start_us <= sim_now_us(world->sim))
         servers_start(world, server);

@@ -67,6 +67,17 @@ static const struct {
     [FEATURE_DAMAGED_OBJECTS] = {"damaged-objects",           35},
     [FEATURE_WRONG_CLOCKS] = {"wrong-clocks",              35},
 
+    [FEATURE_BIT_ROT] = {"bit-rot",                   0 },
+    [FEATURE_UNREADABLE_SECTORS] = {"unreadable-sectors",        60},
+    [FEATURE_ROT_SEGMENTS] = {"rot-segments",              85},
+    [FEATURE_ROT_HEADERS] = {"rot-headers",               65},
+    [FEATURE_ROT_INDEXES] = {"rot-indexes",               50},
+    [FEATURE_ROT_PARTITION_FILES] = {"rot-partition-files",       50},
+    [FEATURE_ROT_CHECKPOINTS] = {"rot-checkpoints",           40},
+    [FEATURE_ROT_JOURNAL] = {"rot-journal",               50},
+    [FEATURE_ROT_META_PROPERTIES] = {"rot-meta-properties",       15},
+    [FEATURE_ROT_METADATA_LOG] = {"rot-metadata-log",          25},
+
     [FEATURE_RELOAD_CHECKS] = {"reload-checks",             30},
     [FEATURE_EAGER_COMPACTION] = {"eager-compaction",          2 },
     [FEATURE_SLOW_SYNCS] = {"slow-syncs",                3 },
@@ -124,6 +135,7 @@ static const bool needs_cluster[FEATURES] = {
     [FEATURE_REMOTE_RETENTION] = true,
     [FEATURE_DAMAGED_OBJECTS] = true,
     [FEATURE_WRONG_CLOCKS] = true,
+    [FEATURE_BIT_ROT] = true,
     [FEATURE_REASSIGNMENTS] = true,
     [FEATURE_THROTTLES] = true,
     [FEATURE_MISTAKES] = true,
@@ -244,6 +256,7 @@ void features_draw(bool features[FEATURES], const struct run_options *options)
     }
     if (with != NULL || !options->may_draw_mistakes) features[FEATURE_MISTAKES] = false;
     if (!options->may_draw_mistakes) features[FEATURE_REGISTRY] = false; /* A scripted scenario. */
+    if (!options->may_draw_mistakes) features[FEATURE_BIT_ROT] = false;
     force(features, with, true);
     force(features, without, false);
     draw_mistakes(features, seed);

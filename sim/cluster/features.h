@@ -68,6 +68,18 @@ enum feature {
     FEATURE_DAMAGED_OBJECTS,
     FEATURE_WRONG_CLOCKS,
 
+    /* Disks flip bits in the kinds of file that the features after it name (disks/bit_rot.h). */
+    FEATURE_BIT_ROT,
+    FEATURE_UNREADABLE_SECTORS,
+    FEATURE_ROT_SEGMENTS,
+    FEATURE_ROT_HEADERS, /* Also the base offsets and leader epochs in them. */
+    FEATURE_ROT_INDEXES,
+    FEATURE_ROT_PARTITION_FILES,
+    FEATURE_ROT_CHECKPOINTS,
+    FEATURE_ROT_JOURNAL,
+    FEATURE_ROT_META_PROPERTIES,
+    FEATURE_ROT_METADATA_LOG,
+
     FEATURE_RELOAD_CHECKS, /* The checker of reload.h, which is too slow for every seed. */
 
     /* Each of these brings the other features that it needs. */

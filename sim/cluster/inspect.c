@@ -7,6 +7,8 @@
 #include "broker/replica/replica.h"
 #include "log/partition/partition_dir.h"
 #include "log/replica/replica.h"
+#include "sim/cluster/disks/bit_rot.h"
+#include "sim/cluster/disks/replica_files.h"
 #include "sim/cluster/storage.h"
 
 /* The process, while it has its logs and images. */
@@ -35,6 +37,16 @@ struct ledger *inspect_ledger(struct world *world, uint32_t log)
 
 /* ---- logs ------------------------------------------------------------------------------------ */
 
+/* Healing does not fetch deleted records, and a damaged checkpoint can then lower the log start. */
+static bool is_deleted_damage(const struct world *world,
+                              const struct world_partition *partition,
+                              int64_t end)
+{
+    int32_t log = partition->ledger.log;
+    return world->bit_rot != NULL &&
+           end <= (log >= 0 ? world->history.logs[log].deletable : partition->start);
+}
+
 static void verify_segment(struct world *world,
                            const struct server *server,
                            struct world_partition *partition,
@@ -50,8 +62,11 @@ static void verify_segment(struct world *world,
     replica->segment_base = base;
     while (batch_next(&scan, &header, &batch) && header.base_offset < end) {
         if (batch_last_offset(&header) < replica->verified) continue;
-        if (header.base_offset > replica->verified && !ledger->compacted) return;
-        ledger_batch(ledger, server->name, &header, batch);
+        if (header.base_offset > replica->verified && !ledger->compacted &&
+            !is_deleted_damage(world, partition, header.base_offset))
+            return;
+        if (world->bit_rot == NULL || !replica_files_is_placeholder(&header, batch))
+            ledger_batch(ledger, server->name, &header, batch);
         world->counts[COUNT_BATCHES_COMPARED]++;
         replica->verified = batch_last_offset(&header) + 1;
     }
@@ -127,7 +142,9 @@ static void inspect_replica(struct world *world,
     if (log == NULL || !log_is_readable(log)) return;
     verify_log(world, server, partition, log, partition->may_lose ? 0 : log->watermark);
     int64_t kept = world->unsynced ? log->written : log->durable;
-    if ((partition->isr | partition->elr) & 1U << server->id && kept < ledger->end)
+    if (kept >= ledger->end) bit_rot_note_complete(world, server, partition);
+    if ((partition->isr | partition->elr) & 1U << server->id && kept < ledger->end &&
+        !bit_rot_may_lack_records(world, server, partition, replica))
         history_violation(&world->history,
                           "I8: %s: %s is in the ISR or ELR with offset %lld, but %lld is committed",
                           ledger->name, server->name, (long long)kept, (long long)ledger->end);

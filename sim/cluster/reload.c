@@ -3,6 +3,7 @@
 
 #include "log/check/reload_check.h"
 #include "log/partition/partition.h"
+#include "sim/cluster/disks/bit_rot.h"
 #include "sim/cluster/world.h"
 
 static void note_changes(struct reload_state *state, const struct log *log)
@@ -37,6 +38,7 @@ void reload_inspect(struct world *world,
     note_changes(state, log);
     if (!state->due || !reload_check_possible(log)) return;
     state->due = false;
+    if (bit_rot_affects(world, server)) return;
     world->counts[COUNT_LOGS_RELOADED]++;
     struct reload_difference difference;
     if (!reload_check_run(server->base.machine, log, &difference))

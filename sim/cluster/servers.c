@@ -8,6 +8,7 @@
 #include "log/format/partition_metadata.h"
 #include "log/journal/journal_directory.h"
 #include "log/segment/file_cache.h"
+#include "sim/cluster/disks/bit_rot.h"
 #include "sim/cluster/inspect.h"
 
 #define FEW_OPEN_FILES 6U
@@ -121,20 +122,25 @@ static void remove_outdated_copies(struct world *world, struct server *server)
 }
 
 /* A node refuses to start while the disk of its metadata log is full. A running node must go on. */
-static bool may_exit(const struct server *server)
+static bool may_exit(struct world *world, const struct server *server)
 {
-    return server->impaired || (server->metadata_disk_full && !server->has_served);
+    return server->impaired || (server->metadata_disk_full && !server->has_served) ||
+           bit_rot_explains_exit(world, server);
 }
 
 void servers_start(struct world *world, struct server *server)
 {
+    if (!bit_rot_before_start(world, server)) return;
     if (server->repair_us == 0) remove_outdated_copies(world, server);
     world_trace(world, "%s starts", server->name);
     server->impaired = server->impaired && server->repair_us != 0;
     server->has_served = false;
     cluster_launch(&server->base);
-    assert(server->base.node != NULL || may_exit(server));
-    if (server->base.node == NULL) servers_crash(world, server, SIM_CRASH_KILL);
+    if (server->base.node != NULL) return;
+    if (!may_exit(world, server))
+        history_violation(&world->history, "%s does not start: %s", server->name,
+                          cluster_last_words(&server->base));
+    servers_crash(world, server, SIM_CRASH_KILL);
 }
 
 void servers_stop(struct world *world, struct server *server)
@@ -170,7 +176,7 @@ void servers_turn(struct world *world, struct server *server, const struct io *i
     if (!world->features[FEATURE_MISTAKES]) inspect_shard(world, server, shard);
     if (node_error(process) != 0 && world->mistakes.begun)
         server->absent_us = INT64_MAX; /* Until the operator has looked at it. */
-    else if (node_error(process) != 0 && !may_exit(server))
+    else if (node_error(process) != 0 && !may_exit(world, server))
         history_violation(&world->history, "%s fails without a fault: %s", server->name,
                           cluster_last_words(&server->base));
     if (process->stop_requested) servers_stop(world, server);
@@ -254,6 +260,22 @@ bool servers_lose_indexes(struct world *world, struct server *server)
     servers_crash(world, server, SIM_CRASH_ALL);
     if (lost) world_trace(world, "%s has lost %s/*%s", server->name, directory.text, files.suffix);
     return lost;
+}
+
+bool servers_journal_is_refused(struct server *server)
+{
+    sim_node_heal(server->base.machine);
+    struct io *io = sim_node_start(server->base.machine);
+    bool refused = false;
+    struct journals_request request = {.directories = cluster_log_dirs,
+                                       .directory_count = server->base.shape.log_dir_count,
+                                       .examine_only = true,
+                                       .report = note_refusal,
+                                       .context = &refused};
+    for (uint32_t i = 0; i < request.directory_count; i++)
+        (void)!journals_replay(io, &request, i);
+    io_free(io);
+    return refused;
 }
 
 /* As the manual says, if the damage has hit a partition that has entries in a journal. */

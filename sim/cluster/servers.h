@@ -30,3 +30,6 @@ bool servers_directory_id(const struct server *server, struct uuid *out);
 
 /* Change num.replica.fetchers on all nodes, as a dynamic config does. */
 void servers_set_fetchers(struct world *world, uint32_t count);
+
+/* Whether a start of the server, which is down, would refuse one of its journals. */
+bool servers_journal_is_refused(struct server *server);

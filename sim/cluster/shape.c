@@ -4,6 +4,7 @@
 
 #include "sim/clients/actor.h"
 #include "sim/clients/workload.h"
+#include "sim/cluster/disks/bit_rot.h"
 #include "sim/cluster/disks/progress.h"
 #include "sim/cluster/disks/sick_disk.h"
 #include "sim/cluster/single.h"
@@ -263,6 +264,7 @@ void shape_world(struct world *world, const struct run_options *options)
                 world->unsynced ? "replicated" : "sync");
     if (world->features[FEATURE_MISTAKES]) mistakes_configure(world);
     tiered_configure(world);
+    bit_rot_configure(world);
     for (uint32_t i = 0; i < world->server_count; i++)
         configure(world, &world->servers[i].base);
     world->client_io = sim_node_start(sim_node_new(world->sim, "clients"));

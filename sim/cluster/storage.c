@@ -4,10 +4,12 @@
 #include "broker/broker.h"
 #include "broker/replica/directory.h"
 #include "log/format/names.h"
+#include "log/log_damage.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/replica/move.h"
 #include "log/replica/replica.h"
+#include "sim/cluster/disks/bit_rot.h"
 
 struct view storage_peek_segment(struct sim_node *machine, const struct log *log, int64_t base)
 {
@@ -116,8 +118,9 @@ void storage_inspect(struct world *world,
     *outdated &= (uint8_t) ~(1U << log->directory->index);
     known->directory = log->directory;
     check_last_stable(world, server, partition, log);
-    bool in_sync = (partition->isr & 1U << server->id) != 0 && !partition->may_lose;
-    if (!in_sync || is_swapping(log)) {
+    bool in_sync = (partition->isr & 1U << server->id) != 0 && !partition->may_lose &&
+                   !bit_rot_may_lack_records(world, server, partition, replica);
+    if (!in_sync || is_swapping(log) || log_damaged_range(log, 0) != NULL) {
         known->keys_checked = false;
         return;
     }

@@ -7,6 +7,7 @@
 
 #include "sim/clients/actor.h"
 #include "sim/cluster/cleanup.h"
+#include "sim/cluster/disks/bit_rot.h"
 #include "sim/cluster/disks/sick_disk.h"
 #include "sim/cluster/failover.h"
 #include "sim/cluster/faults.h"
@@ -42,6 +43,7 @@ void world_tick(struct world *world)
 {
     int64_t until_us = sim_now_us(world->sim) + TICK_US;
     faults_tick(world);
+    bit_rot_tick(world);
     tiered_tick(world);
     registry_clients_tick(world);
     for (uint32_t turns = 0; !history_violated(&world->history); turns++) {
@@ -72,7 +74,10 @@ void world_await(struct world *world,
     if (!history_violated(&world->history)) world_trace(world, "phase: %s", phase);
     while (!history_violated(&world->history) &&
            !condition(world, sim_now_us(world->sim) >= deadline_us)) {
-        if (sim_now_us(world->sim) >= deadline_us - OPERATOR_US) actor_operator_call(world);
+        if (sim_now_us(world->sim) >= deadline_us - OPERATOR_US) {
+            actor_operator_call(world);
+            bit_rot_operate(world);
+        }
         world_tick(world);
     }
 }
@@ -130,6 +135,11 @@ void world_restart(struct world *world)
     world->closing = false;
 }
 
+static bool is_whole(struct world *world, bool required)
+{
+    return bit_rot_healed(world, required) && inspect_converged(world, required);
+}
+
 static void audit(struct world *world)
 {
     if (world_is_single(world)) world_pass(world, SINGLE_REST_US);
@@ -139,6 +149,7 @@ static void audit(struct world *world)
     world_await(world, "convergence", inspect_converged);
     actor_audit_all(world);
     world_await(world, "audit", clients_finished);
+    if (world->bit_rot != NULL) world_await(world, "healing", is_whole);
     cleanup_await(world);
     if (world->features[FEATURE_TIERED_STORAGE]) world_await(world, "tiering", tiered_settled);
 }
@@ -215,6 +226,7 @@ struct world *world_new(const struct run_options *options)
     if (chance_percent(&world->faults, 30)) sim.disk_delay = (struct sim_range){20, 20000};
     if (options->disk_stall_per_million > 0)
         sim.disk_stall_per_million = options->disk_stall_per_million;
+    bit_rot_options(options, &sim);
     world->network_stalls = sim.net_stall_per_million > 0;
     world->sim = sim_world_new(options->seed, &sim);
     world->seed = options->seed;
@@ -239,6 +251,7 @@ void world_free(struct world *world)
     ledger_free(&world->metadata.ledger);
     sim_world_free(world->sim);
     registry_clients_free(world);
+    bit_rot_free(world);
     copies_free(&world->copies);
     history_free(&world->history);
     free(world);

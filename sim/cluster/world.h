@@ -123,6 +123,7 @@ struct world {
     struct copies copies;
     struct mistakes mistakes;
     struct registry_clients *registry; /* NULL until they begin. */
+    struct bit_rot *bit_rot;           /* NULL without that feature. */
     struct world_partition metadata;
     struct world_partition partitions[WORLD_PARTITIONS_MAX];
     uint32_t partition_count;

@@ -191,7 +191,7 @@ bool operator_replay(struct world *world, struct server *server, bool force, boo
         (void)!journals_replay(io, &request, i); /* A wiped directory has no journal. */
     bool replayed = !outcome.refused;
     io_free(io);
-    if (accept_loss) copies_allow_unserved(world);
+    if (accept_loss && world->features[FEATURE_MISTAKES]) copies_allow_unserved(world);
     if (accept_loss && !replayed)
         history_violation(&world->history, "log replay --accept-loss fails on %s", server->name);
     return replayed;

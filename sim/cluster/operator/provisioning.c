@@ -142,6 +142,18 @@ void provisioning_format(struct world *world, struct server *server)
                           cluster_last_words(&server->base));
 }
 
+void provisioning_restore_meta(struct world *world, struct server *server)
+{
+    struct node_options options = begin_command(world, server, "repair --restore-meta");
+    struct lost_identity identity;
+    int result = lost_identity_diagnose(&options, &identity);
+    if (result == LOST_IDENTITY_RESTORABLE) result = lost_identity_restore(&options, &identity);
+    io_free(options.io);
+    if (result != 0)
+        history_violation(&world->history, "meta.properties cannot be restored on %s: %s",
+                          server->name, lost_identity_text(result));
+}
+
 /* Starts the node, and returns whether it exits with an error before it has loaded its metadata. */
 static bool refuses_to_start(struct world *world, struct server *server)
 {

@@ -10,6 +10,9 @@ void provisioning_form_cluster(struct world *world, struct server *server);
 /* `dohle format --ignore-formatted`, which must succeed. */
 void provisioning_format(struct world *world, struct server *server);
 
+/* `dohle repair --restore-meta`, which must succeed. */
+void provisioning_restore_meta(struct world *world, struct server *server);
+
 /* `dohle repair --copy-metadata-from`, or with a NULL `source`, `--set-metadata-aside`. Both nodes
  * are down. It must succeed. */
 void provisioning_replace_metadata(struct world *world,

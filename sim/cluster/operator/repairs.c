@@ -40,7 +40,7 @@ static struct disk_path directory_name(const struct image_topic *topic, int32_t 
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
 
-static bool has_failed(const struct server *server)
+bool repairs_has_failed(const struct server *server)
 {
     if (server->base.io == NULL) return server->absent_us == INT64_MAX;
     if (operator_image_of(server) == NULL || server->base.shape.alone) return false;
@@ -59,7 +59,7 @@ static bool repair_journals(struct world *world)
     bool acted = false;
     for (uint32_t i = 0; i < world->server_count; i++) {
         struct server *server = &world->servers[i];
-        if (!has_failed(server)) continue;
+        if (!repairs_has_failed(server)) continue;
         operator_stop(world, server, OPERATOR_KILL);
         if (!operator_replay(world, server, world->mistakes.forces_replay, false))
             (void)operator_replay(world, server, false, true);
@@ -254,7 +254,8 @@ static void take_exit(struct world *world, const struct image_topic *topic, int3
     const struct replica_copy *copy = plan.exit == REPAIR_PUT_BACK ? plan.subject : plan.best;
     if (copy == NULL) return;
     const struct server *server = &world->servers[copy->broker - 1];
-    if (plan.exit != REPAIR_PUT_BACK) give_up_others(world, topic, index, copy);
+    if (plan.exit != REPAIR_PUT_BACK && world->features[FEATURE_MISTAKES])
+        give_up_others(world, topic, index, copy);
     if (copy->condition == COPY_INTACT)
         elect(world, topic, index, server);
     else if (plan.exit == REPAIR_PUT_BACK)
@@ -272,7 +273,7 @@ static bool is_offline(const struct world *world, const struct image_topic *topi
     return replica != NULL && (replica->log == NULL || log_failure(replica->log) != LOG_OK);
 }
 
-static bool repair_partition(struct world *world)
+bool repairs_offline_partition(struct world *world)
 {
     const struct image *image = operator_image(world);
     for (const struct image_topic *at = NULL;
@@ -317,6 +318,28 @@ static void cancel_reassignment(struct world *world, const struct server *server
     };
     world_trace(world, "operator: cancels the reassignment of %s", name);
     operator_request(world, server, API_ALTER_PARTITION_REASSIGNMENTS, 0, &request);
+}
+
+static bool accept_if_advised(struct world *world, const struct image_topic *topic, int32_t index)
+{
+    for (uint32_t i = world->first_broker; i < world->server_count; i++) {
+        const struct replica *replica = operator_replica(&world->servers[i], topic->id, index);
+        const char *advice = replica == NULL ? NULL : replica->damage.obstacle;
+        if (advice == NULL || strstr(advice, "--accept-loss") == NULL) continue;
+        send_action(world, topic, index, &world->servers[i], REPAIR_ACTION_ACCEPT_LOSS);
+        return true;
+    }
+    return false;
+}
+
+bool repairs_damaged_range(struct world *world)
+{
+    const struct image *image = operator_image(world);
+    for (const struct image_topic *at = NULL;
+         image != NULL && (at = next_topic(image, at)) != NULL;)
+        for (int32_t i = 0; i < at->partition_count; i++)
+            if (accept_if_advised(world, at, i)) return true;
+    return false;
 }
 
 /* Do what a leader logs if a copy from before a restore has other records than its log. Until then,
@@ -411,7 +434,7 @@ static bool find_node_problem(const struct world *world, struct problem *out)
         const struct server *server = &world->servers[i];
         const char *problem = operator_image_of(server) == NULL ? cluster_last_words(&server->base)
                                                                 : node_not_ready(server->base.node);
-        if (problem == NULL && has_failed(server)) problem = "a log directory is offline";
+        if (problem == NULL && repairs_has_failed(server)) problem = "a log directory is offline";
         if (problem == NULL) continue;
         (void)snprintf(out->text, sizeof(out->text), "%s: %.150s", server->name, problem);
         return true;
@@ -465,8 +488,8 @@ static bool repair_next(struct world *world, bool waited, bool nodes_ready)
     if (!waited) return false;
     return provisioning_recover_quorum(world) || return_moved_directories(world) ||
            restart_unready(world) ||
-           (nodes_ready &&
-            (repair_partition(world) || follow_advice(world) || mistakes_restore_tiering(world)));
+           (nodes_ready && (repairs_offline_partition(world) || follow_advice(world) ||
+                            mistakes_restore_tiering(world)));
 }
 
 void repairs_await(struct world *world)
