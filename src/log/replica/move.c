@@ -265,14 +265,23 @@ static bool awaits_healing(const struct log *log)
     return log_has_suspects(log) || log_damaged_range(log, 0) != NULL;
 }
 
+/* Healing can take until an operator acts, so the shard's other moves go first. */
+static void move_yield(struct log_move *move)
+{
+    move_back_off(move);
+    list_remove(&move->link);
+    list_append(&move->logs->replicas->moves, &move->link);
+}
+
 /* Back off after a temporary error, and fail the move after any other. */
 static void move_refused(struct log_move *move, int result)
 {
     if (result == LOG_E_BUSY)
         move_pause(move, MOVE_RETRY_MS);
-    else if (result == LOG_E_MEMORY || result == LOG_E_FULL || io_is_shortage(result) ||
-             ((result == LOG_E_DAMAGED || disk_is_unreadable(result)) && awaits_healing(move->log)))
+    else if (result == LOG_E_MEMORY || result == LOG_E_FULL || io_is_shortage(result))
         move_back_off(move);
+    else if ((result == LOG_E_DAMAGED || disk_is_unreadable(result)) && awaits_healing(move->log))
+        move_yield(move);
     else if (result != LOG_LATER)
         move_fail(move, result < 0 ? say_errno(result) : "corrupt record batch");
 }
