@@ -51,11 +51,13 @@ static int64_t clean_source_end(const struct clean *clean, uint32_t i)
     return i + 1 < clean->source_count ? clean->sources[i + 1].base : clean->dirty_end;
 }
 
-/* No CRC covers a batch's base offset, and a wrong one would make older records win. */
+/* No CRC covers a batch's base offset, and a wrong one would make older records win. Nor does
+ * one cover its leader epoch. */
 static bool clean_in_order(struct clean *clean)
 {
     const struct batch_header *header = &clean->scan.header;
     int64_t end = clean_source_end(clean, clean->source);
+    if (!scan_epoch_fits(header, &clean->sources[clean->source].epochs)) return false;
     if (header->base_offset < clean->next_offset || header->base_offset >= end) return false;
     int64_t last = batch_last_offset(header);
     clean->next_offset = last + 1;
@@ -73,10 +75,7 @@ static enum scan_result clean_next(struct clean *clean, struct io *io, uint32_t 
             if (clean->scan.error < 0) return SCAN_FAILED;
         }
         enum scan_result result = scan_next(&clean->scan);
-        if (result == SCAN_BATCH &&
-            (!clean_in_order(clean) ||
-             !scan_epoch_fits(&clean->scan.header, &clean->sources[clean->source].epochs)))
-            return SCAN_BAD;
+        if (result == SCAN_BATCH && !clean_in_order(clean)) return SCAN_BAD;
         if (result != SCAN_END) return result;
         clean_close_source(clean, io);
         clean->source++;

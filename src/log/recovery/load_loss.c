@@ -173,6 +173,8 @@ bool load_adopt_losses(const struct load *load)
         bool listed = log_loss_is_range(loss) && log_has_damage(log, loss->start, loss->end);
         if (!listed) (void)log_loss_add(log, loss);
     }
+    struct log_loss *snapshot = log_loss_at(log, LOG_LOSS_SNAPSHOT);
+    if (snapshot != NULL && load->accepts_damage) snapshot->state = LOG_LOSS_ACCEPTED;
     return true;
 }
 

@@ -53,7 +53,7 @@ int load_check_first_snapshot(struct load *load)
     if (error < 0 || stat.size_bytes > SNAPSHOT_BYTES_MAX) return record_loss(load);
     struct disk_bytes bytes;
     error = disk_read_whole(load->io, load->mem, snapshot_path(load), SNAPSHOT_BYTES_MAX, &bytes);
-    if (error < 0) return error;
+    if (error < 0) return disk_is_unreadable(error) ? record_loss(load) : error;
     bool valid = producers_snapshot_is_valid(view_of(bytes.data, bytes.size_bytes));
     disk_free(load->mem, &bytes);
     return valid ? 0 : record_loss(load);
