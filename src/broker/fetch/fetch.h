@@ -74,6 +74,7 @@ struct fetch_item {
     struct heal_peer peer; /* For a reader that heals. */
     bool may_heal;         /* See log_may_heal(). */
     bool opening;          /* The log, or its remote data, is not in memory yet. */
+    bool has_more;         /* The log ends above the fetch offset. */
     bool unsynced;         /* Acknowledged records after `range` wait for a sync. */
     bool moved;            /* The client does not know its high watermark or log start offset. */
 

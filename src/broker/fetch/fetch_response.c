@@ -81,9 +81,8 @@ static void fill(struct fetch *fetch, uint32_t index, struct fetch_response_part
         out->diverging_epoch.end_offset = item->diverging_end;
     }
     fill_aborted(fetch, item, out);
-    bool has_unsent =
-        out->records.size == 0 && (item->opening || item->range.first_batch_bytes > 0);
-    if (has_unsent && fetch->reader.replica_id >= 0) out->tags = heal_unsent_tags();
+    if (fetch->reader.replica_id >= 0 && item->has_more && out->records.size == 0)
+        out->tags = heal_unsent_tags();
     if (fetch->reader.heals) out->tags = heal_peer_write(&fetch->request->arena, item->peer);
     if (item->error == KAFKA_NONE) return;
     request_error(fetch->request, item->error);
