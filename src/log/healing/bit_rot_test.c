@@ -1,4 +1,5 @@
 /* bit_rot_test.c - damage that no CRC covers, or that loading meets first. */
+#include "log/format/checkpoint.h"
 #include "log/format/names.h"
 #include "log/format/scan.h"
 #include "log/log_heal.h"
@@ -103,6 +104,28 @@ static void an_epoch_that_differed_at_loading_is_served_after_a_check(void **sta
     assert_true(epochs_fit(rig, log));
 }
 
+static void one_batch_corrects_the_epochs_if_it_is_in_order(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    roll(rig, log);
+    int32_t epoch = log_epoch_at(log, 0);
+    rig_stop(rig);
+    char text[32];
+    (void)snprintf(text, sizeof(text), "0\n1\n%d 0\n", epoch + 2);
+    assert_int_equal(disk_replace(rig->io, disk_join(rig->dir, "t-0").text, CHECKPOINT_EPOCHS,
+                                  view_of_string(text)),
+                     0);
+
+    rig_start(rig);
+    log = rig_log(rig);
+    assert_int_equal(log_epoch_at(log, 0), epoch + 2);
+    assert_false(epochs_fit(rig, log));
+    await_checks(rig, log);
+    assert_int_equal(log_epoch_at(log, 0), epoch);
+}
+
 static void recovery_refuses_a_base_offset_beyond_the_next_segment(void **state)
 {
     struct rig *rig = *state;
@@ -152,6 +175,8 @@ int main(void)
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(an_epoch_that_differed_at_loading_is_served_after_a_check,
                                         rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(one_batch_corrects_the_epochs_if_it_is_in_order, rig_open,
+                                        rig_close),
         cmocka_unit_test_setup_teardown(recovery_refuses_a_base_offset_beyond_the_next_segment,
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(a_replica_does_not_replay_its_producers_past_corruption,

@@ -57,10 +57,11 @@ struct segment_check {
     bool index_bad, txns_bad;
     bool epochs_differ; /* A batch contradicts `epochs`. */
     /* The first offsets whose batches agree on an epoch that `epochs` does not have for them. */
-    struct {
+    struct epoch_finding {
         int64_t start, end;
         int32_t epoch;
     } epochs_bad;
+    struct epoch_finding lone_epoch; /* The same of one batch, which counts if no two agree. */
 };
 
 /* `direct`: read past the page cache. LOG_OK; LOG_LATER: the log or the segment is busy;

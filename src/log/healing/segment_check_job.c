@@ -125,6 +125,17 @@ static void compare_epochs(struct segment_check *check, const struct batch_heade
     if (check->epochs_bad.end == previous->end) check->epochs_bad.end = check->walk.next;
 }
 
+/* Followers take their epochs from the batches, and would diverge from this log for ever. So one
+ * batch counts too, if its epoch is in order with those that the log has around it. */
+static void note_lone_epoch(struct segment_check *check)
+{
+    const struct log_loss *batch = &check->previous;
+    if (check->lone_epoch.end == 0 && batch->epoch >= 0 &&
+        batch->epoch >= epochs_at(&check->epochs, batch->start - 1) &&
+        batch->epoch <= epochs_at(&check->epochs, batch->end))
+        check->lone_epoch = (struct epoch_finding){batch->start, batch->end, batch->epoch};
+}
+
 /* An entry that matches no batch stops its index, so that entries are left at the end. */
 static void compare_indexes(struct segment_check *check,
                             const struct batch_header *header,
@@ -179,6 +190,7 @@ static int note_batch(struct segment_check *check, int64_t expected)
                    known != header->leader_epoch;
     check->epochs_differ |= differs;
     if (error == 0 && differs && check->trusts_epochs) error = add(check, check->previous);
+    if (differs && !check->trusts_epochs) note_lone_epoch(check);
     compare_indexes(check, header, at_bytes);
     return error < 0 ? error : note_marker(check);
 }
@@ -203,6 +215,8 @@ static int finish(struct segment_check *check)
                                              .end_bytes = check->walk.size_bytes});
     if (error == 0 && check->batch_count > 1)
         error = note_epoch(check, epochs_at(&check->epochs, check->walk.end - 1));
+    if (check->epochs_bad.end == 0 && loss_list_find(&check->found, LOG_LOSS_HEADER) == NULL)
+        check->epochs_bad = check->lone_epoch;
     int64_t last_ms = times->count == 0 ? -1 : index_get_time(times, times->count - 1).timestamp_ms;
     check->index_bad |= check->sealed && (check->next_offset_entry < check->offsets.count ||
                                           check->next_time_entry < times->count ||
