@@ -60,9 +60,12 @@ static void undo(struct world *world,
 
 /* ---- segments -------------------------------------------------------------------------------- */
 
-static bool may_stop_recovery(const struct replica_files *files, const struct replica_flaw *flaw)
+/* A gap after a damaged batch can reach beyond the recovery point. */
+static bool may_stop_recovery(const struct ledger *ledger,
+                              const struct replica_files *files,
+                              const struct replica_flaw *flaw)
 {
-    return files->transactional ||
+    return files->transactional || ledger->compacted || ledger->gap_count > 0 ||
            flaw->offsets.end > MIN(files->recovery_point, files->last_start);
 }
 
@@ -85,7 +88,8 @@ static void prepare_recovery(struct world *world,
     for (uint32_t i = 0; i < files->flaw_count; i++) {
         const struct replica_flaw *flaw = &files->flaws[i];
         bool unnoticed = passes_recovery_unnoticed(files, flaw);
-        if (!unnoticed && !any_may_stop && !may_stop_recovery(files, flaw)) continue;
+        if (!unnoticed && !any_may_stop && !may_stop_recovery(&partition->ledger, files, flaw))
+            continue;
         if (flaw->kind == REPLICA_FLAW_PLACEHOLDER ||
             (!unnoticed && has_other_whole_log(world, server, partition)))
             *cut_of(world, server, partition) = true;
