@@ -233,8 +233,9 @@ static void query_step(struct log_query *query)
     log_file_hold(work->file);
     work->from_bytes = query_from(query, segment);
     work->end_bytes = segment->written_bytes;
+    /* Only its CRC shows that a batch which is passed over has no later timestamp. */
     work->offsets =
-        (struct scan_offsets){segment->base, segment->written_end, work->from_offset, INT64_MAX};
+        (struct scan_offsets){segment->base, segment->written_end, work->from_offset, 0};
     work->trusts_epochs = segment->epochs == SEGMENT_EPOCHS_AGREE;
     work->start = log->start;
     work->max_timestamp_ms = segment->max_time.max_timestamp_ms;
