@@ -6,7 +6,7 @@
 #include "log/format/partition_metadata.h"
 #include "log/format/sync_marker.h"
 #include "log/journal/journal_directory.h"
-#include "log/partition/loss.h"
+#include "log/partition/loss/loss.h"
 #include "record/crc.h"
 #include "test/storage/rig/journal.h"
 

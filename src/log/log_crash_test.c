@@ -13,7 +13,7 @@
  * recovery/reload_check.h. The environment variable CRASH_SEEDS (1) says how many seeds;
  * CRASH_ONLY=script:nth shows one; CRASH_TEST=crash_x runs one script. By default the calls are
  * sampled: test/storage/rig/stride.h. Each script also runs with a journal, as script+journal. */
-#include "test/storage/rig/script.h"
+#include "test/storage/rig/script_heal.h"
 #include "test/storage/rig/stride.h"
 
 /* ---- the matrix ------------------------------------------------------------------------------ */

@@ -38,7 +38,8 @@ struct log_loss {
     enum log_loss_state state;
     /* Offsets may be absent here for a good reason: compaction, or for the head, tiered storage. */
     bool sparse;
-    int32_t epoch; /* HEADER: the right one. CORRUPT_TAIL: that of the last record before it. */
+    bool unreadable; /* CORRUPT: a read has failed, so the bytes may be intact. */
+    int32_t epoch;   /* HEADER: the right one. CORRUPT_TAIL: that of the last record before it. */
 
     /* Of a range that has been checked. */
     int64_t segment;              /* The base offset. */
@@ -76,7 +77,7 @@ bool log_is_being_checked(const struct log *log);
 void log_set_has_copies(struct log *log, bool has_copies);
 
 /* Whether a read at `offset` that has failed with LOG_E_DAMAGED may yet succeed, because another
- * copy is being sought. -1 stands for any offset. */
+ * copy is being sought, or the disk may read the bytes again. -1 stands for any offset. */
 bool log_may_heal(const struct log *log, int64_t offset);
 
 /* Give the checked range that begins at `start` the state CERTAIN or NO_COPY, unless its loss is

@@ -5,7 +5,7 @@
  * durable is there when the log is opened again on the same disk, after a kill and after a power
  * cut. A full disk or exhausted memory, once healed, leaves a log that goes on in the same process.
  */
-#include "test/storage/rig/script.h"
+#include "test/storage/rig/script_heal.h"
 #include "test/storage/rig/stride.h"
 
 struct trouble {
@@ -94,6 +94,7 @@ static bool judge_healed(struct crash_run *run, struct verdict *verdict)
         rig_turn(run->rig);
     if (log_end_durable(run->log) != run->model->end) return wrong(verdict, "not durable");
     run->model->durable = run->model->end;
+    wait_for_check(run);
     return judge_records(run, verdict);
 }
 

@@ -11,9 +11,14 @@
  * A shard heals one segment at a time. Thread: the shard's. */
 #pragma once
 
+#include <errno.h>
+
 #include "log/log_damage.h"
 #include "record/sink.h"
 #include "sys/memory.h"
+
+/* A status: the new segment would lack unreadable offsets, whose loss nobody has accepted. */
+#define LOG_HEAL_E_UNREADABLE (-EDOM)
 
 /* Whether a checked range is a hole after the last batch of a segment, as a missing file leaves. */
 bool log_heal_inserts(const struct log *log, const struct log_loss *range);

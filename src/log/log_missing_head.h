@@ -4,7 +4,8 @@
  * delete their copies. The stored leader epochs show the former start. A crash soon after retention
  * leaves the same trace, so the loss is certain only after a clean shutdown. Without certainty the
  * replica may lead, but tells its followers the former start until they show theirs, also after a
- * restart (partition/missing_head.h). A replica that copies it from its start inherits the doubt.
+ * restart (partition/loss/missing_head.h). A replica that copies it from its start inherits the
+ * doubt.
  *
  * Each function needs an open log that has its topic's config. Thread: the shard's. */
 #pragma once

@@ -7,6 +7,7 @@
 #include "log/partition/roll.h"
 #include "log/replica/move.h"
 #include "test/storage/rig/jobs.h"
+#include "test/storage/rig/script_heal.h"
 
 #define FAR INT64_C(3000000000) /* Beyond what a segment's relative offsets can hold. */
 

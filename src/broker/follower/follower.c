@@ -721,7 +721,9 @@ void follower_fetched(struct follower *follower,
         return;
     }
     if (data->error_code != KAFKA_NONE) {
-        follower_fail(follower, kafka_error_name(data->error_code));
+        follower_fail(follower, data->error_code == KAFKA_CORRUPT_MESSAGE
+                                    ? "CORRUPT_MESSAGE; see `dohle repair`"
+                                    : kafka_error_name(data->error_code));
         return;
     }
     if (data->diverging_epoch.epoch >= 0) {

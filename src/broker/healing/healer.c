@@ -15,7 +15,7 @@
 
 #include "broker/broker.h"
 #include "broker/healing/patch.h"
-#include "broker/healing/sources.h"
+#include "broker/healing/source.h"
 #include "gen/problems.h"
 #include "log/compaction/deletions.h"
 #include "log/log_remote.h"
@@ -97,6 +97,9 @@ static int64_t end_round_after(struct replica *replica, int log_result)
         healer->obstacle = "its log directory has no room for a new copy of the segment";
     else if (log_result == LOG_E_MEMORY)
         healer->obstacle = "there is not enough memory (dohle.memory.max)";
+    else if (log_result == LOG_HEAL_E_UNREADABLE)
+        healer->obstacle = "their segment has unreadable offsets that no running broker has; "
+                           "`dohle repair TOPIC PARTITION --accept-loss` gives those up";
     else if (log_result < 0 && log_result != -ECANCELED)
         healer->obstacle = "the segment cannot be written again; the broker's log has the reason";
     return end_round(replica->node, replica);
@@ -237,9 +240,10 @@ static int64_t end_range(struct healer *healer,
         return GO_ON;
     }
     if (!healer->is_whole && outcome == HEAL_RETRY) {
-        healer->obstacle = healer->search.replica_down
-                               ? "a replica that may have them is down"
-                               : "a copy that may have them cannot be read at present";
+        healer->obstacle =
+            healer->search.replica_down
+                ? "a replica that may have them is down; start it, or reassign the partition without it"
+                : "a copy that may have them cannot be read at present";
         if (healer->search.accepted) return end_round(replica->node, replica);
     }
     if (healer->is_whole || outcome == HEAL_GIVE_UP) {
@@ -293,6 +297,10 @@ static void take_response(struct healer *healer,
     if (next > healer->offset) healer->resume = MIN(healer->resume, next);
     healer->search.source_failed |= source->state == SOURCE_FAILED || healer->patch.corrupt;
     healer->search.replica_down |= source->state == SOURCE_DOWN;
+    /* Otherwise the replicas would differ once it returns. Release 0.3.0 gave a hole up at once. */
+    healer->search.must_wait |=
+        source->state == SOURCE_DOWN && range->place == LOG_LOSS_CORRUPT &&
+        !image_ids_have(image_list(replica_metadata(replica), IMAGE_REMOVING), source->broker);
     source_next(source, replica);
 }
 

@@ -351,16 +351,28 @@ static void accept_ranges(struct cluster_run *cluster, const struct survey_parti
             !act(cluster, partition, REPAIR_ACTION_ACCEPT_LOSS, copy->broker))
             continue;
         cluster->has_accepted_ranges |= copy->heals;
-        findings_done(cluster->run, "%s: broker %d goes on without offsets between %lld and %lld%s",
-                      name_of(partition).bytes, copy->broker, (long long)copy->hole_start,
-                      (long long)copy->hole_end - 1,
-                      copy->heals ? ", as far as they are damaged and no running broker has them"
-                                  : "");
+        findings_done(
+            cluster->run,
+            "%s: broker %d gives up the damaged offsets from %lld to %lld that no other copy has",
+            name_of(partition).bytes, copy->broker, (long long)copy->hole_start,
+            (long long)copy->hole_end - 1);
         for (uint32_t k = 0; k < partition->count; k++)
             if (partition->copies[k].condition == COPY_DOWN)
                 findings_fact(cluster->run, "Broker %d is down, so it was not asked for them.",
                               partition->copies[k].broker);
     }
+}
+
+static void ask_for_topic(struct repair_run *run, const struct survey_partition *partition)
+{
+    bool damaged = false;
+    for (uint32_t i = 0; i < partition->count; i++)
+        damaged |= partition->copies[i].hole_end > 0 &&
+                   (run->broker < 0 || run->broker == partition->copies[i].broker);
+    if (!damaged) return;
+    findings_note(run, "%s has a damaged range, which was not given up.", name_of(partition).bytes);
+    findings_choice(run, arguments_of(partition, "--accept-loss").bytes,
+                    "To accept its loss, name the partition:");
 }
 
 static void elect_best(struct cluster_run *cluster, const struct survey_partition *partition)
@@ -406,6 +418,8 @@ static void visit_partition(struct cluster_run *cluster, const struct survey_par
     /* Another replica may have those offsets, so the topic must be named. */
     if (run->choice == CHOICE_ACCEPT_LOSS && !offline && !run->topic.null)
         accept_ranges(cluster, partition);
+    if (run->choice == CHOICE_ACCEPT_LOSS && !offline && run->topic.null)
+        ask_for_topic(run, partition);
     if (run->choice == CHOICE_DELETE && (offline || is_incomplete(partition, -1)))
         cluster->offline[cluster->offline_count++] = *partition;
     if (run->choice == CHOICE_REFETCH &&
@@ -529,6 +543,7 @@ static int run_connected(struct repair_run *run, struct talk *talk)
         findings_name(run, PROBLEM_BROKER_DOWN);
         findings_note(run, "Some replicas were not examined, because their brokers are down.");
         findings_choice(run, "cluster health", "Start those brokers. This command names them:");
+        run->failed |= scrubs;
     }
     if (run->choice == CHOICE_LIST && run->name == NULL && !repair_reports(run, &cluster.survey))
         run->failed = cli_fail(run->cli, CLI_FAILED, "out of memory") != CLI_OK;

@@ -14,6 +14,7 @@
 
 enum heal_outcome heal_outcome_of(const struct heal_search *search)
 {
+    if (search->must_wait) return HEAL_RETRY;
     if (search->accepted)
         return search->source_failed && search->attempts < ATTEMPTS_BEFORE_GIVING_UP ? HEAL_RETRY
                                                                                      : HEAL_GIVE_UP;

@@ -27,6 +27,8 @@ static void a_failing_source_delays_an_accepted_loss_but_does_not_block_it(void 
     assert_int_equal(heal_outcome_of(&search), HEAL_RETRY);
     search.attempts = 100;
     assert_int_equal(heal_outcome_of(&search), HEAL_GIVE_UP);
+    search.must_wait = true;
+    assert_int_equal(heal_outcome_of(&search), HEAL_RETRY);
 }
 
 static void compacted_batches_fit_if_no_tombstone_can_have_expired(void **state)

@@ -3,7 +3,7 @@
 
 #include "log/format/creation_marker.h"
 #include "log/partition/jobs.h"
-#include "log/partition/missing_head.h"
+#include "log/partition/loss/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/roll.h"
 #include "log/partition/update.h"

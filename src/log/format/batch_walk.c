@@ -18,15 +18,17 @@ static bool is_about_bytes(const struct scan *scan, enum scan_result result)
     return result != SCAN_FAILED || disk_is_unreadable(scan->error);
 }
 
-static enum scan_result read_at(const struct batch_walk *walk, uint64_t at_bytes, bool crc)
+static enum scan_result read_at(struct batch_walk *walk, uint64_t at_bytes, bool crc)
 {
     scan_seek(walk->scan, walk->scan->file, at_bytes, walk->size_bytes);
     walk->scan->crc = crc;
-    return scan_next(walk->scan);
+    enum scan_result result = scan_next(walk->scan);
+    walk->damage.unreadable |= result == SCAN_FAILED;
+    return result;
 }
 
 /* Of the batch just read, to which the scan returns. False: scan->error. */
-static bool read_successor(const struct batch_walk *walk, struct successor *out)
+static bool read_successor(struct batch_walk *walk, struct successor *out)
 {
     struct scan *scan = walk->scan;
     struct batch_header batch = scan->header;
@@ -135,6 +137,7 @@ static enum batch_walk_step search(struct batch_walk *walk)
     if (bytes.null && disk_is_unreadable(scan->error) && to - from > BATCH_MAGIC_BYTES)
         bytes = scan_peek(scan, to - from); /* Only the next page may be unreadable. */
     if (bytes.null && !disk_is_unreadable(scan->error)) return BATCH_WALK_FAILED;
+    walk->damage.unreadable |= bytes.null;
     walk->at_bytes = to;
     for (uint32_t i = 0; i + BATCH_MAGIC_BYTES < bytes.size; i++) {
         if (!may_begin_batch(walk, bytes.data + i, from + i)) continue;
@@ -152,6 +155,7 @@ enum batch_walk_step batch_walk_next(struct batch_walk *walk)
     assert(walk->at_bytes <= walk->size_bytes);
     if (walk->state == BATCH_WALK_SEARCHING) return search(walk);
     if (walk->at_bytes == walk->size_bytes) return BATCH_WALK_END;
+    walk->damage.unreadable = false;
     enum verdict verdict = examine(walk, walk->at_bytes);
     if (verdict == UNDECIDED) return BATCH_WALK_FAILED;
     if (verdict == INVALID) return begin_search(walk);

@@ -28,6 +28,7 @@ struct batch_walk {
     struct {
         int64_t start, end; /* The offsets between the intact neighbours. */
         uint32_t at_bytes, end_bytes;
+        bool unreadable; /* A read has failed there, so the bytes may be intact. */
     } damage;
 
     /* Private. */

@@ -1,7 +1,7 @@
 /* healing.h - a shard's state for checking and healing segments. Thread: the shard's. */
 #pragma once
 
-#include "log/partition/damage.h"
+#include "log/partition/loss/damage.h"
 #include "log/sweep.h"
 
 struct segment_check;

@@ -75,10 +75,10 @@ static int find_unindexed(struct rewrite *job, const struct log_loss *range, int
     return result;
 }
 
-int rewrite_lost_marker(struct rewrite *job,
-                        const struct log_loss *range,
-                        int64_t end,
-                        struct control_marker_batch *out)
+int lost_markers_first(struct rewrite *job,
+                       const struct log_loss *range,
+                       int64_t end,
+                       struct control_marker_batch *out)
 {
     *out = (struct control_marker_batch){.base_offset = end, .leader_epoch = range->epoch};
     for (uint32_t i = job->aborted.count; i-- > 0;) {

@@ -209,7 +209,7 @@ static void fail(struct rewrite *job, int error)
         error = LOG_E_FULL;
     } else if (error == -EFBIG || disk_is_bad_path(error)) {
         log_warn(job->logs, error, "heal a segment in", job->folder.text);
-    } else if (error != -ECANCELED) {
+    } else if (error != -ECANCELED && error != LOG_HEAL_E_UNREADABLE) {
         log_error(job->log, error, "heal a segment in", NULL);
     }
     undo(job, error == -ENOMEM ? LOG_E_MEMORY : error);

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "log/log_heal.h"
-#include "log/partition/damage.h"
+#include "log/partition/loss/damage.h"
 #include "log/partition/salvage.h"
 #include "record/control.h"
 
@@ -78,7 +78,7 @@ int64_t rewrite_undo(struct io *io, void *argument);
 
 /* lost_markers.c: the first marker among the range's offsets from `job->next` to below `end`.
  * LOG_OK, LOG_NOT_FOUND or -errno. */
-MUST_USE int rewrite_lost_marker(struct rewrite *job,
-                                 const struct log_loss *range,
-                                 int64_t end,
-                                 struct control_marker_batch *out);
+MUST_USE int lost_markers_first(struct rewrite *job,
+                                const struct log_loss *range,
+                                int64_t end,
+                                struct control_marker_batch *out);

@@ -4,8 +4,8 @@
  * file last, in one rename over the old one. A crash in between leaves the damaged batches with
  * indexes that may not fit them, which reads notice, and the ranges are healed again.
  *
- * Offsets that stay damaged get an empty batch with a wrong CRC. So the new file has no unreadable
- * sector, and still nobody takes it for intact. */
+ * Offsets that stay damaged get an empty batch with a wrong CRC. So nobody takes the new file for
+ * intact. Unreadable bytes may be intact and cannot be set aside, so they must not stay damaged. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -143,7 +143,7 @@ static int write_lost(struct rewrite *job, const struct log_loss *range, int64_t
     int error = 0;
     while (error == 0 && job->next < end) {
         struct control_marker_batch marker;
-        int found = rewrite_lost_marker(job, range, end, &marker);
+        int found = lost_markers_first(job, range, end, &marker);
         if (found < 0) return found;
         int64_t until = found == LOG_OK ? marker.base_offset : end;
         if (until > job->next) error = write_empty(job, until, range->epoch, true);
@@ -231,6 +231,7 @@ static int give_up(struct rewrite *job, const struct log_loss *range, int64_t en
         int error = write_lost(job, range, reach);
         if (error < 0 || reach == end) return error;
     }
+    if (range->unreadable) return LOG_HEAL_E_UNREADABLE;
     struct log_loss left = {.start = job->next, .end = end, .place = range->place};
     if (!loss_list_add(job->scan.mem, &job->left, &left)) return -ENOMEM;
     if (range->place == LOG_LOSS_CORRUPT)

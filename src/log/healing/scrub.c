@@ -308,6 +308,11 @@ void logs_healing_init(struct logs *logs)
 
 int64_t logs_healing_turn(struct logs *logs, int64_t now_ms)
 {
+    const struct log_healing *healing = logs->healing;
+    if (healing->rewrite == NULL && healing->urgent == NULL && healing->scrub.check == NULL &&
+        list_empty(&healing->scrub.queue) && logs->queues->damaged_ms == INT64_MAX &&
+        now_ms < healing->scrub.sweep_ms && !logs->stopping)
+        return healing->scrub.sweep_ms;
     int64_t next_ms = logs->stopping ? INT64_MAX : sweep_turn(logs, now_ms);
     next_ms = sooner_ms(next_ms, rewrite_turn(logs, now_ms));
     next_ms = sooner_ms(next_ms, urgent_turn(logs, now_ms));

@@ -156,7 +156,8 @@ static void report(const struct segment *segment, const struct log_loss *range)
 static bool is_same(const struct log_loss *a, const struct log_loss *b)
 {
     return a->start == b->start && a->end == b->end && a->place == b->place &&
-           a->at_bytes == b->at_bytes && a->end_bytes == b->end_bytes;
+           a->unreadable == b->unreadable && a->at_bytes == b->at_bytes &&
+           a->end_bytes == b->end_bytes;
 }
 
 /* Take the segment's entries out of the log's list, except those that were found again, which leave

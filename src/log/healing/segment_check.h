@@ -7,7 +7,7 @@
 #pragma once
 
 #include "log/format/batch_walk.h"
-#include "log/partition/damage.h"
+#include "log/partition/loss/damage.h"
 #include "sys/memory.h"
 
 enum segment_check_state {

@@ -230,6 +230,7 @@ static int note_damage(struct segment_check *check)
     return add(check, (struct log_loss){.start = check->walk.damage.start,
                                         .end = check->walk.damage.end,
                                         .place = LOG_LOSS_CORRUPT,
+                                        .unreadable = check->walk.damage.unreadable,
                                         .at_bytes = check->walk.damage.at_bytes,
                                         .end_bytes = check->walk.damage.end_bytes});
 }

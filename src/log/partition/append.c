@@ -299,7 +299,8 @@ static void append_apply(struct append *append, struct log_write *write)
                                 batch.size,
                                 header.base_offset,
                                 batch_last_offset(&header),
-                                io_now_ms(log->logs->io) + LOG_HINT_TRUST_MS};
+                                io_now_ms(log->logs->io) + LOG_HINT_TRUST_MS,
+                                0};
         log_hint_add(log, &hint);
     }
     active->size_bytes += append->size_bytes;

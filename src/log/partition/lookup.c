@@ -5,8 +5,8 @@
 #include <errno.h>
 
 #include "log/format/names.h"
-#include "log/partition/damage.h"
 #include "log/partition/jobs.h"
+#include "log/partition/loss/damage.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/segment/index_cache.h"

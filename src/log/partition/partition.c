@@ -4,10 +4,10 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "log/partition/damage.h"
 #include "log/partition/failure.h"
-#include "log/partition/loss.h"
-#include "log/partition/missing_head.h"
+#include "log/partition/loss/damage.h"
+#include "log/partition/loss/loss.h"
+#include "log/partition/loss/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/time_query.h"

@@ -44,6 +44,7 @@ struct log_hint {
     int64_t base_offset;
     int64_t last_offset;
     int64_t trusted_ms; /* Monotonic: until then, the batch counts as just appended. */
+    int64_t checked_ms; /* Monotonic: when a read last checked its CRC, or 0. */
 };
 #define LOG_HINTS 8u
 

@@ -9,9 +9,9 @@
 #include <errno.h>
 
 #include "log/log_remote.h"
-#include "log/partition/damage.h"
 #include "log/partition/file_slots.h"
 #include "log/partition/lookup.h"
+#include "log/partition/loss/damage.h"
 #include "log/partition/segment_list.h"
 #include "log/segment/index_cache.h"
 
@@ -94,7 +94,10 @@ static int read_walk_from(struct segment *segment,
 {
     struct log *log = segment->log;
     struct scan scan;
-    scan_begin(&scan, log->logs->io, log->logs->mem, READ_WINDOW_BYTES);
+    /* One read brings a batch whose CRC is wanted, and the header after it. */
+    uint32_t window_bytes =
+        find->verify ? MIN(from->batch_bytes + BATCH_HEADER_BYTES, SCAN_WINDOW_LARGE) : 0;
+    scan_begin(&scan, log->logs->io, log->logs->mem, MAX(window_bytes, READ_WINDOW_BYTES));
     scan_seek(&scan, segment->file->file, from->at_bytes, log_stretch_end(segment, from->at_bytes));
     scan.cached = true;
     find->least = from->batch_bytes > 0 ? from->base_offset : segment->base;
@@ -137,12 +140,12 @@ static int read_walk_cached(struct segment *segment,
 }
 
 /* Answer the search from a hint, if one describes the batch of that offset. Returns it, or NULL. */
-static const struct log_hint *read_hinted(const struct log *log,
-                                          struct segment *segment,
-                                          struct batch_search *find)
+static struct log_hint *read_hinted(struct log *log,
+                                    struct segment *segment,
+                                    struct batch_search *find)
 {
     for (uint32_t i = 0; i < log_hint_count(log); i++) {
-        const struct log_hint *hint = &log->hints[i];
+        struct log_hint *hint = &log->hints[i];
         if (hint->segment != segment || hint->batch_bytes == 0) continue;
         if (find->offset < hint->offset || find->offset > hint->last_offset) continue;
         if (hint->at_bytes >= segment->written_bytes) continue;
@@ -160,8 +163,8 @@ static void read_remember(struct log *log, struct segment *segment, const struct
     int64_t offset = find->base_offset;
     if (!find->by_position) offset = MIN(offset, find->offset);
     struct log_hint hint = {
-        segment,           offset, find->at_bytes, find->batch_bytes, find->base_offset,
-        find->last_offset, 0};
+        segment, offset, find->at_bytes, find->batch_bytes, find->base_offset, find->last_offset,
+        0,       0};
     log_hint_add(log, &hint);
 }
 
@@ -189,24 +192,37 @@ static struct log_hint read_start_at(const struct batch_search *found)
                              .last_offset = -1};
 }
 
-/* The first batch of a read, verified. The file may have been damaged since a hint was made. */
-static int read_find_first(struct log *log, struct segment *segment, struct batch_search *find)
+/* The consumers of many groups read the same batch at about the same time. Two checks will do. */
+static void read_note_check(struct log_hint *hint, int64_t now_ms)
 {
-    const struct log_hint *hinted = read_hinted(log, segment, find);
+    if (hint->checked_ms > 0 && now_ms - hint->checked_ms < LOG_HINT_TRUST_MS)
+        hint->trusted_ms = now_ms + LOG_HINT_TRUST_MS;
+    hint->checked_ms = now_ms;
+}
+
+/* The first batch of a read, verified. The file may have been damaged since a hint was made. */
+static int read_find_first(struct log *log,
+                           struct segment *segment,
+                           struct batch_search *find,
+                           uint32_t max_bytes)
+{
+    struct log_hint *hinted = read_hinted(log, segment, find);
     if (hinted != NULL && segment == log_active(log) &&
         segment->written_bytes - find->at_bytes <= SCAN_UNVERIFIED_BYTES_MAX)
         return LOG_OK;
     int result = hinted != NULL ? LOG_OK : read_find_offset(log, segment, find);
     if (result != LOG_OK) return result;
     struct log_hint hint = read_start_at(find);
+    bool is_copied = MAX(max_bytes, find->batch_bytes) <= SCAN_UNVERIFIED_BYTES_MAX;
     struct batch_search found = {
         .by_position = true,
         .position = find->at_bytes,
         .offset = find->offset,
-        .verify = hinted == NULL || hinted->trusted_ms <= io_now_ms(log->logs->io),
+        .verify = hinted == NULL || (!is_copied && hinted->trusted_ms <= io_now_ms(log->logs->io)),
     };
     result = read_walk_from(segment, &hint, &found);
     if (result != LOG_OK) return result;
+    if (found.verify && hinted != NULL) read_note_check(hinted, io_now_ms(log->logs->io));
     return found.batch_bytes == find->batch_bytes && found.last_offset == find->last_offset
                ? LOG_OK
                : LOG_E_DAMAGED;
@@ -299,7 +315,7 @@ static int read_segment(struct log *log,
     bool held = segment->file != NULL && segment->file->ranges > 0;
     if (!in->min_one && !held && !log_files_admit_range(log->logs)) return LOG_OK; /* Empty. */
     int result = segment_file(segment, false);
-    if (result == LOG_OK) result = read_find_first(log, segment, &first);
+    if (result == LOG_OK) result = read_find_first(log, segment, &first, in->max_bytes);
     if (result != LOG_OK) return result;
     /* Empty: the batch is above the limit. */
     if (first.base_offset >= in->offset_end) return LOG_OK;

@@ -4,8 +4,8 @@
 #include <errno.h>
 
 #include "log/format/names.h"
-#include "log/partition/damage.h"
 #include "log/partition/file_slots.h"
+#include "log/partition/loss/damage.h"
 #include "log/partition/partition_dir.h"
 #include "log/segment/index_cache.h"
 

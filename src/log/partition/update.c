@@ -4,8 +4,8 @@
 #include <errno.h>
 
 #include "log/log_remote.h"
-#include "log/partition/loss.h"
-#include "log/partition/missing_head.h"
+#include "log/partition/loss/loss.h"
+#include "log/partition/loss/missing_head.h"
 #include "log/partition/replay.h"
 #include "log/partition/segment_list.h"
 

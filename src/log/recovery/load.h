@@ -6,7 +6,7 @@
 #include "log/format/missing_segments.h"
 #include "log/format/scan.h"
 #include "log/partition/jobs.h"
-#include "log/partition/loss_list.h"
+#include "log/partition/loss/loss_list.h"
 #include "log/partition/salvage.h"
 
 enum load_file_kind {

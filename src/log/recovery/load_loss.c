@@ -6,7 +6,7 @@
 #include "log/format/loss_marker.h"
 #include "log/format/partition_state.h"
 #include "log/log_repair.h"
-#include "log/partition/damage.h"
+#include "log/partition/loss/damage.h"
 #include "log/partition/partition_dir.h"
 #include "log/recovery/evidence.h"
 #include "log/recovery/load.h"

@@ -1,6 +1,6 @@
 /* remote.c - the offsets, epochs and segments of a tiered log; see log_remote.h. */
 #include "log/log_remote.h"
-#include "log/partition/loss.h"
+#include "log/partition/loss/loss.h"
 #include "log/partition/read.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/time_query.h"

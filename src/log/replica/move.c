@@ -5,7 +5,7 @@
 
 #include "log/log_damage.h"
 #include "log/partition/jobs.h"
-#include "log/partition/loss.h"
+#include "log/partition/loss/loss.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/read.h"
 #include "log/partition/roll.h"

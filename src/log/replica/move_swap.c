@@ -12,10 +12,10 @@
 
 #include "log/format/creation_marker.h"
 #include "log/format/names.h"
-#include "log/partition/damage.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
-#include "log/partition/missing_head.h"
+#include "log/partition/loss/damage.h"
+#include "log/partition/loss/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"
@@ -32,7 +32,7 @@ struct move_paths {
     struct disk_path snapshot;       /* Of the producers. */
     struct disk_path aborted;        /* The active segment's transaction index. */
     struct dir_name_text marker;     /* The log's creation marker, if it has one. */
-    struct missing_segments missing; /* See partition/missing_head.h. */
+    struct missing_segments missing; /* See partition/loss/missing_head.h. */
     bool bare;                       /* The log is empty and has no directory. */
     int from_error;                  /* Of the source log directory. */
     int to_error;                    /* Of the target log directory. */

@@ -5,7 +5,7 @@
 
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
-#include "log/partition/missing_head.h"
+#include "log/partition/loss/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/update.h"
 #include "record/sink.h"

@@ -25,8 +25,8 @@
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
 #include "log/partition/journaling.h"
-#include "log/partition/loss.h"
-#include "log/partition/missing_head.h"
+#include "log/partition/loss/loss.h"
+#include "log/partition/loss/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/salvage.h"
 #include "log/partition/segment_list.h"
@@ -258,6 +258,28 @@ static void truncation_report(const struct truncation *job)
                        kept_as);
 }
 
+/* Nothing has changed, or the log goes offline. */
+static void truncation_fail(struct truncation *job, int64_t result, int error)
+{
+    struct log *log = job->work.log;
+    int64_t offset = job->offset;
+    bool no_room_to_keep = error == LOG_E_FULL && !job->begun; /* The disk need not be full. */
+    if (job->begun) log->truncation.recovery_cap = job->recovery_point;
+    bool damaged = job->damaged;
+    truncation_free(job);
+    if (log->state == LOG_TRUNCATING) log_set_state(log, LOG_READY);
+    if (damaged && log->kind == LOG_KIND_REPLICA && log->state == LOG_READY) {
+        log_report(log, "cannot be truncated, because its batches at offset %lld are damaged",
+                   (long long)offset);
+        error = log_await_copy(log);
+    } else if (no_room_to_keep)
+        log_warn(log->logs, result, "keep the committed records that the leader lacks, of",
+                 log_dir_path(log).text);
+    else
+        log_error(log, result, "truncate", NULL);
+    log_truncation_done(log, error);
+}
+
 static void truncation_finish(struct log_work *work, int64_t result)
 {
     struct truncation *job = container_of(work, struct truncation, work);
@@ -268,24 +290,9 @@ static void truncation_finish(struct log_work *work, int64_t result)
     bool recover = job->unsealed || result < 0;
     int error = result == -ENOMEM ? LOG_E_MEMORY : (int)result;
     if (disk_is_full(result)) error = LOG_E_FULL;
-    bool no_room_to_keep = error == LOG_E_FULL && !job->begun; /* The disk need not be full. */
     truncation_report(job);
     if (result < 0 && !(disk_is_temporary(result) && job->begun)) {
-        /* Nothing has changed, or the log goes offline. */
-        if (job->begun) log->truncation.recovery_cap = job->recovery_point;
-        bool damaged = job->damaged;
-        truncation_free(job);
-        if (log->state == LOG_TRUNCATING) log_set_state(log, LOG_READY);
-        if (damaged && log->kind == LOG_KIND_REPLICA && log->state == LOG_READY) {
-            log_report(log, "cannot be truncated, because its batches at offset %lld are damaged",
-                       (long long)offset);
-            error = log_await_copy(log);
-        } else if (no_room_to_keep)
-            log_warn(log->logs, result, "keep the committed records that the leader lacks, of",
-                     log_dir_path(log).text);
-        else
-            log_error(log, result, "truncate", NULL);
-        log_truncation_done(log, error);
+        truncation_fail(job, result, error);
         return;
     }
     log->checkpoint.start = restart && result == 0 ? offset : MIN(log->start, offset);

@@ -16,7 +16,7 @@ import tiering
 import topic_calls
 from batches import batch
 from config_client import BROKER, TOPIC, alter
-from dohle import Node, find_files, process_status, retry_if_deleted, until
+from dohle import Node, check_dohle, find_files, process_status, retry_if_deleted, until
 from node_http import metric_sum, metrics
 from nodes import Cluster
 from registry_client import RegistryNode
@@ -91,6 +91,15 @@ def compaction_rate(shards):
     settings = {"log.cleaner.io.max.bytes.per.second": 1_000_000, "log.cleaner.threads": 8}
     _, seconds = compact(shards, settings, (b"0:" + b"v" * 1000 + b"\n") * 100)
     return between(0, 800_000 / seconds, 1_000_000)
+
+
+def scrub_rate(shards):
+    with node_with(shards, {"dohle.scrub.max.bytes.per.second": 1_000_000}) as node:
+        create(node, "t", 8)
+        fill(node, "t", sized_batch(20_000), 10)
+        began = time.monotonic()
+        check_dohle("repair", "t", "--scrub", "-b", node.address)
+        return between(0, 800_000 / (time.monotonic() - began), 1_000_000)  # The first half may be read at once.
 
 
 def move_rate(shards):

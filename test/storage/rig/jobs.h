@@ -2,7 +2,7 @@
  * it, and a model of its batches. Shared by the reload test and the test of job pairs. */
 #pragma once
 
-#include "log/partition/damage.h"
+#include "log/partition/loss/damage.h"
 #include "log/partition/segment_list.h"
 #include "test/storage/rig/script.h"
 

@@ -1,5 +1,5 @@
 /* loss_list.c - see loss_list.h. */
-#include "log/partition/loss_list.h"
+#include "log/partition/loss/loss_list.h"
 
 #include <string.h>
 

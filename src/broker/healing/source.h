@@ -1,4 +1,4 @@
-/* sources.h - asks one copy after the other for the batches at an offset. Private to this folder.
+/* source.h - asks one copy after the other for the batches at an offset. Private to this folder.
  *
  * The order is: the other replicas, the remote storage, and then what each broker has set aside. */
 #pragma once

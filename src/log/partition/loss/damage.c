@@ -1,5 +1,5 @@
 /* damage.c - see damage.h and log/log_damage.h. */
-#include "log/partition/damage.h"
+#include "log/partition/loss/damage.h"
 
 #include "log/partition/segment_list.h"
 
@@ -187,6 +187,7 @@ bool log_may_heal(const struct log *log, int64_t offset)
 {
     const struct log_loss *loss = log_damage_from(log, offset);
     bool applies = loss != NULL && (offset < 0 || loss->start <= offset);
+    if (applies && (loss->unreadable || loss->state == LOG_LOSS_SUSPECTED)) return true;
     return log->has_copies && !(applies && loss->state == LOG_LOSS_NO_COPY);
 }
 

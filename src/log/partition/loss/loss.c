@@ -1,5 +1,5 @@
 /* loss.c - see loss.h. A crash before the marker is removed only repeats the warning. */
-#include "log/partition/loss.h"
+#include "log/partition/loss/loss.h"
 
 #include "gen/problems.h"
 #include "log/format/loss_marker.h"

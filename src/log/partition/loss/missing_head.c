@@ -1,11 +1,11 @@
 /* missing_head.c - see missing_head.h and log/log_missing_head.h. A crash before the file is
  * replaced leaves the stored leader epochs, or an earlier start that only causes a comparison. */
-#include "log/partition/missing_head.h"
+#include "log/partition/loss/missing_head.h"
 
 #include "log/log_missing_head.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
-#include "log/partition/loss.h"
+#include "log/partition/loss/loss.h"
 #include "log/partition/partition_dir.h"
 
 /* The loss, unless retention or DeleteRecords has made it obsolete, or tiered storage explains it.

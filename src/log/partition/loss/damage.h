@@ -4,7 +4,7 @@
  * Thread: the shard's. */
 #pragma once
 
-#include "log/partition/loss_list.h"
+#include "log/partition/loss/loss_list.h"
 #include "log/partition/partition.h"
 
 struct log_losses {

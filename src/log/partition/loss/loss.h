@@ -5,7 +5,7 @@
  * offline. One that has none leads with what it has. Thread: the shard's. */
 #pragma once
 
-#include "log/partition/damage.h"
+#include "log/partition/loss/damage.h"
 
 /* Once the loaded log has its topic's config, which decides whether they matter: confirm or drop
  * the losses that loading has suspected. A tiered log without its leader epochs goes offline. */

@@ -1,5 +1,5 @@
-/* sources.c - see sources.h. */
-#include "broker/healing/sources.h"
+/* source.c - see source.h. */
+#include "broker/healing/source.h"
 
 #include "broker/broker.h"
 #include "broker/tier/tier_read.h"
