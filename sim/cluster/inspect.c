@@ -122,7 +122,10 @@ static void verify_log(struct world *world,
     }
     if (partition->ledger.compacted && end <= partition->ledger.end)
         replica->verified = MAX(replica->verified, end);
-    if (replica->verified < end && !partition->ledger.compacted)
+    /* After a failed sync, only the journal may have them. The next start replays it. */
+    bool in_journal =
+        server->impaired && log->journaled_segments > 0 && replica->verified >= log->flushed;
+    if (replica->verified < end && !partition->ledger.compacted && !in_journal)
         history_violation(&world->history, "I4: %s: %s has no batch at the committed offset %lld",
                           partition->ledger.name, server->name, (long long)replica->verified);
 }

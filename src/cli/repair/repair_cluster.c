@@ -363,8 +363,9 @@ static void accept_ranges(struct cluster_run *cluster, const struct survey_parti
     }
 }
 
-static void ask_for_topic(struct repair_run *run, const struct survey_partition *partition)
+static void ask_for_topic(struct cluster_run *cluster, const struct survey_partition *partition)
 {
+    struct repair_run *run = cluster->run;
     bool damaged = false;
     for (uint32_t i = 0; i < partition->count; i++)
         damaged |= partition->copies[i].hole_end > 0 &&
@@ -416,10 +417,8 @@ static void visit_partition(struct cluster_run *cluster, const struct survey_par
     if (run->choice == CHOICE_LIST) (offline ? list_offline : list_online)(run, partition);
     if (run->choice == CHOICE_ACCEPT_LOSS && offline) accept_loss(cluster, partition);
     /* Another replica may have those offsets, so the topic must be named. */
-    if (run->choice == CHOICE_ACCEPT_LOSS && !offline && !run->topic.null)
-        accept_ranges(cluster, partition);
-    if (run->choice == CHOICE_ACCEPT_LOSS && !offline && run->topic.null)
-        ask_for_topic(run, partition);
+    if (run->choice == CHOICE_ACCEPT_LOSS && !offline)
+        (run->topic.null ? ask_for_topic : accept_ranges)(cluster, partition);
     if (run->choice == CHOICE_DELETE && (offline || is_incomplete(partition, -1)))
         cluster->offline[cluster->offline_count++] = *partition;
     if (run->choice == CHOICE_REFETCH &&

@@ -10,9 +10,8 @@
 #define LINE_BYTES_MAX 64U
 
 static const char *const words[] = {
-    [PARTITION_STATE_SCRUBBED] = "scrubbed ",
-    [PARTITION_STATE_HOLE] = "hole ",
-    [PARTITION_STATE_CORRUPT] = "corrupt ",
+    [PARTITION_STATE_SCRUBBED] = "scrubbed ", [PARTITION_STATE_HOLE] = "hole ",
+    [PARTITION_STATE_CORRUPT] = "corrupt ",   [PARTITION_STATE_UNREADABLE] = "unreadable ",
     [PARTITION_STATE_SPARSE] = "sparse ",
 };
 

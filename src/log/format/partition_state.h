@@ -8,7 +8,8 @@
  * | scrubbed TIME OFFSET | When the last whole scrub ended, in milliseconds since 1970, and  |
  * |                      | the offset that the next one has reached; -1: it has not begun    |
  * | hole START END       | No batch had the offsets from START to below END                  |
- * | corrupt START END    | The bytes of those offsets were invalid or unreadable             |
+ * | corrupt START END    | The bytes of those offsets were invalid                           |
+ * | unreadable START END | They could not be read                                            |
  * | sparse 0 END         | Compaction on another replica explains the gaps below END         |
  *
  * A reader skips the lines that it does not know. Nothing relies on the file: a range is checked
@@ -24,6 +25,7 @@ enum partition_state_kind {
     PARTITION_STATE_SCRUBBED,
     PARTITION_STATE_HOLE,
     PARTITION_STATE_CORRUPT,
+    PARTITION_STATE_UNREADABLE,
     PARTITION_STATE_SPARSE,
 };
 

@@ -55,6 +55,7 @@ bool log_state_store(struct log *log)
     for (uint32_t i = 0; i < RANGES_MAX && (range = log_damaged_range(log, i)) != NULL; i++) {
         enum partition_state_kind kind =
             range->place == LOG_LOSS_HOLE ? PARTITION_STATE_HOLE : PARTITION_STATE_CORRUPT;
+        if (range->unreadable) kind = PARTITION_STATE_UNREADABLE;
         partition_state_print(&job->text,
                               (struct partition_state_line){kind, range->start, range->end});
     }

@@ -92,7 +92,10 @@ static int load_note_missing(struct load *load, const struct load_base *at, bool
     load->missing_last = at->base;
     int64_t hole_end = load_hole_end(load, at, has_earlier);
     load->lacks_segments |= hole_end < 0;
-    return hole_end < 0 ? 0 : load_suspect(load, LOG_LOSS_HOLE, at->base, hole_end);
+    return hole_end < 0 ? 0
+                        : load_suspect(load, (struct log_loss){.start = at->base,
+                                                               .end = hole_end,
+                                                               .place = LOG_LOSS_HOLE});
 }
 
 /* Remove the indexes whose segment is missing. Snapshots stay. */

@@ -162,7 +162,7 @@ MUST_USE int load_judge(struct load *load);
 MUST_USE bool load_adopt_losses(const struct load *load);
 
 /* load_loss.c: add a suspected range to `found`, unless it is there. 0 or -ENOMEM. */
-MUST_USE int load_suspect(struct load *load, enum log_loss_place place, int64_t start, int64_t end);
+MUST_USE int load_suspect(struct load *load, struct log_loss range);
 
 /* load_holes.c: once the log has its segments and offsets, add its holes to `found`. 0 or -errno.
  */

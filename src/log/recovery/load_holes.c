@@ -124,7 +124,8 @@ int load_find_holes(struct load *load)
         if (io_is_shortage(compacted)) return compacted;
         if (compacted > 0) return 0;
         found = true;
-        int error = load_suspect(load, LOG_LOSS_HOLE, end, next_base);
+        int error = load_suspect(
+            load, (struct log_loss){.start = end, .end = next_base, .place = LOG_LOSS_HOLE});
         if (error < 0) return error;
     }
     return 0;

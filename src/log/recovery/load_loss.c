@@ -48,11 +48,11 @@ int load_read_missing_head(struct load *load)
     return error;
 }
 
-int load_suspect(struct load *load, enum log_loss_place place, int64_t start, int64_t end)
+int load_suspect(struct load *load, struct log_loss range)
 {
     for (uint32_t i = 0; i < load->found.count; i++)
-        if (load->found.items[i].start < end && start < load->found.items[i].end) return 0;
-    struct log_loss range = {.start = start, .end = end, .place = place};
+        if (load->found.items[i].start < range.end && range.start < load->found.items[i].end)
+            return 0;
     return loss_list_add(load->mem, &load->found, &range) ? 0 : -ENOMEM;
 }
 
@@ -71,8 +71,12 @@ static int take_state_line(void *context, struct partition_state_line line)
     int64_t start = MAX(line.first, load->log->segments[0]->base);
     int64_t end = MIN(line.second, load->end);
     if (start >= end) return 0;
-    return load_suspect(load, line.kind == PARTITION_STATE_HOLE ? LOG_LOSS_HOLE : LOG_LOSS_CORRUPT,
-                        start, end);
+    return load_suspect(
+        load, (struct log_loss){.start = start,
+                                .end = end,
+                                .place = line.kind == PARTITION_STATE_HOLE ? LOG_LOSS_HOLE
+                                                                           : LOG_LOSS_CORRUPT,
+                                .unreadable = line.kind == PARTITION_STATE_UNREADABLE});
 }
 
 static struct log_evidence evidence_of(const struct load *load)

@@ -144,7 +144,10 @@ static enum scan_result load_skip(struct load *load,
     int64_t end =
         walk.damage.end == INT64_MAX && all_deleted ? load->recovery_point : walk.damage.end;
     if (!load_may_skip(load, end)) return SCAN_BAD;
-    scan->error = load_suspect(load, LOG_LOSS_CORRUPT, load->end, end);
+    scan->error = load_suspect(load, (struct log_loss){.start = load->end,
+                                                       .end = end,
+                                                       .place = LOG_LOSS_CORRUPT,
+                                                       .unreadable = walk.damage.unreadable});
     scan->at = walk.at_bytes;
     load->end = end;
     return scan->error < 0 ? SCAN_FAILED : SCAN_BATCH;

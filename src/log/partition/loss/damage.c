@@ -187,7 +187,7 @@ bool log_may_heal(const struct log *log, int64_t offset)
 {
     const struct log_loss *loss = log_damage_from(log, offset);
     bool applies = loss != NULL && (offset < 0 || loss->start <= offset);
-    if (applies && (loss->unreadable || loss->state == LOG_LOSS_SUSPECTED)) return true;
+    if (applies && loss->unreadable) return true;
     return log->has_copies && !(applies && loss->state == LOG_LOSS_NO_COPY);
 }
 
