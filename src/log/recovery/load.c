@@ -659,6 +659,7 @@ int log_load_start(struct log *log)
     load->wall_ms = io_wall_ms(logs->io);
     load->asked = log->topic_id;
     load->configured = log->configured;
+    load->has_copies = log->has_copies;
     load->after_clean_shutdown = log->directory->clean && !load->unclean;
     load->head_is_known = log->kind != LOG_KIND_REPLICA || log->modified;
     load->puts_back = log->next_load == LOG_LOAD_PUT_BACK;

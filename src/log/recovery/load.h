@@ -46,6 +46,7 @@ struct load {
     bool has_dir;        /* The partition directory exists. */
     bool epochs_rebuild; /* leader-epoch-checkpoint is missing or invalid. */
     bool configured;     /* `config` is the topic's. */
+    bool has_copies;     /* log_set_has_copies(), when the load began. */
     bool tiered;         /* log_may_be_tiered(). */
     bool lost_snapshot;  /* See log_lost_snapshot(). */
     bool found_at_start; /* Its directory is older than this process. */

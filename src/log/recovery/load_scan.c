@@ -500,7 +500,7 @@ static int replay_feed(struct load *load)
 int load_producers_replay(struct load *load, int64_t from, int64_t to)
 {
     /* A skipped or corrupt batch can hide an open transaction, so another copy is better. */
-    load->scan.crc = load->log->has_copies && !load->accepts_damage;
+    load->scan.crc = load->has_copies && !load->accepts_damage;
     int error = from < to ? load_each(load, from, to, replay_feed) : 0;
     load->scan.crc = false;
     load_note_gap(load, to);
