@@ -24,6 +24,8 @@ static inline void script_heal(struct crash_run *run)
 {
     script_transactions(run); /* Ends with a stop. */
     if (dead(run) || !start(run) || !open_log(run, false)) return;
+    /* A marker whose write has failed is gone, and the next append takes its offset. */
+    model_aborted_cut(run->model, MAX(log_end_assigned(run->log), run->model->durable));
     struct disk_path path = disk_join(run->rig->dir, "t-0/00000000000000000000.log");
     const uint64_t bit = (uint64_t)BATCH_HEADER_BYTES * 8;
     if (!sim_node_rot(run->node, path.text, bit)) return;
