@@ -7,6 +7,9 @@ from scripts.topics import config, gone, made, topic
 
 PRODUCE_VERSIONS = range(3, 14)
 NOW = int(time.time() * 1000)  # The same for both.
+# A script may run up to 25 minutes after NOW. Until then, NOW stays inside the window, and NOW + OUTSIDE_MS stays
+# between the window and the default limit of an hour.
+WINDOW_MS, OUTSIDE_MS = 30 * 60000, 59 * 60000
 
 
 def produce(side, name, data, version=9, acks=-1, partition=0, timeout=10000, tid=None, quiet=False, tell=None):
@@ -146,10 +149,10 @@ def script_produce_packed(side):
 
 def script_produce_configured(side):
     made(side, topic("compacted", Configs=[config("cleanup.policy", "compact")]), topic("stamped", Configs=[config("message.timestamp.type", "LogAppendTime")]),
-         topic("small", Configs=[config("max.message.bytes", "200")]), topic("old", Configs=[config("message.timestamp.before.max.ms", "1000"), config("message.timestamp.after.max.ms", "1000")]),
+         topic("small", Configs=[config("max.message.bytes", "200")]), topic("old", Configs=[config("message.timestamp.before.max.ms", str(WINDOW_MS)), config("message.timestamp.after.max.ms", str(WINDOW_MS))]),
          topic("gzipped", Configs=[config("compression.type", "gzip")]), topic("two", Configs=[config("min.insync.replicas", "2")]), topic("tiny", Configs=[config("segment.bytes", "1048576"), config("max.message.bytes", "3000000")]),
          topic("plain", Configs=[config("compression.type", "uncompressed")]),
-         topic("keyed-old", Configs=[config("cleanup.policy", "compact"), config("message.timestamp.before.max.ms", "1000")]),
+         topic("keyed-old", Configs=[config("cleanup.policy", "compact"), config("message.timestamp.before.max.ms", str(WINDOW_MS))]),
          topic("gzipped-9", Configs=[config("compression.type", "gzip"), config("compression.gzip.level", "9")]))
     produce(side, "compacted", batch(), tell="no key")
     produce(side, "compacted", batch(records=[record(key=b"k", offset=0), record(offset=1), record(offset=2)]), tell="some keys")
@@ -164,10 +167,10 @@ def script_produce_configured(side):
         produce(side, "small", batch(values=(b"x" * size,)), tell=f"{size} bytes")
     produce(side, "small", batch() + batch(values=(b"x" * 300,)), tell="one of two too large")
     produce(side, "small", batch() + batch() + batch() + batch(), tell="four that are too large together")
-    for ms, tell in ((NOW - 60000, "old"), (NOW + 60000, "early"), (NOW, "now"), (-1, "none")):
+    for ms, tell in ((NOW - OUTSIDE_MS, "old"), (NOW + OUTSIDE_MS, "early"), (NOW, "now"), (-1, "none")):
         produce(side, "old", batch(first_ms=ms), tell=tell)
-    produce(side, "old", batch(records=[record(offset=0), record(offset=1, ms=-90000), record(offset=2), record(offset=3, ms=90000)], first_ms=NOW, max_ms=NOW + 90000), tell="some of them")
-    produce(side, "keyed-old", batch(records=[record(offset=0), record(key=b"k", offset=1, ms=-90000)], first_ms=NOW), tell="no key, then old")
+    produce(side, "old", batch(records=[record(offset=0), record(offset=1, ms=-OUTSIDE_MS), record(offset=2), record(offset=3, ms=OUTSIDE_MS)], first_ms=NOW, max_ms=NOW + OUTSIDE_MS), tell="some of them")
+    produce(side, "keyed-old", batch(records=[record(offset=0), record(key=b"k", offset=1, ms=-OUTSIDE_MS)], first_ms=NOW), tell="no key, then old")
     records = [record(b"x" * 500, offset=i) for i in range(3)]
     produce(side, "gzipped-9", batch(records=records, compress=gzip.compress(b"".join(records), 1, mtime=0), attributes=1), tell="gzip of another level")
     read(side, "gzipped-9")
