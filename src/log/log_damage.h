@@ -106,6 +106,9 @@ void log_scrub(struct log *log);
  */
 uint64_t log_scrub_left_bytes(const struct log *log);
 
+/* The ranges that this process has healed since the last log_scrub(). */
+uint32_t log_healed_ranges(const struct log *log);
+
 /* Of a shard, since startup. */
 struct logs_damage_totals {
     uint64_t scrubbed_bytes;

@@ -60,6 +60,7 @@ static void partition_changed(struct coordinator *c, const struct image_change *
     if ((uint32_t)change->partition >= c->part_count) return;
     struct coordinator_part *part = c->parts[change->partition];
     part->failed = false;
+    part->damaged &= now != NULL && now->leader == c->node->options.node_id;
     if (now == NULL || now->leader != c->node->options.node_id)
         coordinator_part_resign(part, "this broker is no longer the leader");
     else if (now->leader_epoch - 1 >
@@ -146,7 +147,8 @@ enum kafka_error coordinator_status(const struct coordinator_part *part)
 {
     if (part->state == PART_ACTIVE) return KAFKA_NONE;
     if (part->state == PART_LOADING) return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
-    return part->coordinator->stopped ? KAFKA_COORDINATOR_NOT_AVAILABLE : KAFKA_NOT_COORDINATOR;
+    if (part->coordinator->stopped || part->damaged) return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    return KAFKA_NOT_COORDINATOR;
 }
 
 enum kafka_error coordinator_find(struct coordinator *coordinator,

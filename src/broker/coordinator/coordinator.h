@@ -129,7 +129,7 @@ struct coordinator_part *coordinator_at(struct coordinator *coordinator, uint32_
 struct node *coordinator_node(const struct coordinator_part *part);
 
 /* NONE if it is active; else COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR or, when the node is
- * stopping, COORDINATOR_NOT_AVAILABLE. */
+ * stopping or the log waits for healing, COORDINATOR_NOT_AVAILABLE. */
 MUST_USE enum kafka_error coordinator_status(const struct coordinator_part *part);
 
 /* Changes whenever the partition stops being active. Work that spans iterations saves it, and may

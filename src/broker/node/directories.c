@@ -546,6 +546,20 @@ static int directories_check_data(struct node *node, const bool *missing)
     return -ENOENT;
 }
 
+/* An invalid meta.properties gives no cluster id, but its directory must not pass for a new one. */
+static int directories_check_identity(struct node *node)
+{
+    const char *path = node->options.log_dirs[node->options.metadata_dir];
+    struct log_meta meta;
+    if (node->process->cluster_id[0] != '\0' ||
+        log_meta_read(node->io, path, &meta) != LOG_META_INVALID)
+        return 0;
+    say(node->say, SAY_ERROR, SAY_IN_NODE,
+        "\"%s/meta.properties\" is not valid: it must have version=1, cluster.id and node.id" SEE_META_PROPERTIES_INVALID,
+        path);
+    return -EINVAL;
+}
+
 int directories_open(struct node *node, uint32_t *were_empty)
 {
     const struct node_options *options = &node->options;
@@ -557,6 +571,7 @@ int directories_open(struct node *node, uint32_t *were_empty)
         result = directories_read(node, options->log_dirs[i], step > 0 && !missing[metadata],
                                   &missing[i]);
     }
+    if (result == 0) result = directories_check_identity(node);
     if (result == 0) result = directories_check_metadata(node, missing[metadata]);
     if (result == 0) result = directories_check_voter(node, missing[metadata]);
     if (result == 0) result = directories_check_data(node, missing);

@@ -47,10 +47,13 @@ static void add_replica(struct request *request, directory_result *first, struct
     if (offline) (void)!replica_open(replica);
     struct replica_copy copy = repair_copy_of(replica);
     bool usable = copy.condition == COPY_INTACT || copy.condition == COPY_OPENING;
-    if (replica->log != NULL)
+    if (replica->log != NULL) {
+        copy.healed_ranges = log_healed_ranges(replica->log);
         copy.scrub_left_bytes =
             MAX(log_scrub_left_bytes(replica->log), replica_damage_is_busy(replica));
-    if (usable && !offline && copy.hole_end == 0 && copy.scrub_left_bytes == 0) return;
+    }
+    bool has_news = copy.hole_end > 0 || copy.scrub_left_bytes > 0 || copy.healed_ranges > 0;
+    if (usable && !offline && !has_news) return;
     add_entry(
         request, first, image_topic_by_id(replica->node->image, replica->topic_id)->name,
         (partition_result){.partition_index = replica->partition,

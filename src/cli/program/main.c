@@ -109,7 +109,10 @@ static int print_help(struct cli *cli, int argc, char **argv)
     } else if (family != NULL && argc == 1) {
         cli_family_help(&cli->out, family);
     } else if (argc > 1 || !help_problems(&cli->out, argv[0])) {
-        return unknown_command(argc, argv);
+        int code = unknown_command(argc, argv);
+        if (argc == 1 && strchr(argv[0], '-') != NULL)
+            fprintf(stderr, "hint: `dohle help problems` lists the names of problems\n");
+        return code;
     }
     return (int)cli_flush(cli);
 }

@@ -208,8 +208,8 @@ int findings_end(struct repair_run *run)
         JSON_PUT(&run->json, JSON_END, JSON_BOOL("ok", ok));
         json_writer_end_line(&run->json);
     } else if (run->choice == CHOICE_LIST && run->problem_count > 0) {
-        out_format(out, "%d problem%s; nothing was changed\n", run->problem_count,
-                   run->problem_count == 1 ? "" : "s");
+        out_format(out, "%d problem%s%s\n", run->problem_count, run->problem_count == 1 ? "" : "s",
+                   run->done_count == 0 ? "; nothing was changed" : "");
     } else if (ok && run->done_count == 0 && (run->choice != CHOICE_LIST || run->note_count == 0)) {
         out_text(out, run->choice == CHOICE_LIST ? "nothing needs a repair\n" : "nothing to do\n");
     }

@@ -106,6 +106,9 @@ void repair_add_option(char *command, size_t capacity, struct repair_option opti
 /* A note for each broker that is scrubbing selected replicas. */
 void repair_list_scrubs(struct repair_run *run, const struct survey *survey);
 
+/* After repair_scrub(): a line for each broker that has healed selected replicas. */
+void repair_list_healed(struct repair_run *run, const struct survey *survey);
+
 /* Wait until no broker checks or heals a selected replica, and take the survey again. This renews
  * the talk and its metadata. False: it failed, which was reported. */
 MUST_USE bool repair_await_brokers(struct repair_run *run, struct survey *survey);

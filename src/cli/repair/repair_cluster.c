@@ -358,8 +358,10 @@ static void accept_ranges(struct cluster_run *cluster, const struct survey_parti
             (long long)copy->hole_end - 1);
         for (uint32_t k = 0; k < partition->count; k++)
             if (partition->copies[k].condition == COPY_DOWN)
-                findings_fact(cluster->run, "Broker %d is down, so it was not asked for them.",
-                              partition->copies[k].broker);
+                findings_fact(
+                    cluster->run,
+                    "Broker %d is down, so it was not asked for them. For corrupt offsets, this request waits until that broker returns or is removed from the partition. To withdraw it, restart broker %d.",
+                    partition->copies[k].broker, copy->broker);
     }
 }
 
@@ -534,6 +536,7 @@ static int run_connected(struct repair_run *run, struct talk *talk)
     if (scrubs) run->choice = CHOICE_LIST;
     const struct metadata_response *metadata = talk->metadata;
     findings_begin(run);
+    if (scrubs) repair_list_healed(run, &cluster.survey);
     if (run->name == NULL && !visit_partitions(&cluster, metadata))
         run->failed = cli_fail(run->cli, CLI_FAILED, "out of memory") != CLI_OK;
     else if (run->choice == CHOICE_LIST || run->choice == CHOICE_DELETE)

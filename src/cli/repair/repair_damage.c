@@ -8,10 +8,11 @@
 #define POLL_MIN_US 50000U
 #define POLL_MAX_US 2000000U
 
-/* What the selected replicas of one broker still have to do. */
+/* What the selected replicas of one broker still have to do, and what they have healed. */
 struct backlog {
     const struct repair_run *run;
     uint64_t replicas, bytes;
+    uint64_t healed_ranges;
 };
 
 static bool selects(const struct repair_run *run, struct view topic, int32_t partition)
@@ -26,8 +27,9 @@ static void count_copy(void *context,
                        const struct replica_copy *copy)
 {
     struct backlog *backlog = context;
-    if (copy->scrub_left_bytes == 0 || !selects(backlog->run, topic, partition)) return;
-    backlog->replicas++;
+    if (!selects(backlog->run, topic, partition)) return;
+    backlog->healed_ranges += copy->healed_ranges;
+    backlog->replicas += copy->scrub_left_bytes > 0;
     backlog->bytes += copy->scrub_left_bytes;
 }
 
@@ -49,6 +51,17 @@ void repair_list_scrubs(struct repair_run *run, const struct survey *survey)
                       survey->brokers[i].id, (unsigned long long)backlog.replicas,
                       backlog.replicas == 1 ? "replica" : "replicas",
                       client_bytes_text(backlog.bytes, size));
+    }
+}
+
+void repair_list_healed(struct repair_run *run, const struct survey *survey)
+{
+    for (int32_t i = 0; i < survey->broker_count; i++) {
+        uint64_t count = backlog_of(run, &survey->brokers[i]).healed_ranges;
+        if (count > 0)
+            findings_done(run, "broker %d has healed %llu damaged %s; its log names the files",
+                          survey->brokers[i].id, (unsigned long long)count,
+                          count == 1 ? "range" : "ranges");
     }
 }
 

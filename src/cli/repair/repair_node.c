@@ -158,6 +158,15 @@ static void list_disk(struct node_run *node, const char *path)
         "Otherwise start the node. If it refuses, its error says how to format the directory.");
 }
 
+static void list_invalid_identity(struct node_run *node, const char *path)
+{
+    struct log_meta meta;
+    if (log_meta_read(node->io, path, &meta) != LOG_META_INVALID) return;
+    findings_name(node->run, PROBLEM_META_PROPERTIES_INVALID);
+    findings_problem(node->run, "%s/meta.properties is corrupt, and was not replaced.", path);
+    findings_repair(node->run, PROBLEM_META_PROPERTIES_INVALID);
+}
+
 static void visit_identity(struct node_run *node)
 {
     struct repair_run *run = node->run;
@@ -168,6 +177,7 @@ static void visit_identity(struct node_run *node)
     for (uint32_t i = 0; i < node_dir_count(&node->options); i++) {
         const char *path = node->options.log_dirs[i];
         if (!found.lost[i] && run->choice == CHOICE_LIST) list_disk(node, path);
+        if (run->choice == CHOICE_RESTORE_META) list_invalid_identity(node, path);
         if (!found.lost[i]) continue;
         if (error < 0) {
             fail(node, "write meta.properties in", path, error);
@@ -194,15 +204,15 @@ static void list_metadata(struct node_run *node)
     findings_name(run, state == DIRECTORIES_METADATA_ELSEWHERE ? PROBLEM_METADATA_LOG_DAMAGED
                                                                : PROBLEM_METADATA_LOG_LOST);
     findings_problem(
-        run, "The metadata log in %s is missing or incomplete, so the node does not start.", path);
-    findings_choice(run, NULL, "If its files still exist, put them back. That loses nothing.");
+        run,
+        "The metadata log in %s is missing, incomplete or corrupt, so the node does not start.",
+        path);
     if (state == DIRECTORIES_METADATA_ELSEWHERE) {
-        findings_choice(
-            run, NULL,
-            "Otherwise let the node fetch it from the other voters, which loses nothing either. Start the node; its error has the `dohle format` command for that. The cluster id is %s.",
-            meta.cluster_id);
-        return;
+        findings_fact(run, "The cluster id is %s.", meta.cluster_id);
+        findings_repair(run, PROBLEM_METADATA_LOG_DAMAGED);
     }
+    findings_choice(run, NULL, "If its files were moved, put them back. That loses nothing.");
+    if (state == DIRECTORIES_METADATA_ELSEWHERE) return;
     findings_choice(
         run, NULL,
         "If the cluster has another broker, stop that broker, and run this command with --copy-metadata-from and that broker's log directory.");

@@ -31,6 +31,7 @@ struct replica_copy {
     int64_t known_start, known_end; /* The records that it is known to have had. */
     int64_t local_start; /* If above `start`, it relies on remote storage for those in between. */
     uint64_t scrub_left_bytes; /* At least 1 while it checks or heals segments. */
+    uint32_t healed_ranges;    /* Since an operator last started a scrub of it. */
     bool heals;                /* Its release heals damaged ranges. Set by repair_copy_read(). */
 };
 

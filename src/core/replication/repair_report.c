@@ -33,13 +33,15 @@ struct view repair_copy_write(struct arena *arena,
     const int64_t offsets[OFFSETS] = {copy->start,      copy->end,         copy->hole_start,
                                       copy->hole_end,   copy->known_start, copy->known_end,
                                       copy->local_start};
-    uint8_t value[OFFSETS_AT + sizeof(offsets) + sizeof(eligible) + sizeof(copy->scrub_left_bytes)];
+    enum { SCRUB_AT = OFFSETS_AT + sizeof(offsets) + sizeof(eligible) };
+    uint8_t value[SCRUB_AT + sizeof(copy->scrub_left_bytes) + sizeof(copy->healed_ranges)];
     value[0] = (uint8_t)copy->condition;
     store_be32(value + 1, (uint32_t)copy->last_epoch);
     for (size_t i = 0; i < OFFSETS; i++)
         store_be64(value + OFFSETS_AT + i * sizeof(offsets[0]), (uint64_t)offsets[i]);
     store_be64(value + OFFSETS_AT + sizeof(offsets), eligible);
-    store_be64(value + OFFSETS_AT + sizeof(offsets) + sizeof(eligible), copy->scrub_left_bytes);
+    store_be64(value + SCRUB_AT, copy->scrub_left_bytes);
+    store_be32(value + SCRUB_AT + sizeof(copy->scrub_left_bytes), copy->healed_ranges);
     return tagged_field_encode(arena, TAG, view_of(value, sizeof(value)));
 }
 
@@ -61,6 +63,7 @@ bool repair_copy_read(struct view tags, struct replica_copy *copy, uint64_t *eli
     *eligible = reader_be64(&in);
     copy->heals = reader_left(&in) > 0;
     copy->scrub_left_bytes = copy->heals ? reader_be64(&in) : 0;
+    copy->healed_ranges = copy->heals ? reader_be32(&in) : 0;
     return in.fault == READER_OK;
 }
 

@@ -6,15 +6,17 @@
  *   DescribeLogDirs response, partition, tag 10020   a replica: int8 condition, int32 last epoch,
  *                                                    seven int64 as in struct replica_copy,
  *                                                    int64 bit set of the eligible replicas, and
- *                                                    int64 bytes left to scrub (not in 0.3)
+ *                                                    since 0.4 int64 bytes left to scrub and int32
+ *                                                    healed ranges
  *   DescribeLogDirs response, partition, tag 10021   set-aside records: int64 first offset
  *   AlterReplicaLogDirs request, tag 10020           int8 action
  *   OffsetForLeaderEpoch, partition, tag 10020       request: int8 0; response: the leader's
  * replica
  *
- * Such a DescribeLogDirs response lists only the replicas that are not intact, have damaged ranges,
- * are being scrubbed or have no leader, all under the first log directory. For set-aside records,
- * the topic is the name of the entry in its log directory, and the partition is -1.
+ * Such a DescribeLogDirs response lists only the replicas that are not intact, have damaged or
+ * healed ranges, are being scrubbed or have no leader, all under the first log directory. For
+ * set-aside records, the topic is the name of the entry in its log directory, and the partition is
+ * -1.
  *
  * Apache Kafka and earlier releases ignore the fields, and leave out that of the response. Pure. */
 #pragma once

@@ -280,6 +280,7 @@ static void replace_ranges(struct rewrite *job)
 static void report(const struct rewrite *job, const struct segment *segment)
 {
     job->logs->healing->totals.healed_ranges += job->healed_ranges;
+    job->log->losses->healed += job->healed_ranges;
     if (job->lost_count > 0)
         log_report(job->log, "goes on without %lld offsets of \"%s\", whose loss was accepted",
                    (long long)job->lost_count, segment_path(segment).text);

@@ -152,9 +152,15 @@ void log_scrub(struct log *log)
     struct segment_check *running = log->logs->healing->scrub.check;
     if (running != NULL && running->log == log) running->outdated = true;
     if (!log->has_dir) return;
+    if (log->losses != NULL) log->losses->healed = 0;
     log->scrub.offset = 0;
     enqueue(log);
     io_wake(log->logs->io);
+}
+
+uint32_t log_healed_ranges(const struct log *log)
+{
+    return log->losses == NULL ? 0 : log->losses->healed;
 }
 
 uint64_t log_scrub_left_bytes(const struct log *log)

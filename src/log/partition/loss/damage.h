@@ -14,6 +14,7 @@ struct log_losses {
     int64_t suspect_ms; /* Monotonic: no suspected range is checked earlier. */
     int64_t recheck_ms; /* Monotonic: when the other ranges are checked again. */
     int64_t rechecked;  /* The base offset of the segment that was checked last. */
+    uint32_t healed;    /* See log_healed_ranges(). */
     bool check_fails; /* The last one could not read the segment for another reason than damage. */
     bool unstored;    /* The ranges differ from those in the partition's state file. */
     /* With LOG_LOSS_CORRUPT_TAIL, the log is not loaded. Its readable records begin here. */
