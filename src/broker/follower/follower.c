@@ -577,6 +577,10 @@ static void verify(struct follower *follower, const struct fetch_response_partit
     throttle_record(replica, THROTTLE_FOLLOWER, data->records.size, is_in_sync(follower));
     follower->fetcher->all->fetched_bytes += data->records.size;
     follower->verified_end = result.end;
+    if (result.corrupt) {
+        follower_fail(follower, "the leader sent a corrupt batch; see `dohle repair`");
+        return;
+    }
     note_offsets(follower, data);
     bool has_more = result.end < log_end_assigned(replica->log);
     bool is_uncommitted = has_more && result.end >= data->high_watermark;

@@ -3,6 +3,17 @@
 
 #include "record/batch.h"
 
+/* Leader epochs never fall, so another one between two batches of the same epoch is damaged. `rest`
+ * follows the batch, which begins at `offset`. */
+static bool has_damaged_epoch(const struct log *log, int64_t offset, struct batch_scan rest)
+{
+    struct batch_header next;
+    struct view batch;
+    return batch_next(&rest, &next, &batch) && next.leader_epoch >= 0 &&
+           next.leader_epoch == log_epoch_at(log, offset - 1) &&
+           next.leader_epoch == log_epoch_at(log, next.base_offset);
+}
+
 struct verify_result verify_tail(const struct log *log, int64_t offset, struct view records)
 {
     struct verify_result result = {.end = offset};
@@ -11,9 +22,17 @@ struct verify_result verify_tail(const struct log *log, int64_t offset, struct v
     struct view batch;
     int64_t end = log_end_assigned(log);
     while (result.end < end && !result.differs && batch_next(&scan, &header, &batch)) {
+        result.corrupt = !batch_crc_valid(&header, batch);
+        if (result.corrupt) break;
         int64_t last = MIN(batch_last_offset(&header), end - 1);
-        result.differs = last < result.end || header.leader_epoch != log_epoch_at(log, last);
-        result.skips = result.differs && header.base_offset > result.end;
+        bool follows_gap = header.base_offset > result.end;
+        bool differs =
+            last < result.end || (header.leader_epoch != log_epoch_at(log, last) &&
+                                  (follows_gap || !has_damaged_epoch(log, result.end, scan)));
+        /* The leader has checked only the first batch, so no other one may decide. */
+        if (result.end > offset && (differs || (follows_gap && last == end - 1))) break;
+        result.differs = differs;
+        result.skips = differs && follows_gap;
         if (!result.differs) result.end = last + 1;
     }
     return result;

@@ -11,9 +11,11 @@ struct verify_result {
     int64_t end;  /* The logs agree below this offset. */
     bool differs; /* The leader's next batch is not in the local log. */
     bool skips;   /* That batch begins above `end`, so the leader has no record there. */
+    bool corrupt; /* The leader's next batch has a wrong CRC, so it proves nothing. */
 };
 
-/* `records` were fetched at `offset`, below which the logs are known to agree. O(batches). */
+/* `records` were fetched at `offset`, below which the logs are known to agree. It may stop
+ * before their end without a difference: fetch again from `end`. O(bytes). */
 struct verify_result verify_tail(const struct log *log, int64_t offset, struct view records);
 
 /* The size of `records` without a last batch that follows a gap. No CRC covers its base offset, and

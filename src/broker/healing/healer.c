@@ -14,6 +14,7 @@
 #include <errno.h>
 
 #include "broker/broker.h"
+#include "broker/healing/notice.h"
 #include "broker/healing/patch.h"
 #include "broker/healing/source.h"
 #include "gen/problems.h"
@@ -50,6 +51,11 @@ struct healer {
     bool has_intact_peer;  /* A replica in the ISR has sent batches of it, and has no damage. */
     struct heal_search search;
     int64_t resume; /* The lowest offset above `offset` that a source may have. */
+    struct {        /* The replica with the most bytes from `offset` on, while all have too few. */
+        enum { FULLEST_NONE, FULLEST_SO_FAR, FULLEST_CHOSEN } state;
+        int32_t broker;
+        uint32_t bytes;
+    } fullest;
     struct heal_splice splice;
     struct source source;
     struct patch patch; /* In HEALER_WRITING: what is still to be put. */
@@ -157,6 +163,7 @@ static void begin_search(struct healer *healer, const struct replica *replica, i
     healer->offset = offset;
     healer->resume = healer->range.end;
     healer->is_streak = false;
+    healer->fullest.state = FULLEST_NONE;
     source_first(&healer->source, replica);
     healer->state = HEALER_SEEKING;
 }
@@ -260,6 +267,23 @@ static int64_t end_range(struct healer *healer,
     return GO_ON;
 }
 
+/* A replica may have fewer bytes than the range had because of compaction, or because it has lost
+ * them too. So such a patch counts only once no other replica has had more. */
+static bool defers_patch(struct healer *healer, const struct log_loss *range)
+{
+    uint32_t bytes = healer->patch.found.batches.size;
+    if (!range->sparse || healer->source.kind != SOURCE_REPLICA ||
+        healer->fullest.state == FULLEST_CHOSEN || healer->patch.found.end < range->end ||
+        healer->splice.fetched_bytes + bytes >= MAX(healer->splice.had_bytes, 1U))
+        return false;
+    if (healer->fullest.state == FULLEST_NONE || bytes > healer->fullest.bytes) {
+        healer->fullest.broker = healer->source.broker;
+        healer->fullest.bytes = bytes;
+    }
+    healer->fullest.state = FULLEST_SO_FAR;
+    return true;
+}
+
 static void take_response(struct healer *healer,
                           struct replica *replica,
                           const struct log_loss *range)
@@ -275,7 +299,7 @@ static void take_response(struct healer *healer,
         .in_sync = peer_in_isr && is_in_isr(replica, replica->node->options.node_id),
     };
     healer->patch = patch_of(&request, source->batches);
-    if (healer->patch.found.end > healer->offset) {
+    if (healer->patch.found.end > healer->offset && !defers_patch(healer, range)) {
         healer->has_intact_peer |= peer_in_isr && !source->has_damage;
         log_damage_sought(replica->log, range->start, LOG_LOSS_CERTAIN);
         healer->state = HEALER_WRITING;
@@ -308,6 +332,10 @@ static int64_t seek(struct healer *healer, struct replica *replica, const struct
 {
     struct source *source = &healer->source;
     if (healer->offset >= range->end) return end_range(healer, replica, range);
+    if (source->kind != SOURCE_REPLICA && healer->fullest.state == FULLEST_SO_FAR) {
+        healer->fullest.state = FULLEST_CHOSEN;
+        source_return(source, healer->fullest.broker);
+    }
     if (source->kind == SOURCE_NONE) {
         healer->is_whole = false;
         begin_search(healer, replica, healer->resume);
@@ -426,13 +454,14 @@ static int64_t step(struct node *node)
 int64_t healer_turn(struct node *node)
 {
     if (list_empty(&node->replicas->damaged) && node->replicas->healer == NULL) return INT64_MAX;
+    int64_t notice_ms = notices_turn(node);
     int64_t next_ms = GO_ON;
     for (uint32_t i = 0; i < STEPS_PER_TURN && next_ms == GO_ON; i++)
         next_ms = step(node);
     if (next_ms != GO_ON && node->replicas->healer != NULL &&
         node->replicas->healer->state == HEALER_IDLE)
         healer_free(node);
-    return next_ms;
+    return MIN(next_ms, notice_ms);
 }
 
 void healer_free(struct node *node)

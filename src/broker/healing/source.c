@@ -68,6 +68,13 @@ void source_first(struct source *source, const struct replica *replica)
     source_next(source, replica);
 }
 
+void source_return(struct source *source, int32_t broker)
+{
+    source_clear(source);
+    source->kind = SOURCE_REPLICA;
+    source->broker = broker;
+}
+
 /* ---- another replica ------------------------------------------------------------------------- */
 
 static void fetched(struct partition_reader *reader, int16_t error, struct buf *buf)

@@ -42,6 +42,9 @@ struct source {
 void source_first(struct source *source, const struct replica *replica);
 void source_next(struct source *source, const struct replica *replica);
 
+/* Go back to the replica on this broker. Not in SOURCE_ASKING. */
+void source_return(struct source *source, int32_t broker);
+
 /* Ask for the batches from `offset` on. The remote storage can leave the state SOURCE_UNASKED: call
  * again soon. The replica's log is open. */
 void source_ask(struct source *source, struct replica *replica, int64_t offset);

@@ -28,6 +28,7 @@ void replica_damage_review(struct replica *replica)
     if (log_damaged_range(replica->log, 0) == NULL) return;
     if (list_empty(&replica->damage.link)) list_append(&replicas->damaged, &replica->damage.link);
     replica->damage.search_ms = replicas->damaged_ms = 0;
+    replica->damage.notice_ms = replicas->notice_ms = 0;
     replica->damage.attempts = 0;
     io_wake(replica->node->io);
 }
@@ -117,7 +118,8 @@ bool replica_damage_respond_if_requested(struct request *request,
     if (!auth_is_broker(request)) out->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
     struct replica *replica = replica_find(node, wanted.topic_id, wanted.partition);
     if (out->error_code == KAFKA_NONE && replica != NULL) replica_damage_lend(replica);
-    bool reads = out->error_code == KAFKA_NONE && node->index == 0;
+    bool reads =
+        out->error_code == KAFKA_NONE && node->index == 0 && wanted.offset != HEAL_KEEP_ONLY;
     struct lookup *lookup =
         reads && !process_closing(node->process) ? mem_get(node->mem, sizeof(*lookup)) : NULL;
     if (lookup == NULL) {

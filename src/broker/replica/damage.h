@@ -15,6 +15,7 @@ struct request;
 struct replica_damage {
     struct list link;     /* In replicas.damaged while its log has damaged ranges. */
     int64_t search_ms;    /* When their copies are sought next. */
+    int64_t notice_ms;    /* When the other replicas are told of them next. */
     uint32_t attempts;    /* Searches since the ranges last changed. */
     const char *obstacle; /* Static: why the last search has left one unhealed; or NULL. */
     int64_t hand_over_ms; /* When it hands over, if it still leads with damage; 0: not planned. */

@@ -119,6 +119,7 @@ struct replicas {
     bool has_outdated;      /* and whether there were any. */
     struct list damaged;    /* Those with damaged ranges, for healing/, */
     int64_t damaged_ms;     /* and when the first of them is due. */
+    int64_t notice_ms;      /* The earliest `damage.notice_ms` among them. */
     struct healer *healer;  /* Owned by healing/. NULL unless it is at work. */
     struct comparisons comparisons;
     struct histories histories;

@@ -62,6 +62,9 @@ struct heal_peer {
     int64_t sparse_end; /* Compaction explains its gaps below this offset. */
 };
 
+/* An offset that asks for no batch, but only that the partition's copies are kept. */
+#define HEAL_KEEP_ONLY INT64_MAX
+
 struct heal_wanted {
     struct uuid topic_id;
     int32_t partition;

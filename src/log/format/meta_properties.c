@@ -51,7 +51,7 @@ static bool meta_integer(struct view text, int32_t *out)
     return true;
 }
 
-static bool meta_set(struct log_meta *meta, struct view key, struct view value)
+static bool meta_set(struct log_meta *meta, struct view key, struct view value, bool *is_other)
 {
     while (value.size > 0 && meta_is_space(value.data[value.size - 1]))
         value.size--;
@@ -64,6 +64,7 @@ static bool meta_set(struct log_meta *meta, struct view key, struct view value)
         memcpy(meta->cluster_id, value.data, value.size);
         meta->cluster_id[value.size] = '\0';
     }
+    *is_other |= !view_is(key, "cluster.id");
     return true; /* Ignore other keys. */
 }
 
@@ -77,12 +78,15 @@ static int meta_parse(struct mem *mem, struct view text, struct log_meta *out)
     arena_init(&arena, mem, 0);
     enum properties_result result = properties_parse(&properties, text, &arena, &line);
     bool good = result == PROPERTIES_OK;
+    bool has_other_key = false;
     for (uint32_t i = 0; i < properties.count; i++)
-        good &= meta_set(out, properties.items[i].name, properties.items[i].value);
+        good &= meta_set(out, properties.items[i].name, properties.items[i].value, &has_other_key);
     arena_free(&arena);
     if (result == PROPERTIES_E_NO_MEMORY) return -ENOMEM;
     bool version_0 = out->version == 0;
     bool version_1 = out->version == 1 && out->node_id >= 0 && out->cluster_id[0] != '\0';
+    /* A damaged key must not make the node invent a new directory id. */
+    version_1 &= !uuid_is_zero(out->directory_id) || !has_other_key;
     return good && (version_0 || version_1) ? LOG_META_OK : LOG_META_INVALID;
 }
 

@@ -123,7 +123,8 @@ static void lookup_adopt(struct lookup *lookup, struct segment *segment)
     segment->index_bad = false;
     lookup->index.offsets = lookup->index.times = (struct index){0};
     if (lookup->index.rebuilt) lookup->job.log->recovery.index_errors++;
-    if (lookup->index.is_short) log_suspect(segment->log, segment->base);
+    if (lookup->index.is_short || lookup->index.is_corrupt)
+        log_suspect(segment->log, segment->base);
     index_cache_add(logs, segment);
 }
 

@@ -7,9 +7,9 @@
 
 #include <errno.h>
 
-#include "log/log_damage.h"
 #include "log/partition/jobs.h"
 #include "log/partition/lookup.h"
+#include "log/partition/loss/damage.h"
 #include "log/partition/segment_list.h"
 
 struct query_work {
@@ -31,6 +31,18 @@ struct query_work {
     uint64_t budget; /* For decompression. The job moves to a compute thread for more. */
 };
 
+/* Whether the record that is sought may be in a hole that another copy can still fill. */
+static bool query_follows_hole(const struct log_query *query, int result)
+{
+    const struct log *log = query->log;
+    if ((result != LOG_OK && result != LOG_NOT_FOUND) || query->timestamp_ms < 0 ||
+        !log_is_readable(log))
+        return false;
+    int64_t offset = result == LOG_OK ? query->offset : log->end;
+    const struct log_loss *range = log_barrier_from(log, offset - 1);
+    return range != NULL && range->place == LOG_LOSS_HOLE && range->start < offset;
+}
+
 static void query_done(struct log_query *query, int result)
 {
     struct logs *logs = query->log->logs;
@@ -41,6 +53,7 @@ static void query_done(struct log_query *query, int result)
         mem_put(logs->mem, work, sizeof(*work));
         query->log->holds--;
     }
+    if (query_follows_hole(query, result)) result = LOG_E_DAMAGED;
     query->work = NULL;
     query->result = result;
     if (result != LOG_OK) {
@@ -357,7 +370,8 @@ static void times_finish(struct log_work *work, int64_t result)
         if (!segment->first_known) segment->first_timestamp_ms = load->items[i].first_timestamp_ms;
         segment->times_known = segment->first_known = true;
         log->recovery.index_errors += load->items[i].rebuilt;
-        if (load->items[i].is_short) log_suspect(log, load->items[i].base);
+        if (load->items[i].is_short || load->items[i].is_corrupt)
+            log_suspect(log, load->items[i].base);
     }
     times_free(log, load);
     log_notify(log, LOG_EVENT_READY);

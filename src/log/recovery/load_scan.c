@@ -30,6 +30,16 @@ void load_close_file(struct load *load, struct io_file *file)
     io_disk_close(load->io, file);
 }
 
+/* No batch confirms the base offset of the log's last one. It has a flipped bit if the batch would
+ * end at the recovery point without the gap before it. */
+static bool load_is_displaced(const struct load *load, const struct segment *segment)
+{
+    const struct scan *scan = &load->scan;
+    return segment == log_active(load->log) && scan->at == scan->end &&
+           __builtin_popcountll((uint64_t)(scan->header.base_offset ^ load->end)) == 1 &&
+           load->recovery_point - load->end - 1 == scan->header.last_offset_delta;
+}
+
 /* There is an offset gap before the current batch, as compaction leaves. But if the next batch
  * overlaps it, its base offset is corrupt. SCAN_BATCH: it is plausible. */
 static enum scan_result load_check_after_gap(struct load *load)
@@ -63,7 +73,8 @@ static enum scan_result load_next(struct load *load, const struct segment *segme
     if (result != SCAN_BATCH) return result;
     const struct batch_header *header = &scan->header;
     if (header->magic >= 2 && header->base_offset > load->end) {
-        if (batch_last_offset(header) >= load_segment_end(load, segment)) {
+        if (batch_last_offset(header) >= load_segment_end(load, segment) ||
+            load_is_displaced(load, segment)) {
             scan->at -= batch_size(header);
             return SCAN_BAD;
         }

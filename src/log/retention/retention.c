@@ -15,6 +15,7 @@
 #include <stdio.h>
 
 #include "log/format/names.h"
+#include "log/log_damage.h"
 #include "log/partition/checkpoint_offsets.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
@@ -247,6 +248,9 @@ static uint32_t retention_by_time(const struct log *log, uint32_t from, int64_t 
          * Kafka, it does keep the active segment from being rolled. */
         if (is_copying(log) && largest_ms > wall_ms && from + 1 < log->segment_count)
             largest_ms = segment->modified_wall_ms;
+        if (log_has_damage(log, segment->base,
+                           log_segment_end(log, from))) /* It may hide later ones. */
+            largest_ms = MAX(largest_ms, segment->modified_wall_ms);
         if (wall_ms - largest_ms <= limit_ms) break;
         from++;
     }

@@ -15,6 +15,28 @@ void index_loader_free(struct index_loader *loader, struct mem *mem)
     index_unload(mem, &loader->times);
 }
 
+/* Retention deletes by the largest timestamp, so only intact batches may change the `stored` one.
+ */
+static int confirm_max_time(struct index_loader *loader,
+                            struct scan *scan,
+                            struct segment_times stored)
+{
+    struct segment_times *found = &loader->max_time;
+    if (stored.max_timestamp_ms < 0 || stored.max_timestamp_ms == found->max_timestamp_ms) return 0;
+    enum scan_result result = SCAN_BATCH;
+    scan_seek(scan, loader->file->file, 0, loader->bytes);
+    scan->crc = true;
+    while (result == SCAN_BATCH)
+        result = scan_next(scan);
+    scan->crc = false;
+    if (result == SCAN_FAILED && !disk_is_unreadable(scan->error)) return (int)scan->error;
+    loader->is_corrupt = result != SCAN_END;
+    if (loader->is_corrupt && stored.max_timestamp_ms > found->max_timestamp_ms)
+        *found = (struct segment_times){stored.max_timestamp_ms,
+                                        MAX(stored.max_offset, found->max_offset)};
+    return 0;
+}
+
 static int rebuild(struct index_loader *loader, struct scan *scan)
 {
     struct segment_times stored = loader->max_time;
@@ -51,12 +73,14 @@ static int rebuild(struct index_loader *loader, struct scan *scan)
     if (damaged && stored.max_offset >= loader->max_time.max_offset &&
         stored.max_timestamp_ms > loader->max_time.max_timestamp_ms)
         loader->max_time = stored;
+    int error = damaged ? 0 : confirm_max_time(loader, scan, stored);
+    if (error < 0) return error;
     segment_index_last_time(&out);
     loader->is_short =
         !damaged &&
         loader->base + index_ends_beyond(ends, loader->bytes, loader->max_time.max_timestamp_ms) >
             previous;
-    int error =
+    error =
         loader->is_short ? 0 : index_replace(scan->io, loader->offsets_path.text, &loader->offsets);
     if (error == 0 && !loader->is_short)
         error = index_replace(scan->io, loader->times_path.text, &loader->times);

@@ -22,6 +22,7 @@ struct index_loader {
     int64_t first_timestamp_ms; /* Set by log_times_load() only. */
     bool rebuilt;               /* The index files were wrong. They were replaced, unless: */
     bool is_short;              /* they show that the segment has lost its end. */
+    bool is_corrupt;            /* The time index disagreed, and a batch has a wrong CRC. */
 };
 
 /* 0 or -errno. The indexes take the scan's memory. */

@@ -16,6 +16,8 @@ CORRUPT_MESSAGE, STORAGE_ERROR = 2, 56
 
 # Bytes of a batch.
 BASE_OFFSET, LENGTH, EPOCH, MAGIC, CRC, VALUE = 6, 10, 14, 16, 18, 500
+LAST_OFFSET_DELTA = 23  # Its sign.
+MAX_TIMESTAMP = 37  # Its lowest bit stands for 35 years.
 
 
 def value(offset):
