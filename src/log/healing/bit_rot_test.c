@@ -1,8 +1,11 @@
 /* bit_rot_test.c - damage that no CRC covers, or that loading meets first. */
 #include "log/format/checkpoint.h"
 #include "log/format/names.h"
+#include "log/format/partition_metadata.h"
 #include "log/format/scan.h"
 #include "log/log_heal.h"
+#include "log/partition/read.h"
+#include "log/partition/segment_list.h"
 #include "test/storage/rig/rig.h"
 
 #define BATCH_BYTES 300U
@@ -168,6 +171,52 @@ static void a_replica_does_not_replay_its_producers_past_corruption(void **state
     assert_int_equal(log_open(log), LOG_E_DAMAGED);
 }
 
+static void a_check_keeps_an_abort_whose_marker_is_not_written_yet(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    (void)rig_append(rig, log,
+                     &(struct rig_batch){.count = 1, .producer_id = 7, .transactional = true});
+    rig_settle(rig);
+    struct buf *marker = rig_marker_buf(rig, 7, 0, false);
+    struct log_append in = {.buf = marker,
+                            .size_bytes = marker->size_bytes,
+                            .leader_epoch = log_epoch_latest(log),
+                            .origin = LOG_COORDINATOR,
+                            .produce_version = INT16_MAX};
+    struct log_appended appended;
+    assert_int_equal(log_append(log, &in, &appended), LOG_OK);
+    buf_release(marker);
+    log_txn_index_distrust(log_active(log));
+    assert_int_equal(log_txn_index_verify(log, log_active(log)), LOG_LATER);
+    rig_settle(rig);
+
+    struct log_aborted found[16];
+    uint32_t count = 0;
+    assert_int_equal(rig_aborted(rig, log, &(struct log_read){.offset_end = 2}, found, &count),
+                     LOG_OK);
+    assert_int_equal(count, 1);
+}
+
+static void a_damaged_topic_id_is_still_told_from_another(void **state)
+{
+    struct rig *rig = *state;
+    struct uuid own = io_random_uuid(rig->io);
+    struct uuid other = io_random_uuid(rig->io);
+    char text[PARTITION_METADATA_BYTES];
+    uint32_t size = partition_metadata_print(own, text);
+    text[size - 2] = '!';
+    for (uint32_t bit = 0; bit < size * 8; bit++) {
+        text[bit / 8] ^= (char)(1U << bit % 8);
+        struct uuid guess = partition_metadata_guess(view_of(text, size));
+        assert_true(partition_metadata_ids_similar(guess, own));
+        assert_true(partition_metadata_ids_differ(guess, other));
+        text[bit / 8] ^= (char)(1U << bit % 8);
+    }
+    memset(text, 0, sizeof(text));
+    assert_true(uuid_is_zero(partition_metadata_guess(view_of(text, size))));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -181,6 +230,10 @@ int main(void)
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(a_replica_does_not_replay_its_producers_past_corruption,
                                         rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(a_check_keeps_an_abort_whose_marker_is_not_written_yet,
+                                        rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(a_damaged_topic_id_is_still_told_from_another, rig_open,
+                                        rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

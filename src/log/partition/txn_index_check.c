@@ -24,8 +24,7 @@ struct txn_check {
     bool replays;        /* Compaction has not removed any of its batches. */
     bool file_bad;       /* The file is written in any case. */
     bool different;      /* `found` replaces the index. */
-    struct index before; /* A copy of the entries when the job began. */
-    uint32_t unverified; /* How many of them came from the file. */
+    struct index before; /* A copy of the entries for the bytes that are replayed. */
     struct index found;
 };
 
@@ -94,9 +93,9 @@ static bool txns_adopt(struct txn_check *check, struct segment *segment)
 {
     struct mem *mem = check->job.log->logs->mem;
     if (segment->sealing || !index_reserve(mem, &check->found, segment->txns.count)) return false;
-    for (uint32_t i = check->unverified; i < segment->txns.count; i++) {
+    for (uint32_t i = check->before.count; i < segment->txns.count; i++) {
         struct index_txn entry = index_get_txn(&segment->txns, i);
-        if (entry.offset_last >= check->end) index_add_txn(&check->found, &entry);
+        index_add_txn(&check->found, &entry);
     }
     index_unload(mem, &segment->txns);
     segment->txns = check->found;
@@ -142,10 +141,11 @@ static int txns_start(struct log *log, struct segment *segment, struct txn_check
     check->file_bad = segment->txns_bad;
     check->before = check->found = index_new(INDEX_TXN_BYTES);
     if (!index_copy(log->logs->mem, &check->before, &segment->txns)) return LOG_E_MEMORY;
-    check->unverified = MIN(segment->txns_unverified, segment->txns.count);
-    while (check->before.count > check->unverified &&
-           index_get_txn(&check->before, check->before.count - 1).offset_last >= check->end)
-        check->before.count--; /* Its marker is not written yet. */
+    int64_t assigned_end = log_segment_end(log, log_segment_floor(log, segment->base));
+    for (; check->before.count > 0; check->before.count--) { /* Markers that are not written yet. */
+        int64_t marker = index_get_txn(&check->before, check->before.count - 1).offset_last;
+        if (marker < check->end || marker >= assigned_end) break;
+    }
     check->snapshot_path = log_path(log, names_segment_file(segment->base, ".snapshot").text);
     check->path = log_path(log, names_segment_file(segment->base, ".txnindex").text);
     check->file = segment->file;
