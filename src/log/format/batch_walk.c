@@ -66,9 +66,8 @@ static enum verdict examine(struct batch_walk *walk, uint32_t at_bytes)
     if (header->magic < 2 || (!searching && header->base_offset == walk->next)) return INTACT;
     struct successor next;
     if (!read_successor(walk, &next)) return UNDECIDED;
-    /* Damage after it hides whether the gap before it is real. */
-    if (next.kind != SUCCESSOR_KNOWN && !searching && !walk->sparse && walk->end != INT64_MAX)
-        return INVALID;
+    /* Damage after it hides whether its base offset is right. */
+    if (next.kind != SUCCESSOR_KNOWN && !walk->sparse && walk->end != INT64_MAX) return INVALID;
     /* A record's value may be a batch too, but other bytes follow that. */
     if (next.kind != SUCCESSOR_KNOWN)
         return searching && next.kind == SUCCESSOR_INVALID ? INVALID : INTACT;
@@ -107,13 +106,19 @@ static enum batch_walk_step begin_search(struct batch_walk *walk)
     if (result != SCAN_BATCH || after < walk->distrusted_bytes) return BATCH_WALK_SEARCH;
     bool any_offset = walk->sparse || scan->header.magic < 2;
     int64_t count = (int64_t)scan->header.last_offset_delta + 1;
+    if (!any_offset) { /* The damaged batch's count confirms the next one, whatever follows that. */
+        result = read_at(walk, after, true);
+        if (!is_about_bytes(scan, result)) return BATCH_WALK_FAILED;
+        int64_t first = batch_walk_first(&scan->header);
+        return result == SCAN_BATCH && fits(walk, &scan->header) && first - walk->next == count
+                   ? end_search(walk, after, first)
+                   : BATCH_WALK_SEARCH;
+    }
     enum verdict verdict = examine(walk, after);
     if (verdict == UNDECIDED) return BATCH_WALK_FAILED;
     walk->doubted = false;
-    int64_t first = batch_walk_first(&scan->header);
-    return verdict == INTACT && (any_offset || first - walk->next == count)
-               ? end_search(walk, after, first)
-               : BATCH_WALK_SEARCH;
+    return verdict == INTACT ? end_search(walk, after, batch_walk_first(&scan->header))
+                             : BATCH_WALK_SEARCH;
 }
 
 static bool may_begin_batch(const struct batch_walk *walk, const uint8_t *bytes, uint32_t at_bytes)
