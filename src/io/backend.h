@@ -47,6 +47,8 @@ struct io_backend {
     int (*has_name)(struct io *io, struct io_file *file, const char *path);
     int (*truncate)(struct io *io, struct io_file *file, uint64_t size);
     void (*set_modified)(struct io_file *file, int64_t wall_ms);
+    void (*set_checksum)(struct io_file *file, uint32_t checksum);
+    bool (*checksum)(struct io_file *file, uint32_t *out);
     int (*reserve)(struct io *io, struct io_file *file, uint64_t offset, uint64_t size);
     int (*sync)(struct io *io, struct io_file *file);
     int (*sync_dir)(struct io *io, const char *path);

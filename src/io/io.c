@@ -1,5 +1,6 @@
 /* io.c - the public face of the seam: forwards to the backend chosen at start. */
 #include "io/backend.h"
+#include "io/file_checksum.h"
 
 #include <errno.h>
 
@@ -364,6 +365,16 @@ int io_disk_truncate(struct io *io, struct io_file *file, uint64_t size)
 void io_disk_set_modified(struct io *io, struct io_file *file, int64_t wall_ms)
 {
     io->backend->set_modified(file, wall_ms);
+}
+
+void io_disk_set_checksum(struct io *io, struct io_file *file, uint32_t checksum)
+{
+    io->backend->set_checksum(file, checksum);
+}
+
+bool io_disk_checksum(struct io *io, struct io_file *file, uint32_t *out)
+{
+    return io->backend->checksum(file, out);
 }
 
 int io_disk_reserve(struct io *io, struct io_file *file, uint64_t offset, uint64_t size)

@@ -152,6 +152,7 @@ struct log_recovery {
     int64_t durable_lost;  /* Offsets below the recovery point that are missing. */
     uint32_t segments;     /* Scanned. */
     uint32_t index_errors; /* Missing or invalid indexes that were rebuilt. */
+    bool set_aside;        /* What was truncated may have had committed records, and was kept. */
 };
 const struct log_recovery *log_recovered(const struct log *log);
 

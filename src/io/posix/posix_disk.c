@@ -12,6 +12,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/bytes.h"
 #include "sys/say.h"
 
 #define LOW_SPACE_BYTES (256u << 10)
@@ -248,6 +249,23 @@ void posix_set_modified(struct io_file *file, int64_t wall_ms)
         {wall_ms / 1000, wall_ms % 1000 * 1000000}
     };
     (void)futimens(file->fd, times);
+}
+
+#define CHECKSUM_ATTRIBUTE "user.dohle.crc32c"
+
+void posix_set_checksum(struct io_file *file, uint32_t checksum)
+{
+    uint8_t value[sizeof(checksum)];
+    store_be32(value, checksum);
+    (void)platform_set_attribute(file->fd, CHECKSUM_ATTRIBUTE, value, sizeof(value));
+}
+
+bool posix_checksum(struct io_file *file, uint32_t *out)
+{
+    uint8_t value[sizeof(*out)];
+    if (!platform_get_attribute(file->fd, CHECKSUM_ATTRIBUTE, value, sizeof(value))) return false;
+    *out = load_be32(value);
+    return true;
 }
 
 int posix_reserve(struct io *io, struct io_file *file, uint64_t offset, uint64_t size)

@@ -179,6 +179,8 @@ int posix_end_direct(struct io_file *file); /* Use the page cache again. 0 or -e
 int posix_has_name(struct io *io, struct io_file *file, const char *path);
 int posix_truncate(struct io *io, struct io_file *file, uint64_t size);
 void posix_set_modified(struct io_file *file, int64_t wall_ms);
+void posix_set_checksum(struct io_file *file, uint32_t checksum);
+bool posix_checksum(struct io_file *file, uint32_t *out);
 int posix_reserve(struct io *io, struct io_file *file, uint64_t offset, uint64_t size);
 /* A thread with a lane's stack that takes no signals. False: there is none to be had. */
 bool posix_thread(pthread_t *thread, void *(*run)(void *), void *argument);

@@ -345,6 +345,18 @@ void sim_set_modified(struct io_file *file, int64_t wall_ms)
     file->inode->modified_wall_ms = wall_ms;
 }
 
+void sim_set_checksum(struct io_file *file, uint32_t checksum)
+{
+    file->inode->has_checksum = true;
+    file->inode->checksum = checksum;
+}
+
+bool sim_checksum(struct io_file *file, uint32_t *out)
+{
+    *out = file->inode->checksum;
+    return file->inode->has_checksum;
+}
+
 int sim_reserve(struct io *io, struct io_file *file, uint64_t offset, uint64_t size)
 {
     struct sim_visit visit = sim_visit(sim_shard_of(io), SIM_CALL_RESERVE, file->path);

@@ -434,6 +434,8 @@ static void content_copy(struct sim_inode *to, const struct sim_inode *from)
     to->flaws = from->flaws;
     to->sequence = from->sequence;
     to->modified_wall_ms = from->modified_wall_ms;
+    to->has_checksum = from->has_checksum;
+    to->checksum = from->checksum;
     to->reserved_end = from->reserved_end;
     list_foreach (node, &from->changes) {
         const struct sim_change *change = container_of(node, struct sim_change, link);

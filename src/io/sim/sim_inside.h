@@ -77,6 +77,8 @@ struct sim_inode {
     uint32_t references; /* Names now and durable, changes, open files. */
     bool directory, locked;
     int64_t modified_wall_ms;
+    bool has_checksum;
+    uint32_t checksum;
     /* A file: */
     struct sim_bytes now, stable; /* As read; as on the platter. */
     struct list changes;          /* From stable to now, oldest first. */
@@ -334,6 +336,8 @@ int sim_write_direct(struct io *io,
 int sim_has_name(struct io *io, struct io_file *file, const char *path);
 int sim_truncate(struct io *io, struct io_file *file, uint64_t size);
 void sim_set_modified(struct io_file *file, int64_t wall_ms);
+void sim_set_checksum(struct io_file *file, uint32_t checksum);
+bool sim_checksum(struct io_file *file, uint32_t *out);
 int sim_reserve(struct io *io, struct io_file *file, uint64_t offset, uint64_t size);
 int sim_sync(struct io *io, struct io_file *file);
 int sim_sync_up_to(struct io *io, struct io_file *file, uint64_t sequence);

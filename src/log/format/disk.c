@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "log/format/bit_flip.h"
+
 #define STRAY_NAMES_MAX 100u
 
 struct disk_path disk_join(const char *folder, const char *name)
@@ -149,7 +151,10 @@ int disk_write_unsynced(struct io *io, const char *path, struct view bytes, stru
     int error = disk_create(io, path, IO_OPEN_TRUNCATE, out);
     if (error < 0 || bytes.size == 0) return error;
     int64_t put = io_disk_write(io, *out, bytes.data, bytes.size, 0);
-    if (put == bytes.size) return 0;
+    if (put == bytes.size) {
+        bit_flip_protect(io, *out, path, bytes);
+        return 0;
+    }
     io_disk_close(io, *out);
     return put < 0 ? (int)put : -EIO;
 }

@@ -5,6 +5,9 @@
 
 #include "log/format/meta_properties.h"
 
+/* Two random IDs are this close with a probability below 2^-90. */
+#define DAMAGED_BYTES_MAX 3U
+
 uint32_t partition_metadata_print(struct uuid topic_id, char text[PARTITION_METADATA_BYTES])
 {
     char id[23];
@@ -24,6 +27,27 @@ bool partition_metadata_parse(struct view text, struct uuid *out)
     return log_uuid_parse(view_of(text.data + size, 22), out) && !uuid_is_zero(*out);
 }
 
+/* Takes each byte of the text that keeps a valid file valid. */
+struct uuid partition_metadata_guess(struct view text)
+{
+    struct uuid id = {{0}};
+    if (partition_metadata_parse(text, &id)) return id;
+    char valid[PARTITION_METADATA_BYTES];
+    memset(id.bytes, 0xff, sizeof(id.bytes));
+    uint32_t size = partition_metadata_print(id, valid);
+    uint32_t damaged = 0;
+    for (uint32_t i = 0; i < MIN(size, text.size); i++) {
+        char previous = valid[i];
+        valid[i] = (char)text.data[i];
+        if (partition_metadata_parse(view_of(valid, size), &id)) continue;
+        valid[i] = previous;
+        damaged++;
+    }
+    bool usable = text.size >= size && damaged <= DAMAGED_BYTES_MAX &&
+                  partition_metadata_parse(view_of(valid, size), &id);
+    return usable ? id : (struct uuid){{0}};
+}
+
 bool partition_metadata_ids_similar(struct uuid a, struct uuid b)
 {
     char texts[2][PARTITION_METADATA_BYTES];
@@ -32,7 +56,7 @@ bool partition_metadata_ids_similar(struct uuid a, struct uuid b)
     if (partition_metadata_print(b, texts[1]) != size) return false;
     for (uint32_t i = 0; i < size; i++)
         differing += texts[0][i] != texts[1][i];
-    return differing <= 1;
+    return differing <= DAMAGED_BYTES_MAX;
 }
 
 bool partition_metadata_ids_differ(struct uuid a, struct uuid b)

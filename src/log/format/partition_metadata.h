@@ -15,7 +15,11 @@ uint32_t partition_metadata_print(struct uuid topic_id, char text[PARTITION_META
 /* False: the text is malformed or the ID is zero. */
 MUST_USE bool partition_metadata_parse(struct view text, struct uuid *out);
 
-/* Whether the IDs differ in at most one character, which means a corrupt file and not another
+/* The ID in a text that may have a few damaged bytes, so it is only similar to the true one. Zero:
+ * too much is wrong. */
+struct uuid partition_metadata_guess(struct view text);
+
+/* Whether the IDs differ in at most three characters, which means a corrupt file and not another
  * topic. */
 MUST_USE bool partition_metadata_ids_similar(struct uuid a, struct uuid b);
 

@@ -14,7 +14,7 @@
 
 static bool is_unusable(int error)
 {
-    return disk_is_bad_path(error) || error == -EFBIG;
+    return disk_is_bad_path(error) || disk_is_unreadable(error) || error == -EFBIG;
 }
 
 /* The file's content for the present checkpoint. A missing one counts as empty. 0 or -errno. */

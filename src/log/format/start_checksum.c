@@ -5,13 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "log/format/bit_flip.h"
 #include "log/format/checkpoint.h"
 #include "record/crc.h"
 
 #define LINE_BYTES_MAX 24U
-
-/* Reflected, as the CRC is computed. */
-#define CRC_32C_POLYNOMIAL 0x82f63b78U
 
 int start_checksum_replace(struct io *io, const char *path, struct view checkpoint)
 {
@@ -29,21 +27,6 @@ int start_checksum_replace(struct io *io, const char *path, struct view checkpoi
     return error < 0 ? error : disk_replace(io, path, CHECKPOINT_START, checkpoint);
 }
 
-/* A CRC is linear: a flipped bit changes it by a value that depends only on the bit's distance from
- * the end. */
-static bool flip_back(struct disk_bytes *bytes, uint32_t expected_crc)
-{
-    uint32_t difference = crc_32c(bytes->data, bytes->size_bytes) ^ expected_crc;
-    uint32_t effect = 1;
-    for (uint64_t bit = (uint64_t)bytes->size_bytes * 8; difference != 0 && bit-- > 0;) {
-        effect = (effect >> 1) ^ ((effect & 1U) != 0 ? CRC_32C_POLYNOMIAL : 0);
-        if (effect != difference) continue;
-        bytes->data[bit / 8] ^= (uint8_t)(1U << bit % 8);
-        return true;
-    }
-    return false;
-}
-
 bool start_checksum_correct(struct io *io, const char *path, struct disk_bytes *checkpoint)
 {
     struct disk_bytes stored;
@@ -57,5 +40,5 @@ bool start_checksum_correct(struct io *io, const char *path, struct disk_bytes *
     char *rest = NULL;
     if (strtoull(line, &rest, 10) != checkpoint->size_bytes) return false;
     uint32_t crc = (uint32_t)strtoul(rest, &rest, 16);
-    return *rest == '\n' && flip_back(checkpoint, crc);
+    return *rest == '\n' && bit_flip_undo(checkpoint, crc);
 }

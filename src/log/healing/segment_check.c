@@ -196,6 +196,8 @@ static void correct_epochs(const struct segment_check *check)
     log_report(log, "corrects \"%s\": the batches at offsets %lld to %lld have leader epoch %d",
                log_path(log, CHECKPOINT_EPOCHS).text, (long long)epoch.start, (long long)end - 1,
                epoch.epoch);
+    for (uint32_t i = 0; i < log->segment_count; i++) /* They agreed with the wrong entry. */
+        log->segments[i]->epochs = SEGMENT_EPOCHS_UNCHECKED;
     log_epochs_flush(log);
     log_suspect(log, check->walk.base - 1);
     log_suspect(log, check->walk.base);

@@ -31,14 +31,13 @@ static void note_error(struct search *search, int error)
 static bool has_topic_id(struct search *search, const char *folder)
 {
     struct disk_bytes bytes;
-    struct uuid id;
     int error =
         disk_read_whole(search->io, search->mem, disk_join(folder, PARTITION_METADATA_NAME).text,
                         IO_DIRECT_BYTES, &bytes);
     note_error(search, error);
-    bool same = error == 0 &&
-                partition_metadata_parse(view_of(bytes.data, bytes.size_bytes), &id) &&
-                uuid_equal(id, search->read->topic_id);
+    bool same = error == 0 && partition_metadata_ids_similar(
+                                  partition_metadata_guess(view_of(bytes.data, bytes.size_bytes)),
+                                  search->read->topic_id);
     disk_free(search->mem, &bytes);
     return same;
 }

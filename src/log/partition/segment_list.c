@@ -132,7 +132,7 @@ void segment_loader_init(struct index_loader *loader, struct segment *segment)
         .times_path = log_path(log, names_segment_file(segment->base, ".timeindex").text),
         .offsets = index_new(INDEX_OFFSET_BYTES),
         .times = index_new(INDEX_TIME_BYTES),
-        .max_time = {-1, -1},
+        .max_time = segment->times_known ? segment->max_time : (struct segment_times){-1, -1},
     };
 }
 

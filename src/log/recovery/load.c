@@ -10,6 +10,8 @@
 
 #include <errno.h>
 
+#include "io/file_checksum.h"
+#include "log/format/bit_flip.h"
 #include "log/format/names.h"
 #include "log/partition/failure.h"
 #include "log/partition/loss/damage.h"
@@ -24,6 +26,21 @@
 
 /* ---- in the job ------------------------------------------------------------------------------ */
 
+/* 0 or -errno. If the file cannot be replaced, the next load corrects it again. */
+static int load_correct_epochs(struct load *load, struct disk_bytes *bytes)
+{
+    struct io_file *file;
+    uint32_t crc = 0;
+    int error = io_disk_open(load->io, load->path.text, IO_OPEN_READ, &file);
+    if (error < 0) return io_is_shortage(error) ? error : 0;
+    load->epochs_flipped = io_disk_checksum(load->io, file, &crc) && bit_flip_undo(bytes, crc);
+    io_disk_close(load->io, file);
+    if (load->epochs_flipped)
+        (void)!disk_replace(load->io, log_dir_path(load->log).text, CHECKPOINT_EPOCHS,
+                            view_of(bytes->data, bytes->size_bytes));
+    return 0;
+}
+
 static int load_epochs(struct load *load)
 {
     struct log *log = load->log;
@@ -31,6 +48,8 @@ static int load_epochs(struct load *load)
     struct disk_path path = log_path(log, CHECKPOINT_EPOCHS);
     load->path = path;
     int error = disk_read_whole(load->io, load->mem, path.text, CHECKPOINT_BYTES_MAX, &bytes);
+    if (error == 0 && bytes.size_bytes > 0) error = load_correct_epochs(load, &bytes);
+    if (error < 0) disk_free(load->mem, &bytes);
     if (error < 0 && !load_may_rebuild(error)) return error;
     int result = LOG_E_DAMAGED; /* A file that ends before its second line is torn. */
     if (error == 0 && bytes.size_bytes >= strlen("0\n0\n"))
@@ -429,6 +448,7 @@ static void load_ready(struct load *load)
 {
     struct log *log = load->log;
     log->has_dir = load->has_dir;
+    log->recovery.set_aside = log_salvage_path(&load->salvage) != NULL;
     log_update_end_load(log, load->unstable_end);
     log_active(log)->jitter_ms = segment_jitter(log);
     if (log->checkpoint.cleaner > log_active(log)->base) { /* The log has lost its tail. */
@@ -659,7 +679,7 @@ int log_load_start(struct log *log)
     load->wall_ms = io_wall_ms(logs->io);
     load->asked = log->topic_id;
     load->configured = log->configured;
-    load->has_copies = log->has_copies;
+    load->has_copies = log->has_copies || (!log->configured && log->kind == LOG_KIND_REPLICA);
     load->after_clean_shutdown = log->directory->clean && !load->unclean;
     load->head_is_known = log->kind != LOG_KIND_REPLICA || log->modified;
     load->puts_back = log->next_load == LOG_LOAD_PUT_BACK;

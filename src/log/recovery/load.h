@@ -45,8 +45,9 @@ struct load {
         resume_bytes;    /* Where reading the first segment to be recovered begins; 0: its base. */
     bool has_dir;        /* The partition directory exists. */
     bool epochs_rebuild; /* leader-epoch-checkpoint is missing or invalid. */
+    bool epochs_flipped; /* It had a flipped bit, which was corrected. */
     bool configured;     /* `config` is the topic's. */
-    bool has_copies;     /* log_set_has_copies(), when the load began. */
+    bool has_copies;     /* See log_set_has_copies(). Assumed until the metadata is known. */
     bool tiered;         /* log_may_be_tiered(). */
     bool lost_snapshot;  /* See log_lost_snapshot(). */
     bool found_at_start; /* Its directory is older than this process. */

@@ -295,9 +295,10 @@ int load_metadata(struct load *load, bool *stray)
         return metadata_rewrite(load);
     if (error < 0) return error;
     bool valid = partition_metadata_parse(view_of(bytes.data, bytes.size_bytes), &load->topic_id);
+    if (!valid) load->topic_id = partition_metadata_guess(view_of(bytes.data, bytes.size_bytes));
     disk_free(load->mem, &bytes);
-    if (!valid) return metadata_rewrite(load);
-    if (uuid_is_zero(load->asked) || uuid_equal(load->asked, load->topic_id)) return 0;
+    if (uuid_is_zero(load->topic_id)) return metadata_rewrite(load);
+    if (uuid_is_zero(load->asked) || (valid && uuid_equal(load->asked, load->topic_id))) return 0;
     if (partition_metadata_ids_similar(load->asked, load->topic_id)) return metadata_rewrite(load);
     *stray = true; /* It belongs to another topic of the same name. */
     struct log_dir_rename rename;

@@ -42,7 +42,7 @@ int load_read_missing_head(struct load *load)
     if (!load->has_missing_file) return 0;
     int error =
         missing_segments_read(load->io, load->mem, load_path(load, NULL), &load->missing_segments);
-    load->missing_unknown = error == -EBADMSG;
+    load->missing_unknown = disk_is_unreadable(error); /* Also -EBADMSG, for an invalid one. */
     if (error == 0 || load->missing_unknown) return 0;
     (void)load_path(load, MISSING_SEGMENTS_NAME); /* For the message. */
     return error;
@@ -235,6 +235,9 @@ void load_report_loss(const struct load *load)
 {
     const struct log *log = load->log;
     report_holes(load);
+    if (load->epochs_flipped)
+        log_report(log, "has corrected a flipped bit in \"%s\"",
+                   log_path(log, CHECKPOINT_EPOCHS).text);
     if (load->lost_watermark > 0 && log->directory->durable_watermarks)
         log_report(log,
                    "has lost offsets %lld to %lld: the log in \"%s\" ends below its high "

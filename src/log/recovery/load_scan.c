@@ -30,28 +30,37 @@ void load_close_file(struct load *load, struct io_file *file)
     io_disk_close(load->io, file);
 }
 
+static bool load_gap_is_one_bit(const struct load *load, const struct segment *segment)
+{
+    return segment == log_active(load->log) &&
+           __builtin_popcountll((uint64_t)(load->scan.header.base_offset ^ load->end)) == 1;
+}
+
 /* No batch confirms the base offset of the log's last one. It has a flipped bit if the batch would
  * end at the recovery point without the gap before it. */
 static bool load_is_displaced(const struct load *load, const struct segment *segment)
 {
     const struct scan *scan = &load->scan;
-    return segment == log_active(load->log) && scan->at == scan->end &&
-           __builtin_popcountll((uint64_t)(scan->header.base_offset ^ load->end)) == 1 &&
+    return load_gap_is_one_bit(load, segment) && scan->at == scan->end &&
            load->recovery_point - load->end - 1 == scan->header.last_offset_delta;
 }
 
 /* There is an offset gap before the current batch, as compaction leaves. But if the next batch
  * overlaps it, its base offset is corrupt. SCAN_BATCH: it is plausible. */
-static enum scan_result load_check_after_gap(struct load *load)
+static enum scan_result load_check_after_gap(struct load *load, const struct segment *segment)
 {
     struct scan *scan = &load->scan;
     bool crc = scan->crc;
     uint64_t at_bytes = scan->at - batch_size(&scan->header);
     int64_t last = batch_last_offset(&scan->header);
+    /* If recovery cuts the log after it, nothing could ever contradict its offset. */
+    bool needs_next =
+        crc && load->end >= load->recovery_point && load_gap_is_one_bit(load, segment);
     scan->crc = false;
     enum scan_result next = scan_next(scan);
     if (next == SCAN_FAILED) return next;
     bool wrong = next == SCAN_BATCH && scan->header.magic >= 2 && scan->header.base_offset <= last;
+    wrong |= needs_next && next == SCAN_BAD;
     scan->crc = crc;
     scan->at = at_bytes;
     return wrong ? SCAN_BAD : scan_next(scan);
@@ -73,12 +82,14 @@ static enum scan_result load_next(struct load *load, const struct segment *segme
     if (result != SCAN_BATCH) return result;
     const struct batch_header *header = &scan->header;
     if (header->magic >= 2 && header->base_offset > load->end) {
-        if (batch_last_offset(header) >= load_segment_end(load, segment) ||
+        /* The metadata log has no gaps. Only a recovery knows where the previous batch ended. */
+        bool is_dense = load->log->kind == LOG_KIND_METADATA && scan->crc;
+        if (is_dense || batch_last_offset(header) >= load_segment_end(load, segment) ||
             load_is_displaced(load, segment)) {
             scan->at -= batch_size(header);
             return SCAN_BAD;
         }
-        result = load_check_after_gap(load);
+        result = load_check_after_gap(load, segment);
         if (result != SCAN_BATCH) return result;
     }
     int64_t last = batch_last_offset(header);
@@ -116,12 +127,14 @@ static int load_feed_producers(struct load *load, struct index *txns)
 
 /* Whether a replay may pass invalid bytes with the offsets from `load->end` to below `end`. They
  * must have been flushed, or they may be a torn write. A lost transaction marker would leave the
- * producer state wrong for good, unless DeleteRecords has removed those records. */
+ * producer state wrong for good, so DeleteRecords excuses it only without a better copy. */
 static bool load_may_skip(const struct load *load, int64_t end)
 {
     const struct log *log = load->log;
     if (end > load->recovery_point) return false;
-    if (end <= log->checkpoint.start || end <= log->producers.offset_end) return true;
+    if (end <= log->producers.offset_end) return true;
+    bool prefers_copy = load->has_copies && !load->accepts_damage;
+    if (end <= log->checkpoint.start) return !prefers_copy || list_empty(&log->producers.open);
     return log->kind == LOG_KIND_REPLICA && list_empty(&log->producers.open) &&
            !producers_have_markers(&log->producers);
 }

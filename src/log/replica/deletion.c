@@ -5,6 +5,7 @@
 
 #include "log/compaction/cleaner.h"
 #include "log/format/loss_marker.h"
+#include "log/format/partition_metadata.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
 #include "log/partition/journaling.h"
@@ -38,11 +39,29 @@ static bool is_not_worth_keeping(struct io *io, const struct rename_job *job)
            log_tail_find(io, job->paths.from.text, &tail) == 0 && tail.size_bytes == 0;
 }
 
+/* Healing takes records only from a directory that names their topic. Best effort. Blocks. */
+static void restore_topic_id(struct io *io, const struct rename_job *job)
+{
+    const char *folder = job->paths.from.text;
+    char text[PARTITION_METADATA_BYTES];
+    struct io_file *file;
+    if (uuid_is_zero(job->work.log->topic_id) ||
+        io_disk_open(io, disk_join(folder, PARTITION_METADATA_NAME).text, IO_OPEN_READ, &file) < 0)
+        return;
+    int error = disk_read_exactly(io, file, text, 1, 0);
+    io_disk_close(io, file);
+    uint32_t size = partition_metadata_print(job->work.log->topic_id, text);
+    if (disk_is_unreadable(error))
+        (void)!disk_replace(io, folder, PARTITION_METADATA_NAME, view_of(text, size));
+}
+
 static int64_t deletion_run(struct io *io, void *argument)
 {
     struct rename_job *job = argument;
     if (job->rename && !job->started && is_not_worth_keeping(io, job))
         log_dir_rename_init(&job->paths, job->work.log, false);
+    if (job->rename && !job->started && job->paths.placeholder.text[0] != '\0')
+        restore_topic_id(io, job);
     job->started = true;
     return job->rename ? log_dir_rename_run(io, &job->paths) : 0;
 }

@@ -28,6 +28,7 @@
 
 struct retention_job {
     struct log_work work;
+    int32_t latest_epoch; /* When `epochs` was printed. */
     struct disk_path dir;
     int64_t *bases;
     uint32_t count;
@@ -103,6 +104,9 @@ static void retention_finish(struct log_work *work, int64_t result)
         log->retention.failed = logs->changed.start_offsets = true;
         log_error(log, result, "delete segments in", NULL);
     }
+    /* A job before it in the queue may have stored later epochs. */
+    if (job->stored_epochs && log_is_loaded(log) && log_epoch_latest(log) != job->latest_epoch)
+        log_epochs_not_stored(log);
     log->retention.epochs_stale = !job->stored_epochs && log->kind == LOG_KIND_REPLICA;
     logs->changed.start_offsets |= log->retention.epochs_stale && !log->config.remote_storage;
     for (uint32_t i = 0; i < job->count && result == 0 && !job->skip; i++)
@@ -137,6 +141,8 @@ static bool retention_delete(struct log *log, uint32_t count, enum log_removal_r
     if (log->kind != LOG_KIND_FUTURE)
         log_report_removal(log, reason, log->segments[0]->base, left->base, NULL);
     log_raise_local_start(log, left->base);
+    job->latest_epoch = log_epoch_latest(log);
+    log->cleaner.uncleanable = false; /* The cause may be among these segments. */
     /* After a crash, epochs below the first segment would pass for lost or remote offsets. If this
      * fails, the log start offset stays in its checkpoint. */
     if ((log->kind == LOG_KIND_REPLICA || log->config.remote_protected) &&

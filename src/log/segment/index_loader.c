@@ -15,7 +15,8 @@ void index_loader_free(struct index_loader *loader, struct mem *mem)
     index_unload(mem, &loader->times);
 }
 
-/* Retention deletes by the largest timestamp, so only intact batches may change the `stored` one.
+/* Only intact batches may lower the `stored` largest timestamp. Otherwise a lookup by time would
+ * skip this segment, and retention would delete it early.
  */
 static int confirm_max_time(struct index_loader *loader,
                             struct scan *scan,
@@ -23,7 +24,7 @@ static int confirm_max_time(struct index_loader *loader,
 {
     struct segment_times *found = &loader->max_time;
     if (stored.max_timestamp_ms < 0 || stored.max_timestamp_ms == found->max_timestamp_ms) return 0;
-    enum scan_result result = SCAN_BATCH;
+    enum scan_result result = loader->is_corrupt ? SCAN_BAD : SCAN_BATCH;
     scan_seek(scan, loader->file->file, 0, loader->bytes);
     scan->crc = true;
     while (result == SCAN_BATCH)
@@ -41,6 +42,9 @@ static int rebuild(struct index_loader *loader, struct scan *scan)
 {
     struct segment_times stored = loader->max_time;
     struct index_ends ends = index_ends_of(&loader->offsets, &loader->times);
+    if (loader->times.count > 0 && ends.time.relative <= INT32_MAX &&
+        ends.time.timestamp_ms > stored.max_timestamp_ms)
+        stored = (struct segment_times){ends.time.timestamp_ms, loader->base + ends.time.relative};
     index_loader_free(loader, scan->mem);
     loader->offsets = index_new(INDEX_OFFSET_BYTES);
     loader->times = index_new(INDEX_TIME_BYTES);
@@ -68,12 +72,8 @@ static int rebuild(struct index_loader *loader, struct scan *scan)
         segment_index_batch(&out, &scan->header, (uint32_t)(scan->at - size), due);
         since = due ? size : since + size;
     }
-    /* After a corrupt batch, only the old index knows the largest timestamp. Without it, a lookup
-     * by time would skip this segment and retention would delete it early. */
-    if (damaged && stored.max_offset >= loader->max_time.max_offset &&
-        stored.max_timestamp_ms > loader->max_time.max_timestamp_ms)
-        loader->max_time = stored;
-    int error = damaged ? 0 : confirm_max_time(loader, scan, stored);
+    loader->is_corrupt = damaged;
+    int error = confirm_max_time(loader, scan, stored);
     if (error < 0) return error;
     segment_index_last_time(&out);
     loader->is_short =
@@ -117,7 +117,7 @@ int index_loader_verify_times(struct index_loader *loader,
             *valid = false;
     }
     *valid = *valid && found;
-    if (loader->times.count > 0)
+    if (*valid && loader->times.count > 0)
         loader->max_time = (struct segment_times){last.timestamp_ms, loader->base + last.relative};
     return 0;
 }

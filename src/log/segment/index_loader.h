@@ -18,18 +18,18 @@ struct index_loader {
     /* Output. */
     struct index offsets;
     struct index times;
-    struct segment_times max_time;
-    int64_t first_timestamp_ms; /* Set by log_times_load() only. */
-    bool rebuilt;               /* The index files were wrong. They were replaced, unless: */
-    bool is_short;              /* they show that the segment has lost its end. */
-    bool is_corrupt;            /* The time index disagreed, and a batch has a wrong CRC. */
+    struct segment_times max_time; /* Also input: as far as it is known, else -1. */
+    int64_t first_timestamp_ms;    /* Set by log_times_load() only. */
+    bool rebuilt;                  /* The index files were wrong. They were replaced, unless: */
+    bool is_short;                 /* they show that the segment has lost its end. */
+    bool is_corrupt;               /* Rebuilding has met a damaged batch. */
 };
 
 /* 0 or -errno. The indexes take the scan's memory. */
 MUST_USE int index_loader_run(struct index_loader *loader, struct scan *scan);
 
 /* `*valid`: the batch of the last time entry has that timestamp, and no later batch has a larger
- * one. Also sets `max_time`. 0 or -errno. */
+ * one. Then it also sets `max_time`. 0 or -errno. */
 MUST_USE int index_loader_verify_times(struct index_loader *loader,
                                        struct io_file *file,
                                        struct scan *scan,

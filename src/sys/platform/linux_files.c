@@ -10,6 +10,7 @@
 #include <sys/sysmacros.h>
 #include <sys/utsname.h>
 #include <sys/vfs.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #ifndef SYS_cachestat
@@ -154,6 +155,16 @@ bool platform_is_corruption(int error)
 }
 
 /* ---- files ----------------------------------------------------------------------------------- */
+
+bool platform_set_attribute(int fd, const char *name, const void *value, size_t size)
+{
+    return fsetxattr(fd, name, value, size, 0) == 0;
+}
+
+bool platform_get_attribute(int fd, const char *name, void *value, size_t size)
+{
+    return fgetxattr(fd, name, value, size) == (ssize_t)size;
+}
 
 bool platform_set_direct(int fd, bool on)
 {

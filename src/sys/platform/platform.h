@@ -178,6 +178,11 @@ bool platform_ignores_syncs(int fd);
  * EOPNOTSUPP: the system has none. */
 MUST_USE bool platform_set_direct(int fd, bool on);
 
+/* An extended attribute of exactly `size` bytes. False: the file lacks it, or the system or the
+ * file system has none. */
+bool platform_set_attribute(int fd, const char *name, const void *value, size_t size);
+MUST_USE bool platform_get_attribute(int fd, const char *name, void *value, size_t size);
+
 /* Clears O_NONBLOCK of a regular file, and turns its access times off where that is allowed. */
 MUST_USE bool platform_prepare_file(int fd);
 

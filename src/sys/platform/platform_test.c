@@ -242,6 +242,19 @@ static void a_child_can_be_paused_and_ended(void **state)
     assert_true(platform_child_wait(child).crashed);
 }
 
+static void an_attribute_is_read_back_if_it_was_set(void **state)
+{
+    FILE *file = tmpfile();
+    char value[4] = "";
+    assert_non_null(file);
+    assert_false(platform_get_attribute(fileno(file), "user.test", value, sizeof(value)));
+    bool is_set = platform_set_attribute(fileno(file), "user.test", "abc", sizeof(value));
+    assert_int_equal(platform_get_attribute(fileno(file), "user.test", value, sizeof(value)),
+                     is_set);
+    assert_string_equal(value, is_set ? "abc" : "");
+    assert_int_equal(fclose(file), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -252,6 +265,7 @@ int main(void)
         cmocka_unit_test(a_listener_gets_an_offered_port),
         cmocka_unit_test(a_semaphore_counts_and_times_out),
         cmocka_unit_test(a_lock_excludes_other_descriptors),
+        cmocka_unit_test(an_attribute_is_read_back_if_it_was_set),
         cmocka_unit_test(a_child_gets_only_what_it_is_given),
         cmocka_unit_test(a_child_can_be_paused_and_ended),
     };

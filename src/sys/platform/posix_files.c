@@ -48,6 +48,16 @@ bool platform_is_corruption(int error)
     return false;
 }
 
+bool platform_set_attribute(int fd, const char *name, const void *value, size_t size)
+{
+    return false;
+}
+
+bool platform_get_attribute(int fd, const char *name, void *value, size_t size)
+{
+    return false;
+}
+
 bool platform_set_direct(int fd, bool on)
 {
     errno = EOPNOTSUPP;

@@ -1,0 +1,34 @@
+/* bit_flip.c - see bit_flip.h. */
+#include "log/format/bit_flip.h"
+
+#include <string.h>
+
+#include "io/file_checksum.h"
+#include "log/format/checkpoint.h"
+#include "record/crc.h"
+
+/* Reflected, as the CRC is computed. */
+#define CRC_32C_POLYNOMIAL 0x82f63b78U
+
+/* A CRC is linear: a flipped bit changes it by a value that depends only on the bit's distance from
+ * the end. */
+bool bit_flip_undo(struct disk_bytes *bytes, uint32_t expected_crc)
+{
+    uint32_t difference = crc_32c(bytes->data, bytes->size_bytes) ^ expected_crc;
+    uint32_t effect = 1;
+    for (uint64_t bit = (uint64_t)bytes->size_bytes * 8; difference != 0 && bit-- > 0;) {
+        effect = (effect >> 1) ^ ((effect & 1U) != 0 ? CRC_32C_POLYNOMIAL : 0);
+        if (effect != difference) continue;
+        bytes->data[bit / 8] ^= (uint8_t)(1U << bit % 8);
+        return true;
+    }
+    return false;
+}
+
+/* Nothing else has the epochs of remote and compacted offsets, and elections compare them. */
+void bit_flip_protect(struct io *io, struct io_file *file, const char *path, struct view bytes)
+{
+    const char *name = strrchr(path, '/');
+    if (name != NULL && strcmp(name + 1, CHECKPOINT_EPOCHS ".tmp") == 0)
+        io_disk_set_checksum(io, file, crc_32c(bytes.data, bytes.size));
+}
