@@ -171,7 +171,8 @@ void follower_resume(struct follower *follower)
         assignments_update(replica);
     }
     int64_t wait_ms = is_in_sync(follower) ? 0 : throttle_wait_ms(replica, THROTTLE_FOLLOWER);
-    if (replica->fetch_paused) wait_ms = THROTTLE_CHECK_MS;
+    /* A fetch could put a log into the ISR that is about to be replaced by an empty one. */
+    if (replica->fetch_paused || replica->repair.refetch) wait_ms = THROTTLE_CHECK_MS;
     if (wait_ms > 0)
         wait_ms = MIN(wait_ms, catch_up_fetch_by_ms(&replica->catch_up, recopy_limits(replica)) -
                                    io_now_ms(replica->node->io));

@@ -270,8 +270,9 @@ static bool is_trusted(const struct replica *replica, const struct isr_history *
 {
     const struct node *node = replica->node;
     int64_t clean_epoch = logs_previous_broker_epoch(node->logs);
-    return replica->was_in_sync ||
-           (history->led_alone && log_directory(replica->log) == node->options.metadata_dir) ||
+    if (replica->was_in_sync) return true;
+    if (log_recovered(replica->log)->set_aside) return false; /* It may have met corruption. */
+    return (history->led_alone && log_directory(replica->log) == node->options.metadata_dir) ||
            (history->resigned && clean_epoch >= 0 && clean_epoch == history->broker_epoch);
 }
 

@@ -49,11 +49,8 @@ static bool continues_own_log(const struct log_comparison *c, const struct log_p
         return other->last_epoch == c->own.last_epoch;
     if (other->end <= c->own.end || other->last_epoch < c->own_latest_epoch) return false;
     /* A log whose records were all deleted can lose its last epochs in a crash. Then only the
-     * peer's high watermark shows that it has the same records up to that end. Without any
-     * epoch, only a witness is known not to be from before an unclean election. */
-    bool is_current = c->own_latest_epoch >= 0 || peer->witness;
-    if (c->own.last_epoch < 0)
-        return c->own.end == 0 || (is_current && other->high_watermark >= c->own.end);
+     * peer's high watermark shows that it has the same records up to that end. */
+    if (c->own.last_epoch < 0) return c->own.end == 0 || other->high_watermark >= c->own.end;
     return peer->epoch == c->own.last_epoch && peer->epoch_end >= c->own.end;
 }
 

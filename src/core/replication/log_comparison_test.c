@@ -142,7 +142,7 @@ static void test_an_emptied_log_is_continued_only_from_committed_records(void **
     comparison.own_latest_epoch = -1; /* Recovery has cut the log at a corrupt first batch. */
     assert_int_equal(choose(comparison), 2);
     peer.witness = false;
-    assert_int_equal(choose(comparison), LAST_LEADER);
+    assert_int_equal(choose(comparison), 2);
 }
 
 static void test_the_most_complete_peer_wins(void **state)
