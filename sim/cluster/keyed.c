@@ -6,6 +6,7 @@
 #include "log/compaction/deletions.h"
 #include "record/batch_build.h"
 #include "sim/clients/actor.h"
+#include "sim/cluster/disks/bit_rot.h"
 
 #define JUMP_INTERVAL_US  2000000
 #define LONG_RETENTION_MS 3600000
@@ -233,6 +234,8 @@ void keyed_jump(struct world *world, struct server *server, uint32_t shard)
             continue;
         complete_jump(world, &partition->ledger, replica);
         bool due = jump_us <= sim_now_us(world->sim) || replaces_absent_leader(world, replica);
+        /* It would become part of a damaged range, and no other replica could confirm the gap. */
+        due = due && !bit_rot_has_flaw(world, server, partition);
         if (world->storm && due && partition->ledger.gap_count < LEDGER_GAPS_MAX)
             jump(world, partition, replica);
     }

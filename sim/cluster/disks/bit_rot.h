@@ -45,6 +45,11 @@ bool bit_rot_may_lack_records(const struct world *world,
                               const struct world_partition *partition,
                               const struct replica *replica);
 
+/* Whether the replica's segments have a flaw now. */
+bool bit_rot_has_flaw(const struct world *world,
+                      const struct server *server,
+                      const struct world_partition *partition);
+
 /* Whether the server has had damage, so that its files may lack what it holds in memory. */
 bool bit_rot_affects(const struct world *world, const struct server *server);
 

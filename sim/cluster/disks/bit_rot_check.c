@@ -17,6 +17,15 @@ bool bit_rot_may_lack_records(const struct world *world,
            (replica_metadata(replica) != NULL && directory_condition(replica) != COPY_INTACT);
 }
 
+bool bit_rot_has_flaw(const struct world *world,
+                      const struct server *server,
+                      const struct world_partition *partition)
+{
+    if (world->bit_rot == NULL) return false;
+    replica_files_read(world, server, partition, &world->bit_rot->other);
+    return world->bit_rot->other.flaw_count > 0;
+}
+
 bool bit_rot_affects(const struct world *world, const struct server *server)
 {
     return world->bit_rot != NULL && world->bit_rot->had_flaw[server->id - 1];
@@ -28,8 +37,7 @@ bool bit_rot_needs_copies(const struct world *world, const struct server *server
     for (uint32_t i = world->first_broker; i < world->server_count; i++) {
         const struct server *other = &world->servers[i];
         for (uint32_t k = 0; other != server && k < world->partition_count; k++) {
-            replica_files_read(world, other, &world->partitions[k], &world->bit_rot->other);
-            if (world->bit_rot->other.flaw_count > 0 ||
+            if (bit_rot_has_flaw(world, other, &world->partitions[k]) ||
                 bit_rot_has_cut(world, other, &world->partitions[k]))
                 return true;
         }

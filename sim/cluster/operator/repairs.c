@@ -13,6 +13,7 @@
 #include "gen/delete_records_request.h"
 #include "gen/elect_leaders_request.h"
 #include "io/sim/sim_files.h"
+#include "log/log_damage.h"
 #include "sim/clients/actor.h"
 #include "sim/cluster/operator/operator_tools.h"
 #include "sim/cluster/operator/provisioning.h"
@@ -252,6 +253,8 @@ static void take_exit(struct world *world, const struct image_topic *topic, int3
     struct replica_copy copies[COPIES_NODES_MAX];
     struct repair_plan plan = survey(world, topic, index, copies);
     const struct replica_copy *copy = plan.exit == REPAIR_PUT_BACK ? plan.subject : plan.best;
+    /* "Unless its disk was restored from an older copy", which takes a mistake. */
+    if (plan.rival != NULL && !world->features[FEATURE_MISTAKES]) copy = plan.rival;
     if (copy == NULL) return;
     const struct server *server = &world->servers[copy->broker - 1];
     if (plan.exit != REPAIR_PUT_BACK && world->features[FEATURE_MISTAKES])
@@ -320,12 +323,25 @@ static void cancel_reassignment(struct world *world, const struct server *server
     operator_request(world, server, API_ALTER_PARTITION_REASSIGNMENTS, 0, &request);
 }
 
+/* "records-lost". */
+static bool has_range_without_copy(const struct replica *replica)
+{
+    const struct log_loss *range = NULL;
+    for (uint32_t i = 0;
+         replica->log != NULL && (range = log_damaged_range(replica->log, i)) != NULL; i++)
+        if (range->state == LOG_LOSS_NO_COPY) return true;
+    return false;
+}
+
 static bool accept_if_advised(struct world *world, const struct image_topic *topic, int32_t index)
 {
     for (uint32_t i = world->first_broker; i < world->server_count; i++) {
         const struct replica *replica = operator_replica(&world->servers[i], topic->id, index);
-        const char *advice = replica == NULL ? NULL : replica->damage.obstacle;
-        if (advice == NULL || strstr(advice, "--accept-loss") == NULL) continue;
+        if (replica == NULL) continue;
+        const char *advice = replica->damage.obstacle;
+        if ((advice == NULL || strstr(advice, "--accept-loss") == NULL) &&
+            !has_range_without_copy(replica))
+            continue;
         send_action(world, topic, index, &world->servers[i], REPAIR_ACTION_ACCEPT_LOSS);
         return true;
     }

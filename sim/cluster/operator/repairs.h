@@ -17,6 +17,6 @@ bool repairs_offline_partition(struct world *world);
 /* Whether the node has an offline log directory, or has exited and waits for the operator. */
 bool repairs_has_failed(const struct server *server);
 
-/* `dohle repair --accept-loss` for a replica whose only copy of a range may not fit its compacted
- * log. False: there is none. It excuses no loss. */
+/* `dohle repair --accept-loss` for a replica that finds no copy of a range, or none that fits its
+ * compacted log. False: there is none. It excuses no loss. */
 bool repairs_damaged_range(struct world *world);
