@@ -64,6 +64,7 @@ static struct view lookup(void *context, struct view name)
     struct view value = image_config(dynamic_configs(source->node), name);
     for (uint32_t i = 0; i < source->override_count; i++)
         if (view_equal(source->overrides[i].name, name)) value = source->overrides[i].value;
+    if (source->settings.static_only) value = VIEW_NULL;
     if (value.null || def == NULL || def->dynamic == CONFIG_READ_ONLY) {
         struct view given =
             options->setting != NULL ? options->setting(options->setting_context, name) : VIEW_NULL;

@@ -25,6 +25,9 @@ MUST_USE bool sasl_settings_require(struct sasl_settings *settings,
                                     enum jaas_module module,
                                     const char *name);
 
+/* The JAAS configuration that the selected mechanism would have without dynamic configs. */
+struct jaas sasl_settings_static_jaas(struct sasl_settings *settings);
+
 /* Keeps the first error. Returns false. */
 bool sasl_settings_fail(struct sasl_settings *settings, const char *format, ...) PRINTF(2, 3);
 bool sasl_settings_valid(struct sasl_settings *settings); /* No error, and memory sufficed. */

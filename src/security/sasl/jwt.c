@@ -150,6 +150,8 @@ struct jwt_validator *jwt_validator_open(struct sasl_settings *settings)
 {
     struct jwt_validator *out = arena_get(settings->arena, sizeof(*out));
     if (out == NULL) return NULL;
+    strimzi_apply(settings, &out->strimzi);
+    if (!sasl_settings_valid(settings)) return NULL;
     if (!wants_verification(settings)) {
         open_unsecured(settings, out);
         return out;
@@ -237,6 +239,8 @@ static const char *validate_signed(const struct jwt_validator *validator, const 
     if (validator->issuer.size > 0 &&
         !view_equal(jwt_string(jwt->claims, "iss"), validator->issuer))
         return "the iss claim is not sasl.oauthbearer.expected.issuer";
+    if (validator->strimzi.checks_type && !strimzi_is_access_token(jwt))
+        return "the typ or token_type claim is not Bearer; see oauth.check.access.token.type";
     if (!scopes_valid(json_object_object_get(jwt->claims, sasl_string(validator->scope_claim))))
         return "the scope claim has a blank or duplicate value";
     struct view rest = config_list(validator->audiences), audience;
@@ -273,10 +277,12 @@ const char *jwt_validate(const struct jwt_validator *validator,
                                                 : validate_unsigned(validator, jwt, exchange);
     if (error != NULL) return error;
     struct view subject = jwt_string(jwt->claims, sasl_string(validator->subject_claim));
+    if (validator->strimzi.names_user)
+        subject = strimzi_user(validator, jwt, &exchange->arena);
+    else if (validator->keys != NULL) /* Kafka trims the subject of a signed token only. */
+        subject = config_trim(subject);
     if (config_trim(subject).size == 0) return "the subject claim is missing or blank";
-    /* Kafka trims the subject of a signed token only. */
-    exchange->user =
-        sasl_copy(&exchange->arena, validator->keys != NULL ? config_trim(subject) : subject);
+    exchange->user = sasl_copy(&exchange->arena, subject);
     exchange->expiry_wall_ms = jwt_time_ms(jwt, "exp");
     return validate_times(validator, jwt, exchange->wall_ms);
 }

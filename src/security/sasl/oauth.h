@@ -35,11 +35,19 @@ bool jwt_has(json_object *object, const char *name, struct view value); /* Strin
 #define JWT_TIME_INVALID (-2)
 int64_t jwt_time_ms(const struct jwt *jwt, const char *claim);
 
+/* What Strimzi's options ask for and Kafka's settings cannot express. */
+struct strimzi_rules {
+    bool checks_type;
+    bool names_user; /* With strimzi_user(). */
+    struct view prefix, fallback_claim, fallback_prefix;
+};
+
 struct jwt_validator {
     struct jwks *keys; /* NULL: unsecured tokens. */
     struct view subject_claim, scope_claim;
     struct view audiences, issuer, required_scope; /* Empty: any. */
     int64_t skew_ms;
+    struct strimzi_rules strimzi;
 };
 
 struct jwt_validator *jwt_validator_open(struct sasl_settings *settings);
@@ -48,6 +56,16 @@ struct jwt_validator *jwt_validator_open(struct sasl_settings *settings);
 const char *jwt_validate(const struct jwt_validator *validator,
                          const struct jwt *jwt,
                          struct sasl_exchange *exchange);
+
+/* ---- strimzi.c ---- */
+
+/* Fills in `settings->implied` and `out`, which starts zeroed. Reports to `settings->error`. */
+void strimzi_apply(struct sasl_settings *settings, struct strimzi_rules *out);
+bool strimzi_is_access_token(const struct jwt *jwt);
+/* In the arena. Null: the token names no user. */
+struct view strimzi_user(const struct jwt_validator *validator,
+                         const struct jwt *jwt,
+                         struct arena *arena);
 
 /* ---- jwks.c: the issuer's public keys; thread-safe, and not for an event loop ---- */
 

@@ -68,6 +68,18 @@ static void validate_as_kafka(struct sasl_settings *settings)
             name);
 }
 
+static void warn_of_oauth_over_plain(const struct sasl_settings *settings)
+{
+    for (const struct jaas_option *o = settings->jaas.options; o != NULL; o = o->next) {
+        struct view name = o->name;
+        if (o->module != JAAS_PLAIN || !sasl_skip(&name, "oauth.")) continue;
+        say(settings->say, SAY_WARN, SAY_IN_CONFIG,
+            "listener %s: the oauth.* options of PlainLoginModule have no effect; clients with a token must use OAUTHBEARER",
+            settings->listener);
+        return;
+    }
+}
+
 static void enable(struct sasl_profile *profile, struct sasl_settings *settings)
 {
     enum sasl_mechanism mechanism = settings->mechanism;
@@ -78,6 +90,7 @@ static void enable(struct sasl_profile *profile, struct sasl_settings *settings)
     profile->max_reauth_ms[mechanism] = sasl_setting_number(settings, "connections.max.reauth.ms");
     if (mechanism == SASL_PLAIN && sasl_settings_require(settings, JAAS_PLAIN, "PlainLoginModule"))
         profile->plain = settings->jaas;
+    if (mechanism == SASL_PLAIN) warn_of_oauth_over_plain(settings);
     if (mechanism == SASL_OAUTHBEARER) profile->oauth = jwt_validator_open(settings);
     if (mechanism == SASL_GSSAPI) profile->kerberos = kerberos_server_open(settings);
 }

@@ -36,7 +36,9 @@ struct sasl_settings {
 
     enum sasl_mechanism mechanism;
     struct jaas jaas;
-    char error[640]; /* Names the setting and the file, never a secret. */
+    struct jaas implied; /* Settings that Strimzi's options stand for. */
+    bool static_only;    /* `lookup` must skip dynamic configs. */
+    char error[640];     /* Names the setting and the file, never a secret. */
 };
 
 /* What a SCRAM login is verified against. The views are in the exchange's arena. */

@@ -63,8 +63,8 @@ static struct view without_mechanism(struct sasl_settings *settings, const char 
 struct view sasl_setting_given(struct sasl_settings *settings, const char *name)
 {
     char full[NAME_BYTES];
-    struct view value = VIEW_NULL;
-    if (full_name(settings, name, full) != name) value = lookup(settings, full);
+    struct view value = jaas_option(&settings->implied, JAAS_OAUTHBEARER, name);
+    if (value.null && full_name(settings, name, full) != name) value = lookup(settings, full);
     return value.null ? without_mechanism(settings, name) : value;
 }
 
@@ -214,6 +214,7 @@ bool sasl_settings_select(struct sasl_settings *settings, enum sasl_mechanism me
     char full[NAME_BYTES];
     settings->mechanism = mechanism;
     settings->jaas = (struct jaas){0};
+    settings->implied = (struct jaas){0};
     if (!validate_classes(settings) || (settings->as_kafka && !validate_prefixes(settings)))
         return false;
     const char *name = full_name(settings, "sasl.jaas.config", full);
@@ -222,6 +223,17 @@ bool sasl_settings_select(struct sasl_settings *settings, enum sasl_mechanism me
     settings->jaas = jaas_parse_entry(settings->arena, text);
     if (jaas_problem(settings) == NULL) return validate_modules(settings);
     return sasl_settings_fail(settings, "%s: %s", name, jaas_problem(settings));
+}
+
+struct jaas sasl_settings_static_jaas(struct sasl_settings *settings)
+{
+    settings->static_only = true;
+    struct view text = sasl_setting_for_mechanism(settings, "sasl.jaas.config");
+    settings->static_only = false;
+    if (!text.null) return jaas_parse_entry(settings->arena, text);
+    struct sasl_settings file = {.listener = settings->listener, .arena = settings->arena};
+    (void)read_jaas_file(&file); /* Its faults are reported where the file is in use. */
+    return file.jaas;
 }
 
 bool sasl_settings_require(struct sasl_settings *settings,
