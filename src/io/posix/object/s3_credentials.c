@@ -33,6 +33,7 @@ struct lookup {
     struct arena *arena;
     struct io_object_call *call;
     struct s3_credentials *out;
+    struct s3_profile *profile; /* Zeroed until a source needs it. */
 };
 
 static int64_t wall_ms(void)
@@ -85,6 +86,11 @@ static char *read_file(const struct lookup *l, const char *path)
     if (error == 0) return s3_format(l->arena, "%s", (const char *)text.data);
     (void)object_fail(l->call, error, "could not read %s: %s", path, say_errno(error));
     return NULL;
+}
+
+static int profile_error(const struct lookup *l)
+{
+    return object_fail(l->call, -EACCES, "the AWS profile: %s", l->profile->error);
 }
 
 /* ---- settings and files ---------------------------------------------------------------------- */
@@ -150,10 +156,9 @@ struct web_identity {
 
 static const char *sts_endpoint(const struct lookup *l)
 {
-    struct s3_variant variant = s3_profile_variant(l->arena);
-    const char *domain = s3_amazon_domain(l->region);
-    if (variant.dual_stack)
-        domain = strncmp(l->region, "cn-", 3) == 0 ? "api.amazonwebservices.com.cn" : "api.aws";
+    struct s3_variant variant = s3_profile_variant(l->profile);
+    const char *domain =
+        variant.dual_stack ? s3_amazon_dual_stack_domain(l->region) : s3_amazon_domain(l->region);
     /* The ordinary endpoints of GovCloud are those for FIPS. */
     bool suffix = variant.fips && (variant.dual_stack || strncmp(l->region, "us-gov-", 7) != 0);
     return s3_format(l->arena, "https://sts%s.%s.%s/", suffix ? "-fips" : "", l->region, domain);
@@ -171,11 +176,12 @@ static int assume_role(const struct lookup *l, struct web_identity identity)
         s3_url_encode(l->arena, s3_trim(token), ""));
     struct s3_http_request request = {
         .method = "POST",
-        .url = s3_profile_endpoint(l->arena, "sts", "AWS_ENDPOINT_URL_STS"),
+        .url = s3_profile_endpoint(l->profile, "sts", "AWS_ENDPOINT_URL_STS"),
         .body = form,
         .body_size = strlen(form),
         .ca_file = s3_default_ca_file(l->arena)};
     if (request.url != NULL && l->config->ca_file != NULL) request.ca_file = l->config->ca_file;
+    if (request.url == NULL && l->profile->error != NULL) return profile_error(l);
     if (request.url == NULL) request.url = sts_endpoint(l);
     const char *problem = io_object_endpoint_error(request.url);
     if (problem != NULL) return object_fail(l->call, -EACCES, "the STS endpoint %s", problem);
@@ -207,19 +213,19 @@ static int from_web_identity(const struct lookup *l)
 static const char *unsupported_in_profile(const struct lookup *l, bool has_role)
 {
     static const char *const names[] = {"credential_process", "sso_session", "sso_start_url"};
-    if (has_role && (s3_profile_value(l->arena, "source_profile") != NULL ||
-                     s3_profile_value(l->arena, "credential_source") != NULL))
+    if (has_role && (s3_profile_value(l->profile, "source_profile") != NULL ||
+                     s3_profile_value(l->profile, "credential_source") != NULL))
         return "role_arn";
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-        if (s3_profile_value(l->arena, names[i]) != NULL) return names[i];
+        if (s3_profile_value(l->profile, names[i]) != NULL) return names[i];
     return NULL;
 }
 
 static int from_profile(const struct lookup *l)
 {
-    struct web_identity identity = {s3_profile_value(l->arena, "web_identity_token_file"),
-                                    s3_profile_value(l->arena, "role_arn"),
-                                    s3_profile_value(l->arena, "role_session_name")};
+    struct web_identity identity = {s3_profile_value(l->profile, "web_identity_token_file"),
+                                    s3_profile_value(l->profile, "role_arn"),
+                                    s3_profile_value(l->profile, "role_session_name")};
     if (identity.token_path != NULL && identity.role != NULL) return assume_role(l, identity);
     const char *unsupported = unsupported_in_profile(l, identity.role != NULL);
     if (unsupported != NULL)
@@ -227,9 +233,11 @@ static int from_profile(const struct lookup *l)
             l->call, -EACCES,
             "the AWS profile has %s, which is not supported; use a profile with an access key",
             unsupported);
-    const char *values[] = {s3_profile_value(l->arena, "aws_access_key_id"),
-                            s3_profile_value(l->arena, "aws_secret_access_key"),
-                            s3_profile_value(l->arena, "aws_session_token")};
+    const char *values[] = {s3_profile_value(l->profile, "aws_access_key_id"),
+                            s3_profile_value(l->profile, "aws_secret_access_key"),
+                            s3_profile_value(l->profile, "aws_session_token")};
+    if ((values[0] == NULL || values[1] == NULL) && l->profile->error != NULL)
+        return profile_error(l);
     if (values[0] == NULL && s3_environment(l->arena, "AWS_PROFILE") == NULL) return NOT_CONFIGURED;
     return offer_values(l, "the AWS profile", values);
 }
@@ -311,9 +319,9 @@ static int from_instance(const struct lookup *l)
     const char *disabled = s3_environment(l->arena, "AWS_EC2_METADATA_DISABLED");
     if (!l->config->instance_metadata || (disabled != NULL && strcasecmp(disabled, "true") == 0))
         return NOT_CONFIGURED;
-    const char *base = s3_profile_setting(l->arena, "AWS_EC2_METADATA_SERVICE_ENDPOINT",
+    const char *base = s3_profile_setting(l->profile, "AWS_EC2_METADATA_SERVICE_ENDPOINT",
                                           "ec2_metadata_service_endpoint");
-    const char *mode = s3_profile_setting(l->arena, "AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE",
+    const char *mode = s3_profile_setting(l->profile, "AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE",
                                           "ec2_metadata_service_endpoint_mode");
     bool ipv6 = mode != NULL && strcasecmp(mode, "IPv6") == 0;
     if (base == NULL) base = ipv6 ? "http://[fd00:ec2::254]" : "http://169.254.169.254";
@@ -359,6 +367,8 @@ static int look_up(const struct lookup *l)
     const char *incomplete = NULL;
     for (uint32_t i = IO_S3_SOURCE_ENVIRONMENT; i < ARRAY_SIZE(sources); i++) {
         if (config->source != IO_S3_SOURCE_ANY && config->source != i) continue;
+        if (i != IO_S3_SOURCE_ENVIRONMENT && l->profile->arena == NULL)
+            s3_profile_read(l->arena, l->profile);
         int result = sources[i](l);
         if (result <= 0) return result;
         if (result == INCOMPLETE && incomplete == NULL)
@@ -422,7 +432,8 @@ int s3_credentials_get(struct s3_credential_cache *cache,
                        struct io_object_call *call,
                        struct s3_credentials *out)
 {
-    struct lookup l = {cache->config, region, http, s3_http_arena(http), call, out};
+    struct s3_profile profile = {0};
+    struct lookup l = {cache->config, region, http, s3_http_arena(http), call, out, &profile};
     int result = 0;
     pthread_mutex_lock(&cache->lock);
     while (result == 0 && cache->renewing && !is_usable(&cache->current)) {

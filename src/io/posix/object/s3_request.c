@@ -21,7 +21,8 @@
 struct s3 {
     const struct io_s3_config *config;
     struct mem mem;
-    struct arena arena;   /* What was read from the profile. */
+    struct arena arena; /* What was read from the profile. */
+    struct s3_profile profile;
     const char *endpoint; /* NULL: Amazon's for the region. */
     struct s3_variant variant;
     atomic_bool reached; /* A request has succeeded. */
@@ -56,7 +57,7 @@ static const char *choose_region(struct s3 *s3)
 {
     const char *region = s3->config->region;
     if (region == NULL) region = s3_environment(&s3->arena, "AWS_REGION");
-    if (region == NULL) region = s3_profile_setting(&s3->arena, "AWS_DEFAULT_REGION", "region");
+    if (region == NULL) region = s3_profile_setting(&s3->profile, "AWS_DEFAULT_REGION", "region");
     const char *problem = region == NULL ? NULL : io_object_region_error(region);
     (void)snprintf(s3->region, sizeof(s3->region), "%s", region == NULL ? "us-east-1" : region);
     s3->region_given = s3->config->region != NULL;
@@ -75,11 +76,12 @@ int s3_open(const struct io_s3_config *config, struct s3 **out, char error[IO_OB
     s3->config = config;
     memory_init(&s3->mem, 0);
     arena_init(&s3->arena, &s3->mem, 0);
+    s3_profile_read(&s3->arena, &s3->profile);
     s3->endpoint = config->endpoint != NULL
                        ? config->endpoint
-                       : s3_profile_endpoint(&s3->arena, "s3", "AWS_ENDPOINT_URL_S3");
+                       : s3_profile_endpoint(&s3->profile, "s3", "AWS_ENDPOINT_URL_S3");
     s3->ca_file = config->ca_file != NULL ? config->ca_file : s3_default_ca_file(&s3->arena);
-    s3->variant = s3_profile_variant(&s3->arena);
+    s3->variant = s3_profile_variant(&s3->profile);
     s3_credentials_init(&s3->credentials, config);
     pthread_mutex_init(&s3->lock, NULL);
     const char *subject = "the region in AWS_REGION or the AWS profile";
@@ -87,6 +89,10 @@ int s3_open(const struct io_s3_config *config, struct s3 **out, char error[IO_OB
     if (problem == NULL && s3->endpoint != NULL) {
         subject = "the endpoint in AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 or the AWS profile";
         problem = io_object_endpoint_error(s3->endpoint);
+    }
+    if (s3->endpoint == NULL && s3->profile.error != NULL) {
+        subject = "the AWS profile:";
+        problem = s3->profile.error;
     }
     if (s3->arena.failed) problem = "could not be read: out of memory";
     if (problem == NULL) {

@@ -77,9 +77,35 @@ const char *s3_environment(struct arena *arena, const char *name)
     return value[0] == '\0' && !arena->failed ? NULL : value;
 }
 
+struct domains {
+    const char *region_prefix, *plain, *dual_stack;
+};
+
+static const struct domains *domains_of(const char *region)
+{
+    static const struct domains all[] = {
+        {"cn-",      "amazonaws.com.cn", "api.amazonwebservices.com.cn"},
+        {"eusc-",    "amazonaws.eu",     "api.amazonwebservices.eu"    },
+        {"us-iso-",  "c2s.ic.gov",       "api.aws.ic.gov"              },
+        {"us-isob-", "sc2s.sgov.gov",    "api.aws.scloud"              },
+        {"eu-isoe-", "cloud.adc-e.uk",   "api.cloud-aws.adc-e.uk"      },
+        {"us-isof-", "csp.hci.ic.gov",   "api.aws.hci.ic.gov"          },
+        {"",         "amazonaws.com",    "api.aws"                     },
+    };
+    const struct domains *at = all;
+    while (strncmp(region, at->region_prefix, strlen(at->region_prefix)) != 0)
+        at++;
+    return at;
+}
+
 const char *s3_amazon_domain(const char *region)
 {
-    return strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
+    return domains_of(region)->plain;
+}
+
+const char *s3_amazon_dual_stack_domain(const char *region)
+{
+    return domains_of(region)->dual_stack;
 }
 
 char *s3_trim(char *text)

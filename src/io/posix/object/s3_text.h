@@ -21,6 +21,7 @@ const char *s3_environment(struct arena *arena, const char *name);
 
 /* The DNS suffix of Amazon's endpoints in a region. */
 const char *s3_amazon_domain(const char *region);
+const char *s3_amazon_dual_stack_domain(const char *region); /* For services other than S3. */
 
 /* Removes the white space around a text, in place. */
 char *s3_trim(char *text);
