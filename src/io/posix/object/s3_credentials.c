@@ -210,32 +210,33 @@ static int from_web_identity(const struct lookup *l)
 }
 
 /* The setting by which the profile gets credentials in a way that is not implemented, or NULL. */
-static const char *unsupported_in_profile(const struct lookup *l, bool has_role)
+static const char *unsupported_in_profile(const struct s3_profile *profile, bool has_role)
 {
     static const char *const names[] = {"credential_process", "sso_session", "sso_start_url"};
-    if (has_role && (s3_profile_value(l->profile, "source_profile") != NULL ||
-                     s3_profile_value(l->profile, "credential_source") != NULL))
+    if (has_role && (s3_profile_value(profile, "source_profile") != NULL ||
+                     s3_profile_value(profile, "credential_source") != NULL))
         return "role_arn";
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-        if (s3_profile_value(l->profile, names[i]) != NULL) return names[i];
+        if (s3_profile_value(profile, names[i]) != NULL) return names[i];
     return NULL;
 }
 
 static int from_profile(const struct lookup *l)
 {
-    struct web_identity identity = {s3_profile_value(l->profile, "web_identity_token_file"),
-                                    s3_profile_value(l->profile, "role_arn"),
-                                    s3_profile_value(l->profile, "role_session_name")};
+    struct s3_profile profile = s3_profile_for_credentials(l->profile);
+    struct web_identity identity = {s3_profile_value(&profile, "web_identity_token_file"),
+                                    s3_profile_value(&profile, "role_arn"),
+                                    s3_profile_value(&profile, "role_session_name")};
     if (identity.token_path != NULL && identity.role != NULL) return assume_role(l, identity);
-    const char *unsupported = unsupported_in_profile(l, identity.role != NULL);
+    const char *unsupported = unsupported_in_profile(&profile, identity.role != NULL);
     if (unsupported != NULL)
         return object_fail(
             l->call, -EACCES,
             "the AWS profile has %s, which is not supported; use a profile with an access key",
             unsupported);
-    const char *values[] = {s3_profile_value(l->profile, "aws_access_key_id"),
-                            s3_profile_value(l->profile, "aws_secret_access_key"),
-                            s3_profile_value(l->profile, "aws_session_token")};
+    const char *values[] = {s3_profile_value(&profile, "aws_access_key_id"),
+                            s3_profile_value(&profile, "aws_secret_access_key"),
+                            s3_profile_value(&profile, "aws_session_token")};
     if ((values[0] == NULL || values[1] == NULL) && l->profile->error != NULL)
         return profile_error(l);
     if (values[0] == NULL && s3_environment(l->arena, "AWS_PROFILE") == NULL) return NOT_CONFIGURED;
@@ -281,6 +282,16 @@ static bool is_container_url(struct arena *arena, const char *url)
     return inet_pton(AF_INET, host, address) == 1 && address[0] == 127;
 }
 
+static int ask_container(const struct lookup *l, struct s3_http_request request, const char *token)
+{
+    if (token != NULL && !is_printable(token))
+        return object_fail(l->call, -EACCES,
+                           "the container authorization token has control characters");
+    if (token != NULL)
+        request.headers[request.header_count++] = s3_format(l->arena, "Authorization: %s", token);
+    return ask_for_json(l, "the container endpoint", &request);
+}
+
 static int from_container(const struct lookup *l)
 {
     const char *relative = s3_environment(l->arena, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
@@ -300,17 +311,13 @@ static int from_container(const struct lookup *l)
             "the container credentials URI must use https, a loopback address or the address of the ECS or EKS agent");
     const char *path = s3_environment(l->arena, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
     const char *token = s3_environment(l->arena, "AWS_CONTAINER_AUTHORIZATION_TOKEN");
-    if (token == NULL && path != NULL) {
-        char *text = read_file(l, path);
-        if (text == NULL) return -EACCES;
-        token = s3_trim(text);
+    if (token != NULL || path == NULL) {
+        int result = ask_container(l, request, token);
+        /* Amazon's SDKs disagree on which of the two counts, so either may be the stale one. */
+        if (result != -EACCES || path == NULL) return result;
     }
-    if (token != NULL && !is_printable(token))
-        return object_fail(l->call, -EACCES,
-                           "the container authorization token has control characters");
-    if (token != NULL)
-        request.headers[request.header_count++] = s3_format(l->arena, "Authorization: %s", token);
-    return ask_for_json(l, "the container endpoint", &request);
+    char *text = read_file(l, path);
+    return text == NULL ? -EACCES : ask_container(l, request, s3_trim(text));
 }
 
 static int from_instance(const struct lookup *l)

@@ -148,6 +148,7 @@ static void parse(struct parser *p, char *rest)
             parse_property(p, line, indent);
     }
     p->profile->properties[p->file] = p->has_proper_form ? p->proper : p->other_form;
+    p->profile->fallback[p->file] = p->has_proper_form ? p->other_form : NULL;
 }
 
 /* ---- files ----------------------------------------------------------------------------------- */
@@ -222,9 +223,28 @@ static const char *find(const struct s3_property *const lists[S3_PROFILE_FILES],
     return NULL;
 }
 
+static const char *find_in_profile(const struct s3_profile *profile,
+                                   const char *group,
+                                   const char *name)
+{
+    const char *value = find(profile->properties, "", group, name);
+    return value != NULL ? value : find(profile->fallback, "", group, name);
+}
+
 const char *s3_profile_value(const struct s3_profile *profile, const char *name)
 {
-    return find(profile->properties, "", "", name);
+    return find_in_profile(profile, "", name);
+}
+
+struct s3_profile s3_profile_for_credentials(const struct s3_profile *profile)
+{
+    struct s3_profile own = *profile;
+    memset(own.fallback, 0, sizeof(own.fallback));
+    bool has_key = s3_profile_value(&own, "aws_access_key_id") != NULL &&
+                   s3_profile_value(&own, "aws_secret_access_key") != NULL;
+    bool has_identity = s3_profile_value(&own, "web_identity_token_file") != NULL &&
+                        s3_profile_value(&own, "role_arn") != NULL;
+    return has_key || has_identity ? own : *profile;
 }
 
 const char *s3_profile_setting(const struct s3_profile *profile,
@@ -261,5 +281,5 @@ const char *s3_profile_endpoint(const struct s3_profile *profile,
     if (url == NULL && services != NULL)
         url = find(profile->services, services, service, "endpoint_url");
     if (url == NULL) url = s3_profile_value(profile, "endpoint_url");
-    return url != NULL ? url : find(profile->properties, "", service, "endpoint_url");
+    return url != NULL ? url : find_in_profile(profile, service, "endpoint_url");
 }

@@ -14,11 +14,17 @@ struct s3_profile {
      * this instead of using a default endpoint or other credentials. */
     const char *error;
     const struct s3_property *properties[S3_PROFILE_FILES];
+    /* Where a file has both "[NAME]" and "[profile NAME]", the form meant for the other file. */
+    const struct s3_property *fallback[S3_PROFILE_FILES];
     const struct s3_property *services[S3_PROFILE_FILES];
 };
 
 /* A file that does not exist counts as empty. */
 void s3_profile_read(struct arena *arena, struct s3_profile *out);
+
+/* The part of the profile that supplies credentials. A complete key or web identity is never mixed
+ * with the token or role of a fallback section. */
+struct s3_profile s3_profile_for_credentials(const struct s3_profile *profile);
 
 /* NULL if the profile has no such value. */
 const char *s3_profile_value(const struct s3_profile *profile, const char *name);
