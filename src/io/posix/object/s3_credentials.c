@@ -22,6 +22,7 @@
 #define RENEW_BEFORE_MS    300000 /* Or when half of the lifetime is left, if that is later. */
 #define RECHECK_MS         1000   /* Files are read again, and failures retried, after this time. */
 #define EXPIRED_RECHECK_MS 30000  /* If new credentials had already expired. */
+#define BACKOFF_MS         40 /* Doubles. Less than a request's, so that each attempt asks again. */
 #define TIMEOUT_MS         10000
 #define NOT_CONFIGURED     1
 #define INCOMPLETE         2 /* The call's error says what is missing. */
@@ -129,6 +130,16 @@ static int from_environment(const struct lookup *l)
 
 /* ---- services -------------------------------------------------------------------------------- */
 
+/* STS reports some temporary faults with status 400. */
+static bool is_temporary(long status, const char *code)
+{
+    static const char *const codes[] = {"Throttling", "ThrottlingException", "RequestLimitExceeded",
+                                        "RequestTimeout", "IDPCommunicationError"};
+    for (size_t i = 0; i < ARRAY_SIZE(codes); i++)
+        if (strcmp(code, codes[i]) == 0) return true;
+    return status >= 500 || status == 408 || status == 429;
+}
+
 /* Of an error response only the code is shown, since its message may repeat a token. */
 static int ask(const struct lookup *l,
                const char *source,
@@ -144,7 +155,7 @@ static int ask(const struct lookup *l,
     *body = response.body;
     if (response.status == 200) return 0;
     const char *code = s3_xml_text(s3_xml_child(s3_xml_parse(l->arena, *body), "Error"), "Code");
-    return object_fail(l->call, response.status >= 500 || response.status == 429 ? -EIO : -EACCES,
+    return object_fail(l->call, is_temporary(response.status, code) ? -EIO : -EACCES,
                        "no credentials from %s: HTTP status %ld%s%.64s", source, response.status,
                        code[0] == '\0' ? "" : ", ", code);
 }
@@ -417,7 +428,10 @@ static int renew(struct s3_credential_cache *cache, const struct lookup *l)
     cache->renewing = false;
     if (result == -ECANCELED) return result; /* That says nothing about the source. */
     cache->result = result;
-    cache->renew_ms = object_now_ms() + RECHECK_MS;
+    bool temporary = result == -EIO || result == -ETIMEDOUT;
+    int64_t backoff_ms = MAX(2 * cache->backoff_ms, BACKOFF_MS);
+    cache->backoff_ms = temporary ? MIN(backoff_ms, RECHECK_MS) : 0;
+    cache->renew_ms = object_now_ms() + (temporary ? cache->backoff_ms : RECHECK_MS);
     memcpy(cache->error, l->call->error, sizeof(cache->error));
     if (result == 0) cache->current = *l->out;
     if (result == 0 && left_ms > 0)

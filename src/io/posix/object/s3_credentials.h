@@ -16,6 +16,7 @@ struct s3_credential_cache {
     pthread_mutex_t lock;          /* Guards the rest. */
     struct s3_credentials current; /* Its id is empty if there are none. */
     int64_t renew_ms;              /* Monotonic. */
+    int64_t backoff_ms;            /* After a temporary failure; else 0. */
     bool renewing;
     int result; /* Of the last renewal, with `error`. */
     char error[IO_OBJECT_ERROR_BYTES];
