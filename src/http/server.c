@@ -22,15 +22,8 @@ void http_peer_log(struct http_peer *peer, const char *what, const char *reason)
 {
     struct http_server *server = peer->server;
     char text[512];
-    char note[SAY_DROPPED_NOTE_BYTES];
-    uint32_t dropped = 0;
-    pthread_mutex_lock(&server->lock);
-    bool allowed = say_allowed(&server->failure_log, clock_now_ms(), &dropped);
-    pthread_mutex_unlock(&server->lock);
-    if (allowed)
-        say(server->options.log, SAY_INFO, SAY_IN_NET, "%s: %s from %s: %s%s", server->options.name,
-            what, peer->host, say_bytes(view_of_string(reason), text, sizeof(text)),
-            say_dropped_note(dropped, note));
+    say(server->options.log, SAY_INFO, SAY_IN_NET, "%s: %s from %s: %s", server->options.name, what,
+        peer->host, say_bytes(view_of_string(reason), text, sizeof(text)));
 }
 
 void http_peer_set_state(struct http_peer *peer, enum http_peer_state state)

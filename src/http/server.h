@@ -75,5 +75,5 @@ struct http_peer *http_peer_of(const struct http_library *library,
                                struct MHD_Connection *connection);
 /* A connection that is not WORKING may be closed to make room for a new one. */
 void http_peer_set_state(struct http_peer *peer, enum http_peer_state state);
-/* Logs a client's failure, rate-limited. `reason` is escaped. */
+/* Logs a failed login or TLS handshake, without a rate limit. `reason` is escaped. */
 void http_peer_log(struct http_peer *peer, const char *what, const char *reason);

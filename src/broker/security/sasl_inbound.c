@@ -65,22 +65,20 @@ static void delay_over(struct shard *shard, struct shard_timer *timer)
     authentication_reply_and_close(in->request, in->raw ? NULL : in->response);
 }
 
+/* Not rate-limited: one client must not hide the failed logins of others. */
 static void report_failure(struct inbound *in, const char *reason)
 {
     const struct request *request = in->request;
     const struct sasl_exchange *exchange = &in->session.exchange;
     struct shard *shard = request->shard;
-    char user[128], text[256], note[SAY_DROPPED_NOTE_BYTES];
-    uint32_t dropped;
+    char user[128], text[256];
     in->listener->failed[in->again]++;
-    if (!say_allowed(&in->listener->failure_lines[shard->index], io_now_ms(shard->io), &dropped))
-        return;
-    say(shard->say, SAY_INFO, SAY_IN_NET, "failed %s %sauthentication from %s:%u on %s%s%s: %s%s",
+    say(shard->say, SAY_INFO, SAY_IN_NET, "failed %s %sauthentication from %s:%u on %s%s%s: %s",
         exchange->mechanism < SASL_MECHANISMS ? sasl_mechanism_name(exchange->mechanism) : "SASL",
         in->again ? "re" : "", request->principal.host, request->peer.port, request->listener->name,
         exchange->user.size > 0 ? " as " : "",
         exchange->user.size > 0 ? say_bytes(exchange->user, user, sizeof(user)) : "",
-        say_bytes(view_of_string(reason), text, sizeof(text)), say_dropped_note(dropped, note));
+        say_bytes(view_of_string(reason), text, sizeof(text)));
 }
 
 static void close_after_delay(struct inbound *in, int16_t error)

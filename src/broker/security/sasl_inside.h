@@ -17,7 +17,6 @@ struct sasl_listener {
     struct sasl_profile *profile;              /* NULL: the node does not listen on it. */
     struct sasl_login *login;                  /* NULL: the node does not connect to it. */
     _Atomic uint64_t successful[2], failed[2]; /* Index 1: reauthentications. */
-    struct say_limit failure_lines[NET_SHARDS_MAX];
 };
 
 /* NULL: the listener does not use SASL. Any thread. */

@@ -149,7 +149,7 @@ struct connections {
     struct list spare_chunks; /* Small ones, of struct output_piece. */
     uint32_t spare_chunk_count;
     void (*on_close)(struct shard *shard, uint64_t connection_id); /* Or NULL. */
-    struct say_limit close_log_limit, tls_log_limit;
+    struct say_limit close_log_limit;
 };
 
 /* ---- shard_connections.c: all connections of a shard ----------------------------------------- */

@@ -1,20 +1,15 @@
 /* connection_tls.c - TLS on an inbound connection. */
 #include "net/connection/connection_inside.h"
 
+/* Not rate-limited: one client must not hide the rejected certificates of others. */
 static void log_failure(const struct connection *connection,
                         const struct transport_handshake *result)
 {
     struct shard *shard = connection->shard;
-    uint32_t dropped = 0;
-    char note[SAY_DROPPED_NOTE_BYTES];
-    if (result->rejected &&
-        !say_allowed(&shard->connections->tls_log_limit, io_now_ms(shard->io), &dropped))
-        return;
     /* Health checks connect and close all day. */
     say(shard->say, result->rejected ? SAY_INFO : SAY_DEBUG, SAY_IN_NET,
-        "failed authentication with %s:%u on %s: TLS handshake failed: %s%s",
-        connection->address->host, connection->port, connection->listener->name, result->error,
-        say_dropped_note(dropped, note));
+        "failed authentication with %s:%u on %s: TLS handshake failed: %s",
+        connection->address->host, connection->port, connection->listener->name, result->error);
 }
 
 static void established(void *owner, const struct transport_handshake *result)
