@@ -7,6 +7,7 @@
 
 #include "admin/tasks/activity.h"
 #include "core/disk/disk_report.h"
+#include "core/disk/replica_limit.h"
 #include "gen/describe_cluster_request.h"
 #include "gen/describe_cluster_response.h"
 #include "gen/describe_log_dirs_request.h"
@@ -173,6 +174,20 @@ static bool all_disks_are_sick(const struct describe_log_dirs_response *response
     return sick >= response->results.count;
 }
 
+static void apply_disk_limit(struct balance_broker *broker,
+                             const struct describe_log_dirs_response *response)
+{
+    int64_t limit_bytes, used_bytes = 0;
+    if (!replica_limit_decode(response->tags, &limit_bytes)) return;
+    for (int32_t d = 0; d < response->results.count; d++) {
+        const log_directory *directory = &response->results.items[d];
+        for (int32_t t = 0; t < directory->topics.count; t++)
+            for (int32_t i = 0; i < directory->topics.items[t].partitions.count; i++)
+                used_bytes += directory->topics.items[t].partitions.items[i].partition_size;
+    }
+    balance_limit_broker(broker, limit_bytes, used_bytes);
+}
+
 static void read_disks(struct talk *talk, struct layout *layout, struct balance_broker *broker)
 {
     struct describe_log_dirs_request request = {.topics.count = -1, .tags = DISK_REPORT_REQUEST};
@@ -192,6 +207,7 @@ static void read_disks(struct talk *talk, struct layout *layout, struct balance_
         add_directories(layout, broker, response->results.items, response->results.count);
     if (response != NULL && response->results.count > 0 && all_disks_are_sick(response))
         broker->room_bytes = 0;
+    if (response != NULL) apply_disk_limit(broker, response);
 }
 
 bool layout_read(struct talk *talk, struct layout *layout)
@@ -324,13 +340,27 @@ static void report_problem(struct talk *talk,
     }
 }
 
+static void report_disk_limits(struct talk *talk, const struct balance_plan *plan)
+{
+    for (const struct balance_broker *b = plan->brokers; b < plan->brokers + plan->broker_count;
+         b++)
+        if (b->limited && b->state == BALANCE_OPEN)
+            talk_report(
+                talk, TALK_HINT,
+                "the disk limit of broker %d leaves room for %lld bytes; to raise it, restart the broker with `--set dohle.disk.max.bytes=BYTES`",
+                b->id, (long long)b->room_bytes);
+}
+
 int32_t layout_report_problems(struct talk *talk, const struct layout *layout)
 {
+    bool lacks_space = false;
     int32_t count = 0;
     for (int32_t i = 0; i < layout->plan.partition_count; i++)
         if (layout->plan.partitions[i].problem != BALANCE_FINE) {
             report_problem(talk, &layout->plan, &layout->plan.partitions[i]);
+            lacks_space |= layout->plan.partitions[i].problem == BALANCE_NO_SPACE;
             count++;
         }
+    if (lacks_space) report_disk_limits(talk, &layout->plan);
     return count;
 }

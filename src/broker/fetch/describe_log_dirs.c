@@ -10,6 +10,7 @@
 #include "broker/security/auth.h"
 #include "broker/shard/log_dirs.h"
 #include "broker/tier/tier.h"
+#include "core/disk/replica_limit.h"
 #include "core/metadata/feature.h"
 #include "core/names.h"
 #include "core/tier/remote_report.h"
@@ -210,6 +211,25 @@ static void dir_describe(struct node *node,
     out->usable_bytes = (int64_t)space.free_bytes;
 }
 
+/* Only the first shard knows the journals and the metadata log. False: no memory. */
+static bool add_replica_limit(struct request *request, struct describe_log_dirs_response *out)
+{
+    const struct node *node = node_of(request->shard);
+    int64_t max_bytes = broker_setting_number(node, "dohle.disk.max.bytes");
+    if (max_bytes == 0) return true;
+    const struct log *metadata = logs_find(node->logs, VIEW("__cluster_metadata"), 0);
+    uint64_t other_bytes = metadata != NULL ? log_size_bytes(metadata) : 0;
+    for (uint32_t i = 0; i < logs_dir_count(node->logs); i++) {
+        struct log_dir_info info;
+        logs_dir_info(node->logs, i, &info);
+        other_bytes += info.journal_bytes;
+    }
+    int64_t bytes =
+        replica_limit_bytes(max_bytes, node_dir_count(&node->options), (int64_t)other_bytes);
+    out->tags = replica_limit_append(&request->arena, out->tags, bytes);
+    return !out->tags.null;
+}
+
 /* False: no memory. */
 static bool add_disk_reports(struct request *request, struct describe_log_dirs_response *out)
 {
@@ -227,7 +247,7 @@ static bool add_disk_reports(struct request *request, struct describe_log_dirs_r
     if (tags == NULL) return false;
     disk_report_write(reports, count, tags);
     out->tags = view_of(tags, size);
-    return true;
+    return add_replica_limit(request, out);
 }
 
 /* Brokers need no permission beyond ClusterAction to compare their disks, or to heal. */

@@ -11,6 +11,14 @@ bool balance_contains(const int32_t *ids, int32_t count, int32_t id)
 
 /* ---- the input ------------------------------------------------------------------------------- */
 
+void balance_limit_broker(struct balance_broker *broker, int64_t limit_bytes, int64_t used_bytes)
+{
+    int64_t room_bytes = MAX(limit_bytes - used_bytes, 0) / 10 * 9;
+    broker->limited = room_bytes < broker->room_bytes;
+    broker->room_bytes = MIN(broker->room_bytes, room_bytes);
+    broker->capacity_bytes = MIN(broker->capacity_bytes, MAX(limit_bytes, 1));
+}
+
 static int compare_ids(const void *left, const void *right)
 {
     const struct balance_broker *a = left, *b = right;

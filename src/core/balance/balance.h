@@ -34,6 +34,7 @@ struct balance_broker {
     enum balance_broker_state state;
     int64_t capacity_bytes; /* 0: unknown, and then all brokers count as equally large. */
     int64_t room_bytes;     /* How much may be copied to it. What leaves it makes no room. */
+    bool limited;           /* Its disk limit leaves less room than its disks do. */
 
     struct balance_totals before, after; /* Results. */
 };
@@ -81,5 +82,8 @@ struct balance_plan {
 
 /* Sets all results; it may be called again with other inputs. False: out of memory. */
 MUST_USE bool balance_compute(struct balance_plan *plan, struct arena *arena);
+
+/* Lowers the room and the capacity of a broker that may hold only `limit_bytes` of replicas. */
+void balance_limit_broker(struct balance_broker *broker, int64_t limit_bytes, int64_t used_bytes);
 
 bool balance_contains(const int32_t *ids, int32_t count, int32_t id);
