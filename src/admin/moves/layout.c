@@ -331,6 +331,12 @@ static void report_problem(struct talk *talk,
         talk_report(talk, TALK_ERROR, "%s: broker %d is not available; see `dohle cluster brokers`",
                     name, broker);
         break;
+    case BALANCE_WANTED_OUTDATED:
+        talk_report(
+            talk, TALK_ERROR,
+            "%s: its replicas have changed since the plan was saved; make a new plan with `dohle cluster rebalance --save FILE`",
+            name);
+        break;
     case BALANCE_WANTED_CORDONED:
         talk_report(
             talk, TALK_ERROR,

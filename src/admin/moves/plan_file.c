@@ -10,7 +10,8 @@ void plan_file_put(struct json_writer *w, const struct balance_plan *plan)
         const struct balance_partition *p = &plan->partitions[i];
         if (p->target != NULL)
             JSON_ELEMENT(w, JSON_STRING("topic", p->topic), JSON_INT("partition", p->index),
-                         JSON_INTS("replicas", p->target, p->target_count));
+                         JSON_INTS("replicas", p->target, p->target_count),
+                         JSON_INTS("original_replicas", p->current, p->current_count));
     }
     JSON_PUT(w, JSON_END);
 }
@@ -41,6 +42,26 @@ static const char *check_directories(struct json_object *entry, size_t replicas)
     return NULL;
 }
 
+static const char *read_original(struct layout *layout,
+                                 struct json_object *entry,
+                                 struct balance_partition *out)
+{
+    static const char invalid[] = "\"original_replicas\" must be an array of broker ids";
+    struct json_object *replicas = json_object_object_get(entry, "original_replicas");
+    size_t count = length_of(replicas);
+    if (replicas == NULL) return NULL;
+    if (count == 0 || count > INT16_MAX) return invalid;
+    int32_t *ids = arena_get(&layout->arena, count * sizeof(*ids));
+    if (ids == NULL) return "out of memory";
+    for (size_t i = 0; i < count; i++) {
+        ids[i] = number_of(json_object_array_get_idx(replicas, i));
+        if (ids[i] < 0) return invalid;
+    }
+    out->original = ids;
+    out->original_count = (int32_t)count;
+    return NULL;
+}
+
 static const char *read_entry(struct layout *layout,
                               struct json_object *entry,
                               struct balance_partition *out)
@@ -63,7 +84,8 @@ static const char *read_entry(struct layout *layout,
     }
     out->wanted = ids;
     out->target_count = (int32_t)count;
-    return check_directories(entry, count);
+    const char *problem = check_directories(entry, count);
+    return problem != NULL ? problem : read_original(layout, entry, out);
 }
 
 static int32_t read_plan(struct talk *talk,
@@ -102,6 +124,8 @@ static int32_t read_plan(struct talk *talk,
             continue;
         }
         p->wanted = entry.wanted;
+        p->original = entry.original;
+        p->original_count = entry.original_count;
         p->target_count = entry.target_count;
     }
     return missing;

@@ -1,4 +1,5 @@
-/* plan_file.h - plans in the JSON of kafka-reassign-partitions. */
+/* plan_file.h - plans in the JSON of kafka-reassign-partitions. Each entry also has
+ * "original_replicas", which is optional and which Kafka's tool ignores. */
 #pragma once
 
 #include "admin/moves/layout.h"

@@ -134,14 +134,23 @@ static enum balance_problem check_wanted(const struct planner *planner,
     return partition->in->bytes <= broker->room_bytes ? BALANCE_FINE : BALANCE_NO_SPACE;
 }
 
+/* The order does not count, because a cancelled reassignment can change it. */
+static bool is_outdated(const struct balance_partition *in)
+{
+    if (in->original == NULL) return false;
+    for (int32_t slot = 0; slot < in->current_count; slot++)
+        if (!balance_contains(in->original, in->original_count, in->current[slot])) return true;
+    return in->original_count != in->current_count;
+}
+
 static void take_wanted(struct planner *planner, struct planner_partition *partition)
 {
     struct balance_partition *in = partition->in;
     if (in->target_count == in->current_count &&
         memcmp(in->wanted, in->current, (size_t)in->current_count * sizeof(int32_t)) == 0)
         return;
-    if (in->offline) {
-        give_up(partition, BALANCE_OFFLINE);
+    if (in->offline || is_outdated(in)) {
+        give_up(partition, in->offline ? BALANCE_OFFLINE : BALANCE_WANTED_OUTDATED);
         return;
     }
     planner_account(planner, partition, -1);

@@ -48,6 +48,7 @@ enum balance_problem {
     BALANCE_NO_SPACE,
     BALANCE_WANTED_UNAVAILABLE, /* These two concern `problem_broker` in `wanted`. */
     BALANCE_WANTED_CORDONED,
+    BALANCE_WANTED_OUTDATED, /* Its brokers are no longer those in `original`. */
 };
 
 struct balance_partition {
@@ -55,11 +56,13 @@ struct balance_partition {
     int32_t index;
     const int32_t *current; /* Broker ids, the preferred leader first. */
     int32_t current_count;
-    bool offline;          /* It has no leader to copy from. */
-    int64_t bytes;         /* Of one replica. */
-    int64_t load;          /* Of the leader, in bytes per second. */
-    int32_t target_count;  /* The replication factor to plan for; 0: leave it alone. */
-    const int32_t *wanted; /* NULL, or `target_count` distinct ids that the caller has chosen. */
+    bool offline;            /* It has no leader to copy from. */
+    int64_t bytes;           /* Of one replica. */
+    int64_t load;            /* Of the leader, in bytes per second. */
+    int32_t target_count;    /* The replication factor to plan for; 0: leave it alone. */
+    const int32_t *wanted;   /* NULL, or `target_count` distinct ids that the caller has chosen. */
+    const int32_t *original; /* NULL, or the replicas that it had when `wanted` was chosen. */
+    int32_t original_count;
 
     /* Results. */
     int32_t *target;    /* In the arena; NULL: unchanged. */
