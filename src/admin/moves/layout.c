@@ -90,17 +90,23 @@ static void add_topic(struct layout *layout, const topic_metadata *topic)
     for (int32_t i = 0; i < topic->partitions.count; i++) {
         const partition_metadata *in = &topic->partitions.items[i];
         int32_t count = MAX(in->replica_nodes.count, 0);
-        int32_t *ids = arena_get(&layout->arena, (size_t)(count + 1) * sizeof(*ids));
+        int32_t *ids = arena_get(&layout->arena, (2 * (size_t)count + 1) * sizeof(*ids));
         if (ids == NULL) return;
+        int32_t *lagging = ids + count, lagging_count = 0;
         for (int32_t slot = 0; slot < count; slot++) {
             ids[slot] = in->replica_nodes.items[slot];
             add_broker(layout, ids[slot], VIEW_NULL, BALANCE_UNREGISTERED);
+            if (!balance_contains(in->isr_nodes.items, in->isr_nodes.count, ids[slot]) ||
+                balance_contains(in->offline_replicas.items, in->offline_replicas.count, ids[slot]))
+                lagging[lagging_count++] = ids[slot];
         }
         layout->plan.partitions[layout->plan.partition_count++] =
             (struct balance_partition){.topic = name,
                                        .index = in->partition_index,
                                        .current = ids,
                                        .current_count = count,
+                                       .lagging = lagging,
+                                       .lagging_count = lagging_count,
                                        .offline = in->leader_id < 0};
     }
 }
@@ -197,6 +203,7 @@ static void read_disks(struct talk *talk, struct layout *layout, struct balance_
             ? NULL
             : talk_try(talk, dial,
                        &(struct talk_question){&wire_describe_log_dirs_request, &request, 5, NULL});
+    broker->unreachable = response == NULL;
     if (response == NULL)
         memcpy(layout->size_problem, talk->problem, sizeof(layout->size_problem));
     else if (response->error_code != KAFKA_NONE || response->results.count <= 0)

@@ -171,7 +171,11 @@ static bool is_worse(const struct planner *planner,
                      int32_t b)
 {
     int32_t one = partition->slots[a], other = partition->slots[b];
-    if (one == PLANNER_VACANT || other == PLANNER_VACANT) return one == PLANNER_VACANT;
+    enum planner_health health = planner_health(planner, partition, one);
+    enum planner_health other_health = planner_health(planner, partition, other);
+    if (one == PLANNER_VACANT) return other_health != PLANNER_DOWN;
+    if (other == PLANNER_VACANT) return health == PLANNER_DOWN;
+    if (health != other_health) return health > other_health;
     const struct planner_broker *x = &planner->brokers[one], *y = &planner->brokers[other];
     if (x->state != y->state) return x->state == BALANCE_DOWN;
     int32_t crowded =
@@ -195,9 +199,11 @@ static enum balance_problem find_obstacle(const struct planner *planner,
                                           const struct planner_partition *partition)
 {
     if (partition->in->offline) return BALANCE_OFFLINE;
+    int32_t surplus = partition->count - partition->in->target_count;
     for (int32_t slot = 0; !planner->plan->only_required && slot < partition->count; slot++) {
         enum balance_broker_state state = planner->brokers[partition->slots[slot]].state;
         if (state != BALANCE_DOWN && state != BALANCE_UNREGISTERED) continue;
+        if (surplus-- > 0) continue; /* It will be dropped. */
         partition->in->problem_broker = partition->in->current[slot];
         return BALANCE_REPLICA_UNAVAILABLE;
     }

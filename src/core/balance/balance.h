@@ -35,6 +35,7 @@ struct balance_broker {
     int64_t capacity_bytes; /* 0: unknown, and then all brokers count as equally large. */
     int64_t room_bytes;     /* How much may be copied to it. What leaves it makes no room. */
     bool limited;           /* Its disk limit leaves less room than its disks do. */
+    bool unreachable;       /* It may have died, although it is not fenced. */
 
     struct balance_totals before, after; /* Results. */
 };
@@ -56,6 +57,8 @@ struct balance_partition {
     int32_t index;
     const int32_t *current; /* Broker ids, the preferred leader first. */
     int32_t current_count;
+    const int32_t *lagging; /* Those of `current` that are offline or not in the ISR. */
+    int32_t lagging_count;
     bool offline;            /* It has no leader to copy from. */
     int64_t bytes;           /* Of one replica. */
     int64_t load;            /* Of the leader, in bytes per second. */

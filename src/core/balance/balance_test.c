@@ -152,6 +152,38 @@ static void a_broker_that_is_down_keeps_its_replicas_unless_one_is_dropped(void 
     assert_int_equal(plan.brokers[1].after.replicas, 0);
 }
 
+static void lowering_drops_the_worst_replica_first(void **state)
+{
+    static const int32_t lagging[] = {0, 1};
+    for (enum balance_measure measure = BALANCE_COUNT; measure <= BALANCE_LOAD; measure++)
+        for (int32_t dropped = 1; dropped <= 3; dropped++) {
+            struct balance_plan plan = plain(4, 8, 4);
+            plan.measure = measure;
+            plan.brokers[0].state = BALANCE_DOWN;
+            plan.brokers[2].unreachable = true;
+            for (int32_t i = 0; i < 8; i++) {
+                plan.partitions[i].lagging = lagging;
+                plan.partitions[i].lagging_count = 2;
+            }
+            set_factor(&plan, 4 - dropped);
+            assert_int_equal(apply(&plan), 8);
+            for (int32_t i = 0; i < 4; i++)
+                assert_int_equal(plan.brokers[i].after.replicas, i < dropped ? 0 : 8);
+        }
+}
+
+static void lowering_keeps_no_replica_on_a_broker_that_is_down(void **state)
+{
+    struct balance_plan plan = plain(4, 8, 3);
+    set_factor(&plan, 2);
+    plan.brokers[0].state = plan.brokers[1].state = BALANCE_DOWN;
+    assert_int_equal(apply(&plan), 0);
+    assert_int_equal(plan.partitions[0].problem, BALANCE_REPLICA_UNAVAILABLE);
+    plan.brokers[1].state = BALANCE_DRAINED;
+    assert_int_equal(apply(&plan), 8);
+    assert_int_equal(plan.brokers[0].after.replicas + plan.brokers[1].after.replicas, 0);
+}
+
 static void unavailable_partitions_do_not_hold_up_the_others(void **state)
 {
     static const int32_t with_down[] = {0, 4};
@@ -387,6 +419,8 @@ int main(void)
         cmocka_unit_test(racks_come_before_balance),
         cmocka_unit_test(no_target_names_a_cordoned_broker),
         cmocka_unit_test(a_broker_that_is_down_keeps_its_replicas_unless_one_is_dropped),
+        cmocka_unit_test(lowering_drops_the_worst_replica_first),
+        cmocka_unit_test(lowering_keeps_no_replica_on_a_broker_that_is_down),
         cmocka_unit_test(unavailable_partitions_do_not_hold_up_the_others),
         cmocka_unit_test(what_does_not_fit_stays_and_is_named),
         cmocka_unit_test(a_full_disk_does_not_break_the_rack_rule),

@@ -30,11 +30,24 @@ int32_t planner_in_rack(const struct planner *planner,
     return count;
 }
 
+enum planner_health planner_health(const struct planner *planner,
+                                   const struct planner_partition *partition,
+                                   int32_t broker)
+{
+    const struct balance_partition *in = partition->in;
+    if (in->target_count >= in->current_count || broker == PLANNER_VACANT) return PLANNER_IN_SYNC;
+    const struct balance_broker *host = &planner->plan->brokers[broker];
+    if (host->state == BALANCE_DOWN) return PLANNER_DOWN;
+    if (balance_contains(in->lagging, in->lagging_count, host->id)) return PLANNER_LAGGING;
+    return host->unreachable ? PLANNER_UNREACHABLE : PLANNER_IN_SYNC;
+}
+
 bool planner_accepts(const struct planner *planner,
                      const struct planner_partition *partition,
                      int32_t broker)
 {
     return planner->brokers[broker].state == BALANCE_OPEN &&
+           planner_health(planner, partition, broker) == PLANNER_IN_SYNC &&
            !balance_contains(partition->slots, partition->count, broker) &&
            (partition->in->bytes <= planner->brokers[broker].room_bytes ||
             balance_contains(partition->before, partition->in->current_count, broker));

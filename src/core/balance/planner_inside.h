@@ -48,6 +48,15 @@ int32_t planner_in_rack(const struct planner *planner,
                         int32_t slot,
                         int32_t broker);
 
+/* In the order of preference for keeping a replica. */
+enum planner_health { PLANNER_IN_SYNC, PLANNER_UNREACHABLE, PLANNER_LAGGING, PLANNER_DOWN };
+
+/* Of the partition's replica on `broker`. It counts only where the replication factor is lowered,
+ * and is PLANNER_IN_SYNC elsewhere. */
+enum planner_health planner_health(const struct planner *planner,
+                                   const struct planner_partition *partition,
+                                   int32_t broker);
+
 /* Whether `broker` could get a further replica of the partition, racks aside. */
 bool planner_accepts(const struct planner *planner,
                      const struct planner_partition *partition,
