@@ -190,6 +190,8 @@ bool moves_begin(struct moves *moves, bool read_only)
 {
     const reassignments *list = load(moves);
     if (list == NULL) return false;
+    if (!read_only && moves->bytes_per_s == 0)
+        saved_configs_disable_if_denied(moves->talk, &moves->saved);
     int32_t count = reassignments_count(list);
     const struct saved_config *command = saved_command(moves);
     if (count == 0) return true;

@@ -8,6 +8,7 @@
 
 #include "admin/tasks/configs.h"
 #include "core/config.h"
+#include "gen/incremental_alter_configs_response.h"
 #include "gen/list_config_resources_request.h"
 #include "gen/list_config_resources_response.h"
 #include "text/out.h"
@@ -109,6 +110,23 @@ bool saved_configs_load(struct talk *talk, struct saved_configs *out)
     for (int32_t i = 0; i < response->config_resources.count; i++)
         if (!load_entry(talk, out, response->config_resources.items[i].resource_name)) return false;
     return true;
+}
+
+void saved_configs_disable_if_denied(struct talk *talk, struct saved_configs *saved)
+{
+    if (!saved->supported) return;
+    struct incremental_alter_configs_request_alter_configs_resource resource = {
+        .resource_type = CONFIGS_CLIENT_METRICS, .resource_name = VIEW(PREFIX "access-check")};
+    struct incremental_alter_configs_request request = {
+        .resources.items = &resource, .resources.count = 1, .validate_only = true};
+    const struct incremental_alter_configs_response *response = talk_try(
+        talk, &talk->boot,
+        &(struct talk_question){&wire_incremental_alter_configs_request, &request, 1, NULL});
+    if (response == NULL || response->responses.count != 1 ||
+        response->responses.items->error_code != KAFKA_CLUSTER_AUTHORIZATION_FAILED)
+        return;
+    saved->supported = false;
+    saved->first = NULL;
 }
 
 void saved_configs_free(struct saved_configs *saved)

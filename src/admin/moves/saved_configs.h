@@ -28,6 +28,10 @@ struct saved_configs {
 MUST_USE bool saved_configs_load(struct talk *talk, struct saved_configs *out);
 void saved_configs_free(struct saved_configs *saved);
 
+/* If the user may not alter the cluster's configs, forgets all entries and stores none from now on.
+ */
+void saved_configs_disable_if_denied(struct talk *talk, struct saved_configs *saved);
+
 /* NULL if there is none. */
 struct saved_config *saved_configs_find(const struct saved_configs *saved,
                                         const char *kind,
