@@ -15,6 +15,7 @@
 #include "gen/metadata_request.h"
 
 #define ROOM_UNKNOWN (INT64_MAX / 4)
+#define UNLISTED_MAX 64 /* Topics that one access check asks for. */
 #define SAME_DISK_BYTES                                                                            \
     (1 << 20) /* What may be written between the reports of two directories.                       \
                */
@@ -113,14 +114,21 @@ static void add_topic(struct layout *layout, const topic_metadata *topic)
 
 /* ---- disks ----------------------------------------------------------------------------------- */
 
-static void add_sizes(struct layout *layout, const log_directory *directory)
+static void add_unlisted(struct layout *layout, int32_t broker, struct view topic)
+{
+    struct layout_unlisted *entry = arena_get(&layout->arena, sizeof(*entry));
+    if (entry == NULL) return;
+    *entry = (struct layout_unlisted){layout->unlisted, arena_copy(&layout->arena, topic), broker};
+    layout->unlisted = entry;
+}
+
+static void add_sizes(struct layout *layout, int32_t broker, const log_directory *directory)
 {
     for (int32_t t = 0; t < directory->topics.count; t++) {
         const struct describe_log_dirs_response_describe_log_dirs_topic *topic =
             &directory->topics.items[t];
-        if (layout_partition(layout, topic->name, 0) == NULL &&
-            layout->unlisted_count < LAYOUT_UNLISTED_MAX)
-            layout->unlisted[layout->unlisted_count++] = arena_copy(&layout->arena, topic->name);
+        if (layout_partition(layout, topic->name, 0) == NULL)
+            add_unlisted(layout, broker, topic->name);
         for (int32_t i = 0; i < topic->partitions.count; i++) {
             struct balance_partition *p =
                 layout_partition(layout, topic->name, topic->partitions.items[i].partition_index);
@@ -153,8 +161,10 @@ static void add_directories(struct layout *layout,
     int64_t usable_bytes = 0;
     int32_t open = 0, cordoned = 0;
     bool known = true;
+    broker->listed = true;
     for (const log_directory *directory = first; directory < first + count; directory++) {
-        add_sizes(layout, directory);
+        add_sizes(layout, broker->id, directory);
+        broker->listed &= directory->error_code == KAFKA_NONE;
         cordoned += directory->is_cordoned;
         if (!takes_replicas(directory)) continue;
         open++;
@@ -245,24 +255,50 @@ void layout_free(struct layout *layout)
     *layout = (struct layout){0};
 }
 
-bool layout_is_complete(struct talk *talk, const struct layout *layout)
+/* Whether `broker`, or any broker if that is NULL, may have topics that the user may not describe.
+ * False: an error was reported. */
+static bool check_access(struct talk *talk,
+                         const struct layout *layout,
+                         const struct balance_broker *broker,
+                         bool *hidden)
 {
+    struct metadata_request_metadata_request_topic topics[UNLISTED_MAX] = {0};
+    struct metadata_request request = {.topics.items = topics};
+    bool any = broker == NULL || !broker->listed;
     /* Only a user who may describe any topic learns that this one does not exist. */
-    struct metadata_request_metadata_request_topic topics[LAYOUT_UNLISTED_MAX + 1] = {
-        {.name = VIEW("dohle-access-check")}};
-    struct metadata_request request = {.topics.items = topics, .topics.count = 1};
-    for (int32_t i = 0; i < layout->unlisted_count; i++)
-        topics[request.topics.count++].name = layout->unlisted[i];
+    if (any) topics[request.topics.count++].name = VIEW("dohle-access-check");
+    for (const struct layout_unlisted *entry = layout->unlisted;
+         entry != NULL && request.topics.count < UNLISTED_MAX; entry = entry->next)
+        if (any || entry->broker == broker->id) topics[request.topics.count++].name = entry->topic;
+    *hidden = false;
+    if (request.topics.count == 0) return true;
     const struct metadata_response *response = talk_ask(
         talk, &talk->boot, &(struct talk_question){&wire_metadata_request, &request, 9, NULL});
-    for (int32_t i = 0; response != NULL && i < response->topics.count; i++) {
-        if (response->topics.items[i].error_code != KAFKA_TOPIC_AUTHORIZATION_FAILED) continue;
+    for (int32_t i = 0; response != NULL && i < response->topics.count; i++)
+        *hidden |= response->topics.items[i].error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    return response != NULL;
+}
+
+bool layout_is_complete(struct talk *talk, const struct layout *layout)
+{
+    bool hidden;
+    if (!check_access(talk, layout, NULL, &hidden)) return false;
+    if (hidden)
         talk_report(
             talk, TALK_ERROR,
             "this user may not describe all topics, so replicas could be overlooked; run the command as a user who may");
-        return false;
+    return !hidden;
+}
+
+bool layout_find_hidden(struct talk *talk, struct layout *layout)
+{
+    for (int32_t i = 0; i < layout->plan.broker_count; i++) {
+        struct balance_broker *broker = &layout->plan.brokers[i];
+        if (broker->state == BALANCE_DRAINED &&
+            !check_access(talk, layout, broker, &broker->may_have_hidden))
+            return false;
     }
-    return response != NULL;
+    return true;
 }
 
 bool layout_measure_load(struct talk *talk, struct layout *layout, int64_t interval_ms)

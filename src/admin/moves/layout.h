@@ -4,14 +4,17 @@
 #include "admin/talk.h"
 #include "core/balance/balance.h"
 
-#define LAYOUT_UNLISTED_MAX 64
+/* A topic that is in a broker's log directory, but not in the metadata. */
+struct layout_unlisted {
+    struct layout_unlisted *next;
+    struct view topic;
+    int32_t broker;
+};
 
 struct layout {
     struct arena arena;       /* Has all of `plan`, so that it outlives talk_renew(). */
     struct balance_plan plan; /* Partitions are sorted by topic and index; none is selected. */
-    /* Some of the topics that are on a disk but not in the metadata. */
-    struct view unlisted[LAYOUT_UNLISTED_MAX];
-    int32_t unlisted_count;
+    struct layout_unlisted *unlisted;
     char size_problem[900]; /* Why sizes are missing; empty if every available broker sent them. */
 };
 
@@ -29,6 +32,9 @@ struct balance_partition *layout_partition(const struct layout *layout,
 /* Metadata leaves out the topics that the user may not describe. False: there may be such topics,
  * or that could not be checked; an error was reported. */
 MUST_USE bool layout_is_complete(struct talk *talk, const struct layout *layout);
+
+/* Sets `may_have_hidden` of the drained brokers. False: an error was reported. */
+MUST_USE bool layout_find_hidden(struct talk *talk, struct layout *layout);
 
 /* Samples each partition's bytes per second, in and out, over `interval_ms`. False: an error was
  * reported. */

@@ -259,6 +259,7 @@ static int make_plan(struct rebalance *r)
         !layout_measure_load(talk, &r->layout, r->sample_s * 1000))
         return CLI_FAILED;
     if (!layout_compute(talk, &r->layout)) return CLI_FAILED;
+    if (!cli_has(r->cli, "topic") && !layout_find_hidden(talk, &r->layout)) return CLI_FAILED;
     warn_about_plan(r);
     return CLI_OK;
 }
@@ -289,6 +290,20 @@ static int save_plan(struct rebalance *r, const char *path)
     return code;
 }
 
+static int report_hidden(struct rebalance *r)
+{
+    const struct balance_plan *plan = &r->layout.plan;
+    int code = CLI_OK;
+    for (const struct balance_broker *b = plan->brokers; b < plan->brokers + plan->broker_count;
+         b++)
+        if (b->may_have_hidden)
+            code = cli_fail(
+                r->cli, CLI_FAILED,
+                "broker %d %s replicas of topics that this user may not describe; run `dohle cluster rebalance --drain %d` as a user who may, or name your topics with --topic",
+                b->id, b->listed ? "keeps" : "may keep", b->id);
+    return code;
+}
+
 static int plan_and_run(struct rebalance *r, bool read_only)
 {
     struct cli *cli = r->cli;
@@ -302,10 +317,12 @@ static int plan_and_run(struct rebalance *r, bool read_only)
     enum moves_result result =
         read_only ? MOVES_DONE : moves_run(&r->command.moves, &r->layout.plan, false);
     int32_t left = r->missing + layout_report_problems(&r->command.talk, &r->layout);
+    int hidden = report_hidden(r);
     if (result == MOVES_PARTLY)
         return cli_fail(cli, CLI_FAILED,
                         "some moves have failed; run the command again to plan them anew");
     if (left > 0) return cli_fail(cli, CLI_FAILED, "partitions that the plan leaves out: %d", left);
+    if (hidden != CLI_OK) return hidden;
     if (result == MOVES_DONE && !read_only && cli_has(cli, "drain"))
         cli_hint(
             cli,

@@ -48,7 +48,8 @@ static void put_brokers(struct out *out, const struct layout *layout)
                     TABLE_CELL("%d, %d, %s", before->replicas, before->leaders,
                                sizes ? BYTES(before->bytes) : "-"));
         if (loads) out_format(out, ", %s/s", BYTES(before->load));
-        out_format(out, "%s\n", notes[broker->state]);
+        out_format(out, "%s\n",
+                   broker->may_have_hidden ? " (visible topics only)" : notes[broker->state]);
     }
 }
 

@@ -36,6 +36,8 @@ struct balance_broker {
     int64_t room_bytes;     /* How much may be copied to it. What leaves it makes no room. */
     bool limited;           /* Its disk limit leaves less room than its disks do. */
     bool unreachable;       /* It may have died, although it is not fenced. */
+    bool listed; /* For the caller: it has listed the replicas of all its log directories. */
+    bool may_have_hidden; /* For the caller: replicas of topics that the user may not describe. */
 
     struct balance_totals before, after; /* Results. */
 };
