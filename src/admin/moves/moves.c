@@ -84,9 +84,35 @@ static bool with_retries(struct moves *moves,
 
 /* ---- running --------------------------------------------------------------------------------- */
 
+static void refuse_as_busy(struct moves *moves, int32_t count)
+{
+    const struct saved_config *command = saved_command(moves);
+    talk_report(
+        moves->talk, TALK_ERROR,
+        "a reassignment is in progress (partitions: %d); wait for it, or stop it with `dohle cluster rebalance --cancel`",
+        count);
+    if (command != NULL && command->values[0].size > 0)
+        talk_report(moves->talk, TALK_HINT, "if `dohle %.*s` was interrupted, run it again",
+                    (int)command->values[0].size, (const char *)command->values[0].data);
+    saved_configs_free(&moves->saved); /* They are not this command's to restore. */
+}
+
+/* Another command may have started while this one made its plan. A controller that does not answer
+ * is left to the batch, which waits for it. */
+static bool is_still_alone(struct moves *moves)
+{
+    const reassignments *list = talk_renew(moves->talk) ? reassignments_list(moves->talk) : NULL;
+    if (list == NULL || reassignments_count(list) == 0) return true;
+    saved_configs_free(&moves->saved);
+    (void)!saved_configs_load(moves->talk, &moves->saved); /* Only to name that command. */
+    refuse_as_busy(moves, reassignments_count(list));
+    return false;
+}
+
 /* False: stopped. */
 static bool run_batch(struct moves_batch *batch)
 {
+    batch->moves->started = true;
     bool going = !*batch->moves->interrupted && with_retries(batch->moves, batch, prepare) &&
                  moves_batch_run(batch);
     if (!going) moves_batch_cancel(batch);
@@ -115,6 +141,7 @@ enum moves_result moves_run(struct moves *moves,
         .may_start_empty = may_start_empty,
         .before = {.total = plan->move_count, .total_bytes = plan->copy_bytes}
     };
+    if (plan->move_count > 0 && !moves->started && !is_still_alone(moves)) return MOVES_STOPPED;
     bool going = true;
     for (int32_t at = 0; going && at < plan->partition_count;) {
         for (batch.count = 0; at < plan->partition_count && batch.count < MOVES_BATCH_MAX; at++)
@@ -197,14 +224,7 @@ bool moves_begin(struct moves *moves, bool read_only)
     if (count == 0) return true;
     if (!read_only && is_own(moves, command) && count <= MOVES_BATCH_MAX)
         return resume(moves, list);
-    talk_report(
-        moves->talk, TALK_ERROR,
-        "a reassignment is in progress (partitions: %d); wait for it, or stop it with `dohle cluster rebalance --cancel`",
-        count);
-    if (command != NULL && command->values[0].size > 0)
-        talk_report(moves->talk, TALK_HINT, "if `dohle %.*s` was interrupted, run it again",
-                    (int)command->values[0].size, (const char *)command->values[0].data);
-    saved_configs_free(&moves->saved); /* They are not this command's to restore. */
+    refuse_as_busy(moves, count);
     return false;
 }
 

@@ -28,6 +28,7 @@ struct moves {
     void (*show)(struct moves *moves, const struct moves_progress *progress);
 
     struct saved_configs saved;
+    bool started;      /* It has run a batch, and may have throttles to restore. */
     bool left_running; /* Moves could not be cancelled, so their throttles stay. */
 };
 

@@ -8,6 +8,7 @@
 
 #include "admin/tasks/configs.h"
 #include "core/config.h"
+#include "gen/describe_configs_request.h"
 #include "gen/incremental_alter_configs_response.h"
 #include "gen/list_config_resources_request.h"
 #include "gen/list_config_resources_response.h"
@@ -110,6 +111,34 @@ bool saved_configs_load(struct talk *talk, struct saved_configs *out)
     for (int32_t i = 0; i < response->config_resources.count; i++)
         if (!load_entry(talk, out, response->config_resources.items[i].resource_name)) return false;
     return true;
+}
+
+bool saved_configs_peek(struct talk *talk,
+                        struct dial *dial,
+                        const struct saved_configs *saved,
+                        struct saved_config *wanted)
+{
+    if (!saved->supported) return true;
+    char name[NAME_BYTES];
+    (void)snprintf(name, sizeof(name), PREFIX "%s.%s", wanted->kind, wanted->name);
+    struct describe_configs_request_describe_configs_resource resource = {
+        .resource_type = CONFIGS_CLIENT_METRICS,
+        .resource_name = view_of_string(name),
+        .configuration_keys.count = -1};
+    struct describe_configs_request request = {.resources.items = &resource, .resources.count = 1};
+    const struct describe_configs_response *response = talk_ask(
+        talk, dial, &(struct talk_question){&wire_describe_configs_request, &request, 4, NULL});
+    if (response == NULL) return false;
+    for (int32_t i = 0; response->results.count == 1 && i < response->results.items->configs.count;
+         i++) {
+        const configs_entry *config = &response->results.items->configs.items[i];
+        if (!view_is(config->name, "metrics") || config->value.size == 0) continue;
+        wanted->stored = true;
+        wanted->values[0] = wanted->values[1] = VIEW_NULL;
+        parse_values(talk, config->value, wanted->values);
+    }
+    if (talk->arena.failed) talk_report(talk, TALK_ERROR, "out of memory");
+    return !talk->arena.failed;
 }
 
 void saved_configs_disable_if_denied(struct talk *talk, struct saved_configs *saved)

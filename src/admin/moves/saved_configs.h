@@ -37,6 +37,13 @@ struct saved_config *saved_configs_find(const struct saved_configs *saved,
                                         const char *kind,
                                         const char *name);
 
+/* Sets `stored` and `values` if the broker at `dial` has an entry of this kind and name now. The
+ * values are in the client's arena. False: an error was reported. */
+MUST_USE bool saved_configs_peek(struct talk *talk,
+                                 struct dial *dial,
+                                 const struct saved_configs *saved,
+                                 struct saved_config *wanted);
+
 /* Copies the arguments into a new entry, which is not stored yet. `kind` has no dot. NULL: out of
  * memory, which is reported. */
 MUST_USE struct saved_config *saved_configs_add(struct talk *talk,

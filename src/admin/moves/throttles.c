@@ -17,6 +17,11 @@ static const char *kind_of(struct configs_resource resource)
     return resource.type == CONFIGS_TOPIC ? "topic" : "broker";
 }
 
+static int32_t broker_of(const struct saved_config *entry)
+{
+    return (int32_t)strtol(entry->name, NULL, 10);
+}
+
 static const char *throttle_name(struct configs_resource resource, int side)
 {
     if (resource.type == CONFIGS_TOPIC)
@@ -40,23 +45,37 @@ static bool set(struct talk *talk,
     return configs_alter(talk, resource, changes, SIDES);
 }
 
+/* Another command may have replaced the values. Its saved copy exists for longer than its throttle,
+ * so the broker that shows the throttle also shows the copy, just before or just after. */
+static struct saved_config *read_original(struct talk *talk,
+                                          struct saved_configs *saved,
+                                          struct configs_resource resource)
+{
+    struct saved_config found = {
+        .kind = kind_of(resource), .name = resource.name, .values = {VIEW_NULL, VIEW_NULL}
+    };
+    struct dial *dial =
+        resource.type == CONFIGS_BROKER ? talk_broker(talk, broker_of(&found)) : &talk->boot;
+    struct configs configs;
+    if (dial == NULL || !saved_configs_peek(talk, dial, saved, &found) ||
+        !configs_describe(talk, resource, &configs) ||
+        !saved_configs_peek(talk, dial, saved, &found))
+        return NULL;
+    for (size_t i = 0; !found.stored && i < configs.count; i++)
+        for (int side = 0; side < SIDES; side++)
+            if (view_is(configs.items[i].name, throttle_name(resource, side)) &&
+                configs_is_override(resource, &configs.items[i]))
+                found.values[side] = configs.items[i].value;
+    return saved_configs_add(talk, saved, found.kind, found.name, found.values);
+}
+
 /* The operator's values, stored. They are read only once, since a broker's configs lag. */
 static struct saved_config *save(struct talk *talk,
                                  struct saved_configs *saved,
                                  struct configs_resource resource)
 {
     struct saved_config *entry = saved_configs_find(saved, kind_of(resource), resource.name);
-    if (entry == NULL) {
-        struct view values[SIDES] = {VIEW_NULL, VIEW_NULL};
-        struct configs configs;
-        if (!configs_describe(talk, resource, &configs)) return NULL;
-        for (size_t i = 0; i < configs.count; i++)
-            for (int side = 0; side < SIDES; side++)
-                if (view_is(configs.items[i].name, throttle_name(resource, side)) &&
-                    configs_is_override(resource, &configs.items[i]))
-                    values[side] = configs.items[i].value;
-        entry = saved_configs_add(talk, saved, kind_of(resource), resource.name, values);
-    }
+    if (entry == NULL) entry = read_original(talk, saved, resource);
     return entry != NULL && saved_configs_store(talk, saved, entry, true) ? entry : NULL;
 }
 
@@ -143,11 +162,6 @@ bool throttles_limit_topic(struct talk *talk,
 static bool is_pending(const struct saved_config *entry, const char *kind)
 {
     return entry->stored && strcmp(entry->kind, kind) == 0;
-}
-
-static int32_t broker_of(const struct saved_config *entry)
-{
-    return (int32_t)strtol(entry->name, NULL, 10);
 }
 
 bool throttles_restore_topics(struct talk *talk, struct saved_configs *saved)
