@@ -227,6 +227,27 @@ static void read_disks(struct talk *talk, struct layout *layout, struct balance_
     if (response != NULL) apply_disk_limit(broker, response);
 }
 
+int32_t layout_read_disks(struct talk *talk, int32_t broker, struct balance_disk **out)
+{
+    struct describe_log_dirs_request request = {0};
+    struct talk_question question = {&wire_describe_log_dirs_request, &request, 5, NULL};
+    struct dial *dial = talk_try_broker(talk, broker);
+    const struct describe_log_dirs_response *response =
+        dial == NULL ? NULL : talk_try(talk, dial, &question);
+    if (response == NULL || response->results.count <= 0) return 0;
+    int32_t count = 0;
+    *out = arena_get(&talk->arena, (size_t)response->results.count * sizeof(**out));
+    for (int32_t i = 0; *out != NULL && i < response->results.count; i++) {
+        const log_directory *directory = &response->results.items[i];
+        if (!takes_replicas(directory) || directory->usable_bytes < 0 ||
+            shares_disk(response->results.items, directory))
+            continue;
+        (*out)[count++] =
+            (struct balance_disk){directory->log_dir, directory->usable_bytes / 10 * 9};
+    }
+    return count;
+}
+
 bool layout_read(struct talk *talk, struct layout *layout)
 {
     const struct metadata_response *metadata = talk->metadata;

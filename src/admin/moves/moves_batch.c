@@ -257,13 +257,52 @@ static bool watch(struct moves_batch *batch, struct move *move, const reassignme
 
 /* ---- the batch ------------------------------------------------------------------------------- */
 
+/* A broker chooses a log directory by its number of replicas, whatever its free space. */
+static void choose_disks(struct moves_batch *batch, int32_t broker)
+{
+    struct talk *talk = batch->moves->talk;
+    struct balance_new_replica replicas[MOVES_BATCH_MAX];
+    struct move *incoming[MOVES_BATCH_MAX];
+    struct balance_disk *disks = NULL;
+    int32_t count = 0;
+    for (struct move *move = batch->items; move < batch->items + batch->count; move++) {
+        if (move->state != MOVE_PLANNED || !is_added(move->partition, broker)) continue;
+        replicas[count].bytes = move->partition->bytes;
+        incoming[count++] = move;
+    }
+    int32_t disk_count = count > 0 ? layout_read_disks(talk, broker, &disks) : 0;
+    if (disk_count == 0) return;
+    balance_disks_choose(disks, disk_count, replicas, count);
+    for (int32_t i = 0; i < count; i++) {
+        const struct balance_partition *p = incoming[i]->partition;
+        int32_t disk = replicas[i].disk;
+        if (disk == BALANCE_DISK_NONE) {
+            talk_report(
+                talk, TALK_ERROR,
+                "%.*s-%d was not moved: no disk of broker %d has %lld bytes free for it; free some space, and run `dohle %s` again",
+                NAME_OF(p), broker, (long long)p->bytes, batch->moves->command);
+            change_state(incoming[i], MOVE_FAILED);
+        } else if (disk != BALANCE_DISK_ANY && disk_count > 1 &&
+                   !reassignments_prefer_directory(talk, broker, p->topic, p->index,
+                                                   disks[disk].path)) {
+            talk_report(talk, TALK_ERROR, "%.*s-%d was not moved: %s", NAME_OF(p), talk->problem);
+            change_state(incoming[i], MOVE_FAILED);
+        }
+    }
+}
+
 enum poll_result { POLL_ANSWERED, POLL_UNANSWERED, POLL_STOP };
 
 static enum poll_result start_all(struct moves_batch *batch)
 {
+    const struct metadata_response *metadata = batch->moves->talk->metadata;
+    for (struct move *move = batch->items; move < batch->items + batch->count; move++)
+        if (move->state == MOVE_PLANNED) check_planned(batch, move);
+    for (int32_t i = 0; !batch->disks_chosen && i < metadata->brokers.count; i++)
+        choose_disks(batch, metadata->brokers.items[i].node_id);
+    batch->disks_chosen = true;
     for (struct move *move = batch->items; move < batch->items + batch->count; move++) {
         if (*batch->moves->interrupted) return POLL_STOP;
-        if (move->state == MOVE_PLANNED) check_planned(batch, move);
         if (move->state > MOVE_STARTING) continue;
         if (!start(batch, move)) return POLL_STOP;
         if (move->state == MOVE_STARTING) return POLL_UNANSWERED;
@@ -311,6 +350,7 @@ bool moves_batch_run(struct moves_batch *batch)
 {
     struct moves *moves = batch->moves;
     int64_t began_ms = clock_now_ms(), answered_ms = began_ms;
+    batch->disks_chosen = false;
     while (!*moves->interrupted) {
         enum poll_result result = poll_once(batch);
         int64_t now_ms = clock_now_ms();

@@ -26,6 +26,7 @@ struct moves_batch {
     struct move *items; /* Those of one topic are adjacent. */
     int32_t count;
     bool may_start_empty;
+    bool disks_chosen;
     bool impatient; /* A broker has been waited for in vain, so no further move waits. */
     struct moves_progress before; /* The earlier batches. */
 };

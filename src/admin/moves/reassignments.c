@@ -5,6 +5,8 @@
 
 #include "gen/alter_partition_reassignments_request.h"
 #include "gen/alter_partition_reassignments_response.h"
+#include "gen/alter_replica_log_dirs_request.h"
+#include "gen/alter_replica_log_dirs_response.h"
 #include "gen/elect_leaders_request.h"
 #include "gen/list_partition_reassignments_request.h"
 
@@ -86,6 +88,33 @@ enum reassignments_result reassignments_alter(struct talk *talk,
     if (error == KAFKA_NOT_CONTROLLER || error == KAFKA_REQUEST_TIMED_OUT)
         return REASSIGNMENTS_UNKNOWN;
     return response->error_code == KAFKA_NONE ? REASSIGNMENTS_REFUSED : REASSIGNMENTS_DENIED;
+}
+
+bool reassignments_prefer_directory(struct talk *talk,
+                                    int32_t broker,
+                                    struct view topic,
+                                    int32_t partition,
+                                    struct view path)
+{
+    struct alter_replica_log_dirs_request_alter_replica_log_dir_topic wanted = {
+        .name = topic, .partitions.items = &partition, .partitions.count = 1};
+    struct alter_replica_log_dirs_request_alter_replica_log_dir directory = {
+        .path = path, .topics.items = &wanted, .topics.count = 1};
+    struct alter_replica_log_dirs_request request = {.dirs.items = &directory, .dirs.count = 1};
+    struct talk_question question = {&wire_alter_replica_log_dirs_request, &request, 2, NULL};
+    struct dial *dial = talk_try_broker(talk, broker);
+    const struct alter_replica_log_dirs_response *response =
+        dial == NULL ? NULL : talk_try(talk, dial, &question);
+    if (response == NULL) return false;
+    int16_t error = KAFKA_UNKNOWN_SERVER_ERROR;
+    if (response->results.count == 1 && response->results.items->partitions.count == 1)
+        error = response->results.items->partitions.items->error_code;
+    /* A broker that lacks the replica says so, and remembers the directory. */
+    if (error == KAFKA_NONE || error == KAFKA_REPLICA_NOT_AVAILABLE ||
+        error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+        return true;
+    set_problem(talk, "AlterReplicaLogDirs", error, VIEW_NULL);
+    return false;
 }
 
 void reassignments_elect(struct talk *talk, struct view topic, int32_t partition, bool unclean)

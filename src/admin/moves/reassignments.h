@@ -29,5 +29,12 @@ MUST_USE enum reassignments_result reassignments_alter(struct talk *talk,
                                                        int32_t *replicas,
                                                        int32_t count);
 
+/* Tells a broker in which log directory to create a replica that it is about to get. */
+MUST_USE bool reassignments_prefer_directory(struct talk *talk,
+                                             int32_t broker,
+                                             struct view topic,
+                                             int32_t partition,
+                                             struct view path);
+
 /* Asks for the preferred leader, or for an unclean election. The metadata shows the outcome. */
 void reassignments_elect(struct talk *talk, struct view topic, int32_t partition, bool unclean);
