@@ -11,6 +11,10 @@
 #define POLL_MIN_MS 100
 #define POLL_MAX_MS 1000
 
+/* Bounds of --wait for the warning about a lack of progress. */
+#define STALL_MIN_MS 3000
+#define STALL_MAX_MS 30000
+
 #define NOT_BLOCKED (-2)
 #define NO_LEADER   (-1)
 
@@ -346,11 +350,33 @@ static void await_cancellations(const struct moves_batch *batch)
         (void)usleep(POLL_MIN_MS * 1000);
 }
 
+/* Warns once for each period without progress, unless a move waits for a broker. */
+static void watch_progress(struct moves_batch *batch, const struct moves_progress *progress)
+{
+    const struct moves *moves = batch->moves;
+    int64_t now_ms = clock_now_ms(),
+            limit_ms = MIN(MAX(moves->patience_ms, STALL_MIN_MS), STALL_MAX_MS);
+    bool blocked = false;
+    for (const struct move *move = batch->items; move < batch->items + batch->count; move++)
+        blocked |= is_active(move) && move->blocked_ms != 0;
+    if (blocked || progress->copied_bytes != batch->seen_bytes) batch->progress_ms = now_ms;
+    batch->seen_bytes = progress->copied_bytes;
+    if (moves->bytes_per_s == 0 || progress->total_bytes == 0 ||
+        now_ms - batch->progress_ms < limit_ms)
+        return;
+    batch->progress_ms = INT64_MAX;
+    talk_report(
+        moves->talk, TALK_WARNING,
+        "the moves have shown no progress for %lld s; the replication of new records may use up the throttle. If this lasts, press Ctrl-C and run `dohle %s` with a higher --throttle, or with --throttle 0",
+        (long long)limit_ms / 1000, moves->command);
+}
+
 bool moves_batch_run(struct moves_batch *batch)
 {
     struct moves *moves = batch->moves;
     int64_t began_ms = clock_now_ms(), answered_ms = began_ms;
     batch->disks_chosen = false;
+    batch->progress_ms = began_ms;
     while (!*moves->interrupted) {
         enum poll_result result = poll_once(batch);
         int64_t now_ms = clock_now_ms();
@@ -362,6 +388,7 @@ bool moves_batch_run(struct moves_batch *batch)
                 await_cancellations(batch);
                 return true;
             }
+            watch_progress(batch, &progress);
             answered_ms = now_ms;
         } else if (now_ms - answered_ms >= MAX(moves->patience_ms, moves->talk->timeout_ms)) {
             talk_report(moves->talk, TALK_ERROR, "%s", moves->talk->problem);

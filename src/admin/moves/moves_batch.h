@@ -27,7 +27,9 @@ struct moves_batch {
     int32_t count;
     bool may_start_empty;
     bool disks_chosen;
-    bool impatient; /* A broker has been waited for in vain, so no further move waits. */
+    int64_t seen_bytes;  /* Copied, at the last poll. */
+    int64_t progress_ms; /* When that last changed; INT64_MAX after a warning. */
+    bool impatient;      /* A broker has been waited for in vain, so no further move waits. */
     struct moves_progress before; /* The earlier batches. */
 };
 
