@@ -164,6 +164,16 @@ static void a_batch_between_two_damaged_ones_is_kept(void **state)
     io_disk_close(sample.io, sample.file);
 }
 
+static void a_wrong_base_offset_does_not_confirm_another(void **state)
+{
+    static struct sample sample;
+    sample_make(&sample, *state, 5);
+    sample.bytes[BATCH_AT_LENGTH - 1] ^= 1;
+    sample.bytes[sample.at_bytes[1] + BATCH_AT_LENGTH - 1] ^= 0x80;
+    assert_int_equal(intact_batches(&sample, sample.bytes), ALL_BUT(3U));
+    io_disk_close(sample.io, sample.file);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -175,6 +185,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(damage_does_not_hide_a_wrong_base_offset_before_it,
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(a_batch_between_two_damaged_ones_is_kept, rig_open,
+                                        rig_close),
+        cmocka_unit_test_setup_teardown(a_wrong_base_offset_does_not_confirm_another, rig_open,
                                         rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

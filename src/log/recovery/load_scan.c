@@ -85,7 +85,8 @@ static enum scan_result load_next(struct load *load, const struct segment *segme
         /* The metadata log has no gaps. Only a recovery knows where the previous batch ended. */
         bool is_dense = load->log->kind == LOG_KIND_METADATA && scan->crc;
         if (is_dense || batch_last_offset(header) >= load_segment_end(load, segment) ||
-            load_is_displaced(load, segment)) {
+            load_is_displaced(load, segment) ||
+            (scan->crc && batch_walk_refutes_gap(scan, load->end))) {
             scan->at -= batch_size(header);
             return SCAN_BAD;
         }
