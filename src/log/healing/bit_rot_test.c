@@ -47,14 +47,19 @@ static void await_checks(struct rig *rig, struct log *log)
     assert_false(log_has_suspects(log));
 }
 
+static void await_healing(struct rig *rig)
+{
+    for (int i = 0; i < 1000 && log_heal_status(rig->logs) == LOG_LATER; i++)
+        rig_turn(rig);
+    assert_int_equal(log_heal_status(rig->logs), LOG_OK);
+}
+
 static void heal(struct rig *rig, struct log *log, const struct log_loss *range)
 {
     assert_non_null(range);
     assert_int_equal(log_heal_begin(log, range), LOG_OK);
     log_heal_commit(rig->logs);
-    for (int i = 0; i < 1000 && log_heal_status(rig->logs) == LOG_LATER; i++)
-        rig_turn(rig);
-    assert_int_equal(log_heal_status(rig->logs), LOG_OK);
+    await_healing(rig);
     log_heal_end(rig->logs);
     await_checks(rig, log);
 }
@@ -217,6 +222,62 @@ static void a_damaged_topic_id_is_still_told_from_another(void **state)
     assert_true(uuid_is_zero(partition_metadata_guess(view_of(text, size))));
 }
 
+static void recovery_refuses_two_wrong_base_offsets_in_a_row(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    uint32_t second_bytes = log_active(log)->size_bytes;
+    append(rig, log);
+    append(rig, log);
+    rig_crash(rig);
+    flip(rig, 0, BATCH_AT_LENGTH - 1, 0x04);
+    flip(rig, 0, second_bytes + BATCH_AT_LENGTH - 1, 0x80);
+    assert_int_equal(
+        disk_unlink_if_there(rig->io, disk_join(rig->dir, "recovery-point-offset-checkpoint").text),
+        0);
+
+    rig_start(rig);
+    assert_int_equal(log_end_assigned(rig_log(rig)), 0);
+}
+
+static void a_producer_continues_after_its_healed_batch(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    struct rig_batch batch = {.count = 1, .producer_id = 7};
+    (void)rig_append(rig, log, &batch);
+    uint32_t second_bytes = log_active(log)->size_bytes;
+    batch.sequence++;
+    (void)rig_append(rig, log, &batch);
+    append(rig, log);
+    rig_crash(rig);
+    flip(rig, 0, second_bytes + BATCH_HEADER_BYTES, 1);
+    assert_int_equal(
+        disk_replace(rig->io, rig->dir, "recovery-point-offset-checkpoint", VIEW("0\n1\nt 0 3\n")),
+        0);
+
+    rig_start(rig);
+    log = rig_log(rig);
+    await_checks(rig, log);
+    roll(rig, log);
+    assert_non_null(log_damaged_range(log, 0));
+    assert_int_equal(log_heal_begin(log, log_damaged_range(log, 0)), LOG_OK);
+    struct buf *copy = rig_batch(rig, &batch);
+    batch_stamp(copy->data, 1, log_epoch_latest(log));
+    log_heal_put(rig->logs, &(struct log_patch){1, 2, copy, view_of(copy->data, copy->size_bytes)});
+    buf_release(copy);
+    await_healing(rig);
+    log_heal_commit(rig->logs);
+    await_healing(rig);
+    log_heal_end(rig->logs);
+    await_checks(rig, log);
+
+    batch.sequence++;
+    (void)rig_append(rig, log, &batch);
+    assert_int_equal(log_end_assigned(log), 4);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -233,6 +294,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_check_keeps_an_abort_whose_marker_is_not_written_yet,
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(a_damaged_topic_id_is_still_told_from_another, rig_open,
+                                        rig_close),
+        cmocka_unit_test_setup_teardown(recovery_refuses_two_wrong_base_offsets_in_a_row, rig_open,
+                                        rig_close),
+        cmocka_unit_test_setup_teardown(a_producer_continues_after_its_healed_batch, rig_open,
                                         rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -11,6 +11,7 @@
 #include "log/partition/jobs.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
+#include "log/partition/update.h"
 #include "log/segment/index_cache.h"
 
 #define RETRY_MS 100
@@ -414,6 +415,7 @@ void log_heal_put(struct logs *logs, const struct log_patch *patch)
     assert(job->state == REWRITE_WAITING && patch->start >= job->next);
     job->patch = *patch;
     if (patch->buf != NULL) buf_hold(patch->buf);
+    if (!must_stop(job)) log_restore_producers(job->log, patch->batches);
     const struct log_loss *first = &job->ranges.items[0];
     /* The batch with the log start offset may begin below it. */
     if (job->base < 0 && first->state == LOG_LOSS_ACCEPTED)

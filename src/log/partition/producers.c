@@ -284,6 +284,19 @@ bool producers_apply_batch(struct producers *producers,
     return true;
 }
 
+void producers_restore_batch(struct producers *producers, const struct batch_header *header)
+{
+    struct producer *producer = producer_get(producers, header->producer_id);
+    if ((header->attributes & (BATCH_CONTROL | BATCH_TRANSACTIONAL)) != 0 || producer == NULL ||
+        producer->batch_count == 0 || header->producer_epoch < producer->epoch ||
+        producer->batches[producer->batch_count - 1].offset_last >= header->base_offset)
+        return;
+    snapshot_visit(producers, &producer->node);
+    producer_set_epoch(producer, header->producer_epoch);
+    producer_remember(producer, header);
+    producer->timestamp_ms = header->max_timestamp;
+}
+
 /* ---- stability and expiry -------------------------------------------------------------------- */
 
 bool producers_have_markers(const struct producers *producers)

@@ -141,6 +141,10 @@ bool producers_apply_batch(struct producers *producers,
                            struct view batch,
                            struct index_txn *aborted);
 
+/* A batch below `offset_end` that a replay may have skipped. If it is later than all that its
+ * producer remembers, the producer's sequence continues after it. Transactions do not change. */
+void producers_restore_batch(struct producers *producers, const struct batch_header *header);
+
 /* Whether a transaction marker has been applied for any known producer. O(n). */
 bool producers_have_markers(const struct producers *producers);
 

@@ -58,6 +58,15 @@ int log_replay_producer(struct log *log, struct scan *scan, struct index *txns)
     return replay_batch(scan, &log->producers, txns);
 }
 
+void log_restore_producers(struct log *log, struct view batches)
+{
+    struct batch_scan scan = batch_scan_of(batches);
+    struct batch_header header;
+    struct view batch;
+    while (batch_next(&scan, &header, &batch))
+        producers_restore_batch(&log->producers, &header);
+}
+
 void log_replayed_to(struct log *log, int64_t offset)
 {
     log->producers.offset_end = MAX(log->producers.offset_end, offset);

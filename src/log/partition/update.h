@@ -22,6 +22,9 @@ MUST_USE int log_replay_epoch(struct log *log, const struct scan *scan, int64_t 
 /* Apply the batch just scanned to the producers, as replay_batch() does. */
 MUST_USE int log_replay_producer(struct log *log, struct scan *scan, struct index *txns);
 
+/* Give the producers the verified batches of a damaged range, which recovery may have skipped. */
+void log_restore_producers(struct log *log, struct view batches);
+
 /* The producers reflect all batches below `offset`. */
 void log_replayed_to(struct log *log, int64_t offset);
 
