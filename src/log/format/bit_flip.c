@@ -25,10 +25,23 @@ bool bit_flip_undo(struct disk_bytes *bytes, uint32_t expected_crc)
     return false;
 }
 
-/* Nothing else has the epochs of remote and compacted offsets, and elections compare them. */
+/* Nothing else has the epochs of remote and compacted offsets, and elections compare them.
+ * Compaction would never clean the offsets that its checkpoint skips. */
 void bit_flip_protect(struct io *io, struct io_file *file, const char *path, struct view bytes)
 {
     const char *name = strrchr(path, '/');
-    if (name != NULL && strcmp(name + 1, CHECKPOINT_EPOCHS ".tmp") == 0)
+    if (name != NULL && (strcmp(name + 1, CHECKPOINT_EPOCHS ".tmp") == 0 ||
+                         strcmp(name + 1, CHECKPOINT_CLEANER ".tmp") == 0))
         io_disk_set_checksum(io, file, crc_32c(bytes.data, bytes.size));
+}
+
+int bit_flip_correct(struct io *io, const char *path, struct disk_bytes *bytes)
+{
+    struct io_file *file = NULL;
+    uint32_t crc = 0;
+    int error = io_disk_open(io, path, IO_OPEN_READ, &file);
+    if (error < 0) return error;
+    bool corrected = io_disk_checksum(io, file, &crc) && bit_flip_undo(bytes, crc);
+    io_disk_close(io, file);
+    return corrected ? 1 : 0;
 }

@@ -278,6 +278,33 @@ static void a_producer_continues_after_its_healed_batch(void **state)
     assert_int_equal(log_end_assigned(log), 4);
 }
 
+static void recovery_does_not_cut_a_sealed_segment_of_the_metadata_log(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    struct logs_replica metadata = {.topic = VIEW("__cluster_metadata"),
+                                    .topic_id = log->topic_id,
+                                    .config = &rig->config,
+                                    .on_disk = true};
+    append(rig, log);
+    roll(rig, log);
+    append(rig, log);
+    rig_crash(rig);
+    flip(rig, 0, BATCH_HEADER_BYTES, 1);
+    assert_int_equal(
+        disk_unlink_if_there(rig->io, disk_join(rig->dir, "recovery-point-offset-checkpoint").text),
+        0);
+    assert_int_equal(io_disk_rename(rig->io, disk_join(rig->dir, "t-0").text,
+                                    disk_join(rig->dir, "__cluster_metadata-0").text),
+                     0);
+
+    rig_start(rig);
+    assert_int_equal(logs_replica(rig->logs, &metadata, &log), LOG_OK);
+    for (int i = 0; i < 1000 && log_open(log) == LOG_LATER; i++)
+        rig_turn(rig);
+    assert_int_equal(log_open(log), LOG_E_DAMAGED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -299,6 +326,8 @@ int main(void)
                                         rig_close),
         cmocka_unit_test_setup_teardown(a_producer_continues_after_its_healed_batch, rig_open,
                                         rig_close),
+        cmocka_unit_test_setup_teardown(recovery_does_not_cut_a_sealed_segment_of_the_metadata_log,
+                                        rig_open, rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "gen/problems.h"
+#include "log/format/bit_flip.h"
 #include "log/format/clean_shutdown.h"
 #include "log/format/creation_marker.h"
 #include "log/format/meta_properties.h"
@@ -406,6 +407,11 @@ static int open_checkpoint(struct log_directory *directory, enum checkpoint_kind
         start_checksum_correct(logs->io, directory->path, &bytes) && logs_is_first_shard(logs)) {
         logs_say(logs, "correcting a flipped bit in the checkpoint file \"%s\"", path.text);
         logs->changed.start_offsets = true;
+    }
+    if (kind == CHECKPOINT_OF_CLEANER && bit_flip_correct(logs->io, path.text, &bytes) > 0 &&
+        logs_is_first_shard(logs)) {
+        logs_say(logs, "correcting a flipped bit in the checkpoint file \"%s\"", path.text);
+        logs->changed.cleaner_offsets = true;
     }
     struct view text = view_of(bytes.data, bytes.size_bytes);
     bool enough = true;

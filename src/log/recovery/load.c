@@ -10,7 +10,6 @@
 
 #include <errno.h>
 
-#include "io/file_checksum.h"
 #include "log/format/bit_flip.h"
 #include "log/format/names.h"
 #include "log/partition/failure.h"
@@ -29,12 +28,9 @@
 /* 0 or -errno. If the file cannot be replaced, the next load corrects it again. */
 static int load_correct_epochs(struct load *load, struct disk_bytes *bytes)
 {
-    struct io_file *file;
-    uint32_t crc = 0;
-    int error = io_disk_open(load->io, load->path.text, IO_OPEN_READ, &file);
-    if (error < 0) return io_is_shortage(error) ? error : 0;
-    load->epochs_flipped = io_disk_checksum(load->io, file, &crc) && bit_flip_undo(bytes, crc);
-    io_disk_close(load->io, file);
+    int result = bit_flip_correct(load->io, load->path.text, bytes);
+    if (result < 0) return io_is_shortage(result) ? result : 0;
+    load->epochs_flipped = result > 0;
     if (load->epochs_flipped)
         (void)!disk_replace(load->io, log_dir_path(load->log).text, CHECKPOINT_EPOCHS,
                             view_of(bytes->data, bytes->size_bytes));
@@ -215,16 +211,20 @@ static int load_store_snapshot(struct load *load, int64_t base)
     return error;
 }
 
+static bool load_lacks_snapshot(const struct load *load, const struct segment *segment)
+{
+    for (uint32_t i = 0; i < load->base_count; i++)
+        if (load->bases[i].base == segment->base)
+            return (load->bases[i].kinds & LOAD_SNAPSHOT) == 0;
+    return false;
+}
+
 /* A recovery point that was the log's end becomes the next segment's base by a roll. Sealing the
  * segment before it writes the snapshot at that base last; without it, its indexes may be missing.
  */
 static bool load_follows_unsealed(const struct load *load, const struct segment *segment)
 {
-    if (segment->base != load->recovery_point) return false;
-    for (uint32_t i = 0; i < load->base_count; i++)
-        if (load->bases[i].base == segment->base)
-            return (load->bases[i].kinds & LOAD_SNAPSHOT) == 0;
-    return false;
+    return segment->base == load->recovery_point && load_lacks_snapshot(load, segment);
 }
 
 /* Read every batch of the segments from `recover_from` on. */
@@ -242,9 +242,13 @@ static int load_recover_all(struct load *load)
     bool cut = false;
     for (; at < log->segment_count && error == 0; at++) {
         struct segment *segment = log->segments[at];
+        bool last = at + 1 == log->segment_count;
+        /* A sealed segment has no torn write, and a voter must not go on without its records. */
+        if (log->kind == LOG_KIND_METADATA && !last &&
+            !load_lacks_snapshot(load, log->segments[at + 1]))
+            load->recovery_point = MAX(load->recovery_point, log->segments[at + 1]->base);
         error = load_segment_recover(load, segment, &cut);
         if (error < 0 || load->damaged) break;
-        bool last = at + 1 == log->segment_count;
         if (cut && !last) {
             if (log->segments[at + 1]->base < load->recovery_point) {
                 load->damaged = true; /* Later records were flushed, so this is no torn write. */
