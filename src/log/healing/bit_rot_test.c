@@ -305,6 +305,17 @@ static void recovery_does_not_cut_a_sealed_segment_of_the_metadata_log(void **st
     assert_int_equal(log_open(log), LOG_E_DAMAGED);
 }
 
+static void epochs_are_checked_in_a_range_that_begins_below_the_first(void **state)
+{
+    struct epoch_entry first = {.epoch = 2, .start = 1};
+    struct log_range_epochs range =
+        epochs_of_range(&(struct epochs){.entries = &first, .count = 1}, 0, 4);
+    struct batch_header header = {.magic = 2, .base_offset = 3, .leader_epoch = 2};
+    assert_true(scan_epoch_fits(&header, &range));
+    header.leader_epoch = 6;
+    assert_false(scan_epoch_fits(&header, &range));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -328,6 +339,7 @@ int main(void)
                                         rig_close),
         cmocka_unit_test_setup_teardown(recovery_does_not_cut_a_sealed_segment_of_the_metadata_log,
                                         rig_open, rig_close),
+        cmocka_unit_test(epochs_are_checked_in_a_range_that_begins_below_the_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -100,6 +100,8 @@ int32_t epochs_at(const struct epochs *epochs, int64_t offset)
 
 struct log_range_epochs epochs_of_range(const struct epochs *epochs, int64_t start, int64_t end)
 {
+    /* The copy of a compacted log has its first epoch above its start offset. */
+    if (epochs->count > 0) start = MAX(start, epochs->entries[0].start);
     uint32_t first = count_up_to(epochs, start);
     if (first == 0 || end <= start) return (struct log_range_epochs){0};
     const struct epoch_entry *last = &epochs->entries[count_up_to(epochs, end - 1) - 1];
