@@ -98,6 +98,8 @@ static struct log_peer *peer_of(const struct item *item, int32_t broker)
 
 static void warn_offline(const struct node *node, const struct item *item, struct log_choice choice)
 {
+    const struct log_peer *peer = peer_of(item, choice.broker);
+    int64_t offset = peer->state == LOG_PEER_DAMAGED ? item->comparison.own.end : peer->epoch_end;
     if (choice.kind == LOG_CHOICE_AWAIT)
         say(node->say, SAY_WARN, SAY_IN_BROKER,
             "partition %.*s-%d stays offline until broker %d reports its log, which may have records "
@@ -109,7 +111,7 @@ static void warn_offline(const struct node *node, const struct item *item, struc
             "partition %.*s-%d stays offline: its logs on this broker and on broker %d differ from "
             "offset %lld or earlier, and either may have the committed records; see `dohle repair`" SEE_PARTITION_OFFLINE,
             (int)item->topic.size, (const char *)item->topic.data, item->key.partition,
-            choice.broker, (long long)peer_of(item, choice.broker)->epoch_end);
+            choice.broker, (long long)offset);
 }
 
 static void item_decide(struct round *round, struct item *item)
@@ -175,7 +177,7 @@ static void peer_answered(struct log_peer *peer,
     if (result->error_code == KAFKA_NONE && log_position_read(result->tags, &peer->position))
         peer->state = LOG_PEER_ANSWERED;
     else if (result->error_code == KAFKA_KAFKA_STORAGE_ERROR)
-        peer->state = LOG_PEER_UNUSABLE;
+        peer->state = LOG_PEER_DAMAGED;
     else
         peer->state = LOG_PEER_STARTING;
 }
@@ -294,6 +296,7 @@ static void item_add(struct round *round, struct replica *replica, uint32_t capa
         .own = replica_position(replica),
         .own_latest_epoch = log_epoch_latest(replica->log),
         .may_lack_head = log_may_lack_head(replica->log),
+        .may_lack_tail = log_recovered(replica->log)->set_aside,
         .trusted = is_trusted(replica, &history->isr),
         .disk_leader_epoch = history->disk_leader_epoch,
         .disk_in_sync =

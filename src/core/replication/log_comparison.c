@@ -73,7 +73,8 @@ static bool vouches(const struct log_comparison *c, const struct log_peer *peer)
 static bool is_awaited(const struct log_comparison *c, const struct log_peer *peer, bool vouched)
 {
     if (peer->state == LOG_PEER_ANSWERED) return !peer->electable && has_more_committed(c, peer);
-    if (peer->state == LOG_PEER_UNUSABLE || c->trusted) return false;
+    if (peer->state == LOG_PEER_UNUSABLE || peer->state == LOG_PEER_DAMAGED || c->trusted)
+        return false;
     if (!vouched) return true;
     return c->waited_ms < (peer->state == LOG_PEER_STARTING ? STARTING_WAIT_MS : c->silent_wait_ms);
 }
@@ -133,6 +134,10 @@ struct log_choice log_comparison_choose(const struct log_comparison *comparison)
         if (!covered && is_awaited(c, peer, vouched))
             return (struct log_choice){LOG_CHOICE_AWAIT, peer->id};
     }
+    /* A damaged witness would replace its log with the new leader's, which may be shorter. */
+    for (uint32_t i = 0; i < c->peer_count && c->may_lack_tail && !vouched; i++)
+        if (c->peers[i].state == LOG_PEER_DAMAGED && c->peers[i].witness)
+            return (struct log_choice){LOG_CHOICE_DIVERGED, c->peers[i].id};
     if (best == NULL) return (struct log_choice){LOG_CHOICE_ELECT, c->id};
     return (struct log_choice){best_verdict == PEER_WINS ? LOG_CHOICE_ELECT : LOG_CHOICE_DIVERGED,
                                best->id};

@@ -36,7 +36,8 @@ bool log_position_is_later(const struct log_position *a, const struct log_positi
 
 enum log_peer_state {
     LOG_PEER_ANSWERED,
-    LOG_PEER_UNUSABLE, /* Its log is damaged or offline, or its broker cannot report positions. */
+    LOG_PEER_UNUSABLE, /* Its broker cannot report positions. */
+    LOG_PEER_DAMAGED,  /* Its log is damaged or offline. */
     LOG_PEER_STARTING, /* Its broker has registered again, or is still recovering the log. */
     LOG_PEER_SILENT,   /* Its broker is fenced or unreachable. */
 };
@@ -57,6 +58,7 @@ struct log_comparison {
     struct log_position own;
     int32_t own_latest_epoch; /* Also one in which it led and wrote nothing. */
     bool may_lack_head;       /* Its oldest segments may be missing, so an equal log wins too. */
+    bool may_lack_tail;       /* Recovery has set records aside that may have been committed. */
     bool trusted;             /* Its own disk shows that no silent peer can have more. */
     /* The latest leader epoch in the metadata on its disk at startup; INT32_MAX: unknown. */
     int32_t disk_leader_epoch;

@@ -214,6 +214,21 @@ static void test_tagged_fields(void **state)
     assert_int_equal(broker, 5);
 }
 
+static void test_a_log_that_recovery_has_cut_does_not_replace_a_damaged_witness(void **state)
+{
+    struct log_peer peers[] = {
+        {.id = 2, .state = LOG_PEER_DAMAGED, .witness = true},
+        answered(3, (struct log_position){2,       10,                        8              },
+        10)
+    };
+    struct log_comparison comparison = with_peers(peers, 1);
+    assert_int_equal(choose(comparison), LAST_LEADER);
+    comparison.may_lack_tail = true;
+    assert_int_equal(choose(comparison), UNDECIDED);
+    comparison.peer_count = 2;
+    assert_int_equal(choose(comparison), LAST_LEADER);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -230,6 +245,7 @@ int main(void)
         cmocka_unit_test(test_nobody_is_awaited_in_vain),
         cmocka_unit_test(test_a_peer_that_cannot_lead_blocks_only_with_committed_records),
         cmocka_unit_test(test_tagged_fields),
+        cmocka_unit_test(test_a_log_that_recovery_has_cut_does_not_replace_a_damaged_witness),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

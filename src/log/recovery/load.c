@@ -452,7 +452,7 @@ static void load_ready(struct load *load)
 {
     struct log *log = load->log;
     log->has_dir = load->has_dir;
-    log->recovery.set_aside = log_salvage_path(&load->salvage) != NULL;
+    log->recovery.set_aside = log_salvage_path(&load->salvage) != NULL && !load->accepts_damage;
     log_update_end_load(log, load->unstable_end);
     log_active(log)->jitter_ms = segment_jitter(log);
     if (log->checkpoint.cleaner > log_active(log)->base) { /* The log has lost its tail. */
