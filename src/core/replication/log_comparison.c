@@ -135,7 +135,7 @@ struct log_choice log_comparison_choose(const struct log_comparison *comparison)
             return (struct log_choice){LOG_CHOICE_AWAIT, peer->id};
     }
     /* A damaged witness would replace its log with the new leader's, which may be shorter. */
-    for (uint32_t i = 0; i < c->peer_count && c->may_lack_tail && !vouched; i++)
+    for (uint32_t i = 0; i < c->peer_count && c->may_lack_tail && !vouched && best == NULL; i++)
         if (c->peers[i].state == LOG_PEER_DAMAGED && c->peers[i].witness)
             return (struct log_choice){LOG_CHOICE_DIVERGED, c->peers[i].id};
     if (best == NULL) return (struct log_choice){LOG_CHOICE_ELECT, c->id};

@@ -227,6 +227,9 @@ static void test_a_log_that_recovery_has_cut_does_not_replace_a_damaged_witness(
     assert_int_equal(choose(comparison), UNDECIDED);
     comparison.peer_count = 2;
     assert_int_equal(choose(comparison), LAST_LEADER);
+    peers[1] = answered(3, (struct log_position){2, 25, 0}, 25);
+    peers[1].witness = false;
+    assert_int_equal(choose(comparison), 3);
 }
 
 int main(void)
