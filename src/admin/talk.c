@@ -11,11 +11,12 @@
 #include "sys/platform/platform.h"
 #include "wire/form.h"
 
-#define PAUSE_MIN_MS     50
-#define PAUSE_MAX_MS     800
-#define BRIEF_WAIT_MS    2000
-#define WAIT_MIN_MS      400  /* Healthy brokers can still respond when the budget is spent. */
-#define FIRST_ATTEMPT_MS 2000 /* For each of several bootstrap servers, in the first round. */
+#define NEW_COORDINATOR_MS 5000
+#define PAUSE_MIN_MS       50
+#define PAUSE_MAX_MS       800
+#define BRIEF_WAIT_MS      2000
+#define WAIT_MIN_MS        400  /* Healthy brokers can still respond when the budget is spent. */
+#define FIRST_ATTEMPT_MS   2000 /* For each of several bootstrap servers, in the first round. */
 
 struct talk_peer {
     struct talk_peer *next;
@@ -443,12 +444,16 @@ int16_t talk_error(const struct talk_question *question, const void *response)
 
 const void *talk_try(struct talk *talk, struct dial *dial, const struct talk_question *question)
 {
+    /* FindCoordinator names a new coordinator before that broker has taken its role. */
+    int64_t elected_ms = clock_now_ms() + NEW_COORDINATOR_MS;
     for (;;) {
         int64_t began_ms = clock_now_ms(), budget_ms = talk->budget_ms;
         const void *answer = try_once(talk, dial, question);
         if (answer == NULL) return NULL;
         int16_t error = talk_error(question, answer);
-        if (error != KAFKA_COORDINATOR_LOAD_IN_PROGRESS && error != KAFKA_COORDINATOR_NOT_AVAILABLE)
+        if (error != KAFKA_COORDINATOR_LOAD_IN_PROGRESS &&
+            error != KAFKA_COORDINATOR_NOT_AVAILABLE &&
+            (error != KAFKA_NOT_COORDINATOR || began_ms >= elected_ms))
             return answer;
         talk->budget_ms = budget_ms - (clock_now_ms() - began_ms);
         if (!wait_before_retry(talk, PAUSE_MIN_MS, 0)) return answer;
