@@ -33,6 +33,9 @@ def seen(side, *names):
 def gone(side, *names):
     side.until(lambda a: all(t["ErrorCode"] == 3 for t in a["Topics"]),
                "Metadata", 12, {"Topics": [{"Name": name} for name in names], "AllowAutoTopicCreation": False}, on="seen")
+    # On both servers, Metadata knows of a deletion before the replicas do.
+    side.until(lambda a: not any(t["Name"] in names for directory in a["Results"] for t in directory["Topics"]),
+               "DescribeLogDirs", 4, {"Topics": None}, on="seen", quiet=True)
 
 
 def by_name(items, name):
