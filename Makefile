@@ -38,8 +38,9 @@ ifdef STRICT
 WARN    += -Werror
 endif
 # -g costs nothing at run time; `strip` removes it.
+DOHLE_DEBUG_INFO ?= -g
 # Sanitizer reports need only line tables, and instrumented code compiles much faster at -O1.
-OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,-O2 -g $(HARDEN))
+OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,-O2 $(DOHLE_DEBUG_INFO) $(HARDEN))
 # Some compilers define _FORTIFY_SOURCE themselves.
 HARDEN   = -fPIE -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
 # The isa-l CRC and OpenSSL choose by cpuid at run time, so the baseline stays generic.
