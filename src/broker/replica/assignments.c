@@ -61,10 +61,19 @@ static bool needs_election(const struct replica *replica, struct uuid directory)
            image_directory_online(node->image, node->options.node_id, directory);
 }
 
+static bool is_recorded_lost(const struct replica *replica)
+{
+    const struct image_topic *topic = image_topic_by_id(replica->node->image, replica->topic_id);
+    return uuid_equal(directory_recorded(replica->node, topic, replica->partition),
+                      image_directory_lost);
+}
+
 void assignments_update(struct replica *replica)
 {
     struct assignments *assignments = &replica->node->replicas->assignments;
     struct uuid directory;
+    if (replica->assignment.leaves_lost)
+        replica->assignment.leaves_lost = is_recorded_lost(replica);
     if (replica->assignment.move_ready) assignments->send_ms = 0; /* Its appends are waiting. */
     if (!list_empty(&replica->assignment.link)) return;
     if (replica->assignment.move_ready || must_send(replica, &directory))
@@ -167,11 +176,13 @@ static bool call_add(struct assign_call *call, const struct replica *replica, st
     return true;
 }
 
-static void note_resignation(struct replica *replica, struct uuid directory)
+static void note_sent(struct replica *replica, struct uuid directory)
 {
     const struct image_partition *state = replica_metadata(replica);
     if (uuid_equal(directory, directory_choice_resigned))
         replica->assignment.next_resignation_epoch = state->leader_epoch + 1;
+    replica->assignment.leaves_lost |=
+        !uuid_equal(directory, image_directory_lost) && is_recorded_lost(replica);
 }
 
 /* The metadata has the destination, or names no directories. */
@@ -201,7 +212,7 @@ int64_t assignments_turn(struct node *node)
         if (!room) break;
         list_remove(&replica->assignment.link);
         replica->assignment.repeat = differs && needs_election(replica, directory);
-        if (differs) note_resignation(replica, directory);
+        if (differs) note_sent(replica, directory);
         if (!differs) finish_move(replica);
     }
     if (call->in.directories.count == 0) {

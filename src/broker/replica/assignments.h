@@ -14,7 +14,8 @@ struct assignment {
     struct list link;               /* In assignments.queue, or on itself. */
     int32_t next_resignation_epoch; /* It has resigned from all earlier leader epochs. */
     bool repeat;                    /* Send the directory even if the metadata has it. */
-    bool move_ready; /* Its copy in another directory is complete, and appends wait. */
+    bool leaves_lost; /* The image has LOST, but another directory has been sent since. */
+    bool move_ready;  /* Its copy in another directory is complete, and appends wait. */
 };
 
 /* Part of struct replicas. */

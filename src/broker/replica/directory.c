@@ -70,6 +70,7 @@ static struct directory_facts facts_of(const struct replica *replica,
         .in_elr = image_ids_have(image_list(state, IMAGE_ELR), id),
         .had_files = replica->had_files,
         .caught_up = replica->caught_up,
+        .leaves_lost = replica->assignment.leaves_lost,
         .aside = replica->aside != DISK_HEALTHY,
         .move_ready = replica->assignment.move_ready,
         .move_swapping = replica->log != NULL && log_move_is_swapping(replica->log),
@@ -133,5 +134,5 @@ bool directory_allows_repair(const struct replica *replica)
     struct directory_facts facts = facts_of(replica, topic_of(replica));
     if (!facts.has_other_leader || !facts.leader_serves) return false;
     if (!directory_is_supported(replica->node)) return !facts.in_isr && !facts.in_elr;
-    return facts.recorded == RECORDED_LOST;
+    return facts.recorded == RECORDED_LOST && !facts.leaves_lost;
 }

@@ -34,6 +34,8 @@ bool directory_choice_is_in_doubt(const struct directory_facts *facts)
 static enum directory_choice choose_in_doubt(const struct directory_facts *facts)
 {
     if (!facts->registered) return DIRECTORY_RECORDED;
+    /* Only a change in the metadata shows that the earlier request can have no further effect. */
+    if (facts->log == LOCAL_LOG_DAMAGED && facts->leaves_lost) return DIRECTORY_RESIGNED;
     if (facts->log == LOCAL_LOG_DAMAGED && facts->has_other_leader && facts->leader_serves)
         return DIRECTORY_LOST;
     if (facts->recorded == RECORDED_LOST) return DIRECTORY_RECORDED;

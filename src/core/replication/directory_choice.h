@@ -58,10 +58,12 @@ struct directory_facts {
     bool needs_new_epoch;  /* It was the leader then, and must not go on in that leader epoch. */
     bool has_successor;    /* Another replica is in the ISR or ELR, or elections may be unclean. */
     bool in_isr, in_elr;
-    bool had_files;     /* Its partition directory existed when the replica was created. */
-    bool caught_up;     /* As a follower, it has reached a leader's high watermark. */
-    bool aside;         /* It is to step aside. */
-    bool move_ready;    /* Its copy in another log directory is complete. */
+    bool had_files;   /* Its partition directory existed when the replica was created. */
+    bool caught_up;   /* As a follower, it has reached a leader's high watermark. */
+    bool leaves_lost; /* RECORDED_LOST may be outdated, because it has asked for another directory.
+                       */
+    bool aside;       /* It is to step aside. */
+    bool move_ready;  /* Its copy in another log directory is complete. */
     bool move_swapping; /* That directory has been recorded, and the copy is replacing the log. */
 };
 

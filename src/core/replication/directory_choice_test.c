@@ -96,6 +96,15 @@ static void each_case_names_its_directory(void **state)
     }
 }
 
+static void a_log_that_is_damaged_while_it_leaves_lost_resigns_first(void **state)
+{
+    struct directory_facts facts =
+        facts_of(LOCAL_LOG_DAMAGED, RECORDED_LOST, OTHER_LEADER | SERVES | CAUGHT_UP);
+    assert_int_equal(directory_choice_of(&facts), DIRECTORY_LOST);
+    facts.leaves_lost = true;
+    assert_int_equal(directory_choice_of(&facts), DIRECTORY_RESIGNED);
+}
+
 static void check_rules(const struct directory_facts *facts)
 {
     enum directory_choice choice = directory_choice_of(facts);
@@ -130,6 +139,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_case_names_its_directory),
+        cmocka_unit_test(a_log_that_is_damaged_while_it_leaves_lost_resigns_first),
         cmocka_unit_test(a_replica_that_may_lack_records_is_never_made_electable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
