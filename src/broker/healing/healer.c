@@ -210,6 +210,7 @@ static bool replace_whole_log(const struct healer *healer, struct replica *repli
     if (!healer->is_whole || !healer->has_intact_peer ||
         repair_act(replica, REPAIR_ACTION_REFETCH) != KAFKA_NONE)
         return false;
+    if (!replica->repair.refetch) return true; /* It must finish an earlier fetch first. */
     struct view topic = log_topic(replica->log);
     say(replica->node->say, SAY_WARN, SAY_IN_BROKER,
         "partition %.*s-%d is fetched again whole, because offsets %lld to %lld of the other "
@@ -367,6 +368,7 @@ static int64_t put_patch(struct healer *healer,
     log_heal_put(logs, &patch->found);
     healer->splice.fetched_bytes += patch->found.batches.size;
     healer->splice.transactional |= patch->transactional;
+    healer->splice.compressed |= patch->compressed;
     if (patch->first_ms >= 0)
         healer->splice.age_ms = io_wall_ms(replica->node->io) - patch->first_ms;
     healer->offset = patch->found.end;

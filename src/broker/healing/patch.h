@@ -18,7 +18,7 @@ struct patch {
     struct log_patch found; /* Without its `buf`. Its offsets are empty if no batch fits. */
     int64_t next;           /* Then: the source lacks the offsets up to this one. */
     bool corrupt;           /* Or its first batch is corrupt, so that it may still find out more. */
-    bool transactional;
+    bool transactional, compressed;
     int64_t first_ms; /* The max timestamp of the batch at the range's first offset; -1: none. */
 };
 

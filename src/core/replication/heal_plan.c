@@ -29,7 +29,8 @@ bool heal_splice_is_safe(const struct heal_splice *splice)
 {
     if (splice->never_held) return !splice->transactional;
     if (!splice->compacted || splice->fetched_bytes == splice->had_bytes) return true;
-    if (splice->cleaned && !splice->has_markers && splice->fetched_bytes < splice->had_bytes)
+    if (splice->cleaned && !splice->has_markers && !splice->compressed &&
+        splice->fetched_bytes < splice->had_bytes)
         return true;
     return splice->age_ms < splice->delete_retention_ms / 2;
 }

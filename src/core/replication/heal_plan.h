@@ -41,6 +41,7 @@ struct heal_splice {
     bool has_markers;   /* This log has transactions, so the range may have had a marker. */
     bool never_held;    /* The replica has copied a log without these offsets. */
     bool transactional; /* One of the batches is. */
+    bool compressed;    /* One of them is, so fewer bytes need not mean fewer records. */
     uint64_t had_bytes, fetched_bytes;
     int64_t age_ms; /* Of the batch at the range's first offset; INT64_MAX: none has come. */
     int64_t delete_retention_ms;

@@ -292,7 +292,7 @@ static void report(const struct rewrite *job, const struct segment *segment)
 }
 
 /* The other copy may have had values that compaction had removed here. If they counted as cleaned,
- * they would outlive their tombstones. */
+ * they would outlive their tombstones. With compression, more records can take fewer bytes. */
 static void mark_dirty(struct log *log, const struct segment *segment)
 {
     if (!log->config.cleanup_compact || log->checkpoint.cleaner <= segment->base) return;
@@ -315,7 +315,7 @@ static void adopt(struct rewrite *job)
     segment->offsets = (struct index){.width = INDEX_OFFSET_BYTES};
     segment->times = (struct index){.width = INDEX_TIME_BYTES};
     segment->index_bad = false;
-    if (job->out_bytes > segment->size_bytes) mark_dirty(log, segment);
+    if (job->out_bytes != segment->size_bytes) mark_dirty(log, segment);
     log_set_size(log, log->size_bytes - segment->size_bytes + job->out_bytes);
     segment->size_bytes = job->out_bytes;
     segment_set_flushed(segment, job->end);
