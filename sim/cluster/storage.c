@@ -5,6 +5,7 @@
 #include "broker/replica/directory.h"
 #include "log/format/names.h"
 #include "log/log_damage.h"
+#include "log/log_heal.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/replica/move.h"
@@ -32,17 +33,22 @@ static void check_keys(struct world *world,
                        struct world_partition *partition,
                        const struct log *log)
 {
+    int64_t start = log->start;
     contents_pass(&partition->contents);
     for (uint32_t i = 0; i < log->segment_count; i++) {
         struct view file = storage_peek_segment(server->base.machine, log, log->segments[i]->base);
         struct batch_scan scan = batch_scan_of(file);
         struct batch_header header;
         struct view batch;
-        while (batch_next(&scan, &header, &batch) && header.base_offset < partition->ledger.end)
-            if (batch_last_offset(&header) >= log->start)
-                contents_witness(&partition->contents, server->name, &header, batch);
+        while (batch_next(&scan, &header, &batch) && header.base_offset < partition->ledger.end) {
+            int64_t end = batch_last_offset(&header) + 1;
+            if (end <= log->start) continue;
+            /* An operator may give up damaged records that have expired on the other replicas. */
+            if (log_heal_is_filler(&header) && end <= partition->start) start = end;
+            contents_witness(&partition->contents, server->name, &header, batch);
+        }
     }
-    contents_check_replica(&partition->contents, server->name, log->start);
+    contents_check_replica(&partition->contents, server->name, start);
     world->counts[COUNT_COMPACTED_COMPARED]++;
 }
 
