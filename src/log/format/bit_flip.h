@@ -13,5 +13,6 @@ bool bit_flip_undo(struct disk_bytes *bytes, uint32_t expected_crc);
  * cleaner-offset-checkpoint, attach their CRC (io/file_checksum.h). Blocks. */
 void bit_flip_protect(struct io *io, struct io_file *file, const char *path, struct view bytes);
 
-/* `bytes` were read from such a file. 1: a bit of them was corrected; 0; or -errno. Blocks. */
+/* `bytes` were read from such a file, or from a .txnindex. 1: a bit of them was corrected; 0; or
+ * -errno. Blocks. */
 MUST_USE int bit_flip_correct(struct io *io, const char *path, struct disk_bytes *bytes);

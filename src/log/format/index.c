@@ -4,7 +4,9 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "io/file_checksum.h"
 #include "log/format/disk.h"
+#include "record/crc.h"
 
 #define INDEX_FIRST_ENTRIES 32u
 
@@ -310,6 +312,11 @@ int index_extend(struct io *io, const char *path, uint32_t at, const struct inde
     else
         error =
             index_put(io, file, more->entries, from, from + (uint64_t)more->count * more->width);
+    uint32_t crc = 0;
+    if (error == 0 && more->width == INDEX_TXN_BYTES && more->count > 0 &&
+        (at == 0 || io_disk_checksum(io, file, &crc)))
+        io_disk_set_checksum(io, file,
+                             crc_32c_more(crc, more->entries, (size_t)more->count * more->width));
     if (error == 0) error = io_disk_sync(io, file);
     io_disk_close(io, file);
     return error;
@@ -337,6 +344,8 @@ int index_store_grouped(struct io *io,
     if (size < 0) error = (int)size;
     if (error == 0 && size < (int64_t)from) from = 0; /* Entries are missing: write all. */
     if (error == 0) error = index_put(io, file, index->entries + from, from, to);
+    if (error == 0 && index->width == INDEX_TXN_BYTES && to > 0) /* For bit_flip_correct(). */
+        io_disk_set_checksum(io, file, crc_32c(index->entries, to));
     if (error == 0) return sync_group_add_file(group, io, file);
     io_disk_close(io, file);
     return error;

@@ -4,6 +4,7 @@
 #include "log/format/partition_metadata.h"
 #include "log/format/scan.h"
 #include "log/log_heal.h"
+#include "log/partition/partition_dir.h"
 #include "log/partition/read.h"
 #include "log/partition/segment_list.h"
 #include "test/storage/rig/rig.h"
@@ -15,15 +16,20 @@ static struct disk_path path_of(const struct rig *rig, int64_t base)
     return disk_join(disk_join(rig->dir, "t-0").text, names_segment_file(base, ".log").text);
 }
 
-static void flip(struct rig *rig, int64_t base, uint32_t at_bytes, uint8_t bits)
+static void flip_in(struct rig *rig, struct disk_path path, uint32_t at_bytes, uint8_t bits)
 {
     struct io_file *file = NULL;
     uint8_t byte = 0;
-    assert_int_equal(io_disk_open(rig->io, path_of(rig, base).text, IO_OPEN_WRITE, &file), 0);
+    assert_int_equal(io_disk_open(rig->io, path.text, IO_OPEN_WRITE, &file), 0);
     assert_int_equal(io_disk_read(rig->io, file, &byte, 1, at_bytes), 1);
     byte ^= bits;
     assert_int_equal(io_disk_write(rig->io, file, &byte, 1, at_bytes), 1);
     io_disk_close(rig->io, file);
+}
+
+static void flip(struct rig *rig, int64_t base, uint32_t at_bytes, uint8_t bits)
+{
+    flip_in(rig, path_of(rig, base), at_bytes, bits);
 }
 
 /* One batch of one record. */
@@ -176,10 +182,29 @@ static void a_replica_does_not_replay_its_producers_past_corruption(void **state
     assert_int_equal(log_open(log), LOG_E_DAMAGED);
 }
 
-static void a_check_keeps_an_abort_whose_marker_is_not_written_yet(void **state)
+static void a_truncation_keeps_the_records_after_a_corrupt_batch(void **state)
 {
     struct rig *rig = *state;
+    rig->config.index_interval_bytes = 1;
     struct log *log = rig_log(rig);
+    log_set_has_copies(log, true);
+    for (int i = 0; i < 5; i++)
+        (void)rig_append(rig, log, &(struct rig_batch){.count = 1});
+    rig_settle(rig);
+
+    flip(rig, 0, BATCH_HEADER_BYTES, 1);
+    struct log_task task = {.done = ignore, .result = LOG_LATER};
+    log_truncate(log, 4, &task);
+    rig_settle(rig);
+    assert_int_equal(log_open(log), LOG_OK);
+    assert_int_equal(log_end_assigned(log), 4);
+    await_checks(rig, log);
+    assert_true(log_has_damage(log, 0, 1) && !log_has_damage(log, 1, 4));
+}
+
+/* Of producer 7. The marker is not written yet. */
+static void append_aborted(struct rig *rig, struct log *log)
+{
     (void)rig_append(rig, log,
                      &(struct rig_batch){.count = 1, .producer_id = 7, .transactional = true});
     rig_settle(rig);
@@ -192,6 +217,33 @@ static void a_check_keeps_an_abort_whose_marker_is_not_written_yet(void **state)
     struct log_appended appended;
     assert_int_equal(log_append(log, &in, &appended), LOG_OK);
     buf_release(marker);
+}
+
+static void a_flipped_transaction_index_of_a_compacted_log_is_rebuilt(void **state)
+{
+    struct rig *rig = *state;
+    rig->config.cleanup_compact = true;
+    struct log *log = rig_log(rig);
+    append_aborted(rig, log);
+    roll(rig, log);
+    struct disk_path path = log_path(log, names_segment_file(0, ".txnindex").text);
+    rig_stop(rig);
+    flip_in(rig, path, 9, 1); /* The producer ID. */
+
+    rig_start(rig);
+    struct log_aborted found[16];
+    uint32_t count = 0;
+    assert_int_equal(
+        rig_aborted(rig, rig_log(rig), &(struct log_read){.offset_end = 2}, found, &count), LOG_OK);
+    assert_int_equal(count, 1);
+    assert_int_equal(found[0].producer_id, 7);
+}
+
+static void a_check_keeps_an_abort_whose_marker_is_not_written_yet(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append_aborted(rig, log);
     log_txn_index_distrust(log_active(log));
     assert_int_equal(log_txn_index_verify(log, log_active(log)), LOG_LATER);
     rig_settle(rig);
@@ -278,19 +330,15 @@ static void a_producer_continues_after_its_healed_batch(void **state)
     assert_int_equal(log_end_assigned(log), 4);
 }
 
-static void recovery_does_not_cut_a_sealed_segment_of_the_metadata_log(void **state)
+/* Crash, flip a bit of the first segment, and load the log as the metadata log. */
+static struct log *recover_as_metadata(struct rig *rig, struct log *log, uint32_t at_bytes)
 {
-    struct rig *rig = *state;
-    struct log *log = rig_log(rig);
     struct logs_replica metadata = {.topic = VIEW("__cluster_metadata"),
                                     .topic_id = log->topic_id,
                                     .config = &rig->config,
                                     .on_disk = true};
-    append(rig, log);
-    roll(rig, log);
-    append(rig, log);
     rig_crash(rig);
-    flip(rig, 0, BATCH_HEADER_BYTES, 1);
+    flip(rig, 0, at_bytes, 0x40);
     assert_int_equal(
         disk_unlink_if_there(rig->io, disk_join(rig->dir, "recovery-point-offset-checkpoint").text),
         0);
@@ -302,7 +350,30 @@ static void recovery_does_not_cut_a_sealed_segment_of_the_metadata_log(void **st
     assert_int_equal(logs_replica(rig->logs, &metadata, &log), LOG_OK);
     for (int i = 0; i < 1000 && log_open(log) == LOG_LATER; i++)
         rig_turn(rig);
-    assert_int_equal(log_open(log), LOG_E_DAMAGED);
+    return log;
+}
+
+static void recovery_does_not_cut_a_sealed_segment_of_the_metadata_log(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    roll(rig, log);
+    append(rig, log);
+    assert_int_equal(log_open(recover_as_metadata(rig, log, BATCH_HEADER_BYTES)), LOG_E_DAMAGED);
+}
+
+static void only_a_control_batch_begins_an_epoch_of_the_metadata_log(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    assert_int_equal(log_epoch_begin(log, 3), LOG_OK);
+    append(rig, log);
+    uint32_t second_bytes = log_active(log)->size_bytes;
+    append(rig, log);
+    log = recover_as_metadata(rig, log, second_bytes + BATCH_AT_MAGIC - 1);
+    assert_int_equal(log_open(log), LOG_OK);
+    assert_int_equal(log_epoch_latest(log), 3);
 }
 
 static void epochs_are_checked_in_a_range_that_begins_below_the_first(void **state)
@@ -338,6 +409,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_producer_continues_after_its_healed_batch, rig_open,
                                         rig_close),
         cmocka_unit_test_setup_teardown(recovery_does_not_cut_a_sealed_segment_of_the_metadata_log,
+                                        rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(only_a_control_batch_begins_an_epoch_of_the_metadata_log,
+                                        rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(a_truncation_keeps_the_records_after_a_corrupt_batch,
+                                        rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(a_flipped_transaction_index_of_a_compacted_log_is_rebuilt,
                                         rig_open, rig_close),
         cmocka_unit_test(epochs_are_checked_in_a_range_that_begins_below_the_first),
     };

@@ -162,6 +162,8 @@ struct log {
         int64_t offset;       /* That the next one has reached; -1: it has not begun. */
         int64_t sparse_end;   /* See log_explain_gaps(). */
     } scrub;
+    int64_t
+        reload_end; /* Until a load that this process has caused ends: no write below is torn. */
     int open_error; /* The result of a failed load that may be repeated; reported once. */
     int load_error; /* The same as -errno, until the next attempt starts. */
     struct {

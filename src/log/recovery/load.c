@@ -608,6 +608,7 @@ static void load_finish(struct log_work *work, int64_t result)
     }
     if (uuid_is_zero(log->topic_id)) log->topic_id = load->topic_id;
     if (result == 0 && !load_adopt_losses(load)) result = -ENOMEM;
+    if (result == 0) log->reload_end = 0;
     if (result == 0 && !load->damaged) {
         load_ready(load);
         load_report(log);
@@ -694,6 +695,7 @@ int log_load_start(struct log *log)
     load->seeks_holes = log->kind == LOG_KIND_REPLICA && (!log->modified || load->accepts_damage) &&
                         !log->config.cleanup_compact;
     load->recovery_point = log->checkpoint.recovery_point;
+    load->reload_end = log->reload_end;
     load->recover_from = log_needs_recovery(log) ? log->checkpoint.recovery_point : INT64_MAX;
     load->work.kind = LOG_JOB_LOAD;
     load->work.run = load_run;

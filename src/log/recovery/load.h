@@ -38,6 +38,8 @@ struct load {
     uint32_t base_capacity;
     int64_t wall_ms;
     int64_t recovery_point; /* From the checkpoint: all below was durable. */
+    int64_t reload_end;     /* As in struct log. */
+    int32_t previous_epoch; /* Of the batch that was replayed last; 0: none. */
     int64_t recover_from;   /* Segments from this base on are scanned; INT64_MAX: none. */
     int64_t unstable_end;   /* For the log's field of that name. */
     int64_t end;            /* One past the last offset found so far. */

@@ -8,6 +8,7 @@
 #include <errno.h>
 
 #include "log/format/batch_walk.h"
+#include "log/format/bit_flip.h"
 #include "log/format/names.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/replay.h"
@@ -30,6 +31,12 @@ void load_close_file(struct load *load, struct io_file *file)
     io_disk_close(load->io, file);
 }
 
+/* Invalid bytes below this offset are no torn write. */
+static int64_t load_flushed_end(const struct load *load)
+{
+    return MAX(load->recovery_point, load->reload_end);
+}
+
 static bool load_gap_is_one_bit(const struct load *load, const struct segment *segment)
 {
     return segment == log_active(load->log) &&
@@ -42,7 +49,7 @@ static bool load_is_displaced(const struct load *load, const struct segment *seg
 {
     const struct scan *scan = &load->scan;
     return load_gap_is_one_bit(load, segment) && scan->at == scan->end &&
-           load->recovery_point - load->end - 1 == scan->header.last_offset_delta;
+           load_flushed_end(load) - load->end - 1 == scan->header.last_offset_delta;
 }
 
 /* There is an offset gap before the current batch, as compaction leaves. But if the next batch
@@ -55,7 +62,7 @@ static enum scan_result load_check_after_gap(struct load *load, const struct seg
     int64_t last = batch_last_offset(&scan->header);
     /* If recovery cuts the log after it, nothing could ever contradict its offset. */
     bool needs_next =
-        crc && load->end >= load->recovery_point && load_gap_is_one_bit(load, segment);
+        crc && load->end >= load_flushed_end(load) && load_gap_is_one_bit(load, segment);
     scan->crc = false;
     enum scan_result next = scan_next(scan);
     if (next == SCAN_FAILED) return next;
@@ -104,8 +111,15 @@ static enum scan_result load_next(struct load *load, const struct segment *segme
 
 /* ---- replay ---------------------------------------------------------------------------------- */
 
+/* Each epoch of the metadata log begins with a control batch. A node that believed another batch
+ * would claim a later log than it has, in elections too. */
 static int load_feed_epoch(struct load *load)
 {
+    const struct batch_header *header = &load->scan.header;
+    bool rises = load->previous_epoch > 0 && header->leader_epoch > load->previous_epoch;
+    load->previous_epoch = header->leader_epoch;
+    if (rises && load->log->kind == LOG_KIND_METADATA && (header->attributes & BATCH_CONTROL) == 0)
+        return 0;
     return log_replay_epoch(load->log, &load->scan, load->recovery_point);
 }
 
@@ -132,7 +146,7 @@ static int load_feed_producers(struct load *load, struct index *txns)
 static bool load_may_skip(const struct load *load, int64_t end)
 {
     const struct log *log = load->log;
-    if (end > load->recovery_point) return false;
+    if (end > load_flushed_end(load)) return false;
     if (end <= log->producers.offset_end) return true;
     bool prefers_copy = load->has_copies && !load->accepts_damage;
     if (end <= log->checkpoint.start) return !prefers_copy || list_empty(&log->producers.open);
@@ -147,7 +161,7 @@ static enum scan_result load_skip(struct load *load,
                                   uint32_t at_bytes)
 {
     struct scan *scan = &load->scan;
-    if (load->end >= load->recovery_point) return SCAN_BAD;
+    if (load->end >= load_flushed_end(load)) return SCAN_BAD;
     bool crc = scan->crc;
     struct batch_walk walk = {
         .scan = scan,
@@ -165,9 +179,9 @@ static enum scan_result load_skip(struct load *load,
     if (step == BATCH_WALK_FAILED) return SCAN_FAILED;
     if (step != BATCH_WALK_DAMAGE) return SCAN_BAD;
     /* DeleteRecords up to the log end offset is the way past a corrupt last batch. */
-    bool all_deleted = load->log->checkpoint.start == load->recovery_point;
+    bool all_deleted = load->log->checkpoint.start == load_flushed_end(load);
     int64_t end =
-        walk.damage.end == INT64_MAX && all_deleted ? load->recovery_point : walk.damage.end;
+        walk.damage.end == INT64_MAX && all_deleted ? load_flushed_end(load) : walk.damage.end;
     if (!load_may_skip(load, end)) return SCAN_BAD;
     scan->error = load_suspect(load, (struct log_loss){.start = load->end,
                                                        .end = end,
@@ -306,7 +320,7 @@ int load_segment_recover(struct load *load, struct segment *segment, bool *cut)
     *cut = why != SCAN_END;
     /* A read error says nothing about what was written, so only an operator lets that be cut. */
     if (error == 0 && *cut &&
-        (load->end < load->recovery_point || (load->unreadable && !load->accepts_damage)))
+        (load->end < load_flushed_end(load) || (load->unreadable && !load->accepts_damage)))
         load->damaged = true;
     if (error == 0 && *cut && !load->damaged)
         error = recover_cut(load, segment, file, (uint64_t)size);
@@ -341,6 +355,13 @@ int load_index(struct load *load, struct segment *segment, struct index *index)
         if (removed == 0) removed = io_disk_sync_dir(load->io, load_path(load, NULL));
         if (removed == 0) removed = disk_unlink_if_there(load->io, load_path(load, name.text));
         if (removed < 0) return removed;
+    }
+    /* The index of a compacted segment cannot be verified later. */
+    if (error == 0 && index->width == INDEX_TXN_BYTES && index->count > 0) {
+        struct disk_bytes bytes = {.data = index->entries,
+                                   .size_bytes = index->count * index->width};
+        error = bit_flip_correct(load->io, load->path.text, &bytes);
+        if (error > 0) return LOG_NOT_FOUND; /* An outdated CRC could fit by chance. */
     }
     if (load_may_rebuild(error)) return LOG_NOT_FOUND;
     return error < 0 ? error : LOG_OK;

@@ -302,6 +302,7 @@ static void truncation_finish(struct log_work *work, int64_t result)
     log->checkpoint.recovery_point = MIN(log->flushed, job->recovery_point);
     log->checkpoint.watermark = MIN(log->watermark, restart ? offset : job->cut_end);
     int64_t end = restart ? -1 : job->cut_end;
+    log->reload_end = MAX(end, 0);
     if (log->checkpoint.cleaner > end) {
         log->checkpoint.cleaner = end;
         log->logs->changed.cleaner_offsets = true;
