@@ -220,6 +220,11 @@ static int16_t accept_loss(struct replica **replica, const struct replica_copy *
     return KAFKA_NONE;
 }
 
+void repair_reopen(struct replica *replica)
+{
+    (void)replica_recreate(replica, NULL);
+}
+
 static int16_t refetch(struct replica *replica, const struct image_partition *state)
 {
     int32_t id = replica->node->options.node_id;

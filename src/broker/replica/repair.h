@@ -56,6 +56,9 @@ bool repair_needs_new_epoch(const struct replica *replica);
  * rejoins it. False: it is under way, or needs metadata.version 3.7-IV2. */
 bool repair_hand_over(struct replica *replica);
 
+/* Its damaged log has been repaired in place and closed. Free the replica, and create it again. */
+void repair_reopen(struct replica *replica);
+
 /* What it has. `eligible` is not set. The partition is in the image. */
 struct replica_copy repair_copy_of(struct replica *replica);
 

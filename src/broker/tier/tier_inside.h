@@ -241,6 +241,10 @@ bool tier_repair_snapshot(struct tier_partition *p,
                           struct replica *replica,
                           const struct remote_lineage *lineage);
 
+/* For a replica that is damaged: if it has lost its leader epochs and no other broker leads,
+ * restore them from the index. This may free the replica. True: review the partition again soon. */
+bool tier_repair_lost_epochs(struct tier_partition *p, struct replica *replica);
+
 /* On a follower: if no segment covers `offset` only because the log knows other epochs for offsets
  * that compaction has removed, take the segment's. A result of log_adopt_gap_epochs(). */
 int tier_repair_epochs(struct tier_partition *p, struct log *log, int64_t offset);

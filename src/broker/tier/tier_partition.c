@@ -420,7 +420,8 @@ static void review_replica(struct tier_partition *p, struct replica *replica)
     struct log *log = replica->log;
     tier_partition_review_in(p, tier_interval_ms(p->tier));
     int result = log == NULL ? LOG_E_DELETED : replica_open(replica);
-    if (result == LOG_LATER) tier_partition_review_in(p, RETRY_MS);
+    if (result == LOG_LATER || (result == LOG_E_DAMAGED && tier_repair_lost_epochs(p, replica)))
+        tier_partition_review_in(p, RETRY_MS);
     if (result != LOG_OK) return;
     note_role(p, replica);
     replica_wait_end(&p->wait);

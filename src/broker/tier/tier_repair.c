@@ -2,8 +2,10 @@
 #include <stdio.h>
 
 #include "broker/tier/tier_inside.h"
+#include "broker/tier/tier_metadata.h"
 #include "broker/tier/tier_read.h"
-#include "log/log_remote.h"
+#include "core/tier/remote_history.h"
+#include "log/log_lost_epochs.h"
 
 /* ---- a lost producer snapshot ---------------------------------------------------------------- */
 
@@ -71,6 +73,33 @@ bool tier_repair_snapshot(struct tier_partition *p,
     replica_suspend(replica);
     log_restore_snapshot(replica->log, &restoration->state, &restoration->task);
     (void)!replica_open(replica); /* If the log has refused, lead again at once. */
+    return true;
+}
+
+/* ---- lost leader epochs ---------------------------------------------------------------------- */
+
+bool tier_repair_lost_epochs(struct tier_partition *p, struct replica *replica)
+{
+    struct log *log = replica->log;
+    int32_t leader = replica_metadata(replica)->leader;
+    if (!log_has_lost_epochs(log) ||
+        (leader != IMAGE_NO_LEADER && leader != replica->node->options.node_id))
+        return false;
+    tier_metadata_refresh(p->metadata, tier_interval_ms(p->tier) / 2);
+    if (!tier_partition_fresh(p)) return true;
+    struct arena *scratch = &p->tier->scratch;
+    struct remote_history history = {
+        .start = log_start(log),
+        .end = log_local_start(log),
+        .next_epoch = log_epoch_count(log) == 0 ? INT32_MAX : log_epoch_get(log, 0).epoch,
+        .epochs = arena_take(scratch, remote_history_capacity(&p->index) * sizeof(*history.epochs)),
+    };
+    if (history.epochs == NULL || !remote_history_derive(&p->index, &history)) return false;
+    struct log_epoch *epochs = arena_take(scratch, history.count * sizeof(*epochs));
+    if (epochs == NULL) return false;
+    for (uint32_t i = 0; i < history.count; i++)
+        epochs[i] = (struct log_epoch){history.epochs[i].epoch, history.epochs[i].start};
+    if (log_restore_epochs(log, epochs, history.count) == LOG_OK) repair_reopen(replica);
     return true;
 }
 

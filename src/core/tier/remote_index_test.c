@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "core/tier/remote_fence.h"
+#include "core/tier/remote_history.h"
 #include "core/tier/remote_removal.h"
 #include "core/tier/remote_survey.h"
 #include "test/rig/core.h"
@@ -592,6 +593,30 @@ static void test_a_version_tells_where_later_copies_start(void **state)
     assert_int_equal(remote_index_first_changed(&rig->index, version), 0);
 }
 
+static void test_lost_epochs_are_derived_only_from_one_gapless_history(void **state)
+{
+    struct rig *rig = *state;
+    struct remote_epoch epochs[16];
+    struct remote_history history = {.start = 2, .end = 30, .next_epoch = 5, .epochs = epochs};
+    copy(rig, 1, 10, EPOCHS({0, 0}, {4, 1}));
+    assert_false(remote_history_derive(&rig->index, &history));
+    copy(rig, 3, 40, EPOCHS({20, 3}, {30, 5}));
+    start(rig, 2, 20, EPOCHS({8, 1}, {12, 2}, {12, 3}));
+    assert_false(remote_history_derive(&rig->index, &history));
+
+    update(rig, 2, REMOTE_COPY_FINISHED);
+    assert_true(remote_history_derive(&rig->index, &history));
+    assert_int_equal(history.count, 3);
+    assert_true(epochs[0].start == 2 && epochs[1].start == 4 && epochs[2].start == 12);
+    assert_true(epochs[0].epoch == 0 && epochs[1].epoch == 1 && epochs[2].epoch == 3);
+
+    history.next_epoch = 2;
+    assert_false(remote_history_derive(&rig->index, &history));
+    history.next_epoch = 5;
+    copy(rig, 4, 15, EPOCHS({10, 1}));
+    assert_false(remote_history_derive(&rig->index, &history));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -613,6 +638,7 @@ int main(void)
         TEST(test_deletion_waits_for_the_log_start_of_the_isr),
         TEST(test_a_lost_epoch_checkpoint_loses_no_segment),
         TEST(test_a_leader_that_lost_its_log_deletes_nothing),
+        TEST(test_lost_epochs_are_derived_only_from_one_gapless_history),
         TEST(test_copy_lags),
         TEST(test_a_failed_allocation_changes_nothing),
         TEST(test_100000_segments_take_under_20_mib),

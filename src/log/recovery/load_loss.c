@@ -6,7 +6,7 @@
 #include "log/format/loss_marker.h"
 #include "log/format/partition_state.h"
 #include "log/log_repair.h"
-#include "log/partition/loss/damage.h"
+#include "log/partition/loss/loss.h"
 #include "log/partition/partition_dir.h"
 #include "log/recovery/evidence.h"
 #include "log/recovery/load.h"
@@ -185,9 +185,7 @@ bool load_adopt_losses(const struct load *load)
 int log_accept_damage(struct log *log)
 {
     assert(log_failure(log) == LOG_E_DAMAGED);
-    if (log->holds > 0 || log->move != NULL || !log_job_may_start(log, LOG_JOB_SHUTDOWN) ||
-        log_job_is_running(log, LOG_JOB_COMPACTION) || !list_empty(&log->names))
-        return LOG_E_BUSY;
+    if (!log_may_reopen(log)) return LOG_E_BUSY;
     struct log_survey survey = log_survey(log);
     bool loaded = log_loss_at(log, LOG_LOSS_CORRUPT_TAIL) == NULL;
     struct log_loss tail = {.start = survey.end,
@@ -199,13 +197,10 @@ int log_accept_damage(struct log *log)
         log->checkpoint.start = survey.start;
         log->logs->changed.start_offsets = true;
     }
-    log_close(log);
-    log_set_state(log, LOG_CLOSED);
+    log_close_damaged(log);
     struct log_loss *head = log_loss_at(log, LOG_LOSS_HEAD);
     if (head != NULL) head->state = LOG_LOSS_ACCEPTED; /* A follower may still have the records. */
     log_loss_drop(log, LOG_LOSS_CORRUPT_TAIL);
-    log->error = LOG_OK;
-    log->modified = true;
     log->next_load = LOG_LOAD_ACCEPTING;
     log->checkpoint.recovery_point = MIN(log->checkpoint.recovery_point, survey.end);
     log->checkpoint.watermark = MIN(log->checkpoint.watermark, survey.end);

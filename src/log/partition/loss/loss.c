@@ -44,6 +44,8 @@ void log_confirm_losses(struct log *log)
         log_path(log, CHECKPOINT_EPOCHS).text, (long long)log->start,
         (long long)log->local_start - 1);
     log_fail(log, LOG_E_DAMAGED);
+    /* The epochs may be restored, so a restart must still find a lost tail. */
+    if (log_lacks_tail(log)) log->checkpoint.recovery_point = log_loss_at(log, LOG_LOSS_TAIL)->end;
 }
 
 /* A hole that no record follows, or NULL. No follower could ever reach the log end offset. */
@@ -122,6 +124,21 @@ int log_require_complete(struct log *log)
         (snapshot != NULL && snapshot->state == LOG_LOSS_CERTAIN))
         return log_await_copy(log);
     return log_lacks_tail(log) ? go_offline(log) : LOG_OK; /* Its loss marker remembers that. */
+}
+
+bool log_may_reopen(const struct log *log)
+{
+    return log->holds == 0 && log->move == NULL && log_job_may_start(log, LOG_JOB_SHUTDOWN) &&
+           !log_job_is_running(log, LOG_JOB_COMPACTION) && list_empty(&log->names);
+}
+
+void log_close_damaged(struct log *log)
+{
+    assert(log_failure(log) == LOG_E_DAMAGED && log_may_reopen(log));
+    log_close(log);
+    log_set_state(log, LOG_CLOSED);
+    log->error = LOG_OK;
+    log->modified = true;
 }
 
 struct unmark_job {

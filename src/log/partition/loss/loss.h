@@ -20,5 +20,10 @@ int64_t log_lost_snapshot_at(const struct log *log);
 /* Take it offline until it is fetched again, also across a restart. Returns LOG_E_DAMAGED. */
 int log_await_copy(struct log *log);
 
+/* For a log that has failed with LOG_E_DAMAGED: whether nothing uses its files any more, and
+ * closing it then, so that the next log_open() loads it again. */
+bool log_may_reopen(const struct log *log);
+void log_close_damaged(struct log *log);
+
 /* The log begins to lead: accept a lost tail, and remove its marker. False: no memory. */
 MUST_USE bool log_accept_loss(struct log *log);
