@@ -48,7 +48,11 @@ def log_dirs(node):
 
 
 def folder(partition, node):
-    (path,) = (path for directory in log_dirs(partition.cluster[node]) for path in directory.glob(f"{partition.name}-0"))
+    """A new replica has no directory at first. wait_for() takes that error for false."""
+    paths = [path for directory in log_dirs(partition.cluster[node]) for path in directory.glob(f"{partition.name}-0")]
+    if not paths:
+        raise FileNotFoundError(f"broker {node} has no {partition.name}-0")
+    (path,) = paths
     return path
 
 
