@@ -223,7 +223,7 @@ def an_invalid_verified_offset_is_replaced() -> None:
             verified_file(s).write_text(text)
             s.node.start(120)
             t.verify(0, 5)
-        assert not verified_file(s).exists()
+        assert not verified_file(s).exists() or verified_file(s).read_text().split()[0] == "4"  # It may be verified again already.
         t.produce(4)
         await_verified(s, 8)
 
