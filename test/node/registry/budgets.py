@@ -54,6 +54,7 @@ def test_stored_schemas_beyond_the_budget_leave_memory_for_kafka():
         def store(numbers):
             lines = ["|".join(schema_record(f"s{n}", 1, n, large(f"R{n}", 900000))) for n in numbers]
             assert run_dohle("produce", TOPIC, "-K", "|", "-b", node.address, input="\n".join(lines)).returncode == 0
+            wait_for("the registry to read them", lambda: "Dohle-Stale" not in node.registry.head_of("GET", "/subjects")[1])
 
         create_topic(node)
         store(range(1, 16))
