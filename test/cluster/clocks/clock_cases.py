@@ -29,6 +29,7 @@ def started(**nodes: Any) -> Iterator[Cluster]:
         subprocess.run(["cc", "-shared", "-fPIC", Path(__file__).parents[1] / "health/clock_jump.c", "-o", library], check=True)
         for node in cluster.nodes:
             if node.kind == "dohle":
+                node.settings = {"broker.session.timeout.ms": 60000, "replica.lag.time.max.ms": 60000}  # A pause must not move a leader.
                 node.environment.update(LD_PRELOAD=str(library), CLOCK_JUMP=f"{node.directory}.clock", ASAN_OPTIONS="verify_asan_link_order=0")
         yield cluster.start()
 
