@@ -171,7 +171,9 @@ static void collect_tier(struct scrape *scrape, const struct tier_totals *totals
     scrape_add(scrape, COLLECTED_REMOTE_DELETE_ERRORS, totals->delete_errors);
     scrape_add(scrape, COLLECTED_REMOTE_REBUILD_REQUESTS, totals->rebuild_requests);
     scrape_add(scrape, COLLECTED_REMOTE_REBUILD_ERRORS, totals->rebuild_errors);
-    scrape_add(scrape, COLLECTED_REMOTE_METADATA_INVALID_RECORDS, totals->metadata_invalid_records);
+    /* Several shards read the same records. */
+    scrape_max(scrape, COLLECTED_REMOTE_METADATA_INVALID_RECORDS,
+               (double)totals->metadata_invalid_records);
     for (enum remote_reason reason = 0; reason < REMOTE_REASONS; reason++)
         scrape->remote_removals[reason] += totals->removals[reason];
 }
