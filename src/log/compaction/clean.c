@@ -253,6 +253,18 @@ static void clean_take_group(struct clean *clean)
 
 static void clean_submit(struct clean *clean, int64_t (*run)(struct io *io, void *argument));
 
+/* A pass that ends early leaves gaps above the cleaner's checkpoint. They are no damage. */
+static void clean_note_gaps(const struct clean *clean)
+{
+    struct log *log = clean->log;
+    if (clean->group_from == 0 || !log_is_ready(log)) return;
+    int64_t end = clean->group_from < clean->source_count ? clean->sources[clean->group_from].base
+                                                          : clean->dirty_end;
+    if (end <= log_sparse_end(log)) return;
+    log->scrub.sparse_end = end;
+    if (log_losses_reserve(log, 1)) log_ranges_changed(log); /* Writes the state file. */
+}
+
 static void clean_end(struct clean *clean, int64_t result)
 {
     struct log *log = clean->log;
@@ -270,6 +282,7 @@ static void clean_end(struct clean *clean, int64_t result)
                    (disk_is_unreadable(result) && clean->scan.error == result);
     if (corrupt && clean->source < clean->source_count)
         log_suspect(log, clean->sources[clean->source].base);
+    if (result < 0) clean_note_gaps(clean);
     bool swapping = clean->phase == CLEAN_SWAP && clean->begun;
     if (corrupt || (disk_is_bad_path(result) && !swapping)) {
         log->cleaner.uncleanable = true; /* Until it is healed or the node restarts. */

@@ -1,6 +1,7 @@
 /* clean_test.c - compaction: what stays, what goes, and what is written in its place. */
 #include "log/compaction/clean.h"
 #include "log/compaction/cleaner.h"
+#include "log/log_damage.h"
 #include "log/partition/jobs.h"
 #include "test/storage/rig/legacy.h"
 #include "test/storage/rig/rig.h"
@@ -339,6 +340,31 @@ static void no_policy_keeps_all(void **state)
     assert_int_equal(rig_read_all(rig, log, 0), 4);
 }
 
+static void a_cancelled_pass_explains_its_gaps(void **state)
+{
+    struct rig *rig = *state;
+    rig->config.cleanup_compact = false;
+    struct log *log = rig_log(rig);
+    for (int32_t i = 0; i < 6; i++) {
+        put(rig, log, 1, false);
+        roll(rig, log);
+    }
+    struct log_config config = rig->config;
+    config.cleanup_compact = true;
+    config.segment_bytes = log->segments[0]->size_bytes + 1; /* Each segment is a group. */
+    uint64_t size_bytes = log_size_bytes(log);
+    log_configure(log, &config);
+    for (int i = 0; i < 100000 && log_size_bytes(log) == size_bytes; i++)
+        rig_turn(rig);
+    log_configure(log, &rig->config);
+    clean(rig);
+    assert_true(log_size_bytes(log) < size_bytes && log->checkpoint.cleaner <= 0);
+
+    rig_stop(rig);
+    rig_start(rig);
+    assert_true(log_sparse_end(rig_log(rig)) > 0);
+}
+
 /* A committed transaction's marker stays while its data does. */
 static void committed_transactions_stay(void **state)
 {
@@ -594,6 +620,7 @@ int main(void)
         CLEAN_TEST(abort_marker_in_the_active_segment),
         CLEAN_TEST(commit_after_an_abort_that_was_cleaned),
         CLEAN_TEST(no_policy_keeps_all),
+        CLEAN_TEST(a_cancelled_pass_explains_its_gaps),
         CLEAN_TEST(committed_transactions_stay),
         CLEAN_TEST(compressed_batches),
         CLEAN_TEST(dirty_ratio),
