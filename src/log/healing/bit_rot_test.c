@@ -182,24 +182,26 @@ static void a_replica_does_not_replay_its_producers_past_corruption(void **state
     assert_int_equal(log_open(log), LOG_E_DAMAGED);
 }
 
-static void a_truncation_keeps_the_records_after_a_corrupt_batch(void **state)
+static void corruption_after_a_truncation_is_no_torn_write(void **state)
 {
     struct rig *rig = *state;
     rig->config.index_interval_bytes = 1;
     struct log *log = rig_log(rig);
     log_set_has_copies(log, true);
+    append(rig, log);
+    roll(rig, log);
     for (int i = 0; i < 5; i++)
         (void)rig_append(rig, log, &(struct rig_batch){.count = 1});
     rig_settle(rig);
 
-    flip(rig, 0, BATCH_HEADER_BYTES, 1);
+    flip(rig, 1, BATCH_HEADER_BYTES, 1);
+    /* The next load then recovers every segment. */
+    assert_int_equal(
+        io_disk_unlink(rig->io, log_path(log, names_segment_file(0, ".index").text).text), 0);
     struct log_task task = {.done = ignore, .result = LOG_LATER};
     log_truncate(log, 4, &task);
     rig_settle(rig);
-    assert_int_equal(log_open(log), LOG_OK);
-    assert_int_equal(log_end_assigned(log), 4);
-    await_checks(rig, log);
-    assert_true(log_has_damage(log, 0, 1) && !log_has_damage(log, 1, 4));
+    assert_int_equal(log_open(log), LOG_E_DAMAGED);
 }
 
 /* Of producer 7. The marker is not written yet. */
@@ -412,8 +414,8 @@ int main(void)
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(only_a_control_batch_begins_an_epoch_of_the_metadata_log,
                                         rig_open, rig_close),
-        cmocka_unit_test_setup_teardown(a_truncation_keeps_the_records_after_a_corrupt_batch,
-                                        rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(corruption_after_a_truncation_is_no_torn_write, rig_open,
+                                        rig_close),
         cmocka_unit_test_setup_teardown(a_flipped_transaction_index_of_a_compacted_log_is_rebuilt,
                                         rig_open, rig_close),
         cmocka_unit_test(epochs_are_checked_in_a_range_that_begins_below_the_first),

@@ -146,7 +146,7 @@ static int load_feed_producers(struct load *load, struct index *txns)
 static bool load_may_skip(const struct load *load, int64_t end)
 {
     const struct log *log = load->log;
-    if (end > load_flushed_end(load)) return false;
+    if (end > load->recovery_point) return false;
     if (end <= log->producers.offset_end) return true;
     bool prefers_copy = load->has_copies && !load->accepts_damage;
     if (end <= log->checkpoint.start) return !prefers_copy || list_empty(&log->producers.open);
@@ -161,7 +161,7 @@ static enum scan_result load_skip(struct load *load,
                                   uint32_t at_bytes)
 {
     struct scan *scan = &load->scan;
-    if (load->end >= load_flushed_end(load)) return SCAN_BAD;
+    if (load->end >= load->recovery_point) return SCAN_BAD;
     bool crc = scan->crc;
     struct batch_walk walk = {
         .scan = scan,
@@ -179,9 +179,9 @@ static enum scan_result load_skip(struct load *load,
     if (step == BATCH_WALK_FAILED) return SCAN_FAILED;
     if (step != BATCH_WALK_DAMAGE) return SCAN_BAD;
     /* DeleteRecords up to the log end offset is the way past a corrupt last batch. */
-    bool all_deleted = load->log->checkpoint.start == load_flushed_end(load);
+    bool all_deleted = load->log->checkpoint.start == load->recovery_point;
     int64_t end =
-        walk.damage.end == INT64_MAX && all_deleted ? load_flushed_end(load) : walk.damage.end;
+        walk.damage.end == INT64_MAX && all_deleted ? load->recovery_point : walk.damage.end;
     if (!load_may_skip(load, end)) return SCAN_BAD;
     scan->error = load_suspect(load, (struct log_loss){.start = load->end,
                                                        .end = end,
