@@ -29,6 +29,9 @@ int64_t log_cleaned_end(const struct log *log);
 /* Whether one of the log's producers has written a transaction. O(producers). */
 bool log_has_transactions(const struct log *log);
 
+/* Loading has built the producer state without some damaged batches below this offset; or 0. */
+int64_t log_unreplayed_end(const struct log *log);
+
 /* Begin to heal the segment of a checked range, for the ranges from that one on. LOG_OK; LOG_LATER:
  * the segment is not sealed yet or another job is in the way, so call again soon; LOG_E_FULL,
  * LOG_E_MEMORY, or a result of log_open(). */

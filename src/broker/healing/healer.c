@@ -193,6 +193,7 @@ static int64_t choose(struct healer *healer, struct replica *replica)
         .cleaned = range->end <= log_cleaned_end(log),
         .has_markers = log_has_transactions(log),
         .never_held = range->place == LOG_LOSS_HOLE && !log_heal_inserts(log, range),
+        .unreplayed = range->start < log_unreplayed_end(log),
         .had_bytes = range->end_bytes - range->at_bytes,
         .age_ms = INT64_MAX,
         .delete_retention_ms = log_config_of(log)->delete_retention_ms,

@@ -27,6 +27,7 @@ enum heal_outcome heal_outcome_of(const struct heal_search *search)
  * allows for wrong clocks, as in catch_up.h. */
 bool heal_splice_is_safe(const struct heal_splice *splice)
 {
+    if (splice->unreplayed && splice->transactional) return false;
     if (splice->never_held) return !splice->transactional;
     if (!splice->compacted || splice->fetched_bytes == splice->had_bytes) return true;
     if (splice->cleaned && !splice->has_markers && !splice->compressed &&

@@ -40,6 +40,7 @@ struct heal_splice {
     bool cleaned;       /* This replica's cleaner has passed the range. */
     bool has_markers;   /* This log has transactions, so the range may have had a marker. */
     bool never_held;    /* The replica has copied a log without these offsets. */
+    bool unreplayed;    /* The log's producer state may lack the range. */
     bool transactional; /* One of the batches is. */
     bool compressed;    /* One of them is, so fewer bytes need not mean fewer records. */
     uint64_t had_bytes, fetched_bytes;

@@ -73,6 +73,15 @@ static void fewer_compressed_bytes_may_hold_a_deleted_key(void **state)
     assert_false(heal_splice_is_safe(&splice));
 }
 
+static void a_transaction_that_loading_has_skipped_does_not_fit(void **state)
+{
+    (void)state;
+    struct heal_splice splice = {.unreplayed = true, .had_bytes = 100, .fetched_bytes = 100};
+    assert_true(heal_splice_is_safe(&splice));
+    splice.transactional = true;
+    assert_false(heal_splice_is_safe(&splice));
+}
+
 static void a_cleaned_log_does_not_give_up_a_marker(void **state)
 {
     (void)state;
@@ -101,6 +110,7 @@ int main(void)
         cmocka_unit_test(a_failing_source_delays_an_accepted_loss_but_does_not_block_it),
         cmocka_unit_test(compacted_batches_fit_if_no_tombstone_can_have_expired),
         cmocka_unit_test(fewer_compressed_bytes_may_hold_a_deleted_key),
+        cmocka_unit_test(a_transaction_that_loading_has_skipped_does_not_fit),
         cmocka_unit_test(a_cleaned_log_does_not_give_up_a_marker),
         cmocka_unit_test(a_log_that_never_had_a_transaction_does_not_get_a_part_of_it),
     };

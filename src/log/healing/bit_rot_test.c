@@ -316,6 +316,7 @@ static void a_producer_continues_after_its_healed_batch(void **state)
     await_checks(rig, log);
     roll(rig, log);
     assert_non_null(log_damaged_range(log, 0));
+    assert_int_equal(log_unreplayed_end(log), 2);
     assert_int_equal(log_heal_begin(log, log_damaged_range(log, 0)), LOG_OK);
     struct buf *copy = rig_batch(rig, &batch);
     batch_stamp(copy->data, 1, log_epoch_latest(log));

@@ -34,6 +34,11 @@ bool log_has_transactions(const struct log *log)
     return !list_empty(&log->producers.open) || producers_have_markers(&log->producers);
 }
 
+int64_t log_unreplayed_end(const struct log *log)
+{
+    return log->scrub.unreplayed_end;
+}
+
 int64_t log_cleaned_end(const struct log *log)
 {
     return log->checkpoint.cleaner;

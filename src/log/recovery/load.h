@@ -40,6 +40,7 @@ struct load {
     int64_t recovery_point; /* From the checkpoint: all below was durable. */
     int64_t reload_end;     /* As in struct log. */
     int32_t previous_epoch; /* Of the batch that was replayed last; 0: none. */
+    int64_t unreplayed_end; /* See log_unreplayed_end(). */
     int64_t recover_from;   /* Segments from this base on are scanned; INT64_MAX: none. */
     int64_t unstable_end;   /* For the log's field of that name. */
     int64_t end;            /* One past the last offset found so far. */

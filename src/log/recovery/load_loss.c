@@ -165,6 +165,7 @@ bool load_adopt_losses(const struct load *load)
         if (list_empty(&log->scrub.link)) log->scrub.offset = load->scrub_offset;
     }
     log->scrub.sparse_end = MAX(log->scrub.sparse_end, load->sparse_end);
+    log->scrub.unreplayed_end = MAX(log->scrub.unreplayed_end, load->unreplayed_end);
     if (log->losses == NULL) return true;
     log_loss_drop(log, LOG_LOSS_CORRUPT_TAIL);
     log_loss_drop(log, LOG_LOSS_EPOCHS);

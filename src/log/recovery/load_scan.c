@@ -187,6 +187,7 @@ static enum scan_result load_skip(struct load *load,
                                                        .end = end,
                                                        .place = LOG_LOSS_CORRUPT,
                                                        .unreadable = walk.damage.unreadable});
+    if (crc && end > load->log->producers.offset_end) load->unreplayed_end = end;
     scan->at = walk.at_bytes;
     load->end = end;
     return scan->error < 0 ? SCAN_FAILED : SCAN_BATCH;
