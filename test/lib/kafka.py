@@ -10,7 +10,8 @@ import time
 from pathlib import Path
 
 import class_archive
-from dohle import ROOT, build_lock, free_port, need_toolchain
+from dohle import ROOT, build_lock, free_port, need_toolchain, until
+from topic_client import list_offsets
 
 LIBS = ROOT / "build/kafka-libs"
 POM = ROOT / "test/ecosystem/interop/pom.xml"
@@ -142,6 +143,10 @@ class Kafka:
                 return self
             time.sleep(0.5)
         raise RuntimeError("Apache Kafka did not start:\n" + self.said())
+
+    def wait_until_leading(self, topic):
+        """Waits until the broker serves partition 0, which is later than its response to CreateTopics."""
+        until(lambda: list_offsets(self, topic)[0][0] == 0, f"Kafka to lead {topic}")
 
     def said(self):
         return Path(self.log.name).read_text(errors="replace")[-3000:]

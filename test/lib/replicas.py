@@ -100,8 +100,10 @@ class Partition:
         return self.cluster[via].request("ElectLeaders", 2, request)["ReplicaElectionResults"][0]["PartitionResult"][0]["ErrorCode"]
 
     def lead(self, via, leader):
-        self.reassign(via, sorted(self.state(via)["ReplicaNodes"], key=lambda node: node != leader))
+        before = self.state(via)  # If `via` is behind, this may name the same leader in an earlier epoch.
+        self.reassign(via, sorted(before["ReplicaNodes"], key=lambda node: node != leader))
         wait_for(f"broker {leader} to be elected", lambda: self.elect(via) == 0, 60)
+        wait_for(f"a new leader epoch on broker {via}", lambda: self.state(via)["LeaderEpoch"] > before["LeaderEpoch"], 60)
         self.wait_state(via, leader)
 
     def directory(self, node):

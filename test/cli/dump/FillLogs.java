@@ -4,16 +4,20 @@ import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.Random;
+import java.util.concurrent.ExecutionException;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AlterConfigOp;
 import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.clients.admin.OffsetSpec;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.errors.UnknownTopicOrPartitionException;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
@@ -115,6 +119,23 @@ public class FillLogs {
         }
     }
 
+    /** A leader that starts between two pipelined batches stores the second, and then rejects the first as out of order. */
+    static void create(Admin admin, NewTopic... topics) throws Exception {
+        admin.createTopics(List.of(topics)).all().get();
+        for (NewTopic topic : topics)
+            while (!isServed(admin, topic.name())) Thread.sleep(20);
+    }
+
+    static boolean isServed(Admin admin, String topic) throws Exception {
+        try {
+            admin.listOffsets(Map.of(new TopicPartition(topic, 0), OffsetSpec.latest())).all().get();
+            return true;
+        } catch (ExecutionException failure) {
+            if (failure.getCause() instanceof UnknownTopicOrPartitionException) return false;
+            throw failure;
+        }
+    }
+
     public static void main(String[] args) throws Exception {
         servers = args[0];
         try (Admin admin = Admin.create(Map.of("bootstrap.servers", servers))) {
@@ -122,9 +143,9 @@ public class FillLogs {
             NewTopic compacted = new NewTopic("compacted", 1, (short) 1).configs(Map.of("cleanup.policy", "compact", "segment.bytes", "1048576",
                 "min.cleanable.dirty.ratio", "0.01", "segment.ms", "500"));
             NewTopic stamped = new NewTopic("appendtime", 1, (short) 1).configs(Map.of("message.timestamp.type", "LogAppendTime"));
-            admin.createTopics(List.of(small, compacted, stamped, new NewTopic("txn", 1, (short) 1))).all().get();
+            create(admin, small, compacted, stamped, new NewTopic("txn", 1, (short) 1));
             for (String codec : List.of("none", "gzip", "snappy", "lz4", "zstd"))
-                admin.createTopics(List.of(new NewTopic("c-" + codec, 1, (short) 1))).all().get();
+                create(admin, new NewTopic("c-" + codec, 1, (short) 1));
         }
         codecs();
         transactions();

@@ -130,6 +130,8 @@ def test_transactions_that_kafka_left_open():
         broker.format()
         broker.start()
         java("make", broker.address)
+        with kmsg.Connection(broker.port) as client:  # The marker of the last commit follows the response to EndTxn.
+            ask(client, lambda a: partition(a, "words", 7) == (0, 57), "OffsetFetch", 7, {"GroupId": "mixed", "Topics": WORDS})
         first = answers(broker.port)
         broker.stop()
         copy = f"{scratch}/copy"

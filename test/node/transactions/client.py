@@ -73,8 +73,13 @@ class Client:
         self.leader(topic, 0)
 
     def await_coordinators(self) -> None:
-        """Returns when the coordinators have the metadata that the broker already serves. Kafka hands them an image last, but before
-        it takes the next one, so this waits for a later change."""
+        """Returns when the broker's coordinators have all committed metadata. Kafka hands them an image last, but before it takes the
+        next one. The first change may share an image with the earlier metadata, and the second cannot."""
+        self.await_new_image()
+        self.await_new_image()
+
+    def await_new_image(self) -> None:
+        """Makes a change that has no effect, and waits until the broker reports it."""
         resource, value = {"ResourceType": 16, "ResourceName": "barrier"}, f"m{time.monotonic_ns()}"
         change = {"Resources": [{**resource, "Configs": [{"Name": "metrics", "Value": value}]}]}
         assert errors(self.ask("IncrementalAlterConfigs", 1, change)) == [0]
