@@ -60,7 +60,7 @@ def join(cluster, api, body):
 
 def prepare(cluster, apis):
     """Returns the id of topic t."""
-    topic_id = cluster.create_topic("t", replicas=1)
+    topic_id = cluster.create_topic("t", replicas=1, configs={"retention.ms": -1})  # The records have an old timestamp.
     cluster.grant(*(acl(user, permission) for permissions, user in USERS.items() for permission in sorted(permissions)))
     cluster.until_accepted("Produce", 9, produce())
     cluster.until_accepted("InitProducerId", 4, IDEMPOTENT)
