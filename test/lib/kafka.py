@@ -15,6 +15,8 @@ from topic_client import list_offsets
 
 LIBS = ROOT / "build/kafka-libs"
 POM = ROOT / "test/ecosystem/interop/pom.xml"
+# By default, ConsoleProducer drops its records after three retries with a timeout of 1.5 s each.
+PRODUCER_RETRIES = ("--command-property", "retries=1000", "--command-property", "request.timeout.ms=30000")
 
 
 def libs_of(version):

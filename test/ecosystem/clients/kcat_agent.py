@@ -6,7 +6,7 @@ import time
 
 
 def kcat(address, *arguments, data=None, seconds=60):
-    done = subprocess.run(["kcat", "-b", address, *arguments], input=data, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+    done = subprocess.run(["kcat", "-m", "60", "-b", address, *arguments], input=data, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                           timeout=seconds, check=False)
     if done.returncode != 0:
         raise RuntimeError(f"kcat {' '.join(arguments)}: {done.stderr.decode()[-500:]}")

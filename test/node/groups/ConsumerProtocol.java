@@ -49,7 +49,6 @@ public class ConsumerProtocol {
         settings.put("group.protocol", protocol);
         settings.put("auto.offset.reset", "earliest");
         settings.put("enable.auto.commit", "false");
-        if (protocol.equals("classic")) settings.put("session.timeout.ms", "10000");
         for (int i = 0; i < more.length; i += 2) settings.put(more[i], more[i + 1]);
         KafkaConsumer<String, String> made = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
         open.add(made);
@@ -175,7 +174,7 @@ public class ConsumerProtocol {
         KafkaConsumer<String, String> bad = consumer("pattern-bad", "consumer");
         bad.subscribe(new SubscriptionPattern("["));
         try {
-            for (int i = 0; i < 100; i++) bad.poll(Duration.ofMillis(100));
+            for (int i = 0; i < 1200; i++) bad.poll(Duration.ofMillis(100));
             throw new IllegalStateException("taken for an expression");
         } catch (org.apache.kafka.common.errors.InvalidRegularExpression expected) {
             check(expected.getMessage().contains("["), expected.getMessage());

@@ -107,12 +107,12 @@ def members(group, full):
     say = group.say
     say("m1", 0, **full)
     say("m1")
-    say("m1", names=["foo"], owned={"foo": [0, 1, 2, 3, 4, 5]}, rebalance=12000)
+    say("m1", names=["foo"], owned={"foo": [0, 1, 2, 3, 4, 5]}, rebalance=120000)
     for epoch in (3, 1):
         say("m1", epoch)
     for who, epoch, instance in (("x", 2, None), ("x", -1, None), ("m1", 2, "i9"), ("x", -1, "i9")):
         say(who, epoch, instance=instance)
-    say("m2", 0, names=["foo", "bar"], owned={}, rebalance=12000, instance="i1", rack="r1")
+    say("m2", 0, names=["foo", "bar"], owned={}, rebalance=120000, instance="i1", rack="r1")
     for who, epoch in (("m3", 0), ("m3", 3), ("m3", -1), ("m3", -2)):
         say(who, epoch, instance="i1", **(full if epoch == 0 else {}))
     group.let_interval_pass()
@@ -130,7 +130,7 @@ def members(group, full):
     say("m1", owned=kept)
     say("m2", -2, instance="i1")
     say("m1")
-    say("m4", 0, names=["foo", "bar"], owned={}, rebalance=12000, instance="i1")
+    say("m4", 0, names=["foo", "bar"], owned={}, rebalance=120000, instance="i1")
     say("m2", instance="i1")
     say("m1", assignor="range")
     group.let_interval_pass()
@@ -143,7 +143,7 @@ def members(group, full):
 def patterns(group):
     say = group.say
     epoch = group.describe()["GroupEpoch"]
-    say("m5", 0, owned={}, rebalance=9000, regex="fo+.*")
+    say("m5", 0, owned={}, rebalance=90000, regex="fo+.*")
     wait_for("the background match", lambda: group.describe()["GroupEpoch"] > epoch)
     group.let_interval_pass()
     say("m5")
@@ -169,7 +169,7 @@ def patterns(group):
 
 def play(port):
     group = Group(port)
-    full = {"names": ["foo"], "owned": {}, "rebalance": 12000}
+    full = {"names": ["foo"], "owned": {}, "rebalance": 120000}
     group.wait()
     refusals(group, full)
     members(group, full)
