@@ -83,7 +83,7 @@ class CargoSuite:
     not_run: dict  # A part of the names of tests: why.
     environment: dict = field(default_factory=dict)
     settings: dict = field(default_factory=dict)
-    update: tuple = ()  # Crates of its lock file that today's compiler refuses.
+    update: tuple = ()  # Crates of its lock file that today's compiler refuses, each with the version to use instead.
     unneeded: tuple = ()  # Crates that none of its tests uses.
     only: tuple = ()  # Empty: all tests.
     fault: str = ""  # A rule of docs/faults.md.
@@ -97,8 +97,8 @@ class CargoSuite:
             text = re.sub(rf"^\[dev-dependencies\.{crate}\]\n.*?(?=^\[|\Z)", "", text, flags=re.M | re.S)
         text = re.sub(r"(?<=^\[dev-dependencies\.rdkafka\]\n)(.*?features = \[\n)", r'\1    "dynamic-linking",\n', text, flags=re.M | re.S)
         (folder / "Cargo.toml").write_text(text)
-        for crate in self.update:
-            cargo(folder, "update", "--quiet", "-p", crate)
+        for crate, version in self.update:
+            cargo(folder, "update", "--quiet", "-p", crate, "--precise", version)
 
     def build(self):
         """Its test programs by name and the folder of its sources."""
