@@ -300,6 +300,8 @@ static void static_stays_away(struct check_run *run)
     joined(run, &n);
     modern_settle(both, 2);
     int64_t start_ms = peer_now_ms();
+    /* The session runs from the last heartbeat: on Kafka, a temporary leave does not renew it. */
+    run_need(run, "last heartbeat", KAFKA_NONE, modern_full(&m, m.epoch));
     run_expect(run, "temporary leave", KAFKA_NONE, modern_short(&m, -2));
     while (!run->over && peer_now_ms() < start_ms + MODERN_SESSION_MS - 3000) {
         run_need(run, "heartbeat of the other member", KAFKA_NONE, modern_full(&n, n.epoch));
