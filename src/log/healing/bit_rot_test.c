@@ -390,6 +390,43 @@ static void epochs_are_checked_in_a_range_that_begins_below_the_first(void **sta
     assert_false(scan_epoch_fits(&header, &range));
 }
 
+static void ignore_read(struct set_aside_read *read)
+{
+    (void)read;
+}
+
+static bool has_set_aside(struct rig *rig, struct uuid topic_id, int32_t epoch, int64_t offset)
+{
+    struct set_aside_read read = {
+        .topic_id = topic_id, .epoch = epoch, .offset = offset, .done = ignore_read};
+    log_set_aside_read(rig->logs, &read);
+    while (rig->logs->in_flight > 0)
+        rig_turn(rig);
+    bool found = read.batches.size_bytes > 0;
+    sink_free(&read.batches);
+    return found;
+}
+
+static void records_that_recovery_has_set_aside_can_heal_their_topic(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    append(rig, log);
+    int32_t epoch = log_epoch_at(log, 1);
+    rig_crash(rig);
+    flip(rig, 0, BATCH_HEADER_BYTES, 1);
+    assert_int_equal(
+        disk_unlink_if_there(rig->io, disk_join(rig->dir, "recovery-point-offset-checkpoint").text),
+        0);
+
+    rig_start(rig);
+    log = rig_log(rig);
+    assert_int_equal(log_end_assigned(log), 0);
+    assert_true(has_set_aside(rig, log->topic_id, epoch, 1));
+    assert_false(has_set_aside(rig, io_random_uuid(rig->io), epoch, 1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -418,6 +455,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(corruption_after_a_truncation_is_no_torn_write, rig_open,
                                         rig_close),
         cmocka_unit_test_setup_teardown(a_flipped_transaction_index_of_a_compacted_log_is_rebuilt,
+                                        rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(records_that_recovery_has_set_aside_can_heal_their_topic,
                                         rig_open, rig_close),
         cmocka_unit_test(epochs_are_checked_in_a_range_that_begins_below_the_first),
     };

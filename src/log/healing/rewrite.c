@@ -109,7 +109,7 @@ static void describe(struct rewrite *job, const struct log_loss *range, uint32_t
     job->modified_wall_ms = segment->modified_wall_ms;
     job->interval_bytes = log->config.index_interval_bytes;
     job->segment_bytes = MIN(log->config.segment_bytes, INT32_MAX / 2);
-    job->salvage.log = log;
+    job->salvage = (struct log_salvage){.log = log, .topic_id = log->topic_id};
     job->offsets = index_new(INDEX_OFFSET_BYTES);
     job->times = index_new(INDEX_TIME_BYTES);
     job->txns = job->aborted = index_new(INDEX_TXN_BYTES);

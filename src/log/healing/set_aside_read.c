@@ -8,6 +8,7 @@
 #include "log/format/names.h"
 #include "log/format/partition_metadata.h"
 #include "log/log_heal.h"
+#include "log/partition/salvage.h"
 #include "log/shard/shard.h"
 #include "record/sink.h"
 
@@ -126,7 +127,9 @@ static bool search_directory(void *context, const char *name)
     struct dir_name parsed = names_parse(name);
     if (parsed.kind != NAMES_STRAY || parsed.partition != search->read->partition) return true;
     struct disk_path folder = disk_join(search->log_dir, name);
-    if (!has_topic_id(search, folder.text)) return search->error == 0;
+    if (!log_salvage_is_of(parsed.suffix_id, search->read->topic_id) &&
+        !has_topic_id(search, folder.text))
+        return search->error == 0;
     search->base = -1;
     search->next_base = INT64_MAX;
     note_error(search, io_disk_list(search->io, folder.text, note_segment, search));

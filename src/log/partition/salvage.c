@@ -2,6 +2,7 @@
 #include "log/partition/salvage.h"
 
 #include <errno.h>
+#include <string.h>
 
 #include "base/bytes.h"
 #include "log/format/names.h"
@@ -13,13 +14,23 @@
 /* A record's value can imitate many batch headers. After so many CRCs, the range is simply kept. */
 #define CANDIDATES_MAX 64U
 
+/* From this byte on, the UUID in the directory's name is the topic ID. */
+#define TOPIC_ID_AT 8U
+
+bool log_salvage_is_of(struct uuid suffix_id, struct uuid topic_id)
+{
+    return memcmp(suffix_id.bytes + TOPIC_ID_AT, topic_id.bytes + TOPIC_ID_AT,
+                  sizeof(topic_id.bytes) - TOPIC_ID_AT) == 0;
+}
+
 /* The log's own UUID is left for its -future, -delete or -stray name. */
 static int create_directory(struct log_salvage *salvage, struct io *io)
 {
     const struct log *log = salvage->log;
     int error = salvage->directory.text[0] == '\0' ? -EEXIST : 0;
     for (uint32_t attempt = 1; error == -EEXIST && attempt <= UINT16_MAX; attempt++) {
-        struct uuid id = log->suffix_id;
+        struct uuid id = salvage->topic_id;
+        memcpy(id.bytes, log->suffix_id.bytes, TOPIC_ID_AT);
         store_be16(id.bytes, (uint16_t)(load_be16(id.bytes) ^ attempt));
         struct disk_path path = disk_join(
             log->directory->path, names_with_suffix(log->topic, log->partition, id, "stray").text);

@@ -11,6 +11,7 @@
 
 struct log_salvage {
     const struct log *log;
+    struct uuid topic_id;
     struct disk_path directory; /* Empty until something is kept. */
 };
 
@@ -38,6 +39,10 @@ MUST_USE int log_salvage_corrupt(struct log_salvage *salvage,
 /* Move the segment file `base` out of the partition directory, unless it is missing or empty. The
  * caller syncs that directory. 0 or -errno. */
 MUST_USE int log_salvage_segment(struct log_salvage *salvage, struct scan *scan, int64_t base);
+
+/* Whether the UUID in a directory's name says that it has such records of this topic. It has no
+ * partition.metadata, because it must not pass for a whole log. Pure. */
+bool log_salvage_is_of(struct uuid suffix_id, struct uuid topic_id);
 
 /* The directory, or NULL if nothing was kept. It lives as long as `salvage`. */
 const char *log_salvage_path(const struct log_salvage *salvage);

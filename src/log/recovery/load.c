@@ -420,6 +420,7 @@ static int load_directory(struct load *load)
         load->recovery_point = 0;
         return load_ends(load);
     }
+    load->salvage.topic_id = load->topic_id;
     error = load_settle_swaps(load);
     if (error == 0 && load->empty_base > 0) error = load_delete_segment(load, load->empty_base);
     if (error == 0) error = load_list(load);

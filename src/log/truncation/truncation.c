@@ -456,7 +456,7 @@ static void truncation_start(struct log *log)
         job->restore = task->kind == LOG_RESTORE_SNAPSHOT;
         job->remote = task->remote;
         job->reason = truncation_reason(log, task);
-        job->salvage.log = log;
+        job->salvage = (struct log_salvage){.log = log, .topic_id = log->topic_id};
         result = truncation_prepare(log, job);
         if (result != LOG_OK) truncation_free(job);
     }
