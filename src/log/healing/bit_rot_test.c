@@ -427,6 +427,28 @@ static void records_that_recovery_has_set_aside_can_heal_their_topic(void **stat
     assert_false(has_set_aside(rig, io_random_uuid(rig->io), epoch, 1));
 }
 
+static void an_accepted_loss_keeps_the_start_of_an_epoch(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    uint32_t second_bytes = log_active(log)->size_bytes;
+    assert_int_equal(log_epoch_begin(log, 3), LOG_OK);
+    append(rig, log);
+    append(rig, log);
+    roll(rig, log);
+    flip(rig, 0, BATCH_HEADER_BYTES, 1);
+    flip(rig, 0, second_bytes + BATCH_HEADER_BYTES, 1);
+    log_suspect(log, 0);
+    await_checks(rig, log);
+    log_accept_ranges(log);
+    heal(rig, log, log_damaged_range(log, 0));
+
+    assert_null(log_damaged_range(log, 0));
+    assert_int_equal(log->segments[0]->size_bytes, 2 * BATCH_HEADER_BYTES + second_bytes);
+    assert_true(epochs_fit(rig, log) && log_epoch_at(log, 1) == 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -458,6 +480,8 @@ int main(void)
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(records_that_recovery_has_set_aside_can_heal_their_topic,
                                         rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(an_accepted_loss_keeps_the_start_of_an_epoch, rig_open,
+                                        rig_close),
         cmocka_unit_test(epochs_are_checked_in_a_range_that_begins_below_the_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -80,7 +80,7 @@ int lost_markers_first(struct rewrite *job,
                        int64_t end,
                        struct control_marker_batch *out)
 {
-    *out = (struct control_marker_batch){.base_offset = end, .leader_epoch = range->epoch};
+    *out = (struct control_marker_batch){.base_offset = end};
     for (uint32_t i = job->aborted.count; i-- > 0;) {
         struct index_txn entry = index_get_txn(&job->aborted, i);
         if (entry.offset_last < job->next || entry.offset_last >= end) continue;
@@ -96,6 +96,7 @@ int lost_markers_first(struct rewrite *job,
         out->producer_id = producer_id;
         out->marker.commit = !job->inserts;
     }
+    out->leader_epoch = epochs_at(&job->epochs, out->base_offset);
     const struct producer *producer = producers_find(&job->producers, out->producer_id);
     out->timestamp_ms = producer != NULL ? producer->timestamp_ms : job->max_time.max_timestamp_ms;
     if (producer == NULL) return LOG_OK;

@@ -57,6 +57,7 @@ static void free_files(struct rewrite *job)
     index_unload(mem, &job->times);
     index_unload(mem, &job->txns);
     index_unload(mem, &job->aborted);
+    epochs_free(mem, &job->epochs);
     producers_free(&job->producers);
     loss_list_free(mem, &job->ranges);
     loss_list_free(mem, &job->left);
@@ -77,11 +78,14 @@ static bool gather(struct rewrite *job, const struct log_loss *first, uint32_t a
             needs_new_segment(&range, log->segments[at]) != job->inserts)
             continue;
         if (job->inserts) range.at_bytes = range.end_bytes = 0;
-        range.epoch = log_epoch_at(log, MAX(range.start, log->start));
+        /* A check compares a batch with the epoch of its last offset. */
+        int64_t offset = range.place == LOG_LOSS_HEADER ? range.end - 1 : range.start;
+        range.epoch = log_epoch_at(log, MAX(offset, log->start));
         if (!loss_list_add(mem, &job->ranges, &range)) return false;
         job->replays |= job->inserts || range.state == LOG_LOSS_ACCEPTED;
     }
     if (!job->replays) return true;
+    if (!epochs_copy(mem, &job->epochs, &log->epochs)) return false;
     if (!job->inserts && !index_copy(mem, &job->aborted, &log->segments[at]->txns)) return false;
     uint32_t count = job->inserts ? at + 1 : at;
     if (count == 0) return true;

@@ -137,6 +137,19 @@ static int write_marker(struct rewrite *job, const struct control_marker_batch *
     return index_last(job, &header);
 }
 
+/* Valid empty batches up to `end`. Followers take their leader epochs from the batches, so each
+ * epoch gets its own. */
+static int write_fillers(struct rewrite *job, int64_t end)
+{
+    const struct epochs *epochs = &job->epochs;
+    int error = 0;
+    for (uint32_t i = 0; error == 0 && job->next < end; i++) {
+        int64_t until = i < epochs->count ? MIN(epochs->entries[i].start, end) : end;
+        if (until > job->next) error = write_empty(job, until, epochs_at(epochs, job->next), true);
+    }
+    return error;
+}
+
 /* What stands for the lost offsets from `job->next` to below `end`. */
 static int write_lost(struct rewrite *job, const struct log_loss *range, int64_t end)
 {
@@ -145,8 +158,7 @@ static int write_lost(struct rewrite *job, const struct log_loss *range, int64_t
         struct control_marker_batch marker;
         int found = lost_markers_first(job, range, end, &marker);
         if (found < 0) return found;
-        int64_t until = found == LOG_OK ? marker.base_offset : end;
-        if (until > job->next) error = write_empty(job, until, range->epoch, true);
+        error = write_fillers(job, found == LOG_OK ? marker.base_offset : end);
         if (error == 0 && found == LOG_OK) error = write_marker(job, &marker);
     }
     return error;

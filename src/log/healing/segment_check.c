@@ -82,9 +82,7 @@ int segment_check_new(struct segment *segment, bool direct, struct segment_check
     check->scan.direct = direct;
     describe(check, segment);
     bool copied = index_copy(&check->memory.mem, &check->txns, &segment->txns) &&
-                  epochs_reserve(&check->memory.mem, &check->epochs, log->epochs.count);
-    for (uint32_t i = 0; copied && i < log->epochs.count; i++)
-        epochs_assign(&check->epochs, log->epochs.entries[i].epoch, log->epochs.entries[i].start);
+                  epochs_copy(&check->memory.mem, &check->epochs, &log->epochs);
     int result = copied ? LOG_OK : LOG_E_MEMORY;
     if (result == LOG_OK)
         result = io_disk_open(logs->io, segment_path(segment).text, IO_OPEN_READ, &check->file);

@@ -60,6 +60,14 @@ void epochs_cut_start(struct epochs *epochs, int64_t start)
     epochs->entries[0].start = start;
 }
 
+bool epochs_copy(struct mem *mem, struct epochs *to, const struct epochs *from)
+{
+    if (!epochs_reserve(mem, to, from->count)) return false;
+    for (uint32_t i = 0; i < from->count; i++)
+        epochs_assign(to, from->entries[i].epoch, from->entries[i].start);
+    return true;
+}
+
 void epochs_clear(struct epochs *epochs)
 {
     epochs->dirty |= epochs->count > 0;

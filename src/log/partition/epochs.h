@@ -36,6 +36,9 @@ void epochs_cut_end(struct epochs *epochs, int64_t end);
 /* Drop the entries below `start`, except the one that covers it (Kafka's truncateFromStart). */
 void epochs_cut_start(struct epochs *epochs, int64_t start);
 
+/* Fill the empty `to`. False: no memory. */
+MUST_USE bool epochs_copy(struct mem *mem, struct epochs *to, const struct epochs *from);
+
 void epochs_clear(struct epochs *epochs);
 void epochs_free(struct mem *mem, struct epochs *epochs);
 
