@@ -324,7 +324,9 @@ static void adopt(struct rewrite *job)
     segment->offsets = (struct index){.width = INDEX_OFFSET_BYTES};
     segment->times = (struct index){.width = INDEX_TIME_BYTES};
     segment->index_bad = false;
-    if (job->out_bytes != segment->size_bytes) mark_dirty(log, segment);
+    if (job->out_bytes > segment->size_bytes ||
+        (job->out_bytes < segment->size_bytes && job->has_compressed))
+        mark_dirty(log, segment);
     log_set_size(log, log->size_bytes - segment->size_bytes + job->out_bytes);
     segment->size_bytes = job->out_bytes;
     segment_set_flushed(segment, job->end);

@@ -52,6 +52,7 @@ struct rewrite {
     uint32_t at_bytes;          /* In the source. */
     uint32_t next_range;        /* In `ranges`. */
     int64_t next;               /* All below is written or given up. */
+    bool has_compressed;        /* A patch has had a compressed batch. */
     bool range_is_short;        /* Something of `next_range` was given up. */
     bool source_bad;            /* It has damage that is not in `ranges`. */
     bool replaced;              /* The new .log file has its final name. */

@@ -276,6 +276,7 @@ static int write_patch(struct rewrite *job, const struct log_loss *range)
     struct view batch;
     int error = give_up(job, range, job->patch.start);
     while (error == 0 && batch_next(&batches, &header, &batch)) {
+        job->has_compressed |= batch_codec(&header) != 0;
         sink_put(&job->buffer, batch.data, batch.size);
         error = index_last(job, &header);
     }
