@@ -87,11 +87,13 @@ bool tier_repair_lost_epochs(struct tier_partition *p, struct replica *replica)
         return false;
     tier_metadata_refresh(p->metadata, tier_interval_ms(p->tier) / 2);
     if (!tier_partition_fresh(p)) return true;
+    int64_t end = log_local_start(log);
     struct arena *scratch = &p->tier->scratch;
     struct remote_history history = {
         .start = log_start(log),
-        .end = log_local_start(log),
-        .next_epoch = log_epoch_count(log) == 0 ? INT32_MAX : log_epoch_get(log, 0).epoch,
+        .end = end,
+        .removed_end = p->removed_end,
+        .next_epoch = end == log_end_assigned(log) ? INT32_MAX : log_epoch_at(log, end),
         .epochs = arena_take(scratch, remote_history_capacity(&p->index) * sizeof(*history.epochs)),
     };
     if (history.epochs == NULL || !remote_history_derive(&p->index, &history)) return false;

@@ -42,5 +42,8 @@ bool remote_history_derive(const struct remote_index *index, struct remote_histo
         if (!extend(history, segment, MAX(covered, segment->offset_first))) return false;
         covered = MIN(MAX(covered, segment->offset_end), history->end);
     }
-    return history->count > 0 && covered == history->end;
+    /* Segments below the first epoch would be deleted, so a lack of their metadata must not decide.
+     */
+    return history->count > 0 && covered == history->end &&
+           history->epochs[0].start <= MAX(history->start, history->removed_end);
 }

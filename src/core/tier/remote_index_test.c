@@ -613,6 +613,10 @@ static void test_lost_epochs_are_derived_only_from_one_gapless_history(void **st
     history.next_epoch = 2;
     assert_false(remote_history_derive(&rig->index, &history));
     history.next_epoch = 5;
+    update(rig, 1, REMOTE_DELETE_STARTED);
+    assert_false(remote_history_derive(&rig->index, &history));
+    history.removed_end = 10;
+    assert_true(remote_history_derive(&rig->index, &history));
     copy(rig, 4, 15, EPOCHS({10, 1}));
     assert_false(remote_history_derive(&rig->index, &history));
 }
