@@ -1,6 +1,7 @@
 /* removal_test.c - records are deleted only on request or on proof; the others are kept. */
 #include <glob.h>
 
+#include "log/format/sync_marker.h"
 #include "log/log_removal.h"
 #include "log/partition/partition.h"
 #include "log/replica/strays.h"
@@ -99,6 +100,7 @@ static void recovery_keeps_the_batches_after_a_corrupt_one(void **state)
     three_segments(rig);
     rig_crash(rig);
     struct disk_bytes middle = rig_file(rig, SEGMENT_10), last = rig_file(rig, SEGMENT_20);
+    assert_int_equal(sync_marker_remove(rig->io, rig->dir), 0); /* As after a crash of Kafka. */
     middle.data[509] ^= 0x10; /* The length, so that the batch looks incomplete. */
     put_file(rig, "t-0/" SEGMENT_10, view_of(middle.data, 1000));
     rig_start(rig);

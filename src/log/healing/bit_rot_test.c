@@ -449,6 +449,26 @@ static void an_accepted_loss_keeps_the_start_of_an_epoch(void **state)
     assert_true(epochs_fit(rig, log) && log_epoch_at(log, 1) == 3);
 }
 
+static void recovery_keeps_the_offsets_after_corruption_in_a_rolled_segment(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    roll(rig, log);
+    append(rig, log);
+    rig_crash(rig);
+    flip(rig, 0, BATCH_HEADER_BYTES, 1);
+    assert_int_equal(
+        disk_unlink_if_there(rig->io, disk_join(rig->dir, "recovery-point-offset-checkpoint").text),
+        0);
+
+    rig_start(rig);
+    log = rig_log(rig);
+    await_checks(rig, log);
+    assert_int_equal(log_end_assigned(log), 2);
+    assert_true(log_has_damage(log, 0, 1) && !log_has_damage(log, 1, 2));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -482,6 +502,8 @@ int main(void)
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(an_accepted_loss_keeps_the_start_of_an_epoch, rig_open,
                                         rig_close),
+        cmocka_unit_test_setup_teardown(
+            recovery_keeps_the_offsets_after_corruption_in_a_rolled_segment, rig_open, rig_close),
         cmocka_unit_test(epochs_are_checked_in_a_range_that_begins_below_the_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -140,13 +140,24 @@ static int load_feed_producers(struct load *load, struct index *txns)
 
 /* ---- recovery -------------------------------------------------------------------------------- */
 
+/* Unlike Kafka, this server flushes a segment before it writes to the next one. */
+static int64_t load_skippable_end(const struct load *load, const struct segment *segment)
+{
+    const struct log *log = load->log;
+    uint32_t next = log_segment_floor(log, segment->base) + 1;
+    bool is_flushed = load->found_at_start && log->directory->durable_watermarks &&
+                      log->kind == LOG_KIND_REPLICA && next < log->segment_count &&
+                      log->segments[next]->size_bytes > 0;
+    return MAX(load->recovery_point, is_flushed ? log->segments[next]->base : 0);
+}
+
 /* Whether a replay may pass invalid bytes with the offsets from `load->end` to below `end`. They
  * must have been flushed, or they may be a torn write. A lost transaction marker would leave the
  * producer state wrong for good, so DeleteRecords excuses it only without a better copy. */
-static bool load_may_skip(const struct load *load, int64_t end)
+static bool load_may_skip(const struct load *load, const struct segment *segment, int64_t end)
 {
     const struct log *log = load->log;
-    if (end > load->recovery_point) return false;
+    if (end > load_skippable_end(load, segment)) return false;
     if (end <= log->producers.offset_end) return true;
     bool prefers_copy = load->has_copies && !load->accepts_damage;
     if (end <= log->checkpoint.start) return !prefers_copy || list_empty(&log->producers.open);
@@ -161,7 +172,7 @@ static enum scan_result load_skip(struct load *load,
                                   uint32_t at_bytes)
 {
     struct scan *scan = &load->scan;
-    if (load->end >= load->recovery_point) return SCAN_BAD;
+    if (load->end >= load_skippable_end(load, segment)) return SCAN_BAD;
     bool crc = scan->crc;
     struct batch_walk walk = {
         .scan = scan,
@@ -182,7 +193,7 @@ static enum scan_result load_skip(struct load *load,
     bool all_deleted = load->log->checkpoint.start == load->recovery_point;
     int64_t end =
         walk.damage.end == INT64_MAX && all_deleted ? load->recovery_point : walk.damage.end;
-    if (!load_may_skip(load, end)) return SCAN_BAD;
+    if (!load_may_skip(load, segment, end)) return SCAN_BAD;
     scan->error = load_suspect(load, (struct log_loss){.start = load->end,
                                                        .end = end,
                                                        .place = LOG_LOSS_CORRUPT,

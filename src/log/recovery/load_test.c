@@ -1,6 +1,7 @@
 /* load_test.c - what a start finds of one log on real files: after a stop, after a crash, damaged,
  * with what others left there. Numbers are those of test/cases/broker.md. */
 #include "log/directory/flush.h"
+#include "log/format/sync_marker.h"
 #include "log/log_damage.h"
 #include "log/partition/checkpoint_offsets.h"
 #include "log/partition/jobs.h"
@@ -81,6 +82,7 @@ static void flipped_byte(void **state)
     rig->config.segment_bytes = 1000;
     rig_fill(rig, rig_log(rig), 30, 100);
     rig_crash(rig);
+    assert_int_equal(sync_marker_remove(rig->io, rig->dir), 0); /* As after a crash of Kafka. */
     char path[128];
     (void)snprintf(path, sizeof(path), "%s/t-0/00000000000000000010.log", rig->dir);
     struct io_file *file;
