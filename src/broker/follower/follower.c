@@ -10,6 +10,7 @@
 #include "log/compaction/deletions.h"
 #include "log/log_missing_head.h"
 #include "log/log_remote.h"
+#include "log/log_room.h"
 
 /* Most errors only mean that one of the two brokers has not seen a leader change yet. */
 #define BACKOFF_MIN_MS 5
@@ -18,6 +19,10 @@
 #define INTERRUPT_AFTER_MS 20   /* A busy leader responds sooner, which saves a reconnect. */
 #define THROTTLE_CHECK_MS  1000 /* The rate or the ISR may change meanwhile. */
 #define REBUILD_WAIT_MS    5000 /* Then it asks the leader again; downloads continue. */
+
+#define NO_ROOM                                                                                    \
+    "the new replica does not fit below dohle.disk.max.bytes; raise that limit, or run "           \
+    "`dohle cluster rebalance --cancel`"
 
 /* A truncation cannot be cancelled, so it may outlive its follower. */
 struct truncation {
@@ -107,6 +112,14 @@ static bool is_in_sync(const struct follower *follower)
            partition_replica(replica->state, replica->node->options.node_id)->in_isr;
 }
 
+/* A reassignment adds it, and nothing relies on its records yet. */
+static bool is_incoming(const struct replica *replica)
+{
+    const struct image_partition *state = replica_metadata(replica);
+    return state != NULL && !replica_is_candidate(replica) &&
+           image_ids_have(image_list(state, IMAGE_ADDING), replica->node->options.node_id);
+}
+
 int32_t follower_max_bytes(const struct follower *follower)
 {
     struct replica *replica = follower->wait.replica;
@@ -156,6 +169,12 @@ void follower_resume(struct follower *follower)
         enter(follower, FOLLOWER_LOADING);
         return;
     }
+    if (replica->awaited_room_bytes > 0 && is_incoming(replica) &&
+        !logs_have_room(replica->node->logs, replica->awaited_room_bytes)) {
+        follower_fail(follower, NO_ROOM);
+        return;
+    }
+    replica->awaited_room_bytes = 0;
     update_verified_end(follower);
     if (follower->checks_start) {
         enter(follower, FOLLOWER_FIND_START);
@@ -659,6 +678,25 @@ static bool has_all_deletions(struct follower *follower,
     return false;
 }
 
+/* The disk limit must not delete records for an incoming replica. A partial copy that stayed would
+ * take the room of later writes, so it is removed. A replica at the high watermark is exempt: the
+ * leader may have added it to the ISR. False: the follower has left READY. */
+static bool has_room(struct follower *follower, const struct fetch_response_partition_data *data)
+{
+    struct replica *replica = follower->wait.replica;
+    if (data->high_watermark <= log_end_assigned(replica->log) ||
+        logs_take_room(replica->node->logs, data->records.size) || !is_incoming(replica))
+        return true;
+    uint64_t copied_bytes = log_size_bytes(replica->log);
+    /* A sixteenth more, so that a little freed space does not repeat the whole copy. */
+    replica->awaited_room_bytes = copied_bytes + copied_bytes / 16 + data->records.size;
+    if (copied_bytes > 0)
+        recopy(follower, LOG_REMOVAL_OUTDATED, NO_ROOM);
+    else
+        follower_fail(follower, NO_ROOM);
+    return false;
+}
+
 /* False: nothing was appended, and the follower has left READY. */
 static bool append(struct follower *follower, struct view records, struct buf *buf)
 {
@@ -739,8 +777,8 @@ void follower_fetched(struct follower *follower,
         verify(follower, data);
         return;
     }
-    if (data->records.size > 0 &&
-        !(has_all_deletions(follower, data) && append(follower, data->records, buf)))
+    if (data->records.size > 0 && !(has_all_deletions(follower, data) && has_room(follower, data) &&
+                                    append(follower, data->records, buf)))
         return;
     note_offsets(follower, data);
     if (data->records.size > 0 || !follower->wait.replica->caught_up)

@@ -94,6 +94,7 @@ struct replica {
     int32_t in_sync_epoch;          /* See isr_history_removal_is_verified(); 0: unknown. */
     int64_t acked_end;              /* End offset of acknowledged records, including acks=0. */
     enum log_removal_reason recopy_reason; /* While it is REPLICA_RECOPYING. */
+    uint64_t awaited_room_bytes;           /* What its copy needs below the disk limit, or 0. */
     struct repair repair;
     struct replica_damage damage;
     struct comparison comparison;

@@ -55,13 +55,15 @@ static void remove_damaged(struct logs *logs, struct log *log)
 
 static void replace_outdated(struct replica *replica)
 {
+    uint64_t awaited_room_bytes = replica->awaited_room_bytes;
     moves_remember_target(replica->node, replica->log);
     if (replica->recopy_reason == LOG_REMOVAL_OUTDATED)
-        (void)replica_recreate(replica, logs_outdate);
+        replica = replica_recreate(replica, logs_outdate);
     else if (replica->recopy_reason == LOG_REMOVAL_DAMAGED)
-        (void)replica_recreate(replica, remove_damaged);
+        replica = replica_recreate(replica, remove_damaged);
     else
-        (void)replica_recreate(replica, remove_diverged);
+        replica = replica_recreate(replica, remove_diverged);
+    if (replica != NULL) replica->awaited_room_bytes = awaited_room_bytes;
 }
 
 static void replace_damaged(struct replica *replica)

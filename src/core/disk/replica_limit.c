@@ -9,12 +9,13 @@
 #define TAG               10012U
 #define BALLAST_MIN_BYTES (INT64_C(1) << 20)
 
-/* The spare room and the largest ballast are those of log/retention/disk_limit.c. */
+/* The spare room, the margin and the largest ballast are those of log/retention/disk_limit.c. */
 int64_t replica_limit_bytes(int64_t disk_max_bytes, uint32_t directories, int64_t other_bytes)
 {
     int64_t spare = disk_max_bytes / 16;
+    int64_t margin = disk_max_bytes / 32;
     int64_t ballast = MIN(MAX(spare, BALLAST_MIN_BYTES), (int64_t)LOG_UNSYNCED_MAX);
-    return MAX(disk_max_bytes - spare - directories * ballast - other_bytes, 0);
+    return MAX(disk_max_bytes - spare - margin - directories * ballast - other_bytes, 0);
 }
 
 struct view replica_limit_append(struct arena *arena, struct view tags, int64_t bytes)

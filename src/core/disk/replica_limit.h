@@ -1,5 +1,5 @@
 /* replica_limit.h - how many bytes of replicas a broker with dohle.disk.max.bytes can hold before
- * it deletes records.
+ * it stops copying new ones.
  *
  * Such a broker sends the number as an int64 in tagged field 10012 of each DescribeLogDirs response
  * that has a disk_report.h. The standard fields describe the file system. Pure. */

@@ -2,6 +2,7 @@
 #include "log/retention/disk_limit.h"
 
 #include "gen/problems.h"
+#include "log/log_room.h"
 #include "log/retention/retention.h"
 
 #define SPACE_INTERVAL_MS 1000
@@ -81,6 +82,23 @@ static bool space_is_short(struct logs *logs)
         spare = MAX(spare, wanted);
     }
     return logs_space_used(logs) > logs->space.max - MIN(spare, logs->space.max);
+}
+
+bool logs_have_room(const struct logs *logs, uint64_t bytes)
+{
+    uint64_t max = logs->space.max;
+    return max == 0 || logs_space_used(logs) + bytes <= max - max / 16 - max / 32;
+}
+
+bool logs_take_room(struct logs *logs, uint32_t bytes)
+{
+    if (!logs_counts_space(logs)) return true;
+    /* Bytes that do not fit are not published, because another shard would delete for them. */
+    if (!logs_have_room(logs, bytes)) return false;
+    budget_set(&logs->space.account, logs->space.used + bytes);
+    if (logs_have_room(logs, bytes)) return true;
+    budget_set(&logs->space.account, logs->space.used);
+    return false;
 }
 
 /* ---- deleting -------------------------------------------------------------------------------- */
