@@ -5,22 +5,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "admin/moves/log_dirs.h"
 #include "admin/tasks/activity.h"
 #include "core/disk/disk_report.h"
 #include "core/disk/replica_limit.h"
 #include "gen/describe_cluster_request.h"
 #include "gen/describe_cluster_response.h"
-#include "gen/describe_log_dirs_request.h"
-#include "gen/describe_log_dirs_response.h"
 #include "gen/metadata_request.h"
 
 #define ROOM_UNKNOWN (INT64_MAX / 4)
 #define UNLISTED_MAX 64 /* Topics that one access check asks for. */
-#define SAME_DISK_BYTES                                                                            \
-    (1 << 20) /* What may be written between the reports of two directories.                       \
-               */
-
-typedef struct describe_log_dirs_response_describe_log_dirs_result log_directory;
 
 struct balance_broker *layout_broker(const struct layout *layout, int32_t id)
 {
@@ -137,22 +131,6 @@ static void add_sizes(struct layout *layout, int32_t broker, const log_directory
     }
 }
 
-static bool takes_replicas(const log_directory *directory)
-{
-    return directory->error_code == KAFKA_NONE && !directory->is_cordoned;
-}
-
-/* The protocol does not name file systems. Two equal disks that are equally full look like one,
- * until they have replicas. */
-static bool shares_disk(const log_directory *first, const log_directory *directory)
-{
-    for (const log_directory *other = first; other < directory; other++)
-        if (takes_replicas(other) && other->total_bytes == directory->total_bytes &&
-            llabs(other->usable_bytes - directory->usable_bytes) < SAME_DISK_BYTES)
-            return true;
-    return false;
-}
-
 static void add_directories(struct layout *layout,
                             struct balance_broker *broker,
                             const log_directory *first,
@@ -166,10 +144,10 @@ static void add_directories(struct layout *layout,
         add_sizes(layout, broker->id, directory);
         broker->listed &= directory->error_code == KAFKA_NONE;
         cordoned += directory->is_cordoned;
-        if (!takes_replicas(directory)) continue;
+        if (!log_dirs_takes_replicas(directory)) continue;
         open++;
         known &= directory->total_bytes > 0 && directory->usable_bytes >= 0;
-        if (shares_disk(first, directory)) continue;
+        if (log_dirs_shares_disk(first, directory)) continue;
         usable_bytes += directory->usable_bytes;
         broker->capacity_bytes += directory->total_bytes;
     }
@@ -193,26 +171,14 @@ static bool all_disks_are_sick(const struct describe_log_dirs_response *response
 static void apply_disk_limit(struct balance_broker *broker,
                              const struct describe_log_dirs_response *response)
 {
-    int64_t limit_bytes, used_bytes = 0;
-    if (!replica_limit_decode(response->tags, &limit_bytes)) return;
-    for (int32_t d = 0; d < response->results.count; d++) {
-        const log_directory *directory = &response->results.items[d];
-        for (int32_t t = 0; t < directory->topics.count; t++)
-            for (int32_t i = 0; i < directory->topics.items[t].partitions.count; i++)
-                used_bytes += directory->topics.items[t].partitions.items[i].partition_size;
-    }
-    balance_limit_broker(broker, limit_bytes, used_bytes);
+    int64_t limit_bytes;
+    if (replica_limit_decode(response->tags, &limit_bytes))
+        balance_limit_broker(broker, limit_bytes, log_dirs_used_bytes(response));
 }
 
 static void read_disks(struct talk *talk, struct layout *layout, struct balance_broker *broker)
 {
-    struct describe_log_dirs_request request = {.topics.count = -1, .tags = DISK_REPORT_REQUEST};
-    struct dial *dial = talk_try_broker(talk, broker->id);
-    const struct describe_log_dirs_response *response =
-        dial == NULL
-            ? NULL
-            : talk_try(talk, dial,
-                       &(struct talk_question){&wire_describe_log_dirs_request, &request, 5, NULL});
+    const log_dirs *response = log_dirs_try(talk, broker->id, NULL, -1);
     broker->unreachable = response == NULL;
     if (response == NULL)
         memcpy(layout->size_problem, talk->problem, sizeof(layout->size_problem));
@@ -225,27 +191,6 @@ static void read_disks(struct talk *talk, struct layout *layout, struct balance_
     if (response != NULL && response->results.count > 0 && all_disks_are_sick(response))
         broker->room_bytes = 0;
     if (response != NULL) apply_disk_limit(broker, response);
-}
-
-int32_t layout_read_disks(struct talk *talk, int32_t broker, struct balance_disk **out)
-{
-    struct describe_log_dirs_request request = {0};
-    struct talk_question question = {&wire_describe_log_dirs_request, &request, 5, NULL};
-    struct dial *dial = talk_try_broker(talk, broker);
-    const struct describe_log_dirs_response *response =
-        dial == NULL ? NULL : talk_try(talk, dial, &question);
-    if (response == NULL || response->results.count <= 0) return 0;
-    int32_t count = 0;
-    *out = arena_get(&talk->arena, (size_t)response->results.count * sizeof(**out));
-    for (int32_t i = 0; *out != NULL && i < response->results.count; i++) {
-        const log_directory *directory = &response->results.items[i];
-        if (!takes_replicas(directory) || directory->usable_bytes < 0 ||
-            shares_disk(response->results.items, directory))
-            continue;
-        (*out)[count++] =
-            (struct balance_disk){directory->log_dir, directory->usable_bytes / 10 * 9};
-    }
-    return count;
 }
 
 bool layout_read(struct talk *talk, struct layout *layout)

@@ -3,7 +3,6 @@
 
 #include "admin/talk.h"
 #include "core/balance/balance.h"
-#include "core/balance/balance_disks.h"
 
 /* A topic that is in a broker's log directory, but not in the metadata. */
 struct layout_unlisted {
@@ -36,10 +35,6 @@ MUST_USE bool layout_is_complete(struct talk *talk, const struct layout *layout)
 
 /* Sets `may_have_hidden` of the drained brokers. False: an error was reported. */
 MUST_USE bool layout_find_hidden(struct talk *talk, struct layout *layout);
-
-/* The disks of a broker that take replicas now, in the client's arena. Returns their number, or 0
- * if their free space is unknown. Reports nothing. */
-int32_t layout_read_disks(struct talk *talk, int32_t broker, struct balance_disk **out);
 
 /* Samples each partition's bytes per second, in and out, over `interval_ms`. False: an error was
  * reported. */

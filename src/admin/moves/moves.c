@@ -154,23 +154,6 @@ enum moves_result moves_run(struct moves *moves,
 
 /* ---- after an interruption ------------------------------------------------------------------- */
 
-static int32_t *without(struct arena *arena,
-                        const reassignment *ongoing,
-                        bool adding,
-                        int32_t *count)
-{
-    const int32_t *left_out =
-        adding ? ongoing->adding_replicas.items : ongoing->removing_replicas.items;
-    int32_t left_out_count =
-        adding ? ongoing->adding_replicas.count : ongoing->removing_replicas.count;
-    int32_t *ids = arena_get(arena, (size_t)(MAX(ongoing->replicas.count, 0) + 1) * sizeof(*ids));
-    *count = 0;
-    for (int32_t i = 0; ids != NULL && i < ongoing->replicas.count; i++)
-        if (!balance_contains(left_out, left_out_count, ongoing->replicas.items[i]))
-            ids[(*count)++] = ongoing->replicas.items[i];
-    return ids;
-}
-
 static void adopt(struct layout *layout, const reassignments *list, struct moves_batch *batch)
 {
     for (int32_t t = 0; t < list->topics.count; t++)
@@ -179,8 +162,10 @@ static void adopt(struct layout *layout, const reassignments *list, struct moves
             struct balance_partition *p =
                 layout_partition(layout, list->topics.items[t].name, ongoing->partition_index);
             if (p == NULL) continue;
-            p->current = without(&layout->arena, ongoing, true, &p->current_count);
-            p->target = without(&layout->arena, ongoing, false, &p->target_count);
+            p->current = reassignments_replicas(&layout->arena, ongoing, REASSIGNMENTS_BEFORE,
+                                                &p->current_count);
+            p->target = reassignments_replicas(&layout->arena, ongoing, REASSIGNMENTS_AFTER,
+                                               &p->target_count);
             p->copy_bytes = p->bytes * MAX(ongoing->adding_replicas.count, 0);
             batch->items[batch->count++] = (struct move){.partition = p, .state = MOVE_RUNNING};
             batch->before.total++;

@@ -15,6 +15,7 @@
 struct moves_progress {
     int32_t done, running, total; /* Partitions. */
     int64_t copied_bytes, total_bytes;
+    bool stalled; /* The time left is unknown. */
 };
 
 struct moves {

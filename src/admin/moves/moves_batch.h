@@ -2,8 +2,10 @@
 #pragma once
 
 #include "admin/moves/moves.h"
+#include "core/balance/balance_batch.h"
+#include "core/balance/balance_growth.h"
 
-#define MOVES_BATCH_MAX 100
+#define MOVES_BATCH_MAX BALANCE_BATCH_MAX
 
 enum move_state {
     MOVE_PLANNED,
@@ -16,9 +18,11 @@ enum move_state {
 struct move {
     const struct balance_partition *partition;
     enum move_state state;
-    int64_t blocked_ms;  /* Since when a broker that it needs is down; 0: none is. */
-    int64_t unlisted_ms; /* Since when it is neither in progress nor complete; or 0. */
-    int64_t copied_bytes;
+    int64_t blocked_ms;   /* Since when a broker that it needs is down; 0: none is. */
+    int64_t unlisted_ms;  /* Since when it is neither in progress nor complete; or 0. */
+    int64_t copied_bytes; /* Of the planned bytes; new records that it lacks are deducted. */
+    bool cancelled;
+    struct balance_growth growth;
 };
 
 struct moves_batch {
@@ -26,10 +30,10 @@ struct moves_batch {
     struct move *items; /* Those of one topic are adjacent. */
     int32_t count;
     bool may_start_empty;
-    bool disks_chosen;
-    int64_t seen_bytes;  /* Copied, at the last poll. */
-    int64_t progress_ms; /* When that last changed; INT64_MAX after a warning. */
-    bool impatient;      /* A broker has been waited for in vain, so no further move waits. */
+    int64_t progress_ms; /* When it last made progress, or was found stalled, */
+    int64_t remaining;   /* and the bytes and moves that were left then. */
+    bool stalled;
+    bool impatient; /* A broker has been waited for in vain, so no further move waits. */
     struct moves_progress before; /* The earlier batches. */
 };
 

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "core/balance/balance.h"
 #include "gen/alter_partition_reassignments_request.h"
 #include "gen/alter_partition_reassignments_response.h"
 #include "gen/alter_replica_log_dirs_request.h"
@@ -48,6 +49,24 @@ const reassignment *reassignments_find(const reassignments *list,
                 return &list->topics.items[t].partitions.items[i];
     }
     return NULL;
+}
+
+int32_t *reassignments_replicas(struct arena *arena,
+                                const reassignment *ongoing,
+                                enum reassignments_side side,
+                                int32_t *count)
+{
+    bool adding = side == REASSIGNMENTS_BEFORE;
+    const int32_t *left_out =
+        adding ? ongoing->adding_replicas.items : ongoing->removing_replicas.items;
+    int32_t left_out_count =
+        adding ? ongoing->adding_replicas.count : ongoing->removing_replicas.count;
+    int32_t *ids = arena_get(arena, (size_t)(MAX(ongoing->replicas.count, 0) + 1) * sizeof(*ids));
+    *count = 0;
+    for (int32_t i = 0; ids != NULL && i < ongoing->replicas.count; i++)
+        if (!balance_contains(left_out, left_out_count, ongoing->replicas.items[i]))
+            ids[(*count)++] = ongoing->replicas.items[i];
+    return ids;
 }
 
 enum reassignments_result reassignments_alter(struct talk *talk,

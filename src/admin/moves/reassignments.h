@@ -22,6 +22,14 @@ const reassignment *reassignments_find(const reassignments *list,
                                        struct view topic,
                                        int32_t partition);
 
+enum reassignments_side { REASSIGNMENTS_BEFORE, REASSIGNMENTS_AFTER };
+
+/* The replicas before or after it, in `arena`. NULL: out of memory. */
+int32_t *reassignments_replicas(struct arena *arena,
+                                const reassignment *ongoing,
+                                enum reassignments_side side,
+                                int32_t *count);
+
 /* A negative `count` cancels the partition's reassignment, if it has one. */
 MUST_USE enum reassignments_result reassignments_alter(struct talk *talk,
                                                        struct view topic,

@@ -16,6 +16,7 @@ struct saved_config {
     struct view values[SAVED_CONFIGS_VALUES]; /* Null: the config was not set. */
     bool stored;                              /* The cluster has it. */
     bool applied;                             /* For the caller: its own value is in effect. */
+    int64_t rates[SAVED_CONFIGS_VALUES]; /* For the caller: its own values, in bytes per second. */
 };
 
 struct saved_configs {

@@ -97,8 +97,32 @@ bool throttles_limit_brokers(struct talk *talk, struct saved_configs *saved, int
         entry = save(talk, saved, resource);
         if (entry == NULL || !set(talk, resource, values)) return false;
         entry->applied = true;
+        entry->rates[LEADER] = entry->rates[FOLLOWER] = bytes_per_s;
     }
     return true;
+}
+
+void throttles_allow_traffic(struct talk *talk,
+                             struct saved_configs *saved,
+                             const struct balance_host *host,
+                             int64_t bytes_per_s)
+{
+    char name[16], texts[SIDES][24];
+    (void)snprintf(name, sizeof(name), "%d", host->id);
+    struct saved_config *entry = saved_configs_find(saved, "broker", name);
+    if (entry == NULL || !entry->applied) return;
+    const int64_t rates[SIDES] = {bytes_per_s + host->traffic.sent_per_s,
+                                  bytes_per_s + host->traffic.received_per_s};
+    struct view values[SIDES];
+    bool differs = false; /* By enough to be worth a metadata record. */
+    for (int side = 0; side < SIDES; side++) {
+        differs |= llabs(rates[side] - entry->rates[side]) > bytes_per_s / 8;
+        (void)snprintf(texts[side], sizeof(texts[side]), "%lld", (long long)rates[side]);
+        values[side] = view_of_string(texts[side]);
+    }
+    if (differs && talk_try_broker(talk, host->id) != NULL &&
+        set(talk, (struct configs_resource){CONFIGS_BROKER, name}, values))
+        memcpy(entry->rates, rates, sizeof(rates));
 }
 
 static void list_replica(struct out *list, struct view own, int32_t partition, int32_t broker)

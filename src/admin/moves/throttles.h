@@ -3,13 +3,21 @@
 #pragma once
 
 #include "admin/moves/saved_configs.h"
-#include "core/balance/balance.h"
+#include "core/balance/balance_batch.h"
 
 /* Sets both rates on each available broker that does not have them yet. One that cannot be reached
  * is left out with a warning. */
 MUST_USE bool throttles_limit_brokers(struct talk *talk,
                                       struct saved_configs *saved,
                                       int64_t bytes_per_s);
+
+/* Brokers count the replication of new records against the rates. This adds the host's traffic to
+ * the rates set above, so that `bytes_per_s` is left for the copies. A failure is reported, and the
+ * next call tries again. */
+void throttles_allow_traffic(struct talk *talk,
+                             struct saved_configs *saved,
+                             const struct balance_host *host,
+                             int64_t bytes_per_s);
 
 /* For partitions of one topic, adds the present replicas to the senders' list and the new ones to
  * the receivers'. */

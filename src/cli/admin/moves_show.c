@@ -115,7 +115,7 @@ static void print_bytes(struct moves_command *command, const struct moves_progre
     int64_t rate = (progress->copied_bytes - command->first_bytes) * 1000 / MAX(elapsed_ms, 1);
     (void)fprintf(errors, "%s of %s copied", BYTES(progress->copied_bytes),
                   BYTES(progress->total_bytes));
-    if (elapsed_ms < RATE_AFTER_MS || rate <= 0) return;
+    if (elapsed_ms < RATE_AFTER_MS || rate <= 0 || progress->stalled) return;
     long long left_s = (progress->total_bytes - progress->copied_bytes + rate - 1) / rate;
     (void)fprintf(errors, ", %s/s, %lld:%02lld:%02lld left", BYTES(rate), left_s / 3600,
                   left_s / 60 % 60, left_s % 60);

@@ -1,0 +1,59 @@
+/* log_dirs.c - see log_dirs.h. */
+#include "admin/moves/log_dirs.h"
+
+#include <stdlib.h>
+
+#include "core/disk/disk_report.h"
+
+/* What may be written between the reports of two directories. */
+#define SAME_DISK_BYTES (1 << 20)
+
+const log_dirs *log_dirs_try(struct talk *talk,
+                             int32_t broker,
+                             log_dirs_topic *topics,
+                             int32_t count)
+{
+    struct describe_log_dirs_request request = {
+        .topics.items = topics, .topics.count = count, .tags = DISK_REPORT_REQUEST};
+    struct talk_question question = {&wire_describe_log_dirs_request, &request, 5, NULL};
+    struct dial *dial = talk_try_broker(talk, broker);
+    return dial == NULL ? NULL : talk_try(talk, dial, &question);
+}
+
+bool log_dirs_takes_replicas(const log_directory *directory)
+{
+    return directory->error_code == KAFKA_NONE && !directory->is_cordoned;
+}
+
+/* The protocol does not name file systems. Two equal disks that are equally full look like one,
+ * until they have replicas. */
+bool log_dirs_shares_disk(const log_directory *first, const log_directory *directory)
+{
+    for (const log_directory *other = first; other < directory; other++)
+        if (log_dirs_takes_replicas(other) && other->total_bytes == directory->total_bytes &&
+            llabs(other->usable_bytes - directory->usable_bytes) < SAME_DISK_BYTES)
+            return true;
+    return false;
+}
+
+bool log_dirs_is_sick(const log_dirs *response, const log_directory *directory)
+{
+    struct reader entries;
+    struct disk_report disk;
+    bool found = disk_report_find(response->tags, &entries);
+    while (found && disk_report_next(&entries, &disk))
+        if (view_equal(disk.path, directory->log_dir)) return disk.symptom != DISK_HEALTHY;
+    return false;
+}
+
+int64_t log_dirs_used_bytes(const log_dirs *response)
+{
+    int64_t bytes = 0;
+    for (int32_t d = 0; d < response->results.count; d++) {
+        const log_directory *directory = &response->results.items[d];
+        for (int32_t t = 0; t < directory->topics.count; t++)
+            for (int32_t i = 0; i < directory->topics.items[t].partitions.count; i++)
+                bytes += directory->topics.items[t].partitions.items[i].partition_size;
+    }
+    return bytes;
+}

@@ -1,0 +1,28 @@
+/* log_dirs.h - what a DescribeLogDirs response says about a broker's room for replicas. */
+#pragma once
+
+#include "admin/talk.h"
+#include "gen/describe_log_dirs_request.h"
+#include "gen/describe_log_dirs_response.h"
+
+typedef struct describe_log_dirs_response log_dirs;
+typedef struct describe_log_dirs_response_describe_log_dirs_result log_directory;
+typedef struct describe_log_dirs_request_describable_log_dir_topic log_dirs_topic;
+
+/* A `count` of -1 lists all topics. In the client's arena. NULL: see talk->problem. */
+MUST_USE const log_dirs *log_dirs_try(struct talk *talk,
+                                      int32_t broker,
+                                      log_dirs_topic *topics,
+                                      int32_t count);
+
+/* Whether it is online and not cordoned. */
+bool log_dirs_takes_replicas(const log_directory *directory);
+
+/* Whether a directory from `first` up to it takes replicas and seems to be on the same disk. */
+bool log_dirs_shares_disk(const log_directory *first, const log_directory *directory);
+
+/* Whether Dohle reports it as full, hung or slow, whatever its free space. */
+bool log_dirs_is_sick(const log_dirs *response, const log_directory *directory);
+
+/* The sum of all listed replicas. */
+int64_t log_dirs_used_bytes(const log_dirs *response);
