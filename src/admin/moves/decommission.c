@@ -87,7 +87,7 @@ static bool await_response_or_fencing(struct decommission *d)
             return false;
         }
         (void)usleep(POLL_US);
-        if (!talk_renew(talk)) return false;
+        if (!talk_renew(talk) || !moves_keep_lock(d->moves)) return false;
     }
     return true;
 }
@@ -219,7 +219,7 @@ static bool drain_latecomers(struct decommission *d)
 
 static bool goes_on(const struct decommission *d)
 {
-    if (!*d->moves->interrupted) return true;
+    if (!*d->moves->interrupted) return moves_keep_lock(d->moves);
     talk_report(d->moves->talk, TALK_ERROR, "interrupted; run the command again to continue");
     return false;
 }

@@ -12,25 +12,31 @@
 
 /* ---- throttles ------------------------------------------------------------------------------- */
 
-static struct saved_config *saved_command(const struct moves *moves)
-{
-    struct saved_config *entry = saved_configs_find(&moves->saved, "command", "running");
-    return entry != NULL && entry->stored ? entry : NULL;
-}
-
 static bool is_own(const struct moves *moves, const struct saved_config *command)
 {
     return command != NULL && !command->values[0].null &&
            view_is(command->values[0], moves->command);
 }
 
+/* Failures are reported, but are no reason to leave the moves or the throttles as they are. */
+static void update_marker(struct moves *moves, bool wanted)
+{
+    bool present = false;
+    if (moves->saved.supported && (wanted || throttles_read_marker(moves->talk, &present)) &&
+        present != wanted)
+        (void)!throttles_write_marker(moves->talk, wanted);
+}
+
 static bool save_command(struct moves *moves)
 {
-    if (is_own(moves, saved_command(moves))) return true;
+    if (is_own(moves, saved_configs_command(&moves->saved))) return true;
     struct saved_config *entry =
         saved_configs_add(moves->talk, &moves->saved, "command", "running",
                           (struct view[]){view_of_string(moves->command), VIEW_NULL});
-    return entry != NULL && saved_configs_store(moves->talk, &moves->saved, entry, true);
+    if (entry == NULL || !saved_configs_store(moves->talk, &moves->saved, entry, true))
+        return false;
+    update_marker(moves, false);
+    return true;
 }
 
 static bool restore_throttles(struct moves *moves)
@@ -66,9 +72,17 @@ static bool prepare(struct moves *moves, struct moves_batch *batch)
 
 static bool clean_up(struct moves *moves, struct moves_batch *batch)
 {
-    struct saved_config *command = saved_command(moves);
+    struct saved_config *command = saved_configs_command(&moves->saved);
+    if (!moves_keep_lock(moves) && moves->left_running) return true;
+    /* First, so that a broker whose metadata lags has the marker or the saved copies. */
+    if (moves->cut_short) update_marker(moves, true);
     return restore_throttles(moves) &&
            (command == NULL || saved_configs_store(moves->talk, &moves->saved, command, false));
+}
+
+static bool release(struct moves *moves, struct moves_batch *batch)
+{
+    return moves_lock_release(moves->talk, &moves->lock);
 }
 
 static bool with_retries(struct moves *moves,
@@ -84,9 +98,16 @@ static bool with_retries(struct moves *moves,
 
 /* ---- running --------------------------------------------------------------------------------- */
 
+bool moves_keep_lock(struct moves *moves)
+{
+    bool kept = moves_lock_keep(moves->talk, &moves->lock);
+    moves->left_running |= moves->lock.state == MOVES_LOCK_REPLACED;
+    return kept;
+}
+
 static void refuse_as_busy(struct moves *moves, int32_t count)
 {
-    const struct saved_config *command = saved_command(moves);
+    const struct saved_config *command = saved_configs_command(&moves->saved);
     talk_report(
         moves->talk, TALK_ERROR,
         "a reassignment is in progress (partitions: %d); wait for it, or stop it with `dohle cluster rebalance --cancel`",
@@ -97,8 +118,8 @@ static void refuse_as_busy(struct moves *moves, int32_t count)
     saved_configs_free(&moves->saved); /* They are not this command's to restore. */
 }
 
-/* Another command may have started while this one made its plan. A controller that does not answer
- * is left to the batch, which waits for it. */
+/* A client without the lock may have started moves while this command made its plan. A controller
+ * that does not answer is left to the batch, which waits for it. */
 static bool is_still_alone(struct moves *moves)
 {
     const reassignments *list = talk_renew(moves->talk) ? reassignments_list(moves->talk) : NULL;
@@ -113,8 +134,8 @@ static bool is_still_alone(struct moves *moves)
 static bool run_batch(struct moves_batch *batch)
 {
     batch->moves->started = true;
-    bool going = !*batch->moves->interrupted && with_retries(batch->moves, batch, prepare) &&
-                 moves_batch_run(batch);
+    bool going = !*batch->moves->interrupted && moves_keep_lock(batch->moves) &&
+                 with_retries(batch->moves, batch, prepare) && moves_batch_run(batch);
     if (!going) moves_batch_cancel(batch);
     batch->before = moves_batch_progress(batch);
     return going && !batch->moves->left_running;
@@ -124,6 +145,7 @@ static enum moves_result conclude(struct moves *moves, const struct moves_batch 
 {
     moves->show(moves, NULL);
     if (going) return batch->before.done == batch->before.total ? MOVES_DONE : MOVES_PARTLY;
+    moves->cut_short = moves->lock.state != MOVES_LOCK_NONE;
     if (!moves->left_running)
         talk_report(moves->talk, TALK_ERROR,
                     "unfinished moves were cancelled; run the command again to continue");
@@ -198,14 +220,30 @@ static const reassignments *load(struct moves *moves)
     return list != NULL && saved_configs_load(moves->talk, &moves->saved) ? list : NULL;
 }
 
-bool moves_begin(struct moves *moves, bool read_only)
+/* A user who may not store the lock goes on without it. */
+static const reassignments *load_locked(struct moves *moves)
 {
     const reassignments *list = load(moves);
-    if (list == NULL) return false;
-    if (!read_only && moves->bytes_per_s == 0)
-        saved_configs_disable_if_denied(moves->talk, &moves->saved);
+    if (list != NULL && !saved_configs_may_store(moves->talk, &moves->saved)) {
+        if (moves->bytes_per_s == 0) saved_configs_disable(&moves->saved);
+        return list;
+    }
+    saved_configs_free(&moves->saved); /* They may be a running command's. */
+    return list != NULL &&
+                   moves_lock_acquire(moves->talk, &moves->lock, moves->command, moves->interrupted)
+               ? load(moves)
+               : NULL;
+}
+
+bool moves_begin(struct moves *moves, bool read_only)
+{
+    const reassignments *list = read_only ? load(moves) : load_locked(moves);
+    if (list == NULL) {
+        saved_configs_free(&moves->saved);
+        return false;
+    }
     int32_t count = reassignments_count(list);
-    const struct saved_config *command = saved_command(moves);
+    const struct saved_config *command = saved_configs_command(&moves->saved);
     if (count == 0) return true;
     if (!read_only && is_own(moves, command) && count <= MOVES_BATCH_MAX)
         return resume(moves, list);
@@ -213,33 +251,54 @@ bool moves_begin(struct moves *moves, bool read_only)
     return false;
 }
 
-bool moves_were_interrupted(const struct moves *moves)
-{
-    return saved_command(moves) != NULL || throttles_restorable(moves->talk, &moves->saved);
-}
-
 bool moves_restore(struct moves *moves)
 {
-    return !moves->left_running &&
-           (moves->saved.first == NULL || with_retries(moves, NULL, clean_up));
+    if (moves->left_running) return false;
+    bool done = moves->saved.first == NULL || with_retries(moves, NULL, clean_up);
+    return done && !moves->left_running;
 }
 
 bool moves_end(struct moves *moves, bool restore)
 {
     bool clean = !restore || moves_restore(moves);
-    if (!clean)
+    if (!clean && moves->lock.state != MOVES_LOCK_REPLACED)
         talk_report(
             moves->talk, TALK_WARNING,
             "reassignments or throttles may remain; `dohle cluster rebalance --cancel` removes them");
+    if (moves->lock.state != MOVES_LOCK_NONE) (void)with_retries(moves, NULL, release);
     saved_configs_free(&moves->saved);
     return clean;
+}
+
+/* Returns how many commands go on, or -1. */
+static int32_t stop_commands(struct moves *moves, bool all)
+{
+    struct moves_holder holder;
+    int32_t others = 0;
+    moves->cut_short = saved_configs_command(&moves->saved) != NULL ||
+                       throttles_restorable(moves->talk, &moves->saved);
+    for (struct saved_config *entry = moves->saved.first; entry != NULL; entry = entry->next) {
+        if (!moves_lock_holder(entry, &holder)) continue;
+        moves->cut_short = true;
+        if (!all && !is_own(moves, entry) && !moves_lock_holder_is_gone(&holder))
+            others++;
+        else if (!saved_configs_store(moves->talk, &moves->saved, entry, false))
+            return -1;
+    }
+    return others;
 }
 
 int32_t moves_cancel(struct moves *moves, int32_t broker)
 {
     struct talk *talk = moves->talk;
-    const reassignments *list = load(moves);
-    int32_t others = 0;
+    if (!saved_configs_load(talk, &moves->saved)) return -1;
+    bool current = !saved_configs_may_store(talk, &moves->saved) ||
+                   saved_configs_catch_up(talk, &moves->saved);
+    saved_configs_free(&moves->saved);
+    if (!saved_configs_load(talk, &moves->saved)) return -1;
+    int32_t commands = stop_commands(moves, broker < 0), others = 0;
+    const reassignments *list = reassignments_list(talk);
+    if (list == NULL) talk_report(talk, TALK_ERROR, "%s", talk->problem);
     for (int32_t t = 0; list != NULL && t < list->topics.count; t++)
         for (int32_t i = 0; i < list->topics.items[t].partitions.count; i++) {
             const reassignment *ongoing = &list->topics.items[t].partitions.items[i];
@@ -253,5 +312,7 @@ int32_t moves_cancel(struct moves *moves, int32_t broker)
                 return -1;
             }
         }
-    return list != NULL ? others : -1;
+    if (list == NULL || commands < 0 || !current) return -1;
+    moves->cancelled_count = reassignments_count(list) - others;
+    return commands + others;
 }

@@ -10,7 +10,7 @@
 #include <signal.h>
 
 #include "admin/moves/layout.h"
-#include "admin/moves/saved_configs.h"
+#include "admin/moves/moves_lock.h"
 
 struct moves_progress {
     int32_t done, running, total; /* Partitions. */
@@ -29,8 +29,11 @@ struct moves {
     void (*show)(struct moves *moves, const struct moves_progress *progress);
 
     struct saved_configs saved;
-    bool started;      /* It has run a batch, and may have throttles to restore. */
-    bool left_running; /* Moves could not be cancelled, so their throttles stay. */
+    struct moves_lock lock;
+    int32_t cancelled_count; /* The reassignments that moves_cancel() has cancelled. */
+    bool cut_short;          /* It has stopped early, or has cancelled another run. */
+    bool started;            /* It has run a batch, and may have throttles to restore. */
+    bool left_running;       /* Moves could not be cancelled, so their throttles stay. */
 };
 
 enum moves_result {
@@ -39,9 +42,13 @@ enum moves_result {
     MOVES_STOPPED, /* Interrupted, or there is no use in going on. */
 };
 
-/* Fails if reassignments are in progress, unless `command` has started them: then it waits for them
- * to end. With `read_only` it never waits. moves_end() must follow in either case. */
+/* Waits for another command that is running. Fails if reassignments are in progress then, unless
+ * `command` has started them: then it waits for them to end. With `read_only` it never waits.
+ * moves_end() must follow in either case. */
 MUST_USE bool moves_begin(struct moves *moves, bool read_only);
+
+/* To be called every few seconds. False: another command has stopped this one. */
+MUST_USE bool moves_keep_lock(struct moves *moves);
 
 /* With `may_start_empty`, a partition that has no leader gets its new replica as one, by an unclean
  * election. Its records are lost. */
@@ -52,12 +59,10 @@ MUST_USE enum moves_result moves_run(struct moves *moves,
 /* Puts the operator's throttles back, also those that an earlier process has saved. */
 MUST_USE bool moves_restore(struct moves *moves);
 
-/* Frees its memory; with `restore`, after moves_restore(). */
+/* Releases the lock and frees its memory; with `restore`, after moves_restore(). */
 MUST_USE bool moves_end(struct moves *moves, bool restore);
 
-/* In place of moves_begin(): cancels the reassignments that remove a replica from `broker`, or all
- * if that is negative. Returns how many others remain, or -1. */
+/* In place of moves_begin(): stops a running `command`, and cancels the reassignments that remove a
+ * replica from `broker`. If that is negative, it stops and cancels all. Returns how many other
+ * commands and reassignments remain, or -1. */
 MUST_USE int32_t moves_cancel(struct moves *moves, int32_t broker);
-
-/* Whether a killed command has left something for moves_end() to restore. */
-bool moves_were_interrupted(const struct moves *moves);

@@ -295,6 +295,7 @@ static enum poll_result poll_once(struct moves_batch *batch)
     const reassignments *list = talk_renew(moves->talk) ? reassignments_list(moves->talk) : NULL;
     if (list == NULL) return POLL_UNANSWERED;
     if (!moves_survey(moves->talk, list, batch->items, batch->count, &live)) return POLL_STOP;
+    if (!moves_keep_lock(moves)) return POLL_STOP;
     balance_batch_check(&live);
     for (int32_t i = 0; i < batch->count; i++)
         if (batch->items[i].state < MOVE_DONE &&
@@ -357,7 +358,8 @@ bool moves_batch_run(struct moves_batch *batch)
 
 void moves_batch_cancel(struct moves_batch *batch)
 {
-    (void)!talk_renew(batch->moves->talk); /* Without a broker, the first cancellation fails. */
+    /* Without a broker, the first cancellation fails. */
+    if (talk_renew(batch->moves->talk)) (void)!moves_keep_lock(batch->moves);
     for (struct move *move = batch->items; move < batch->items + batch->count; move++)
         if (is_active(move) && !batch->moves->left_running) cancel(batch, move);
 }

@@ -1,10 +1,12 @@
 /* saved_configs.c - see saved_configs.h.
  *
  * The subscription is named "dohle-saved.KIND.NAME". Its `metrics` list is "saved", then "0=VALUE"
- * and "1=VALUE" for the values that are set, with '|' in place of a comma. */
+ * and "1=VALUE" for the values that are set, with '|' in place of a comma. Its `match` is
+ * NO_CLIENT, followed by the last renewal if there is one. */
 #include "admin/moves/saved_configs.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 #include "admin/tasks/configs.h"
 #include "core/config.h"
@@ -12,9 +14,12 @@
 #include "gen/incremental_alter_configs_response.h"
 #include "gen/list_config_resources_request.h"
 #include "gen/list_config_resources_response.h"
+#include "sys/clock.h"
 #include "text/out.h"
 
 #define PREFIX     "dohle-saved."
+#define NO_CLIENT  "client_instance_id=none"
+#define POLL_US    20000
 #define NAME_BYTES 320
 
 /* A NUL-terminated copy, in which `from` is replaced by `to`. */
@@ -57,6 +62,25 @@ struct saved_config *saved_configs_find(const struct saved_configs *saved,
     return entry;
 }
 
+struct saved_config *saved_configs_command(const struct saved_configs *saved)
+{
+    struct saved_config *entry = saved_configs_find(saved, "command", "running");
+    return entry != NULL && entry->stored ? entry : NULL;
+}
+
+static int64_t parse_renewal(const struct configs *configs)
+{
+    const uint32_t skipped = sizeof(NO_CLIENT) - 1;
+    int64_t renewal;
+    for (size_t i = 0; i < configs->count; i++) {
+        struct view value = configs->items[i].value;
+        if (view_is(configs->items[i].name, "match") && value.size > skipped &&
+            config_parse_int64(view_of(value.data + skipped, value.size - skipped), &renewal))
+            return renewal;
+    }
+    return 0;
+}
+
 static void parse_values(struct talk *talk, struct view list, struct view *values)
 {
     struct view rest = config_list(list), item;
@@ -88,6 +112,7 @@ static bool load_entry(struct talk *talk, struct saved_configs *saved, struct vi
             talk->arena.failed ? NULL : saved_configs_add(talk, saved, kind, dot + 1, values);
         if (entry == NULL) return false;
         entry->stored = true;
+        entry->renewal = parse_renewal(&configs);
     }
     return true;
 }
@@ -141,9 +166,9 @@ bool saved_configs_peek(struct talk *talk,
     return !talk->arena.failed;
 }
 
-void saved_configs_disable_if_denied(struct talk *talk, struct saved_configs *saved)
+bool saved_configs_may_store(struct talk *talk, const struct saved_configs *saved)
 {
-    if (!saved->supported) return;
+    if (!saved->supported) return false;
     struct incremental_alter_configs_request_alter_configs_resource resource = {
         .resource_type = CONFIGS_CLIENT_METRICS, .resource_name = VIEW(PREFIX "access-check")};
     struct incremental_alter_configs_request request = {
@@ -151,9 +176,12 @@ void saved_configs_disable_if_denied(struct talk *talk, struct saved_configs *sa
     const struct incremental_alter_configs_response *response = talk_try(
         talk, &talk->boot,
         &(struct talk_question){&wire_incremental_alter_configs_request, &request, 1, NULL});
-    if (response == NULL || response->responses.count != 1 ||
-        response->responses.items->error_code != KAFKA_CLUSTER_AUTHORIZATION_FAILED)
-        return;
+    return response == NULL || response->responses.count != 1 ||
+           response->responses.items->error_code != KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+}
+
+void saved_configs_disable(struct saved_configs *saved)
+{
     saved->supported = false;
     saved->first = NULL;
 }
@@ -184,7 +212,7 @@ bool saved_configs_store(struct talk *talk,
     configs_change changes[2] = {0};
     changes[0] = (configs_change){.name = VIEW("match"),
                                   .config_operation = operation,
-                                  .value = stored ? VIEW("client_instance_id=none") : VIEW_NULL};
+                                  .value = stored ? VIEW(NO_CLIENT) : VIEW_NULL};
     changes[1] = (configs_change){.name = VIEW("metrics"),
                                   .config_operation = operation,
                                   .value = stored ? out_so_far(&list) : VIEW_NULL};
@@ -196,4 +224,34 @@ bool saved_configs_store(struct talk *talk,
     out_free(&list);
     if (done) entry->stored = stored;
     return done;
+}
+
+bool saved_configs_renew(struct talk *talk, const struct saved_config *entry)
+{
+    char name[NAME_BYTES], match[64];
+    (void)snprintf(name, sizeof(name), PREFIX "%s.%s", entry->kind, entry->name);
+    (void)snprintf(match, sizeof(match), NO_CLIENT "%lld", (long long)entry->renewal);
+    configs_change change = {
+        .name = VIEW("match"), .config_operation = CONFIGS_SET, .value = view_of_string(match)};
+    return configs_alter(talk, (struct configs_resource){CONFIGS_CLIENT_METRICS, name}, &change, 1);
+}
+
+bool saved_configs_catch_up(struct talk *talk, const struct saved_configs *saved)
+{
+    char name[48];
+    (void)snprintf(name, sizeof(name), "%ld-%lld", (long)getpid(), (long long)clock_now_ms());
+    struct saved_config written = {.kind = "barrier", .name = name}, seen = written;
+    written.values[0] = written.values[1] = VIEW_NULL;
+    if (!saved_configs_store(talk, saved, &written, true)) return false;
+    int64_t deadline_ms = clock_now_ms() + talk->timeout_ms;
+    while (saved_configs_peek(talk, &talk->boot, saved, &seen) && !seen.stored) {
+        if (clock_now_ms() >= deadline_ms) {
+            talk_report(
+                talk, TALK_ERROR,
+                "the broker's metadata lags behind the controller's; see `dohle cluster health`");
+            break;
+        }
+        (void)usleep(POLL_US);
+    }
+    return saved_configs_store(talk, saved, &written, false) && seen.stored;
 }

@@ -15,6 +15,7 @@ struct saved_config {
     const char *kind, *name;                  /* Such as "topic" and "orders". */
     struct view values[SAVED_CONFIGS_VALUES]; /* Null: the config was not set. */
     bool stored;                              /* The cluster has it. */
+    int64_t renewal;                          /* See saved_configs_renew(); 0 before the first. */
     bool applied;                             /* For the caller: its own value is in effect. */
     int64_t rates[SAVED_CONFIGS_VALUES]; /* For the caller: its own values, in bytes per second. */
 };
@@ -29,9 +30,18 @@ struct saved_configs {
 MUST_USE bool saved_configs_load(struct talk *talk, struct saved_configs *out);
 void saved_configs_free(struct saved_configs *saved);
 
-/* If the user may not alter the cluster's configs, forgets all entries and stores none from now on.
- */
-void saved_configs_disable_if_denied(struct talk *talk, struct saved_configs *saved);
+/* False: the server has no subscriptions, or the user may not alter the cluster's configs. */
+bool saved_configs_may_store(struct talk *talk, const struct saved_configs *saved);
+
+/* Waits until the bootstrap broker shows all earlier config changes, so that a missing entry means
+ * that there is none. Needs saved_configs_may_store(). False: an error was reported. */
+MUST_USE bool saved_configs_catch_up(struct talk *talk, const struct saved_configs *saved);
+
+/* Forgets all entries, and stores none from now on. */
+void saved_configs_disable(struct saved_configs *saved);
+
+/* The stored entry whose first value is the command that has started moves, or NULL. */
+struct saved_config *saved_configs_command(const struct saved_configs *saved);
 
 /* NULL if there is none. */
 struct saved_config *saved_configs_find(const struct saved_configs *saved,
@@ -59,3 +69,7 @@ MUST_USE bool saved_configs_store(struct talk *talk,
                                   const struct saved_configs *saved,
                                   struct saved_config *entry,
                                   bool stored);
+
+/* Stores only its `renewal`, which does not bring back an entry that was removed. False: an error
+ * was reported. */
+MUST_USE bool saved_configs_renew(struct talk *talk, const struct saved_config *entry);

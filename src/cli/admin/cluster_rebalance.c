@@ -18,7 +18,9 @@ struct rebalance {
     struct layout layout;
     long long raise_to, lower_to, sample_s; /* A factor is 0 without its option. */
     int32_t to[TO_MAX], to_count;
-    int32_t missing; /* Entries of the file whose partition does not exist. */
+    struct view file;       /* The text of --apply, */
+    size_t file_room_bytes; /* and the size of its block. */
+    int32_t missing;        /* Entries of the file whose partition does not exist. */
 };
 
 /* The options that decide what moves. */
@@ -74,10 +76,14 @@ static int read_options(struct rebalance *r)
 {
     struct cli *cli = r->cli;
     const struct cli_range factors = {1, INT16_MAX};
-    if (refuse_with(cli, "cancel", planning) != CLI_OK ||
+    static const char *const acting[] = {"cancel", "throttle", "dry-run", "save", "wait", NULL};
+    if (cli_has(cli, "remove-throttles") && !cli_has(cli, "cancel"))
+        return cli_fail(cli, CLI_USAGE, "--remove-throttles needs --cancel");
+    if (refuse_with(cli, "status", planning) != CLI_OK ||
+        refuse_with(cli, "status", acting) != CLI_OK ||
+        refuse_with(cli, "cancel", planning) != CLI_OK ||
         refuse_with(cli, "apply", planning) != CLI_OK ||
-        refuse_with(cli, "cancel", (const char *[]){"throttle", "dry-run", "save", "wait", NULL}) !=
-            CLI_OK ||
+        refuse_with(cli, "cancel", acting) != CLI_OK ||
         refuse_with(cli, "to", (const char *[]){"by", "drain", "replication-factor", NULL}) !=
             CLI_OK ||
         refuse_with(cli, LOWER, (const char *[]){"replication-factor", NULL}) != CLI_OK ||
@@ -169,13 +175,7 @@ static int select_topic(struct rebalance *r, const char *name)
 
 static int select_from_file(struct rebalance *r, const char *path)
 {
-    size_t room_bytes = 0;
-    struct view text = cli_read_text(r->cli, path, PLAN_FILE_BYTES, &room_bytes);
-    if (text.null) return CLI_FAILED;
-    r->missing = plan_file_read(&r->command.talk, &r->layout, path, text);
-    void *block;
-    memcpy((void *)&block, (const void *)&text.data, sizeof(block)); /* Ours to give back. */
-    mem_put(r->cli->mem, block, room_bytes);
+    r->missing = plan_file_read(&r->command.talk, &r->layout, path, r->file);
     return r->missing < 0 ? CLI_FAILED : CLI_OK;
 }
 
@@ -344,10 +344,21 @@ static int cancel(struct rebalance *r)
 {
     struct moves *moves = &r->command.moves;
     bool cancelled = moves_cancel(moves, -1) == 0;
-    bool restores = moves_were_interrupted(moves);
+    bool marked = false;
     if (!moves_end(moves, cancelled) || !cancelled ||
-        (!restores && !throttles_remove_all(moves->talk)))
+        (moves->saved.supported && !throttles_read_marker(moves->talk, &marked)))
         return CLI_FAILED;
+    /* Reassignments after the marker are another tool's, which may have set throttles too. */
+    bool restores = !cli_has(r->cli, "remove-throttles") &&
+                    (moves->cut_short || (marked && moves->cancelled_count == 0));
+    if (!restores &&
+        (!throttles_remove_all(moves->talk) ||
+         ((marked || moves->cut_short) && !throttles_write_marker(moves->talk, false))))
+        return CLI_FAILED;
+    if (restores && !moves->cut_short)
+        cli_hint(
+            r->cli,
+            "your own throttles were restored before, and stay; `dohle cluster rebalance --cancel --remove-throttles` removes them");
     warn_about_fenced(moves->talk);
     if (cli_has(r->cli, "json"))
         out_text(&r->cli->out, "{\"cancelled\":true}\n");
@@ -361,6 +372,14 @@ static int rebalance(struct rebalance *r)
 {
     bool read_only = cli_has(r->cli, "dry-run") || cli_has(r->cli, "save");
     describe_command(r);
+    /* Before the lock is taken, because a pipe can block. */
+    if (cli_has(r->cli, "apply")) {
+        r->file =
+            cli_read_text(r->cli, cli_value(r->cli, "apply"), PLAN_FILE_BYTES, &r->file_room_bytes);
+        if (r->file.null || !talk_renew(&r->command.talk)) return CLI_FAILED;
+    }
+    if (moves_command_measure(r->cli) == BALANCE_LOAD)
+        r->command.moves.lock.pause_ms = r->sample_s * 1000;
     if (!read_only) moves_command_catch_signals();
     int code = moves_begin(&r->command.moves, read_only) ? plan_and_run(r, read_only) : CLI_FAILED;
     return moves_end(&r->command.moves, !read_only) ? code : CLI_FAILED;
@@ -368,10 +387,18 @@ static int rebalance(struct rebalance *r)
 
 static int run(struct cli *cli)
 {
-    struct rebalance r = {.cli = cli, .sample_s = 10};
+    struct rebalance r = {.cli = cli, .sample_s = 10, .file = VIEW_NULL};
     if (read_options(&r) != CLI_OK) return CLI_USAGE;
     int code = moves_command_open(cli, &r.command);
-    if (code == CLI_OK) code = cli_has(cli, "cancel") ? cancel(&r) : rebalance(&r);
+    if (code == CLI_OK && cli_has(cli, "status"))
+        code = moves_show_status(&r.command.talk);
+    else if (code == CLI_OK)
+        code = cli_has(cli, "cancel") ? cancel(&r) : rebalance(&r);
+    if (!r.file.null) {
+        void *block;
+        memcpy((void *)&block, (const void *)&r.file.data, sizeof(block)); /* Ours to give back. */
+        mem_put(cli->mem, block, r.file_room_bytes);
+    }
     layout_free(&r.layout);
     talk_close(&r.command.talk);
     return code;
@@ -416,6 +443,8 @@ static const struct cli_option options[] = {
         "cancel",
         0,
         "Cancel all reassignments. Restore the throttles that an interrupted run has replaced, or else remove all."),
+    CLI_FLAG("remove-throttles", 0, "With --cancel: remove all throttles, including your own."),
+    CLI_FLAG("status", 0, "Show the running command, the moves, the cordons and the throttles."),
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -428,7 +457,8 @@ const struct cli_command command_cluster_rebalance = {
     .arguments =
         "[-b HOST:PORT] [--by count|size|load] [--replication-factor N] [--drain BROKER]... [--dry-run]\n"
         "--topic TOPIC --partition N --to BROKER,...\n"
-        "--apply FILE",
+        "--apply FILE\n"
+        "--status | --cancel",
     .about =
         "Prints a plan, executes it and waits. Partitions that cannot move are listed, and the exit code is then 1. "
         "Ctrl-C cancels the unfinished moves. If the command is killed, run it again to continue. "

@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "admin/moves/moves_status.h"
 #include "cli/client/progress.h"
 #include "sys/clock.h"
 #include "text/table.h"
@@ -91,6 +92,71 @@ void moves_show_totals_json(struct json_writer *w, const struct balance_plan *pl
         JSON_PUT(w, JSON_END);
     }
     JSON_PUT(w, JSON_END);
+}
+
+/* ---- the status ------------------------------------------------------------------------------ */
+
+static void put_command(struct out *out, const struct moves_status *status)
+{
+    if (status->activity == MOVES_IDLE) return;
+    out_text(out, "`dohle ");
+    out_escaped(out, status->holder.command);
+    if (status->activity == MOVES_INTERRUPTED) {
+        out_text(out, "` was interrupted; run it again to continue\n");
+        return;
+    }
+    out_format(out, "` was started as process %lld on ", (long long)status->holder.process);
+    out_escaped(out, status->holder.host);
+    out_char(out, '\n');
+}
+
+static void put_move(struct out *out, const struct balance_move *move)
+{
+    out_text(out, "  ");
+    out_escaped(out, move->topic);
+    out_format(out, "-%d: ", move->index);
+    put_ids(out, move->from.items, move->from.count);
+    out_text(out, " -> ");
+    put_ids(out, move->to.items, move->to.count);
+    if (move->bytes >= 0) out_format(out, ", %s left", BYTES(move->missing_bytes));
+    if (move->blocker >= 0) out_format(out, ", waits for broker %d", move->blocker);
+    out_char(out, '\n');
+}
+
+static void put_status(struct out *out, const struct moves_status *status)
+{
+    put_command(out, status);
+    out_format(out, "moves in progress: %d\n", status->live.move_count);
+    for (int32_t i = 0; i < status->live.move_count; i++)
+        put_move(out, &status->live.moves[i]);
+    out_format(out, "cordons and throttles:%s\n",
+               status->settings != NULL ? ""
+               : status->complete       ? " none"
+                                        : " unknown");
+    for (const struct moves_setting *each = status->settings; each != NULL; each = each->next) {
+        out_format(out, "  %s ", each->type);
+        out_escaped(out, each->resource.size > 0 ? each->resource : VIEW("default"));
+        out_text(out, ": ");
+        out_escaped(out, each->name);
+        out_char(out, '=');
+        out_escaped(out, each->value);
+        out_char(out, '\n');
+    }
+}
+
+int moves_show_status(struct talk *talk)
+{
+    struct moves_status status;
+    if (!moves_status_read(talk, &status)) return CLI_FAILED;
+    if (cli_has(talk->cli, "json")) {
+        struct json_writer w = {.out = &talk->cli->out};
+        JSON_PUT(&w, JSON_OBJECT(NULL));
+        moves_status_put_json(&w, &status);
+        json_writer_end_line(&w);
+    } else {
+        put_status(&talk->cli->out, &status);
+    }
+    return status.complete ? CLI_OK : CLI_FAILED;
 }
 
 /* ---- progress -------------------------------------------------------------------------------- */

@@ -35,3 +35,6 @@ enum balance_measure moves_command_measure(const struct cli *cli);
 /* The moves, and each broker's totals before and after. */
 void moves_show_plan(struct out *out, const struct layout *layout);
 void moves_show_totals_json(struct json_writer *w, const struct balance_plan *plan);
+
+/* Prints the result of --status, and returns the exit code. */
+MUST_USE int moves_show_status(struct talk *talk);
