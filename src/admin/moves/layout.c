@@ -275,16 +275,20 @@ bool layout_measure_load(struct talk *talk, struct layout *layout, int64_t inter
         const struct activity_partition *sampled = &activity.partitions[i];
         struct balance_partition *p = layout_partition(layout, sampled->topic, sampled->partition);
         double in = sampled->load.rates.per_s[ACTIVITY_BYTES_IN],
-               out = sampled->load.rates.per_s[ACTIVITY_BYTES_OUT];
+               out = sampled->load.rates.per_s[ACTIVITY_BYTES_OUT] - sampled->follower_bytes_per_s;
         if (p != NULL) p->load = (int64_t)((isnan(in) ? 0 : in) + (isnan(out) ? 0 : out));
     }
-    for (uint32_t i = 0; i < activity.broker_count; i++)
+    for (uint32_t i = 0; i < activity.broker_count; i++) {
+        struct balance_broker *broker = layout_broker(layout, activity.brokers[i].id);
+        if (broker != NULL)
+            broker->follower_load = (int64_t)activity.brokers[i].follower_bytes_per_s;
         if (activity.brokers[i].source == ACTIVITY_NO_RESPONSE) {
             talk_report(talk, TALK_ERROR,
                         "the load of broker %d is unknown; run the command again when it responds",
                         activity.brokers[i].id);
             return false;
         }
+    }
     return true;
 }
 

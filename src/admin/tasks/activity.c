@@ -95,9 +95,13 @@ static void add_row(void *context,
             c->broker->busiest_shard_cpu = rates->per_s[ACTIVITY_CPU_US];
     } else {
         ptrdiff_t topic = find_topic(c->after, row->texts[ACTIVITY_NAME], row->number);
-        if (topic >= 0)
-            add_rates(&c->out->partitions[c->first_partitions[topic] + row->number].load.rates,
-                      rates);
+        if (topic < 0) return;
+        struct activity_partition *p =
+            &c->out->partitions[c->first_partitions[topic] + row->number];
+        add_rates(&p->load.rates, rates);
+        if (p->leader == c->broker->id || isnan(rates->per_s[ACTIVITY_BYTES_OUT])) return;
+        p->follower_bytes_per_s += rates->per_s[ACTIVITY_BYTES_OUT];
+        c->broker->follower_bytes_per_s += rates->per_s[ACTIVITY_BYTES_OUT];
     }
 }
 
@@ -199,15 +203,16 @@ static bool begin_lists(struct comparison *c)
         c->first_partitions == NULL || c->compared == NULL)
         return false;
     for (uint32_t i = 0; i < out->broker_count; i++)
-        out->brokers[i] = (struct activity_broker){
-            unknown_load(), metadata->brokers.items[i].node_id, c->after->readings[i].source, NAN};
+        out->brokers[i] =
+            (struct activity_broker){unknown_load(), metadata->brokers.items[i].node_id,
+                                     c->after->readings[i].source, NAN, 0};
     for (uint32_t t = 0; t < out->topic_count; t++) {
         const topic_metadata *topic = &metadata->topics.items[t];
         out->topics[t] = (struct activity_topic){unknown_load(), topic->name};
         c->first_partitions[t] = out->partition_count;
         for (int32_t i = 0; i < topic->partitions.count; i++)
             out->partitions[out->partition_count++] = (struct activity_partition){
-                unknown_load(), topic->name, i, topic->partitions.items[i].leader_id};
+                unknown_load(), topic->name, i, topic->partitions.items[i].leader_id, 0};
     }
     return true;
 }

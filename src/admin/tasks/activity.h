@@ -30,7 +30,8 @@ struct activity_broker {
     struct activity_load load;
     int32_t id;
     enum activity_source source;
-    double busiest_shard_cpu; /* Microseconds per second; NaN: unknown. */
+    double busiest_shard_cpu;    /* Microseconds per second; NaN: unknown. */
+    double follower_bytes_per_s; /* What consumers read from its followers. */
 };
 
 struct activity_topic {
@@ -42,6 +43,7 @@ struct activity_partition {
     struct activity_load load;
     struct view topic;
     int32_t partition, leader;
+    double follower_bytes_per_s; /* What consumers read from its followers; part of `load`. */
 };
 
 struct activity_user {

@@ -61,6 +61,7 @@ static void load_brokers(struct planner *planner)
         planner->brokers[i] = (struct planner_broker){
             .state = in[i].state,
             .rack = rack,
+            .totals.load = in[i].follower_load,
             .scale = capacities_known ? (double)MAX(in[i].capacity_bytes, 1) : 1,
             .room_bytes = MAX(in[i].room_bytes, 0)};
     }

@@ -34,6 +34,7 @@ struct balance_broker {
     enum balance_broker_state state;
     int64_t capacity_bytes; /* 0: unknown, and then all brokers count as equally large. */
     int64_t room_bytes;     /* How much may be copied to it. What leaves it makes no room. */
+    int64_t follower_load;  /* Bytes per second that its followers serve, whoever leads. */
     bool limited;           /* Its disk limit leaves less room than its disks do. */
     bool unreachable;       /* It may have died, although it is not fenced. */
     bool listed; /* For the caller: it has listed the replicas of all its log directories. */

@@ -81,21 +81,35 @@ static void set_size_levels(struct planner *planner)
     }
 }
 
-static void set_load_levels(struct planner *planner)
+/* The mean load of the open brokers whose followers alone serve at most `bound`, if they had all
+ * the leaders. */
+static double mean_load(const struct planner *planner, double bound)
 {
-    int64_t total = 0, largest = 0;
-    int32_t open = 0;
+    int64_t total = 0;
+    int32_t count = 0;
     for (int32_t i = 0; i < planner->broker_count; i++) {
         if (planner->brokers[i].state != BALANCE_OPEN) continue;
-        total += planner->brokers[i].totals.load;
-        open++;
+        int64_t fixed = planner->plan->brokers[i].follower_load;
+        bool shares = (double)fixed <= bound;
+        total += planner->brokers[i].totals.load - (shares ? 0 : fixed);
+        count += shares;
     }
+    return count > 0 ? (double)total / count : -1;
+}
+
+static void set_load_levels(struct planner *planner)
+{
+    double level = mean_load(planner, __builtin_inf());
+    if (level < 0) return;
+    for (int32_t round = 0; round < planner->broker_count; round++)
+        level = mean_load(planner, level);
     for (int32_t i = 0; i < planner->partition_count; i++)
-        if (!planner->partitions[i].fixed) largest = MAX(largest, planner->partitions[i].in->load);
-    for (int32_t i = 0; open > 0 && i < planner->broker_count; i++)
+        if (!planner->partitions[i].fixed)
+            level = MAX(level, (double)planner->partitions[i].in->load);
+    for (int32_t i = 0; i < planner->broker_count; i++)
         if (planner->brokers[i].state == BALANCE_OPEN ||
             planner->brokers[i].state == BALANCE_CORDONED)
-            planner->brokers[i].level = MAX((double)total / open, (double)largest);
+            planner->brokers[i].level = MAX(level, (double)planner->plan->brokers[i].follower_load);
 }
 
 void balance_levels_set(struct planner *planner)

@@ -251,6 +251,33 @@ static void load_moves_leaders_before_it_copies(void **state)
     assert_int_equal(plan.brokers[2].after.load, 400);
 }
 
+static void a_broker_whose_followers_serve_the_reads_gets_no_leaders(void **state)
+{
+    static const int32_t ring[] = {1, 2, 3, 1, 2};
+    struct balance_broker brokers[3] = {0};
+    struct balance_partition partitions[12];
+    for (int32_t i = 0; i < 3; i++)
+        brokers[i] = (struct balance_broker){.id = i + 1, .rack = VIEW_NULL};
+    brokers[2].follower_load = 2000;
+    for (int32_t i = 0; i < 12; i++)
+        partitions[i] = (struct balance_partition){.topic = VIEW("t"),
+                                                   .index = i,
+                                                   .current = ring + i % 3,
+                                                   .current_count = 3,
+                                                   .target_count = 3,
+                                                   .load = 100};
+    struct balance_plan plan = {.measure = BALANCE_LOAD,
+                                .brokers = brokers,
+                                .broker_count = 3,
+                                .partitions = partitions,
+                                .partition_count = 12};
+    assert_int_equal(apply(&plan), 4);
+    assert_int_equal(brokers[2].before.load, 2400);
+    assert_int_equal(brokers[0].after.load, 600);
+    assert_int_equal(brokers[1].after.load, 600);
+    assert_int_equal(apply(&plan), 0);
+}
+
 static void wanted_replicas_are_checked(void **state)
 {
     static const int32_t wanted[] = {1, 2, 3, 9, 1};
@@ -426,6 +453,7 @@ int main(void)
         cmocka_unit_test(a_full_disk_does_not_break_the_rack_rule),
         cmocka_unit_test(larger_disks_get_more),
         cmocka_unit_test(load_moves_leaders_before_it_copies),
+        cmocka_unit_test(a_broker_whose_followers_serve_the_reads_gets_no_leaders),
         cmocka_unit_test(wanted_replicas_are_checked),
         cmocka_unit_test(a_lack_of_memory_is_reported),
         cmocka_unit_test(seeded_clusters_end_near_the_bounds),

@@ -170,7 +170,8 @@ static void run_sweep(struct search *search)
         search->sweep->cheapest_first ? search->cheapest_first : search->heaviest_first;
     search->copied = 0;
     for (int32_t i = 0; i < planner->broker_count; i++)
-        planner->brokers[i].kept = 0;
+        planner->brokers[i].kept =
+            search->leaders ? (double)planner->plan->brokers[i].follower_load : 0;
     for (int32_t i = 0; i < planner->partition_count; i++) {
         const struct planner_partition *partition = &planner->partitions[i];
         int32_t count = search->leaders ? MIN(partition->count, 1) : partition->count;
@@ -330,7 +331,7 @@ static bool run_load_round(struct search *search)
     bool starved = false;
     balance_levels_set(planner);
     for (int32_t i = 0; i < planner->broker_count; i++)
-        planner->brokers[i].kept = 0;
+        planner->brokers[i].kept = (double)planner->plan->brokers[i].follower_load;
     for (int32_t i = 0; i < planner->partition_count; i++)
         for (int32_t slot = 0; slot < planner->partitions[i].count; slot++)
             planner->brokers[planner->partitions[i].slots[slot]].kept +=
