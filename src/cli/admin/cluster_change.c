@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "admin/tasks/membership.h"
+#include "base/limits.h"
 #include "cli/client/talk_open.h"
 #include "core/config.h"
 #include "core/metadata/feature.h"
@@ -315,6 +316,31 @@ static void warn_if_unknown_listener(struct talk *talk,
 
 /* A negative id selects the defaults. A broker validates its own configs, so it gets the request.
  */
+/* An entry that ends in an asterisk is a prefix. */
+static bool can_match_topic(struct view entry)
+{
+    entry.size -= entry.size > 0 && entry.data[entry.size - 1] == '*';
+    for (uint32_t i = 0; i < entry.size; i++)
+        if (!isalnum(entry.data[i]) && strchr("._-", entry.data[i]) == NULL) return false;
+    return entry.size <= TOPIC_NAME_MAX;
+}
+
+static void warn_if_unprotected(struct cli *cli, int32_t broker, struct view value)
+{
+    if (broker >= 0)
+        cli_warn(
+            cli,
+            "with --broker, dohle.protected.topics has effect only while node %d is the active controller; set it without --broker",
+            broker);
+    struct view rest = config_list(value);
+    for (struct view entry; config_list_next(&rest, &entry);)
+        if (!can_match_topic(entry))
+            cli_warn(
+                cli,
+                "\"%.*s\" in dohle.protected.topics matches no topic; separate names with commas, and use an asterisk only at the end of a name",
+                (int)entry.size, (const char *)entry.data);
+}
+
 static int set_configs(struct change *change)
 {
     struct talk *talk = &change->talk;
@@ -326,6 +352,10 @@ static int set_configs(struct change *change)
     for (int i = 0; !defaults && i < talk->cli->word_count; i++)
         if (change->configs[i].config_operation != OPERATION_DELETE)
             warn_if_unknown_listener(talk, broker, view_of_string(name), change->configs[i].name);
+    for (int i = 0; i < talk->cli->word_count; i++)
+        if (view_is(change->configs[i].name, "dohle.protected.topics") &&
+            change->configs[i].value.size > 0)
+            warn_if_unprotected(talk->cli, change->id, change->configs[i].value);
     struct incremental_alter_configs_request_alter_configs_resource resource = {
         .resource_type = IMAGE_RESOURCE_BROKER,
         .resource_name = view_of_string(name),

@@ -73,3 +73,7 @@ def test_protected_topics_cannot_be_deleted():
         assert run(node, "cluster", "set", "dohle.protected.topics=audit-*").returncode == 0
         assert run(node, "topic", "delete", "kept").returncode == 0
         assert run(node, "topic", "delete", "audit-1").returncode == 1
+        for value, warned in (("*.prod", True), ("kept,payments refunds", True), ("a.b_c-d*, *", False)):
+            done = run(node, "cluster", "set", f"dohle.protected.topics={value}")
+            assert done.returncode == 0 and ("matches no topic" in done.stderr) == warned, done
+        assert "set it without --broker" in run(node, "cluster", "set", "--broker", "1", "dohle.protected.topics=kept").stderr
