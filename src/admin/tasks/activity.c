@@ -185,6 +185,20 @@ static void compare_logs(const struct comparison *c, struct activity_partition *
 
 /* ---- the lists ------------------------------------------------------------------------------- */
 
+static void add_down_brokers(const struct comparison *c, const partition_metadata *p)
+{
+    struct activity *out = c->out;
+    for (int32_t i = 0; i < p->offline_replicas.count; i++) {
+        int32_t id = p->offline_replicas.items[i];
+        bool listed = false;
+        for (int32_t j = 0; j < out->down_count; j++)
+            listed |= out->down[j] == id;
+        for (uint32_t j = 0; !listed && j < out->broker_count; j++)
+            listed = out->brokers[j].id == id;
+        if (!listed && out->down_count < ACTIVITY_DOWN_MAX) out->down[out->down_count++] = id;
+    }
+}
+
 static bool begin_lists(struct comparison *c)
 {
     const struct metadata_response *metadata = c->after->metadata;
@@ -210,6 +224,8 @@ static bool begin_lists(struct comparison *c)
         const topic_metadata *topic = &metadata->topics.items[t];
         out->topics[t] = (struct activity_topic){unknown_load(), topic->name};
         c->first_partitions[t] = out->partition_count;
+        for (int32_t i = 0; i < topic->partitions.count; i++)
+            add_down_brokers(c, &topic->partitions.items[i]);
         for (int32_t i = 0; i < topic->partitions.count; i++)
             out->partitions[out->partition_count++] = (struct activity_partition){
                 unknown_load(), topic->name, i, topic->partitions.items[i].leader_id, 0};

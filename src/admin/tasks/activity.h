@@ -11,6 +11,8 @@
 #include "core/activity/activity_rates.h"
 #include "text/json_writer.h"
 
+#define ACTIVITY_DOWN_MAX 256
+
 /* What to sample beside the rates. A set. */
 enum { ACTIVITY_WITH_GROUPS = 1, ACTIVITY_WITH_SIZES = 2 };
 
@@ -71,6 +73,8 @@ struct activity {
     struct activity_partition *partitions;
     struct activity_user *clients; /* Those that have sent a request. */
     uint32_t broker_count, topic_count, partition_count, client_count;
+    int32_t down[ACTIVITY_DOWN_MAX]; /* Brokers that have replicas, and are fenced or gone. */
+    int32_t down_count;
     struct activity_groups groups;
     bool sees_cluster; /* The user has Describe on it. Else the only clients are the user's own. */
     bool complete;     /* No error was reported. */

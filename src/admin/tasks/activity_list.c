@@ -162,7 +162,7 @@ void activity_put_json(struct json_writer *w,
         put_rate(w, "busiestShardPercent", broker->busiest_shard_cpu / 1e4);
         put_rates(w, &broker->load);
     }
-    JSON_PUT(w, JSON_END);
+    JSON_PUT(w, JSON_END, JSON_INTS("downBrokers", activity->down, activity->down_count));
     put_topics(w, activity, limits);
     JSON_PUT(w, JSON_ARRAY("clients"));
     for (uint32_t i = 0; i < MIN(activity->client_count, limits->clients); i++) {

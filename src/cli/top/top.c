@@ -11,6 +11,7 @@
 #include "sys/clock.h"
 
 #define INTERVAL_DEFAULT_S 2
+#define WIDE_COLUMNS       100
 #define ROWS_DEFAULT       10
 #define BASELINE_MS        30000 /* Lag is compared with that of one to two such periods ago. */
 #define MESSAGES_SHOWN     3U
@@ -82,6 +83,9 @@ static uint32_t put_summary(struct out *out, const struct activity *activity)
                local.tm_hour, local.tm_min, local.tm_sec, activity->broker_count,
                activity->broker_count == 1 ? "" : "s", activity->partition_count,
                activity->partition_count == 1 ? "" : "s", (double)activity->interval_ms / 1000);
+    for (int32_t i = 0; i < activity->down_count; i++)
+        out_format(out, "%s%d", i == 0 ? "Brokers that are down: " : ", ", activity->down[i]);
+    if (activity->down_count > 0) out_char(out, '\n');
     uint32_t plain = 0;
     for (uint32_t i = 0; i < activity->broker_count; i++)
         plain += activity->brokers[i].source == ACTIVITY_LOGS;
@@ -91,7 +95,7 @@ static uint32_t put_summary(struct out *out, const struct activity *activity)
     if (!activity->sees_cluster)
         out_text(out,
                  "Without Describe on the cluster, totals, sizes and other users are hidden.\n");
-    return 1U + (plain > 0) + !activity->sees_cluster;
+    return 1U + (activity->down_count > 0) + (plain > 0) + !activity->sees_cluster;
 }
 
 static uint32_t screen_lines(void)
@@ -100,13 +104,18 @@ static uint32_t screen_lines(void)
     return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > 1 ? size.ws_row - 1U : 23U;
 }
 
+static uint32_t screen_columns(void)
+{
+    struct winsize size = {0};
+    return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 1 ? size.ws_col
+                                                                           : UINT32_MAX;
+}
+
 /* Ends each line that is too long with an ellipsis. An escape sequence takes no column, and any
  * other character is taken to fill one. */
 static void put_fitted(struct out *out, struct view text)
 {
-    struct winsize size = {0};
-    uint32_t width =
-        ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 1 ? size.ws_col : UINT32_MAX;
+    uint32_t width = screen_columns();
     uint32_t column = 0;
     bool in_escape = false;
     for (uint32_t i = 0; i < text.size; i++) {
@@ -145,6 +154,7 @@ static void print_round(struct top *top, const struct activity *activity)
         view.lines = screen_lines() - MIN(used, screen_lines());
     else if (top->limit == 0)
         view.rows_max = ROWS_DEFAULT;
+    view.narrow = top->live && screen_columns() < WIDE_COLUMNS && top->order != ACTIVITY_BY_RECORDS;
     struct out tables = {.mem = cli->mem};
     if (activity != NULL) top_view_print(top->live ? &tables : &cli->out, activity, &view);
     put_fitted(&cli->out, out_so_far(&tables));

@@ -36,19 +36,40 @@ static struct view scaled(char cell[TABLE_CELL_BYTES], double value, bool bytes)
 #define BYTES(value)  scaled((char[TABLE_CELL_BYTES]){0}, value, true)
 #define NUMBER(value) scaled((char[TABLE_CELL_BYTES]){0}, value, false)
 
+/* One cell for each of the first `count` load_columns. Returns where the names start. */
+static size_t put_cells(struct out *out, const struct view *cells, size_t count, bool narrow)
+{
+    enum { BYTES_OUT = 1, RECORDS_IN, RECORDS_OUT };
+    struct table_column columns[ARRAY_SIZE(load_columns)];
+    struct view kept[ARRAY_SIZE(load_columns)];
+    size_t kept_count = 0;
+    size_t shift =
+        narrow ? load_columns[RECORDS_OUT].position - load_columns[BYTES_OUT].position : 0;
+    for (size_t i = 0; i < count; i++) {
+        if (narrow && (i == RECORDS_IN || i == RECORDS_OUT)) continue;
+        columns[kept_count] = load_columns[i];
+        if (i > RECORDS_OUT) columns[kept_count].position -= shift;
+        kept[kept_count++] = cells[i];
+    }
+    table_cells(out, columns, kept, kept_count);
+    return load_columns[ARRAY_SIZE(load_columns) - 1].position - shift;
+}
+
 /* Starts a row, which the caller ends. */
-static void put_load(struct out *out, const struct activity_load *load)
+static void put_load(struct out *out, const struct activity_load *load, bool narrow)
 {
     const double *per_s = load->rates.per_s;
     double cpu = per_s[ACTIVITY_CPU_US] / 1e4;
     double throttled = per_s[ACTIVITY_THROTTLE_MS];
-    TABLE_CELLS(out, load_columns, BYTES(per_s[ACTIVITY_BYTES_IN]),
-                BYTES(per_s[ACTIVITY_BYTES_OUT]), NUMBER(per_s[ACTIVITY_RECORDS_IN]),
-                NUMBER(per_s[ACTIVITY_RECORDS_OUT]), NUMBER(per_s[ACTIVITY_REQUESTS]),
-                isnan(cpu) ? VIEW("-") : TABLE_CELL("%.1f%%", cpu),
-                isnan(throttled) ? VIEW("-") : TABLE_CELL("%.0fms/s", throttled),
-                BYTES((double)load->size_bytes));
-    out_column(out, load_columns[ARRAY_SIZE(load_columns) - 1].position);
+    const struct view cells[] = {BYTES(per_s[ACTIVITY_BYTES_IN]),
+                                 BYTES(per_s[ACTIVITY_BYTES_OUT]),
+                                 NUMBER(per_s[ACTIVITY_RECORDS_IN]),
+                                 NUMBER(per_s[ACTIVITY_RECORDS_OUT]),
+                                 NUMBER(per_s[ACTIVITY_REQUESTS]),
+                                 isnan(cpu) ? VIEW("-") : TABLE_CELL("%.1f%%", cpu),
+                                 isnan(throttled) ? VIEW("-") : TABLE_CELL("%.0fms/s", throttled),
+                                 BYTES((double)load->size_bytes)};
+    out_column(out, put_cells(out, cells, ARRAY_SIZE(cells), narrow));
 }
 
 /* ---- rows ------------------------------------------------------------------------------------ */
@@ -69,21 +90,25 @@ static bool has_row(const struct activity *a,
     return table != GROUPS || a->groups.items[i].growth_per_s > 0;
 }
 
-static void put_row(struct out *out, const struct activity *a, enum table table, uint32_t i)
+static void put_row(struct out *out,
+                    const struct activity *a,
+                    enum table table,
+                    uint32_t i,
+                    bool narrow)
 {
     switch (table) {
     case BROKERS:
-        put_load(out, &a->brokers[i].load);
+        put_load(out, &a->brokers[i].load, narrow);
         out_format(out, "%d", a->brokers[i].id);
         if (!isnan(a->brokers[i].busiest_shard_cpu))
             out_format(out, " (busiest shard %.0f%%)", a->brokers[i].busiest_shard_cpu / 1e4);
         break;
     case TOPICS:
-        put_load(out, &a->topics[i].load);
+        put_load(out, &a->topics[i].load, narrow);
         out_escaped(out, a->topics[i].topic);
         break;
     case PARTITIONS:
-        put_load(out, &a->partitions[i].load);
+        put_load(out, &a->partitions[i].load, narrow);
         out_escaped(out, a->partitions[i].topic);
         out_format(out, "-%d", a->partitions[i].partition);
         if (a->partitions[i].leader < 0)
@@ -92,7 +117,7 @@ static void put_row(struct out *out, const struct activity *a, enum table table,
             out_format(out, " on %d", a->partitions[i].leader);
         break;
     case CLIENTS:
-        put_load(out, &a->clients[i].load);
+        put_load(out, &a->clients[i].load, narrow);
         out_literal(out, a->clients[i].client_id);
         out_char(out, ' ');
         out_escaped(out, a->clients[i].user);
@@ -140,7 +165,7 @@ static struct layout lay_out(const struct activity *a, const struct top_view *vi
     return layout;
 }
 
-static void put_headings(struct out *out, enum table table)
+static void put_headings(struct out *out, enum table table, bool narrow)
 {
     static const char *const titles[TABLES] = {"BROKER", "TOPIC", "PARTITION",
                                                "CLIENT ID USER@ADDRESS", "GROUP WHOSE LAG GROWS"};
@@ -149,7 +174,10 @@ static void put_headings(struct out *out, enum table table)
     struct view cells[ARRAY_SIZE(load_columns)];
     for (size_t i = 0; i < count; i++)
         cells[i] = view_of_string(i + 1 < count ? columns[i].heading : titles[table]);
-    table_cells(out, columns, cells, count);
+    if (table == GROUPS)
+        table_cells(out, columns, cells, count);
+    else
+        (void)put_cells(out, cells, count, narrow);
 }
 
 void top_view_print(struct out *out, const struct activity *activity, const struct top_view *view)
@@ -160,13 +188,13 @@ void top_view_print(struct out *out, const struct activity *activity, const stru
         if (left == 0) continue;
         /* The escape ends the line above, because columns count from the start of a line. */
         out_text(out, view->color ? "\033[1m\n" : "\n");
-        put_headings(out, table);
+        put_headings(out, table, view->narrow);
         if (left < layout.available[table])
             out_format(out, " (%u of %u)", left, layout.available[table]);
         out_text(out, view->color ? "\033[0m\n" : "\n");
         for (uint32_t i = 0; left > 0; i++) {
             if (!has_row(activity, view, table, i)) continue;
-            put_row(out, activity, table, i);
+            put_row(out, activity, table, i, view->narrow);
             left--;
         }
     }

@@ -7,6 +7,7 @@ struct top_view {
     uint32_t lines;    /* The most that the tables may take together. */
     uint32_t rows_max; /* Of each table. */
     struct view topic; /* Not empty: no other topic or its partitions. */
+    bool narrow;       /* Leaves out the rates of records, to make room for the names. */
     bool color;
 };
 
