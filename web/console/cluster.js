@@ -144,6 +144,25 @@ function quorumCard(page) {
   });
 }
 
+/** @param {Page} page */
+function movesCard(page) {
+  /** @type {Table<Message>} */
+  const moves = new Table([["Partition", (m) => `${m.topic}-${m.partition}`], ["From", (m) => m.from.join(", ")], ["To", (m) => m.to.join(", ")],
+    ["Left to copy", (m) => m.bytesLeft, (m) => (m.bytesLeft < 0 ? "–" : size(m.bytesLeft))]], "No replicas are moving.");
+  /** @type {Table<Message>} */
+  const limits = new Table([["Applies to", (c) => `${c.type} ${c.resource || "default"}`], ["Config", (c) => c.name], ["Value", (c) => c.value]],
+    "No cordon or throttle was found.");
+  const command = h("p", "muted");
+  return poll(page.root.appendChild(card("Moves, cordons and throttles", command, moves.element, limits.element)), 5000, async () => {
+    const { result, errors } = await task("moves");
+    const state = result.state === "running" ? `was started as process ${result.process} on ${result.host}` : "was interrupted; run it again to continue";
+    command.textContent = result.state === "idle" ? "" : `dohle ${result.command} ${state}.`;
+    moves.show(result.moves);
+    limits.show(result.configs);
+    if (errors) throw new Error(errors);
+  });
+}
+
 /** @param {Message} session @returns {Mark[]} */
 function brokerMarks(session) {
   const lane = `Broker ${session.broker}`;
@@ -157,6 +176,7 @@ export async function brokers(page) {
   heading(page, "Brokers");
   const nodes = brokerTable();
   await poll(page.root.appendChild(card("", nodes.element)), 5000, async () => nodes.show((await loadCluster()).nodes));
+  void movesCard(page); // It asks every broker, so the page does not wait for it.
   await Promise.all([quorumCard(page), timeline(page.root, "Broker", async () => {
     const reading = await call("broker-timeline", { ids: nodes.rows.map((b) => String(b.brokerId)) });
     if (reading.brokers.length) return { now: reading.now, marks: reading.brokers.flatMap(brokerMarks) };

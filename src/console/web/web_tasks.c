@@ -2,6 +2,7 @@
  * task changes anything. README.md lists them. */
 #include <stdlib.h>
 
+#include "admin/moves/moves_status.h"
 #include "admin/tasks/activity.h"
 #include "admin/tasks/cluster_health.h"
 #include "admin/tasks/group.h"
@@ -61,6 +62,15 @@ static bool health(struct task *task)
     task->talk.deadline_ms = clock_now_ms() + TIMEOUT_MS;
     (void)cluster_health_check(&task->talk, web_number(task->call->input, "broker"), checked);
     cluster_health_put_json(task->result.out, checked);
+    return true;
+}
+
+static bool moves(struct task *task)
+{
+    struct moves_status status;
+    if (!moves_status_read(&task->talk, &status)) return false;
+    JSON_PUT(&task->result, JSON_OBJECT(NULL));
+    moves_status_put_json(&task->result, &status);
     return true;
 }
 
@@ -363,6 +373,7 @@ bool web_task(struct web_call *call)
         bool (*body)(struct task *task);
     } tasks[] = {
         {"health",        health       },
+        {"moves",         moves        },
         {"topics",        topics       },
         {"topic-loss",    topic_loss   },
         {"load",          load         },

@@ -227,6 +227,7 @@ async function brokerFailure() {
   await open("brokers");
   await click("Light or dark");
   await see("Leader in epoch");
+  await see("No replicas are moving");
   process.kill(options.follower, "SIGKILL");
   await see("fenced: no heartbeat within the session timeout");
   await see("Fenced", ".pill");
