@@ -190,6 +190,8 @@ void follower_resume(struct follower *follower)
         assignments_update(replica);
     }
     int64_t wait_ms = is_in_sync(follower) ? 0 : throttle_wait_ms(replica, THROTTLE_FOLLOWER);
+    /* Only a response allows has_room() to remove the partial copy. */
+    if (wait_ms > 0 && !logs_have_room(replica->node->logs, 0) && is_incoming(replica)) wait_ms = 0;
     /* A fetch could put a log into the ISR that is about to be replaced by an empty one. */
     if (replica->fetch_paused || replica->repair.refetch) wait_ms = THROTTLE_CHECK_MS;
     if (wait_ms > 0)
@@ -777,8 +779,9 @@ void follower_fetched(struct follower *follower,
         verify(follower, data);
         return;
     }
-    if (data->records.size > 0 && !(has_all_deletions(follower, data) && has_room(follower, data) &&
-                                    append(follower, data->records, buf)))
+    if (!has_room(follower, data)) return;
+    if (data->records.size > 0 &&
+        !(has_all_deletions(follower, data) && append(follower, data->records, buf)))
         return;
     note_offsets(follower, data);
     if (data->records.size > 0 || !follower->wait.replica->caught_up)
