@@ -3,15 +3,31 @@
 
 #include "log/format/batch_walk.h"
 
+/* Whether the source reaches the leader epoch that follows the range in this log. Its batches up to
+ * there are then this log's, even if loading has had to derive the epochs without them. */
+static bool has_same_history(const struct patch_request *request, struct view batches)
+{
+    int64_t end = request->range->end;
+    int32_t after = log_epoch_at(request->log, end);
+    struct batch_scan scan = batch_scan_of(batches);
+    struct batch_header header;
+    struct view batch;
+    while (after >= 0 && batch_next(&scan, &header, &batch) && header.base_offset <= end)
+        if (header.magic >= 2 && header.leader_epoch == after) return true;
+    return false;
+}
+
 /* The same offset in the same leader epoch is the same record. */
-static bool has_right_epoch(const struct patch_request *request, const struct batch_header *header)
+static bool has_right_epoch(const struct patch_request *request,
+                            const struct batch_header *header,
+                            bool same_history)
 {
     const struct log *log = request->log;
     int64_t last = batch_last_offset(header);
     int32_t own = log_epoch_at(log, last);
     if (header->magic < 2 || header->leader_epoch == -1 || header->leader_epoch == own) return true;
     int32_t after = log_epoch_at(log, request->range->end);
-    return request->in_sync && last < log_high_watermark(log) &&
+    return (same_history || (request->in_sync && last < log_high_watermark(log))) &&
            header->leader_epoch >= log_epoch_at(log, request->range->start - 1) &&
            header->leader_epoch <= (after < 0 ? log_epoch_latest(log) : after);
 }
@@ -19,6 +35,7 @@ static bool has_right_epoch(const struct patch_request *request, const struct ba
 /* Whether the batch continues the patch. If not, `patch` says what the source has instead. */
 static bool continues(const struct patch_request *request,
                       const struct batch_header *header,
+                      bool same_history,
                       struct patch *patch)
 {
     const struct log_loss *range = request->range;
@@ -34,7 +51,7 @@ static bool continues(const struct patch_request *request,
     } else {
         int64_t least = patch->found.batches.size == 0 ? request->least : patch->found.end;
         return first >= least && last >= first && last < range->end &&
-               has_right_epoch(request, header);
+               has_right_epoch(request, header, same_history);
     }
     return false;
 }
@@ -49,11 +66,12 @@ struct patch patch_of(const struct patch_request *request, struct view batches)
     struct batch_scan scan = batch_scan_of(batches);
     struct batch_header header;
     struct view batch;
+    bool same_history = has_same_history(request, batches);
     while (patch.found.end < request->range->end && batch_next(&scan, &header, &batch)) {
         patch.corrupt = !batch_crc_valid(&header, batch);
         if (patch.corrupt) break;
         if (patch.found.batches.size == 0 && batch_last_offset(&header) < request->offset) continue;
-        if (!continues(request, &header, &patch)) break;
+        if (!continues(request, &header, same_history, &patch)) break;
         if (patch.found.batches.size == 0) patch.found.batches.data = batch.data;
         if (header.base_offset == request->range->start) patch.first_ms = header.max_timestamp;
         patch.found.batches.size += batch.size;

@@ -453,11 +453,12 @@ static void recovery_keeps_the_offsets_after_corruption_in_a_rolled_segment(void
 {
     struct rig *rig = *state;
     struct log *log = rig_log(rig);
-    append(rig, log);
-    roll(rig, log);
-    append(rig, log);
+    for (int i = 0; i < 3; i++) {
+        append(rig, log);
+        roll(rig, log);
+    }
     rig_crash(rig);
-    flip(rig, 0, BATCH_HEADER_BYTES, 1);
+    flip(rig, 1, BATCH_HEADER_BYTES, 1);
     assert_int_equal(
         disk_unlink_if_there(rig->io, disk_join(rig->dir, "recovery-point-offset-checkpoint").text),
         0);
@@ -465,8 +466,8 @@ static void recovery_keeps_the_offsets_after_corruption_in_a_rolled_segment(void
     rig_start(rig);
     log = rig_log(rig);
     await_checks(rig, log);
-    assert_int_equal(log_end_assigned(log), 2);
-    assert_true(log_has_damage(log, 0, 1) && !log_has_damage(log, 1, 2));
+    assert_int_equal(log_end_assigned(log), 3);
+    assert_true(log_has_damage(log, 1, 2) && !log_has_damage(log, 2, 3));
 }
 
 int main(void)

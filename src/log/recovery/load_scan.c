@@ -140,14 +140,15 @@ static int load_feed_producers(struct load *load, struct index *txns)
 
 /* ---- recovery -------------------------------------------------------------------------------- */
 
-/* Unlike Kafka, this server flushes a segment before it writes to the next one. */
+/* Unlike Kafka, this server flushes a segment before it writes to the next one. Above the recovery
+ * point, only the batches tell their leader epochs, so the log's first is needed. */
 static int64_t load_skippable_end(const struct load *load, const struct segment *segment)
 {
     const struct log *log = load->log;
     uint32_t next = log_segment_floor(log, segment->base) + 1;
     bool is_flushed = load->found_at_start && log->directory->durable_watermarks &&
                       log->kind == LOG_KIND_REPLICA && next < log->segment_count &&
-                      log->segments[next]->size_bytes > 0;
+                      log->segments[next]->size_bytes > 0 && log_epoch_at(log, load->end) >= 0;
     return MAX(load->recovery_point, is_flushed ? log->segments[next]->base : 0);
 }
 
