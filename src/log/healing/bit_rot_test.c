@@ -32,6 +32,13 @@ static void flip(struct rig *rig, int64_t base, uint32_t at_bytes, uint8_t bits)
     flip_in(rig, path_of(rig, base), at_bytes, bits);
 }
 
+static void forget_recovery_point(struct rig *rig)
+{
+    assert_int_equal(
+        disk_unlink_if_there(rig->io, disk_join(rig->dir, "recovery-point-offset-checkpoint").text),
+        0);
+}
+
 /* One batch of one record. */
 static void append(struct rig *rig, struct log *log)
 {
@@ -149,9 +156,7 @@ static void recovery_refuses_a_base_offset_beyond_the_next_segment(void **state)
     append(rig, log);
     rig_crash(rig);
     flip(rig, 0, BATCH_AT_LENGTH - 2, 0x80);
-    assert_int_equal(
-        disk_unlink_if_there(rig->io, disk_join(rig->dir, "recovery-point-offset-checkpoint").text),
-        0);
+    forget_recovery_point(rig);
 
     rig_start(rig);
     assert_true(log_end_assigned(rig_log(rig)) <= 2);
@@ -287,9 +292,7 @@ static void recovery_refuses_two_wrong_base_offsets_in_a_row(void **state)
     rig_crash(rig);
     flip(rig, 0, BATCH_AT_LENGTH - 1, 0x04);
     flip(rig, 0, second_bytes + BATCH_AT_LENGTH - 1, 0x80);
-    assert_int_equal(
-        disk_unlink_if_there(rig->io, disk_join(rig->dir, "recovery-point-offset-checkpoint").text),
-        0);
+    forget_recovery_point(rig);
 
     rig_start(rig);
     assert_int_equal(log_end_assigned(rig_log(rig)), 0);
@@ -342,9 +345,7 @@ static struct log *recover_as_metadata(struct rig *rig, struct log *log, uint32_
                                     .on_disk = true};
     rig_crash(rig);
     flip(rig, 0, at_bytes, 0x40);
-    assert_int_equal(
-        disk_unlink_if_there(rig->io, disk_join(rig->dir, "recovery-point-offset-checkpoint").text),
-        0);
+    forget_recovery_point(rig);
     assert_int_equal(io_disk_rename(rig->io, disk_join(rig->dir, "t-0").text,
                                     disk_join(rig->dir, "__cluster_metadata-0").text),
                      0);
@@ -416,9 +417,7 @@ static void records_that_recovery_has_set_aside_can_heal_their_topic(void **stat
     int32_t epoch = log_epoch_at(log, 1);
     rig_crash(rig);
     flip(rig, 0, BATCH_HEADER_BYTES, 1);
-    assert_int_equal(
-        disk_unlink_if_there(rig->io, disk_join(rig->dir, "recovery-point-offset-checkpoint").text),
-        0);
+    forget_recovery_point(rig);
 
     rig_start(rig);
     log = rig_log(rig);
@@ -459,15 +458,30 @@ static void recovery_keeps_the_offsets_after_corruption_in_a_rolled_segment(void
     }
     rig_crash(rig);
     flip(rig, 1, BATCH_HEADER_BYTES, 1);
-    assert_int_equal(
-        disk_unlink_if_there(rig->io, disk_join(rig->dir, "recovery-point-offset-checkpoint").text),
-        0);
+    forget_recovery_point(rig);
 
     rig_start(rig);
     log = rig_log(rig);
     await_checks(rig, log);
     assert_int_equal(log_end_assigned(log), 3);
     assert_true(log_has_damage(log, 1, 2) && !log_has_damage(log, 2, 3));
+}
+
+static void a_batch_that_was_set_aside_for_its_offset_heals_nothing(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    append(rig, log);
+    int32_t epoch = log_epoch_at(log, 1);
+    rig_crash(rig);
+    flip(rig, 0, BATCH_AT_LENGTH - 1, 0x04);
+    forget_recovery_point(rig);
+
+    rig_start(rig);
+    log = rig_log(rig);
+    assert_true(has_set_aside(rig, log->topic_id, epoch, 1));
+    assert_false(has_set_aside(rig, log->topic_id, epoch, 4));
 }
 
 int main(void)
@@ -505,6 +519,8 @@ int main(void)
                                         rig_close),
         cmocka_unit_test_setup_teardown(
             recovery_keeps_the_offsets_after_corruption_in_a_rolled_segment, rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(a_batch_that_was_set_aside_for_its_offset_heals_nothing,
+                                        rig_open, rig_close),
         cmocka_unit_test(epochs_are_checked_in_a_range_that_begins_below_the_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

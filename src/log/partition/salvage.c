@@ -126,9 +126,16 @@ int log_salvage_tail(struct log_salvage *salvage,
     bool crc = scan->crc;
     scan->crc = true;
     int error = find_batch(scan, range, buffer, &valid);
+    bool has_batch = valid.at < range->end;
+    /* Healing would take a wrong base offset from the segment's name. */
+    if (error == 0 && salvage->is_recovery && valid.at == range->at &&
+        valid.offset != range->offset) {
+        struct log_salvage_range rest = {range->file, scan->at, range->end, range->offset};
+        error = find_batch(scan, &rest, buffer, &valid);
+    }
     scan->crc = crc;
     mem_put(scan->mem, buffer, BUFFER_BYTES);
-    if (error < 0 || (only_if_valid && valid.at == range->end)) return error;
+    if (error < 0 || (only_if_valid && !has_batch)) return error;
     corrupt.end = valid.at;
     error = copy_range(salvage, scan, &valid, ".log");
     return error < 0 ? error : log_salvage_corrupt(salvage, scan, &corrupt);

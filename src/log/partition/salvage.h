@@ -12,6 +12,7 @@
 struct log_salvage {
     const struct log *log;
     struct uuid topic_id;
+    bool is_recovery; /* A tail then begins with an invalid batch, even if its CRC matches. */
     struct disk_path directory; /* Empty until something is kept. */
 };
 

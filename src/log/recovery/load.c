@@ -673,7 +673,7 @@ int log_load_start(struct log *log)
     struct load *load = mem_get(logs->mem, sizeof(*load));
     if (load == NULL) return LOG_E_MEMORY;
     load->log = log;
-    load->salvage.log = log;
+    load->salvage = (struct log_salvage){.log = log, .is_recovery = true};
     load->has_dir = true;
     load->deleted_max = load->epochs_start = load->scrub_offset = -1;
     load->tiered = log_may_be_tiered(log);
