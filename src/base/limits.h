@@ -91,7 +91,7 @@
 #define GROUP_STORIES_BYTES_MAX (8u * 1024u * 1024u)
 
 /* Unsynced bytes per log directory before background writers sync as they write, and before
- * sockets are not read any more (docs/storage.md). */
+ * sockets are not read any more (docs/reference/storage.md). */
 #define LOG_UNSYNCED_MAX (64u * 1024u * 1024u)
 
 /* Bytes made durable in a log directory before its recovery points are written ahead of their time:
@@ -176,13 +176,14 @@
  * the heap shrinks and grows again in every turn, at a tenth of a small request's cost. */
 #define NET_SPARE_CHUNKS 256u
 
-/* Produce requests, or Heartbeats, that one connection may always have in flight: five times the
- * Java client's max.in.flight.requests.per.connection. */
+/* Produce requests, or Heartbeats, that one connection may have in flight at any size: five times
+ * the Java client's max.in.flight.requests.per.connection. */
 #define NET_PIPELINE_MIN 25u
 
 /* Further Produce requests start within these limits (net/request/pipeline.c). They cover a
- * commit of a second with one request for each of some thousand partitions. With quotas, the
- * requests in flight are no larger together than one request of a client with default settings. */
+ * commit of a second with one request for each of some thousand partitions. With a quota on request
+ * time, the requests in flight are no larger together than one request of a client with default
+ * settings. */
 #define NET_PIPELINE_MAX         4096u
 #define NET_PIPELINE_BYTES       (16u * 1024u * 1024u)
 #define NET_PIPELINE_QUOTA_BYTES (1024u * 1024u)

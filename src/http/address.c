@@ -20,7 +20,6 @@ bool http_is_loopback(const char *host)
 
 int http_bind(const char *text, struct http_address *out)
 {
-    const int one = 1;
     struct sockaddr_storage address;
     socklen_t size = 0;
     char host[INET6_ADDRSTRLEN] = "?";
@@ -28,8 +27,7 @@ int http_bind(const char *text, struct http_address *out)
     if (host_port_address(text, &address, &size) < 0) return -EINVAL;
     int fd = platform_socket(address.ss_family, SOCK_STREAM, PLATFORM_NONBLOCKING);
     if (fd < 0) return -errno;
-    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) != 0 ||
-        bind(fd, (struct sockaddr *)&address, size) != 0 ||
+    if (platform_bind(fd, (struct sockaddr *)&address, size) != 0 ||
         getsockname(fd, (struct sockaddr *)&address, &size) != 0) {
         int error = errno;
         close(fd);

@@ -3,6 +3,7 @@
  * posix.c and sim.c fill one table each. A backend's own struct begins with `struct io`. */
 #pragma once
 
+#include "io/device.h"
 #include "io/io.h"
 #include "io/resolve.h"
 
@@ -46,6 +47,8 @@ struct io_backend {
                         uint64_t offset);
     int (*has_name)(struct io *io, struct io_file *file, const char *path);
     int (*truncate)(struct io *io, struct io_file *file, uint64_t size);
+    struct io_device *(*device)(struct io *io, const char *path);
+    void (*limit_reads)(struct io_file *file, struct io_device *device); /* May be NULL. */
     void (*set_modified)(struct io_file *file, int64_t wall_ms);
     void (*set_checksum)(struct io_file *file, uint32_t checksum);
     bool (*checksum)(struct io_file *file, uint32_t *out);

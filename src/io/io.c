@@ -221,7 +221,13 @@ static void submit_durable(struct io *io, struct io_op *op, struct io_file **fil
 
 void io_durable(struct io *io, struct io_op *op, struct io_file **files, uint32_t file_count)
 {
-    op->durable.background = false;
+    op->durable.mode = IO_DURABLE_PLAIN;
+    submit_durable(io, op, files, file_count);
+}
+
+void io_durable_each(struct io *io, struct io_op *op, struct io_file **files, uint32_t file_count)
+{
+    op->durable.mode = IO_DURABLE_EACH;
     submit_durable(io, op, files, file_count);
 }
 
@@ -230,7 +236,7 @@ void io_durable_background(struct io *io,
                            struct io_file **files,
                            uint32_t file_count)
 {
-    op->durable.background = true;
+    op->durable.mode = IO_DURABLE_BACKGROUND;
     submit_durable(io, op, files, file_count);
 }
 

@@ -128,7 +128,7 @@ struct io_op {
         struct {
             struct io_file **files; /* Borrowed until done. */
             uint32_t file_count;
-            bool background;
+            uint8_t mode; /* enum io_durable_mode */
         } durable;
         struct {
             int64_t (*run)(struct io *io, void *argument); /* Its value becomes `result`. */
@@ -161,6 +161,11 @@ void io_read(struct io *io,
  */
 void io_durable(struct io *io, struct io_op *op, struct io_file **files, uint32_t file_count);
 
+enum io_durable_mode { IO_DURABLE_PLAIN, IO_DURABLE_EACH, IO_DURABLE_BACKGROUND };
+
+/* As io_durable(), but never by a sync of their whole file system. */
+void io_durable_each(struct io *io, struct io_op *op, struct io_file **files, uint32_t file_count);
+
 /* As io_durable(), on the disk's CHECKPOINT thread, so that neither waits for the other. Up to
  * IO_SYNCS_AT_ONCE files are synced without the rest of their file system. */
 #define IO_SYNCS_AT_ONCE 32u
@@ -176,18 +181,23 @@ void io_job(struct io *io,
             int64_t (*run)(struct io *io, void *argument),
             void *argument);
 
+#define IO_AUTH_LANES    4
+#define IO_NETWORK_LANES 4
+
 enum io_compute_lane {
     IO_COMPUTE_SHORT,
     IO_COMPUTE_LONG,
     IO_COMPUTE_MESSAGE,
-    IO_COMPUTE_AUTH,
-    IO_COMPUTE_NETWORK,
-    IO_COMPUTE_METADATA,
+    IO_COMPUTE_AUTH,                                      /* The first of IO_AUTH_LANES. */
+    IO_COMPUTE_NETWORK = IO_COMPUTE_AUTH + IO_AUTH_LANES, /* The first of IO_NETWORK_LANES. */
+    IO_COMPUTE_METADATA = IO_COMPUTE_NETWORK + IO_NETWORK_LANES,
     IO_COMPUTE_COMMIT,
     IO_COMPUTE_READ,
     IO_COMPUTE_REMOTE,
     IO_COMPUTE_JOURNAL,
     IO_COMPUTE_CHECKPOINT,
+    IO_COMPUTE_SCHEMA, /* Four lanes at background priority, for costly schema validation. */
+    IO_COMPUTE_SCHEMA_LAST = IO_COMPUTE_SCHEMA + 3,
     IO_COMPUTE_LANES
 };
 
@@ -313,7 +323,7 @@ struct io_space {
     uint64_t free_bytes; /* For who is not root. */
 };
 int io_disk_space(struct io *io, const char *path, struct io_space *out);
-/* The kinds of file systems that are known to overwrite a file in place. */
+/* The kinds of file systems on which the journal is known to be safe and to save time. */
 enum io_filesystem {
     IO_FILESYSTEM_OTHER,     /* Also on any error, and if syncs are turned off. */
     IO_FILESYSTEM_PLAIN,     /* It does not journal its metadata. */
@@ -371,6 +381,10 @@ struct io_accept_events {
     /* A new connection, taken by the callee, who sets its events with io_stream_watch: what it has
      * sent by now is told in the next io_turn. */
     void (*accepted)(void *context, struct io_stream *stream, const struct io_address *peer);
+    /* Optional. While it is true, connections wait in the backlog. It is asked again within 100 ms.
+     */
+    bool (*is_busy)(void *context);
+    bool low_priority; /* It leaves the last sixteenth of the descriptors to other listeners. */
 };
 
 /* 0 or -errno; `bound` gets the real port. At the sockets' descriptor limit, connections wait in

@@ -270,7 +270,7 @@ static void accepted(void *context, struct io_stream *stream, const struct io_ad
 
 static void talk_over(struct rig *rig, const struct io_address *address)
 {
-    static const struct io_accept_events accept_events = {accepted};
+    static const struct io_accept_events accept_events = {.accepted = accepted};
     static const struct io_stream_events client_events = {client_ready};
     struct talk talk = {.rig = rig};
     struct io_listener *listener;

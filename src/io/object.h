@@ -45,6 +45,8 @@ enum io_s3_source {
     IO_S3_SOURCE_INSTANCE,
 };
 
+struct say;
+
 /* NULL stands for "not given" throughout. */
 struct io_s3_config {
     const char *bucket;
@@ -56,7 +58,9 @@ struct io_s3_config {
     bool skip_certificate_check;
     const char *access_key_id, *secret_access_key, *session_token;
     const char *credentials_file; /* Properties with those three; read again when it changes. */
+    const struct say *log;        /* For failed renewals; outlives the store. May be NULL. */
     enum io_s3_source source;
+    bool prefetch_credentials;   /* Get them when the store opens, not at the first request. */
     bool instance_metadata;      /* The EC2 instance metadata service may be asked. */
     uint32_t call_timeout_ms;    /* For one operation with its retries. 0: none. */
     uint32_t attempt_timeout_ms; /* For one request. 0: only a lack of progress ends it. */

@@ -12,10 +12,20 @@ static inline int64_t clock_us(clockid_t clock)
     return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
 }
 
-/* Milliseconds since some moment in the past; never goes back. */
+/* The monotonic clock that stops while the machine sleeps. sys/platform defines it. */
+extern const clockid_t platform_awake_clock;
+
+/* Microseconds since some moment in the past. It never goes back, and it does not count the
+ * machine's sleep, which would end every timeout at once. */
+static inline int64_t clock_now_us(void)
+{
+    return clock_us(platform_awake_clock);
+}
+
+/* The same in milliseconds. */
 static inline int64_t clock_now_ms(void)
 {
-    return clock_us(CLOCK_MONOTONIC) / 1000;
+    return clock_now_us() / 1000;
 }
 
 /* Milliseconds until clock_now_ms() reaches `deadline_ms`; never negative. MAX(..., 0) would read

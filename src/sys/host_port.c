@@ -4,6 +4,8 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
+#include <unistd.h>
 
 #include "base/search.h"
 
@@ -48,4 +50,10 @@ int32_t host_port_address(const char *text, struct sockaddr_storage *out, sockle
     memset(out, 0, sizeof(*out));
     memcpy(out, is_four ? (const void *)&four : (const void *)&six, *size);
     return port;
+}
+
+const char *host_port_lookup_name(const char *host)
+{
+    return strcasecmp(host, "localhost") == 0 && access("/etc/hosts", R_OK) != 0 ? "127.0.0.1"
+                                                                                 : host;
 }

@@ -21,3 +21,7 @@ int32_t host_port_number(struct view port);
 /* Parses an IP address or "localhost", with a port, without a name lookup. Returns the port, or -1
  * if the text is anything else. */
 MUST_USE int32_t host_port_address(const char *text, struct sockaddr_storage *out, socklen_t *size);
+
+/* The name to give to getaddrinfo(): `host` itself, or the literal "127.0.0.1" for "localhost" on a
+ * system without /etc/hosts, where the C library would ask DNS for it. */
+const char *host_port_lookup_name(const char *host);

@@ -18,7 +18,7 @@ static const char *const area_names[] = {
     [SAY_IN_GROUP] = "group",     [SAY_IN_LOG] = "log",
     [SAY_IN_NET] = "net",         [SAY_IN_NODE] = "node",
     [SAY_IN_QUOTA] = "quota",     [SAY_IN_REQUEST] = "request",
-    [SAY_IN_START] = "start",
+    [SAY_IN_START] = "start",     [SAY_IN_AUDIT] = "audit",
 };
 _Static_assert(ARRAY_SIZE(area_names) == SAY_AREAS, "each area has its word");
 

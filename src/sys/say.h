@@ -22,6 +22,7 @@ enum say_level { SAY_TRACE, SAY_DEBUG, SAY_INFO, SAY_WARN, SAY_ERROR, SAY_FATAL 
  * line is of the root: it is what holds for the areas that have no level of their own. */
 enum say_area {
     SAY_IN_ROOT,
+    SAY_IN_AUDIT,
     SAY_IN_AUTHORIZER,
     SAY_IN_BROKER,
     SAY_IN_CONFIG,

@@ -128,10 +128,11 @@ static void put_envelope(struct out *out, const struct frame_kind *kind)
     }
 }
 
-struct view frame_encode(const struct frame_kind *kind,
-                         const struct frame_header *header,
-                         const void *body,
-                         struct arena *arena)
+struct view frame_encode_external(const struct frame_kind *kind,
+                                  const struct frame_header *header,
+                                  const void *body,
+                                  struct arena *arena,
+                                  struct frame_gaps *gaps)
 {
     struct out out;
     bool framed = kind->header_version >= 0;
@@ -144,10 +145,39 @@ struct view frame_encode(const struct frame_kind *kind,
     } else {
         put_envelope(&out, kind);
     }
-    done = done && put_message(&out, wire_form(kind->message, kind->version), body, arena);
-    if (framed && done) store_be32((uint8_t *)out.text, (uint32_t)out.size_bytes - SIZE_BYTES);
-    struct view frame = done ? arena_copy(arena, out_so_far(&out)) : VIEW_NULL;
+    const struct wire_form *form = wire_form(kind->message, kind->version);
+    struct wire_external external = {0};
+    size_t whole = out.size_bytes + wire_size_external(form, body, &external);
+    size_t size = whole - external.bytes;
+    *gaps = (struct frame_gaps){0};
+    if (external.count > 0) {
+        gaps->items = arena_get(arena, external.count * sizeof(*gaps->items));
+        done = done && gaps->items != NULL;
+    }
+    uint8_t *bytes = done && !out.failed ? arena_take(arena, size + 1) : NULL;
+    struct view frame = VIEW_NULL;
+    if (bytes != NULL) {
+        if (out.size_bytes > 0) memcpy(bytes, out.text, out.size_bytes);
+        size_t written = wire_encode(form, body, bytes + out.size_bytes, gaps->items,
+                                     external.count, &gaps->count);
+        assert(out.size_bytes + written == size);
+        for (uint32_t i = 0; i < external.count; i++)
+            gaps->items[i].at += (uint32_t)out.size_bytes;
+        if (framed) store_be32(bytes, (uint32_t)whole - SIZE_BYTES);
+        frame = view_of(bytes, (uint32_t)size);
+    }
     out_free(&out);
+    return frame;
+}
+
+struct view frame_encode(const struct frame_kind *kind,
+                         const struct frame_header *header,
+                         const void *body,
+                         struct arena *arena)
+{
+    struct frame_gaps gaps;
+    struct view frame = frame_encode_external(kind, header, body, arena, &gaps);
+    assert(gaps.count == 0);
     return frame;
 }
 

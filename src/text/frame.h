@@ -40,6 +40,18 @@ MUST_USE struct view frame_encode(const struct frame_kind *kind,
                                   const void *body,
                                   struct arena *arena);
 
+struct frame_gaps {
+    struct wire_gap *items; /* In the arena. `at` counts from the start of the frame. */
+    uint32_t count;
+};
+
+/* The same, but without the bytes of `external` records, which the caller sends in the gaps. */
+MUST_USE struct view frame_encode_external(const struct frame_kind *kind,
+                                           const struct frame_header *header,
+                                           const void *body,
+                                           struct arena *arena,
+                                           struct frame_gaps *gaps);
+
 /* What a record is whose message is known: its version is in its first bytes, or `version` where
  * Kafka writes none. False: a version that the message does not have, *version is set to it; or too
  * short to say one, *version is -1. */

@@ -2,7 +2,7 @@
  * the pages print.
  *
  * Nodes stand in the order of the tree, parents first; a node's bytes hold those of its children.
- * The grammar of names, types and values is in docs/wire-output.md.
+ * The grammar of names, types and values is in docs/reference/wire-output.md.
  * Everything lives in the arena given.
  *
  * Damage does not stop the list: what was read stands there, the field that could not be read is

@@ -1,4 +1,5 @@
-/* tree.h - a list of nodes as text: object tree, byte rows, table. See docs/wire-output.md. */
+/* tree.h - a list of nodes as text: object tree, byte rows, table. See
+ * docs/reference/wire-output.md. */
 #pragma once
 
 #include "text/node.h"

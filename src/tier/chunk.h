@@ -1,6 +1,6 @@
 /* chunk.h - encodes and decodes one chunk of Aiven's layout: optionally one zstd frame that states
  * its content size, then optionally AES-256-GCM as a 12-byte nonce, the ciphertext and a 16-byte
- * tag. Private to this folder.
+ * tag. Backups use the same encryption.
  *
  * Thread: one at a time for each codec. The work is O(size), so it belongs in a job. */
 #pragma once

@@ -416,3 +416,18 @@ __attribute__((unused)) static int32_t next_id(struct rig *rig, int fd)
     uint32_t size;
     return answer_id(rig, fd, bytes, &size);
 }
+
+static inline void make_file(struct rig *rig, uint32_t size)
+{
+    char path[] = "/tmp/dohle-net-test-XXXXXX";
+    int fd = mkstemp(path);
+    assert_true(fd >= 0);
+    uint8_t *bytes = malloc(size);
+    for (uint32_t i = 0; i < size; i++)
+        bytes[i] = (uint8_t)(i % 251);
+    assert_int_equal(write(fd, bytes, size), (ssize_t)size);
+    close(fd);
+    free(bytes);
+    assert_int_equal(io_disk_open(rig->io, path, IO_OPEN_READ, &rig->file), 0);
+    unlink(path);
+}

@@ -29,7 +29,7 @@ static struct posix *posix_of(struct io *io)
 
 int64_t posix_monotonic_us(void)
 {
-    return clock_us(CLOCK_MONOTONIC);
+    return clock_now_us();
 }
 
 /* The two clocks' milliseconds do not begin together: read apart, their distance would flicker by
@@ -38,10 +38,10 @@ int64_t posix_monotonic_us(void)
  * did not run. */
 static void posix_clocks(struct posix *p)
 {
-    p->now_ms = clock_us(CLOCK_MONOTONIC) / 1000;
+    p->now_ms = clock_now_us() / 1000;
     int64_t behind_ms = clock_us(CLOCK_REALTIME) / 1000 - p->now_ms - p->wall_ahead_ms;
     if (behind_ms == 0 || behind_ms == 1) return;
-    bool together = clock_us(CLOCK_MONOTONIC) / 1000 == p->now_ms;
+    bool together = clock_now_us() / 1000 == p->now_ms;
     if (together || p->wall_ahead_ms == 0) p->wall_ahead_ms += behind_ms;
 }
 
@@ -53,7 +53,7 @@ static int64_t posix_now_ms(struct io *io)
 static int64_t posix_now_us(struct io *io)
 {
     (void)io;
-    return clock_us(CLOCK_MONOTONIC);
+    return clock_now_us();
 }
 
 static int64_t posix_cpu_ns(struct io *io)
@@ -114,18 +114,30 @@ void posix_finish(struct posix *p, struct io_op *op)
     platform_poller_wake(p->poller);
 }
 
+/* Even an attempt to read it from the page cache would have the device read all of it. */
+static bool is_limited_read(const struct io_op *op)
+{
+    return op->rw.file->limit != NULL && op->rw.iov_count == 1 &&
+           op->rw.iov->iov_len > (size_t)IO_SHARE_BYTES_MIN;
+}
+
+static int64_t read_blocking(const struct io_op *op)
+{
+    const struct io_rw *rw = &op->rw;
+    if (!is_limited_read(op)) return posix_readv(rw->file->fd, rw->iov, rw->iov_count, rw->offset);
+    return posix_read_limited(rw->file, rw->iov->iov_base, rw->iov->iov_len, rw->offset);
+}
+
 static void lane_run(struct lane *lane, struct io_op *op)
 {
     struct posix *p = lane->posix;
-    int64_t began_us = clock_us(CLOCK_MONOTONIC), written;
+    int64_t began_us = clock_now_us(), written;
     atomic_store_explicit(&lane->began_us, began_us, memory_order_relaxed);
     switch ((enum io_kind)op->kind) {
-    case IO_READ:
-        op->result = posix_readv(op->rw.file->fd, op->rw.iov, op->rw.iov_count, op->rw.offset);
-        break;
+    case IO_READ: op->result = read_blocking(op); break;
     case IO_DURABLE:
-        op->result = posix_durable(op->durable.files, op->durable.file_count,
-                                   op->durable.background, &lane->sync_us);
+        op->result = posix_durable(op->durable.files, op->durable.file_count, op->durable.mode,
+                                   &lane->sync_us);
         break;
     case IO_JOB: op->result = op->job.run(&p->io, op->job.argument); break;
     case IO_WRITE:
@@ -134,7 +146,7 @@ static void lane_run(struct lane *lane, struct io_op *op)
         if (op->result == 0) op->result = written;
         break;
     }
-    op->took_us = MAX(clock_us(CLOCK_MONOTONIC) - began_us, 1);
+    op->took_us = MAX(clock_now_us() - began_us, 1);
     atomic_store_explicit(&lane->began_us, 0, memory_order_relaxed);
     posix_finish(p, op);
 }
@@ -327,7 +339,9 @@ static void hand_over(struct posix *p, struct io_op *op)
     switch ((enum io_kind)op->kind) {
     case IO_WRITE: hand_over_writes(p, op); break;
     case IO_READ:
-        op->result = posix_readv_cached(op->rw.file, op->rw.iov, op->rw.iov_count, op->rw.offset);
+        op->result = is_limited_read(op) ? -EAGAIN
+                                         : posix_readv_cached(op->rw.file, op->rw.iov,
+                                                              op->rw.iov_count, op->rw.offset);
         if (op->result == -EAGAIN)
             posix_lane_push(&disk_of(p, op)->lanes[POSIX_LANE_READ], op);
         else
@@ -337,7 +351,7 @@ static void hand_over(struct posix *p, struct io_op *op)
         op->result = 0;
         if (p->no_sync)
             list_append(&p->done, &op->link);
-        else if (op->durable.background)
+        else if (op->durable.mode == IO_DURABLE_BACKGROUND)
             posix_lane_push(&disk_of(p, op)->lanes[POSIX_LANE_CHECKPOINT], op);
         else
             posix_lane_push(&disk_of(p, op)->lanes[POSIX_LANE_SYNC], op);
@@ -434,7 +448,7 @@ static int wait_ms(struct posix *p, int64_t until_ms)
     if (!list_empty(&p->done) || !list_empty(&p->unwatched)) return 0;
     if (!list_empty(&p->muted)) until_ms = MIN(until_ms, p->unmute_ms);
     if (until_ms == INT64_MAX) return -1;
-    int64_t left = until_ms - clock_us(CLOCK_MONOTONIC) / 1000;
+    int64_t left = until_ms - clock_now_us() / 1000;
     return left <= 0 ? 0 : (int)MIN(left, INT_MAX);
 }
 
@@ -505,6 +519,8 @@ const struct io_backend posix_backend = {
     .write_direct = posix_write_direct,
     .has_name = posix_has_name,
     .truncate = posix_truncate,
+    .device = posix_device,
+    .limit_reads = posix_limit_reads,
     .set_modified = posix_set_modified,
     .set_checksum = posix_set_checksum,
     .checksum = posix_checksum,
@@ -586,7 +602,9 @@ struct io *posix_new(struct mem *mem)
     list_init(&p->finished);
     pthread_mutex_init(&p->lock, NULL);
     for (uint32_t i = 0; i < IO_COMPUTE_LANES; i++)
-        posix_lane_init(&p->compute[i], p, i == IO_COMPUTE_LONG);
+        posix_lane_init(&p->compute[i], p,
+                        i == IO_COMPUTE_LONG ||
+                            (i >= IO_COMPUTE_SCHEMA && i <= IO_COMPUTE_SCHEMA_LAST));
     disk_init(&p->first_disk, p);
     p->disks[0] = &p->first_disk;
     posix_clocks(p);

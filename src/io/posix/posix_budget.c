@@ -32,9 +32,10 @@ uint32_t posix_files_max(struct io *io)
     return budget_now().files_per_shard;
 }
 
-bool posix_socket_allowed(void)
+bool posix_socket_allowed(bool low_priority)
 {
-    return sockets < budget_now().sockets;
+    uint32_t limit = budget_now().sockets;
+    return sockets < limit - (low_priority ? limit / 16 : 0);
 }
 
 void posix_socket_opened(void)

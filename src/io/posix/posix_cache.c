@@ -113,7 +113,9 @@ static void load_missed(struct io *io, struct io_file *file)
 int64_t posix_read(struct io *io, struct io_file *file, void *out, size_t size, uint64_t offset)
 {
     int64_t got = posix_end_direct(file);
-    if (got == 0) got = posix_readv(file->fd, &(struct iovec){out, size}, 1, offset);
+    if (got == 0)
+        got = file->limit != NULL ? posix_read_limited(file, out, size, offset)
+                                  : posix_readv(file->fd, &(struct iovec){out, size}, 1, offset);
     if (file->missed_bytes > 0) load_missed(io, file);
     return got;
 }

@@ -63,6 +63,7 @@ int posix_open(struct io *io, const char *path, int flags, struct io_file **out)
 void posix_file_put(struct io_file *file)
 {
     close(file->fd);
+    free(file->blocks);
     free(file);
 }
 
@@ -199,8 +200,7 @@ int posix_write_direct(struct io *io,
     return posix_writev_all(file->fd, iov, iov_count, offset, &done);
 }
 
-/* Direct I/O needs aligned memory and positions, so whole blocks are read into a buffer. A short
- * result means the end of the file, where a second call would not be aligned. */
+/* Direct I/O needs aligned memory and positions, so whole blocks are read into a buffer. */
 int64_t posix_read_direct(struct io *io,
                           struct io_file *file,
                           void *out,
@@ -212,12 +212,16 @@ int64_t posix_read_direct(struct io *io,
     if (file->direct != POSIX_DIRECT_ON) return posix_read(io, file, out, size, offset);
     size_t skip = offset % IO_DIRECT_BYTES;
     size_t span = (skip + size + IO_DIRECT_BYTES - 1) / IO_DIRECT_BYTES * IO_DIRECT_BYTES;
-    uint8_t *blocks = aligned_alloc(IO_DIRECT_BYTES, span);
-    if (blocks == NULL) return -ENOMEM;
-    int64_t got = PLATFORM_RETRY(pread(file->fd, blocks, span, (off_t)(offset - skip)));
-    got = got < 0 ? -errno : MIN(MAX(got - (int64_t)skip, 0), (int64_t)size);
+    if (span > file->blocks_bytes) { /* It is kept, because new pages would fault in every read. */
+        free(file->blocks);
+        file->blocks = aligned_alloc(IO_DIRECT_BYTES, span);
+        file->blocks_bytes = file->blocks == NULL ? 0 : span;
+    }
+    uint8_t *blocks = file->blocks;
+    if (blocks == NULL) return span == 0 ? 0 : -ENOMEM;
+    int64_t got = posix_read_blocks(file, blocks, span, offset - skip);
+    got = got < 0 ? got : MIN(MAX(got - (int64_t)skip, 0), (int64_t)size);
     if (got > 0) memcpy(out, blocks + skip, (size_t)got);
-    free(blocks);
     if (got != -EINVAL && got != -EOPNOTSUPP) return got;
     got = posix_read(io, file, out, size, offset);
     if (file->direct == POSIX_DIRECT_OFF) file->direct = POSIX_DIRECT_REFUSED;

@@ -107,6 +107,8 @@ struct io_file {
     dev_t device;
     ino_t inode;
     enum posix_direct direct;
+    uint8_t *blocks; /* The aligned buffer of its direct reads, or NULL. */
+    size_t blocks_bytes;
     _Atomic int method; /* Of a witness: its enum platform_sync_method + 1; 0: not known yet. */
     /* Shared by the shard and its jobs; see posix_cache.c. */
     _Atomic bool lacks_nowait;     /* The file system has no platform_read_cached(). */
@@ -115,6 +117,8 @@ struct io_file {
     _Atomic bool retry_expected;   /* A job has read the missed range for the shard. */
     _Atomic uint32_t missed_bytes; /* The last cache miss; 0: none is pending. */
     _Atomic uint64_t missed_offset;
+    struct io_device
+        *_Atomic limit; /* See io_device_limit_reads(); NULL: the kernel reads ahead. */
 };
 
 /* What owns an event of the poller: the kind tells which of the two follows. */
@@ -150,7 +154,8 @@ extern const struct io_backend posix_backend;
 void posix_budget_join(void); /* Once per handle, before it opens anything. */
 void posix_budget_leave(void);
 uint32_t posix_files_max(struct io *io);
-bool posix_socket_allowed(void); /* Whether one more connection leaves storage its share. */
+/* Whether one more connection leaves storage its share. See io_accept_events.low_priority. */
+bool posix_socket_allowed(bool low_priority);
 void posix_socket_opened(void);
 void posix_socket_closed(void);
 
@@ -200,6 +205,13 @@ int posix_writev_all(int fd,
 /* Bytes read, fewer only at the end of the file. */
 int64_t posix_readv(int fd, const struct iovec *iov, uint32_t count, uint64_t offset);
 
+/* posix_device.c */
+struct io_device *posix_device(struct io *io, const char *path);
+void posix_limit_reads(struct io_file *file, struct io_device *device);
+/* As posix_readv(), as a background task: of a file with a `limit`, and of one in direct mode. */
+int64_t posix_read_limited(struct io_file *file, void *out, size_t size, uint64_t offset);
+int64_t posix_read_blocks(const struct io_file *file, uint8_t *out, size_t size, uint64_t offset);
+
 /* posix_cache.c */
 int64_t posix_read(struct io *io, struct io_file *file, void *out, size_t size, uint64_t offset);
 int64_t posix_read_cached(struct io *io,
@@ -224,7 +236,10 @@ int posix_parallel(struct io *io,
                    const void *items,
                    uint32_t count);
 /* `*sync_us` is how long the sync of one file took in the caller's previous call. It is updated. */
-int64_t posix_durable(struct io_file **files, uint32_t count, bool background, int64_t *sync_us);
+int64_t posix_durable(struct io_file **files,
+                      uint32_t count,
+                      enum io_durable_mode mode,
+                      int64_t *sync_us);
 bool posix_watches(struct io *io, struct io_file *witness, const struct io_file *file);
 int posix_sync_closed(struct io *io, struct io_file *witness, const char *paths);
 int64_t posix_monotonic_us(void);

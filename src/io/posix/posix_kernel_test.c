@@ -151,7 +151,7 @@ static void expect_commit(const char *release,
     kernel.release = release;
     kernel.filesystem = filesystem;
     kernel.syncfs_calls = kernel.fdatasync_calls = 0;
-    assert_int_equal(posix_durable(files, FILES, false, &(int64_t){0}), 0);
+    assert_int_equal(posix_durable(files, FILES, IO_DURABLE_PLAIN, &(int64_t){0}), 0);
     assert_int_equal(kernel.syncfs_calls, syncfs_calls);
     assert_int_equal(kernel.fdatasync_calls, file_calls);
 }
@@ -176,9 +176,10 @@ static void test_error_of_any_file_fails_the_commit(void **state)
     for (int i = 0; i < 2 * FILES; i++) {
         kernel.filesystem = i < FILES ? XFS_SUPER_MAGIC : OVERLAYFS_SUPER_MAGIC;
         kernel.writeback_failed_fd = files[i % FILES]->fd;
-        assert_int_equal(posix_durable(files, FILES, false, &(int64_t){0}), -EIO);
-        assert_int_equal(posix_durable(files, FILES, false, &(int64_t){POSIX_SLOW_SYNC_US}), -EIO);
-        assert_int_equal(posix_durable(files, FILES, true, &(int64_t){0}), -EIO);
+        assert_int_equal(posix_durable(files, FILES, IO_DURABLE_PLAIN, &(int64_t){0}), -EIO);
+        assert_int_equal(
+            posix_durable(files, FILES, IO_DURABLE_PLAIN, &(int64_t){POSIX_SLOW_SYNC_US}), -EIO);
+        assert_int_equal(posix_durable(files, FILES, IO_DURABLE_BACKGROUND, &(int64_t){0}), -EIO);
     }
 }
 
@@ -189,7 +190,8 @@ static void test_slow_syncs_overlap(void **state)
     for (uint32_t count = 2; count <= FILES; count += FILES - 2) {
         pthread_barrier_init(&barrier, NULL, count);
         kernel.barrier = &barrier;
-        assert_int_equal(posix_durable(files, count, false, &(int64_t){POSIX_SLOW_SYNC_US}), 0);
+        assert_int_equal(
+            posix_durable(files, count, IO_DURABLE_PLAIN, &(int64_t){POSIX_SLOW_SYNC_US}), 0);
         pthread_barrier_destroy(&barrier);
     }
     assert_int_equal(kernel.fdatasync_calls, 2 + FILES);

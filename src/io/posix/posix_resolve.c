@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "sys/host_port.h"
+
 struct io_lookup {
     _Atomic int references; /* The caller's and the thread's. */
     _Atomic int result;     /* Stored after `addresses`. */
@@ -16,7 +18,7 @@ struct io_lookup {
 static int look_up(struct io_lookup *lookup, int flags)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = flags}, *found = NULL;
-    int code = getaddrinfo(lookup->host, NULL, &hints, &found);
+    int code = getaddrinfo(host_port_lookup_name(lookup->host), NULL, &hints, &found);
     if (code != 0) return code == EAI_NONAME || code == EAI_NODATA ? -ENOENT : -EIO;
     struct io_addresses *out = &lookup->addresses;
     for (struct addrinfo *at = found; at != NULL && out->count < IO_ADDRESSES_MAX;

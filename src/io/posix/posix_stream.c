@@ -15,7 +15,7 @@
 #include "sys/descriptors.h"
 #include "sys/say.h"
 
-#define POSIX_BACKLOG             1024
+#define POSIX_BACKLOG             4096
 #define POSIX_COPY_BYTES          (32u * 1024u)
 #define POSIX_WARNING_INTERVAL_MS 60000
 
@@ -83,20 +83,20 @@ static int socket_bound(const struct io_address *address, bool listens, struct i
     if (size == 0) return -EINVAL;
     int fd = platform_socket(a.any.sa_family, SOCK_STREAM, PLATFORM_NONBLOCKING);
     if (fd < 0) return -errno;
-    int one = 1;
     if (a.any.sa_family == AF_UNIX) {
         struct stat s;
         if (stat(address->host, &s) == 0 && S_ISSOCK(s.st_mode))
             unlink(address->host); /* Left by a dead server. */
     } else {
-        setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
         /* "::" serves IPv4 as well, as Java's wildcard does; a numeric IPv6 address only itself. */
         int only = strcmp(address->host, "::") != 0;
         if (a.any.sa_family == AF_INET6)
             setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &only, sizeof(only));
     }
     socklen_t bound_size = sizeof(a);
-    if (bind(fd, &a.any, size) != 0 || (listens && listen(fd, POSIX_BACKLOG) != 0) ||
+    int result =
+        a.any.sa_family == AF_UNIX ? bind(fd, &a.any, size) : platform_bind(fd, &a.any, size);
+    if (result != 0 || (listens && listen(fd, POSIX_BACKLOG) != 0) ||
         getsockname(fd, &a.any, &bound_size) != 0) {
         int reason = -errno;
         close(fd);
@@ -173,7 +173,7 @@ static struct io_stream *stream_new(int fd)
  * or the shard would spin. */
 static void listener_mute(struct posix *p, struct io_listener *listener, int error)
 {
-    if (p->say != NULL && p->now_ms >= p->next_warning_ms) {
+    if (error != -EBUSY && p->say != NULL && p->now_ms >= p->next_warning_ms) {
         p->next_warning_ms = p->now_ms + POSIX_WARNING_INTERVAL_MS;
         if (error == -EMFILE)
             say(p->say, SAY_WARN, SAY_IN_NET,
@@ -184,8 +184,8 @@ static void listener_mute(struct posix *p, struct io_listener *listener, int err
                 say_errno(error));
     }
     (void)platform_poller_change(p->poller, listener->fd, 0, listener);
+    if (list_empty(&p->muted)) p->unmute_ms = p->now_ms + POSIX_MUTE_MS;
     list_append(&p->muted, &listener->grave);
-    p->unmute_ms = p->now_ms + POSIX_MUTE_MS;
 }
 
 void posix_unmute(struct posix *p)
@@ -201,7 +201,9 @@ void posix_unmute(struct posix *p)
 /* The new descriptor, or -errno. */
 static int accept_one(struct io_listener *listener, union address *peer)
 {
-    if (!posix_socket_allowed()) return -EMFILE;
+    const struct io_accept_events *events = listener->events;
+    if (events->is_busy != NULL && events->is_busy(listener->context)) return -EBUSY;
+    if (!posix_socket_allowed(events->low_priority)) return -EMFILE;
     socklen_t size = sizeof(*peer);
     memset(peer, 0, sizeof(*peer));
     int fd = platform_accept(listener->fd, &peer->any, &size, PLATFORM_NONBLOCKING);

@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "io/posix/thread_pool.h"
+
 /* Callers retry a shortage, so a sync must not report one. */
 static int sync_status(long returned)
 {
@@ -22,14 +24,27 @@ static int sync_file(const struct io_file *file)
     return sync_status(platform_sync_file(file->fd));
 }
 
-int posix_sync_directory(const char *path)
+/* The descriptor, or -errno. */
+static int open_directory(const char *path)
 {
     int fd = (int)PLATFORM_RETRY(open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    if (fd < 0) return -errno;
-    int error = sync_status(platform_sync_directory(fd));
-    close(fd);
-    /* Some network and shared-folder file systems have no such operation for directories. */
+    return fd < 0 ? -errno : fd;
+}
+
+/* Some network and shared-folder file systems have no sync for directories. */
+static int directory_status(long returned)
+{
+    int error = sync_status(returned);
     return error == -EINVAL || error == -EOPNOTSUPP ? 0 : error;
+}
+
+int posix_sync_directory(const char *path)
+{
+    int fd = open_directory(path);
+    if (fd < 0) return fd;
+    int error = directory_status(platform_sync_directory(fd));
+    close(fd);
+    return error;
 }
 
 static bool syncs_are_off(struct io *io)
@@ -74,12 +89,11 @@ struct share {
     int result;
 };
 
-static void *share_run(void *argument)
+static void share_run(void *argument)
 {
     struct share *share = argument;
     for (uint32_t i = share->first; i < share->count; i += share->step)
         share->result = io_sync_result(share->result, share->sync(share->items, i));
-    return NULL;
 }
 
 /* The caller runs the first share, and any other whose thread cannot be created. */
@@ -89,19 +103,16 @@ static int sync_each(int (*sync)(const void *items, uint32_t index),
                      uint32_t thread_count)
 {
     struct share shares[IO_SYNCS_AT_ONCE];
-    pthread_t threads[IO_SYNCS_AT_ONCE];
-    bool started[IO_SYNCS_AT_ONCE] = {false};
+    struct thread_group group = THREAD_GROUP_INIT;
     uint32_t used = MIN(count, thread_count);
     for (uint32_t i = used; i-- > 0;) {
         shares[i] = (struct share){sync, items, i, used, count, 0};
-        started[i] = i > 0 && posix_thread(&threads[i], share_run, &shares[i]);
-        if (!started[i]) (void)share_run(&shares[i]);
+        if (i == 0 || !thread_group_start(&group, share_run, &shares[i])) share_run(&shares[i]);
     }
+    thread_group_join(&group);
     int result = 0;
-    for (uint32_t i = 0; i < used; i++) {
-        if (started[i]) pthread_join(threads[i], NULL);
+    for (uint32_t i = 0; i < used; i++)
         result = io_sync_result(result, shares[i].result);
-    }
     return result;
 }
 
@@ -118,6 +129,80 @@ int posix_parallel(struct io *io,
                    uint32_t count)
 {
     return sync_each(run, items, count, syncs_are_off(io) ? 1 : THREADS_MAX);
+}
+
+/* ---- one flush of the device for many files -------------------------------------------------- */
+
+/* Where platform_shares_flushes(), one file or directory is synced after the others have been
+ * written to its device. Those on another device need their own sync. */
+
+static int write_before_flush(const struct io_file *file, dev_t flushed)
+{
+    if (file->device != flushed) return sync_file(file);
+    return sync_status(platform_write_to_device(file->fd));
+}
+
+static int write_other_file_at(const void *argument, uint32_t index)
+{
+    struct io_file *const *files = argument;
+    return write_before_flush(files[index + 1], files[0]->device);
+}
+
+static int flush_files(struct io_file *const *files, uint32_t count)
+{
+    int error = sync_each(write_other_file_at, files, count - 1, POSIX_SYNC_THREADS);
+    return io_sync_result(error, sync_file(files[0]));
+}
+
+struct shared_flush {
+    const struct io_sync *parts;
+    const struct io_sync *last; /* The part whose sync flushes `device`. */
+    dev_t device;
+};
+
+static int write_part_at(const void *argument, uint32_t index)
+{
+    const struct shared_flush *flush = argument;
+    const struct io_sync *part = &flush->parts[index];
+    if (part == flush->last) return 0;
+    if (part->file != NULL) return write_before_flush(part->file, flush->device);
+    int fd = open_directory(part->folder);
+    if (fd < 0) return fd == -ENOENT && part->gone_ok ? 0 : fd;
+    struct stat info;
+    bool covered = fstat(fd, &info) == 0 && info.st_dev == flush->device;
+    int error =
+        directory_status(covered ? platform_write_to_device(fd) : platform_sync_directory(fd));
+    close(fd);
+    return error;
+}
+
+/* The first directory stays open, so that its deletion cannot cancel the flush. Its descriptor
+ * takes the place of one thread's. */
+static int flush_directories(const struct io_sync *parts, uint32_t count, uint32_t threads)
+{
+    struct stat info;
+    int fd = open_directory(parts[0].folder), error;
+    if (fd >= 0 && fstat(fd, &info) == 0) {
+        const struct shared_flush flush = {parts, &parts[0], info.st_dev};
+        error = sync_each(write_part_at, &flush, count, threads - 1);
+        error = io_sync_result(error, directory_status(platform_sync_directory(fd)));
+    } else {
+        error = sync_each(sync_part_at, parts, count, threads);
+    }
+    if (fd >= 0) close(fd);
+    return error;
+}
+
+/* A file comes last if there is one, because the sync of a directory may be unsupported. */
+static int flush_parts(const struct io_sync *parts, uint32_t count, uint32_t threads)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (parts[i].file == NULL) continue;
+        const struct shared_flush flush = {parts, &parts[i], parts[i].file->device};
+        int error = sync_each(write_part_at, &flush, count, threads);
+        return io_sync_result(error, sync_file(parts[i].file));
+    }
+    return flush_directories(parts, count, threads);
 }
 
 /* ---- commits --------------------------------------------------------------------------------- */
@@ -159,14 +244,19 @@ static int sync_filesystem(const struct commit_files *commit, uint32_t count)
     return error != 0 ? error : sync_file_at(commit, 0);
 }
 
-int64_t posix_durable(struct io_file **files, uint32_t count, bool background, int64_t *sync_us)
+int64_t posix_durable(struct io_file **files,
+                      uint32_t count,
+                      enum io_durable_mode mode,
+                      int64_t *sync_us)
 {
     const struct commit_files commit = {files, sync_us};
     if (count == 1) return sync_file_at(&commit, 0);
+    if (count > 1 && platform_shares_flushes()) return flush_files(files, count);
     bool slow = *sync_us >= POSIX_SLOW_SYNC_US;
-    bool many = count > (slow || background ? IO_SYNCS_AT_ONCE : POSIX_SYNCFS_FILES);
+    bool many = count > (slow || mode != IO_DURABLE_PLAIN ? IO_SYNCS_AT_ONCE : POSIX_SYNCFS_FILES);
     enum platform_sync_method method = many ? method_of(files[0]) : PLATFORM_SYNC_EACH_FILE;
-    if (method == PLATFORM_SYNC_FILESYSTEM) return sync_filesystem(&commit, count);
+    if (method == PLATFORM_SYNC_FILESYSTEM && mode != IO_DURABLE_EACH)
+        return sync_filesystem(&commit, count);
     if (method == PLATFORM_SYNC_IN_MEMORY) return sync_each(sync_file_at, &commit, count, 1);
     if (slow && !many) return sync_each(sync_file_at, &commit, count, count);
     /* Only a hint that starts all write-back together; it consumes no error. */
@@ -280,10 +370,12 @@ static int sync_many(const struct io_file *first, const struct io_sync *parts, u
 int posix_sync_all(struct io *io, const struct io_sync *parts, uint32_t count)
 {
     if (syncs_are_off(io)) return 0;
+    if (count > 1 && platform_shares_flushes())
+        return flush_parts(parts, count, count <= SYNCFS_PARTS ? POSIX_SYNC_THREADS : THREADS_MAX);
     if (count <= SYNCFS_PARTS) return sync_each(sync_part_at, parts, count, POSIX_SYNC_THREADS);
     if (parts[0].file != NULL) return sync_many(parts[0].file, parts, count);
     struct stat info;
-    int fd = (int)PLATFORM_RETRY(open(parts[0].folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    int fd = open_directory(parts[0].folder);
     int error = fd >= 0 && fstat(fd, &info) == 0
                     ? sync_many(&(struct io_file){.fd = fd, .device = info.st_dev}, parts, count)
                     : sync_each(sync_part_at, parts, count, POSIX_SYNC_THREADS);

@@ -447,7 +447,7 @@ static void refuse(void *context, struct io_stream *stream, const struct io_addr
 static void test_no_descriptors(void **state)
 {
     struct rig *rig = *state;
-    static const struct io_accept_events events = {refuse};
+    static const struct io_accept_events events = {.accepted = refuse};
     int accepted = 0;
     void *context[] = {rig, &accepted};
     struct io_address address = {.host = "127.0.0.1"}, bound;
@@ -506,7 +506,7 @@ static void take(void *context, struct io_stream *stream, const struct io_addres
 static void test_peer_gone(void **state)
 {
     struct rig *rig = *state;
-    static const struct io_accept_events events = {take};
+    static const struct io_accept_events events = {.accepted = take};
     struct taken taken = {.rig = rig};
     struct io_address address = {.host = "127.0.0.1"}, bound;
     struct io_listener *listener;
@@ -539,7 +539,7 @@ static void test_peer_gone(void **state)
 static void test_refused(void **state)
 {
     struct rig *rig = *state;
-    static const struct io_accept_events accept_events = {refuse};
+    static const struct io_accept_events accept_events = {.accepted = refuse};
     static const struct io_stream_events events = {note_end};
     struct io_address address = {.host = "127.0.0.1"}, bound;
     struct io_listener *listener;

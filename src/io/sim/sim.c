@@ -365,6 +365,12 @@ static uint8_t sim_file_disk(struct io *io, const struct io_file *file)
     return io_path_disk(io, file->path);
 }
 
+static struct io_device *sim_device(struct io *io, const char *path)
+{
+    (void)path;
+    return &sim_shard_of(io)->node->device;
+}
+
 const struct io_backend sim_backend = {
     .now_ms = sim_now_ms,
     .now_us = sim_monotonic_us,
@@ -380,6 +386,7 @@ const struct io_backend sim_backend = {
     .close = sim_close,
     .files_max = sim_files_max,
     .file_disk = sim_file_disk,
+    .device = sim_device,
     .stat = sim_stat,
     .size = sim_size,
     .read = sim_read,

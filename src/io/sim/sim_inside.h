@@ -204,6 +204,7 @@ struct sim_node {
     struct list faults;
     bool writeback_failed;                 /* See sim_node_fail_writeback(). */
     uint32_t disk_delays_ms[IO_DISKS_MAX]; /* See sim_node_slow_disk(). */
+    struct io_device device;               /* Of all its directories. */
     uint32_t incarnation, shards_started;
     uint32_t ports;
     uint32_t files_max; /* Per shard; 0: opens are not limited. */

@@ -124,6 +124,7 @@ struct io *sim_node_start(struct sim_node *node)
     assert(!node->crashed);
     if (list_empty(&node->shards)) {
         node->incarnation++;
+        node->device = (struct io_device){0};
         node->shards_started = 0;
         if (node->off) /* A monotonic clock begins anew with the machine. */
             node->clock_ms = 1000 + (int64_t)sim_draw_below(node, SIM_SITE_CLOCK, 1000) -

@@ -661,10 +661,16 @@ bool sim_node_has_bytes_in_flight(const struct sim_node *node)
 
 /* ---- turns ----------------------------------------------------------------------------------- */
 
+static bool can_accept(const struct io_listener *listener)
+{
+    return !list_empty(&listener->backlog) &&
+           (listener->events->is_busy == NULL || !listener->events->is_busy(listener->context));
+}
+
 bool sim_streams_pending(struct sim_shard *shard)
 {
     list_foreach (at, &shard->listeners) {
-        if (!list_empty(&container_of(at, struct io_listener, link)->backlog)) return true;
+        if (can_accept(container_of(at, struct io_listener, link))) return true;
     }
     list_foreach (at, &shard->streams) {
         const struct io_stream *stream = container_of(at, struct io_stream, link);
@@ -679,7 +685,7 @@ static uint32_t accept_all(struct sim_shard *shard)
     list_foreach (at, &shard->listeners) {
         struct io_listener *listener = container_of(at, struct io_listener, link);
         for (uint32_t i = 0; i < IO_ACCEPTS_PER_TURN && !listener->closed &&
-                             !shard->node->crashed && !list_empty(&listener->backlog);
+                             !shard->node->crashed && can_accept(listener);
              i++) {
             struct io_stream *stream = container_of(listener->backlog.next, struct io_stream, link);
             list_remove(&stream->link);

@@ -127,7 +127,7 @@ static void store_accepted(void *context, struct io_stream *stream, const struct
 
 static void store_start(struct store *store)
 {
-    static const struct io_accept_events events = {store_accepted};
+    static const struct io_accept_events events = {.accepted = store_accepted};
     struct sim_node *node = store->node;
     *store =
         (struct store){.node = node, .write.done = store_written, .durable.done = store_durable};

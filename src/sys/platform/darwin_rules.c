@@ -5,10 +5,12 @@
  * in XNU, or the manual page. */
 #include "sys/platform/platform.h"
 
+#include <linux/magic.h>
 #include <netinet/in.h>
 #include <semaphore.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <sys/statfs.h>
 #include <sys/sysmacros.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -112,7 +114,10 @@ static void set_reuse(int fd, int on)
 
 /* SO_REUSEADDR does not let two sockets bind one address: in_pcbbind(). Linux allows that if both
  * have the option and neither listens, so a socket goes without it until listen(). It has it only
- * to bind beside connections in TIME_WAIT. */
+ * to bind beside connections in TIME_WAIT.
+ *
+ * The option does let a specific address overlap a wildcard. Linux can imitate that only if the
+ * other socket has SO_REUSEPORT. */
 WRAP(int, bind, int fd, const struct sockaddr *address, socklen_t size)
 {
     const struct sockaddr_un *local = (const struct sockaddr_un *)address;
@@ -124,7 +129,10 @@ WRAP(int, bind, int fd, const struct sockaddr *address, socklen_t size)
     if (__real_bind(fd, address, size) == 0) return 0;
     if (errno != EADDRINUSE || reuse == 0) return -1;
     set_reuse(fd, 1);
-    if (__real_bind(fd, address, size) != 0) return -1;
+    if (__real_bind(fd, address, size) != 0 &&
+        (setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &reuse, sizeof(reuse)) != 0 ||
+         __real_bind(fd, address, size) != 0))
+        return -1;
     set_reuse(fd, 0);
     return 0;
 }
@@ -151,6 +159,28 @@ static bool is_rejected(int fd)
            (isatty(fd) != 1 || status.st_rdev == makedev(5, 0));
 }
 
+/* A named pipe is reported only while it has bytes: filt_vnode_common(). */
+static bool is_ended_named_pipe(const struct pollfd *entry)
+{
+    struct stat status;
+    struct statfs system;
+    return entry->revents == POLLHUP && fstat(entry->fd, &status) == 0 &&
+           S_ISFIFO(status.st_mode) && fstatfs(entry->fd, &system) == 0 &&
+           system.f_type != PIPEFS_MAGIC;
+}
+
+/* Returns whether it has removed any. */
+static bool remove_ended_named_pipes(struct pollfd *fds, nfds_t count)
+{
+    bool removed = false;
+    for (nfds_t i = 0; i < count; i++) {
+        if (!is_ended_named_pipe(&fds[i])) continue;
+        fds[i].fd = -1;
+        removed = true;
+    }
+    return removed;
+}
+
 static short as_on_darwin(short events, short found)
 {
     if ((found & (POLLRDHUP | POLLHUP | POLLERR)) == 0) return found;
@@ -170,7 +200,11 @@ WRAP(int, poll, struct pollfd *fds, nfds_t count, int timeout_ms)
         asked[i].events =
             (short)((fds[i].events & POLLIN ? POLLIN | POLLRDHUP : 0) | (fds[i].events & POLLOUT));
     }
-    int ready = __real_poll(asked, count, timeout_ms) < 0 ? -1 : 0, error = errno;
+    int ready = 0;
+    do
+        ready = __real_poll(asked, count, timeout_ms) < 0 ? -1 : 0;
+    while (ready == 0 && remove_ended_named_pipes(asked, count));
+    int error = errno;
     for (nfds_t i = 0; i < count && ready >= 0; i++) {
         fds[i].revents |= as_on_darwin(fds[i].events, asked[i].revents);
         ready += fds[i].revents != 0;

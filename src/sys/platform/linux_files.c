@@ -1,14 +1,11 @@
 /* linux_files.c - what a sync guarantees on this kernel and file system, and the page cache. */
-#include "sys/platform/platform.h"
+#include "sys/platform/platform_inside.h"
 
 #include <fcntl.h>
-#include <limits.h>
 #include <linux/magic.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
-#include <sys/sysmacros.h>
-#include <sys/utsname.h>
 #include <sys/vfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -33,6 +30,11 @@ static int unless_denied(int result)
     return result;
 }
 
+bool platform_shares_flushes(void)
+{
+    return false;
+}
+
 int platform_sync_filesystem(int fd)
 {
     return unless_denied(syncfs(fd));
@@ -49,35 +51,22 @@ void platform_start_writeback(int fd, uint64_t offset, uint64_t size)
     (void)sync_file_range(fd, (off_t)offset, (off_t)size, SYNC_FILE_RANGE_WRITE);
 }
 
+void platform_disable_readahead(int fd)
+{
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
+}
+
+void platform_start_read(int fd, uint64_t offset, uint64_t size)
+{
+    (void)posix_fadvise(fd, (off_t)offset, (off_t)size, POSIX_FADV_WILLNEED);
+}
+
 int platform_await_writeback(int fd)
 {
     return unless_denied(sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE));
 }
 
 /* ---- file systems ---------------------------------------------------------------------------- */
-
-static bool kernel_at_least(const char *release)
-{
-    struct utsname system;
-    return uname(&system) == 0 && strverscmp(system.release, release) >= 0;
-}
-
-static bool ext4_has_journal(dev_t device)
-{
-    char path[PATH_MAX], target[PATH_MAX], first = 0;
-    (void)snprintf(path, sizeof(path), "/sys/dev/block/%u:%u", major(device), minor(device));
-    ssize_t size = readlink(path, target, sizeof(target) - 1);
-    if (size <= 0) return false;
-    target[size] = '\0';
-    const char *name = strrchr(target, '/');
-    if (name == NULL) return false;
-    (void)snprintf(path, sizeof(path), "/sys/fs/ext4/%.255s/journal_task", name + 1);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) return false;
-    size = read(fd, &first, 1); /* A process id, or "<none>". */
-    close(fd);
-    return size == 1 && first >= '0' && first <= '9';
-}
 
 static uint32_t filesystem_type(int fd)
 {
@@ -91,27 +80,14 @@ enum platform_sync_method platform_sync_method(int fd, dev_t device)
     uint32_t type = filesystem_type(fd);
     if (type == TMPFS_MAGIC || type == RAMFS_MAGIC) return PLATFORM_SYNC_IN_MEMORY;
     /* syncfs reports write-back errors since Linux 5.8, and a failed journal commit since 5.17. */
-    if (!kernel_at_least("5.17")) return PLATFORM_SYNC_EACH_FILE;
+    if (!platform_kernel_at_least("5.17")) return PLATFORM_SYNC_EACH_FILE;
     if (type == XFS_SUPER_MAGIC) return PLATFORM_SYNC_FILESYSTEM;
     if (type != EXT4_SUPER_MAGIC) return PLATFORM_SYNC_EACH_FILE;
-    if (ext4_has_journal(device)) return PLATFORM_SYNC_FILESYSTEM;
+    if (platform_ext4_has_journal(device)) return PLATFORM_SYNC_FILESYSTEM;
     /* Without a journal, syncfs writes the inode tables after it has flushed the device's cache,
      * and another caller can consume their error. A later fdatasync flushes the cache again, but
      * older kernels skip that for a clean file. */
-    return kernel_at_least("6.6") ? PLATFORM_SYNC_BOTH : PLATFORM_SYNC_EACH_FILE;
-}
-
-enum platform_journal platform_filesystem_journal(const char *path)
-{
-    struct statfs system;
-    struct stat info;
-    if (statfs(path, &system) != 0) return PLATFORM_JOURNAL_UNKNOWN;
-    uint32_t type = (uint32_t)system.f_type;
-    if (type == XFS_SUPER_MAGIC) return PLATFORM_JOURNAL_PRESENT;
-    if (type != EXT4_SUPER_MAGIC || stat(path, &info) != 0) return PLATFORM_JOURNAL_UNKNOWN;
-    if (ext4_has_journal(info.st_dev)) return PLATFORM_JOURNAL_PRESENT;
-    /* An older kernel may not flush the device's cache after a write that changed no metadata. */
-    return kernel_at_least("6.6") ? PLATFORM_JOURNAL_NONE : PLATFORM_JOURNAL_UNKNOWN;
+    return platform_kernel_at_least("6.6") ? PLATFORM_SYNC_BOTH : PLATFORM_SYNC_EACH_FILE;
 }
 
 #define WANT_MOUNT_ID 0x1000u /* STATX_MNT_ID */

@@ -135,6 +135,12 @@ bool platform_peer_has_closed(int fd)
     return poll(&(struct pollfd){fd, POLLRDHUP, 0}, 1, 0) > 0;
 }
 
+int platform_bind(int fd, const struct sockaddr *address, socklen_t size)
+{
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) != 0) return -1;
+    return bind(fd, address, size);
+}
+
 /* Sockets with SO_REUSEADDR can share an address as long as only one of them listens. */
 void platform_offer_port(int fd)
 {

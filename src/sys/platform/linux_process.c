@@ -13,7 +13,11 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "sys/clock.h"
+
 #define KERNEL_CPUS_MAX 8192
+
+const clockid_t platform_awake_clock = CLOCK_MONOTONIC;
 
 const struct platform_directories platform_directories = {.processes = "/proc",
                                                           .descriptors = "/proc/self/fd",

@@ -29,8 +29,8 @@
 
 /* ---- waiting and waking ---------------------------------------------------------------------- */
 
-/* As poll(), also for terminals. Input that has ended is reported as POLLIN, POLLHUP or both. An
- * entry without events may report nothing, not even an error. */
+/* As poll(), also for terminals and named pipes. Input that has ended is reported as POLLIN,
+ * POLLHUP or both. An entry without events may report nothing, not even an error. */
 int platform_poll(struct pollfd *fds, nfds_t count, int timeout_ms);
 
 /* Ends the wait of another thread. `fd` is readable from the first platform_waker_wake() on. */
@@ -118,6 +118,10 @@ int platform_socket(int family, int type, enum platform_mode mode);
 /* Two connected stream sockets. */
 MUST_USE bool platform_socket_pair(int ends[2], enum platform_mode mode);
 
+/* As bind(), for a TCP socket that will listen. Connections in TIME_WAIT are no obstacle.
+ * EADDRINUSE: another socket listens there, even if only one of the two addresses is a wildcard. */
+MUST_USE int platform_bind(int fd, const struct sockaddr *address, socklen_t size);
+
 /* As accept(). `peer` may be NULL. */
 int platform_accept(int listener, struct sockaddr *peer, socklen_t *size, enum platform_mode mode);
 
@@ -143,6 +147,13 @@ void platform_offer_port(int fd);
 int platform_sync_file(int fd);
 int platform_sync_directory(int fd);
 
+/* Whether each of those flushes the whole device, so that several files should share one. */
+bool platform_shares_flushes(void);
+
+/* Writes a file or a directory to its device, and reports write errors. It is durable once a later
+ * sync of another one with the same st_dev has succeeded. It repeats after EINTR. */
+int platform_write_to_device(int fd);
+
 /* What a sync of the whole file system is good for. */
 enum platform_sync_method {
     PLATFORM_SYNC_EACH_FILE,  /* Nothing, or that cannot be determined. */
@@ -163,11 +174,16 @@ bool platform_can_sync_filesystem(void);
 /* A hint to begin writing a range; a `size` of 0 is the rest of the file. It consumes no error. */
 void platform_start_writeback(int fd, uint64_t offset, uint64_t size);
 
+/* Hints: read only what is asked for through this descriptor; begin reading a range. */
+void platform_disable_readahead(int fd);
+void platform_start_read(int fd, uint64_t offset, uint64_t size);
+
 /* Waits for the writes in progress and reports their error, without a flush of the device.
  * ENOSYS as above. */
 int platform_await_writeback(int fd);
 
-/* Whether the file system of `path` is known to have a journal, or known to have none. */
+/* Whether the file system of `path` is known to have a journal, or known to have none. The
+ * checkpoints of APFS count as a journal. */
 enum platform_journal { PLATFORM_JOURNAL_UNKNOWN, PLATFORM_JOURNAL_NONE, PLATFORM_JOURNAL_PRESENT };
 enum platform_journal platform_filesystem_journal(const char *path);
 

@@ -84,13 +84,12 @@ static void a_reset_and_a_refusal_are_hangups(void **state)
     close(ends[0]);
 
     struct sockaddr_in address;
-    int silent = bind_free_port(&address);
+    platform_offer_port(bind_free_port(&address));
     int fd = platform_socket(AF_INET, SOCK_STREAM, PLATFORM_NONBLOCKING);
     assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof(address)), -1);
     assert_true(await_ready(fd, PLATFORM_WRITABLE) & PLATFORM_HANGUP);
     assert_true(await_ready(fd, PLATFORM_READABLE | PLATFORM_WRITABLE) & PLATFORM_HANGUP);
     close(fd);
-    close(silent);
 }
 
 static void a_poller_follows_changes_and_wakes(void **state)
@@ -149,6 +148,54 @@ static void a_listener_gets_an_offered_port(void **state)
     close(fd);
 }
 
+/* SO_REUSEPORT lets darwin_rules.c imitate the overlap. */
+static void a_port_is_refused_until_its_listener_closes(void **state)
+{
+    for (int wildcard_first = 0; wildcard_first < 2; wildcard_first++) {
+        struct sockaddr_in address = {.sin_family = AF_INET};
+        struct sockaddr *any = (struct sockaddr *)&address;
+        socklen_t size = sizeof(address);
+        int other = platform_socket(AF_INET, SOCK_STREAM, PLATFORM_BLOCKING);
+        address.sin_addr.s_addr = htonl(wildcard_first ? INADDR_ANY : INADDR_LOOPBACK);
+        assert_int_equal(setsockopt(other, SOL_SOCKET, SO_REUSEPORT, &(int){1}, sizeof(int)), 0);
+        assert_int_equal(platform_bind(other, any, size), 0);
+        assert_int_equal(listen(other, 4), 0);
+        assert_int_equal(getsockname(other, any, &size), 0);
+
+        int client = platform_socket(AF_INET, SOCK_STREAM, PLATFORM_BLOCKING);
+        address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+        assert_int_equal(connect(client, any, size), 0);
+        close(platform_accept(other, NULL, NULL, PLATFORM_BLOCKING)); /* It stays in TIME_WAIT. */
+        close(client);
+
+        int fd = platform_socket(AF_INET, SOCK_STREAM, PLATFORM_BLOCKING);
+        address.sin_addr.s_addr = htonl(wildcard_first ? INADDR_LOOPBACK : INADDR_ANY);
+        assert_int_equal(platform_bind(fd, any, size), -1);
+        assert_int_equal(errno, EADDRINUSE);
+        close(other);
+        address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+        assert_int_equal(platform_bind(fd, any, size), 0);
+        close(fd);
+    }
+}
+
+static void the_end_of_a_named_pipe_is_reported(void **state)
+{
+    char directory[] = "/tmp/dohle-platform-XXXXXX", path[64];
+    assert_non_null(mkdtemp(directory));
+    (void)snprintf(path, sizeof(path), "%s/pipe", directory);
+    assert_int_equal(mkfifo(path, 0600), 0);
+    struct pollfd input = {open(path, O_RDONLY | O_NONBLOCK), POLLIN, 0};
+    int output = open(path, O_WRONLY);
+    assert_int_equal(unlink(path), 0);
+    assert_int_equal(rmdir(directory), 0);
+    assert_int_equal(platform_poll(&input, 1, 0), 0);
+    close(output);
+    assert_int_equal(platform_poll(&input, 1, PATIENCE_MS), 1);
+    assert_int_equal(read(input.fd, path, 1), 0);
+    close(input.fd);
+}
+
 static void *post_from_a_deep_stack(void *semaphore)
 {
     volatile uint8_t frame[1u << 20];
@@ -191,6 +238,28 @@ static void a_lock_excludes_other_descriptors(void **state)
     close(first);
     assert_true(platform_lock_file(second));
     close(second);
+}
+
+static void files_and_directories_can_share_a_flush(void **state)
+{
+    char directory[] = "/tmp/dohle-platform-XXXXXX", path[64];
+    assert_non_null(mkdtemp(directory));
+    (void)snprintf(path, sizeof(path), "%s/file", directory);
+    int file = open(path, O_WRONLY | O_CREAT, 0600), names = open(directory, O_RDONLY);
+    assert_int_equal(write(file, "x", 1), 1);
+    assert_int_equal(platform_write_to_device(names), 0);
+    assert_int_equal(platform_sync_file(file), 0);
+    assert_int_equal(platform_write_to_device(file), 0);
+#ifdef __APPLE__
+    assert_int_equal(platform_filesystem_journal(directory), PLATFORM_JOURNAL_PRESENT);
+    assert_int_not_equal(fcntl(names, F_FULLFSYNC), -1);
+#endif
+    assert_int_equal(unlink(path), 0);
+    assert_int_equal(rmdir(directory), 0);
+    assert_int_equal(platform_sync_directory(names), 0);
+    close(file);
+    close(names);
+    assert_int_equal(platform_write_to_device(file), -1);
 }
 
 static pid_t start_shell(const char *script, struct platform_launch launch)
@@ -263,8 +332,11 @@ int main(void)
         cmocka_unit_test(a_poller_follows_changes_and_wakes),
         cmocka_unit_test(a_device_can_be_polled),
         cmocka_unit_test(a_listener_gets_an_offered_port),
+        cmocka_unit_test(a_port_is_refused_until_its_listener_closes),
+        cmocka_unit_test(the_end_of_a_named_pipe_is_reported),
         cmocka_unit_test(a_semaphore_counts_and_times_out),
         cmocka_unit_test(a_lock_excludes_other_descriptors),
+        cmocka_unit_test(files_and_directories_can_share_a_flush),
         cmocka_unit_test(an_attribute_is_read_back_if_it_was_set),
         cmocka_unit_test(a_child_gets_only_what_it_is_given),
         cmocka_unit_test(a_child_can_be_paused_and_ended),

@@ -9,6 +9,11 @@ static int fail(int error)
     return -1;
 }
 
+bool platform_shares_flushes(void)
+{
+    return true;
+}
+
 enum platform_sync_method platform_sync_method(int fd, dev_t device)
 {
     return PLATFORM_SYNC_EACH_FILE;
@@ -28,14 +33,17 @@ void platform_start_writeback(int fd, uint64_t offset, uint64_t size)
 {
 }
 
+void platform_disable_readahead(int fd)
+{
+}
+
+void platform_start_read(int fd, uint64_t offset, uint64_t size)
+{
+}
+
 int platform_await_writeback(int fd)
 {
     return fail(ENOSYS);
-}
-
-enum platform_journal platform_filesystem_journal(const char *path)
-{
-    return PLATFORM_JOURNAL_UNKNOWN;
 }
 
 bool platform_ignores_syncs(int fd)

@@ -2,13 +2,18 @@
  *
  * Darwin's poll() differs from Linux's. It reports nothing for an entry without events. It reports
  * POLLHUP, and then no POLLOUT, as soon as the peer has closed its sending side. It rejects some
- * character devices, such as /dev/tty and /dev/null, with POLLNVAL. */
+ * character devices, such as /dev/tty and /dev/null, with POLLNVAL. It never reports the end of a
+ * named pipe. */
 #include "sys/platform/platform_inside.h"
 
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/select.h>
 #include <unistd.h>
+
+#define PROBE_TIMEOUT_MS 500
 
 /* Takes a new descriptor or -1, and returns it with these properties, or -1. */
 static int configure(int fd, enum platform_mode mode)
@@ -94,7 +99,8 @@ static bool is_half_closed(const struct pollfd *entry)
            getpeername(entry->fd, (struct sockaddr *)&peer, &size) == 0;
 }
 
-int platform_poll(struct pollfd *fds, nfds_t count, int timeout_ms)
+/* For all but named pipes. */
+static int poll_corrected(struct pollfd *fds, nfds_t count, int timeout_ms)
 {
     int ready = poll(fds, count, timeout_ms);
     if (ready <= 0) return ready;
@@ -108,6 +114,31 @@ int platform_poll(struct pollfd *fds, nfds_t count, int timeout_ms)
         struct pollfd output = {fds[i].fd, (short)(fds[i].events & POLLOUT), 0};
         if (output.events != 0) (void)poll(&output, 1, 0);
         fds[i].revents = (short)(POLLIN | output.revents);
+    }
+    return ready;
+}
+
+/* Whether one is a pipe to read, and select() can take them all. POSIX cannot tell whether a pipe
+ * has a name. */
+static bool reads_pipe(const struct pollfd *fds, nfds_t count)
+{
+    bool found = false;
+    for (nfds_t i = 0; i < count; i++) {
+        struct stat status;
+        if (fds[i].fd < 0) continue;
+        if (fds[i].fd >= FD_SETSIZE || fstat(fds[i].fd, &status) != 0) return false;
+        found = found || ((fds[i].events & POLLIN) != 0 && S_ISFIFO(status.st_mode));
+    }
+    return found;
+}
+
+int platform_poll(struct pollfd *fds, nfds_t count, int timeout_ms)
+{
+    if (!reads_pipe(fds, count)) return poll_corrected(fds, count, timeout_ms);
+    int ready = poll_by_select(fds, count, timeout_ms);
+    for (nfds_t i = 0; ready > 0 && i < count; i++) { /* Only poll() reports hangups and errors. */
+        struct pollfd entry = fds[i];
+        if (entry.revents != 0 && poll_corrected(&entry, 1, 0) > 0) fds[i].revents = entry.revents;
     }
     return ready;
 }
@@ -193,7 +224,7 @@ int platform_poller_wait(struct platform_poller *poller,
                          int timeout_ms,
                          struct platform_event events[PLATFORM_EVENTS_MAX])
 {
-    if (platform_poll(poller->fds, (nfds_t)poller->count, timeout_ms) <= 0) return 0;
+    if (poll_corrected(poller->fds, (nfds_t)poller->count, timeout_ms) <= 0) return 0;
     int found = 0;
     for (int i = 0; i < poller->count && found < PLATFORM_EVENTS_MAX; i++) {
         int fd = poller->next % poller->count;
@@ -224,14 +255,24 @@ bool platform_socket_pair(int ends[2], enum platform_mode mode)
     return socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0 && configure_pair(ends, mode);
 }
 
+/* Darwin may return a connection that was reset while it waited, with an empty address. */
 int platform_accept(int listener, struct sockaddr *peer, socklen_t *size, enum platform_mode mode)
 {
-    return configure(accept(listener, peer, size), mode);
+    int fd = accept(listener, peer, size);
+    if (fd < 0 || peer == NULL || *size > 0) return configure(fd, mode);
+    close(fd);
+    errno = ECONNABORTED;
+    return -1;
 }
 
+/* Darwin reports ENOBUFS while the kernel is short of buffers, and EPROTOTYPE while it tears the
+ * connection down. */
 ssize_t platform_send(int fd, const struct iovec *iov, uint32_t count, bool more)
 {
-    return platform_send_flags(fd, iov, count, 0);
+    ssize_t sent = platform_send_flags(fd, iov, count, 0);
+    if (sent < 0 && errno == ENOBUFS) errno = EAGAIN;
+    if (sent < 0 && errno == EPROTOTYPE) errno = ECONNRESET;
+    return sent;
 }
 
 ssize_t platform_send_file(int fd, int file_fd, uint64_t offset, size_t size)
@@ -244,6 +285,45 @@ bool platform_peer_has_closed(int fd)
 {
     struct pollfd entry = {fd, POLLIN, 0};
     return poll(&entry, 1, 0) > 0 && (entry.revents & (POLLHUP | POLLERR | POLLNVAL)) != 0;
+}
+
+/* Whether a connection to this address of the machine succeeds. A wildcard stands for loopback. */
+static bool has_listener(const struct sockaddr *address, socklen_t size)
+{
+    union {
+        struct sockaddr any;
+        struct sockaddr_in four;
+        struct sockaddr_in6 six;
+    } to = {0};
+    memcpy(&to, address, MIN((size_t)size, sizeof(to)));
+    if (to.any.sa_family == AF_INET && to.four.sin_addr.s_addr == htonl(INADDR_ANY))
+        to.four.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    if (to.any.sa_family == AF_INET6 && IN6_IS_ADDR_UNSPECIFIED(&to.six.sin6_addr)) {
+        struct sockaddr_in four = {.sin_family = AF_INET, .sin_port = to.six.sin6_port};
+        if (has_listener((struct sockaddr *)&four, sizeof(four))) return true;
+        to.six.sin6_addr = in6addr_loopback;
+    }
+    int fd = platform_socket(to.any.sa_family, SOCK_STREAM, PLATFORM_NONBLOCKING);
+    if (fd < 0) return false;
+    if (connect(fd, &to.any, size) != 0 && errno == EINPROGRESS)
+        (void)PLATFORM_RETRY(poll(&(struct pollfd){fd, POLLOUT, 0}, 1, PROBE_TIMEOUT_MS));
+    bool connected = getpeername(fd, &to.any, &(socklen_t){sizeof(to)}) == 0;
+    close(fd);
+    return connected;
+}
+
+/* On Darwin, SO_REUSEADDR also lets a specific address overlap a wildcard, and take its clients. So
+ * the option is set only if the address is in use and nothing listens there. */
+int platform_bind(int fd, const struct sockaddr *address, socklen_t size)
+{
+    if (bind(fd, address, size) == 0) return 0;
+    if (errno != EADDRINUSE) return -1;
+    if (has_listener(address, size)) {
+        errno = EADDRINUSE;
+        return -1;
+    }
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) != 0) return -1;
+    return bind(fd, address, size);
 }
 
 /* Darwin would need SO_REUSEPORT on both sockets. Even then it does not refuse connections to a

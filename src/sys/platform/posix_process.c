@@ -18,6 +18,13 @@
 /* Darwin's OPEN_MAX. poll() takes no more entries, and setrlimit() may refuse a higher limit. */
 #define DESCRIPTORS_MAX 10240u
 
+/* Darwin's CLOCK_MONOTONIC counts sleep. On Linux, the raw clock lets a test tell the two apart. */
+#ifdef __APPLE__
+const clockid_t platform_awake_clock = CLOCK_UPTIME_RAW;
+#else
+const clockid_t platform_awake_clock = CLOCK_MONOTONIC_RAW;
+#endif
+
 const struct platform_directories platform_directories = {.descriptors = "/dev/fd"};
 
 /* ---- threads --------------------------------------------------------------------------------- */

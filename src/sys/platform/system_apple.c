@@ -7,6 +7,8 @@
 #include <libproc.h>
 #include <mach-o/dyld.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
 #include <unistd.h>
 
 /* fsync() leaves the data in the device's cache. Network file systems have nothing stronger. */
@@ -23,6 +25,28 @@ int platform_sync_directory(int fd)
     int result = platform_sync_file(fd);
     if (result != 0 && errno == ENOTSUP) errno = EOPNOTSUPP; /* They differ here. */
     return result;
+}
+
+static bool is_apfs(const struct statfs *system)
+{
+    return strcmp(system->f_fstypename, "apfs") == 0;
+}
+
+/* On APFS and HFS+, F_FULLFSYNC covers every earlier fsync() on the device: fcntl(2). A file server
+ * may flush only the one file. */
+int platform_write_to_device(int fd)
+{
+    struct statfs system;
+    if (fstatfs(fd, &system) == 0 && (is_apfs(&system) || strcmp(system.f_fstypename, "hfs") == 0))
+        return (int)PLATFORM_RETRY(fsync(fd));
+    return platform_sync_directory(fd); /* It takes files too. */
+}
+
+enum platform_journal platform_filesystem_journal(const char *path)
+{
+    struct statfs system;
+    bool known = statfs(path, &system) == 0 && is_apfs(&system);
+    return known ? PLATFORM_JOURNAL_PRESENT : PLATFORM_JOURNAL_UNKNOWN;
 }
 
 struct timespec platform_modified_time(const struct stat *status)

@@ -1,8 +1,14 @@
 /* system_linux.c - the counterpart of system_apple.c. Both implementations use it on Linux. */
 #include "sys/platform/platform_inside.h"
 
+#include <fcntl.h>
+#include <linux/magic.h>
 #include <stdlib.h>
 #include <sys/auxv.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
+#include <sys/utsname.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #define OWN_PROGRAM "/proc/self/exe"
@@ -15,6 +21,49 @@ int platform_sync_file(int fd)
 int platform_sync_directory(int fd)
 {
     return (int)PLATFORM_RETRY(fsync(fd));
+}
+
+/* Only the POSIX build calls this. Linux cannot write a file's metadata without a flush, so this is
+ * a full sync. It bypasses libc's fsync(), which stands for F_FULLFSYNC in that build's tests. */
+int platform_write_to_device(int fd)
+{
+    return (int)PLATFORM_RETRY(syscall(SYS_fsync, fd));
+}
+
+bool platform_kernel_at_least(const char *release)
+{
+    struct utsname system;
+    return uname(&system) == 0 && strverscmp(system.release, release) >= 0;
+}
+
+bool platform_ext4_has_journal(dev_t device)
+{
+    char path[PATH_MAX], target[PATH_MAX], first = 0;
+    (void)snprintf(path, sizeof(path), "/sys/dev/block/%u:%u", major(device), minor(device));
+    ssize_t size = readlink(path, target, sizeof(target) - 1);
+    if (size <= 0) return false;
+    target[size] = '\0';
+    const char *name = strrchr(target, '/');
+    if (name == NULL) return false;
+    (void)snprintf(path, sizeof(path), "/sys/fs/ext4/%.255s/journal_task", name + 1);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return false;
+    size = read(fd, &first, 1); /* A process id, or "<none>". */
+    close(fd);
+    return size == 1 && first >= '0' && first <= '9';
+}
+
+enum platform_journal platform_filesystem_journal(const char *path)
+{
+    struct statfs system;
+    struct stat info;
+    if (statfs(path, &system) != 0) return PLATFORM_JOURNAL_UNKNOWN;
+    uint32_t type = (uint32_t)system.f_type;
+    if (type == XFS_SUPER_MAGIC) return PLATFORM_JOURNAL_PRESENT;
+    if (type != EXT4_SUPER_MAGIC || stat(path, &info) != 0) return PLATFORM_JOURNAL_UNKNOWN;
+    if (platform_ext4_has_journal(info.st_dev)) return PLATFORM_JOURNAL_PRESENT;
+    /* An older kernel may not flush the device's cache after a write that changed no metadata. */
+    return platform_kernel_at_least("6.6") ? PLATFORM_JOURNAL_NONE : PLATFORM_JOURNAL_UNKNOWN;
 }
 
 struct timespec platform_modified_time(const struct stat *status)

@@ -5,7 +5,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
+
+#include "sys/clock.h"
 
 int object_fail(struct io_object_call *call, int error, const char *format, ...)
 {
@@ -31,7 +32,5 @@ int object_add_entry(struct io_object_call *call, const struct io_object_entry *
 
 int64_t object_now_ms(void)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    return clock_now_ms();
 }

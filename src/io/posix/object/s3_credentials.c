@@ -8,9 +8,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <json-c/json.h>
-#include <openssl/crypto.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "io/posix/object/s3_profile.h"
 #include "io/posix/object/s3_text.h"
@@ -18,14 +16,10 @@
 #include "sys/properties.h"
 #include "sys/say.h"
 
-#define FILE_BYTES_MAX     (1024u * 1024)
-#define RENEW_BEFORE_MS    300000 /* Or when half of the lifetime is left, if that is later. */
-#define RECHECK_MS         1000   /* Files are read again, and failures retried, after this time. */
-#define EXPIRED_RECHECK_MS 30000  /* If new credentials had already expired. */
-#define BACKOFF_MS         40 /* Doubles. Less than a request's, so that each attempt asks again. */
-#define TIMEOUT_MS         10000
-#define NOT_CONFIGURED     1
-#define INCOMPLETE         2 /* The call's error says what is missing. */
+#define FILE_BYTES_MAX (1024u * 1024)
+#define TIMEOUT_MS     10000
+#define NOT_CONFIGURED 1
+#define INCOMPLETE     2 /* The call's error says what is missing. */
 
 struct lookup {
     const struct io_s3_config *config;
@@ -36,13 +30,6 @@ struct lookup {
     struct s3_credentials *out;
     struct s3_profile *profile; /* Zeroed until a source needs it. */
 };
-
-static int64_t wall_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
 
 static bool is_printable(const char *text)
 {
@@ -402,85 +389,13 @@ static int look_up(const struct lookup *l)
         "no S3 credentials: set dohle.tier.s3.access.key.id and dohle.tier.s3.secret.access.key, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; on EC2, set dohle.tier.s3.instance.metadata.enable=true");
 }
 
-/* ---- the cache ------------------------------------------------------------------------------- */
-
-void s3_credentials_init(struct s3_credential_cache *cache, const struct io_s3_config *config)
-{
-    *cache = (struct s3_credential_cache){.config = config};
-    pthread_mutex_init(&cache->lock, NULL);
-}
-
-void s3_credentials_destroy(struct s3_credential_cache *cache)
-{
-    OPENSSL_cleanse(&cache->current, sizeof(cache->current));
-    pthread_mutex_destroy(&cache->lock);
-}
-
-/* Called with the lock, which it releases meanwhile. A failure keeps the old credentials. */
-static int renew(struct s3_credential_cache *cache, const struct lookup *l)
-{
-    cache->renewing = true;
-    pthread_mutex_unlock(&cache->lock);
-    l->out->expires_wall_ms = 0;
-    int result = look_up(l);
-    int64_t left_ms = l->out->expires_wall_ms == 0 ? 0 : l->out->expires_wall_ms - wall_ms();
-    pthread_mutex_lock(&cache->lock);
-    cache->renewing = false;
-    if (result == -ECANCELED) return result; /* That says nothing about the source. */
-    cache->result = result;
-    bool temporary = result == -EIO || result == -ETIMEDOUT;
-    int64_t backoff_ms = MAX(2 * cache->backoff_ms, BACKOFF_MS);
-    cache->backoff_ms = temporary ? MIN(backoff_ms, RECHECK_MS) : 0;
-    cache->renew_ms = object_now_ms() + (temporary ? cache->backoff_ms : RECHECK_MS);
-    memcpy(cache->error, l->call->error, sizeof(cache->error));
-    if (result == 0) cache->current = *l->out;
-    if (result == 0 && left_ms > 0)
-        cache->renew_ms = object_now_ms() + left_ms - MIN(left_ms / 2, RENEW_BEFORE_MS);
-    if (result == 0 && left_ms < 0) cache->renew_ms = object_now_ms() + EXPIRED_RECHECK_MS;
-    return result;
-}
-
-/* The store decides whether credentials have expired. During an outage of its credential service,
- * Amazon keeps handing out and accepting credentials past their stated time. */
-static bool is_usable(const struct s3_credentials *credentials)
-{
-    return credentials->id[0] != '\0';
-}
-
-int s3_credentials_get(struct s3_credential_cache *cache,
-                       const char *region,
-                       struct s3_http *http,
-                       struct io_object_call *call,
-                       struct s3_credentials *out)
+int s3_credentials_find(const struct io_s3_config *config,
+                        const char *region,
+                        struct s3_http *http,
+                        struct io_object_call *call,
+                        struct s3_credentials *out)
 {
     struct s3_profile profile = {0};
-    struct lookup l = {cache->config, region, http, s3_http_arena(http), call, out, &profile};
-    int result = 0;
-    pthread_mutex_lock(&cache->lock);
-    while (result == 0 && cache->renewing && !is_usable(&cache->current)) {
-        pthread_mutex_unlock(&cache->lock);
-        result = s3_pause(call, 5);
-        pthread_mutex_lock(&cache->lock);
-    }
-    bool rejected = cache->result == 0 && !is_usable(&cache->current);
-    if (result != 0) {
-        (void)object_fail(call, result, "the request ended while it waited for credentials");
-    } else if (!cache->renewing && (rejected || object_now_ms() >= cache->renew_ms) &&
-               renew(cache, &l) == -ECANCELED) {
-        result = -ECANCELED;
-    } else if (cache->result == 0 || is_usable(&cache->current)) {
-        *out = cache->current;
-    } else {
-        result = object_fail(call, cache->result, "%s", cache->error);
-    }
-    pthread_mutex_unlock(&cache->lock);
-    return result;
-}
-
-void s3_credentials_reject(struct s3_credential_cache *cache, const struct s3_credentials *used)
-{
-    pthread_mutex_lock(&cache->lock);
-    if (strcmp(cache->current.id, used->id) == 0 && strcmp(cache->current.token, used->token) == 0)
-        cache->current.id[0] = '\0';
-    pthread_mutex_unlock(&cache->lock);
+    return look_up(
+        &(struct lookup){config, region, http, s3_http_arena(http), call, out, &profile});
 }

@@ -4,9 +4,11 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <openssl/crypto.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "io/posix/object/s3_credential_cache.h"
 #include "io/posix/object/s3_library.h"
 #include "io/posix/object/s3_profile.h"
 #include "io/posix/object/s3_sign.h"
@@ -27,7 +29,7 @@ struct s3 {
     struct s3_variant variant;
     atomic_bool reached; /* A request has succeeded. */
     const char *ca_file;
-    struct s3_credential_cache credentials;
+    struct s3_credential_cache *credentials;
     bool region_given;    /* Else it is learned from the store. */
     pthread_mutex_t lock; /* Guards `region`. */
     char region[REGION_BYTES];
@@ -82,7 +84,6 @@ int s3_open(const struct io_s3_config *config, struct s3 **out, char error[IO_OB
                        : s3_profile_endpoint(&s3->profile, "s3", "AWS_ENDPOINT_URL_S3");
     s3->ca_file = config->ca_file != NULL ? config->ca_file : s3_default_ca_file(&s3->arena);
     s3->variant = s3_profile_variant(&s3->profile);
-    s3_credentials_init(&s3->credentials, config);
     pthread_mutex_init(&s3->lock, NULL);
     const char *subject = "the region in AWS_REGION or the AWS profile";
     problem = choose_region(s3);
@@ -96,6 +97,11 @@ int s3_open(const struct io_s3_config *config, struct s3 **out, char error[IO_OB
     }
     if (s3->arena.failed) problem = "could not be read: out of memory";
     if (problem == NULL) {
+        s3->credentials = s3_credential_cache_open(config, s3->region);
+        subject = "the S3 credentials";
+        problem = "could not be read: out of memory";
+    }
+    if (s3->credentials != NULL) {
         *out = s3;
         return 0;
     }
@@ -107,7 +113,7 @@ int s3_open(const struct io_s3_config *config, struct s3 **out, char error[IO_OB
 void s3_close(struct s3 *s3)
 {
     if (s3 == NULL) return;
-    s3_credentials_destroy(&s3->credentials);
+    s3_credential_cache_close(s3->credentials);
     pthread_mutex_destroy(&s3->lock);
     arena_free(&s3->arena);
     free(s3);
@@ -318,7 +324,7 @@ static int store_error(struct attempt *a)
     /* MinIO forgets temporary credentials when they expire. */
     if (is_one_of(code, expired) ||
         (strcmp(code, "InvalidAccessKeyId") == 0 && a->credentials.expires_wall_ms != 0)) {
-        s3_credentials_reject(&a->s3->credentials, &a->credentials);
+        s3_credential_cache_reject(a->s3->credentials, &a->credentials);
         a->retry = RETRY_BRIEFLY;
         error = -EACCES;
     } else if ((status >= 500 && status != 501) || status == 408 || status == 429 ||
@@ -385,8 +391,7 @@ static int attempt_once(struct attempt *a)
     pthread_mutex_unlock(&a->s3->lock);
     a->retry = RETRY_NEVER;
     a->response->http.retry_after_ms = 0;
-    int error =
-        s3_credentials_get(&a->s3->credentials, a->region, a->http, a->call, &a->credentials);
+    int error = s3_credential_cache_read(a->s3->credentials, a->region, a->call, &a->credentials);
     if (error == 0) error = exchange(a);
     if (error == 0) return interpret(a);
     if (error == -EIO || error == -ETIMEDOUT)
