@@ -119,6 +119,56 @@ static void a_timed_checkpoint_flushes_a_few_segments_at_a_time(void **state)
     fixture_free(f);
 }
 
+/* Two of these writes fill a commit, and eight the ring. */
+static void append_to_each(struct rig *rig, struct log *logs[PARTITIONS], size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        rig_append(rig, logs[i], &(struct rig_batch){.count = 1, .value_bytes = 3500});
+}
+
+static void a_write_that_does_not_fit_waits_for_the_next_commit(void **state)
+{
+    (void)state;
+    for (int scarce = 0; scarce < 2; scarce++) { /* Then it also waits for a checkpoint. */
+        struct fixture *f = fixture_new(false);
+        struct log *logs[PARTITIONS];
+        size_t count = scarce ? PARTITIONS : 6;
+        add_partitions(f, logs);
+        sim_node_slow_disk(f->run.node, 0, 100);
+        f->run.log->directory->device->scarce_until_ms = scarce ? INT64_MAX : 0;
+        append_to_each(f->run.rig, logs, count);
+        rig_settle(f->run.rig);
+        for (size_t i = 0; i < count; i++) {
+            assert_int_equal(log_end_durable(logs[i]), 2);
+            assert_int_equal(logs[i]->segments[0]->journal.added_end, 2);
+        }
+        expect_partitions_after_a_power_cut(f);
+        fixture_free(f);
+    }
+}
+
+static void no_write_waits_for_a_stalled_journal(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct rig *rig = f->run.rig;
+    struct log *logs[PARTITIONS];
+    add_partitions(f, logs);
+    sim_node_slow_disk(f->run.node, 0, 5000);
+    append_to_each(rig, logs, PARTITIONS);
+    for (int64_t until_ms = io_now_ms(rig->io) + 500; io_now_ms(rig->io) < until_ms;)
+        rig_turn(rig);
+    assert_true(f->run.log->directory->unwritten_bytes > 0);
+    logs_dir_judge(rig->logs, 0, 0, true);
+    rig_turn(rig);
+    assert_int_equal(f->run.log->directory->unwritten_bytes, 0);
+    for (size_t i = 0; i < PARTITIONS; i++)
+        assert_int_equal(log_end_durable(logs[i]), 1);
+    rig_settle(rig);
+    expect_partitions_after_a_power_cut(f);
+    fixture_free(f);
+}
+
 static void a_large_write_skips_the_journal(void **state)
 {
     (void)state;
@@ -624,6 +674,8 @@ int main(void)
         cmocka_unit_test(records_that_only_the_journal_has_survive),
         cmocka_unit_test(one_commit_serves_all_partitions),
         cmocka_unit_test(a_timed_checkpoint_flushes_a_few_segments_at_a_time),
+        cmocka_unit_test(a_write_that_does_not_fit_waits_for_the_next_commit),
+        cmocka_unit_test(no_write_waits_for_a_stalled_journal),
         cmocka_unit_test(a_large_write_skips_the_journal),
         cmocka_unit_test(a_small_write_waits_for_the_large_one_before_it),
         cmocka_unit_test(the_ring_is_reused),

@@ -63,6 +63,7 @@ struct log_append {
     int16_t produce_version;
     bool last_room;             /* It may free space, so it may use a full directory's reserve. */
     bool preallocated;          /* Its blocks are allocated, so a full directory accepts it. */
+    bool keeps_offsets;         /* A client's batches are checked and stored like a follower's. */
     int16_t marker_txn_version; /* Of WriteTxnMarkers: 2 asks for the stricter epoch rule. */
     /* Result of batch_prepare() for these bytes, borrowed; NULL: the log validates them itself. */
     const struct batch_prepared *prepared;

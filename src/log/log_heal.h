@@ -20,6 +20,9 @@
 /* A status: the new segment would lack unreadable offsets, whose loss nobody has accepted. */
 #define LOG_HEAL_E_UNREADABLE (-EDOM)
 
+/* A status: the disk did not return the new segment as it was written. The old one stays. */
+#define LOG_HEAL_E_BAD_COPY (-EILSEQ)
+
 /* Whether a checked range is a hole after the last batch of a segment, as a missing file leaves. */
 bool log_heal_inserts(const struct log *log, const struct log_loss *range);
 

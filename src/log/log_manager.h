@@ -53,7 +53,7 @@ struct logs_options {
     uint32_t open_files_max;     /* Size of the file cache. 0: from io_disk_files_max(). */
     uint32_t unsynced_max_bytes; /* This shard's, per directory. 0: from LOG_UNSYNCED_MAX. */
     uint64_t journal_bytes; /* Per directory, of all shards. 0: no journal. Needs LOG_ACK_SYNC. */
-    /* 0: the journal is created at startup. Otherwise only on XFS and ext4, once segments are
+    /* 0: the journal is created at startup. Otherwise only on XFS, ext4 and APFS, once segments are
      * synced this often for small appends. */
     uint32_t journal_syncs_per_s;
     uint64_t disk_max_bytes; /* dohle.disk.max.bytes: of all segments together. 0: no bound. */

@@ -2,7 +2,8 @@
  *
  * Records are deleted only if a user asked for it or another copy is verified. Otherwise their
  * files are kept under another name, for the operator. Each removal has one of these reasons, and
- * is logged and counted by logs_report_removal(). docs/storage.md gives the proof for each. */
+ * is logged and counted by logs_report_removal(). docs/reference/storage.md gives the proof for
+ * each. */
 #pragma once
 
 #include "base/view.h"

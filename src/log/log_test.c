@@ -500,10 +500,40 @@ static void restarts_elsewhere(void **state)
     }
 }
 
+static void truncation_ended(struct log_task *task)
+{
+    assert_int_equal(task->result, LOG_OK);
+}
+
+/* As after a failover. Their jobs run on several threads. */
+static void many_logs_are_truncated_together(void **state)
+{
+    struct rig *rig = *state;
+    struct log *logs[20];
+    struct log_task tasks[ARRAY_SIZE(logs)];
+    for (size_t i = 0; i < ARRAY_SIZE(logs); i++) {
+        struct logs_replica replica = {
+            .topic = VIEW("u"), .partition = (int32_t)i, .config = &rig->config, .is_new = true};
+        assert_int_equal(logs_replica(rig->logs, &replica, &logs[i]), LOG_OK);
+        rig_fill(rig, logs[i], 30, 1000);
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(logs); i++) {
+        tasks[i] = (struct log_task){.done = truncation_ended};
+        log_truncate(logs[i], (int64_t)i, &tasks[i]);
+    }
+    rig_settle(rig);
+    for (size_t i = 0; i < ARRAY_SIZE(logs); i++) {
+        assert_int_equal(tasks[i].result, LOG_OK);
+        assert_int_equal(rig_read_all(rig, logs[i], 0), i);
+    }
+    rig_check_reload(rig, logs[7]);
+}
+
 int main(void)
 {
 #define LOG_TEST(name) cmocka_unit_test_setup_teardown(name, rig_open, rig_close)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(many_logs_are_truncated_together, rig_open, rig_close),
         LOG_TEST(append_writes_the_vector),
         LOG_TEST(append_time_is_stamped),
         LOG_TEST(indexes_are_kafkas),

@@ -24,6 +24,12 @@ void log_directory_synced(struct log_directory *directory, int64_t duration_us)
     if (watch != NULL) watch->synced(watch, directory->index, duration_us / 1000);
 }
 
+struct io_device *logs_dir_device(const struct logs *logs, uint32_t index)
+{
+    assert(index < logs->directory_count);
+    return logs->directories[index].device;
+}
+
 int64_t logs_dir_sync_started_ms(const struct logs *logs, uint32_t index)
 {
     assert(index < logs->directory_count);

@@ -30,6 +30,8 @@ void logs_watch_syncs(struct logs *logs, struct logs_sync_watch *watch);
 /* When the oldest running commit or probe began. INT64_MAX: none runs. */
 int64_t logs_dir_sync_started_ms(const struct logs *logs, uint32_t index);
 
+struct io_device *logs_dir_device(const struct logs *logs, uint32_t index);
+
 /* Whether this shard rejects clients' appends because of dohle.disk.max.bytes. */
 bool logs_at_limit(const struct logs *logs);
 

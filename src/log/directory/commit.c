@@ -107,7 +107,10 @@ static void commit_submit(struct log_commit *commit)
     struct logs *logs = commit->directory->logs;
     if (commit->file_count > 0) {
         struct io_op *op = operation_begin(commit, &commit->files_op, commit_files_done);
-        if (commit->kind == COMMIT_DIRECT)
+        if (commit->kind == COMMIT_DIRECT &&
+            log_journal_outweighs(commit->directory, commit->file_count))
+            io_durable_each(logs->io, op, commit->files, commit->file_count);
+        else if (commit->kind == COMMIT_DIRECT)
             io_durable(logs->io, op, commit->files, commit->file_count);
         else
             io_durable_background(logs->io, op, commit->files, commit->file_count);
@@ -270,9 +273,9 @@ static void commit_start(struct log_commit *commit)
         if (commit->directory->journal == NULL) commit->directory->commit_wanted = false;
         commit_take_names(commit);
     }
-    uint64_t bytes = commit_take_segments(commit, &plan);
+    commit->bytes = commit_take_segments(commit, &plan);
     if (commit->kind == COMMIT_DIRECT)
-        backpressure_commit_started(&commit->directory->backpressure, bytes,
+        backpressure_commit_started(&commit->directory->backpressure, commit->bytes,
                                     commit->directory->unsynced_bytes, commit->started_ms);
     commit_submit(commit);
 }

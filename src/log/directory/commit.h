@@ -37,6 +37,7 @@ struct log_commit {
     struct io_file **files;
     uint32_t file_capacity;
     uint32_t file_count;
+    uint64_t bytes;             /* What it flushes. */
     struct commit_paths closed; /* Segments that are synced without their descriptors. */
     struct io_file *witness;    /* For those: the journal. */
     struct list logs;           /* struct log whose directories are in this commit, by `names`. */

@@ -115,6 +115,12 @@ static void commit_succeed(struct log_commit *commit)
     struct log_commit *totals = directory->commit;
     struct logs *logs = directory->logs;
     uint64_t small = totals->total_small;
+    if (commit->kind == COMMIT_DIRECT && list_empty(&commit->logs)) /* New files cost more. */
+        io_device_observe(directory->device,
+                          (struct io_device_sync){.files = commit->file_count,
+                                                  .bytes = commit->bytes,
+                                                  .took_us = commit->files_op.took_us},
+                          io_now_ms(logs->io));
     totals->total_commits++;
     totals->total_files += commit->file_count;
     directory->dirty_since_ms = io_now_ms(logs->io);

@@ -81,6 +81,10 @@ static void commit_done(struct io_op *op)
         return;
     }
     histogram_observe(&logs->sync_stats->durations, op->took_us);
+    io_device_observe(directory->device,
+                      (struct io_device_sync){
+                          .files = 1, .bytes = committer->commit_bytes, .took_us = op->took_us},
+                      io_now_ms(logs->io));
     committer->total_commits += had_entries;
     if (op->result == JOURNAL_RING_DISPLACED)
         logs_say(
@@ -119,6 +123,7 @@ static int64_t commit_turn(struct journal_committer *committer, int64_t now_ms)
     if (pace_waits(&committer->pace, directory, progress->filling_bytes, &until_ms))
         return until_ms;
     until_ms = pace_deadline_ms(&committer->pace);
+    committer->commit_bytes = progress->filling_bytes;
     if (!journal_ring_start_commit(member, may_grow(directory), until_ms)) {
         if (progress->commit == JOURNAL_COMMIT_RUNNING)
             return look_again_ms(&committer->journal, now_ms);

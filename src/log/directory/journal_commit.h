@@ -22,6 +22,7 @@ struct journal_committer {
     enum journal_job job;
     uint64_t total_commits; /* Its jobs with entries. */
     uint64_t commits_seen;  /* journal_progress.commits_ended, as last acted on. */
+    uint32_t commit_bytes;  /* The payload of `op`, as far as this shard knew. */
     struct commit_pace pace;
 
     /* journal_checkpoint.c */

@@ -328,6 +328,43 @@ static void one_shard_uses_what_the_others_leave(void **state)
     rig_end(&parts);
 }
 
+static int append_as(struct parts *parts, struct log *log, enum log_origin origin)
+{
+    struct rig_batch what = {.count = 1, .timestamp_ms = 1000, .value_bytes = BATCH_BYTES - 100};
+    struct log_append in = {.buf = rig_batch(&parts->rig, &what),
+                            .wall_ms = 1000,
+                            .origin = origin,
+                            .produce_version = INT16_MAX};
+    struct log_appended out;
+    in.size_bytes = in.buf->size_bytes;
+    if (origin == LOG_FOLLOWER) { /* The base offset and the leader epoch. */
+        store_be64(in.buf->data, (uint64_t)log_end_assigned(log));
+        store_be32(in.buf->data + 12, 0);
+    }
+    int result = log_append(log, &in, &out);
+    buf_release(in.buf);
+    while (log_end_written(log) < log_end_assigned(log))
+        turn_all(parts);
+    return result;
+}
+
+static void producers_leave_room_for_followers_and_coordinators(void **state)
+{
+    (void)state;
+    struct parts parts;
+    rig_begin(&parts);
+    start(&parts);
+    struct log *log = open_log(&parts, 1, true);
+    assert_int_equal(fill(&parts, 1, log, true), 4 * PARTS);
+    for (uint32_t i = 0; i < 4 * PARTS; i++)
+        assert_int_equal(append_as(&parts, log, LOG_FOLLOWER), LOG_OK);
+    assert_int_equal(append_as(&parts, log, LOG_FOLLOWER), LOG_E_BUSY);
+    assert_int_equal(append_as(&parts, log, LOG_COORDINATOR), LOG_OK);
+    parts.logs[1]->directories[0].commit->retry_ms = 0;
+    stop(&parts);
+    rig_end(&parts);
+}
+
 /* That count decides whether `auto` creates a journal on ext4 without one of its own. */
 static void a_commit_is_crowded_above_its_share_of_the_syncs(void **state)
 {
@@ -360,6 +397,7 @@ int main(void)
         cmocka_unit_test(lost_and_unclean),
         cmocka_unit_test(one_part_not_opened),
         cmocka_unit_test(metadata_log_not_asked_for),
+        cmocka_unit_test(producers_leave_room_for_followers_and_coordinators),
         cmocka_unit_test(one_shard_uses_what_the_others_leave),
         cmocka_unit_test(a_commit_is_crowded_above_its_share_of_the_syncs),
     };

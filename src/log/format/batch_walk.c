@@ -101,7 +101,9 @@ static enum verdict examine(struct batch_walk *walk, uint32_t at_bytes)
             walk->distrusted_bytes = next.end_bytes;
         return INVALID;
     }
-    if (!searching && !walk->sparse && batch_walk_refutes_gap(walk->scan, walk->next))
+    /* A successor beyond the segment's end confirms nothing. */
+    if (!searching && !walk->sparse &&
+        (next.first > walk->end || batch_walk_refutes_gap(walk->scan, walk->next)))
         return INVALID;
     if (!searching || walk->sparse || next.first == end || walk->doubted) return INTACT;
     walk->doubted = true;

@@ -172,6 +172,12 @@ static void a_wrong_base_offset_does_not_confirm_another(void **state)
     sample.bytes[sample.at_bytes[1] + BATCH_AT_LENGTH - 1] ^= 0x80;
     assert_int_equal(intact_batches(&sample, sample.bytes), ALL_BUT(3U));
     io_disk_close(sample.io, sample.file);
+
+    sample_make(&sample, *state, 5); /* No third batch follows. */
+    sample.bytes[sample.at_bytes[BATCHES - 2] + BATCH_AT_LENGTH - 1] ^= 2;
+    sample.bytes[sample.at_bytes[BATCHES - 1]] ^= 0x10;
+    assert_int_equal(intact_batches(&sample, sample.bytes), ALL_BUT(3U << (BATCHES - 2)));
+    io_disk_close(sample.io, sample.file);
 }
 
 int main(void)

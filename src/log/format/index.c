@@ -33,6 +33,7 @@ bool index_copy(struct mem *mem, struct index *to, const struct index *from)
     if (!index_reserve(mem, to, from->count)) return false;
     memcpy(to->entries, from->entries, (size_t)from->count * from->width);
     to->count = from->count;
+    to->pages = from->pages;
     return true;
 }
 
@@ -41,6 +42,8 @@ void index_unload(struct mem *mem, struct index *index)
     mem_put(mem, index->entries, (size_t)index->capacity * index->width);
     index->entries = NULL;
     index->capacity = 0;
+    index->count += index_omitted(index);
+    index->pages = 0;
     index->loaded = false;
 }
 
@@ -111,56 +114,51 @@ void index_add_txn(struct index *index, const struct index_txn *entry)
     store_be64(p + 26, (uint64_t)entry->last_stable);
 }
 
-bool index_floor_offset(const struct index *index, uint32_t relative, struct index_offset *out)
+static int64_t key_at(const struct index *index, enum index_key key, uint32_t i)
+{
+    if (key == INDEX_BY_TIME) return index_get_time(index, i).timestamp_ms;
+    struct index_offset entry = index_get_offset(index, i);
+    return key == INDEX_BY_OFFSET ? entry.relative : entry.at_bytes;
+}
+
+uint32_t index_rank(const struct index *index, enum index_key key, int64_t value)
 {
     uint32_t low = 0;
     uint32_t high = index->count;
-    while (low < high) { /* All below `low` are <= relative, all from `high` on are above. */
+    while (low < high) { /* All below `low` are <= value, all from `high` on are above. */
         uint32_t middle = low + (high - low) / 2;
-        if (index_get_offset(index, middle).relative <= relative)
+        if (key_at(index, key, middle) <= value)
             low = middle + 1;
         else
             high = middle;
     }
-    if (low == 0) return false;
-    *out = index_get_offset(index, low - 1);
-    return true;
+    return low;
+}
+
+bool index_floor_offset(const struct index *index, uint32_t relative, struct index_offset *out)
+{
+    uint32_t rank = index_rank(index, INDEX_BY_OFFSET, relative);
+    if (rank > 0) *out = index_get_offset(index, rank - 1);
+    return rank > 0;
 }
 
 bool index_floor_position(const struct index *index, uint32_t at_bytes, struct index_offset *out)
 {
-    uint32_t low = 0;
-    uint32_t high = index->count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (index_get_offset(index, middle).at_bytes <= at_bytes)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    if (low == 0) return false;
-    *out = index_get_offset(index, low - 1);
-    return true;
+    uint32_t rank = index_rank(index, INDEX_BY_POSITION, at_bytes);
+    if (rank > 0) *out = index_get_offset(index, rank - 1);
+    return rank > 0;
 }
 
 bool index_floor_time(const struct index *index, int64_t timestamp_ms, struct index_time *out)
 {
-    uint32_t low = 0;
-    uint32_t high = index->count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (index_get_time(index, middle).timestamp_ms <= timestamp_ms)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    if (low == 0) return false;
-    *out = index_get_time(index, low - 1);
-    return true;
+    uint32_t rank = index_rank(index, INDEX_BY_TIME, timestamp_ms);
+    if (rank > 0) *out = index_get_time(index, rank - 1);
+    return rank > 0;
 }
 
 static void index_cut(struct index *index, uint32_t count)
 {
+    assert(index->pages == 0);
     index->count = count;
     index->stored = MIN(index->stored, count);
 }
@@ -342,8 +340,11 @@ int index_store_grouped(struct io *io,
     uint64_t to = (uint64_t)index->count * index->width;
     int64_t size = io_disk_size(io, file);
     if (size < 0) error = (int)size;
-    if (error == 0 && size < (int64_t)from) from = 0; /* Entries are missing: write all. */
-    if (error == 0) error = index_put(io, file, index->entries + from, from, to);
+    uint64_t omitted = (uint64_t)index_omitted(index) * index->width;
+    /* Entries are missing: write all that are in memory. */
+    if (error == 0 && size < (int64_t)(from + omitted)) from = omitted = 0;
+    if (error == 0)
+        error = index_put(io, file, index->entries + from, from + omitted, to + omitted);
     if (error == 0 && index->width == INDEX_TXN_BYTES && to > 0) /* For bit_flip_correct(). */
         io_disk_set_checksum(io, file, crc_32c(index->entries, to));
     if (error == 0) return sync_group_add_file(group, io, file);
@@ -355,7 +356,7 @@ int index_replace(struct io *io, const char *path, const struct index *index)
 {
     struct disk_path temporary;
     struct index all = *index;
-    all.stored = 0;
+    all.stored = all.pages = 0;
     if (snprintf(temporary.text, sizeof(temporary.text), "%s.tmp", path) >=
         (int)sizeof(temporary.text))
         return -ENAMETOOLONG;

@@ -13,7 +13,11 @@
  *
  * The offset and time index are sparse. A file is valid if its keys rise and no position lies
  * beyond the segment; a partial last entry is ignored, as in Kafka. A file that ends in zeros was
- * not closed cleanly. The active segment's new entries are only in memory until index_store(). */
+ * not closed cleanly. The active segment's new entries are only in memory until index_store().
+ *
+ * So that memory does not grow with the data, index_summarize() keeps only the first entry of each
+ * page of stored entries. What remains is a sparser index, on which every search is still correct.
+ * index_read_page() reads the entries between two of those. */
 #pragma once
 
 #include "base/bytes.h"
@@ -25,11 +29,14 @@
 #define INDEX_TIME_BYTES   12u
 #define INDEX_TXN_BYTES    34u
 
+#define INDEX_PAGE_ENTRIES 256U
+
 struct index {
     uint8_t *entries; /* Room for `capacity` entries of `width` bytes. */
     uint32_t count;
     uint32_t capacity;
     uint32_t stored; /* Leading entries that are also in the file. */
+    uint16_t pages;  /* Leading entries that each stand for a page of the file. */
     uint8_t width;
     bool loaded; /* If false, `entries` is NULL and `count` describes the file. */
 };
@@ -57,6 +64,12 @@ static inline struct index index_new(uint8_t width)
     return (struct index){.width = width, .loaded = true};
 }
 
+/* How many entries are only in the file. */
+static inline uint32_t index_omitted(const struct index *index)
+{
+    return index->pages * (INDEX_PAGE_ENTRIES - 1);
+}
+
 /* Reserve room for `more` entries. False: no memory, and nothing has changed. */
 MUST_USE bool index_reserve(struct mem *mem, struct index *index, uint32_t more);
 
@@ -74,6 +87,11 @@ void index_add_txn(struct index *index, const struct index_txn *entry);
 struct index_offset index_get_offset(const struct index *index, uint32_t i);
 struct index_time index_get_time(const struct index *index, uint32_t i);
 struct index_txn index_get_txn(const struct index *index, uint32_t i);
+
+enum index_key { INDEX_BY_OFFSET, INDEX_BY_POSITION, INDEX_BY_TIME };
+
+/* How many entries have at most this relative offset, position or timestamp. O(log n). */
+uint32_t index_rank(const struct index *index, enum index_key key, int64_t value);
 
 /* The last entry whose key is at most the given one. False: there is none. O(log n). */
 MUST_USE bool index_floor_offset(const struct index *index,
@@ -121,6 +139,33 @@ MUST_USE int index_store_grouped(struct io *io,
                                  const char *path,
                                  const struct index *index,
                                  struct sync_group *group);
+
+/* ---- summaries of offset and time indexes ---------------------------------------------------- */
+
+/* Free the whole pages before the last stored entry, except for their first entries. This gives up
+ * reserved room. The entries can no longer be cut. */
+void index_summarize(struct mem *mem, struct index *index);
+
+/* Read a page of the file into `page`, which has room for it. With `cached`, only from the page
+ * cache, as the shard may; otherwise it blocks. 0, -EAGAIN or another -errno. */
+MUST_USE int index_read_page(struct io *io,
+                             const char *path,
+                             uint32_t number,
+                             bool cached,
+                             struct index *page);
+
+/* Whether `page` is ordered, and lies between that entry of the summary and the next. */
+bool index_page_fits(const struct index *summary, uint32_t number, const struct index *page);
+
+/* Copy `from` into the empty index `to`, with all pages that its file still has intact. False: no
+ * memory. Blocks. */
+MUST_USE bool index_expand(struct io *io,
+                           struct mem *mem,
+                           const char *path,
+                           struct index *to,
+                           const struct index *from);
+
+/* ---- lost ends ------------------------------------------------------------------------------- */
 
 /* The last entries of a segment's offset and time index. Zeroed, there are none. */
 struct index_ends {

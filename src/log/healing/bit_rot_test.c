@@ -107,6 +107,32 @@ static void a_wrong_epoch_of_the_only_batch_is_not_served_but_healed(void **stat
     assert_true(epochs_fit(rig, log));
 }
 
+static void a_new_segment_that_reads_back_wrong_does_not_replace_the_old_one(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    append(rig, log);
+    roll(rig, log);
+    flip(rig, 0, 2 * BATCH_BYTES, 0x01);
+    log_suspect(log, 0);
+    await_checks(rig, log);
+
+    assert_int_equal(log_heal_begin(log, log_damaged_range(log, 0)), LOG_OK);
+    log_heal_put(rig->logs, &(struct log_patch){.start = 1, .end = 2});
+    await_healing(rig);
+    flip_in(rig, log_path(log, names_segment_file(0, ".log.tmp").text), BATCH_BYTES, 0x01);
+    log_heal_commit(rig->logs);
+    for (int i = 0; i < 1000 && log_heal_status(rig->logs) == LOG_LATER; i++)
+        rig_turn(rig);
+    assert_int_equal(log_heal_status(rig->logs), LOG_HEAL_E_BAD_COPY);
+    log_heal_end(rig->logs);
+
+    log_suspect(log, 0);
+    await_checks(rig, log);
+    assert_int_equal(log_damaged_range(log, 0)->start, 1);
+}
+
 static void an_epoch_that_differed_at_loading_is_served_after_a_check(void **state)
 {
     struct rig *rig = *state;
@@ -467,6 +493,29 @@ static void recovery_keeps_the_offsets_after_corruption_in_a_rolled_segment(void
     assert_true(log_has_damage(log, 1, 2) && !log_has_damage(log, 2, 3));
 }
 
+static void recovery_prefers_a_copy_if_a_transaction_follows_corruption(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    roll(rig, log);
+    struct rig_batch batch = {.count = 1, .producer_id = 7, .transactional = true};
+    for (; batch.sequence < 2; batch.sequence++)
+        (void)rig_append(rig, log, &batch);
+    rig_settle(rig);
+    roll(rig, log);
+    append(rig, log);
+    rig_crash(rig);
+    flip(rig, 1, BATCH_HEADER_BYTES, 1);
+    forget_recovery_point(rig);
+
+    rig_start(rig);
+    log = logs_find(rig->logs, VIEW("t"), 0);
+    while (log_open(log) == LOG_LATER)
+        rig_turn(rig);
+    assert_int_equal(log_open(log), LOG_E_DAMAGED);
+}
+
 static void a_batch_that_was_set_aside_for_its_offset_heals_nothing(void **state)
 {
     struct rig *rig = *state;
@@ -520,6 +569,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             recovery_keeps_the_offsets_after_corruption_in_a_rolled_segment, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(a_batch_that_was_set_aside_for_its_offset_heals_nothing,
+                                        rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(
+            a_new_segment_that_reads_back_wrong_does_not_replace_the_old_one, rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(recovery_prefers_a_copy_if_a_transaction_follows_corruption,
                                         rig_open, rig_close),
         cmocka_unit_test(epochs_are_checked_in_a_range_that_begins_below_the_first),
     };

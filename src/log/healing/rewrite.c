@@ -219,7 +219,8 @@ static void fail(struct rewrite *job, int error)
         error = LOG_E_FULL;
     } else if (error == -EFBIG || disk_is_bad_path(error)) {
         log_warn(job->logs, error, "heal a segment in", job->folder.text);
-    } else if (error != -ECANCELED && error != LOG_HEAL_E_UNREADABLE) {
+    } else if (error != -ECANCELED && error != LOG_HEAL_E_UNREADABLE &&
+               error != LOG_HEAL_E_BAD_COPY) {
         log_error(job->log, error, "heal a segment in", NULL);
     }
     undo(job, error == -ENOMEM ? LOG_E_MEMORY : error);
@@ -301,7 +302,7 @@ static void report(const struct rewrite *job, const struct segment *segment)
 }
 
 /* The other copy may have had values that compaction had removed here. If they counted as cleaned,
- * they would outlive their tombstones. With compression, more records can take fewer bytes. */
+ * they would outlive their tombstones. */
 static void mark_dirty(struct log *log, const struct segment *segment)
 {
     if (!log->config.cleanup_compact || log->checkpoint.cleaner <= segment->base) return;
@@ -324,9 +325,7 @@ static void adopt(struct rewrite *job)
     segment->offsets = (struct index){.width = INDEX_OFFSET_BYTES};
     segment->times = (struct index){.width = INDEX_TIME_BYTES};
     segment->index_bad = false;
-    if (job->out_bytes > segment->size_bytes ||
-        (job->out_bytes < segment->size_bytes && job->has_compressed))
-        mark_dirty(log, segment);
+    if (job->may_have_obsolete) mark_dirty(log, segment);
     log_set_size(log, log->size_bytes - segment->size_bytes + job->out_bytes);
     segment->size_bytes = job->out_bytes;
     segment_set_flushed(segment, job->end);

@@ -49,10 +49,15 @@ struct rewrite {
     /* Progress of the jobs. */
     struct io_file *file; /* The source. */
     struct scan scan;
-    uint32_t at_bytes;          /* In the source. */
-    uint32_t next_range;        /* In `ranges`. */
-    int64_t next;               /* All below is written or given up. */
-    bool has_compressed;        /* A patch has had a compressed batch. */
+    uint32_t at_bytes;   /* In the source. */
+    uint32_t next_range; /* In `ranges`. */
+    int64_t next;        /* All below is written or given up. */
+    struct {
+        uint64_t bytes;
+        uint32_t count;
+        bool compressed;
+    } patches;                  /* Those for `next_range`. */
+    bool may_have_obsolete;     /* Records that compaction had removed here. */
     bool range_is_short;        /* Something of `next_range` was given up. */
     bool source_bad;            /* It has damage that is not in `ranges`. */
     bool replaced;              /* The new .log file has its final name. */
@@ -64,8 +69,10 @@ struct rewrite {
 
     /* The result. */
     struct io_file *out;
-    struct sink buffer; /* Not written yet. */
-    uint32_t out_bytes; /* Including the buffer. */
+    struct sink buffer;      /* Not written yet. */
+    uint32_t out_bytes;      /* Including the buffer. */
+    uint32_t verified_bytes; /* Read back. */
+    uint32_t unverified_crc; /* Of what was written after them. */
     uint32_t since_index_bytes;
     struct index offsets, times, txns;
     struct segment_times max_time;

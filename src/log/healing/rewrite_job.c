@@ -55,8 +55,30 @@ static int flush(struct rewrite *job)
     if (buffer->size_bytes == 0) return 0;
     int64_t put = io_disk_write(job->scan.io, job->out, buffer->data, buffer->size_bytes,
                                 job->out_bytes - buffer->size_bytes);
+    job->unverified_crc = crc_32c_more(job->unverified_crc, buffer->data, buffer->size_bytes);
     sink_reset(buffer);
     return put < 0 ? (int)put : 0;
+}
+
+/* Read the synced bytes back from the device. A disk that has damaged the old file may damage the
+ * new one, and the old one may have the last copy of its intact batches. */
+static int verify(struct rewrite *job)
+{
+    assert(job->buffer.size_bytes == 0);
+    uint32_t crc = 0;
+    while (job->verified_bytes < job->out_bytes) {
+        uint32_t size = MIN(job->out_bytes - job->verified_bytes, SCAN_WINDOW_LARGE);
+        uint8_t *bytes = sink_room(&job->buffer, size);
+        if (bytes == NULL) return -ENOMEM;
+        int64_t got = io_disk_read_direct(job->scan.io, job->out, bytes, size, job->verified_bytes);
+        if (got < 0 && !disk_is_unreadable(got)) return (int)got;
+        if (got <= 0) return LOG_HEAL_E_BAD_COPY;
+        crc = crc_32c_more(crc, bytes, (size_t)got);
+        job->verified_bytes += (uint32_t)got;
+    }
+    if (crc != job->unverified_crc) return LOG_HEAL_E_BAD_COPY;
+    job->unverified_crc = 0;
+    return 0;
 }
 
 /* Only a new segment needs a new transaction index. False: no memory. */
@@ -252,6 +274,16 @@ static int give_up(struct rewrite *job, const struct log_loss *range, int64_t en
     return 0;
 }
 
+/* Fewer bytes mean a more compacted copy only if they are uncompressed, and were read from one
+ * replica at one time. */
+static bool may_be_less_compacted(const struct rewrite *job, const struct log_loss *range)
+{
+    uint32_t had_bytes = range->end_bytes - range->at_bytes;
+    if (job->patches.bytes >= had_bytes) return job->patches.bytes > had_bytes;
+    return job->patches.compressed || job->patches.count > 1 ||
+           (job->patches.count > 0 && job->range_is_short);
+}
+
 static int end_range(struct rewrite *job, const struct log_loss *range)
 {
     int error = give_up(job, range, range->end);
@@ -263,6 +295,8 @@ static int end_range(struct rewrite *job, const struct log_loss *range)
         error = log_salvage_corrupt(&job->salvage, &job->scan,
                                     &(struct log_salvage_range){job->file, range->at_bytes,
                                                                 range->end_bytes, range->start});
+    job->may_have_obsolete |= may_be_less_compacted(job, range);
+    memset(&job->patches, 0, sizeof(job->patches));
     job->at_bytes = range->end_bytes;
     job->range_is_short = false;
     job->next_range++;
@@ -276,10 +310,12 @@ static int write_patch(struct rewrite *job, const struct log_loss *range)
     struct view batch;
     int error = give_up(job, range, job->patch.start);
     while (error == 0 && batch_next(&batches, &header, &batch)) {
-        job->has_compressed |= batch_codec(&header) != 0;
+        job->patches.compressed |= batch_codec(&header) != 0;
         sink_put(&job->buffer, batch.data, batch.size);
         error = index_last(job, &header);
     }
+    job->patches.bytes += job->patch.batches.size;
+    job->patches.count++;
     job->healed_count += job->patch.end - job->patch.start;
     job->next = MAX(job->next, job->patch.end);
     return error;
@@ -356,6 +392,7 @@ int64_t rewrite_copy(struct io *io, void *argument)
     while (result == LOG_LATER && job->out_bytes < until_bytes);
     int error = result < 0 ? result : flush(job);
     if (error == 0) error = io_disk_sync(io, job->out);
+    if (error == 0 && job->out_bytes - job->verified_bytes >= SLICE_BYTES) error = verify(job);
     return error < 0 ? error : result;
 }
 
@@ -380,6 +417,7 @@ int64_t rewrite_swap(struct io *io, void *argument)
     (void)io_disk_unlink(io, disk_join(job->folder.text, VERIFIED_OFFSET_NAME).text);
     io_disk_set_modified(io, job->out, job->modified_wall_ms);
     int error = io_disk_sync(io, job->out);
+    if (error == 0) error = verify(job);
     if (error == 0) error = store_indexes(job, io);
     for (size_t i = job->txns.count == 0; i < ARRAY_SIZE(suffixes) && error == 0; i++) {
         bool last = i + 1 == ARRAY_SIZE(suffixes);

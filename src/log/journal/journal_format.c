@@ -106,6 +106,12 @@ static void buffer_put(struct journal_buffer *buffer, const uint8_t *bytes, uint
     }
 }
 
+uint32_t journal_entry_bytes(const struct journal_entry *entry)
+{
+    return ENTRY_AT_TOPIC + entry->topic.size + ENTRY_RANGE_BYTES + IDENTITY_BYTES +
+           entry->size_bytes;
+}
+
 bool journal_buffer_add(struct journal_buffer *buffer,
                         const struct journal_entry *entry,
                         const struct iovec *pieces,
@@ -115,7 +121,7 @@ bool journal_buffer_add(struct journal_buffer *buffer,
     assert(entry->size_bytes <= INT32_MAX);
     uint32_t key_bytes = ENTRY_AT_TOPIC + entry->topic.size;
     uint32_t head_bytes = key_bytes + ENTRY_RANGE_BYTES + IDENTITY_BYTES;
-    uint32_t end = buffer->payload_bytes + head_bytes + entry->size_bytes;
+    uint32_t end = buffer->payload_bytes + journal_entry_bytes(entry);
     if (journal_commit_sectors(end) > MIN(free_sectors, (uint64_t)buffer->sectors_max))
         return false;
     uint8_t head[JOURNAL_KEY_BYTES_MAX + ENTRY_RANGE_BYTES + IDENTITY_BYTES];

@@ -111,6 +111,9 @@ uint32_t journal_commit_sectors(uint32_t payload_bytes);
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
+/* How much of a commit's payload the entry takes. */
+uint32_t journal_entry_bytes(const struct journal_entry *entry);
+
 /* Add an entry whose bytes are `pieces`. False, with nothing added: the commit would exceed the
  * buffer or `free_sectors`. */
 MUST_USE bool journal_buffer_add(struct journal_buffer *buffer,

@@ -255,22 +255,52 @@ static uint64_t free_sectors(const struct journal_progress *progress)
     return header->ring_sectors - used;
 }
 
-bool journal_ring_add(struct journal_member *member,
-                      const struct journal_entry *entry,
-                      const struct iovec *pieces)
+/* Otherwise the shard that starts the commits would fill each one before the others wake. */
+static bool has_used_share(const struct journal_member *member)
+{
+    const struct journal_ring *ring = member->ring;
+    journal_shards others = ring->contending & ~journal_member_bit(member);
+    return others != 0 && member->filling_bytes * (uint32_t)(__builtin_popcountll(others) + 1) >=
+                              ring->filling.sectors_max * JOURNAL_SECTOR_BYTES;
+}
+
+static enum journal_add_result add_entry(struct journal_member *member,
+                                         const struct journal_entry *entry,
+                                         const struct iovec *pieces)
+{
+    struct journal_ring *ring = member->ring;
+    struct journal_buffer *filling = &ring->filling;
+    uint32_t bytes = journal_entry_bytes(entry);
+    if (ring->progress.state != JOURNAL_RING_OPEN) return JOURNAL_REFUSED;
+    if ((ring->filling_shards & journal_member_bit(member)) == 0) member->filling_bytes = 0;
+    if (has_used_share(member)) return JOURNAL_COMMIT_FULL;
+    if (journal_buffer_add(filling, entry, pieces, free_sectors(&ring->progress))) {
+        member->filling_bytes += bytes;
+        return JOURNAL_ADDED;
+    }
+    if (journal_commit_sectors(bytes) > filling->sectors_max) return JOURNAL_REFUSED;
+    return journal_commit_sectors(filling->payload_bytes + bytes) > filling->sectors_max
+               ? JOURNAL_COMMIT_FULL
+               : JOURNAL_RING_FULL;
+}
+
+enum journal_add_result journal_ring_add(struct journal_member *member,
+                                         const struct journal_entry *entry,
+                                         const struct iovec *pieces)
 {
     struct journal_ring *ring = member->ring;
     struct journal_progress *progress = lock(ring);
     assert(ring->attached & journal_member_bit(member));
-    bool added = progress->state == JOURNAL_RING_OPEN &&
-                 journal_buffer_add(&ring->filling, entry, pieces, free_sectors(progress));
-    if (added) {
+    enum journal_add_result result = add_entry(member, entry, pieces);
+    if (result == JOURNAL_ADDED) {
         progress->filling_bytes = ring->filling.payload_bytes;
         ring->filling_shards |= journal_member_bit(member);
         ring->users |= journal_member_bit(member);
+    } else if (result != JOURNAL_REFUSED) {
+        ring->refused |= journal_member_bit(member);
     }
     unlock(member);
-    return added;
+    return result;
 }
 
 static bool can_grow(const struct journal_progress *progress)
@@ -308,7 +338,8 @@ static void take_entries(struct journal_ring *ring)
     commit->shards = ring->filling_shards;
     commit->position = ring->progress.head;
     ring->filling = empty;
-    ring->filling_shards = 0;
+    ring->contending = ring->refused & ring->attached;
+    ring->filling_shards = ring->refused = 0;
     ring->progress.filling_bytes = 0;
     ring->progress.head += journal_commit_sectors(commit->buffer.payload_bytes);
 }
@@ -337,7 +368,7 @@ bool journal_ring_start_commit(struct journal_member *member, bool may_grow, int
     if (commit->checks_guard) ring->guard_checked_ms = now_ms;
     progress->commit = JOURNAL_COMMIT_RUNNING;
     progress->started_us = io_now_us(io);
-    unlock_changed(member, begin_checkpoint(ring));
+    unlock_changed(member, begin_checkpoint(ring) | ring->contending);
     return true;
 }
 
@@ -373,7 +404,7 @@ static journal_shards end_synced(struct journal_ring *ring)
 {
     struct journal_progress *progress = &ring->progress;
     struct journal_commit *commit = &ring->commit;
-    journal_shards concerned = commit->shards;
+    journal_shards concerned = commit->shards | (ring->refused & ring->attached);
     if (progress->state == JOURNAL_RING_OPEN) progress->durable = progress->head;
     if (commit->header.start > progress->header.start) {
         assert(commit->header.start == progress->checkpoint_end);

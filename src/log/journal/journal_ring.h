@@ -80,6 +80,7 @@ struct journal_progress {
 struct journal_member {
     struct journal_ring *ring;
     uint32_t shard;
+    uint32_t filling_bytes; /* Its part of the next commit, if it has entries there. */
     struct journal_progress progress;
 };
 
@@ -111,7 +112,9 @@ struct journal_ring {
     journal_shards attached;       /* They may add entries. */
     journal_shards users;          /* They have segments with entries. */
     journal_shards filling_shards; /* They have entries in the next commit. */
-    int64_t window_started_ms;     /* While WATCHING: since when `window_syncs` counts. */
+    journal_shards refused;        /* They have found no room in it. */
+    journal_shards contending; /* They found none in the previous one, and have a share of it. */
+    int64_t window_started_ms; /* While WATCHING: since when `window_syncs` counts. */
     uint64_t window_syncs;
 };
 
@@ -180,10 +183,17 @@ static inline void journal_ring_look(struct journal_member *member)
     if (member->ring->version != member->progress.version) journal_ring_read(member);
 }
 
-/* Add an entry to the commit at progress.head. False: it does not fit, or the ring is not OPEN. */
-MUST_USE bool journal_ring_add(struct journal_member *member,
-                               const struct journal_entry *entry,
-                               const struct iovec *pieces);
+enum journal_add_result {
+    JOURNAL_ADDED,
+    JOURNAL_COMMIT_FULL, /* The shard is woken when that commit has started. */
+    JOURNAL_RING_FULL,   /* The shard is woken when a commit has ended, which may have made room. */
+    JOURNAL_REFUSED,     /* No commit can hold the entry, or the ring is not OPEN. */
+};
+
+/* Add an entry to the commit at progress.head. */
+MUST_USE enum journal_add_result journal_ring_add(struct journal_member *member,
+                                                  const struct journal_entry *entry,
+                                                  const struct iovec *pieces);
 
 /* Whether there are entries, a header or empty sectors to write. */
 bool journal_commit_is_needed(const struct journal_progress *progress, bool may_grow);

@@ -40,6 +40,7 @@ static void init_directory(struct log_manager *manager, uint32_t index, const ch
     struct managed_directory *managed = &manager->directories[index];
     directory->logs = &manager->logs;
     directory->index = index;
+    directory->device = io_device_of(manager->logs.io, path);
     directory->previous_epoch = -1;
     directory->commit = &managed->commit;
     directory->background = &managed->background;
@@ -52,9 +53,13 @@ static void init_directory(struct log_manager *manager, uint32_t index, const ch
     journal_ring_init(&managed->journal_ring, directory->path);
     log_checkpoint_init(directory);
     log_missing_init(directory);
-    struct list *const lists[] = {&directory->dirty,           &directory->covered,
-                                  &directory->names,           &directory->parked,
-                                  &directory->strays,          &directory->removals.delayed,
+    struct list *const lists[] = {&directory->dirty,
+                                  &directory->covered,
+                                  &directory->unjournaled,
+                                  &directory->names,
+                                  &directory->parked,
+                                  &directory->strays,
+                                  &directory->removals.delayed,
                                   &directory->removals.emptied};
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         list_init(lists[i]);
@@ -142,6 +147,8 @@ void logs_abandon(struct logs *logs)
     struct log_manager *manager = log_manager_of(logs);
     while (!list_empty(&logs->feeds))
         list_remove(logs->feeds.next);
+    for (uint32_t i = 0; i < logs->directory_count; i++)
+        log_writes_abandon(&logs->directories[i]);
     logs_clean_abandon(logs);
     logs_healing_abandon(logs);
     logs_moves_abandon(logs);
@@ -162,6 +169,7 @@ void logs_abandon(struct logs *logs)
         if (lock != NULL) io_disk_close(logs->io, lock);
     }
     assert(logs->space.used == logs->disk_limit->ballast_bytes);
+    assert(logs->space.incoming == 0);
     map_free(&logs->map);
     map_free(&logs->deleted);
     mem_put(logs->mem, logs->directories, directories_bytes(logs->directory_count));
@@ -196,6 +204,17 @@ static void limit_shutdown_wait(struct logs *logs, int64_t now_ms)
                            logs->directories[i].path);
 }
 
+/* The sync that they wait for may be another shard's. Only one of its own shows this shard that the
+ * disk is stalled, which ends the wait. */
+static int64_t turn_waiting_writes(struct log_directory *directory, int64_t now_ms)
+{
+    if (log_writes_resume(directory)) return now_ms;
+    if (log_writes_want_probe(directory, now_ms) &&
+        logs_dir_sync_started_ms(directory->logs, directory->index) == INT64_MAX)
+        logs_dir_probe(directory->logs, directory->index);
+    return now_ms + RETRY_MS;
+}
+
 static int64_t turn_directory(struct log_directory *directory, int64_t now_ms)
 {
     int64_t next_ms = INT64_MAX;
@@ -206,6 +225,8 @@ static int64_t turn_directory(struct log_directory *directory, int64_t now_ms)
             directory,
             &log_manager_of(directory->logs)->directories[directory->index].journal_creator);
     }
+    if (!list_empty(&directory->unjournaled))
+        next_ms = sooner_ms(next_ms, turn_waiting_writes(directory, now_ms));
     if (directory->journal_creator != NULL) log_journal_watch(directory);
     if (!list_empty(&directory->dirty) || !list_empty(&directory->names) ||
         directory->commit_postponed)

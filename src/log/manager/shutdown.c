@@ -22,7 +22,9 @@
 #include "log/partition/partition_dir.h"
 #include "log/partition/update.h"
 #include "log/recovery/recovery.h"
+#include "log/retention/epochs_flush.h"
 #include "log/segment/file_cache.h"
+#include "log/segment/index_loader.h"
 #include "record/sink.h"
 #include "sys/say.h"
 
@@ -74,6 +76,7 @@ static int close_segment(const struct close_job *job,
         struct disk_path path = close_path(job, segment->base, suffixes[i]);
         int error = index_store_grouped(io, path.text, indexes[i], syncs);
         if (error < 0) return error;
+        if (indexes[i] == &segment->times) index_loader_mark_times(io, path.text, segment);
     }
     if (segment->has_file) return 0;
     return sync_group_write(syncs, io, close_path(job, segment->base, ".log").text, VIEW_EMPTY);
@@ -133,7 +136,9 @@ static bool close_prepare(struct close_job *job, struct log *log)
         producers_snapshot_begin(&log->producers, &job->snapshot);
         if (producers_snapshot_bytes(&job->snapshot).size == 0) return false;
     }
-    if (log->epochs.dirty) epochs_write(&log->epochs, log->end, &job->epochs);
+    /* An empty file makes the next start rebuild them. */
+    if (log->epochs.dirty && log_epochs_may_be_stored(log))
+        epochs_write(&log->epochs, log->end, &job->epochs);
     return job->epochs.fault == SINK_OK;
 }
 

@@ -253,6 +253,7 @@ static bool list_partition(struct listing *listing, const struct dir_name *parse
         return false;
     }
     log->has_dir = true;
+    disk_limit_measure(log);
     if (!directory->clean) log_recovery_require(log);
     return true;
 }

@@ -28,6 +28,7 @@ struct append {
     int64_t offset_last;      /* Of the last batch. */
     int64_t max_timestamp_ms; /* Over all of them. */
     bool append_time;
+    bool keeps_offsets;
 };
 
 static uint8_t *append_bytes(const struct append *append)
@@ -188,7 +189,9 @@ static bool append_must_roll(const struct append *append, const struct segment *
     if (active->size_bytes == 0) return false;
     uint32_t bytes_max = MIN(config->segment_bytes, append->log->logs->space.segment_max);
     if ((uint64_t)active->size_bytes + append->size_bytes > bytes_max) return true;
-    if (active->offsets.count >= offsets_max || active->times.count + 1 >= times_max) return true;
+    if (active->offsets.count + index_omitted(&active->offsets) >= offsets_max ||
+        active->times.count + index_omitted(&active->times) + 1 >= times_max)
+        return true;
 
     if (append->in->preallocated && append->log->directory->full) return false;
     int64_t segment_ms = config->segment_ms;
@@ -266,7 +269,7 @@ static int append_reserve(struct append *append, struct log_write **write)
 
 static void append_stamp(struct append *append)
 {
-    if (append->in->origin == LOG_FOLLOWER) return;
+    if (append->keeps_offsets) return;
     uint8_t *batch = append_bytes(append);
     batch_stamp(batch, append->offset_first, append->in->leader_epoch);
     batch_set_timestamp(batch, append->size_bytes, append->append_time, append->max_timestamp_ms);
@@ -306,7 +309,7 @@ static void append_apply(struct append *append, struct log_write *write)
     active->size_bytes += append->size_bytes;
     active->modified_wall_ms = io_wall_ms(log->logs->io);
     log->size_bytes += append->size_bytes;
-    log->logs->space.used += append->size_bytes;
+    *log_space_total(log) += append->size_bytes;
     log->directory->unsynced_bytes += append->size_bytes;
     assert(log->end == append->offset_last + 1);
     log->modified = true;
@@ -340,6 +343,16 @@ static int admit_below_limit(struct logs *logs, const struct log_append *in)
     return LOG_E_BUSY;
 }
 
+/* Producers can keep the backlog at its limit, so followers may exceed it by a quarter and
+ * coordinators by half. The ballast must still cover all bytes that are not written yet. */
+static bool fits_above_limit(const struct log_directory *directory, const struct log_append *in)
+{
+    uint64_t limit = log_unsynced_limit(directory);
+    limit += in->origin == LOG_FOLLOWER ? limit / 4 : limit / 2;
+    return in->origin != LOG_CLIENT && directory->unsynced_bytes + in->size_bytes <= limit &&
+           directory->unwritten_bytes + in->size_bytes <= directory->unsynced_max;
+}
+
 static int append_admit(struct log *log, const struct log_append *in)
 {
     int usable = log_open_for_change(log);
@@ -359,11 +372,15 @@ static int append_admit(struct log *log, const struct log_append *in)
      */
     if (directory->unsynced_bytes <= directory->unsynced_max / 4) return LOG_OK;
     uint64_t unsynced = directory->unsynced_bytes + in->size_bytes;
-    if (unsynced > limit) {
-        /* The append waits for that commit. With a journal, direct writes are never delayed. */
+    /* Producers leave a little of the ballast to the coordinators. */
+    bool takes_reserve =
+        in->origin == LOG_CLIENT && directory->unwritten_bytes > 0 &&
+        directory->unwritten_bytes + in->size_bytes > directory->unsynced_max / 32 * 31;
+    if (unsynced > limit || takes_reserve) {
+        /* Appends wait for that commit. With a journal, direct writes are never delayed. */
         directory->commit_wanted |= directory->journal == NULL || log_journal_takes_room(directory);
         if (in->origin == LOG_FOLLOWER) backpressure_suspend(&directory->backpressure);
-        return LOG_E_BUSY;
+        return fits_above_limit(directory, in) ? LOG_OK : LOG_E_BUSY;
     }
     /* Followers and coordinators are not slowed: they would back off or fail a request. */
     bool slowed =
@@ -387,10 +404,11 @@ int log_append(struct log *log, const struct log_append *in, struct log_appended
         .size_bytes = in->size_bytes,
         .offset_first = log->end,
         .offset_last = log->end - 1,
+        .keeps_offsets = in->origin == LOG_FOLLOWER || in->keeps_offsets,
     };
     struct log_write *write = NULL;
-    result = in->origin == LOG_FOLLOWER ? append_check_follower(&append, out)
-                                        : append_check_leader(&append, out);
+    result = append.keeps_offsets ? append_check_follower(&append, out)
+                                  : append_check_leader(&append, out);
     if (result == LOG_OK && append.batch_count > 0) {
         result = append_reserve(&append, &write);
         if (result == LOG_OK) append_apply(&append, write);

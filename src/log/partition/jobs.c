@@ -170,6 +170,8 @@ static void work_submit(struct log_work *work)
     struct logs *logs = work->log->logs;
     if (work->snapshot != NULL && producers_snapshot_step(work->snapshot))
         list_prepend(&logs->queues->deferred, &work->deferred);
+    else if (work->parallel != NULL)
+        list_append(work->parallel, &work->deferred);
     else if (work->grouped)
         list_append(&logs->queues->grouped, &work->deferred);
     else

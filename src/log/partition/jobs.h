@@ -58,6 +58,7 @@ struct log_work {
     bool retry_shortage; /* `run` is idempotent: repeat it after a descriptor or memory shortage. */
     bool retry_full;     /* Repeat it after ENOSPC as well. */
     bool grouped;        /* A recovery that recovery/load_group.c runs together with others. */
+    struct list *parallel; /* Or NULL. It waits there for log_works_run_parallel(), once. */
     struct producers_snapshot *snapshot;       /* Completed in slices before `run`; may be NULL. */
     void (*begin)(struct log_work *work);      /* On the shard, before `run`; may be NULL. */
     int64_t (*run)(struct io *io, void *work); /* On a worker thread. */
@@ -82,6 +83,10 @@ void log_work_add(struct log *log, struct log_work *work);
 
 /* The same after a backoff, if the previous attempt failed with `error` (-errno, or 0). */
 void log_work_add_retry(struct log *log, struct log_work *work, int error);
+
+/* Run these jobs of different logs several at a time, so that their syncs share the device's
+ * flushes. Each may open two files at once. Empties the list. */
+void log_works_run_parallel(struct list *works);
 
 /* Continue deferred jobs. Returns the next deadline, in monotonic milliseconds. */
 int64_t log_works_turn(struct logs *logs, int64_t now_ms);

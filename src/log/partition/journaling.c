@@ -9,7 +9,7 @@
 /* A larger write fills its pages, so writing it twice would cost more than it saves. */
 #define JOURNALED_WRITE_BYTES_MAX (32U * 1024U)
 
-/* Above this rate the disk's bandwidth is scarcer than its operations, and the limit is lower. */
+/* Above this rate the limit is lower, unless the device is short of operations. */
 #define BUSY_BYTES_PER_MS    (UINT64_C(16) * 1024)
 #define BUSY_WRITE_BYTES_MAX (8U * 1024U)
 #define BUSY_WINDOW_MS       250
@@ -60,8 +60,21 @@ static bool exceeds_ballast(const struct log_directory *directory)
            directory->unsynced_bytes > directory->unsynced_max;
 }
 
-/* Count the write towards the rate, and return whether the rate is too high for its size. */
-static bool exceeds_bandwidth(struct log_journal *journal, const struct log_write *write)
+static bool lacks_operations(const struct log_directory *directory)
+{
+    return io_device_lacks_operations(directory->device, io_now_ms(directory->logs->io));
+}
+
+bool log_journal_outweighs(const struct log_directory *directory, uint32_t files)
+{
+    if (directory->journal == NULL || !lacks_operations(directory)) return false;
+    uint32_t count = 0;
+    list_foreach (node, &directory->journal->segments)
+        if (++count > 2 * files) return true;
+    return false;
+}
+
+static void count_rate(struct log_journal *journal, const struct log_write *write)
 {
     int64_t now_ms = io_now_ms(write->log->logs->io);
     int64_t elapsed_ms = now_ms - journal->window_started_ms;
@@ -71,7 +84,13 @@ static bool exceeds_bandwidth(struct log_journal *journal, const struct log_writ
         journal->window_bytes = 0;
     }
     journal->window_bytes += write->size_bytes;
-    return journal->busy && write->size_bytes > BUSY_WRITE_BYTES_MAX;
+}
+
+static bool exceeds_bandwidth(const struct log_write *write)
+{
+    const struct log_directory *directory = write->log->directory;
+    return directory->journal->busy && write->size_bytes > BUSY_WRITE_BYTES_MAX &&
+           !lacks_operations(directory);
 }
 
 static void raise_durable_end(struct segment_journal *entries, uint64_t durable)
@@ -103,7 +122,7 @@ static void note_entry(struct log_journal *journal, struct segment *segment, int
     entries->added_end = offset_end;
 }
 
-static bool add_entry(const struct log_write *write)
+static enum log_write_path add_entry(const struct log_write *write)
 {
     const struct log *log = write->log;
     struct segment *segment = write->segment;
@@ -120,13 +139,22 @@ static bool add_entry(const struct log_write *write)
         .previous_bytes = segment->journal.last_batch_bytes,
         .previous_crc = segment->journal.last_batch_crc,
     };
-    if (exceeds_bandwidth(journal, write) || !log_journal_suits(segment, write->size_bytes) ||
-        entry.previous_bytes == 0 || exceeds_ballast(log->directory) ||
-        !journal_ring_add(&journal->member, &entry, write->iov))
-        return false;
+    if (exceeds_bandwidth(write) || !log_journal_suits(segment, write->size_bytes) ||
+        entry.previous_bytes == 0 || exceeds_ballast(log->directory))
+        return LOG_WRITE_DIRECT;
+    const struct log_directory *directory = log->directory;
+    /* A write that waits holds its request's buffer, which other directories may need. */
+    bool may_wait = !directory->stalled && directory->error == 0 && !log->logs->stopping;
+    if (may_wait && list_empty(&write->waiting) && !list_empty(&directory->unjournaled))
+        return LOG_WRITE_WAITS;
+    enum journal_add_result result = journal_ring_add(&journal->member, &entry, write->iov);
+    if (may_wait && (result == JOURNAL_COMMIT_FULL ||
+                     (result == JOURNAL_RING_FULL && lacks_operations(directory))))
+        return LOG_WRITE_WAITS;
+    if (result != JOURNAL_ADDED) return LOG_WRITE_DIRECT;
     note_entry(journal, segment, write->offset_end);
     journal->added_bytes += write->size_bytes;
-    return true;
+    return LOG_WRITE_JOURNALED;
 }
 
 /* The next entry names this batch as its predecessor. */
@@ -142,12 +170,14 @@ static void remember_last_batch(const struct log_write *write)
     write->segment->journal.last_batch_crc = crc_32c(rest.data, JOURNAL_BATCH_ID_BYTES);
 }
 
-bool log_journal_add(const struct log_write *write)
+enum log_write_path log_journal_add(const struct log_write *write)
 {
     const struct log *log = write->log;
-    bool added = log->directory->journal != NULL && add_entry(write);
-    if (log->logs->options.journal_bytes > 0) remember_last_batch(write);
-    return added;
+    struct log_journal *journal = log->directory->journal;
+    if (journal != NULL && list_empty(&write->waiting)) count_rate(journal, write);
+    enum log_write_path path = journal != NULL ? add_entry(write) : LOG_WRITE_DIRECT;
+    if (path != LOG_WRITE_WAITS && log->logs->options.journal_bytes > 0) remember_last_batch(write);
+    return path;
 }
 
 void log_journal_acknowledge(const struct segment *segment)

@@ -2,7 +2,9 @@
  *
  * Every write goes to its segment file. A small one is also copied into the journal's next commit,
  * and its segment then needs no sync before the next checkpoint (directory/journal_commit.h). Any
- * other write is *direct*: the group commit syncs its segment at once, as without a journal.
+ * other write is *direct*: the group commit syncs its segment at once, as without a journal. A
+ * small write that does not fit the commit waits for the next one: a direct write would load the
+ * device more, so that still fewer writes would fit.
  *
  * A replay writes an entry's bytes at the entry's position in the file of that name. So while a
  * segment has entries it is not sealed, and its log is not truncated, moved or deleted
@@ -41,8 +43,18 @@ bool log_journal_flushes_early(const struct segment *segment);
  * has a journal. */
 bool log_journal_takes_room(const struct log_directory *directory);
 
-/* A write has completed, in a directory with or without a journal. False: it is direct. */
-bool log_journal_add(const struct log_write *write);
+/* Whether a sync of the whole file system would cost the device much more than syncing so many
+ * files one by one, because it writes the journaled segments too. */
+bool log_journal_outweighs(const struct log_directory *directory, uint32_t files);
+
+enum log_write_path {
+    LOG_WRITE_DIRECT,
+    LOG_WRITE_JOURNALED,
+    LOG_WRITE_WAITS, /* For room: it belongs on log_directory.unjournaled, and is offered again. */
+};
+
+/* A write has reached its file, in a directory with or without a journal. */
+enum log_write_path log_journal_add(const struct log_write *write);
 
 /* Raise the durable offset to what the journal has of this segment, unless a direct write before it
  * is not flushed. */

@@ -85,6 +85,7 @@ void log_destroy(struct log *log)
     log_losses_free(log);
     log_close(log);
     log_set_size(log, 0);
+    log_set_unloaded_size(log, 0);
 }
 
 int log_open(struct log *log)

@@ -85,6 +85,7 @@ struct log {
     bool background; /* Only a periodic task has used it, so it may be closed again. */
     bool marked_new; /* It has a creation marker (format/creation_marker.h). */
     bool has_copies; /* See log_set_has_copies(). */
+    bool incoming;   /* See log_set_incoming(). */
 
     /* Offsets, leader epochs and producers (update.c). */
     int64_t start;       /* Log start offset: the lowest that clients may read. */
@@ -121,6 +122,7 @@ struct log {
     struct segment **segments;
     uint32_t segment_count;
     uint32_t segment_capacity;
+    uint64_t unloaded_bytes; /* See log_set_unloaded_size(). */
     uint64_t size_bytes;
     struct log_hint *hints; /* LOG_HINTS entries, or NULL. */
     uint32_t hint_next;

@@ -10,6 +10,7 @@
 
 #include "log/log_remote.h"
 #include "log/partition/file_slots.h"
+#include "log/partition/index_search.h"
 #include "log/partition/lookup.h"
 #include "log/partition/loss/damage.h"
 #include "log/partition/segment_list.h"
@@ -87,6 +88,28 @@ static struct log_hint read_floor_position(const struct log *log,
     return best;
 }
 
+/* Advance `from`, which is the best start in memory, to a better entry of the index file. */
+static int read_refine(struct segment *segment,
+                       const struct batch_search *find,
+                       struct log_hint *from)
+{
+    if (segment->offsets.pages == 0) return LOG_OK;
+    if (find->by_position ? find->position - from->at_bytes <= READ_WINDOW_BYTES
+                          : from->offset >= find->offset)
+        return LOG_OK;
+    enum index_key key = find->by_position ? INDEX_BY_POSITION : INDEX_BY_OFFSET;
+    int64_t value = find->by_position ? find->position : find->offset - segment->base;
+    const struct index *index;
+    int result = index_search(segment, key, value, &index);
+    uint32_t rank = result == LOG_OK ? index_rank(index, key, value) : 0;
+    if (rank == 0) return result;
+    struct index_offset entry = index_get_offset(index, rank - 1);
+    if (entry.at_bytes > from->at_bytes)
+        *from = (struct log_hint){.at_bytes = entry.at_bytes,
+                                  .last_offset = segment->base + entry.relative};
+    return LOG_OK;
+}
+
 /* Scan in the page cache. If a page is missing, start a lookup and return LOG_LATER. */
 static int read_walk_from(struct segment *segment,
                           const struct log_hint *from,
@@ -127,9 +150,18 @@ static int read_walk_cached(struct segment *segment,
         struct log_hint before = read_floor_position(log, segment, from->at_bytes - 1);
         struct batch_search entry = {.by_position = true, .position = from->at_bytes};
         result = read_walk_from(segment, &before, &entry);
-        if (result != LOG_OK && result != BATCH_SEARCH_BAD_INDEX) return result;
+        /* LOG_NOT_FOUND: a damaged range lies between the two entries. */
+        if (result != LOG_OK && result != LOG_NOT_FOUND && result != BATCH_SEARCH_BAD_INDEX)
+            return result;
     }
-    if (!segment->sealed) {
+    if (!segment->sealed) { /* The entries in memory are better than those of the file. */
+        struct log_hint known = find->by_position
+                                    ? read_floor_position(log, segment, find->position)
+                                    : read_floor(log, segment, find->offset);
+        if (known.at_bytes < from->at_bytes) {
+            result = read_walk_from(segment, &known, find);
+            if (result != BATCH_SEARCH_BAD_INDEX) return result;
+        }
         log_warn(log->logs, -EBADMSG, "read a record batch from", segment_path(segment).text);
         return LOG_E_DAMAGED;
     }
@@ -178,7 +210,8 @@ static int read_find_offset(struct log *log, struct segment *segment, struct bat
     find->expect_last = -1;
     if (!segment->offsets.loaded && from.offset != find->offset)
         return lookup_start(log, segment, find);
-    int result = read_walk_cached(segment, &from, find);
+    int result = read_refine(segment, find, &from);
+    if (result == LOG_OK) result = read_walk_cached(segment, &from, find);
     if (result == LOG_OK) read_remember(log, segment, find);
     return result;
 }
@@ -283,15 +316,21 @@ static int read_cut(struct log *log,
     uint64_t cut = (uint64_t)from_bytes + max_bytes;
     if (cut >= limit->at_bytes) return LOG_OK;
     struct batch_search find = {.by_position = true, .position = (uint32_t)cut, .expect_last = -1};
+    if (max_bytes < first->batch_bytes) {
+        *limit = (struct read_limit){from_bytes, first->base_offset};
+        return LOG_OK;
+    }
     if (!segment->offsets.loaded) return lookup_start(log, segment, &find);
     struct log_hint from = read_floor_position(log, segment, (uint32_t)cut);
     if (from.at_bytes <= from_bytes) from = read_start_at(first);
+    int result = read_refine(segment, &find, &from);
+    if (result != LOG_OK) return result;
     if (read_should_prefetch(segment, from_bytes, from.at_bytes)) {
         segment->missed_bytes = find.at_bytes = from.at_bytes;
         find.prefetch_bytes = from.at_bytes - from_bytes;
         return lookup_start(log, segment, &find);
     }
-    int result = read_walk_cached(segment, &from, &find);
+    result = read_walk_cached(segment, &from, &find);
     if (result == LOG_LATER) segment->missed_bytes = from.at_bytes;
     if (result != LOG_OK) return result == LOG_NOT_FOUND ? LOG_E_DAMAGED : result;
     *limit = (struct read_limit){find.at_bytes, find.base_offset};
@@ -315,6 +354,8 @@ static int read_segment(struct log *log,
     bool held = segment->file != NULL && segment->file->ranges > 0;
     if (!in->min_one && !held && !log_files_admit_range(log->logs)) return LOG_OK; /* Empty. */
     int result = segment_file(segment, false);
+    if (result == LOG_OK && log->logs->options.ack == LOG_ACK_SYNC)
+        io_device_limit_reads(log->logs->io, log->directory->device, segment->file->file);
     if (result == LOG_OK) result = read_find_first(log, segment, &first, in->max_bytes);
     if (result != LOG_OK) return result;
     /* Empty: the batch is above the limit. */

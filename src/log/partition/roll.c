@@ -12,6 +12,7 @@
 #include "log/partition/update.h"
 #include "log/partition/write.h"
 #include "log/segment/index_cache.h"
+#include "log/segment/index_loader.h"
 #include "record/sink.h"
 
 /* ---- sealing --------------------------------------------------------------------------------- */
@@ -44,6 +45,7 @@ static int64_t seal_run(struct io *io, void *argument)
     int error = seal->create ? segment_create_empty(io, segment->log, segment->base) : 0;
     if (error == 0) error = index_store(io, seal->offsets.text, &segment->offsets);
     if (error == 0) error = index_store(io, seal->times.text, &segment->times);
+    if (error == 0) index_loader_mark_times(io, seal->times.text, segment);
     if (error == 0 && segment->txns.count > 0)
         error = index_store(io, seal->txns.text, &segment->txns);
     if (error == 0 && segment->txns.count > 0) /* Recovery could not detect a missing .txnindex. */

@@ -96,7 +96,9 @@ static int find_batch(struct scan *scan,
         int error = disk_read_around_errors(scan->io, range->file, buffer, size, at);
         if (error < 0) return error;
         for (size_t i = 0; i + MAGIC_AT < size; i++) {
-            if (buffer[i + MAGIC_AT] != 2) continue;
+            const uint8_t *magic = memchr(buffer + i + MAGIC_AT, 2, size - i - MAGIC_AT);
+            if (magic == NULL) break;
+            i = (size_t)(magic - buffer) - MAGIC_AT;
             uint64_t offset = load_be64(buffer + i);
             uint64_t batch_end = at + i + load_be32(buffer + i + sizeof(offset));
             if (offset - (uint64_t)range->offset > INT32_MAX || batch_end > range->end) continue;

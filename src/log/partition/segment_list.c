@@ -64,10 +64,18 @@ void log_segment_free(struct mem *mem, struct segment *segment)
     segment_free(mem, segment);
 }
 
+void log_set_unloaded_size(struct log *log, uint64_t bytes)
+{
+    assert(log->logs->space.incoming >= log->unloaded_bytes);
+    log->logs->space.incoming = log->logs->space.incoming - log->unloaded_bytes + bytes;
+    log->unloaded_bytes = bytes;
+}
+
 void log_set_size(struct log *log, uint64_t size_bytes)
 {
-    assert(log->logs->space.used >= log->size_bytes);
-    log->logs->space.used = log->logs->space.used - log->size_bytes + size_bytes;
+    uint64_t *total = log_space_total(log);
+    assert(*total >= log->size_bytes);
+    *total = *total - log->size_bytes + size_bytes;
     log->size_bytes = size_bytes;
 }
 

@@ -39,6 +39,16 @@ MUST_USE bool segment_insert(struct mem *mem,
 void log_segment_free(struct mem *mem, struct segment *segment);
 void segment_snapshot_free(struct mem *mem, struct segment *segment);
 
+/* The shard's total that includes the log's size. */
+static inline uint64_t *log_space_total(const struct log *log)
+{
+    return log->incoming ? &log->logs->space.incoming : &log->logs->space.used;
+}
+
+/* Say how much its files hold beyond `size_bytes`, which only a completed load determines. Like an
+ * incoming log, these bytes take room from new replicas and cause no deletion. */
+void log_set_unloaded_size(struct log *log, uint64_t bytes);
+
 /* Set `size_bytes`, and keep the shard's total in step. */
 void log_set_size(struct log *log, uint64_t size_bytes);
 

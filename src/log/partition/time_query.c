@@ -2,11 +2,13 @@
  *
  * A query opens the log, loads the segments' largest timestamps, picks a segment, loads its
  * indexes, and scans it in a job. As in Kafka, only the first segment whose largest timestamp is at
- * least the requested one is searched. */
+ * least the requested one is searched. The exception is a segment that has this timestamp in a
+ * batch without records, as a restore writes for a gap. */
 #include "log/partition/time_query.h"
 
 #include <errno.h>
 
+#include "log/partition/index_search.h"
 #include "log/partition/jobs.h"
 #include "log/partition/lookup.h"
 #include "log/partition/loss/damage.h"
@@ -26,6 +28,8 @@ struct query_work {
     int64_t expect_ms;           /* That entry's timestamp. */
     int64_t start;               /* The log start offset. */
     int64_t max_timestamp_ms;    /* Of the segment, for LOG_MAX_TIMESTAMP. */
+    int64_t searched_end;        /* The segments up to this offset have no match. */
+    bool met_empty_batch;        /* With a matching timestamp, or restored without one. */
     bool watching;
     bool over_budget;
     uint64_t budget; /* For decompression. The job moves to a compute thread for more. */
@@ -69,10 +73,13 @@ static int query_search_batch(struct log_query *query,
                               struct scan *scan,
                               struct compress_work *compress)
 {
-    const struct query_work *work = query->work;
+    struct query_work *work = query->work;
     bool latest = query->timestamp_ms == LOG_MAX_TIMESTAMP;
     int64_t wanted = latest ? work->max_timestamp_ms : query->timestamp_ms;
+    work->met_empty_batch |= scan->header.record_count == 0 && scan->header.max_timestamp < -1;
     if (scan->header.max_timestamp < wanted) return LOG_NOT_FOUND;
+    work->met_empty_batch |=
+        scan->header.magic == 2 && scan->header.record_count == 0 && scan->header.producer_id < 0;
     if (batch_last_offset(&scan->header) < work->start) return LOG_NOT_FOUND;
     struct batch_header header = scan->header;
     struct view batch = scan_batch(scan);
@@ -137,6 +144,8 @@ static int64_t query_run(struct io *io, void *argument)
     return result;
 }
 
+static void query_step(struct log_query *query);
+
 static void query_ran(struct io_op *op)
 {
     struct log_query *query = container_of(op, struct log_query, op);
@@ -149,6 +158,14 @@ static void query_ran(struct io_op *op)
         return;
     }
     query->log->logs->in_flight--;
+    if (op->result == LOG_NOT_FOUND && work->met_empty_batch && log_is_readable(query->log) &&
+        !query->log->logs->stopping) {
+        log_file_release(work->file);
+        work->file = NULL;
+        work->met_empty_batch = false;
+        query_step(query);
+        return;
+    }
     if (op->result == LOG_E_DAMAGED || disk_is_unreadable(op->result))
         log_suspect(query->log, work->offsets.least);
     /* No CRC covers the epoch in the batch. */
@@ -163,10 +180,13 @@ static void query_ran(struct io_op *op)
 static struct segment *query_segment(const struct log_query *query)
 {
     const struct log *log = query->log;
+    const struct query_work *work = query->work;
     struct segment *best = NULL;
     for (uint32_t i = 0; i < log->segment_count; i++) {
         struct segment *segment = log->segments[i];
-        if (segment->written_bytes == 0) continue;
+        if (segment->written_bytes == 0 ||
+            (work->searched_end > 0 && segment->written_end <= work->searched_end))
+            continue;
         if (query->timestamp_ms == LOG_MAX_TIMESTAMP) {
             if (best == NULL ||
                 segment->max_time.max_timestamp_ms > best->max_time.max_timestamp_ms)
@@ -178,29 +198,33 @@ static struct segment *query_segment(const struct log_query *query)
     return best;
 }
 
-/* The position before which no record can match, according to the indexes. */
-static uint32_t query_from(const struct log_query *query, const struct segment *segment)
+/* Set the position before which no record can match. Returns as index_search(). */
+static int query_from(const struct log_query *query, struct segment *segment)
 {
     struct query_work *work = query->work;
     int64_t offset = query->log->start;
     struct index_time time;
+    const struct index *index;
+    int result = index_search(segment, INDEX_BY_TIME, query->timestamp_ms, &index);
+    if (result != LOG_OK) return result;
     work->expect_offset = work->from_offset = -1;
+    work->from_bytes = 0;
     if (query->timestamp_ms == LOG_MAX_TIMESTAMP) {
         offset = segment->max_time.max_offset;
-    } else if (index_floor_time(&segment->times, query->timestamp_ms, &time) &&
+    } else if (index_floor_time(index, query->timestamp_ms, &time) &&
                segment->base + time.relative >= offset) {
         offset = work->expect_offset = segment->base + time.relative;
         work->expect_ms = time.timestamp_ms;
     }
     struct index_offset entry;
     int64_t relative = MIN(offset - segment->base, (int64_t)INT32_MAX);
-    if (relative < 0 || !index_floor_offset(&segment->offsets, (uint32_t)relative, &entry))
-        return 0;
+    result = index_search(segment, INDEX_BY_OFFSET, relative, &index);
+    if (result != LOG_OK || relative < 0 || !index_floor_offset(index, (uint32_t)relative, &entry))
+        return result;
     work->from_offset = segment->base + entry.relative;
-    return entry.at_bytes;
+    work->from_bytes = entry.at_bytes;
+    return LOG_OK;
 }
-
-static void query_step(struct log_query *query);
 
 static void query_moved(struct log_watch *watch, struct log *log, int events)
 {
@@ -233,6 +257,7 @@ static void query_step(struct log_query *query)
         struct batch_search find = {.offset = log->start};
         result = lookup_start(log, segment, &find);
     }
+    if (result == LOG_OK) result = query_from(query, segment);
     if (result == LOG_OK) result = segment_file(segment, false);
     if (result == LOG_LATER) {
         query_wait(work);
@@ -244,13 +269,13 @@ static void query_step(struct log_query *query)
     }
     work->file = segment->file;
     log_file_hold(work->file);
-    work->from_bytes = query_from(query, segment);
     work->end_bytes = segment->written_bytes;
     /* Only its CRC shows that a batch which is passed over has no later timestamp. */
     work->offsets =
         (struct scan_offsets){segment->base, segment->written_end, work->from_offset, 0};
     work->trusts_epochs = segment->epochs == SEGMENT_EPOCHS_AGREE;
     work->start = log->start;
+    work->searched_end = segment->written_end;
     work->max_timestamp_ms = segment->max_time.max_timestamp_ms;
     memory_share(&work->memory, log->logs->mem, 0);
     work->budget = COMPRESS_BUDGET_INLINE;

@@ -18,6 +18,8 @@
  * the next segment has little to wait for. */
 #define WRITE_BEHIND_BYTES (4u * 1024u * 1024u)
 
+#define PROBE_AFTER_MS 500
+
 static struct log_write *write_get(struct logs *logs)
 {
     struct list *node = list_pop(&logs->queues->spare_writes);
@@ -26,7 +28,9 @@ static struct log_write *write_get(struct logs *logs)
         return container_of(node, struct log_write, link);
     }
     struct log_write *write = mem_get(logs->mem, sizeof(*write));
-    if (write != NULL) list_init(&write->link);
+    if (write == NULL) return NULL;
+    list_init(&write->link);
+    list_init(&write->waiting);
     return write;
 }
 
@@ -38,8 +42,10 @@ static void write_release(struct logs *logs, struct log_write *write)
     if (write->file != NULL) log_file_release(write->file);
     write->file = NULL;
     write->piece_count = 0;
+    write->probe_ms = 0;
     write->in_flight = false;
     list_remove(&write->link);
+    list_remove(&write->waiting);
     if (logs->queues->spare_write_count < SPARE_WRITES_MAX) {
         list_append(&logs->queues->spare_writes, &write->link);
         logs->queues->spare_write_count++;
@@ -91,21 +97,24 @@ void log_write_put(struct log_write *write, struct buf *buf, struct iovec piece,
 
 static void write_submit(struct log_write *write);
 
-static void write_finished(struct log_write *write)
+/* False: it has to wait for the journal, and nothing has changed. */
+static bool write_finish(struct log_write *write)
 {
     struct log *log = write->log;
     struct segment *segment = write->segment;
     struct log_directory *directory = log->directory;
     if (log->state == LOG_DELETED) {
         write_release(log->logs, write);
-        return;
+        return true;
     }
     assert(write->at_bytes == segment->written_bytes);
+    enum log_write_path path = log_journal_add(write);
+    if (path == LOG_WRITE_WAITS) return false;
     segment->written_bytes += write->size_bytes;
     segment->written_end = write->offset_end;
     assert(segment->written_bytes <= segment->size_bytes);
     log_mark_written(log, write->offset_end);
-    bool journaled = log_journal_add(write);
+    bool journaled = path == LOG_WRITE_JOURNALED;
     /* Also without a journal, which may be created before this write is flushed. */
     if (!journaled) segment->journal.direct_bytes = segment->written_bytes;
     if (list_empty(&segment->dirty) && !journaled) {
@@ -121,6 +130,36 @@ static void write_finished(struct log_write *write)
          segment->written_bytes - segment->flushed_bytes >= WRITE_BEHIND_BYTES))
         directory->commit_wanted = true;
     write_release(log->logs, write);
+    return true;
+}
+
+bool log_writes_resume(struct log_directory *directory)
+{
+    bool resumed = false;
+    while (!list_empty(&directory->unjournaled)) {
+        struct log_write *write =
+            container_of(directory->unjournaled.next, struct log_write, waiting);
+        struct log *log = write->log;
+        if (!write_finish(write)) break;
+        log_writes_submit(log);
+        resumed = true;
+    }
+    return resumed;
+}
+
+bool log_writes_want_probe(struct log_directory *directory, int64_t now_ms)
+{
+    assert(!list_empty(&directory->unjournaled));
+    struct log_write *write = container_of(directory->unjournaled.next, struct log_write, waiting);
+    bool due = write->probe_ms != 0 && now_ms >= write->probe_ms;
+    if (due || write->probe_ms == 0) write->probe_ms = now_ms + PROBE_AFTER_MS;
+    return due;
+}
+
+void log_writes_abandon(struct log_directory *directory)
+{
+    list_foreach (node, &directory->unjournaled)
+        write_release(directory->logs, container_of(node, struct log_write, waiting));
 }
 
 static void write_done(struct io_op *op)
@@ -131,7 +170,7 @@ static void write_done(struct io_op *op)
     log->logs->in_flight--;
     if (op->result >= 0) {
         assert((uint64_t)op->result == write->size_bytes);
-        write_finished(write);
+        if (!write_finish(write)) list_append(&directory->unjournaled, &write->waiting);
     } else {
         write->in_flight = false;
         if (write->segment->written_bytes == write->segment->flushed_bytes)

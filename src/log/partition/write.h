@@ -10,7 +10,8 @@
 
 /* Consecutive bytes for one segment file. */
 struct log_write {
-    struct list link; /* On log->writes, or on log_queues.spare_writes. */
+    struct list link;    /* On log->writes, or on log_queues.spare_writes. */
+    struct list waiting; /* On log_directory.unjournaled. It is still `in_flight` then. */
     struct io_op op;
     struct log *log;
     struct segment *segment;
@@ -18,6 +19,7 @@ struct log_write {
     uint32_t at_bytes;
     uint32_t size_bytes;
     int64_t offset_end; /* One past its last record. */
+    int64_t probe_ms;   /* While it is `waiting`: see log_writes_want_probe(). 0: not set. */
     uint32_t piece_count;
     bool in_flight;
     struct iovec iov[LOG_WRITE_PIECES_MAX];
@@ -45,6 +47,16 @@ void log_write_put(struct log_write *write,
 /* Start the log's first write if nothing prevents it; start those of all ready logs. */
 void log_writes_submit(struct log *log);
 void logs_submit_writes(struct logs *logs);
+
+/* Complete the writes for which the journal has room now. Returns whether there were any. */
+bool log_writes_resume(struct log_directory *directory);
+
+/* Whether the first write that waits for the journal has been first for so long that the disk may
+ * be hung. There is such a write. True at most twice a second. */
+bool log_writes_want_probe(struct log_directory *directory, int64_t now_ms);
+
+/* The logs are being freed: discard the writes that wait for the journal. */
+void log_writes_abandon(struct log_directory *directory);
 
 /* Submit again in a later turn. */
 void log_writes_retry(struct log *log);

@@ -440,6 +440,8 @@ static int64_t load_run(struct io *io, void *argument)
     scan_begin(&load->scan, io, load->mem, SCAN_WINDOW_LARGE);
     int error = load->has_dir ? load_directory(load) : load_ends(load);
     if (error == 0) error = load_judge(load);
+    for (uint32_t i = 0; i < log->segment_count; i++)
+        segment_summarize_indexes(load->mem, log->segments[i]);
     scan_end(&load->scan);
     mem_put(load->mem, load->bases, load->base_capacity * sizeof(load->bases[0]));
     load->bases = NULL;
@@ -581,7 +583,9 @@ static void load_finish(struct log_work *work, int64_t result)
     log_update_use_memory(log, logs->mem);
     logs->recoveries->loading--;
     if (load->renamed && log->kind == LOG_KIND_PROMOTED) log->kind = LOG_KIND_REPLICA;
-    logs->space.used += log->size_bytes;
+    *log_space_total(log) += log->size_bytes;
+    uint64_t rest_bytes = log->unloaded_bytes - MIN(log->unloaded_bytes, log->size_bytes);
+    log_set_unloaded_size(log, result == 0 && !load->damaged ? 0 : rest_bytes);
     if (load->stray && !load->has_dir) load_report_stray(log);
     load_report_removals(load);
     if (log->state == LOG_DELETED) { /* Deleted while it was being opened. */
@@ -665,6 +669,7 @@ int log_load_start(struct log *log)
 {
     struct logs *logs = log->logs;
     assert(log_job_may_start(log, LOG_JOB_LOAD));
+    log_set_unloaded_size(log, log->has_dir ? log->unloaded_bytes + log->size_bytes : 0);
     log_set_size(log, 0); /* The job determines it again. */
     log->recovery = (struct log_recovery){0};
     log->verified.end = log->verified.trusted_end = log->verified.stored = 0;

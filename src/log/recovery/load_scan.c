@@ -133,6 +133,13 @@ static void load_note_gap(struct load *load, int64_t offset)
 static int load_feed_producers(struct load *load, struct index *txns)
 {
     const struct batch_header *header = &load->scan.header;
+    /* Its transaction may have begun in skipped bytes, whose records would pass for committed. */
+    if (header->magic >= 2 && (header->attributes & BATCH_TRANSACTIONAL) != 0 &&
+        load->unreplayed_end > MAX(load->log->checkpoint.start, 0) && load->has_copies &&
+        !load->accepts_damage) {
+        load->damaged = true;
+        return -EIO;
+    }
     bool emptied = header->magic >= 2 && header->record_count == 0;
     load_note_gap(load, emptied ? INT64_MAX : header->base_offset);
     return log_replay_producer(load->log, &load->scan, txns);
@@ -434,6 +441,8 @@ int load_times(struct load *load, struct segment *segment, struct io_file *file,
         .bytes = end,
         .offsets = segment->offsets,
         .times = segment->times,
+        .times_path =
+            disk_join(load_path(load, NULL), names_segment_file(segment->base, ".timeindex").text),
         .max_time = {-1, -1},
     };
     bool valid;

@@ -122,12 +122,13 @@ static int64_t resume_run(struct io *io, void *argument)
 
 static bool resume_copy(struct mem *mem, const struct index *from, struct index *to, uint32_t *at)
 {
-    *at = from->stored;
+    *at = from->stored + index_omitted(from);
     *to = index_new(from->width);
     uint32_t more = from->count - from->stored;
     if (!index_reserve(mem, to, more)) return false;
     if (more > 0)
-        memcpy(to->entries, from->entries + (size_t)*at * from->width, (size_t)more * from->width);
+        memcpy(to->entries, from->entries + (size_t)from->stored * from->width,
+               (size_t)more * from->width);
     to->count = more;
     return true;
 }
@@ -165,14 +166,20 @@ static struct segment *resume_segment(const struct resume *resume)
 static void resume_stored(const struct resume *resume, int64_t result)
 {
     struct segment *segment = resume_segment(resume);
+    struct mem *mem = resume->work.log->logs->mem;
     if (segment == NULL) return;
-    if (result == -ENODATA) { /* A file lacks entries: write all of them next time. */
+    if (result == -ENODATA) { /* A file lacks entries: write all that are in memory next time. */
         segment->offsets.stored = segment->times.stored = segment->txns.stored = 0;
+        segment->offsets.pages = segment->times.pages = 0;
+        segment_drop_pages(mem, segment);
         return;
     }
-    if (!resume->first) segment->offsets.stored = resume->offsets_at + resume->offsets.count;
-    segment->times.stored = resume->times_at + resume->times.count;
+    if (!resume->first)
+        segment->offsets.stored =
+            resume->offsets_at + resume->offsets.count - index_omitted(&segment->offsets);
+    segment->times.stored = resume->times_at + resume->times.count - index_omitted(&segment->times);
     segment->txns.stored = resume->txns_at + resume->txns.count;
+    segment_summarize_indexes(mem, segment);
     segment->resume_bytes = resume->size;
     segment->resume_count++;
     segment->resume_lone = false;

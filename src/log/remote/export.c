@@ -359,6 +359,7 @@ static int export_prepare(struct export_job *job)
     if (result != LOG_OK) return result;
     job->file = segment->file;
     log_file_hold(job->file);
+    io_device_limit_reads(log->logs->io, log->directory->device, job->file->file);
     job->dir = log_dir_path(log);
     job->needs_snapshot = log_needs_first_snapshot(log);
     job->interval_bytes = log->config.index_interval_bytes;

@@ -4,7 +4,9 @@
 #include "log/format/names.h"
 #include "log/format/verified_offset.h"
 #include "log/log_remote.h"
+#include "log/partition/jobs.h"
 #include "log/partition/partition_dir.h"
+#include "log/retention/epochs_flush.h"
 #include "log/retention/retention.h"
 #include "test/storage/rig/jobs.h"
 
@@ -226,6 +228,56 @@ static void lost_epochs_take_the_log_offline(void **state)
         assert_int_equal(log_open(log), LOG_E_DAMAGED);
         jobs_free(jobs);
     }
+}
+
+/* The node stops twice before it learns that the topic is tiered. */
+static void rebuilt_epochs_do_not_raise_the_start(void **state)
+{
+    (void)state;
+    for (int clean = 0; clean < 2; clean++) {
+        struct jobs *jobs = tiered_log(1);
+        struct rig *rig = jobs->rig;
+        const char *const paths[] = {rig->dir, rig->other};
+        drop_local(jobs, 8);
+        damage(jobs, log_path(jobs->log, CHECKPOINT_EPOCHS), -1);
+        rig->options.paths = paths;
+        for (int run = 0; run < 3; run++) {
+            sim_node_crash(jobs->node, SIM_CRASH_ALL, 0);
+            rig->io = sim_node_start(jobs->node);
+            assert_int_equal(logs_open(rig->io, &rig->options, &rig->logs), LOGS_OK);
+            struct log *log = logs_find(rig->logs, VIEW("t"), 0);
+            jobs_await(jobs, log_open(log) == LOG_OK);
+            assert_int_equal(log_start(log), 0);
+            if (!clean) log_epochs_flush(log);
+            jobs_turns(jobs, 100);
+            if (clean && run == 0) jobs_stop(jobs);
+        }
+        jobs_free(jobs);
+    }
+}
+
+/* A slow disk lets the flush see an epoch that began after the deletion was queued. */
+static void a_deletion_does_not_store_older_epochs(void **state)
+{
+    (void)state;
+    struct jobs *jobs = jobs_new(1, LOG_ACK_SYNC, false);
+    struct log *log = jobs->log;
+    for (int i = 0; i < 3; i++) {
+        jobs_fill(jobs, 2);
+        jobs_roll(jobs);
+    }
+    jobs_commit(jobs);
+    jobs_await(jobs, logs_idle(jobs->rig->logs));
+    assert_true(log_delete_oldest_segment(log));
+    log_epochs_flush(log);
+    assert_true(log_delete_oldest_segment(log));
+    jobs->epoch = 5;
+    jobs_fill(jobs, 1);
+    jobs_await(jobs, !log_job_is_running(log, LOG_JOB_RETENTION));
+    assert_true(log_epochs_are_flushed(log, log->end));
+    struct disk_bytes file = rig_file(jobs->rig, CHECKPOINT_EPOCHS);
+    assert_non_null(memmem(file.data, file.size_bytes, "\n5 6\n", 5));
+    jobs_free(jobs);
 }
 
 /* As jobs_start(), for a log that may have lost something. */
@@ -659,6 +711,8 @@ int main(void)
         cmocka_unit_test(disk_limit_spares_the_remote_metadata),
         cmocka_unit_test(recovery_keeps_remote_offsets),
         cmocka_unit_test(lost_epochs_take_the_log_offline),
+        cmocka_unit_test(rebuilt_epochs_do_not_raise_the_start),
+        cmocka_unit_test(a_deletion_does_not_store_older_epochs),
         cmocka_unit_test(lost_snapshot_is_remembered),
         cmocka_unit_test(export_needs_the_first_snapshot),
         cmocka_unit_test(restoring_a_snapshot_survives_power_cuts),

@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "log/log_damage.h"
+#include "log/log_room.h"
 #include "log/partition/jobs.h"
 #include "log/partition/loss/loss.h"
 #include "log/partition/partition_dir.h"
@@ -28,6 +29,12 @@ static void move_notify(struct log *log, enum log_move_event event, uint32_t dir
 {
     const struct logs_moves *listener = log->logs->replicas->listener;
     if (listener != NULL) listener->told(listener->context, log, event, directory);
+}
+
+static void move_release_room(struct log_move *move)
+{
+    struct logs_limits *limits = move->logs->limits;
+    if (limits->room_holder == move) limits->room_holder = NULL;
 }
 
 void log_move_free(struct log_move *move)
@@ -55,6 +62,7 @@ static void move_finish(struct log_move *move, enum log_move_event event, uint32
 {
     struct log *log = move->log;
     uint32_t next = move->next_directory;
+    move_release_room(move);
     list_remove(&move->link);
     log->move = NULL;
     log_job_end(log, LOG_JOB_MOVE_COPY);
@@ -265,9 +273,10 @@ static bool awaits_healing(const struct log *log)
     return log_has_suspects(log) || log_damaged_range(log, 0) != NULL;
 }
 
-/* Healing can take until an operator acts, so the shard's other moves go first. */
+/* Healing or a lack of room can last until an operator acts, so other moves go first. */
 static void move_yield(struct log_move *move)
 {
+    move_release_room(move);
     move_back_off(move);
     list_remove(&move->link);
     list_append(&move->logs->replicas->moves, &move->link);
@@ -464,11 +473,29 @@ static uint32_t move_slice(const struct log_move *move)
     return (uint32_t)MIN((int64_t)bytes, MAX(move_rate(move) / 10, (int64_t)MOVE_SLICE_MIN));
 }
 
-/* The future replica counts against dohle.disk.max.bytes, so the move waits for room. */
-static bool move_has_room(const struct log_move *move, uint32_t bytes)
+/* No records are deleted for the future replica, so the move waits until the rest of it fits.
+ * Shards take turns, or their partial copies could block each other. False: it has backed off. */
+static bool move_take_room(struct log_move *move)
 {
-    const struct logs *logs = move->log->logs;
-    return !logs_counts_space(logs) || logs_space_used(logs) + bytes <= logs->space.max;
+    struct logs *logs = move->logs;
+    struct log_move *holder = NULL;
+    if (!logs_counts_space(logs)) return true;
+    if (!atomic_compare_exchange_strong(&logs->limits->room_holder, &holder, move) &&
+        holder != move) {
+        move_back_off(move);
+        return false;
+    }
+    uint64_t bytes = log_size_bytes(move->log);
+    bytes -= MIN(bytes, log_size_bytes(move->future));
+    if (logs_stored_bytes(logs) + bytes <= logs->space.max) return true;
+    if (!move->warned)
+        log_report(
+            move->log,
+            "needs %llu more bytes below dohle.disk.max.bytes to move to \"%s\"; raise that limit, or free space with `dohle topic delete` or `dohle topic delete-records`",
+            (unsigned long long)bytes, move->future->directory->path);
+    move->warned = true;
+    move_yield(move);
+    return false;
 }
 
 /* Read the next slice of flushed batches. LOG_NOT_FOUND: the remaining offsets have none. */
@@ -476,7 +503,7 @@ static int move_read(struct log_move *move)
 {
     struct log *log = move->log;
     uint32_t slice = move_slice(move);
-    if (!move_has_room(move, slice)) return LOG_E_FULL;
+    if (!move_take_room(move)) return LOG_LATER;
     struct log_read read = {move->future->end, log->flushed, slice, true};
     int result = log_read_segments(log, &read, &move->range);
     if (result != LOG_OK) return result;

@@ -26,6 +26,7 @@ struct log_move {
     struct io_op op;
     bool busy;    /* A read or a job is in flight, so the struct cannot be freed. */
     bool dropped; /* The move has ended meanwhile. */
+    bool warned;  /* That it lacks room. */
     bool resumed; /* The future replica was found at startup. */
     bool skips;   /* After the copied end there are offsets but no batches. */
     bool renames; /* move_swap() has run, so the log's directory may have its -delete name. */

@@ -7,6 +7,7 @@
 
 #include "gen/problems.h"
 #include "log/format/partition_metadata.h"
+#include "log/log_room.h"
 #include "log/partition/jobs.h"
 #include "log/partition/partition_dir.h"
 #include "log/recovery/recovery.h"
@@ -43,6 +44,7 @@ static struct log *replica_allocate(struct log_directory *directory,
     log_init(log, directory);
     log->node.key = future ? future_key(key, topic, partition) : log_key(key, topic, partition);
     log->kind = future ? LOG_KIND_FUTURE : LOG_KIND_REPLICA;
+    log->incoming = true; /* Until logs_replica() claims it. */
     log->topic = view_of(key, topic.size);
     log->partition = partition;
     if (!map_insert(&logs->map, &log->node)) {
@@ -282,6 +284,7 @@ int logs_replica(struct logs *logs, const struct logs_replica *in, struct log **
     bool uncounted = !log->configured && logs_counts_space(logs) && log->has_dir;
     if (uncounted) log_retention_schedule(log); /* That opens it. */
     bool was_configured = log->configured;
+    log_set_incoming(log, false);
     if (in->config != NULL) log_configure(log, in->config);
     log->configured = true;
     log_apply_tiering(log);

@@ -2,7 +2,10 @@
 #include "log/retention/disk_limit.h"
 
 #include "gen/problems.h"
+#include "log/format/names.h"
 #include "log/log_room.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/segment_list.h"
 #include "log/retention/retention.h"
 
 #define SPACE_INTERVAL_MS 1000
@@ -25,6 +28,7 @@ void disk_limit_init(struct logs *logs)
     uint64_t max = logs->options.disk_max_bytes;
     logs->space.max = max;
     logs->space.account = logs_account(logs, &logs->limits->disk_bytes, max);
+    logs->disk_limit->incoming = logs_account(logs, &logs->limits->incoming_bytes, max);
     logs->space.segment_max = INT32_MAX;
     if (max == 0) return;
     logs->space.segment_max = (uint32_t)MIN(MAX(max / 16, (uint64_t)SPACE_SEGMENT_MIN), INT32_MAX);
@@ -84,24 +88,22 @@ static bool space_is_short(struct logs *logs)
     return logs_space_used(logs) > logs->space.max - MIN(spare, logs->space.max);
 }
 
-bool logs_have_room(const struct logs *logs, uint64_t bytes)
+/* ---- incoming logs --------------------------------------------------------------------------- */
+
+void log_set_incoming(struct log *log, bool incoming)
 {
-    uint64_t max = logs->space.max;
-    return max == 0 || logs_space_used(logs) + bytes <= max - max / 16 - max / 32;
+    if (log->incoming == incoming) return;
+    uint64_t bytes = log_size_bytes(log);
+    assert(*log_space_total(log) >= bytes);
+    *log_space_total(log) -= bytes;
+    log->incoming = incoming;
+    *log_space_total(log) += bytes;
 }
 
-bool logs_take_room(struct logs *logs, uint32_t bytes)
+bool log_is_incoming(const struct log *log)
 {
-    if (!logs_counts_space(logs)) return true;
-    /* Bytes that do not fit are not published, because another shard would delete for them. */
-    if (!logs_have_room(logs, bytes)) return false;
-    budget_set(&logs->space.account, logs->space.used + bytes);
-    if (logs_have_room(logs, bytes)) return true;
-    budget_set(&logs->space.account, logs->space.used);
-    return false;
+    return log->incoming;
 }
-
-/* ---- deleting -------------------------------------------------------------------------------- */
 
 /* Recount the ballast and the journal. Segment bytes are counted wherever a log's size changes. */
 static void space_count_ballast(struct logs *logs)
@@ -115,10 +117,52 @@ static void space_count_ballast(struct logs *logs)
     logs->space.used += logs->disk_limit->ballast_bytes;
 }
 
+static void publish_sizes(struct logs *logs)
+{
+    budget_set(&logs->space.account, logs->space.used);
+    budget_set(&logs->disk_limit->incoming, logs->space.incoming);
+}
+
+static bool measure_file(void *context, const char *name)
+{
+    struct log *log = context;
+    int64_t base;
+    struct io_stat stat;
+    const char *suffix = names_parse_segment_file(name, &base);
+    if (suffix != NULL && strcmp(suffix, ".log") == 0 &&
+        io_disk_stat(log->logs->io, log_path(log, name).text, &stat) == 0)
+        log_set_unloaded_size(log, log->unloaded_bytes + stat.size_bytes);
+    return true;
+}
+
+void disk_limit_measure(struct log *log)
+{
+    if (!logs_counts_space(log->logs)) return;
+    /* The load reports an error. */
+    (void)io_disk_list(log->logs->io, log_dir_path(log).text, measure_file, log);
+    publish_sizes(log->logs);
+}
+
+uint64_t logs_stored_bytes(struct logs *logs)
+{
+    assert(logs_counts_space(logs));
+    space_count_ballast(logs);
+    publish_sizes(logs); /* First, so that one of two shards sees what both have appended. */
+    return budget_total(&logs->disk_limit->incoming) + logs_space_used(logs);
+}
+
+bool logs_have_room(struct logs *logs, uint64_t bytes)
+{
+    uint64_t max = logs->space.max;
+    return max == 0 || logs_stored_bytes(logs) + bytes <= max - max / 16 - max / 32;
+}
+
+/* ---- deleting -------------------------------------------------------------------------------- */
+
 /* Deleting a tiered log's segment loses no record, so those go first. Then the oldest. */
 static uint64_t space_rank(const struct log *log)
 {
-    if (!log_oldest_segment_deletable(log)) return RANK_NONE;
+    if (log->incoming || !log_oldest_segment_deletable(log)) return RANK_NONE;
     int64_t modified_ms = MIN(MAX(log->segments[0]->modified_wall_ms, 1), INT64_MAX - 1);
     return (uint64_t)modified_ms + (log->config.remote_storage ? 0 : RANK_NOT_TIERED);
 }
@@ -175,6 +219,7 @@ int64_t disk_limit_turn(struct logs *logs, int64_t now_ms)
 {
     if (logs->space.max == 0) return INT64_MAX;
     struct disk_limit *limit = logs->disk_limit;
+    publish_sizes(logs);
     bool reported = own_report(logs)->oldest != RANK_UNKNOWN;
     bool urgent = space_is_short(logs) ? !reported || has_oldest(logs)
                                        : reported || logs->space.wanted_bytes > 0;

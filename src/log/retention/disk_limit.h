@@ -7,7 +7,7 @@
  * rejected (LOG_E_FULL); coordinators and the controller continue.
  *
  * Segment files and the ballast count; indexes add about 1%. Every log is opened at startup and
- * stays open, so that it is counted.
+ * stays open, so that it is counted. Incoming logs do not count (log_room.h).
  *
  * The limit is the node's. While space is short, each shard reports its oldest deletable segment,
  * and only the shard with the oldest of all deletes. Thread: the shard's. */
@@ -16,6 +16,8 @@
 #include "log/partition/partition.h"
 
 struct disk_limit {
+    struct budget_account incoming; /* Tells the other shards of logs->space.incoming. */
+
     uint64_t ballast_bytes; /* The part of logs->space.used that is ballast. */
     struct log_sweep sweep; /* Looks for the oldest deletable segment. */
     struct log *oldest;     /* The log with the oldest one so far, or NULL. */
@@ -25,6 +27,9 @@ struct disk_limit {
 };
 
 void disk_limit_init(struct logs *logs);
+
+/* At startup: count the segment files of a log that was found, until it is loaded. Blocks. */
+void disk_limit_measure(struct log *log);
 
 /* Returns the next deadline, in monotonic milliseconds. */
 int64_t disk_limit_turn(struct logs *logs, int64_t now_ms);

@@ -5,6 +5,7 @@
 
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
+#include "log/partition/loss/loss.h"
 #include "log/partition/loss/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/update.h"
@@ -17,12 +18,19 @@ struct epochs_flush {
     int64_t end; /* The log end offset when `text` was made. */
 };
 
+bool log_epochs_may_be_stored(const struct log *log)
+{
+    return log->start == log->local_start || log_loss_at(log, LOG_LOSS_EPOCHS) == NULL;
+}
+
 static void epochs_begin(struct log_work *work)
 {
     struct epochs_flush *flush = container_of(work, struct epochs_flush, work);
     struct log *log = work->log;
     flush->end = log->end;
-    if (!log_is_readable(log) || log_missing_head_is_unstored(log)) return;
+    if (!log_is_readable(log) || log_missing_head_is_unstored(log) ||
+        !log_epochs_may_be_stored(log))
+        return;
     epochs_write(&log->epochs, log->end, &flush->text);
     if (flush->text.fault == SINK_OK) log_epochs_storing(log);
 }

@@ -28,7 +28,8 @@
 
 struct retention_job {
     struct log_work work;
-    int32_t latest_epoch; /* When `epochs` was printed. */
+    int64_t end;          /* No later offset was known when `epochs` was printed. */
+    int32_t latest_epoch; /* At that time. */
     struct disk_path dir;
     int64_t *bases;
     uint32_t count;
@@ -62,6 +63,13 @@ static void retention_begin(struct log_work *work)
 {
     struct retention_job *job = container_of(work, struct retention_job, work);
     job->skip = work->log->retention.failed || work->log->directory->error != 0;
+    /* A job before it in the queue has stored a later version, on which the recovery point relies.
+     */
+    if (job->epochs.size_bytes > 0 && work->log->epochs_flushed_end > job->end) {
+        sink_free(&job->epochs);
+        sink_init(&job->epochs, work->log->logs->mem, UINT32_MAX);
+        job->stored_epochs = true;
+    }
 }
 
 static int64_t retention_run(struct io *io, void *argument)
@@ -104,7 +112,6 @@ static void retention_finish(struct log_work *work, int64_t result)
         log->retention.failed = logs->changed.start_offsets = true;
         log_error(log, result, "delete segments in", NULL);
     }
-    /* A job before it in the queue may have stored later epochs. */
     if (job->stored_epochs && log_is_loaded(log) && log_epoch_latest(log) != job->latest_epoch)
         log_epochs_not_stored(log);
     log->retention.epochs_stale = !job->stored_epochs && log->kind == LOG_KIND_REPLICA;
@@ -142,6 +149,7 @@ static bool retention_delete(struct log *log, uint32_t count, enum log_removal_r
         log_report_removal(log, reason, log->segments[0]->base, left->base, NULL);
     log_raise_local_start(log, left->base);
     job->latest_epoch = log_epoch_latest(log);
+    job->end = MAX(log->end, log->epochs_flushed_end);
     log->cleaner.uncleanable = false; /* The cause may be among these segments. */
     /* After a crash, epochs below the first segment would pass for lost or remote offsets. If this
      * fails, the log start offset stays in its checkpoint. */

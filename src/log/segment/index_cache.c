@@ -4,7 +4,8 @@
 static uint64_t index_bytes(const struct segment *segment)
 {
     return (uint64_t)segment->offsets.capacity * segment->offsets.width +
-           (uint64_t)segment->times.capacity * segment->times.width;
+           (uint64_t)segment->times.capacity * segment->times.width +
+           (segment->offsets.pages > 0 ? 2 * sizeof(struct segment_page) : 0);
 }
 
 void index_cache_init(struct logs *logs)
@@ -22,8 +23,7 @@ void index_cache_remove(struct logs *logs, struct segment *segment)
 void index_cache_evict(struct logs *logs, struct segment *segment)
 {
     index_cache_remove(logs, segment);
-    index_unload(logs->mem, &segment->offsets);
-    index_unload(logs->mem, &segment->times);
+    segment_unload_indexes(logs->mem, segment);
 }
 
 void index_cache_trim(struct logs *logs)
@@ -40,6 +40,7 @@ void index_cache_trim(struct logs *logs)
 void index_cache_add(struct logs *logs, struct segment *segment)
 {
     struct index_cache *cache = logs->indexes;
+    segment_summarize_indexes(logs->mem, segment);
     list_append(&cache->segments, &segment->indexed);
     budget_add(&cache->bytes, index_bytes(segment));
     index_cache_trim(logs);

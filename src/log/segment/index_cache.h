@@ -23,7 +23,8 @@ static inline bool index_cache_is_over(const struct index_cache *cache)
 
 void index_cache_trim(struct logs *logs);
 
-/* The segment's indexes are loaded and stored. May unload those of other segments. */
+/* The segment's indexes are loaded and stored. Summarizes them, and may unload those of other
+ * segments. */
 void index_cache_add(struct logs *logs, struct segment *segment);
 
 /* Stop tracking the segment, if it is tracked. Its indexes stay loaded. */

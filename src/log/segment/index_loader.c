@@ -6,8 +6,14 @@
 
 #include <errno.h>
 
+#include "io/file_checksum.h"
+#include "record/crc.h"
+
 /* No valid index is larger, even for 2 GiB of the smallest batches. */
 #define INDEX_BYTES_MAX (512u * 1024u * 1024u)
+
+/* A smaller segment is verified quickly, wherever its largest timestamp is. */
+#define MARKED_BYTES_MIN (8U * 1024U * 1024U)
 
 void index_loader_free(struct index_loader *loader, struct mem *mem)
 {
@@ -84,9 +90,44 @@ static int rebuild(struct index_loader *loader, struct scan *scan)
         loader->is_short ? 0 : index_replace(scan->io, loader->offsets_path.text, &loader->offsets);
     if (error == 0 && !loader->is_short)
         error = index_replace(scan->io, loader->times_path.text, &loader->times);
-    loader->offsets.stored = loader->offsets.count;
-    loader->times.stored = loader->times.count;
+    if (error == 0 && !loader->is_short) {
+        loader->offsets.stored = loader->offsets.count;
+        loader->times.stored = loader->times.count;
+    }
     return disk_is_temporary(error) || disk_is_bad_path(error) ? 0 : error;
+}
+
+static uint32_t times_checksum(struct segment_times max, uint32_t segment_bytes)
+{
+    uint8_t fields[2 * sizeof(int64_t) + sizeof(segment_bytes)];
+    store_be64(fields, (uint64_t)max.max_timestamp_ms);
+    store_be64(fields + sizeof(int64_t), (uint64_t)max.max_offset);
+    store_be32(fields + 2 * sizeof(int64_t), segment_bytes);
+    return crc_32c(fields, sizeof(fields));
+}
+
+void index_loader_mark_times(struct io *io, const char *times_path, const struct segment *segment)
+{
+    struct io_file *file;
+    if (segment->size_bytes < MARKED_BYTES_MIN ||
+        io_disk_open(io, times_path, IO_OPEN_WRITE, &file) != 0)
+        return;
+    io_disk_set_checksum(io, file, times_checksum(segment->max_time, segment->size_bytes));
+    io_disk_close(io, file);
+}
+
+static bool is_marked(const struct index_loader *loader, struct io *io, struct index_time last)
+{
+    const struct segment_times max = {last.timestamp_ms, loader->base + last.relative};
+    struct io_file *file;
+    uint32_t checksum;
+    if (loader->bytes < MARKED_BYTES_MIN ||
+        io_disk_open(io, loader->times_path.text, IO_OPEN_READ, &file) != 0)
+        return false;
+    bool marked =
+        io_disk_checksum(io, file, &checksum) && checksum == times_checksum(max, loader->bytes);
+    io_disk_close(io, file);
+    return marked;
 }
 
 int index_loader_verify_times(struct index_loader *loader,
@@ -102,9 +143,10 @@ int index_loader_verify_times(struct index_loader *loader,
         entered = index_floor_offset(&loader->offsets, last.relative, &from);
     }
     bool found = loader->times.count == 0;
+    bool marked = !found && is_marked(loader, scan->io, last);
     *valid = true;
     scan_seek(scan, file, entered ? from.at_bytes : 0, loader->bytes);
-    for (;;) {
+    while (!(found && marked)) {
         enum scan_result result = scan_next(scan);
         if (result == SCAN_FAILED && !disk_is_unreadable(scan->error)) return (int)scan->error;
         if (result != SCAN_BATCH) break;

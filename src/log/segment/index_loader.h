@@ -37,3 +37,8 @@ MUST_USE int index_loader_verify_times(struct index_loader *loader,
 
 /* Free the indexes. */
 void index_loader_free(struct index_loader *loader, struct mem *mem);
+
+/* Record the segment's size and largest timestamp in the checksum (io/file_checksum.h) of its
+ * stored time index. While they match, the batches after that timestamp need not be read. Best
+ * effort. */
+void index_loader_mark_times(struct io *io, const char *times_path, const struct segment *segment);

@@ -37,10 +37,28 @@ void segment_free(struct mem *mem, struct segment *segment)
     list_remove(&segment->dirty);
     list_remove(&segment->journal.link);
     log_file_drop(segment);
-    index_unload(mem, &segment->offsets);
-    index_unload(mem, &segment->times);
+    segment_unload_indexes(mem, segment);
     index_unload(mem, &segment->txns);
     mem_put(mem, segment, sizeof(*segment));
+}
+
+void segment_summarize_indexes(struct mem *mem, struct segment *segment)
+{
+    index_summarize(mem, &segment->offsets);
+    index_summarize(mem, &segment->times);
+}
+
+void segment_unload_indexes(struct mem *mem, struct segment *segment)
+{
+    index_unload(mem, &segment->offsets);
+    index_unload(mem, &segment->times);
+    segment_drop_pages(mem, segment);
+}
+
+void segment_drop_pages(struct mem *mem, struct segment *segment)
+{
+    segment->offsets_page = mem_put(mem, segment->offsets_page, sizeof(struct segment_page));
+    segment->times_page = mem_put(mem, segment->times_page, sizeof(struct segment_page));
 }
 
 uint32_t segment_relative(const struct segment *segment, int64_t offset)

@@ -30,6 +30,13 @@ struct segment_journal {
     bool kept;        /* Its log was deleted while it had entries: a checkpoint still flushes it. */
 };
 
+/* The page of an index file that a search has read last (partition/index_search.h). */
+struct segment_page {
+    struct index index; /* Empty if the file's page is unusable. */
+    uint32_t number;
+    uint8_t bytes[INDEX_PAGE_ENTRIES * INDEX_TIME_BYTES];
+};
+
 struct segment {
     struct log *log;                     /* Its owner; opaque here. */
     struct producers_snapshot *snapshot; /* The owner's: to be stored when it is sealed. */
@@ -50,10 +57,11 @@ struct segment {
     struct index offsets;
     struct index times;
     struct index txns;
-    uint32_t since_index_bytes; /* Appended since the last index entry. */
-    uint32_t txns_unverified;   /* Leading entries of `txns` not yet checked against the batches. */
-    bool txns_bad;              /* See log_txn_index_distrust(). */
-    bool index_bad;             /* The index files contradict the batches and must be rebuilt. */
+    struct segment_page *offsets_page, *times_page; /* Owned, or NULL. */
+    uint32_t since_index_bytes;                     /* Appended since the last index entry. */
+    uint32_t txns_unverified; /* Leading entries of `txns` not yet checked against the batches. */
+    bool txns_bad;            /* See log_txn_index_distrust(). */
+    bool index_bad;           /* The index files contradict the batches and must be rebuilt. */
 
     struct segment_times max_time;
     int64_t first_timestamp_ms; /* MaxTimestamp of the first batch. */
@@ -102,6 +110,13 @@ MUST_USE struct segment *segment_new(struct mem *mem, struct log *log, int64_t b
 
 /* Also closes its file. It must have no snapshot and not be in the index cache. */
 void segment_free(struct mem *mem, struct segment *segment);
+
+/* Keep only summaries of the stored offset and time index entries. No job may be reading them. */
+void segment_summarize_indexes(struct mem *mem, struct segment *segment);
+
+/* Free its offset and time index; free only the pages that were read from their files. */
+void segment_unload_indexes(struct mem *mem, struct segment *segment);
+void segment_drop_pages(struct mem *mem, struct segment *segment);
 
 /* `offset` - base, which must fit 31 bits. */
 uint32_t segment_relative(const struct segment *segment, int64_t offset);

@@ -9,6 +9,7 @@
 
 #include "base/map.h"
 #include "io/budget.h"
+#include "io/device.h"
 #include "log/format/checkpoint.h"
 #include "log/format/disk.h"
 #include "log/log_manager.h"
@@ -54,6 +55,7 @@ struct log_directory {
     /* Input of the next group commit. */
     struct list dirty;        /* struct segment with written bytes that are not flushed. */
     struct list covered;      /* The same, in the journal too, for the background commit. */
+    struct list unjournaled;  /* struct log_write that waits for room in the journal. */
     struct list names;        /* struct log with directory entries that are not synced. */
     int64_t dirty_since_ms;   /* Monotonic: since when something waits for a commit. */
     uint64_t unsynced_bytes;  /* Appended and not flushed. */
@@ -80,6 +82,7 @@ struct log_directory {
     bool ballast_busy;      /* Such an attempt is running, and writes wait for it. */
 
     struct backpressure backpressure;
+    struct io_device *device;
     struct checkpoint_requests checkpoints;
     struct log_missing missing;
     struct log_removals removals;
@@ -105,6 +108,7 @@ struct log_space {
     uint64_t max;                  /* Of the node. 0: no limit. */
     uint64_t used;                 /* Sizes of this shard's logs, plus its ballast. */
     struct budget_account account; /* Tells the other shards of `used`, if there is a limit. */
+    uint64_t incoming;             /* Sizes of its incoming logs (log_room.h). Not in `used`. */
     uint32_t segment_max;          /* No segment grows beyond this. */
     uint32_t wanted_bytes;         /* The largest append that waits for space. */
     bool full;                     /* Nothing can be deleted, so clients' appends are rejected. */
@@ -118,10 +122,11 @@ struct log_space_report {
 
 /* The limits of the node, on which the logs of all shards draw. The first shard allocates them. */
 struct logs_limits {
-    struct budget compaction_bytes, index_bytes, disk_bytes;
+    struct budget compaction_bytes, index_bytes, disk_bytes, incoming_bytes;
     struct rate_limit compaction_rate, move_rate, scrub_rate;
     struct log_space_report space[NET_SHARDS_MAX];
     _Atomic uint32_t shards_at_disk_limit;
+    struct log_move *_Atomic room_holder; /* The move between directories that may use the room. */
     _Atomic bool awaits_disk;      /* Partitions are offline until a disk is mounted or given up. */
     _Atomic uint32_t clock_source; /* Private to retention/expiry_clock.c. */
     _Atomic int64_t clock_offset_ms;
@@ -181,7 +186,7 @@ static inline bool logs_counts_space(const struct logs *logs)
     return logs->space.max > 0;
 }
 
-/* What counts against dohle.disk.max.bytes on all shards. */
+/* What counts against dohle.disk.max.bytes on all shards, without incoming logs. */
 static inline uint64_t logs_space_used(const struct logs *logs)
 {
     return budget_others(&logs->space.account) + logs->space.used;

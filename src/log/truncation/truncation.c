@@ -47,10 +47,10 @@ struct truncation {
     struct index txns; /* A copy, of the segment that is cut. */
     uint32_t cut_bytes;
     int64_t cut_end;
-    bool gap;                  /* The last batch that stays ends below `cut_end`. */
-    struct index_loader index; /* Of the segment that is cut. */
-    bool has_index;            /* `index` was copied from memory. */
-    int64_t *bases;            /* Of all segments. */
+    bool gap;                    /* The last batch that stays ends below `cut_end`. */
+    struct index_loader index;   /* Of the segment that is cut. */
+    struct index offsets, times; /* Copies of its indexes, if those are loaded. */
+    int64_t *bases;              /* Of all segments. */
     uint32_t base_count;
     uint32_t base_capacity;
     uint32_t keep; /* Segments that stay; the last of them is cut. */
@@ -102,6 +102,31 @@ static bool truncation_snapshot(void *context, const char *name)
     return snapshots->error == 0;
 }
 
+/* A time index whose file was damaged lacks entries, so the batches between its last entry and
+ * `end_bytes` may have a larger timestamp than `*max`. The next load reads them, unless `*max`
+ * becomes a new entry. */
+static int truncation_confirm_max_time(const struct index_loader *loader,
+                                       struct scan *scan,
+                                       uint32_t end_bytes,
+                                       struct segment_times *max)
+{
+    struct index_time last = index_ends_of(&loader->offsets, &loader->times).time;
+    if (max->max_timestamp_ms <= last.timestamp_ms) return 0;
+    struct index_offset from;
+    bool found = index_floor_offset(&loader->offsets, last.relative, &from);
+    struct segment_times earlier = {-1, -1};
+    enum scan_result result;
+    scan_seek(scan, loader->file->file, found ? from.at_bytes : 0, end_bytes);
+    while ((result = scan_next(scan)) == SCAN_BATCH) {
+        int64_t offset = batch_last_offset(&scan->header);
+        if (scan->header.max_timestamp > earlier.max_timestamp_ms &&
+            offset >= loader->base + last.relative && offset < max->max_offset)
+            earlier = (struct segment_times){scan->header.max_timestamp, offset};
+    }
+    if (earlier.max_timestamp_ms >= max->max_timestamp_ms) *max = earlier;
+    return result == SCAN_FAILED && !disk_is_unreadable(scan->error) ? (int)scan->error : 0;
+}
+
 /* Cut the indexes in memory, and read the batches after the last entry that stays: the time index
  * must end with the segment's max timestamp. */
 static int truncation_cut_indexes(struct truncation *job, struct scan *scan)
@@ -111,7 +136,7 @@ static int truncation_cut_indexes(struct truncation *job, struct scan *scan)
     index_cut_offsets(&loader->offsets, relative);
     index_cut_times(&loader->times, relative);
     index_cut_txns(&job->txns, job->cut_end);
-    if (!job->has_index && !index_reserve(scan->mem, &loader->times, 1)) return -ENOMEM;
+    if (!index_reserve(scan->mem, &loader->times, 1)) return -ENOMEM;
     struct index_offset from = {0, 0};
     if (loader->offsets.count > 0)
         from = index_get_offset(&loader->offsets, loader->offsets.count - 1);
@@ -127,29 +152,56 @@ static int truncation_cut_indexes(struct truncation *job, struct scan *scan)
         end = last + 1;
     }
     if (result != SCAN_END) return result == SCAN_FAILED ? (int)scan->error : -EBADMSG;
+    int error = truncation_confirm_max_time(loader, scan, from.at_bytes, &max_time);
+    if (error < 0) return error;
     segment_index_last_time(&indexes);
     job->gap = end < job->cut_end;
     return 0;
 }
 
-/* Find the batch that holds the offset. This allocates all memory, and changes no segment. */
-static int truncation_find(struct truncation *job, struct scan *scan)
+static int truncation_load_indexes(struct truncation *job, struct scan *scan)
+{
+    struct index_loader *to = &job->index;
+    if (!job->offsets.loaded) return index_loader_run(to, scan);
+    bool enough =
+        index_expand(scan->io, scan->mem, to->offsets_path.text, &to->offsets, &job->offsets) &&
+        index_expand(scan->io, scan->mem, to->times_path.text, &to->times, &job->times);
+    return enough ? 0 : -ENOMEM;
+}
+
+/* Find the batch that holds the offset. This allocates all memory, and changes no segment. 0,
+ * -errno or BATCH_SEARCH_BAD_INDEX. */
+static int truncation_search(struct truncation *job, struct scan *scan)
 {
     struct index_loader *loader = &job->index;
-    int error = job->has_index ? 0 : index_loader_run(loader, scan);
+    int error = truncation_load_indexes(job, scan);
     if (error < 0) return error;
     struct index_offset from = {0, 0};
     int64_t relative = MIN(job->offset - loader->base, (int64_t)INT32_MAX);
     bool found = index_floor_offset(&loader->offsets, (uint32_t)relative, &from);
-    struct batch_search find = {.offset = job->offset, .expect_last = -1};
+    bool from_file = found && job->offsets.pages > 0;
+    struct batch_search find = {.offset = job->offset,
+                                .expect_last = from_file ? loader->base + from.relative : -1};
     scan_seek(scan, loader->file->file, found ? from.at_bytes : 0, loader->bytes);
     int result = batch_search_run(scan, &find);
+    if (result == BATCH_SEARCH_BAD_INDEX) return result;
     if (result < 0 || result == LOG_E_MEMORY) return result < 0 ? result : -ENOMEM;
     if (result != LOG_OK && result != LOG_NOT_FOUND) return -EBADMSG;
     bool whole = result == LOG_NOT_FOUND; /* It ends below the offset already. */
     job->cut_bytes = whole ? loader->bytes : find.at_bytes;
     job->cut_end = whole ? job->offset : MIN(job->offset, MAX(find.base_offset, loader->base));
     return truncation_cut_indexes(job, scan);
+}
+
+/* If an entry from the index file is wrong, those that were in memory still lead to the batch. */
+static int truncation_find(struct truncation *job, struct scan *scan)
+{
+    int result = truncation_search(job, scan);
+    if (job->offsets.pages == 0 || (result != BATCH_SEARCH_BAD_INDEX && result != -EBADMSG))
+        return result;
+    job->offsets.pages = 0;
+    job->index.offsets.count = job->index.times.count = 0;
+    return truncation_search(job, scan);
 }
 
 /* Cut the last kept segment and its indexes. */
@@ -232,7 +284,7 @@ static int64_t truncation_run(struct io *io, void *argument)
     job->begun = error == 0;
     if (error == 0) error = truncation_run_files(job, &scan);
     scan_end(&scan);
-    if (!job->has_index) index_loader_free(&job->index, mem);
+    index_loader_free(&job->index, mem);
     return error;
 }
 
@@ -241,7 +293,8 @@ static int64_t truncation_run(struct io *io, void *argument)
 static void truncation_free(struct truncation *job)
 {
     struct logs *logs = job->work.log->logs;
-    if (job->has_index) index_loader_free(&job->index, logs->mem);
+    index_unload(logs->mem, &job->offsets);
+    index_unload(logs->mem, &job->times);
     index_unload(logs->mem, &job->txns);
     if (job->index.file != NULL) log_file_release(job->index.file);
     sink_free(&job->epochs);
@@ -336,10 +389,10 @@ static int truncation_index(struct truncation *job, struct segment *segment)
     job->txns = index_new(INDEX_TXN_BYTES);
     if (!index_copy(mem, &job->txns, &segment->txns)) return LOG_E_MEMORY;
     if (!segment->offsets.loaded) return LOG_OK;
-    job->has_index = true;
-    if (!index_copy(mem, &loader->offsets, &segment->offsets)) return LOG_E_MEMORY;
-    if (!index_copy(mem, &loader->times, &segment->times)) return LOG_E_MEMORY;
-    return index_reserve(mem, &loader->times, 1) ? LOG_OK : LOG_E_MEMORY;
+    job->offsets = index_new(INDEX_OFFSET_BYTES);
+    job->times = index_new(INDEX_TIME_BYTES);
+    if (!index_copy(mem, &job->offsets, &segment->offsets)) return LOG_E_MEMORY;
+    return index_copy(mem, &job->times, &segment->times) ? LOG_OK : LOG_E_MEMORY;
 }
 
 /* Check both files of a remote segment, and encode its epochs. LOG_OK, LOG_E_INVALID or
@@ -436,7 +489,7 @@ static enum log_removal_reason truncation_reason(const struct log *log, const st
     return has_committed ? LOG_REMOVAL_DIVERGED : LOG_REMOVAL_LOG_START;
 }
 
-static void truncation_start(struct log *log)
+static void truncation_start(struct log *log, struct list *parallel)
 {
     struct log_task *task = log->truncation.task;
     bool restart = task->kind == LOG_TRUNCATE_FULLY;
@@ -469,6 +522,11 @@ static void truncation_start(struct log *log)
     job->work.kind = LOG_JOB_TRUNCATION;
     job->work.run = truncation_run;
     job->work.finish = truncation_finish;
+    /* A failover causes many of these. Those that keep records must see each other's use of space.
+     */
+    if (log->kind == LOG_KIND_REPLICA && job->reason == LOG_REMOVAL_UNCOMMITTED &&
+        !log->queue_running)
+        job->work.parallel = parallel;
     log_work_add(log, &job->work);
 }
 
@@ -493,6 +551,8 @@ static void truncation_without_directory(struct log *log)
 
 void logs_truncation_turn(struct logs *logs)
 {
+    struct list parallel;
+    list_init(&parallel);
     list_foreach (node, &logs->truncations->waiting) {
         struct log *log = container_of(node, struct log, truncation.link);
         if (log->directory->error != 0 || log->state != LOG_TRUNCATING) {
@@ -503,13 +563,14 @@ void logs_truncation_turn(struct logs *logs)
         } else if (!log->has_dir && log->end == log->segments[0]->base) {
             truncation_without_directory(log);
         } else if (log_job_may_start(log, LOG_JOB_TRUNCATION) && truncation_checkpointed(log)) {
-            truncation_start(log);
+            truncation_start(log, &parallel);
         } else if (logs->stopping) { /* No more checkpoints are written. */
             list_remove(node);
             log_set_state(log, LOG_READY);
             log_truncation_done(log, LOG_E_BUSY);
         }
     }
+    log_works_run_parallel(&parallel);
 }
 
 static void truncation_request(struct log *log, struct log_task *task)

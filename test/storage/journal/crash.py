@@ -108,8 +108,8 @@ def dohle(*arguments: object) -> subprocess.CompletedProcess[str]:
 
 
 def manual_steps(section: str, directory: Path) -> list[subprocess.CompletedProcess[str]]:
-    """Run the commands of a section of docs/troubleshooting.md on this log directory."""
-    text = (ROOT / "docs/troubleshooting.md").read_text().split(f"\n## {section}\n")[1].split("\n## ")[0]
-    commands = re.findall(r"^ *```sh\n *dohle (.*)\n *```", text, re.M)
+    """Run the commands of a section of docs/repair/journal.md on this log directory."""
+    text = (ROOT / "docs/repair/journal.md").read_text().split(f"\n## {section}\n")[1].split("\n## ")[0]
+    commands = re.findall(r"^ *```sh\n *sudo dohle (.*)\n *```", text, re.M)
     assert commands, section
     return [dohle(*command.replace("/var/lib/dohle", str(directory)).split()) for command in commands]

@@ -32,6 +32,7 @@ struct jobs {
     int64_t move_rate;
     uint32_t resume_bytes; /* For the next start; 0: the default. */
     bool journal;          /* For the next start. */
+    uint32_t limit_bytes;  /* dohle.disk.max.bytes, for the next start. */
     uint32_t assigned;
     struct log_task task;
     int32_t epoch, appends;
@@ -92,7 +93,7 @@ static inline void jobs_cut_model(struct jobs *jobs)
 }
 
 /* The cleaner is off until jobs_compact(). */
-static inline void jobs_start(struct jobs *jobs)
+static inline void jobs_start_unloaded(struct jobs *jobs)
 {
     struct rig *rig = jobs->rig;
     const char *const paths[] = {rig->dir, rig->other};
@@ -108,6 +109,7 @@ static inline void jobs_start(struct jobs *jobs)
         .cleaner_off = true,
         .retention_interval_ms = 5,
         .resume_bytes = jobs->resume_bytes,
+        .disk_max_bytes = jobs->limit_bytes,
         .say = rig_say,
         .context = rig,
     };
@@ -122,6 +124,11 @@ static inline void jobs_start(struct jobs *jobs)
         .assigned = rig->logs->directories[jobs->assigned].id,
     };
     jobs_require(jobs, logs_replica(rig->logs, &replica, &jobs->log) == LOG_OK);
+}
+
+static inline void jobs_start(struct jobs *jobs)
+{
+    jobs_start_unloaded(jobs);
     jobs_await(jobs, log_open(jobs->log) == LOG_OK);
     jobs_require(jobs, log_loss_at(jobs->log, LOG_LOSS_TAIL) == NULL);
 }
