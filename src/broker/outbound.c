@@ -19,3 +19,14 @@ int outbound_open(struct node *node, struct net_client_options options, struct n
         timeout_setting(node, "socket.connection.setup.timeout.max.ms", cap_ms);
     return net_client_open(node->shard, &options, out);
 }
+
+/* The ids of follower/fetcher.c and shard/rpc.c. */
+bool outbound_is_broker_id(struct view client_id)
+{
+    if (view_is(client_id, "dohle-coordinator")) return true;
+    if (client_id.size < 7 || memcmp(client_id.data, "broker-", 7) != 0) return false;
+    uint32_t at = 7;
+    while (at < client_id.size && client_id.data[at] >= '0' && client_id.data[at] <= '9')
+        at++;
+    return client_id.size - at > 9 && memcmp(client_id.data + at, "-fetcher-", 9) == 0;
+}

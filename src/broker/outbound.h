@@ -10,3 +10,6 @@ struct node;
 MUST_USE int outbound_open(struct node *node,
                            struct net_client_options options,
                            struct net_client **out);
+
+/* Whether a broker's connections to other brokers have such a client id. Anybody can send one. */
+bool outbound_is_broker_id(struct view client_id);

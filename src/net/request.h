@@ -50,6 +50,14 @@ enum request_state {
     REQUEST_SENDING,   /* Its response is in the connection's output. */
 };
 
+/* Whether a request needs the bytes that it arrived in. */
+enum request_frame {
+    REQUEST_FRAME_KEPT,       /* Until it is freed. */
+    REQUEST_FRAME_RELEASABLE, /* Until its handlers have called request_release_frame(), or ended.
+                               */
+    REQUEST_FRAME_RELEASED,   /* `buf` is NULL. Of a view into it, only the size may be used. */
+};
+
 struct request {
     /* The request, for the handler to read. */
     const struct wire_api *api;
@@ -65,6 +73,8 @@ struct request {
     int64_t handled_ms;    /* When the handler was called. */
     int64_t local_ms;      /* Its local time (latency.h). A handler may raise it. */
     struct shard *shard;
+    const uint32_t *record_counts; /* Of each partition of a Produce, unless its frame is KEPT. */
+    uint8_t frame;                 /* enum request_frame */
 
     /* Who sent it. */
     struct principal principal; /* Valid until the request has ended. */
@@ -90,11 +100,13 @@ struct request {
 
     /* Private to net. */
     uint8_t state;             /* enum request_state */
+    uint8_t frame_readers;     /* Subrequests in flight whose frame is RELEASABLE. */
     bool errors_counted;       /* request_error was called. */
     bool yielded;              /* At least once. */
     bool offloaded;            /* A worker thread is using it. */
     uint8_t deep_slot;         /* A hash of the first of its `deep_parts` (pipeline.c). */
     uint32_t deep_parts;       /* Its partitions, if it is beyond NET_PIPELINE_MIN; else 0. */
+    uint32_t waiting_bytes;    /* Its part of requests.waiting_bytes. */
     uint64_t pipelined_bytes;  /* The frames before it, since its connection was last idle. */
     struct buf *principal_buf; /* Holds the views of `principal`, or NULL. */
     struct list link;          /* In the connection's queue, in order of arrival. */
@@ -148,6 +160,15 @@ void request_yield(struct request *request, void (*resume)(struct request *reque
 /* request_yield() if the slice is exhausted. True: it has yielded and the caller must return. */
 MUST_USE bool request_yield_if_due(struct request *request,
                                    void (*resume)(struct request *request));
+
+/* Make the frame of a client's request RELEASABLE, before its handler is called. The caller has
+ * copied to the arena whatever is read after the release, such as the client id. The request then
+ * counts against the limit on pipelining with its arena and its `partition_count`. */
+void request_allow_frame_release(struct request *request, uint32_t partition_count);
+
+/* The handler reads the frame no more, but its response may take long. Works for subrequests too.
+ * No effect unless the frame is RELEASABLE. */
+void request_release_frame(struct request *request);
 
 /* End without a response. */
 void request_finish(struct request *request);

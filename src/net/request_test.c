@@ -151,8 +151,10 @@ static void produce_pipeline_limits(void **state)
         {256 * MIB, 256 * KIB, 64,               64,               SHARD_CHARGE_NOTHING,  false},
         {256 * MIB, 800 * KIB, NET_PIPELINE_MIN, NET_PIPELINE_MIN, SHARD_CHARGE_NOTHING,  false},
         {1 * MIB,   64,        100,              128,              SHARD_CHARGE_NOTHING,  false},
-        {256 * MIB, 8 * KIB,   128,              128,              SHARD_CHARGE_REQUESTS, false},
-        {256 * MIB, 64,        NET_PIPELINE_MIN, NET_PIPELINE_MIN, SHARD_CHARGE_REQUESTS, true },
+        {16 * MIB,  800 * KIB, 12,               13,               SHARD_CHARGE_NOTHING,  false},
+        {256 * MIB, 256 * KIB, 64,               64,               SHARD_CHARGE_REQUESTS, true },
+        {256 * MIB, 8 * KIB,   128,              128,              SHARD_CHARGE_TIME,     false},
+        {256 * MIB, 64,        NET_PIPELINE_MIN, NET_PIPELINE_MIN, SHARD_CHARGE_TIME,     true },
     };
     struct rig *rig = *state;
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {

@@ -31,6 +31,7 @@ enum net_api_flag {
     NET_API_PIPELINED = 4, /* May start while earlier ones of the same API are in progress. */
     NET_API_PIPELINED_WITHOUT_QUOTAS = 8, /* The same, while no quota is configured. */
     NET_API_BEFORE_AUTHENTICATION = 16,   /* Allowed before SASL authentication has completed. */
+    NET_API_AUDITED = 128,                /* hooks.audit is called. */
 };
 
 /* An API that is served. Any other is not advertised, and closes the connection. */
@@ -79,6 +80,9 @@ struct shard_settings {
     bool legacy_versions;          /* dohle.legacy.protocols: what Kafka 4.0 dropped. */
 };
 
+/* A frame up to this size takes less memory than the rest of its request. */
+#define NET_KEPT_FRAME_BYTES 2048U
+
 struct shard_hooks {
     void *node; /* For the handlers: shard->node. The functions are optional. */
     /* Called in each iteration before output is flushed, to submit what it has gathered. */
@@ -86,11 +90,19 @@ struct shard_hooks {
     /* Check the cluster id of an ApiVersions request and fill in the features of the response.
      * Returns the response's error code. */
     int16_t (*api_versions)(struct shard *shard, struct request *request, void *response);
+    /* A client's Produce request is decoded and about to be handled. Called if there are quotas
+     * (shard_charge), or if its frame exceeds NET_KEPT_FRAME_BYTES. */
+    void (*admit_produce)(struct shard *shard, struct request *request);
+    /* Whether another broker has sent this request. Asked once for each connection of the
+     * inter-broker listener, after authentication. Only the request's header is decoded. */
+    bool (*is_from_broker)(const struct request *request);
     /* Charge a request that ends to its quotas (shard_charge). Returns the throttle time in ms.
      * `answered` is false if the client asked for no response. */
     int64_t (*charge)(struct shard *shard, struct request *request, bool answered);
     /* A client's request ends, and has been charged (shard_observe). `response` may be NULL. */
     void (*observe)(struct shard *shard, struct request *request, const void *response);
+    /* A client's request with NET_API_AUDITED ends. `response` is not sent yet, and may be NULL. */
+    void (*audit)(struct shard *shard, struct request *request, const void *response);
     /* Decide about a new connection. Without this hook, each is read at once. */
     struct shard_admission (*admit)(struct shard *shard,
                                     const struct listener *listener,
@@ -100,7 +112,7 @@ struct shard_hooks {
 /* What quotas need to know about requests. */
 enum shard_charging {
     SHARD_CHARGE_NOTHING,
-    SHARD_CHARGE_REQUESTS, /* hooks.charge is called for each that ends, */
+    SHARD_CHARGE_REQUESTS, /* hooks.admit_produce and hooks.charge are called, */
     SHARD_CHARGE_TIME,     /* and the processor time that it took is in request->cpu_ns. */
 };
 
@@ -240,8 +252,8 @@ void shard_charge(struct shard *shard, enum shard_charging charging);
  * thousand requests a second is measured (request.cpu_weight). */
 void shard_observe(struct shard *shard, bool observed);
 
-/* Pause reading (unsynced bytes at their cap), or resume. Controller listeners and the requests of
- * followers are exempt. */
+/* Start no Produce request (unsynced bytes at their cap), or resume. Session timeouts wait
+ * meanwhile, because a heartbeat may be unread behind such a request. */
 void shard_hold(struct shard *shard, bool held);
 
 /* The shard's metrics, with its gauges brought up to date. */

@@ -48,6 +48,7 @@ struct subrequest {
     struct shard *origin, *target;
     struct letter transfer;
     struct letter signal_transfer;
+    struct letter frame_transfer;         /* Tells the origin of request_release_frame(). */
     struct request_attachment attachment; /* After subrequest_keep(). */
     uint32_t ranges_lent;                 /* To the parent, and not sent yet. */
     size_t counted_bytes;                 /* Its part of the parent's `subrequest_bytes`. */

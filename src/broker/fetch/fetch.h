@@ -72,9 +72,9 @@ struct fetch_item {
     struct log_aborted *aborted;
     uint32_t aborted_count, aborted_capacity;
     struct heal_peer peer; /* For a reader that heals. */
+    int64_t offset_end;    /* Of what this reader may read; 0: not known. */
     bool may_heal;         /* See log_may_heal(). */
     bool opening;          /* The log, or its remote data, is not in memory yet. */
-    bool has_more;         /* The log ends above the fetch offset. */
     bool unsynced;         /* Acknowledged records after `range` wait for a sync. */
     bool moved;            /* The client does not know its high watermark or log start offset. */
 
@@ -160,7 +160,8 @@ enum fetch_phase {
 
 /* Progress of building the response. */
 struct fetch_output {
-    uint32_t next; /* Item. */
+    uint32_t next;                /* Item. */
+    uint64_t bytes, memory_bytes; /* Of the records so far: all, and those not sent from files. */
     struct fetch_response *response;
     struct fetch_response_partition_data *free_entry;
     const struct fetch_item *last; /* The last item in the response. */

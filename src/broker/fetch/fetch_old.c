@@ -4,6 +4,7 @@
 #include "broker/fetch/fetch_old.h"
 
 #include "broker/replica/replica.h"
+#include "broker/response_memory.h"
 #include "log/format/scan.h"
 #include "record/legacy.h"
 
@@ -99,7 +100,8 @@ static int16_t convert_item(struct io *io, struct fetch_old *old, struct compres
 
 static bool convert_finished(const struct fetch_old *old)
 {
-    return old->next == old->fetch->item_count || old->response_bytes >= RESPONSE_BYTES_MAX;
+    return old->next == old->fetch->item_count || old->response_bytes >= RESPONSE_BYTES_MAX ||
+           old->response_bytes >= response_memory_for_consumer(old->fetch->node);
 }
 
 /* Returns the lane for the next job. */

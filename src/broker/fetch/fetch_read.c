@@ -267,7 +267,7 @@ static int16_t read_partition(struct fetch_item *item)
         .max_bytes = item->limit.max_bytes,
         .min_one = item->limit.min_one,
     };
-    item->has_more = read.offset < read.offset_end;
+    item->offset_end = read.offset_end;
     if (reader->replica_id >= 0) error = fetch_follower_read(item, &read);
     return error != KAFKA_NONE ? error : find_range(item, read, unsynced);
 }

@@ -88,7 +88,8 @@ int16_t fetch_follower_read(struct fetch_item *item, struct log_read *read)
     struct partition_fetch position = {
         .replica = part->reader.replica_id,
         .epoch = part->reader.replica_epoch,
-        .fetch_offset = item->wanted.fetch_offset,
+        .fetch_offset = item->wanted.fetch_offset - item->wanted.unstored,
+        .unstored = item->wanted.unstored,
         .log_start = item->wanted.log_start_offset,
         .now_ms = io_now_ms(part->node->io),
         .image = part->node->image,

@@ -7,6 +7,7 @@
 #include "broker/raft/raft.h"
 #include "broker/security/auth.h"
 #include "broker/shard/shards.h"
+#include "core/replication/fetch_ahead.h"
 #include "gen/fetch_response.h"
 
 #define FETCH_SESSIONS_SINCE  7
@@ -59,6 +60,9 @@ static void wanted_from(const struct fetch_request_fetch_topic *topic,
         .leader_epoch = in->current_leader_epoch,
         .last_fetched_epoch = in->last_fetched_epoch,
     };
+    if (in->tags.size == 0) return;
+    out->unstored = fetch_ahead_read(in->tags, in->fetch_offset);
+    out->fetch_offset += out->unstored;
 }
 
 /* The shard of a partition. False: its topic id is unknown, and `*owner` is this shard. */

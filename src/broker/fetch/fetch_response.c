@@ -7,6 +7,8 @@
 #include "broker/fetch/fetch.h"
 #include "broker/fetch/fetch_old.h"
 #include "broker/quota/quotas.h"
+#include "broker/response_memory.h"
+#include "core/replication/fetch_ahead.h"
 #include "log/format/scan.h"
 #include "net/connection/connection.h"
 
@@ -59,6 +61,12 @@ static struct view records_of(struct fetch *fetch, uint32_t index)
     return records;
 }
 
+static bool has_unsent(const struct fetch_item *item, struct view records)
+{
+    return MAX(records.size > 0 ? item->offset_next : item->wanted.fetch_offset, 0) <
+           item->offset_end;
+}
+
 static void fill(struct fetch *fetch, uint32_t index, struct fetch_response_partition_data *out)
 {
     struct fetch_item *item = fetch->items[index];
@@ -81,8 +89,8 @@ static void fill(struct fetch *fetch, uint32_t index, struct fetch_response_part
         out->diverging_epoch.end_offset = item->diverging_end;
     }
     fill_aborted(fetch, item, out);
-    if (fetch->reader.replica_id >= 0 && item->has_more && out->records.size == 0)
-        out->tags = heal_unsent_tags();
+    if (fetch->reader.replica_id >= 0 && has_unsent(item, out->records))
+        out->tags = fetch_unsent_tags();
     if (fetch->reader.heals) out->tags = heal_peer_write(&fetch->request->arena, item->peer);
     if (item->error == KAFKA_NONE) return;
     request_error(fetch->request, item->error);
@@ -110,12 +118,36 @@ static void begin_topic(struct fetch *fetch, const struct fetch_wanted *wanted)
     topic->partitions.items = fetch->output.free_entry;
 }
 
+static bool exceeds_memory(const struct fetch *fetch, uint32_t size_bytes, bool in_memory)
+{
+    const struct fetch_output *output = &fetch->output;
+    const struct node *node = fetch->node;
+    if (fetch_is_from_broker(&fetch->reader))
+        return in_memory && output->memory_bytes + size_bytes > response_memory_for_broker(node);
+    if (response_memory_is_low(node))
+        return output->bytes + size_bytes > response_memory_for_consumer(node);
+    return in_memory && output->memory_bytes + size_bytes > response_memory_for_consumer(node);
+}
+
+/* Records for which memory is short are left to the next fetch, like those beyond MaxBytes.
+ * Converted records are limited while they are made. */
+static void fit_memory(struct fetch *fetch, struct fetch_item *item)
+{
+    struct fetch_output *output = &fetch->output;
+    bool in_memory = item->size_bytes <= FETCH_COPY_BYTES || item->remote.data.buf != NULL;
+    if (output->bytes > 0 && exceeds_memory(fetch, item->size_bytes, in_memory))
+        item->size_bytes = 0;
+    output->bytes += item->size_bytes;
+    if (in_memory) output->memory_bytes += item->size_bytes;
+}
+
 /* An incremental response leaves out a partition of which the client knows everything. */
 static void output_next(struct fetch *fetch)
 {
     struct fetch_output *output = &fetch->output;
     uint32_t index = output->next++;
     struct fetch_item *item = fetch->items[index];
+    if (item->size_bytes > 0 && fetch->old == NULL) fit_memory(fetch, item);
     item->in_response = fetch->full || item->moved || item->size_bytes > 0 ||
                         item->error != KAFKA_NONE || item->diverging || item->read_replica >= 0;
     if (!item->in_response) return;

@@ -24,6 +24,7 @@ struct fetch_wanted {
     int64_t log_start_offset; /* The fetcher's own, of followers. */
     int32_t leader_epoch;
     int32_t last_fetched_epoch;
+    uint32_t unstored; /* Offsets below fetch_offset that a follower is still syncing. */
 };
 
 struct fetch_partition {

@@ -23,3 +23,7 @@ void admission_configure(struct node *node);
 struct shard_admission admission_admit(struct shard *shard,
                                        const struct listener *listener,
                                        const struct io_address *peer);
+
+/* shard_hooks.is_from_broker: it has a broker's client id and the permission ClusterAction. Any
+ * shard. */
+bool admission_is_from_broker(const struct request *request);

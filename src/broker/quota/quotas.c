@@ -175,20 +175,22 @@ static int64_t charge_time(struct node *node, struct request *request)
     return wait_ms;
 }
 
+void quotas_produce(struct node *node, struct request *request)
+{
+    if (!quota_any(node->quota, QUOTA_PRODUCE)) return;
+    struct quota_client client = client_of(request);
+    struct quota_use use = {QUOTA_PRODUCE, request->frame_bytes, io_now_ms(node->io)};
+    int64_t wait_ms = charge(node, &client, &use);
+    count_wait(node, &client, METRIC_THROTTLED_PRODUCE, wait_ms);
+    request_throttle(request, wait_ms);
+    if (wait_ms > 0) request->exclusive = true;
+}
+
 int64_t quotas_charge(struct shard *shard, struct request *request, bool answered)
 {
-    struct node *node = node_of(shard);
-    int64_t wait_ms = 0;
     if (request->charged || request->listener->kind == WIRE_CONTROLLER) return 0;
-    if (request->api->key == API_PRODUCE && quota_any(node->quota, QUOTA_PRODUCE)) {
-        struct quota_client client = client_of(request);
-        struct quota_use use = {QUOTA_PRODUCE, request->frame_bytes, io_now_ms(node->io)};
-        wait_ms = charge(node, &client, &use);
-        count_wait(node, &client, METRIC_THROTTLED_PRODUCE, wait_ms);
-    }
     /* Without an answer a request is exempt from the quota on time. */
-    int64_t time_wait_ms = answered ? charge_time(node, request) : 0;
-    return MAX(wait_ms, time_wait_ms);
+    return answered ? charge_time(node_of(shard), request) : 0;
 }
 
 int64_t quotas_admit(struct node *node, const struct io_address *peer)

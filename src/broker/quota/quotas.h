@@ -18,7 +18,11 @@ void quotas_close(struct node *node);
 /* A quota in the image has changed. */
 void quotas_follow(struct node *node, const struct image_change *change);
 
-/* shard_hooks.charge: Produce bytes and processor time. The larger wait. */
+/* Charge a Produce request's bytes as it starts. If it exceeds the quota, no later request of its
+ * connection starts until it has responded and the throttle time has passed. */
+void quotas_produce(struct node *node, struct request *request);
+
+/* shard_hooks.charge: processor time. */
 int64_t quotas_charge(struct shard *shard, struct request *request, bool answered);
 
 /* A connection from this address: how long to hold it before it is closed; 0: it may come in. */

@@ -186,9 +186,12 @@ static void produced(struct rpc_call *rpc, enum kafka_error error, const void *m
     struct partition_writer *writer = container_of(rpc, struct partition_writer, rpc);
     const struct produce_response *response = message;
     int16_t code = failure_of(error);
+    writer->response = NULL;
     if (response != NULL && response->responses.count == 1 &&
-        response->responses.items->partition_responses.count == 1)
-        code = response->responses.items->partition_responses.items->error_code;
+        response->responses.items->partition_responses.count == 1) {
+        writer->response = response->responses.items->partition_responses.items;
+        code = writer->response->error_code;
+    }
     buf_release(rpc->records);
     writer->done(writer, code);
 }

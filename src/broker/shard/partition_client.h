@@ -76,6 +76,8 @@ void partition_client_fetch_to_heal(struct partition_reader *reader,
 struct partition_writer {
     struct partition_address address;
     struct view tags; /* The tagged fields of the request's partition; may be empty. */
+    /* Valid only inside `done`. NULL: there is none. */
+    const struct produce_response_partition_produce_response *response;
 
     /* Private. */
     partition_write_done done;

@@ -3,7 +3,8 @@
  * The target may be this shard, another shard or another broker. Within the node, the API's handler
  * gets the request struct without encoding and without routing, so everything in the request must
  * belong to the target shard. Other brokers are reached on the inter-broker listener, through a few
- * connections per broker and API. Calls are neither ordered nor retried.
+ * connections per broker and API. If the broker has connection limits (peer_limits.h), these are
+ * the first shard's, whose thread then reads the request. Calls are neither ordered nor retried.
  *
  * Thread: the sending shard's. */
 #pragma once
@@ -45,6 +46,9 @@ struct rpc_call {
     struct buf *records;   /* Of a Produce request: holds its batches. Otherwise NULL. */
     struct view batch_key; /* Calls with equal keys are never in one batch. */
     bool keep;             /* File ranges of a local response stay valid until rpc_release(). */
+    /* Of the partitions whose replication it waits for, so that a stalled one does not hold up the
+     * calls for others. 0 in all calls of a type, or in none. */
+    uint64_t partitions_hash;
     /* `error` is NONE, UNSUPPORTED_VERSION or NETWORK_EXCEPTION (the outcome is unknown, also after
      * request.timeout.ms). `response` is NULL on an error and valid only during the callback. It is
      * that of the whole batch, and a peer may have left anything out. */
@@ -59,6 +63,13 @@ struct rpc_call {
  * queue is exhausted, or the broker has no inter-broker endpoint. */
 MUST_USE bool rpc_send(struct node *node, struct rpc_target target, struct rpc_call *call);
 
+/* As rpc_send(), to the coordinator of a key. Sets `partitions_hash`. False also if there is none.
+ */
+MUST_USE bool rpc_send_to_coordinator(struct node *node,
+                                      struct view topic,
+                                      struct view key,
+                                      struct rpc_call *call);
+
 /* End a call with `keep`, in `done` or later. `call` may be a copy. Must precede rpc_close(). */
 void rpc_release(struct rpc_call *call);
 
@@ -70,7 +81,8 @@ static inline bool rpc_is_local(const struct request *request)
 
 /* The rest is called by the coordinator runtime. */
 
-/* Fail the calls to a broker that was fenced, without waiting for their timeout. */
+/* Fail the calls to a broker that was fenced, without waiting for their timeout, and apply changed
+ * connection limits. */
 void rpc_follow(struct node *node, const struct image_change *change);
 
 /* Fail remote calls and ask local ones to end. Run the event loop until rpc_idle(). */

@@ -8,6 +8,7 @@
 #include "broker/shard/partition_client.h"
 #include "broker/share/share_inside.h"
 #include "gen/create_topics_request.h"
+#include "gen/produce_response.h"
 #include "record/batch_build.h"
 
 #define LETTERS_MAX  256
@@ -15,9 +16,13 @@
 #define RETRY_FOR_MS 30000
 #define BACKOFF_MS   200
 
+/* Each refusal of a letter by the topic moves it to the next. */
+enum letter_content { LETTER_WHOLE, LETTER_HEADERS_ONLY, LETTER_OMITTED };
+
 struct share_dead_letters {
     struct share_partition *partition;
     struct share_dead_letter letters[LETTERS_MAX];
+    uint8_t contents[LETTERS_MAX]; /* enum letter_content */
     int32_t count;
     bool busy; /* Reading, building or producing. */
     int64_t until_ms;
@@ -40,18 +45,33 @@ void share_dead_letters_free(struct share_partition *p)
     p->dead_letters = mem_put(p->node->mem, p->dead_letters, sizeof(*p->dead_letters));
 }
 
-/* `problem` is NULL if the records were produced. */
-static void finish(struct share_dead_letters *job, const char *problem)
+/* `problem` is NULL if the letters were produced. */
+static void count_letters(struct share_partition *p, int32_t count, const char *problem)
 {
-    struct share_partition *p = job->partition;
     if (problem == NULL) {
-        p->share->totals.dead_letters += (uint64_t)job->count;
+        p->share->totals.dead_letters += (uint64_t)count;
     } else {
-        p->share->totals.dead_letters_failed += (uint64_t)job->count;
+        p->share->totals.dead_letters_failed += (uint64_t)count;
         share_partition_warn(p, &p->share->dead_letter_log,
                              "records were archived without a dead letter",
                              view_of_string(problem));
     }
+}
+
+static int32_t omitted_count(const struct share_dead_letters *job)
+{
+    int32_t count = 0;
+    for (int32_t i = 0; i < job->count; i++)
+        count += job->contents[i] == LETTER_OMITTED;
+    return count;
+}
+
+static void finish(struct share_dead_letters *job, const char *problem)
+{
+    struct share_partition *p = job->partition;
+    int32_t omitted = omitted_count(job);
+    if (omitted > 0) count_letters(p, omitted, kafka_error_name(KAFKA_INVALID_RECORD));
+    count_letters(p, job->count - omitted, problem);
     share_window_archive(&p->window, job->letters, job->count);
     share_dead_letters_free(p);
     share_partition_schedule(p);
@@ -78,7 +98,8 @@ struct builder {
     const struct share_dead_letters *job;
     struct compress_work work;
     struct batch_build batch;
-    int32_t count;
+    int32_t count; /* Letters, including omitted ones. */
+    int32_t record_count;
     bool full;
 };
 
@@ -87,6 +108,10 @@ static void add_letter(struct builder *b, const struct record *source)
 {
     const struct share_partition *p = b->job->partition;
     const struct share_dead_letter *letter = &b->job->letters[b->count];
+    if (b->job->contents[b->count] == LETTER_OMITTED) {
+        b->full = ++b->count == b->job->count;
+        return;
+    }
     char partition[16], offset[24], deliveries[8];
     (void)snprintf(partition, sizeof(partition), "%d", p->key.partition);
     (void)snprintf(offset, sizeof(offset), "%lld", (long long)letter->offset);
@@ -101,6 +126,7 @@ static void add_letter(struct builder *b, const struct record *source)
         {VIEW("__dlq.errors.delivery.count"), view_of_string(deliveries)          },
         {VIEW("__dlq.errors.message"),        cause                               },
     };
+    if (b->job->contents[b->count] != LETTER_WHOLE) source = NULL;
     struct record_input record = {
         .timestamp_ms = b->job->wall_ms,
         .key = source != NULL ? source->key : VIEW_NULL,
@@ -109,11 +135,12 @@ static void add_letter(struct builder *b, const struct record *source)
         .header_count = ARRAY_SIZE(headers),
     };
     int64_t bytes =
-        (int64_t)batch_build_size(&b->batch) + batch_build_record_size(&record, b->count, 0);
-    b->full = b->count > 0 && bytes > MIN(b->job->bytes_max, BATCH_BYTES);
+        (int64_t)batch_build_size(&b->batch) + batch_build_record_size(&record, b->record_count, 0);
+    b->full = b->record_count > 0 && bytes > MIN(b->job->bytes_max, BATCH_BYTES);
     if (b->full) return;
     if (bytes > b->job->bytes_max) record.key = record.value = VIEW_NULL;
     batch_build_add(&b->batch, &record);
+    b->record_count++;
     b->full = ++b->count == b->job->count;
 }
 
@@ -155,7 +182,7 @@ static struct buf *build(struct share_dead_letters *job, struct view source, uin
         covered = MAX(batch_last_offset(&header), job->letters[0].offset);
         if (wants(&b, covered)) copied = copy_batch(&b, &header, bytes);
     }
-    while (wants(&b, covered))
+    while (wants(&b, b.record_count > 0 ? covered : INT64_MAX))
         add_letter(&b, NULL);
     if (batch_build_finish(&b.batch, -1, &bytes) == RECORD_OK && copied)
         buf = buf_new(node->mem, bytes.size);
@@ -168,15 +195,39 @@ static struct buf *build(struct share_dead_letters *job, struct view source, uin
 
 /* ---- producing ------------------------------------------------------------------------------- */
 
+/* One invalid record fails its batch. The batch is sent again with less of the letters that the
+ * response names, or of all if it names none. */
+static void retry_without_invalid(struct share_dead_letters *job)
+{
+    const struct produce_response_partition_produce_response *response = job->writer.response;
+    int32_t sent_count = job->count - omitted_count(job);
+    bool named[LETTERS_MAX] = {false};
+    bool any_named = false;
+    for (int32_t i = 0; response != NULL && i < response->record_errors.count; i++) {
+        int32_t index = response->record_errors.items[i].batch_index;
+        if (index >= 0 && index < sent_count) any_named = named[index] = true;
+    }
+    for (int32_t i = 0, index = 0; i < job->count; i++)
+        if (job->contents[i] != LETTER_OMITTED && (named[index++] || !any_named))
+            job->contents[i]++;
+    if (omitted_count(job) == job->count) {
+        finish(job, NULL);
+        return;
+    }
+    job->busy = false;
+    share_partition_schedule(job->partition);
+}
+
 static void produced(struct partition_writer *writer, int16_t code)
 {
     struct share_dead_letters *job = container_of(writer, struct share_dead_letters, writer);
     struct share_partition *p = job->partition;
     if (code == KAFKA_NONE)
         finish(job, NULL);
-    else if (code == KAFKA_MESSAGE_TOO_LARGE || code == KAFKA_INVALID_RECORD ||
-             code == KAFKA_TOPIC_AUTHORIZATION_FAILED)
+    else if (code == KAFKA_MESSAGE_TOO_LARGE || code == KAFKA_TOPIC_AUTHORIZATION_FAILED)
         finish(job, kafka_error_name(code));
+    else if (p->state != SHARE_PARTITION_DROPPED && code == KAFKA_INVALID_RECORD)
+        retry_without_invalid(job);
     else if (p->state != SHARE_PARTITION_DROPPED)
         retry_later(job, kafka_error_name(code));
     share_partition_unref(p);

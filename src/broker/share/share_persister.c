@@ -69,12 +69,9 @@ static void attempt(struct share_call *call)
 {
     struct node *node = call->node;
     struct arena *scratch = &share_shard(node)->scratch;
-    struct rpc_target target;
     arena_reset(scratch);
     struct view key = share_coordinator_key(scratch, &call->request);
-    if (!key.null &&
-        rpc_find_coordinator(node, VIEW(SHARE_STATE_TOPIC), key, &target) == KAFKA_NONE &&
-        rpc_send(node, target, &call->rpc))
+    if (!key.null && rpc_send_to_coordinator(node, VIEW(SHARE_STATE_TOPIC), key, &call->rpc))
         return;
     if (image_topic(node->image, VIEW(SHARE_STATE_TOPIC)) == NULL)
         metadata_auto_create(node, VIEW(SHARE_STATE_TOPIC), NULL);

@@ -7,6 +7,7 @@
 #include "base/utf8.h"
 #include "broker/partition_filter.h"
 #include "broker/quota/quotas.h"
+#include "broker/response_memory.h"
 #include "broker/security/auth.h"
 #include "broker/shard/shards.h"
 #include "broker/share/share_inside.h"
@@ -321,7 +322,8 @@ static void execute(struct share_work *work, struct share_keys keys)
     const struct share_fetch_request *in = work->in;
     if (keys.count > 0 && !in->is_renew_ack) {
         int64_t most = broker_setting_kept(node, &share_shard(node)->fetch_max_bytes);
-        most = MIN(most, in->max_bytes);
+        int64_t memory_bytes = response_memory_for_consumer(node);
+        most = MIN(MIN(most, memory_bytes), in->max_bytes);
         work->max_bytes = quotas_fetch_max(node, request, (uint32_t)MAX(most, 0));
         most = MIN(in->min_bytes, work->max_bytes);
         work->wait.min_bytes = (uint64_t)MAX(most, 1);

@@ -193,6 +193,9 @@ static void call_send(struct completion *c, struct marker_call *call)
         .batch_key = view_of(&call->marker.producer_id, sizeof(call->marker.producer_id)),
         .done = call_done,
     };
+    for (uint32_t i = 0; i < call->partitions.count; i++)
+        call->rpc.partitions_hash =
+            map_hash(call->rpc.partitions_hash, call->partitions.keys[i]) | 1;
     if (!c->round.failed && rpc_send(c->node, call->target, &call->rpc)) c->calls++;
 }
 

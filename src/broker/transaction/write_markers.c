@@ -11,6 +11,7 @@
 #include "broker/transaction/transaction_inside.h"
 #include "gen/write_txn_markers_request.h"
 #include "gen/write_txn_markers_response.h"
+#include "log/partition/producers_query.h"
 #include "record/control.h"
 
 struct marker_item {
@@ -130,6 +131,19 @@ static int append(struct marker_item *item, struct replica *replica)
     return LOG_OK;
 }
 
+/* A marker would take the offset of a restored record. A producer whose writes the topic has
+ * refused needs none. Any other must wait until the restore has ended. */
+static enum replica_step skip_during_restore(struct marker_item *item, struct replica *replica)
+{
+    struct log_producer known;
+    if (log_producer_find(replica->log, item->marker->producer_id, &known) &&
+        known.txn_offset_first >= 0)
+        return replica_item_fail(&item->base, KAFKA_REQUEST_TIMED_OUT);
+    verification_marker_appended(replica, item->marker->producer_id, item->marker->producer_epoch,
+                                 item->marker->transaction_version >= 2 ? 2 : 0);
+    return REPLICA_STEP_DONE;
+}
+
 static enum replica_step step(struct replica_item *base)
 {
     struct marker_item *item = container_of(base, struct marker_item, base);
@@ -143,6 +157,7 @@ static enum replica_step step(struct replica_item *base)
     }
     if (!coordinator_accepts_marker(replica->node, log_topic(replica->log), replica->partition))
         return replica_item_fail(base, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    if (replica_is_restoring(replica)) return skip_during_restore(item, replica);
     if (!partition_enough_in_sync(replica->state, replica_min_insync(replica)))
         return replica_item_fail(base, KAFKA_NOT_ENOUGH_REPLICAS);
     int result = append(item, replica);

@@ -15,6 +15,7 @@
 #include "broker/raft/raft_format.h"
 #include "broker/raft/stored_metadata.h"
 #include "broker/security/sasl_node.h"
+#include "cli/diagnose/migration_limits.h"
 #include "cli/diagnose/migration_sources.h"
 #include "cli/log/log_journals.h"
 #include "cli/node/start.h"
@@ -215,6 +216,8 @@ static int check(struct migration *m, const char *file)
     for (uint32_t i = 0; i < settings->log_dir_count; i++)
         registry_takeover_check(&m->node, settings->log_dirs[i]);
     check_host_limits(m);
+    if (loaded == CLI_OK)
+        migration_limits_check(&m->node, settings_number(settings, "dohle.shards"));
     check_security(m, opens);
     if (settings->tier != NULL) session_check_store(m->cli, settings->tier, &m->say);
     if (!settings->controller_only && settings_given(settings, VIEW("dohle.ack.durability")).null)
@@ -264,7 +267,6 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_check_migration;
 const struct cli_command command_check_migration = {
     .name = "check migration",
-    .group = CLI_CHECK,
     .summary = "list what would stop or alter replacing a Kafka node",
     .arguments = "--config FILE",
     .about =
@@ -275,4 +277,5 @@ const struct cli_command command_check_migration = {
         "own token or Kerberos ticket. It also lists the store of tiered storage.",
     .options = options,
     .run = run,
+    .examples = "dohle check migration --config /etc/kafka/server.properties",
 };

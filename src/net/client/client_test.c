@@ -166,12 +166,16 @@ static void replication_continues_while_input_is_paused(void **state)
     rig->listener->inter_broker = true;
     shard_hold(rig->shard, true);
     struct net_client *client = open_to(rig, (struct net_client_options){0});
-    struct probe replicate = probe_of(1), other = probe_of(12);
+    struct probe replicate = probe_of(1), other = probe_of(0);
     assert_int_equal(call(rig, client, &replicate), NET_CALL_OK);
     assert_int_equal(net_client_send(client, &other.call), 0);
     turns(rig, 10);
     assert_int_equal(rig->handled, 1);
     shard_hold(rig->shard, false);
+    while (rig->parked_count == 0 && net_call_pending(&other.call))
+        turns(rig, 1);
+    assert_int_equal(rig->parked_count, 1);
+    answer(rig->parked[0]);
     assert_int_equal(await(rig, &other), NET_CALL_OK);
     net_client_close(client);
 }

@@ -1,5 +1,6 @@
 /* authentication.c - the identity of an inbound connection, and what it may send without one. */
 #include "net/connection/connection_state.h"
+#include "net/runtime/auth_lanes.h"
 
 static void timed_out(struct shard *shard, struct shard_timer *timer)
 {
@@ -7,19 +8,24 @@ static void timed_out(struct shard *shard, struct shard_timer *timer)
                      "SASL authentication timed out");
 }
 
+void authentication_begin(struct connection *connection)
+{
+    struct shard *shard = connection->shard;
+    int64_t timeout_ms = shard->runtime->settings.idle_ms;
+    if (timeout_ms <= 0 || timeout_ms > AUTHENTICATION_TIMEOUT_MS)
+        timeout_ms = AUTHENTICATION_TIMEOUT_MS;
+    shard_timer_set(shard, &connection->auth->timeout, io_now_ms(shard->io) + timeout_ms);
+}
+
 void authentication_enter(struct authentication *auth, enum authentication_state state)
 {
-    struct shard *shard = auth->connection->shard;
     if (state == AUTHENTICATION_READY) {
         assert(auth->principal != NULL);
         shard_timer_cancel(&auth->timeout);
         auth->frames = 0;
         auth->frame_max_bytes = UINT32_MAX;
     } else if (auth->state == AUTHENTICATION_READY) {
-        int64_t timeout_ms = shard->runtime->settings.idle_ms;
-        if (timeout_ms <= 0 || timeout_ms > AUTHENTICATION_TIMEOUT_MS)
-            timeout_ms = AUTHENTICATION_TIMEOUT_MS;
-        shard_timer_set(shard, &auth->timeout, io_now_ms(shard->io) + timeout_ms);
+        authentication_begin(auth->connection);
     }
     auth->state = (uint8_t)state;
 }
@@ -37,7 +43,8 @@ bool authentication_open(struct connection *connection)
     connection->auth = auth;
     if (connection->listener->protocol == LISTENER_SSL) return true;
     auth->frame_max_bytes = AUTHENTICATION_HANDSHAKE_BYTES;
-    authentication_enter(auth, AUTHENTICATION_VERSIONS);
+    auth->state = AUTHENTICATION_VERSIONS;
+    if (connection->listener->protocol == LISTENER_SASL_PLAINTEXT) authentication_begin(connection);
     return true;
 }
 
@@ -100,12 +107,16 @@ static int64_t job_run(struct io *io, void *argument)
 static void job_done(struct io_op *op)
 {
     struct authentication_job *job = container_of(op, struct authentication_job, op);
-    runtime_job_done(job->shard);
+    auth_lanes_done(job->shard, op);
     job->done(job);
 }
 
 void authentication_submit(struct authentication_job *job, enum io_compute_lane lane)
 {
     job->op.done = job_done;
-    runtime_job_start(job->shard, &job->op, lane, job_run, job);
+    assert(lane == IO_COMPUTE_AUTH || lane == IO_COMPUTE_NETWORK);
+    if (lane == IO_COMPUTE_NETWORK)
+        auth_lanes_start_blocking(job->shard, job->peer_hash, &job->op, job_run, job);
+    else
+        auth_lanes_start(job->shard, job->listener, &job->op, job_run, job);
 }

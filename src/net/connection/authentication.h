@@ -49,6 +49,9 @@ struct authentication {
 MUST_USE bool authentication_open(struct connection *connection);
 void authentication_close(struct connection *connection);
 
+/* Start the time budget of a SASL listener's connection, once TLS is established. */
+void authentication_begin(struct connection *connection);
+
 /* NULL on a PLAINTEXT listener, and once the request's connection has closed. */
 struct authentication *authentication_of(const struct request *request);
 
@@ -72,8 +75,12 @@ void authentication_reply_and_close(struct request *request, void *response);
 /* Work on another thread that the shard waits for before it closes. Embedded by the caller. */
 struct authentication_job {
     struct shard *shard;
+    const struct listener *listener; /* NULL: of an outbound connection. */
+    uint64_t peer_hash; /* For IO_COMPUTE_NETWORK: equal for logins that need the same ticket. */
     void (*run)(struct authentication_job *job);
     void (*done)(struct authentication_job *job); /* On the shard; may free or resubmit the job. */
     struct io_op op;
 };
+
+/* `lane` is IO_COMPUTE_AUTH or IO_COMPUTE_NETWORK. */
 void authentication_submit(struct authentication_job *job, enum io_compute_lane lane);

@@ -113,6 +113,7 @@ void connection_detach(struct connection *connection)
     list_remove(&connection->flush);
     list_remove(&connection->resume);
     input_wait_clear(connection);
+    connection_set_write_blocked(connection, false);
     list_remove(&connection->link);
     connection->shard->connections->count--;
 }
@@ -159,7 +160,7 @@ struct connection *connection_open(struct listener *listener,
     connection->affinity.home = (uint8_t)owner->index;
     connection->listener = listener;
     connection->transport.stream = source->stream;
-    connection->pausable = listener->kind == WIRE_BROKER && !listener->inter_broker;
+    connection->pausable = listener_is_for_clients(listener);
     connection->port = source->peer->port;
     connection->muted_until_ms = source->muted_until_ms;
     list_init(&connection->link);
@@ -204,6 +205,8 @@ static void say_closed(const struct connection *connection, const char *why)
 /* On the listener's shard. */
 static void uncount(struct connection *connection)
 {
+    if (connection->peer == CONNECTION_PEER_BROKER)
+        connection_counts_change_brokers(connection->listener, connection->address, -1);
     connection_counts_remove(connection->listener, connection->address, connection->affinity.home);
     connection->address = NULL;
 }
@@ -280,6 +283,18 @@ void connection_release(struct connection *connection)
 }
 
 /* ---- properties ------------------------------------------------------------------------------ */
+
+void connection_identify(const struct request *request)
+{
+    struct connection *connection = request->connection;
+    const struct shard_hooks *hooks = &connection->shard->runtime->hooks;
+    assert(connection->peer == CONNECTION_PEER_UNKNOWN);
+    if (connection->auth != NULL && connection->auth->state != AUTHENTICATION_READY) return;
+    bool broker = connection->listener->inter_broker && hooks->is_from_broker != NULL &&
+                  hooks->is_from_broker(request);
+    connection->peer = broker ? CONNECTION_PEER_BROKER : CONNECTION_PEER_OTHER;
+    if (broker) connection_counts_change_brokers(connection->listener, connection->address, 1);
+}
 
 void connection_local(struct connection *connection, struct io_address *out)
 {

@@ -22,15 +22,6 @@ static uint32_t load_of(const struct connection *connection, uint32_t index)
     return load_percent(connection->shard->peers[index], io_now_ms(connection->shard->io));
 }
 
-/* At max.connections, the listener's shard makes room for brokers by closing connections of its
- * own (accept.c), so it must keep its share. */
-static bool may_leave(const struct connection *connection)
-{
-    const struct shard *shard = connection->shard;
-    return shard != connection->listener->shard || connection->affinity.home != shard->index ||
-           shard->runtime->settings.limits.connections_max >= INT32_MAX;
-}
-
 /* Where it belongs after a complete sample, `waited_s` after its last attempt to move. */
 static uint32_t choose_shard(const struct connection *connection, uint32_t waited_s)
 {
@@ -45,7 +36,7 @@ static uint32_t choose_shard(const struct connection *connection, uint32_t waite
     if (4 * affinity->lead < 3 * affinity->sampled) return affinity->home;
     bool has_room =
         load_of(connection, affinity->candidate) <= MAX(LIGHT_LOAD, load + SIMILAR_LOAD);
-    return has_room && may_leave(connection) ? affinity->candidate : current;
+    return has_room ? affinity->candidate : current;
 }
 
 static void sample_complete(struct connection *connection)

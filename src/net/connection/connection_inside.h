@@ -13,6 +13,20 @@ void connection_attach(struct connection *connection);
 /* Take it out of all lists and timers of its shard. */
 void connection_detach(struct connection *connection);
 
+static inline void connection_set_write_blocked(struct connection *connection, bool blocked)
+{
+    connection->shard->connections->write_blocked_count +=
+        (uint32_t)(blocked - connection->write_blocked);
+    connection->write_blocked = blocked;
+}
+
+/* Whether the node has a memory limit and uses more than so many eighths of it. */
+static inline bool connections_memory_above(const struct shard *shard, uint32_t eighths)
+{
+    const struct mem *mem = shard->mem;
+    return mem->limit_bytes > 0 && mem_used(mem) > mem->limit_bytes / 8 * eighths;
+}
+
 /* ---- connection_move.c ----------------------------------------------------------------------- */
 
 /* Start to move it to shard `target`. False: it cannot move now. */
@@ -38,6 +52,10 @@ void frames_handle(struct connection *connection, struct connection_input *in);
 
 /* Whether a whole or an invalid frame is buffered. */
 bool frames_waiting(const struct connection *connection);
+
+/* What would keep the partial frame from starting if it were whole: a set of enum connection_hold.
+ * 0 unless it is a Produce request. */
+uint8_t frames_partial_holds(const struct connection *connection);
 
 /* The first buffered frame that renews a session. Null: none, or the connection is throttled. */
 struct view frames_first_of_session(const struct connection *connection);
@@ -88,6 +106,12 @@ void hangup_end_of_file(struct connection *connection);
 void hangup_reset(struct connection *connection);
 /* Close the connection if its input has ended and nothing is left to do. */
 void hangup_continue(struct connection *connection);
+
+/* ---- stalled_clients.c ----------------------------------------------------------------------- */
+
+/* A connection has a partial frame or blocked output. Checks run until none has. */
+void stalled_clients_watch(struct shard *shard);
+void stalled_clients_check(struct shard *shard, struct shard_timer *timer);
 
 /* ---- connection_tls.c ------------------------------------------------------------------------ */
 

@@ -71,7 +71,6 @@ static void depart(struct connection *connection)
     connection_detach(connection);
     input_wait_watch_changes(connection, 0);
     connection->want = connection->holds = 0;
-    connection->write_blocked = false;
     transport_give(shard, &connection->transport);
     receive_budget_reader_done(shard, connection);
     if (connection->input.buf != NULL)

@@ -216,15 +216,12 @@ static void a_pinned_connection_stays(void **state)
     assert_int_equal(current_shard(f), 1);
 }
 
-static void the_listening_shard_keeps_its_share_under_max_connections(void **state)
+static void it_leaves_the_listening_shard_under_max_connections(void **state)
 {
     struct fixture *f = *state;
     int other_fd = f->fd;
     f->fd = f->first_fd;
     f->first_fd = other_fd;
-    exchange(f, AFFINITY_SAMPLE_REQUESTS);
-    assert_int_equal(shard_connection_count(f->rig.shard), 1);
-    shard_limit(f->rig.shard, &(struct shard_limits){INT32_MAX, INT32_MAX, NULL, 0});
     exchange(f, AFFINITY_SAMPLE_REQUESTS);
     assert_int_equal(shard_connection_count(f->rig.shard), 0);
 }
@@ -389,7 +386,7 @@ int main(void)
         TEST(a_busy_shard_attracts_nobody_and_sends_guests_home),
         TEST(a_member_stays),
         TEST(a_pinned_connection_stays),
-        TEST(the_listening_shard_keeps_its_share_under_max_connections),
+        TEST(it_leaves_the_listening_shard_under_max_connections),
         TEST(a_slow_request_cancels_the_move),
         TEST(throttling_cancels_the_move),
         TEST(a_buffered_heartbeat_cancels_the_move),

@@ -35,7 +35,15 @@ enum connection_hold {
     CONNECTION_THROTTLED = 4,
     CONNECTION_NO_BUDGET = 8,
     CONNECTION_SHARD_PAUSED = 16,
-    CONNECTION_LEAVING = 32, /* It is MOVING. */
+    CONNECTION_LEAVING = 32,      /* It is MOVING. */
+    CONNECTION_FRAME_UNREAD = 64, /* For one of these reasons, a begun frame stays in the socket. */
+};
+
+/* Who has connected. */
+enum connection_peer {
+    CONNECTION_PEER_UNKNOWN, /* Until the first authenticated request. */
+    CONNECTION_PEER_BROKER,  /* Another broker, on the inter-broker listener. */
+    CONNECTION_PEER_OTHER,
 };
 
 /* Bytes [at, end) of `buf` were received and are not handled yet. */
@@ -87,13 +95,15 @@ struct connection {
     uint8_t state;              /* enum connection_state */
     uint8_t other_shard;        /* MOVING: where it goes. IN_TRANSIT: where it comes from. */
     uint8_t move_count;         /* Attempts to move, up to a limit. */
-    bool pinned;                /* It never moves. */
+    bool pinned   : 1;          /* It never moves. */
+    bool fetches  : 1;          /* It has carried a Fetch or a ShareFetch. */
+    unsigned peer : 2;          /* enum connection_peer */
     uint8_t want;               /* What the stream is watched for: a set of enum io_ready. */
     uint8_t holds;              /* A set of enum connection_hold. */
     bool write_blocked;         /* The stream took less than all; wait until it is writable. */
-    bool pausable;    /* shard_hold() applies: it is not known to carry only cluster traffic. */
-    bool input_ended; /* The client has closed or reset it (hangup.c). */
-    bool growing;     /* A job copies `input` to a larger buffer: it is not read and not freed. */
+    bool pausable;              /* It is not known to carry only cluster traffic. */
+    bool input_ended;           /* The client has closed or reset it (hangup.c). */
+    bool growing; /* A job copies `input` to a larger buffer: it is not read and not freed. */
     const char *drain_reason;  /* DRAINING: for the log. */
     struct prefetch *prefetch; /* A job reads the file range at the head of `output`; or NULL. */
 
@@ -141,12 +151,14 @@ struct connections {
     struct list blocked; /* Others that wait for the receive budget or for shard_hold(). */
     uint32_t count;      /* Of `open`. */
     uint32_t rejected_count;
-    uint8_t sample_size;      /* Requests by which a connection's shard is chosen. */
-    uint64_t serial;          /* Of the newest id. */
-    int64_t paused_since_ms;  /* By shard_hold(); INT64_MAX: the shard is not paused. */
-    struct buf *receive;      /* What all connections receive into first, or NULL. */
-    struct buf *copies;       /* Short file ranges during a send, or NULL. */
-    struct list spare_chunks; /* Small ones, of struct output_piece. */
+    uint32_t write_blocked_count;
+    struct shard_timer stall_check; /* See stalled_clients.c. */
+    uint8_t sample_size;            /* Requests by which a connection's shard is chosen. */
+    uint64_t serial;                /* Of the newest id. */
+    int64_t paused_since_ms;        /* By shard_hold(); INT64_MAX: the shard is not paused. */
+    struct buf *receive;            /* What all connections receive into first, or NULL. */
+    struct buf *copies;             /* Short file ranges during a send, or NULL. */
+    struct list spare_chunks;       /* Small ones, of struct output_piece. */
     uint32_t spare_chunk_count;
     void (*on_close)(struct shard *shard, uint64_t connection_id); /* Or NULL. */
     struct say_limit close_log_limit;
@@ -203,6 +215,9 @@ void connection_drain(struct connection *connection, const char *why);
 
 /* Free a closed connection, or send it to the listener's shard to be freed. */
 void connection_release(struct connection *connection);
+
+/* Find out from a request's header who has connected, while that is UNKNOWN. */
+void connection_identify(const struct request *request);
 
 /* Start no request before `until_ms`. */
 void connection_mute(struct connection *connection, int64_t until_ms);

@@ -25,6 +25,22 @@ static void throttled(void **state)
     close(fd);
 }
 
+static void the_slow_request_warning_names_a_quota(void **state)
+{
+    struct rig *rig = *state;
+    uint8_t frames[512];
+    size_t size = frame_make(frames, 12, 4, 1);
+    size += frame_make(frames + size, 12, 4, 2);
+    int fd = client_open(rig);
+    rig->shard->runtime->settings.slow_request_ms = 10;
+    rig->throttle_ms = 60;
+    client_send(fd, frames, size);
+    while (rig->handled < 2)
+        shard_turn(rig->shard, INT64_MAX);
+    assert_non_null(strstr(rig->said, "because a quota throttled the client"));
+    close(fd);
+}
+
 /* Does the watermark stand still where it is, or before? */
 static bool watermark_stands(struct rig *rig, int64_t at_ms)
 {
@@ -287,21 +303,6 @@ static void ranges_send(struct rig *rig, uint32_t part)
     turns(rig, 2);
 }
 
-static void make_file(struct rig *rig, uint32_t size)
-{
-    char path[] = "/tmp/dohle-net-test-XXXXXX";
-    int fd = mkstemp(path);
-    assert_true(fd >= 0);
-    uint8_t *bytes = malloc(size);
-    for (uint32_t i = 0; i < size; i++)
-        bytes[i] = (uint8_t)(i % 251);
-    assert_int_equal(write(fd, bytes, size), (ssize_t)size);
-    close(fd);
-    free(bytes);
-    assert_int_equal(io_disk_open(rig->io, path, IO_OPEN_READ, &rig->file), 0);
-    unlink(path);
-}
-
 static void ranges(void **state)
 {
     struct rig *rig = *state;
@@ -554,7 +555,42 @@ static void given_unread(void **state)
     rig_close(&rig);
 }
 
-/* While the shard holds, nothing is read and the watermark stands; then all goes on. */
+struct login {
+    struct authentication_job job;
+    _Atomic bool blocked;
+    bool done;
+};
+
+static void login_run(struct authentication_job *job)
+{
+    while (container_of(job, struct login, job)->blocked)
+        usleep(1000);
+}
+
+static void login_done(struct authentication_job *job)
+{
+    container_of(job, struct login, job)->done = true;
+}
+
+static void blocked_logins_to_one_peer_delay_no_other(void **state)
+{
+    enum { BLOCKED = 8 };
+    struct rig *rig = *state;
+    static struct login logins[BLOCKED + 1];
+    for (int i = 0; i <= BLOCKED; i++) {
+        logins[i].job = (struct authentication_job){
+            .shard = rig->shard, .peer_hash = i < BLOCKED, .run = login_run, .done = login_done};
+        logins[i].blocked = i < BLOCKED;
+        authentication_submit(&logins[i].job, IO_COMPUTE_NETWORK);
+    }
+    for (int i = 0; i < 600 && !logins[BLOCKED].done; i++)
+        shard_turn(rig->shard, io_now_ms(rig->io) + 100);
+    for (int i = 0; i < BLOCKED; i++)
+        logins[i].blocked = false;
+    assert_true(logins[BLOCKED].done);
+}
+
+/* While the shard holds, only Produce waits, and the watermark stands; then all goes on. */
 static void shard_held(void **state)
 {
     struct rig *rig = *state;
@@ -563,11 +599,16 @@ static void shard_held(void **state)
     shard_hold(rig->shard, true);
     int64_t watermark_ms = io_now_us(rig->io) / 1000;
     client_send(fd, frame, frame_make(frame, 12, 4, 1));
+    assert_int_equal(next_id(rig, fd), 1);
+    client_send(fd, frame, frame_make(frame, 0, 9, 2));
     usleep(10000);
-    assert_true(client_silent(rig, fd));
+    turns(rig, 3);
+    assert_int_equal(rig->parked_count, 0);
     assert_true(watermark_of_shard(rig->shard) <= watermark_ms);
     shard_hold(rig->shard, false);
-    assert_int_equal(next_id(rig, fd), 1);
+    for (int i = 0; i < 1000 && rig->parked_count == 0; i++)
+        turns(rig, 1);
+    assert_int_equal(rig->parked_count, 1);
     turns(rig, 2);
     assert_true(watermark_of_shard(rig->shard) >= watermark_ms + 9);
     close(fd);
@@ -635,6 +676,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(throttled),
+        RIG_TEST(the_slow_request_warning_names_a_quota),
         RIG_TEST(charged),
         RIG_TEST(turned_away),
         RIG_TEST(delayed),
@@ -647,6 +689,7 @@ int main(void)
         RIG_TEST(short_file),
         cmocka_unit_test(too_many),
         cmocka_unit_test(idle),
+        RIG_TEST(blocked_logins_to_one_peer_delay_no_other),
         RIG_TEST(shard_held),
         RIG_TEST(timers),
         cmocka_unit_test(staged_after_a_stop),

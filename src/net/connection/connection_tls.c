@@ -23,6 +23,7 @@ static void established(void *owner, const struct transport_handshake *result)
         return;
     }
     metric_add(metrics, METRIC_TLS_HANDSHAKES, 1);
+    if (connection->listener->protocol == LISTENER_SASL_SSL) authentication_begin(connection);
     if (result->principal == NULL) return;
     struct principal principal = {.type = PRINCIPAL_USER,
                                   .name = view_of_string(result->principal)};
@@ -35,6 +36,7 @@ void connection_start_tls(struct connection *connection)
     const struct listener *listener = connection->listener;
     if (connection->state == CONNECTION_CLOSED || !listener_uses_tls(listener->protocol)) return;
     struct transport_tls_options options = {.want_principal = listener->protocol == LISTENER_SSL,
+                                            .listener = connection->listener,
                                             .start_ms = connection->muted_until_ms,
                                             .established = established,
                                             .events = &input_events,

@@ -77,17 +77,41 @@ bool frames_in_long_poll(const struct connection *connection)
 
 /* ---- starting requests ----------------------------------------------------------------------- */
 
-static uint8_t holds_of(const struct connection *connection, struct view frame)
+static bool is_fetch(struct view frame)
+{
+    return frame.size >= 2 &&
+           (load_be16(frame.data) == API_FETCH || load_be16(frame.data) == API_SHARE_FETCH);
+}
+
+/* Once half of the memory is in use, a client that does not read holds only one large response. */
+static bool output_is_full(const struct connection *connection)
+{
+    return connection->output_bytes >= NET_CHUNK_BYTES &&
+           (connection->output_bytes >= NET_OUTPUT_HIGH_BYTES ||
+            connections_memory_above(connection->shard, 4));
+}
+
+static inline uint8_t holds_of(const struct connection *connection, struct view frame)
 {
     const struct shard *shard = connection->shard;
     uint8_t holds = 0;
     if (connection->request_count > 0 && !shard->connections->requests.admits(connection, frame))
         holds |= CONNECTION_IN_PROCESS;
-    if (connection->output_bytes >= NET_OUTPUT_HIGH_BYTES) holds |= CONNECTION_OUTPUT_FULL;
+    if (output_is_full(connection)) holds |= CONNECTION_OUTPUT_FULL;
     if (connection->muted_until_ms > io_now_ms(shard->io)) holds |= CONNECTION_THROTTLED;
-    if (connections_paused(shard) && connection->pausable) holds |= CONNECTION_SHARD_PAUSED;
+    if (connections_paused(shard) && frame_has(connection, frame, NET_API_PIPELINED))
+        holds |= CONNECTION_SHARD_PAUSED;
     if (connection->state == CONNECTION_MOVING) holds |= CONNECTION_LEAVING;
     return holds;
+}
+
+uint8_t frames_partial_holds(const struct connection *connection)
+{
+    const struct connection_input *in = &connection->input;
+    if (in->buf == NULL || in->end - in->at < 4 + 2) return 0;
+    /* Only its API key and its size are used. */
+    struct view frame = view_of(in->buf->data + in->at + 4, load_be32(in->buf->data + in->at));
+    return frame_has(connection, frame, NET_API_PIPELINED) ? holds_of(connection, frame) : 0;
 }
 
 /* A small frame gets a buffer of its own, so that a parked request keeps no more than it needs. */
@@ -144,6 +168,7 @@ void frames_handle(struct connection *connection, struct connection_input *in)
         connection->frame_start_ms = connection->read_ms; /* Of the frame behind it. */
         if (!connection->wait.has_session)
             connection->wait.has_session = frame_has(connection, frame, NET_API_RENEWS_SESSION);
+        if (is_fetch(frame)) connection->fetches = true;
         begin(connection, in->buf, frame);
     }
     if (connection->state == CONNECTION_CLOSED) return;

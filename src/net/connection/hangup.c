@@ -30,14 +30,22 @@ void hangup_end_of_file(struct connection *connection)
     input_watch(connection);
 }
 
-/* Append to the connection's input. False: no memory, or the receive budget is used up. */
+/* A throttled client's requests stay in memory for long, so they leave most of the budget free. */
+static bool has_budget(const struct connection *connection)
+{
+    const struct shard *shard = connection->shard;
+    bool throttled = connection->muted_until_ms > io_now_ms(shard->io);
+    return throttled ? !receive_budget_is_tight(shard) : !receive_budget_exhausted(shard);
+}
+
+/* Append to the connection's input. False: no memory, or no room in the receive budget. */
 static bool append_input(struct connection *connection, const uint8_t *bytes, uint32_t size)
 {
     if (connection->input.buf == NULL ||
         connection->input.buf->size_bytes - connection->input.end < size) {
         uint32_t left = connection->input.end - connection->input.at;
         uint64_t room = 2 * (uint64_t)left + size;
-        if (room > INT32_MAX || receive_budget_exhausted(connection->shard)) return false;
+        if (room > INT32_MAX || !has_budget(connection)) return false;
         struct buf *buf = buf_new(connection->shard->mem, (uint32_t)room);
         if (buf == NULL) return false;
         if (connection->input.buf != NULL)
@@ -68,7 +76,7 @@ void hangup_reset(struct connection *connection)
     }
     transport_close(shard->io, &connection->transport);
     connection->want = 0;
-    connection->write_blocked = false;
+    connection_set_write_blocked(connection, false);
     connection->input_ended = true;
     output_drop(connection);
     hangup_continue(connection);

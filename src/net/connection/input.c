@@ -1,14 +1,18 @@
 /* input.c - reading from a connection, and when reading stops.
  *
  * While a request is in flight, reading goes on until one whole frame is buffered. The watermark
- * relies on this to know whether input waits. A buffered frame keeps its time of arrival. */
+ * relies on this to know whether input waits. A buffered frame keeps its time of arrival.
+ *
+ * While the receive budget is tight, a Produce request that cannot start stays in the socket.
+ * Otherwise each throttled or stalled producer would hold a whole frame of the budget. */
 #include <errno.h>
 
 #include "net/connection/connection_inside.h"
 #include "net/connection/output.h"
 #include "net/limits/receive_budget.h"
 
-#define READS_PER_ITERATION 4U /* Of one connection. */
+#define READS_PER_ITERATION 4U    /* Of one connection. */
+#define TIGHT_READ_BYTES    8192U /* Of new frames in one read, while the budget is tight. */
 
 static bool takes_requests(const struct connection *connection)
 {
@@ -20,7 +24,8 @@ void input_watch(struct connection *connection)
     if (connection->transport.stream == NULL) return;
     int want = connection->write_blocked ? IO_WRITABLE : 0;
     if (takes_requests(connection) && !connection->input_ended && !connection->growing &&
-        !(connection->holds & (CONNECTION_NO_BUDGET | CONNECTION_SHARD_PAUSED)) &&
+        !(connection->holds &
+          (CONNECTION_NO_BUDGET | CONNECTION_SHARD_PAUSED | CONNECTION_FRAME_UNREAD)) &&
         !frames_waiting(connection))
         want |= IO_READABLE;
     if (want == connection->want) return;
@@ -50,7 +55,10 @@ static void consume(struct connection *connection, struct connection_input *in)
     bool waits = frames_waiting(connection);
     if (connection->state == CONNECTION_OPEN && (!waits || connection->holds != 0))
         list_remove(&connection->resume);
-    if (left == 0 || waits) connection->frame_start_ms = 0;
+    if (left == 0 || waits)
+        connection->frame_start_ms = 0;
+    else
+        stalled_clients_watch(connection->shard);
     if (left > 0 && !waits && connection->frame_start_ms == 0)
         connection->frame_start_ms = connection->read_ms;
     input_wait_record(connection, waits || in_offload(connection), connection->wait.since_ms);
@@ -92,19 +100,21 @@ static bool may_be_cluster_traffic(const struct connection *connection)
 static uint32_t read_allowance(struct connection *connection)
 {
     struct shard *shard = connection->shard;
-    if (connections_paused(shard) && connection->pausable) {
-        connection->holds |= CONNECTION_SHARD_PAUSED;
+    if (!receive_budget_is_tight(shard)) return UINT32_MAX;
+    uint8_t holds = frames_partial_holds(connection);
+    if (holds != 0) {
+        connection->holds |= holds | CONNECTION_FRAME_UNREAD;
         return 0;
     }
-    if (!receive_budget_exhausted(shard)) return UINT32_MAX;
     const struct connection_input *in = &connection->input;
     struct receive_budget_reader reader = {.id = connection,
                                            .has_input = in->buf != NULL,
+                                           .has_requests = connection->request_count > 0,
                                            .cluster_traffic = may_be_cluster_traffic(connection)};
     if (in->buf != NULL && in->end - in->at >= 4)
         reader.frame_bytes = load_be32(in->buf->data + in->at);
     uint32_t allowed = receive_budget_allowance(shard, &reader);
-    if (allowed > 0) return allowed;
+    if (allowed > 0) return reader.frame_bytes > 0 ? allowed : MIN(allowed, TIGHT_READ_BYTES);
     connection->holds |= CONNECTION_NO_BUDGET;
     metric_add(&shard->metrics, METRIC_HELD_BUDGET, 1);
     return 0;
@@ -157,7 +167,7 @@ static void ready(void *context, struct io_stream *stream, int what)
     runtime_handle_messages(connection->shard);
     if (connection->state == CONNECTION_CLOSED) return;
     if (what & IO_WRITABLE) {
-        connection->write_blocked = false;
+        connection_set_write_blocked(connection, false);
         output_schedule(connection);
     }
     if (what & (IO_READABLE | IO_HANGUP)) {

@@ -252,7 +252,8 @@ static void flush_all(struct connection *connection)
         bool file;
         int64_t sent = send_some(connection, &file);
         if (sent == -EAGAIN) {
-            connection->write_blocked = connection->prefetch == NULL;
+            connection_set_write_blocked(connection, connection->prefetch == NULL);
+            stalled_clients_watch(connection->shard);
             break;
         }
         if (sent == -EPIPE || sent == -ECONNRESET || sent == -ETIMEDOUT) {

@@ -15,6 +15,7 @@ void connections_init(struct shard *shard, const struct connection_request_ops *
     list_init(&all->held);
     list_init(&all->blocked);
     list_init(&all->spare_chunks);
+    shard_timer_init(&all->stall_check, stalled_clients_check);
 }
 
 void connections_free(struct shard *shard)
@@ -22,6 +23,7 @@ void connections_free(struct shard *shard)
     struct connections *all = shard->connections;
     assert(all->count == 0);
     assert(list_empty(&all->closed));
+    shard_timer_cancel(&all->stall_check);
     output_free_spares(shard);
     buf_release(all->receive);
     buf_release(all->copies);

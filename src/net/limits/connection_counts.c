@@ -39,6 +39,8 @@ struct client_address *connection_counts_add(struct listener *listener,
     if (address == NULL) address = new_address(listener->shard, host);
     if (address == NULL) return NULL;
     address->count++;
+    address->controller += listener->kind == WIRE_CONTROLLER;
+    address->inter_broker += listener->inter_broker;
     listener->connections++;
     counts->total++;
     counts->controller += listener->kind == WIRE_CONTROLLER;
@@ -53,6 +55,8 @@ void connection_counts_remove(struct listener *listener,
     struct connection_counts *counts = listener->shard->counts;
     assert(address->count > 0);
     assert(counts->total > 0);
+    address->controller -= listener->kind == WIRE_CONTROLLER;
+    address->inter_broker -= listener->inter_broker;
     listener->connections--;
     counts->total--;
     counts->controller -= listener->kind == WIRE_CONTROLLER;
@@ -62,17 +66,35 @@ void connection_counts_remove(struct listener *listener,
     mem_put(listener->shard->mem, address, sizeof(*address));
 }
 
+void connection_counts_change_brokers(struct listener *listener,
+                                      struct client_address *address,
+                                      int change)
+{
+    assert(listener->kind == WIRE_BROKER);
+    address->brokers += (uint32_t)change;
+    listener->broker_connections += (uint32_t)change;
+    listener->shard->counts->brokers += (uint32_t)change;
+}
+
 uint32_t connection_counts_of_role(const struct listener *listener)
 {
     const struct connection_counts *counts = listener->shard->counts;
     return listener->kind == WIRE_CONTROLLER ? counts->controller
-                                             : counts->total - counts->controller;
+                                             : counts->total - counts->controller - counts->brokers;
 }
 
 uint32_t connection_counts_of_host(const struct listener *listener, const char *host)
 {
     const struct client_address *address = find_address(listener->shard, host);
-    return address == NULL ? 0 : address->count;
+    if (address == NULL) return 0;
+    if (listener->kind == WIRE_CONTROLLER) return address->controller;
+    if (listener->inter_broker) return address->inter_broker - address->brokers;
+    return address->count - address->controller - address->brokers;
+}
+
+uint32_t connection_counts_of_listener(const struct listener *listener)
+{
+    return listener->connections - listener->broker_connections;
 }
 
 uint32_t connection_counts_of_shard(const struct listener *listener, uint32_t index)

@@ -94,7 +94,7 @@ uint32_t receive_budget_allowance(struct shard *shard, const struct receive_budg
     }
     if (allowed > 0) return allowed;
     if (!reader->has_input) {
-        if (reader->cluster_traffic) return RECEIVE_BUDGET_PEEK_BYTES;
+        if (reader->cluster_traffic || !reader->has_requests) return RECEIVE_BUDGET_PEEK_BYTES;
     } else if ((may_take_favour(budget) && take_favour(&budget->favour, reader->id)) ||
                (reader->cluster_traffic && take_favour(&budget->cluster_favour, reader->id))) {
         return UINT32_MAX;

@@ -1,14 +1,16 @@
 /* receive_budget.h - the limit on the node's request memory (queued.max.request.bytes).
  *
  * Receive buffers and the frames of requests in flight count against it. Once it is used up, no
- * connection is read, with three exceptions:
+ * connection is read, with four exceptions:
  *
  *   - One connection with a partial frame goes on, so that some frame always completes. It waits
  *     while requests in flight have used up the following reserve too.
  *   - Small frames may use a reserve: a quarter more, plus room for that one frame. A frame is
  *     small if it takes at most a sixteenth of what is left. Of a larger one, only the start is
  *     read. So stalled frames of any size leave room for the smaller frames of other clients.
- *   - Produce requests hold the budget until they are replicated, so cluster traffic is read too:
+ *   - A connection without input or requests may always read RECEIVE_BUDGET_PEEK_BYTES, which is
+ *     enough for a heartbeat or a short Fetch.
+ *   - Requests may hold the budget while they wait for other nodes, so cluster traffic is read too:
  *     enough to see what a frame is, and one larger frame at a time.
  *
  * The limit and each exception are the node's. The shards get the exceptions in the order in which
@@ -24,6 +26,7 @@
 struct receive_budget_reader {
     const void *id;       /* Only compared. */
     bool has_input;       /* It has a partial frame. */
+    bool has_requests;    /* In flight. */
     uint32_t frame_bytes; /* The whole size of that frame; 0: not known yet. */
     bool cluster_traffic; /* As far as is known, that frame or the next comes from another node. */
 };
@@ -59,6 +62,22 @@ static inline bool receive_budget_exhausted(const struct shard *shard)
 {
     const struct budget_account *bytes = &shard->budget->bytes;
     return bytes->limit > 0 && budget_total(bytes) >= bytes->limit;
+}
+
+/* Started requests alone hold more than the limit, so large frames will soon not be read at all. */
+static inline bool receive_budget_is_overdrawn(const struct shard *shard)
+{
+    const struct receive_budget *budget = shard->budget;
+    uint64_t limit = budget->bytes.limit;
+    return limit > 0 &&
+           budget_total(&budget->bytes) >= limit + limit / 8 + budget_total(&budget->buffers);
+}
+
+/* A quarter is used. From here on, connections do not read ahead of the requests that can start. */
+static inline bool receive_budget_is_tight(const struct shard *shard)
+{
+    const struct budget_account *bytes = &shard->budget->bytes;
+    return bytes->limit > 0 && budget_total(bytes) >= bytes->limit / 4;
 }
 
 static inline void receive_budget_charge(struct shard *shard, uint64_t bytes)

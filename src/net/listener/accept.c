@@ -1,27 +1,15 @@
 /* accept.c - whether a new connection is admitted, and which shard gets it.
  *
  * The limits are checked in Kafka's order: the listener's, the node's, the client address's. Where
- * Kafka stops accepting until there is room, a connection above a limit is closed at once. A full
- * node makes room for an inter-broker connection by closing the least active connection that this
- * shard has on another listener. */
+ * Kafka stops accepting until there is room, a connection above a limit is closed at once. As in
+ * Kafka, a full node admits an inter-broker connection and closes a client's, if clients have
+ * another listener. */
 #include "net/connection/connection_state.h"
 #include "net/listener/listeners.h"
 #include "net/watchdog.h"
 
-/* False: there is no client connection to close. */
-static bool evict_idlest(struct shard *shard)
-{
-    struct connection *idlest = NULL;
-    list_foreach (node, &shard->connections->open) {
-        struct connection *connection = container_of(node, struct connection, link);
-        if (connection->listener->inter_broker || connection->listener->kind == WIRE_CONTROLLER)
-            continue;
-        if (idlest == NULL || connection->active_ms < idlest->active_ms) idlest = connection;
-    }
-    if (idlest == NULL) return false;
-    connection_close(idlest, "evicted for an inter-broker connection at max.connections");
-    return true;
-}
+/* With so many TLS handshakes in its queue, a listener stops accepting. */
+#define WAITING_HANDSHAKES_MAX 1024U
 
 static uint32_t host_max(const struct shard_limits *limits, const char *host)
 {
@@ -30,14 +18,20 @@ static uint32_t host_max(const struct shard_limits *limits, const char *host)
     return limits->connections_per_ip;
 }
 
+static bool is_full(const struct listener *listener)
+{
+    return connection_counts_of_role(listener) >=
+           listener->shard->runtime->settings.limits.connections_max;
+}
+
 /* Why the connection is refused, or NULL. */
 static const char *refusal(struct listener *listener, const char *host)
 {
     const struct shard_limits *limits = &listener->shard->runtime->settings.limits;
-    if (listener->connections >= listener->connections_max)
+    if (connection_counts_of_listener(listener) >= listener->connections_max)
         return "the listener's max.connections is reached";
-    if (connection_counts_of_role(listener) >= limits->connections_max &&
-        !(listener->inter_broker && evict_idlest(listener->shard)))
+    if (is_full(listener) &&
+        !(listener->inter_broker && listeners_separate_clients(listener->shard)))
         return "max.connections is reached";
     if (connection_counts_of_host(listener, host) >= host_max(limits, host))
         return "max.connections.per.ip is reached";
@@ -66,6 +60,7 @@ static bool admit(struct listener *listener,
     struct shard_admission admission = {0};
     if (hooks->admit != NULL) admission = hooks->admit(shard, listener, peer);
     struct connection_source source = {stream, peer, io_now_ms(shard->io) + admission.wait_ms};
+    if (!admission.close && is_full(listener)) eviction_request(shard);
     struct connection *connection =
         connection_open(listener, admission.close ? shard : choose_owner(listener), &source);
     if (connection == NULL) return false;
@@ -93,4 +88,16 @@ static void accepted(void *context, struct io_stream *stream, const struct io_ad
             say_dropped_note(dropped, note));
 }
 
-const struct io_accept_events listener_accept_events = {.accepted = accepted};
+static bool is_busy(void *context)
+{
+    const struct listener *listener = context;
+    return listener->waiting_handshakes >= WAITING_HANDSHAKES_MAX;
+}
+
+const struct io_accept_events *listener_accept_events(enum wire_listener kind, bool inter_broker)
+{
+    static const struct io_accept_events for_nodes = {.accepted = accepted, .is_busy = is_busy};
+    static const struct io_accept_events for_clients = {
+        .accepted = accepted, .is_busy = is_busy, .low_priority = true};
+    return kind == WIRE_CONTROLLER || inter_broker ? &for_nodes : &for_clients;
+}

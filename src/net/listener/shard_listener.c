@@ -25,6 +25,16 @@ void listeners_free(struct shard *shard)
     listener_drains_free(shard);
 }
 
+bool listeners_separate_clients(const struct shard *shard)
+{
+    list_foreach (node, &shard->listeners->all) {
+        const struct listener *listener =
+            &container_of(node, struct shard_listener, link)->listener;
+        if (listener_is_for_clients(listener) && !listener->removed) return true;
+    }
+    return false;
+}
+
 static int listen_socket(struct listener *listener,
                          const struct io_address *address,
                          const struct io_accept_events *events)
@@ -76,6 +86,8 @@ static int listener_new(struct shard *shard,
     listener->inter_broker = options->inter_broker;
     listener->connections_max = options->connections_max;
     listener->shard = shard;
+    for (uint32_t i = 0; i < shard->count; i++)
+        list_init(&listener->handshakes[i].waiting);
     int result = listen_all(listener, options, events);
     if (result != 0) {
         close_sockets(listener);
@@ -89,7 +101,8 @@ static int listener_new(struct shard *shard,
 
 int shard_listen(struct shard *shard, const struct listener_options *options, struct listener **out)
 {
-    return listener_new(shard, options, &listener_accept_events, out);
+    return listener_new(shard, options,
+                        listener_accept_events(options->kind, options->inter_broker), out);
 }
 
 int listener_defer(struct shard *shard,
@@ -110,7 +123,7 @@ int listener_start(struct listener *listener)
     int result = 0;
     while (result == 0 && listener->socket_count < count)
         result = listen_socket(listener, &listener->bound[listener->socket_count],
-                               &listener_accept_events);
+                               listener_accept_events(listener->kind, listener->inter_broker));
     return result;
 }
 

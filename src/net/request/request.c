@@ -99,7 +99,9 @@ void request_free(struct request *request)
     if (request->deep_parts > 0) pipeline_release(request);
     if (all->working == request) all->working = NULL;
     request_release_ranges(request);
-    receive_budget_release(shard, request->frame_bytes);
+    all->waiting_bytes -= request->waiting_bytes;
+    if (request->frame != REQUEST_FRAME_RELEASED)
+        receive_budget_release(shard, request->frame_bytes);
     list_remove(&request->link);
     while (request->attachments != NULL) {
         struct request_attachment *attachment = request->attachments;
@@ -160,7 +162,7 @@ void request_dequeue(struct request *request)
     connection->request_count--;
     /* A buffered frame may start now, or the connection may be ready to close or to move. */
     if (connection->input.buf != NULL || connection->state != CONNECTION_OPEN ||
-        connection->input_ended)
+        connection->input_ended || connection->holds & CONNECTION_NO_BUDGET)
         connection_resume(connection);
 }
 

@@ -12,6 +12,13 @@ void request_error(struct request *request, int16_t error_code)
     metrics_request(&request->shard->metrics, request->api->key, request->version, error_code);
 }
 
+/* How long after its arrival the connection was still throttled for earlier requests. */
+static int64_t throttled_ms(const struct request *request)
+{
+    if (request->connection == NULL) return 0;
+    return MIN(request->connection->muted_until_ms, request->handled_ms) - request->arrived_ms;
+}
+
 static void say_request(struct request *request,
                         enum say_level level,
                         const char *word,
@@ -20,11 +27,16 @@ static void say_request(struct request *request,
     char client[80], from[sizeof(request->principal.host) + 8] = "a closed connection";
     if (request->peer.host != NULL)
         (void)snprintf(from, sizeof(from), "%s:%u", request->peer.host, request->peer.port);
+    char cause[96] = "";
+    if (level == SAY_WARN && throttled_ms(request) > 0)
+        (void)snprintf(cause, sizeof(cause),
+                       "; it waited %lld ms because a quota throttled the client",
+                       (long long)throttled_ms(request));
     say(request->shard->say, level, SAY_IN_REQUEST,
-        "%s%s v%d from %s on %s, client \"%s\", id %d: %u bytes, %lld ms", word, request->api->name,
-        request->version, from, request->listener->name,
+        "%s%s v%d from %s on %s, client \"%s\", id %d: %u bytes, %lld ms%s", word,
+        request->api->name, request->version, from, request->listener->name,
         say_bytes(request->client_id, client, sizeof(client)), request->correlation_id,
-        request->frame_bytes, (long long)took_ms);
+        request->frame_bytes, (long long)took_ms, cause);
 }
 
 void request_account(struct request *request)
@@ -128,6 +140,8 @@ void request_charge(struct request *request, void *response)
 {
     struct shard *shard = request->shard;
     const struct net_runtime *runtime = shard->runtime;
+    if (UNLIKELY(runtime_api_has(shard, request->api->key, NET_API_AUDITED)))
+        runtime->hooks.audit(shard, request, response);
     if (runtime->charging != SHARD_CHARGE_NOTHING && has_quotas(request->connection)) {
         request_rest(request);
         request_throttle(request, runtime->hooks.charge(shard, request, response != NULL));

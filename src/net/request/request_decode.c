@@ -1,4 +1,5 @@
 /* request_decode.c - from a frame to its handler. */
+#include "gen/api/keys.h"
 #include "gen/request_header.h"
 #include "gen/sasl_authenticate_request.h"
 #include "net/request/requests.h"
@@ -68,6 +69,16 @@ static void decode_body(struct request *request)
         request->message = message;
 }
 
+static void admit_produce(struct request *request)
+{
+    const struct net_runtime *runtime = request->shard->runtime;
+    if (request->connection->request_count > NET_PIPELINE_MIN) pipeline_charge(request);
+    if ((runtime->charging != SHARD_CHARGE_NOTHING ||
+         request->frame_bytes > NET_KEPT_FRAME_BYTES) &&
+        runtime->hooks.admit_produce != NULL)
+        runtime->hooks.admit_produce(request->shard, request);
+}
+
 static void body_decoded(struct request *request)
 {
     struct connection *connection = request->connection;
@@ -91,7 +102,7 @@ static void body_decoded(struct request *request)
     if (reader_left(in) > 0) metric_add(&shard->metrics, METRIC_TRAILING_BYTES, 1);
     request->handled_ms = io_now_ms(shard->io);
     request->local_ms = 0; /* Decoding on a worker counts as queue time. */
-    if (connection->request_count > NET_PIPELINE_MIN) pipeline_charge(request);
+    if (request->api->key == API_PRODUCE) admit_produce(request);
     size_t decoded_bytes = request->arena.used_bytes;
     handler_of(connection, request->api->key)->handle(shard, request);
     slice_spend(shard, decoded_bytes / BYTES_PER_SLICE_UNIT);
@@ -182,6 +193,7 @@ void request_begin(struct connection *connection, struct buf *buf, struct view f
         request_free(request);
         return;
     }
+    if (UNLIKELY(connection->peer == CONNECTION_PEER_UNKNOWN)) connection_identify(request);
     pipeline_append(request->connection, request);
     request->parked = &in;
     request_call(request, version_served(request, handler) ? decode_and_handle

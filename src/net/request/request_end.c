@@ -34,6 +34,8 @@ static void complete(struct request *request)
 {
     assert(request->state == REQUEST_RUNNING);
     request->state = REQUEST_COMPLETED;
+    /* The requests before it may wait for another partition's followers. */
+    if (request->frame == REQUEST_FRAME_RELEASABLE) request_free_frame(request);
     send_completed(request->connection);
 }
 
@@ -194,6 +196,9 @@ static void close_with(struct request *request, const char *why)
         return;
     }
     struct connection *connection = request->connection;
+    /* The handler may have made its change already. */
+    if (runtime_api_has(request->shard, request->api->key, NET_API_AUDITED))
+        request->shard->runtime->hooks.audit(request->shard, request, NULL);
     request_account(request);
     request->gone = NULL;
     if (connection != NULL) {

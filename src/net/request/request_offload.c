@@ -1,6 +1,7 @@
 /* request_offload.c - work on large messages that runs on a worker thread.
  *
  * Without memory for a job, the work is done on the event loop. */
+#include "net/limits/receive_budget.h"
 #include "net/request/requests.h"
 #include "net/runtime/slice_queue.h"
 
@@ -88,19 +89,45 @@ static void free_done(struct io_op *op)
     mem_put(job->shard->mem, job, sizeof(*job));
 }
 
-void request_release_memory(struct shard *shard, struct request *request)
+/* A job that has taken the request's frame. NULL: `bytes` are to be freed on the event loop. */
+static inline struct free_job *free_job_new(struct shard *shard,
+                                            struct request *request,
+                                            size_t bytes)
 {
-    size_t bytes = request->arena.used_bytes + request->frame_bytes;
     bool large = bytes > OFFLOAD_MEMORY_BYTES && shard->runtime->state == RUNTIME_SERVING;
     struct free_job *job = large ? mem_get(shard->mem, sizeof(*job)) : NULL;
+    if (job == NULL) return NULL;
+    *job = (struct free_job){.op.done = free_done, .shard = shard, .buf = request->buf};
+    arena_init(&job->arena, shard->mem, 0);
+    request->buf = NULL;
+    return job;
+}
+
+void request_release_memory(struct shard *shard, struct request *request)
+{
+    struct free_job *job =
+        free_job_new(shard, request, request->arena.used_bytes + request->frame_bytes);
     if (job == NULL) {
         request->buf = buf_release(request->buf);
         arena_reset(&request->arena);
         return;
     }
-    *job = (struct free_job){
-        .op.done = free_done, .shard = shard, .arena = request->arena, .buf = request->buf};
-    request->buf = NULL;
+    job->arena = request->arena;
     arena_init(&request->arena, shard->mem, 0);
     runtime_job_start(shard, &job->op, IO_COMPUTE_MESSAGE, free_run, job);
+}
+
+void request_free_frame(struct request *request)
+{
+    struct shard *shard = request->shard;
+    assert(request->frame == REQUEST_FRAME_RELEASABLE);
+    assert(request->subrequest == NULL && request->frame_readers == 0);
+    if (request->filter != NULL) return; /* An injected fault reads the whole message again. */
+    struct free_job *job = free_job_new(shard, request, request->frame_bytes);
+    if (job != NULL) runtime_job_start(shard, &job->op, IO_COMPUTE_MESSAGE, free_run, job);
+    request->buf = buf_release(request->buf);
+    request->frame = REQUEST_FRAME_RELEASED;
+    receive_budget_release(shard, request->frame_bytes);
+    if (request->connection != NULL && request->connection->holds & CONNECTION_IN_PROCESS)
+        connection_resume(request->connection); /* Its next request may have waited for memory. */
 }

@@ -33,6 +33,7 @@ struct requests {
     struct request *working; /* The one that request_call() is running, unless it was freed. */
     struct list spares;      /* Freed requests that keep their arena. */
     uint32_t spare_count;
+    uint64_t waiting_bytes;                /* What requests keep after releasing their frames. */
     uint64_t deep_parts;                   /* The sum of request.deep_parts. */
     uint32_t deep_requests[UINT8_MAX + 1]; /* Requests that have some, by request.deep_slot. */
     struct latency latency;
@@ -102,6 +103,15 @@ void requests_finish_yielded(struct shard *shard);  /* Resume requests until non
 
 /* Release the request's frame and empty its arena. `shard` is the caller's. */
 void request_release_memory(struct shard *shard, struct request *request);
+
+/* Release only the frame of a client's request, and its share of the receive budget. It must be
+ * RELEASABLE, and no subrequest may read it. */
+void request_free_frame(struct request *request);
+
+/* ---- request_frame.c ------------------------------------------------------------------------- */
+
+/* One of the subrequests that borrow the frame is done with it. */
+void request_frame_returned(struct request *parent);
 
 /* ---- pipeline.c ------------------------------------------------------------------------------ */
 

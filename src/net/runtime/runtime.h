@@ -24,6 +24,11 @@ struct net_runtime {
     bool observed;                                        /* shard_observe() */
     const struct net_handler *handlers[NET_API_KEYS_MAX]; /* By API key; NULL: not served. */
     uint32_t job_count; /* Worker jobs in flight. The shard does not close while there is one. */
+    uint32_t auth_jobs[IO_AUTH_LANES]; /* Those of them on each lane of auth_lanes.h. */
+    struct {
+        uint32_t jobs;
+        uint64_t peer_hash; /* Of the oldest job. */
+    } network_lanes[IO_NETWORK_LANES];
     uint32_t messages_handled; /* Since runtime_take_message_count(). */
     bool wakes_deferred;
     uint64_t wakes_owed; /* One bit for each shard that runtime_send() has not woken yet. */

@@ -27,6 +27,7 @@ static void destroy(struct shard *shard, struct subrequest *subrequest)
 {
     assert(subrequest->state == SUBREQUEST_ENDED);
     assert(list_empty(&subrequest->request.ranges));
+    if (subrequest->request.frame != REQUEST_FRAME_KEPT) subrequest->request.buf = NULL;
     request_release_memory(shard, &subrequest->request);
     arena_free(&subrequest->request.arena);
     mem_put(shard->mem, subrequest, sizeof(*subrequest));
@@ -109,6 +110,7 @@ static void inherit(struct request *request, const struct request *parent)
     request->client_id = parent->client_id;
     request->message = parent->message;
     request->buf = parent->buf;
+    request->frame = parent->frame;
     request->body = parent->body;
     request->frame_bytes = parent->frame_bytes;
     request->arrived_ms = parent->arrived_ms;
@@ -142,7 +144,7 @@ struct subrequest *subrequest_new(struct request *parent, struct shard *target)
     struct subrequest *subrequest = mem_get(parent->shard->mem, sizeof(*subrequest));
     if (subrequest == NULL) return NULL;
     init(subrequest, parent, target);
-    buf_hold(subrequest->request.buf);
+    if (parent->frame == REQUEST_FRAME_KEPT) buf_hold(subrequest->request.buf);
     arena_init(&subrequest->request.arena, target->mem, 0);
     return subrequest;
 }
@@ -150,6 +152,7 @@ struct subrequest *subrequest_new(struct request *parent, struct shard *target)
 void subrequest_send(struct subrequest *subrequest)
 {
     set_state(subrequest, SUBREQUEST_SENT);
+    if (subrequest->request.frame == REQUEST_FRAME_RELEASABLE) subrequest->parent->frame_readers++;
     if (subrequest->target == subrequest->origin) subrequest->origin->subrequests->local_pending++;
     transfer(subrequest, subrequest->origin, on_request);
 }
@@ -186,6 +189,7 @@ static void on_response(void *owner, struct letter *letter)
     struct request *parent = subrequest->parent;
     assert(owner == subrequest->origin);
     set_state(subrequest, SUBREQUEST_RETURNED);
+    if (request->frame == REQUEST_FRAME_RELEASABLE) request_frame_returned(parent);
     parent->errors_counted = parent->errors_counted || request->errors_counted;
     parent->charged = parent->charged || request->charged;
     parent->patience_ms = MAX(parent->patience_ms, request->patience_ms);

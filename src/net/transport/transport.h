@@ -61,6 +61,7 @@ struct transport_handshake {
 struct transport_tls_options {
     struct tls_context *context; /* The transport takes this reference. */
     const char *host;            /* Of the server, copied; NULL if this side is the server. */
+    struct listener *listener;   /* That accepted it; NULL if this side is the client. */
     bool want_principal;
     int64_t start_ms; /* The handshake does not start earlier. */
     /* Called once, in a later event, unless the transport is closed first. After a failure it must

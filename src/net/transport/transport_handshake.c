@@ -1,14 +1,29 @@
 /* transport_handshake.c - the TLS handshake. The shard moves the bytes and a worker thread runs
- * each step. OpenSSL's state is created only when there is something to process. */
+ * each step. OpenSSL's state is created only when there is something to process.
+ *
+ * A listener gives the workers only a few first steps at a time. Its other new handshakes wait in
+ * its own queue, without a timeout. So begun handshakes and other listeners overtake them, and an
+ * overloaded node completes the handshakes that it begins. */
 #include "net/transport/transport_private.h"
 
 #include <errno.h>
 #include <stdio.h>
 
 #include "io/resolve.h"
+#include "net/runtime/auth_lanes.h"
 
 #define HANDSHAKE_TIMEOUT_MS  30000
 #define HANDSHAKE_INPUT_BYTES (128u * 1024u)
+
+#define FIRST_STEPS_MAX 8U /* Of one listener on one shard. */
+
+enum handshake_phase {
+    HANDSHAKE_DELAYED,    /* Until options.start_ms. */
+    HANDSHAKE_NEW,        /* Inbound, and nothing has arrived. */
+    HANDSHAKE_WAITING,    /* In its listener's queue. */
+    HANDSHAKE_FIRST_STEP, /* Counted in that queue's `running`. */
+    HANDSHAKE_BEGUN,
+};
 
 /* Exists while a step runs. */
 struct step {
@@ -27,7 +42,8 @@ struct handshake {
     struct shard_timer timer;
     uint32_t input_bytes;
     enum tls_result result; /* Of the last step. */
-    bool started;
+    enum handshake_phase phase;
+    struct list link; /* While it is WAITING. */
     _Atomic bool cancelled;
     /* The worker's while `op` is in flight. */
     struct tls_session *session;
@@ -41,8 +57,21 @@ static void free_step(struct handshake *handshake)
     handshake->step = mem_put(handshake->shard->mem, handshake->step, sizeof(*handshake->step));
 }
 
+static struct listener_handshakes *queue_of(const struct handshake *handshake)
+{
+    return &handshake->options.listener->handshakes[handshake->shard->index];
+}
+
+static void leave_queue(struct handshake *handshake)
+{
+    list_remove(&handshake->link);
+    handshake->options.listener->waiting_handshakes--;
+    handshake->phase = HANDSHAKE_NEW;
+}
+
 void transport_handshake_cancel(struct handshake *handshake)
 {
+    if (handshake->phase == HANDSHAKE_WAITING) leave_queue(handshake);
     handshake->cancelled = true;
     shard_timer_cancel(&handshake->timer);
     if (handshake->op.in_flight) return;
@@ -96,7 +125,63 @@ static void submit_step(struct handshake *handshake)
     struct view input = transport_backlog_view(&step->input);
     step->buffers = (struct tls_buffers){input.data, input.size, step->out, 0, sizeof(step->out)};
     io_stream_want(shard->io, handshake->tls->stream, 0);
-    runtime_job_start(shard, &handshake->op, IO_COMPUTE_AUTH, run_step, handshake);
+    if (handshake->phase == HANDSHAKE_NEW) {
+        handshake->phase = HANDSHAKE_FIRST_STEP;
+        queue_of(handshake)->running++;
+    }
+    auth_lanes_start(shard, handshake->options.listener, &handshake->op, run_step, handshake);
+}
+
+/* Add to the input what has arrived. False: the handshake has failed, and is freed. */
+static bool receive(struct handshake *handshake)
+{
+    struct transport_tls *tls = handshake->tls;
+    int64_t got =
+        io_stream_recv(tls->shard->io, tls->stream, transport_scratch(tls), TLS_RECORD_BYTES);
+    if (got == -EAGAIN) return true;
+    if (got > 0) handshake->input_bytes += (uint32_t)got;
+    if (got <= 0)
+        finish(handshake, got == 0 ? "the peer closed the connection" : say_errno((int)got), false);
+    else if (handshake->input_bytes > HANDSHAKE_INPUT_BYTES)
+        finish(handshake, "the handshake is larger than 128 KiB", true);
+    else if (!transport_backlog_add(tls->shard->mem, &tls->in, transport_scratch(tls), (size_t)got))
+        finish(handshake, "not enough memory", false);
+    else
+        return true;
+    return false;
+}
+
+static void start_timeout(struct handshake *handshake)
+{
+    struct shard *shard = handshake->shard;
+    shard_timer_set(shard, &handshake->timer, io_now_ms(shard->io) + HANDSHAKE_TIMEOUT_MS);
+}
+
+static void submit_or_wait(struct handshake *handshake)
+{
+    if (handshake->phase != HANDSHAKE_NEW || queue_of(handshake)->running < FIRST_STEPS_MAX) {
+        submit_step(handshake);
+        return;
+    }
+    handshake->phase = HANDSHAKE_WAITING;
+    handshake->options.listener->waiting_handshakes++;
+    list_append(&queue_of(handshake)->waiting, &handshake->link);
+    shard_timer_cancel(&handshake->timer);
+    io_stream_want(handshake->shard->io, handshake->tls->stream, 0);
+}
+
+/* Reading once more finds the clients that have given up, before they cost any cryptography. */
+static void first_step_done(struct handshake *handshake)
+{
+    struct listener_handshakes *queue = queue_of(handshake);
+    handshake->phase = HANDSHAKE_BEGUN;
+    queue->running--;
+    while (queue->running < FIRST_STEPS_MAX && !list_empty(&queue->waiting)) {
+        struct handshake *next = container_of(queue->waiting.next, struct handshake, link);
+        leave_queue(next);
+        start_timeout(next);
+        if (receive(next)) submit_step(next);
+    }
 }
 
 static void advance(struct handshake *handshake)
@@ -121,7 +206,8 @@ static void step_done(struct io_op *op)
     struct handshake *handshake = container_of(op, struct handshake, op);
     struct mem *mem = handshake->shard->mem;
     const struct tls_buffers *buffers = &handshake->step->buffers;
-    runtime_job_done(handshake->shard);
+    auth_lanes_done(handshake->shard, op);
+    if (handshake->phase == HANDSHAKE_FIRST_STEP) first_step_done(handshake);
     handshake->result = (enum tls_result)op->result;
     if (handshake->cancelled)
         transport_handshake_cancel(handshake);
@@ -135,44 +221,30 @@ static void step_done(struct io_op *op)
         advance(handshake);
 }
 
-static void receive(struct handshake *handshake)
-{
-    struct transport_tls *tls = handshake->tls;
-    int64_t got =
-        io_stream_recv(tls->shard->io, tls->stream, transport_scratch(tls), TLS_RECORD_BYTES);
-    if (got == -EAGAIN) return;
-    if (got > 0) handshake->input_bytes += (uint32_t)got;
-    if (got <= 0)
-        finish(handshake, got == 0 ? "the peer closed the connection" : say_errno((int)got), false);
-    else if (handshake->input_bytes > HANDSHAKE_INPUT_BYTES)
-        finish(handshake, "the handshake is larger than 128 KiB", true);
-    else if (!transport_backlog_add(tls->shard->mem, &tls->in, transport_scratch(tls), (size_t)got))
-        finish(handshake, "not enough memory", false);
-    else
-        submit_step(handshake);
-}
-
 static void stream_ready(void *context, struct io_stream *stream, int ready)
 {
     struct handshake *handshake = context;
-    bool idle = handshake->started && !handshake->op.in_flight;
+    bool idle = (handshake->phase == HANDSHAKE_NEW || handshake->phase == HANDSHAKE_BEGUN) &&
+                !handshake->op.in_flight;
+    uint32_t input_bytes = handshake->input_bytes;
     if (ready & IO_HANGUP)
         finish(handshake, "the peer reset the connection", false);
     else if (idle && handshake->tls->out.buf != NULL)
         advance(handshake);
-    else if (idle && (ready & IO_READABLE))
-        receive(handshake);
+    else if (idle && (ready & IO_READABLE) && receive(handshake) &&
+             handshake->input_bytes > input_bytes)
+        submit_or_wait(handshake);
 }
 
 static void timer_fired(struct shard *shard, struct shard_timer *timer)
 {
     struct handshake *handshake = container_of(timer, struct handshake, timer);
-    if (handshake->started) {
+    if (handshake->phase != HANDSHAKE_DELAYED) {
         finish(handshake, "timed out", false);
         return;
     }
-    handshake->started = true;
-    shard_timer_set(shard, timer, io_now_ms(shard->io) + HANDSHAKE_TIMEOUT_MS);
+    handshake->phase = handshake->options.listener != NULL ? HANDSHAKE_NEW : HANDSHAKE_BEGUN;
+    start_timeout(handshake);
     advance(handshake);
 }
 

@@ -3,8 +3,10 @@
  * While the symbolic link $STALLED_SYNC exists, fdatasync waits for every path that matches its
  * target, a glob. Each such call is reported on standard error. */
 #define _GNU_SOURCE
+#include <dlfcn.h>
 #include <fnmatch.h>
 #include <limits.h>
+#include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,7 +21,7 @@ static bool is_stalled(const char *path)
            fnmatch(pattern, path, 0) == 0;
 }
 
-int fdatasync(int fildes)
+static void stall(int fildes)
 {
     char link[32], path[PATH_MAX] = "";
     (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fildes);
@@ -27,5 +29,24 @@ int fdatasync(int fildes)
         (void)fprintf(stderr, "stalled sync: %s\n", path);
     while (is_stalled(path))
         usleep(20000);
+}
+
+int fdatasync(int fildes)
+{
+    stall(fildes);
     return (int)syscall(SYS_fdatasync, fildes);
+}
+
+/* The POSIX build syncs all files of a batch but one with this: platform_write_to_device(). */
+long syscall(long sysno, ...)
+{
+    long (*real)(long, ...) = dlsym(RTLD_NEXT, "syscall");
+    long words[6];
+    va_list arguments;
+    va_start(arguments, sysno);
+    for (int i = 0; i < 6; i++)
+        words[i] = va_arg(arguments, long);
+    va_end(arguments);
+    if (sysno == SYS_fsync) stall((int)words[0]);
+    return real(sysno, words[0], words[1], words[2], words[3], words[4], words[5]);
 }
