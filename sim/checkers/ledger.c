@@ -152,10 +152,10 @@ void ledger_batch(struct ledger *ledger,
 {
     struct ledger_entry entry = {header->base_offset, batch_last_offset(header) + 1,
                                  header->leader_epoch, header->record_count, header->crc};
-    /* An operator may give up damaged records that a client has asked to delete. */
-    if (ledger->log >= 0 && log_heal_is_filler(header) && entry.end_offset <= ledger->end &&
-        entry.end_offset <= ledger->history->logs[ledger->log].deletable)
-        return;
+    /* An operator may give up damaged records whose deletion was asked for. */
+    int64_t deletable =
+        ledger->log >= 0 ? ledger->history->logs[ledger->log].deletable : ledger->pruned;
+    if (log_heal_is_filler(header) && entry.end_offset <= MIN(ledger->end, deletable)) return;
     if (!batch_crc_valid(header, batch)) {
         history_violation(ledger->history, "I4: %s: %s has a corrupt batch at offset %lld",
                           ledger->name, witness, (long long)entry.base_offset);

@@ -112,6 +112,8 @@ void storage_inspect(struct world *world,
     const struct log *log = replica->log;
     struct world_replica *known = &partition->replicas[server->id - 1];
     if (partition->keyed) check_start(world, server, partition, log);
+    if (replica_leads(replica) && view_is(log_topic(log), "__share_group_state"))
+        partition->ledger.pruned = MAX(partition->ledger.pruned, log->start);
     if (known->directory != NULL && known->directory != log->directory) {
         world->counts[COUNT_MOVES]++;
         known->keys_checked = false;

@@ -70,6 +70,7 @@ void cluster_init(struct cluster *cluster, struct sim_world *world, struct histo
     cluster->machine =
         sim_node_new(world, cluster->shape.name != NULL ? cluster->shape.name : "broker");
     say_levels_init(&cluster->levels, SAY_INFO);
+    say_set(&cluster->levels, SAY_IN_AUDIT, SAY_WARN); /* A history has the requests already. */
     cluster->say = (struct say){.fd = -1,
                                 .levels = &cluster->levels,
                                 .wall_ms = cluster_wall_ms,

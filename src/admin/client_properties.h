@@ -10,6 +10,7 @@ struct client_config {
     struct properties file;      /* From -F, translated for librdkafka; no TLS or SASL. */
     struct properties overrides; /* From -X, likewise. */
     struct properties given;     /* Both, merged and not translated. */
+    bool ignores_default;        /* DOHLE_CLIENT_CONFIG is set, but no file was read. */
 };
 
 /* A property of `given`, or NULL; and whether it has this value, ignoring case. */

@@ -196,6 +196,10 @@ static int bootstrap(struct talk *talk, bool wait)
     else
         talk_report(talk, TALK_ERROR, "could not connect to a broker at %s: %s", servers,
                     talk->problem);
+    if (talk->config.ignores_default)
+        talk_report(talk, TALK_HINT,
+                    "DOHLE_CLIENT_CONFIG is not used for an address on the command line; if the "
+                    "cluster needs a login, add -F FILE (or --from-config FILE for --from)");
     talk_report(talk, TALK_HINT, "run `dohle doctor %s` to diagnose the connection", servers);
     return TALK_FAILED;
 }
@@ -417,6 +421,38 @@ static const void *try_once(struct talk *talk,
                     result == DIAL_OK ? "response" : dial_result_text(dial, result),
                     (long long)took_ms);
     if (result == DIAL_OK) return answer;
+    record_failure(talk, dial, api, result);
+    return NULL;
+}
+
+bool talk_try_send(struct talk *talk,
+                   struct dial *dial,
+                   const struct dial_question *question,
+                   struct arena *arena)
+{
+    dial->deadline_ms = clock_now_ms() + share_ms(talk, dial);
+    enum dial_result result = dial_ask(dial, question, arena, NULL);
+    if (result != DIAL_OK) record_failure(talk, dial, question->api, result);
+    return result == DIAL_OK;
+}
+
+const void *talk_try_receive(struct talk *talk,
+                             struct dial *dial,
+                             const struct dial_question *question,
+                             struct arena *arena)
+{
+    const struct wire_api *api = question->api;
+    void *response = arena_get(arena, api->response->size_bytes);
+    enum dial_result result = DIAL_DAMAGED;
+    dial->deadline_ms = clock_now_ms() + share_ms(talk, dial);
+    if (response != NULL) {
+        wire_defaults(api->response, response);
+        result = dial_read_response(dial, question, arena, response);
+    }
+    if (client_config_get(&talk->config, "debug") != NULL)
+        talk_report(talk, TALK_DEBUG, "%s to %s: %s", api->name, dial->host,
+                    result == DIAL_OK ? "response" : dial_result_text(dial, result));
+    if (result == DIAL_OK) return response;
     record_failure(talk, dial, api, result);
     return NULL;
 }

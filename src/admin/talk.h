@@ -140,6 +140,18 @@ MUST_USE const void *talk_call(struct talk *talk,
                                const char *what,
                                const struct talk_question *question);
 
+/* The two halves of one attempt, for a caller without a `transport` that works in between. The
+ * connection takes no other request meanwhile. The frames are in `arena`. False or NULL: see
+ * `problem`. */
+MUST_USE bool talk_try_send(struct talk *talk,
+                            struct dial *dial,
+                            const struct dial_question *question,
+                            struct arena *arena);
+MUST_USE const void *talk_try_receive(struct talk *talk,
+                                      struct dial *dial,
+                                      const struct dial_question *question,
+                                      struct arena *arena);
+
 /* dial_ask() on a connection of talk_reach(). */
 MUST_USE enum dial_result talk_exchange(struct talk *talk,
                                         struct dial *dial,

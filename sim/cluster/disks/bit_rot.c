@@ -232,7 +232,7 @@ static bool may_be_uploading(const struct log *log, const struct segment *segmen
            segment->base <= MAX(log_remote_end(log), log->start);
 }
 
-/* The rest is under "Limits" in docs/healing.md. `log` may be NULL. */
+/* The rest is under "Limits" in docs/reference/healing.md. `log` may be NULL. */
 static bool can_be_found(const struct world_partition *partition,
                          const struct log *log,
                          const char *path,
@@ -294,7 +294,7 @@ static bool may_damage(const struct world *world, const struct server *server, e
            (!world->dynamic_quorum && world->controller_count >= 3);
 }
 
-/* No broker can notice that. See "Corruption" in docs/storage-failures.md. */
+/* No broker can notice that. See "Corruption" in docs/reference/storage-failures.md. */
 static bool changes_high_watermark(const struct choice *choice, const struct sim_flaw *flaw)
 {
     uint8_t byte =

@@ -124,7 +124,8 @@ static bool repair_metadata(struct world *world)
     return refusing != NULL;
 }
 
-/* Not every older copy is refused (docs/quorum.md). A node then has a mixture of two histories. */
+/* Not every older copy is refused (docs/reference/quorum.md). A node then has a mixture of two
+ * histories. */
 static bool repair_mixed_metadata(struct world *world)
 {
     const struct image *image = operator_image(world);
@@ -253,6 +254,10 @@ static void take_exit(struct world *world, const struct image_topic *topic, int3
     struct replica_copy copies[COPIES_NODES_MAX];
     struct repair_plan plan = survey(world, topic, index, copies);
     const struct replica_copy *copy = plan.exit == REPAIR_PUT_BACK ? plan.subject : plan.best;
+    /* Only a mistake keeps a broker down for good. */
+    if (plan.exit == REPAIR_RESTORE && plan.subject->condition == COPY_DOWN &&
+        plan.subject->eligible && !world->features[FEATURE_MISTAKES])
+        return;
     /* "Unless its disk was restored from an older copy", which takes a mistake. */
     if (plan.rival != NULL && !world->features[FEATURE_MISTAKES]) copy = plan.rival;
     if (copy == NULL) return;

@@ -176,6 +176,18 @@ static void apply_disk_limit(struct balance_broker *broker,
         balance_limit_broker(broker, limit_bytes, log_dirs_used_bytes(response));
 }
 
+static void add_damaged(void *context, int32_t broker, struct view topic, int32_t index)
+{
+    struct layout *layout = context;
+    struct balance_partition *p = layout_partition(layout, topic, index);
+    if (p == NULL || balance_contains(p->lagging, p->lagging_count, broker)) return;
+    int32_t *ids = arena_get(&layout->arena, ((size_t)p->lagging_count + 1) * sizeof(*ids));
+    if (ids == NULL) return;
+    memcpy(ids, p->lagging, (size_t)p->lagging_count * sizeof(*ids));
+    ids[p->lagging_count++] = broker;
+    p->lagging = ids;
+}
+
 static void read_disks(struct talk *talk, struct layout *layout, struct balance_broker *broker)
 {
     const log_dirs *response = log_dirs_try(talk, broker->id, NULL, -1);
@@ -191,6 +203,8 @@ static void read_disks(struct talk *talk, struct layout *layout, struct balance_
     if (response != NULL && response->results.count > 0 && all_disks_are_sick(response))
         broker->room_bytes = 0;
     if (response != NULL) apply_disk_limit(broker, response);
+    if (response != NULL && response->results.count > 0)
+        log_dirs_each_damaged(talk, broker->id, add_damaged, layout);
 }
 
 bool layout_read(struct talk *talk, struct layout *layout)
@@ -347,7 +361,7 @@ static void report_problem(struct talk *talk,
     case BALANCE_WANTED_OUTDATED:
         talk_report(
             talk, TALK_ERROR,
-            "%s: its replicas have changed since the plan was saved; make a new plan with `dohle cluster rebalance --save FILE`",
+            "%s: its replicas have changed since the plan was saved; make a new plan with `dohle cluster rebalance --save FILE` and the options of the old plan",
             name);
         break;
     case BALANCE_WANTED_CORDONED:

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "admin/tasks/replica_survey.h"
 #include "core/disk/disk_report.h"
 
 /* What may be written between the reports of two directories. */
@@ -18,6 +19,35 @@ const log_dirs *log_dirs_try(struct talk *talk,
     struct talk_question question = {&wire_describe_log_dirs_request, &request, 5, NULL};
     struct dial *dial = talk_try_broker(talk, broker);
     return dial == NULL ? NULL : talk_try(talk, dial, &question);
+}
+
+struct damage_search {
+    int32_t broker;
+    log_dirs_visitor *visit;
+    void *context;
+};
+
+static void visit_copy(void *context,
+                       struct view topic,
+                       int32_t partition,
+                       const struct replica_copy *copy)
+{
+    const struct damage_search *search = context;
+    if (copy->hole_end > 0) search->visit(search->context, search->broker, topic, partition);
+}
+
+void log_dirs_each_damaged(struct talk *talk,
+                           int32_t broker,
+                           log_dirs_visitor *visit,
+                           void *context)
+{
+    uint8_t tags[REPAIR_BYTE_TAGS_BYTES];
+    struct describe_log_dirs_request request = {.tags = repair_byte_write(0, tags)};
+    struct talk_question question = {&wire_describe_log_dirs_request, &request, 5, NULL};
+    struct dial *dial = talk_try_broker(talk, broker);
+    const log_dirs *report = dial == NULL ? NULL : talk_try(talk, dial, &question);
+    if (report != NULL && report->results.count > 0 && repair_byte_read(report->tags) >= 0)
+        survey_each_copy(report, visit_copy, &(struct damage_search){broker, visit, context});
 }
 
 bool log_dirs_takes_replicas(const log_directory *directory)

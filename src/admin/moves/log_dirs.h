@@ -1,4 +1,4 @@
-/* log_dirs.h - what a DescribeLogDirs response says about a broker's room for replicas. */
+/* log_dirs.h - what a DescribeLogDirs response says about a broker's room and replicas. */
 #pragma once
 
 #include "admin/talk.h"
@@ -14,6 +14,15 @@ MUST_USE const log_dirs *log_dirs_try(struct talk *talk,
                                       int32_t broker,
                                       log_dirs_topic *topics,
                                       int32_t count);
+
+typedef void log_dirs_visitor(void *context, int32_t broker, struct view topic, int32_t partition);
+
+/* Asks the broker for its replicas that have damaged ranges. Apache Kafka reports none, and a
+ * failure is ignored. */
+void log_dirs_each_damaged(struct talk *talk,
+                           int32_t broker,
+                           log_dirs_visitor *visit,
+                           void *context);
 
 /* Whether it is online and not cordoned. */
 bool log_dirs_takes_replicas(const log_directory *directory);

@@ -296,7 +296,7 @@ int32_t moves_cancel(struct moves *moves, int32_t broker)
                    saved_configs_catch_up(talk, &moves->saved);
     saved_configs_free(&moves->saved);
     if (!saved_configs_load(talk, &moves->saved)) return -1;
-    int32_t commands = stop_commands(moves, broker < 0), others = 0;
+    int32_t commands = stop_commands(moves, broker < 0), others = 0, refused = 0;
     const reassignments *list = reassignments_list(talk);
     if (list == NULL) talk_report(talk, TALK_ERROR, "%s", talk->problem);
     for (int32_t t = 0; list != NULL && t < list->topics.count; t++)
@@ -305,14 +305,16 @@ int32_t moves_cancel(struct moves *moves, int32_t broker)
             if (broker >= 0 && !balance_contains(ongoing->removing_replicas.items,
                                                  ongoing->removing_replicas.count, broker)) {
                 others++;
-            } else if (reassignments_alter(talk, list->topics.items[t].name,
-                                           ongoing->partition_index, NULL,
-                                           -1) != REASSIGNMENTS_DONE) {
-                talk_report(talk, TALK_ERROR, "%s", talk->problem);
-                return -1;
+                continue;
             }
+            enum reassignments_result result =
+                reassignments_cancel(talk, list->topics.items[t].name, ongoing->partition_index);
+            if (result == REASSIGNMENTS_DONE) continue;
+            talk_report(talk, TALK_ERROR, "%s", talk->problem);
+            if (result != REASSIGNMENTS_REFUSED) return -1;
+            refused++;
         }
-    if (list == NULL || commands < 0 || !current) return -1;
+    if (list == NULL || commands < 0 || refused > 0 || !current) return -1;
     moves->cancelled_count = reassignments_count(list) - others;
     return commands + others;
 }

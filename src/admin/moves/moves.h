@@ -21,9 +21,10 @@ struct moves_progress {
 struct moves {
     /* Set by the caller; the rest starts zeroed. */
     struct talk *talk;
-    const char *command; /* What the user has asked for, such as "cluster decommission 4". */
-    int64_t bytes_per_s; /* For each broker; 0: the throttle configs are left alone. */
-    int64_t patience_ms; /* How long a broker or the controller may be down. */
+    const char *command;      /* What the user has asked for, such as "cluster decommission 4". */
+    int64_t bytes_per_s;      /* For each broker; 0: the throttle configs are left alone. */
+    int64_t patience_ms;      /* How long a broker or the controller may be down. */
+    int64_t stall_timeout_ms; /* How long the moves may make no progress; 0: no limit. */
     const volatile sig_atomic_t *interrupted; /* Once set, unfinished moves are cancelled. */
     /* Called after each poll, and with NULL when the run ends. */
     void (*show)(struct moves *moves, const struct moves_progress *progress);

@@ -46,52 +46,99 @@ struct moves_progress moves_batch_progress(const struct moves_batch *batch)
     return progress;
 }
 
+#define REASON_BYTES 500
+
+static const char *stall_reason(const struct balance_move *move, char out[REASON_BYTES])
+{
+    const char *cause = "none arrive";
+    if (move->growth_per_s > 0) cause = "producers write faster than it is copied";
+    if (move->source_damaged) cause = "its leader has a damaged range";
+    if (move->lagging < 0)
+        (void)snprintf(out, REASON_BYTES, "the controller has not completed the move of %.*s-%d",
+                       NAME_OF(move));
+    else if (move->missing_bytes == 0)
+        (void)snprintf(out, REASON_BYTES, "the replica of %.*s-%d on broker %d is not in sync",
+                       NAME_OF(move), move->lagging);
+    else
+        (void)snprintf(out, REASON_BYTES, "%.*s-%d has %lld bytes left to copy, and %s",
+                       NAME_OF(move), (long long)move->missing_bytes, cause);
+    return out;
+}
+
 static void report_stall(const struct moves *moves,
+                         enum talk_message kind,
                          const struct balance_move *move,
                          long long seconds)
 {
     struct talk *talk = moves->talk;
-    char reason[500];
-    if (move->missing_bytes == 0)
-        (void)snprintf(reason, sizeof(reason), "the replica of %.*s-%d on broker %d is not in sync",
-                       NAME_OF(move), move->lagging);
-    else
-        (void)snprintf(reason, sizeof(reason), "%.*s-%d has %lld bytes left to copy, and %s",
-                       NAME_OF(move), (long long)move->missing_bytes,
-                       move->growth_per_s > 0 ? "producers write faster than it is copied"
-                                              : "none arrive");
-    if (moves->bytes_per_s > 0 && move->missing_bytes > 0)
+    const char *reason = stall_reason(move, (char[REASON_BYTES]){0});
+    bool may_be_throttled = move->missing_bytes > 0 && !move->source_damaged;
+    if (may_be_throttled && moves->bytes_per_s > 0)
         talk_report(
-            talk, TALK_WARNING,
-            "the moves have shown no progress for %lld s: %s. Other throttled replicas may use up the throttle. If this lasts, press Ctrl-C and run `dohle %s` with a higher --throttle, or with --throttle 0",
-            seconds, reason, moves->command);
+            talk, kind,
+            "the moves have shown no progress for %lld s: %s. Other throttled replicas may use up the throttle. %s `dohle %s` with a higher --throttle, or with --throttle 0",
+            seconds, reason, kind == TALK_ERROR ? "Run" : "If this lasts, press Ctrl-C and run",
+            moves->command);
     else
-        talk_report(talk, TALK_WARNING, "the moves have shown no progress for %lld s: %s", seconds,
-                    reason);
+        talk_report(talk, kind, "the moves have shown no progress for %lld s: %s", seconds, reason);
+    if (may_be_throttled && moves->bytes_per_s == 0)
+        talk_report(
+            talk, TALK_HINT,
+            "with --throttle 0, the cluster's own throttles apply; `dohle cluster rebalance --status` shows them, and `dohle %s --throttle 50` overrides their rates",
+            moves->command);
     talk_report(talk, TALK_HINT, "`dohle repair` shows damaged replicas and failing disks");
 }
 
-/* Warns once for each period without progress, unless a move waits for a broker. */
-static void watch_progress(struct moves_batch *batch, const struct balance_batch *live)
+struct backlog {
+    int64_t remaining;                /* Bytes and moves. */
+    const struct balance_move *worst; /* NULL: none is running, or one waits for a broker. */
+};
+
+static struct backlog backlog_of(const struct moves_batch *batch, const struct balance_batch *live)
 {
-    const struct balance_move *worst = NULL;
-    int64_t now_ms = clock_now_ms(), remaining = 0;
-    int64_t limit_ms = MIN(MAX(batch->moves->patience_ms, STALL_MIN_MS), STALL_MAX_MS);
+    struct backlog backlog = {0};
     bool blocked = false;
     for (int32_t i = 0; i < batch->count; i++) {
         const struct balance_move *move = &live->moves[i];
         if (!is_active(&batch->items[i])) continue;
         blocked |= move->blocker != BALANCE_NO_BROKER;
-        remaining += move->missing_bytes + 1;
-        if (move->lagging >= 0 && (worst == NULL || move->missing_bytes > worst->missing_bytes))
-            worst = move;
+        backlog.remaining += move->missing_bytes + 1;
+        if (backlog.worst == NULL || move->missing_bytes > backlog.worst->missing_bytes)
+            backlog.worst = move;
     }
-    bool stalled = !blocked && worst != NULL && remaining >= batch->remaining;
+    if (blocked) backlog.worst = NULL;
+    return backlog;
+}
+
+/* Warns once for each period without progress. */
+static void watch_progress(struct moves_batch *batch, struct backlog backlog)
+{
+    int64_t now_ms = clock_now_ms();
+    int64_t limit_ms = MIN(MAX(batch->moves->patience_ms, STALL_MIN_MS), STALL_MAX_MS);
+    bool stalled = backlog.worst != NULL && backlog.remaining >= batch->remaining;
     if (stalled && now_ms - batch->progress_ms < limit_ms) return;
-    if (stalled && !batch->stalled) report_stall(batch->moves, worst, limit_ms / 1000);
+    if (stalled && !batch->stalled)
+        report_stall(batch->moves, TALK_WARNING, backlog.worst, limit_ms / 1000);
     batch->stalled = stalled;
-    batch->remaining = remaining;
+    batch->remaining = backlog.remaining;
     batch->progress_ms = now_ms;
+}
+
+/* Compares the two ends of each period, because a copy that falls behind still gains in bursts.
+ * False: an error was reported. */
+static bool check_stall_timeout(struct moves_batch *batch, struct backlog backlog)
+{
+    int64_t now_ms = clock_now_ms(), timeout_ms = batch->moves->stall_timeout_ms;
+    if (timeout_ms > 0 && backlog.worst != NULL && batch->period_remaining > 0) {
+        if (now_ms - batch->period_ms < timeout_ms) return true;
+        if (backlog.remaining >= batch->period_remaining) {
+            report_stall(batch->moves, TALK_ERROR, backlog.worst, timeout_ms / 1000);
+            return false;
+        }
+    }
+    batch->period_ms = now_ms;
+    batch->period_remaining = backlog.remaining;
+    return true;
 }
 
 /* ---- one move -------------------------------------------------------------------------------- */
@@ -101,22 +148,24 @@ static const char *trouble_of(const struct talk *talk, int32_t broker)
     return talk_has_broker(talk, broker) ? "has a failed or full log directory" : "is down";
 }
 
-static void cancel(struct moves_batch *batch, struct move *move)
+/* False: other cancellations would fail too. */
+static bool cancel(struct moves_batch *batch, struct move *move)
 {
     struct talk *talk = batch->moves->talk;
     enum reassignments_result result =
-        reassignments_alter(talk, move->partition->topic, move->partition->index, NULL, -1);
+        reassignments_cancel(talk, move->partition->topic, move->partition->index);
     change_state(move, MOVE_FAILED);
     move->cancelled = true;
-    if (result == REASSIGNMENTS_DONE) return;
+    if (result == REASSIGNMENTS_DONE) return true;
     talk_report(talk, TALK_ERROR, "%s", talk->problem);
     batch->moves->left_running = true;
+    return result == REASSIGNMENTS_REFUSED;
 }
 
 static void abandon(struct moves_batch *batch, struct move *move)
 {
     if (is_active(move))
-        cancel(batch, move);
+        (void)cancel(batch, move);
     else
         change_state(move, MOVE_FAILED);
 }
@@ -155,13 +204,39 @@ static void watch_brokers(struct moves_batch *batch, struct move *move, int32_t 
     }
 }
 
+static void refuse_as_damaged(struct moves_batch *batch, struct move *move, const char *reason)
+{
+    talk_report(
+        batch->moves->talk, TALK_ERROR,
+        "%.*s-%d was not moved: %s; follow the advice of `dohle repair %.*s %d`, and run `dohle %s` again",
+        NAME_OF(move->partition), reason, NAME_OF(move->partition), batch->moves->command);
+    abandon(batch, move);
+}
+
+/* The range may be healed, or the copy may be past it already. */
+static void watch_damage(struct moves_batch *batch,
+                         struct move *move,
+                         const struct balance_move *now)
+{
+    int64_t bytes = 0;
+    for (int32_t i = 0; i < now->copy_count; i++)
+        bytes += now->copies[i].bytes;
+    if (!now->source_damaged) {
+        move->damaged_ms = 0;
+    } else if (move->damaged_ms == 0 || bytes != move->damaged_bytes) {
+        move->damaged_ms = clock_now_ms();
+        move->damaged_bytes = bytes;
+    } else if (clock_now_ms() - move->damaged_ms >= MAX(batch->moves->patience_ms, STALL_MIN_MS)) {
+        refuse_as_damaged(batch, move, "the copy has stopped, and its leader has a damaged range");
+    }
+}
+
 /* False: the controller refuses all. */
 static bool start(struct moves_batch *batch, struct move *move)
 {
     struct talk *talk = batch->moves->talk;
     const struct balance_partition *p = move->partition;
-    enum reassignments_result result =
-        reassignments_alter(talk, p->topic, p->index, p->target, p->target_count);
+    enum reassignments_result result = reassignments_start(talk, p);
     static const enum move_state states[] = {[REASSIGNMENTS_DONE] = MOVE_RUNNING,
                                              [REASSIGNMENTS_UNKNOWN] = MOVE_STARTING,
                                              [REASSIGNMENTS_REFUSED] = MOVE_FAILED,
@@ -171,13 +246,17 @@ static bool start(struct moves_batch *batch, struct move *move)
     return result != REASSIGNMENTS_DENIED;
 }
 
-/* The controller completes a reassignment only with a change after the election. */
-static void start_empty(struct talk *talk, const struct balance_partition *p, int32_t leader)
+/* The controller completes a reassignment only with a change after an unclean election. */
+static void complete_after_loss(const struct moves_batch *batch,
+                                const struct balance_partition *p,
+                                const struct balance_move *now)
 {
-    if (leader < 0)
-        reassignments_elect(talk, p->topic, p->index, true);
-    else
-        (void)!reassignments_alter(talk, p->topic, p->index, p->target, p->target_count);
+    if (now->leader < 0) {
+        if (batch->may_start_empty)
+            reassignments_elect(batch->moves->talk, p->topic, p->index, true);
+    } else if (now->lagging < 0 && !balance_contains(p->current, p->current_count, now->leader)) {
+        (void)!reassignments_start(batch->moves->talk, p);
+    }
 }
 
 static void proceed(struct moves_batch *batch, struct move *move, const struct balance_move *now)
@@ -190,8 +269,9 @@ static void proceed(struct moves_batch *batch, struct move *move, const struct b
     change_state(move, MOVE_RUNNING);
     move->unlisted_ms = 0;
     move->copied_bytes = MAX(move->partition->copy_bytes - now->missing_bytes, 0);
-    if (batch->may_start_empty) start_empty(batch->moves->talk, move->partition, now->leader);
+    complete_after_loss(batch, move->partition, now);
     watch_brokers(batch, move, now->blocker);
+    if (is_active(move)) watch_damage(batch, move, now);
 }
 
 /* False: somebody else has ended it. The broker's metadata may lag behind the list. */
@@ -233,6 +313,9 @@ static bool apply_verdict(struct moves_batch *batch,
             "%.*s-%d was not moved: another client is reassigning it; when that has ended, run `dohle %s` again",
             NAME_OF(now), command);
         change_state(move, MOVE_FAILED);
+        break;
+    case BALANCE_DAMAGED:
+        refuse_as_damaged(batch, move, "only damaged replicas would remain");
         break;
     case BALANCE_DISK_FULL:
         talk_report(
@@ -304,8 +387,10 @@ static enum poll_result poll_once(struct moves_batch *batch)
     for (int32_t i = 0; i < live.host_count; i++)
         throttles_allow_traffic(moves->talk, &moves->saved, &live.hosts[i], moves->bytes_per_s);
     enum poll_result result = start_all(batch, &live);
-    if (result == POLL_ANSWERED) watch_progress(batch, &live);
-    return result;
+    if (result != POLL_ANSWERED) return result;
+    struct backlog backlog = backlog_of(batch, &live);
+    watch_progress(batch, backlog);
+    return check_stall_timeout(batch, backlog) ? POLL_ANSWERED : POLL_STOP;
 }
 
 static bool shows_cancelled_move(const struct moves_batch *batch)
@@ -360,6 +445,7 @@ void moves_batch_cancel(struct moves_batch *batch)
 {
     /* Without a broker, the first cancellation fails. */
     if (talk_renew(batch->moves->talk)) (void)!moves_keep_lock(batch->moves);
+    if (batch->moves->lock.state == MOVES_LOCK_REPLACED) return;
     for (struct move *move = batch->items; move < batch->items + batch->count; move++)
-        if (is_active(move) && !batch->moves->left_running) cancel(batch, move);
+        if (is_active(move) && !cancel(batch, move)) return;
 }

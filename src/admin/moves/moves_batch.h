@@ -18,9 +18,11 @@ enum move_state {
 struct move {
     const struct balance_partition *partition;
     enum move_state state;
-    int64_t blocked_ms;   /* Since when a broker that it needs is down; 0: none is. */
-    int64_t unlisted_ms;  /* Since when it is neither in progress nor complete; or 0. */
-    int64_t copied_bytes; /* Of the planned bytes; new records that it lacks are deducted. */
+    int64_t blocked_ms;    /* Since when a broker that it needs is down; 0: none is. */
+    int64_t unlisted_ms;   /* Since when it is neither in progress nor complete; or 0. */
+    int64_t copied_bytes;  /* Of the planned bytes; new records that it lacks are deducted. */
+    int64_t damaged_ms;    /* Since when its leader is damaged and its copies have had */
+    int64_t damaged_bytes; /* this size; or 0. */
     bool cancelled;
     struct balance_growth growth;
 };
@@ -30,8 +32,9 @@ struct moves_batch {
     struct move *items; /* Those of one topic are adjacent. */
     int32_t count;
     bool may_start_empty;
-    int64_t progress_ms; /* When it last made progress, or was found stalled, */
-    int64_t remaining;   /* and the bytes and moves that were left then. */
+    int64_t progress_ms;                 /* When it last made progress, or was found stalled, */
+    int64_t remaining;                   /* and the bytes and moves that were left then. */
+    int64_t period_ms, period_remaining; /* The same at the start of this stall timeout. */
     bool stalled;
     bool impatient; /* A broker has been waited for in vain, so no further move waits. */
     struct moves_progress before; /* The earlier batches. */

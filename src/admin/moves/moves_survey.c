@@ -96,6 +96,9 @@ static struct balance_copy *copy_on(const struct balance_move *move, int32_t bro
 
 static bool involves(const struct balance_move *move, int32_t broker)
 {
+    if (move->phase <= BALANCE_RUNNING && move->to.count < move->from.count &&
+        balance_contains(move->to.items, move->to.count, broker))
+        return true; /* A replica that stays may be damaged. */
     return move->copy_count > 0 && (move->leader == broker || (move->phase != BALANCE_ENDED &&
                                                                copy_on(move, broker) != NULL));
 }
@@ -179,6 +182,26 @@ static bool is_open(const log_dirs *response, const log_directory *directory)
            !log_dirs_shares_disk(response->results.items, directory);
 }
 
+struct damage_list {
+    struct arena *arena;
+    const struct balance_batch *batch;
+};
+
+static void add_damaged(void *context, int32_t broker, struct view topic, int32_t index)
+{
+    const struct damage_list *list = context;
+    for (int32_t i = 0; i < list->batch->move_count; i++) {
+        struct balance_move *move = &list->batch->moves[i];
+        if (move->index != index || !view_equal(move->topic, topic)) continue;
+        int32_t count = move->damaged.count;
+        int32_t *ids = arena_get(list->arena, ((size_t)count + 1) * sizeof(*ids));
+        if (ids == NULL) return;
+        if (count > 0) memcpy(ids, move->damaged.items, (size_t)count * sizeof(*ids));
+        ids[count] = broker;
+        move->damaged = (struct balance_ids){ids, count + 1};
+    }
+}
+
 static void read_host(struct talk *talk,
                       const struct balance_batch *batch,
                       struct balance_host *host)
@@ -190,6 +213,7 @@ static void read_host(struct talk *talk,
         if (response != NULL) host->limit_room_bytes = limit_bytes - log_dirs_used_bytes(response);
     }
     if (response == NULL || response->results.count <= 0) return;
+    log_dirs_each_damaged(talk, host->id, add_damaged, &(struct damage_list){&talk->arena, batch});
     host->disks = arena_get(&talk->arena, (size_t)response->results.count * sizeof(*host->disks));
     if (host->disks == NULL) return;
     const log_directory *directories = response->results.items;

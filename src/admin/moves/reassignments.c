@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "core/balance/balance.h"
 #include "gen/alter_partition_reassignments_request.h"
 #include "gen/alter_partition_reassignments_response.h"
 #include "gen/alter_replica_log_dirs_request.h"
@@ -69,24 +68,32 @@ int32_t *reassignments_replicas(struct arena *arena,
     return ids;
 }
 
-enum reassignments_result reassignments_alter(struct talk *talk,
-                                              struct view topic,
-                                              int32_t partition,
-                                              int32_t *replicas,
-                                              int32_t count)
+/* The controller cancels a reassignment only while an original replica is in the ISR. */
+static void advise_on_cancellation(struct talk *talk, const struct balance_partition *p)
 {
+    size_t at = strlen(talk->problem);
+    (void)snprintf(
+        talk->problem + at, sizeof(talk->problem) - at,
+        "; start the broker of an original replica, or give up the records that are not copied with `dohle cluster elect %.*s %d --unclean`; then run the command again",
+        (int)p->topic.size, (const char *)p->topic.data, p->index);
+}
+
+/* A negative `target_count` cancels. */
+static enum reassignments_result alter(struct talk *talk, const struct balance_partition *p)
+{
+    int32_t count = p->target_count;
     struct alter_partition_reassignments_request_reassignable_partition change = {
-        .partition_index = partition, .replicas.count = count};
-    change.replicas.items = replicas;
+        .partition_index = p->index, .replicas.items = p->target, .replicas.count = count};
     struct alter_partition_reassignments_request_reassignable_topic changes = {
-        .name = topic, .partitions.items = &change, .partitions.count = 1};
+        .name = p->topic, .partitions.items = &change, .partitions.count = 1};
     struct alter_partition_reassignments_request request = {.timeout_ms = talk->timeout_ms,
-                                                            .allow_replication_factor_change = true,
+                                                            .allow_replication_factor_change =
+                                                                count != p->current_count,
                                                             .topics.items = &changes,
                                                             .topics.count = 1};
     const struct alter_partition_reassignments_response *response = talk_try(
         talk, &talk->boot,
-        &(struct talk_question){&wire_alter_partition_reassignments_request, &request, 0, NULL});
+        &(struct talk_question){&wire_alter_partition_reassignments_request, &request, 1, NULL});
     if (response == NULL) return REASSIGNMENTS_UNKNOWN;
     int16_t error = response->error_code;
     struct view message = response->error_message;
@@ -101,12 +108,28 @@ enum reassignments_result reassignments_alter(struct talk *talk,
                                               error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)))
         return REASSIGNMENTS_DONE;
     char what[300];
-    (void)snprintf(what, sizeof(what), "reassigning %.*s-%d", (int)topic.size,
-                   (const char *)topic.data, partition);
+    (void)snprintf(what, sizeof(what), "reassigning %.*s-%d", (int)p->topic.size,
+                   (const char *)p->topic.data, p->index);
     set_problem(talk, what, error, message);
+    if (count < 0 && error == KAFKA_INVALID_REPLICA_ASSIGNMENT) advise_on_cancellation(talk, p);
     if (error == KAFKA_NOT_CONTROLLER || error == KAFKA_REQUEST_TIMED_OUT)
         return REASSIGNMENTS_UNKNOWN;
     return response->error_code == KAFKA_NONE ? REASSIGNMENTS_REFUSED : REASSIGNMENTS_DENIED;
+}
+
+enum reassignments_result reassignments_start(struct talk *talk,
+                                              const struct balance_partition *partition)
+{
+    assert(partition->target_count > 0);
+    return alter(talk, partition);
+}
+
+enum reassignments_result reassignments_cancel(struct talk *talk,
+                                               struct view topic,
+                                               int32_t partition)
+{
+    return alter(
+        talk, &(struct balance_partition){.topic = topic, .index = partition, .target_count = -1});
 }
 
 bool reassignments_prefer_directory(struct talk *talk,

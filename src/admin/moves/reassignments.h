@@ -3,6 +3,7 @@
 #pragma once
 
 #include "admin/talk.h"
+#include "core/balance/balance.h"
 #include "gen/list_partition_reassignments_response.h"
 
 typedef struct list_partition_reassignments_response reassignments;
@@ -30,12 +31,15 @@ int32_t *reassignments_replicas(struct arena *arena,
                                 enum reassignments_side side,
                                 int32_t *count);
 
-/* A negative `count` cancels the partition's reassignment, if it has one. */
-MUST_USE enum reassignments_result reassignments_alter(struct talk *talk,
-                                                       struct view topic,
-                                                       int32_t partition,
-                                                       int32_t *replicas,
-                                                       int32_t count);
+/* Reassigns the partition to its `target`. If the plan keeps the replication factor, a controller
+ * with version 1 of the request refuses to change it, whatever has happened since (KIP-860). */
+MUST_USE enum reassignments_result reassignments_start(struct talk *talk,
+                                                       const struct balance_partition *partition);
+
+/* Succeeds also if the partition has no reassignment. */
+MUST_USE enum reassignments_result reassignments_cancel(struct talk *talk,
+                                                        struct view topic,
+                                                        int32_t partition);
 
 /* Tells a broker in which log directory to create a replica that it is about to get. */
 MUST_USE bool reassignments_prefer_directory(struct talk *talk,

@@ -12,8 +12,7 @@ struct comparison {
     struct talk *talk;
     const struct activity_sample *before, *after;
     struct activity *out;
-    uint32_t *first_partitions; /* By topic: its first entry in out->partitions. */
-    uint32_t client_capacity;
+    uint32_t *first_partitions;     /* By topic: its first entry in out->partitions. */
     struct activity_broker *broker; /* Whose reports are being compared. */
     bool *compared;                 /* By broker. */
     bool failed;
@@ -63,18 +62,19 @@ static void add_client(struct comparison *c,
                        const struct activity_row *row,
                        const struct activity_rates *rates)
 {
-    struct activity *out = c->out;
-    if (out->client_count == c->client_capacity) {
-        uint32_t capacity = MAX(2 * c->client_capacity, 64U);
+    struct activity_users *out =
+        row->kind == ACTIVITY_CLIENT ? &c->out->clients : &c->out->topic_clients;
+    if (out->count == out->capacity) {
+        uint32_t capacity = MAX(2 * out->capacity, 64U);
         struct activity_user *grown =
             c->failed ? NULL : talk_get(c->talk, capacity * sizeof(*grown));
         c->failed = grown == NULL;
         if (c->failed) return;
-        if (out->client_count > 0) memcpy(grown, out->clients, out->client_count * sizeof(*grown));
-        out->clients = grown;
-        c->client_capacity = capacity;
+        if (out->count > 0) memcpy(grown, out->items, out->count * sizeof(*grown));
+        out->items = grown;
+        out->capacity = capacity;
     }
-    out->clients[out->client_count++] = (struct activity_user){
+    out->items[out->count++] = (struct activity_user){
         .load = {*rates, -1},
         .user = row->texts[ACTIVITY_NAME],
         .client_id = row->texts[ACTIVITY_CLIENT_ID],
@@ -87,13 +87,13 @@ static void add_row(void *context,
                     const struct activity_rates *rates)
 {
     struct comparison *c = context;
-    if (row->kind == ACTIVITY_CLIENT) {
+    if (row->kind == ACTIVITY_CLIENT || row->kind == ACTIVITY_TOPIC_CLIENT) {
         add_client(c, row, rates);
     } else if (row->kind == ACTIVITY_TOTAL) {
         add_rates(&c->broker->load.rates, rates);
         if (!(c->broker->busiest_shard_cpu >= rates->per_s[ACTIVITY_CPU_US]))
             c->broker->busiest_shard_cpu = rates->per_s[ACTIVITY_CPU_US];
-    } else {
+    } else if (row->kind == ACTIVITY_PARTITION) {
         ptrdiff_t topic = find_topic(c->after, row->texts[ACTIVITY_NAME], row->number);
         if (topic < 0) return;
         struct activity_partition *p =
@@ -136,17 +136,17 @@ static int compare_clients(const void *a, const void *b)
 }
 
 /* A client has a row from each shard of each broker that it is connected to. */
-static void merge_clients(struct activity *out)
+static void merge_clients(struct activity_users *out)
 {
     uint32_t count = 0;
-    sort_items(out->clients, out->client_count, sizeof(*out->clients), compare_clients);
-    for (uint32_t i = 0; i < out->client_count; i++) {
-        if (count > 0 && compare_clients(&out->clients[count - 1], &out->clients[i]) == 0)
-            add_rates(&out->clients[count - 1].load.rates, &out->clients[i].load.rates);
+    sort_items(out->items, out->count, sizeof(*out->items), compare_clients);
+    for (uint32_t i = 0; i < out->count; i++) {
+        if (count > 0 && compare_clients(&out->items[count - 1], &out->items[i]) == 0)
+            add_rates(&out->items[count - 1].load.rates, &out->items[i].load.rates);
         else
-            out->clients[count++] = out->clients[i];
+            out->items[count++] = out->items[i];
     }
-    out->client_count = count;
+    out->count = count;
 }
 
 /* ---- other brokers --------------------------------------------------------------------------- */
@@ -299,7 +299,9 @@ bool activity_compare(struct talk *talk,
         c.broker = &out->brokers[i];
         c.compared[i] = compare_reports(&c);
     }
-    merge_clients(out);
+    merge_clients(&out->clients);
+    merge_clients(&out->topic_clients);
+    out->has_topic_clients = before->has_topic_clients && after->has_topic_clients;
     for (uint32_t t = 0; t < out->topic_count; t++) {
         uint32_t end = t + 1 < out->topic_count ? c.first_partitions[t + 1] : out->partition_count;
         bool sized = true;
@@ -318,10 +320,11 @@ bool activity_compare(struct talk *talk,
 bool activity_measure(struct talk *talk, int64_t interval_ms, unsigned parts, struct activity *out)
 {
     assert(interval_ms > 0 && interval_ms <= ACTIVITY_INTERVAL_MAX_MS);
-    const struct activity_sample *before = activity_sample(talk, parts & ACTIVITY_WITH_GROUPS);
+    const struct activity_sample *before =
+        activity_sample(talk, parts & ACTIVITY_WITH_GROUPS, VIEW_EMPTY);
     if (before == NULL) return false;
     struct timespec pause = {interval_ms / 1000, interval_ms % 1000 * 1000000};
     (void)nanosleep(&pause, NULL);
-    const struct activity_sample *after = activity_sample(talk, parts);
+    const struct activity_sample *after = activity_sample(talk, parts, VIEW_EMPTY);
     return after != NULL && activity_compare(talk, before, after, out);
 }

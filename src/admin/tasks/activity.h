@@ -53,6 +53,11 @@ struct activity_user {
     struct view user, client_id, address;
 };
 
+struct activity_users {
+    struct activity_user *items;
+    uint32_t count, capacity;
+};
+
 struct activity_group {
     struct view group;
     int64_t lag;         /* -1: that of a partition is unknown. */
@@ -71,9 +76,11 @@ struct activity {
     struct activity_broker *brokers;
     struct activity_topic *topics;
     struct activity_partition *partitions;
-    struct activity_user *clients; /* Those that have sent a request. */
-    uint32_t broker_count, topic_count, partition_count, client_count;
-    int32_t down[ACTIVITY_DOWN_MAX]; /* Brokers that have replicas, and are fenced or gone. */
+    uint32_t broker_count, topic_count, partition_count;
+    struct activity_users clients;       /* Those that have sent a request. */
+    struct activity_users topic_clients; /* With their traffic in the sampled topic, */
+    bool has_topic_clients;              /* if all brokers that responded have counted it. */
+    int32_t down[ACTIVITY_DOWN_MAX];     /* Brokers that have replicas, and are fenced or gone. */
     int32_t down_count;
     struct activity_groups groups;
     bool sees_cluster; /* The user has Describe on it. Else the only clients are the user's own. */
@@ -82,8 +89,11 @@ struct activity {
 
 struct activity_sample;
 
-/* Of the cluster in talk->metadata. NULL: out of memory. */
-MUST_USE const struct activity_sample *activity_sample(struct talk *talk, unsigned parts);
+/* Of the cluster in talk->metadata, with the clients of `topic` unless that is empty. NULL: out of
+ * memory. */
+MUST_USE const struct activity_sample *activity_sample(struct talk *talk,
+                                                       unsigned parts,
+                                                       struct view topic);
 
 /* The samples are at most ACTIVITY_INTERVAL_MAX_MS apart. False: out of memory. */
 MUST_USE bool activity_compare(struct talk *talk,

@@ -94,7 +94,10 @@ void activity_sort(struct activity *activity, enum activity_order order)
     sort_items_with(a->topics, a->topic_count, sizeof(*a->topics), compare_topics, &order);
     sort_items_with(a->partitions, a->partition_count, sizeof(*a->partitions), compare_partitions,
                     &order);
-    sort_items_with(a->clients, a->client_count, sizeof(*a->clients), compare_loads, &order);
+    sort_items_with(a->clients.items, a->clients.count, sizeof(*a->clients.items), compare_loads,
+                    &order);
+    sort_items_with(a->topic_clients.items, a->topic_clients.count, sizeof(*a->topic_clients.items),
+                    compare_loads, &order);
     sort_items(a->groups.items, a->groups.count, sizeof(*a->groups.items), compare_groups);
 }
 
@@ -145,6 +148,22 @@ static void put_topics(struct json_writer *w,
     JSON_PUT(w, JSON_END);
 }
 
+static void put_clients(struct json_writer *w,
+                        const char *key,
+                        const struct activity_users *clients,
+                        uint32_t limit)
+{
+    JSON_PUT(w, JSON_ARRAY(key));
+    for (uint32_t i = 0; i < MIN(clients->count, limit); i++) {
+        const struct activity_user *client = &clients->items[i];
+        JSON_PUT(w, JSON_OBJECT(NULL), JSON_STRING("user", client->user),
+                 JSON_STRING("clientId", client->client_id),
+                 JSON_STRING("address", client->address));
+        put_rates(w, &client->load);
+    }
+    JSON_PUT(w, JSON_END);
+}
+
 void activity_put_json(struct json_writer *w,
                        const struct activity *activity,
                        const struct activity_limits *limits)
@@ -164,15 +183,10 @@ void activity_put_json(struct json_writer *w,
     }
     JSON_PUT(w, JSON_END, JSON_INTS("downBrokers", activity->down, activity->down_count));
     put_topics(w, activity, limits);
-    JSON_PUT(w, JSON_ARRAY("clients"));
-    for (uint32_t i = 0; i < MIN(activity->client_count, limits->clients); i++) {
-        const struct activity_user *client = &activity->clients[i];
-        JSON_PUT(w, JSON_OBJECT(NULL), JSON_STRING("user", client->user),
-                 JSON_STRING("clientId", client->client_id),
-                 JSON_STRING("address", client->address));
-        put_rates(w, &client->load);
-    }
-    JSON_PUT(w, JSON_END, JSON_ARRAY("groups"));
+    put_clients(w, "clients", &activity->clients, limits->clients);
+    if (activity->has_topic_clients)
+        put_clients(w, "topicClients", &activity->topic_clients, limits->clients);
+    JSON_PUT(w, JSON_ARRAY("groups"));
     for (uint32_t i = 0; i < MIN(activity->groups.count, limits->groups); i++) {
         const struct activity_group *group = &activity->groups.items[i];
         JSON_PUT(w, JSON_OBJECT(NULL), JSON_STRING("group", group->group),

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/sort.h"
+#include "core/tagged_field.h"
 #include "gen/describe_cluster_request.h"
 #include "gen/describe_cluster_response.h"
 #include "gen/list_groups_request.h"
@@ -29,6 +30,17 @@ static bool has_totals(struct reader report)
     return false;
 }
 
+static bool lacks_topic_clients(struct activity_reading reading)
+{
+    if (reading.source != ACTIVITY_REPORT) return reading.source == ACTIVITY_LOGS;
+    struct reader report = reader_of(reading.report);
+    struct activity_row row;
+    uint32_t counts[ACTIVITY_KINDS] = {0};
+    while (activity_row_read(&report, &row))
+        counts[row.kind]++;
+    return counts[ACTIVITY_TOPIC] < counts[ACTIVITY_SHARD];
+}
+
 static struct activity_reading read_broker(struct talk *talk,
                                            struct activity_sample *sample,
                                            int32_t broker)
@@ -37,7 +49,7 @@ static struct activity_reading read_broker(struct talk *talk,
     struct reader report;
     wire_defaults(&wire_describe_cluster_request, &request);
     request.include_cluster_authorized_operations = true;
-    request.tags = ACTIVITY_REQUEST;
+    request.tags = sample->request_tags;
     struct talk_question question = {&wire_describe_cluster_request, &request, 0, NULL};
     struct dial *dial = talk_try_broker(talk, broker);
     if (dial != NULL && !talk_offers(dial, question.request)) {
@@ -215,7 +227,7 @@ static bool read_sizes(struct talk *talk, struct activity_sample *sample)
 
 /* ---- a sample -------------------------------------------------------------------------------- */
 
-const struct activity_sample *activity_sample(struct talk *talk, unsigned parts)
+const struct activity_sample *activity_sample(struct talk *talk, unsigned parts, struct view topic)
 {
     const struct metadata_response *metadata = talk->metadata;
     size_t count = (size_t)MAX(metadata->brokers.count, 0);
@@ -227,10 +239,15 @@ const struct activity_sample *activity_sample(struct talk *talk, unsigned parts)
                                        .readings = readings,
                                        .start_ms = clock_now_ms(),
                                        .wall_ms = clock_wall_ms(),
+                                       .has_topic_clients = topic.size > 0,
                                        .complete = true};
+    sample->request_tags =
+        topic.size > 0 ? tagged_field_encode(&talk->arena, ACTIVITY_TAG, topic) : ACTIVITY_REQUEST;
+    if (sample->request_tags.null) return NULL;
     for (size_t i = 0; i < count; i++) {
         readings[i] = read_broker(talk, sample, metadata->brokers.items[i].node_id);
         if (readings[i].source == ACTIVITY_LOGS) parts |= ACTIVITY_WITH_SIZES;
+        sample->has_topic_clients = sample->has_topic_clients && !lacks_topic_clients(readings[i]);
     }
     for (size_t i = 0; (parts & ACTIVITY_WITH_GROUPS) != 0 && i < count; i++) {
         if (readings[i].source == ACTIVITY_NO_RESPONSE) continue;

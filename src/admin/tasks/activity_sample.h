@@ -17,7 +17,8 @@ struct activity_sample {
     struct topic_usage *usages; /* In the order of the metadata's topics; NULL: no sizes. */
     int64_t ends_ms, sizes_ms;  /* When those were read. */
     struct activity_groups groups;
-    bool sees_cluster, complete;
+    struct view request_tags;
+    bool has_topic_clients, sees_cluster, complete;
 };
 
 /* With ACTIVITY_NO_RESPONSE if the sample has no such broker. */

@@ -5,12 +5,22 @@
 #include "gen/produce_request.h"
 #include "gen/produce_response.h"
 #include "gen/share_fetch_response.h"
-#include "record/batch.h"
+#include "record/batch_count.h"
 
 #define AGING_INTERVAL_MS 5000
 #define API_VERSIONS_KEY  18
 
 /* ---- life ------------------------------------------------------------------------------------ */
+
+static void expire_topics(struct node *node, int64_t now_ms)
+{
+    struct meter *meter = node->meter;
+    for (uint32_t i = meter->topic_count; i-- > 0;) {
+        if (meter->topics[i]->end_ms > now_ms) continue;
+        mem_put(node->mem, meter->topics[i], sizeof(struct meter_topic));
+        meter->topics[i] = meter->topics[--meter->topic_count];
+    }
+}
 
 static void on_timer(struct shard *shard, struct shard_timer *timer)
 {
@@ -20,6 +30,7 @@ static void on_timer(struct shard *shard, struct shard_timer *timer)
         meter_close(node_of(shard));
         return;
     }
+    expire_topics(node_of(shard), now_ms);
     activity_clients_age(&meter->clients);
     shard_timer_set(shard, timer, now_ms + AGING_INTERVAL_MS);
 }
@@ -44,6 +55,29 @@ bool meter_watch(struct node *node)
     return true;
 }
 
+static struct meter_topic *find_topic(const struct meter *meter, struct uuid id)
+{
+    for (uint32_t i = 0; i < meter->topic_count; i++)
+        if (uuid_equal(meter->topics[i]->id, id)) return meter->topics[i];
+    return NULL;
+}
+
+const struct meter_topic *meter_watch_topic(struct node *node, struct uuid id)
+{
+    struct meter *meter = node->meter;
+    struct meter_topic *topic = find_topic(meter, id);
+    if (topic == NULL) {
+        if (meter->topic_count == ACTIVITY_TOPICS_MAX) return NULL;
+        topic = mem_get(node->mem, sizeof(*topic));
+        if (topic == NULL) return NULL;
+        topic->id = id;
+        topic->serial = meter->next_serial++;
+        meter->topics[meter->topic_count++] = topic;
+    }
+    topic->end_ms = meter->end_ms;
+    return topic;
+}
+
 void meter_remove_partition(struct node *node, struct meter_partition *partition)
 {
     node->meter->last = NULL;
@@ -63,6 +97,7 @@ void meter_close(struct node *node)
         next = map_next(&meter->partitions, next);
         meter_remove_partition(node, partition);
     }
+    expire_topics(node, INT64_MAX);
     map_free(&meter->partitions);
     node->meter = mem_put(node->mem, meter, sizeof(*meter));
 }
@@ -127,6 +162,19 @@ static void add_records(struct activity_counts *counts, const struct meter_recor
         records->records;
 }
 
+/* Adds one partition's part of the request. */
+static inline void add_share(struct activity_counts *counts,
+                             const struct request *request,
+                             const struct meter_records *records)
+{
+    uint64_t *values = counts->values;
+    add_records(counts, records);
+    values[ACTIVITY_REQUESTS]++;
+    if (request->cpu_weight == 0 && request->throttle_ms <= 0) return;
+    values[ACTIVITY_CPU_US] += (uint64_t)((double)cpu_us_of(request) * records->share + 0.5);
+    values[ACTIVITY_THROTTLE_MS] += (uint64_t)((double)request->throttle_ms * records->share + 0.5);
+}
+
 static void count_records(struct node *node,
                           const struct request *request,
                           struct activity_client *client,
@@ -136,13 +184,13 @@ static void count_records(struct node *node,
     add_records(&client->counts, records);
     client->score += records->bytes;
     struct meter_partition *partition = partition_of(node, &records->key);
-    if (partition == NULL) return;
-    uint64_t *values = partition->counts.values;
-    add_records(&partition->counts, records);
-    values[ACTIVITY_REQUESTS]++;
-    if (request->cpu_weight == 0 && request->throttle_ms <= 0) return;
-    values[ACTIVITY_CPU_US] += (uint64_t)((double)cpu_us_of(request) * records->share + 0.5);
-    values[ACTIVITY_THROTTLE_MS] += (uint64_t)((double)request->throttle_ms * records->share + 0.5);
+    if (partition != NULL) add_share(&partition->counts, request, records);
+    struct meter_topic *topic = find_topic(node->meter, records->key.topic_id);
+    if (topic == NULL) return;
+    struct meter_topic_client *entry = &topic->clients[client - node->meter->clients.entries];
+    if (entry->serial < client->serial)
+        *entry = (struct meter_topic_client){.serial = node->meter->next_serial++};
+    add_share(&entry->counts, request, records);
 }
 
 void meter_count_records(struct node *node,
@@ -150,17 +198,6 @@ void meter_count_records(struct node *node,
                          const struct meter_records *records)
 {
     count_records(node, request, client_of(node->meter, request), records);
-}
-
-/* Of records that the log has accepted. A compressed message of an old format counts as one. */
-static uint64_t record_count(struct view records)
-{
-    if (records.size >= BATCH_HEADER_BYTES && records.data[BATCH_AT_MAGIC] == 2)
-        return load_be32(records.data + BATCH_AT_RECORD_COUNT);
-    uint64_t count = 0;
-    for (uint64_t at = 0; at + BATCH_FRAME_BYTES <= records.size; count++)
-        at += BATCH_FRAME_BYTES + (uint64_t)load_be32(records.data + at + BATCH_AT_LENGTH);
-    return count;
 }
 
 /* Without a response (acks=0), a failure would have closed the connection instead. */
@@ -182,9 +219,12 @@ static void count_produce(struct node *node,
     for (int32_t t = 0; t < in->topic_data.count; t++)
         for (int32_t p = 0; p < in->topic_data.items[t].partition_data.count; p++)
             total_bytes += in->topic_data.items[t].partition_data.items[p].records.size;
+    int32_t next = 0; /* In request->record_counts. */
     for (int32_t t = 0; t < in->topic_data.count; t++) {
         const struct produce_request_topic_produce_data *data = &in->topic_data.items[t];
         struct meter_records records = {.key.topic_id = data->topic_id, .produced = true};
+        int32_t first = next;
+        next += MAX(data->partition_data.count, 0);
         if (uuid_is_zero(data->topic_id)) {
             const struct image_topic *topic = image_topic(node->image, data->name);
             if (topic == NULL) continue;
@@ -195,7 +235,9 @@ static void count_produce(struct node *node,
             if (!was_accepted(response, t, p)) continue;
             records.key.partition = data->partition_data.items[p].index;
             records.bytes = batches.size;
-            records.records = record_count(batches);
+            records.records = request->frame == REQUEST_FRAME_RELEASED
+                                  ? request->record_counts[first + p]
+                                  : batch_count_records(batches);
             records.share = (double)batches.size / (double)MAX(total_bytes, 1U);
             count_records(node, request, client, &records);
         }

@@ -3,8 +3,8 @@
  * A shard has a meter only while somebody asks for its report, and for ACTIVITY_WATCH_MS after
  * that. It counts the requests of its own connections, whichever shard owns their partitions.
  *
- * Memory: the node's. About 470 KiB, and 120 bytes for each partition with traffic.
- * Thread: the shard's. */
+ * Memory: the node's. About 470 KiB, 120 bytes for each partition with traffic, and 64 KiB for each
+ * watched topic. Thread: the shard's. */
 #pragma once
 
 #include "broker/broker.h"
@@ -30,6 +30,20 @@ struct meter_recent {
     uint64_t serial; /* The entry's. If that differs now, another client has replaced it. */
 };
 
+/* A client's traffic in one topic. */
+struct meter_topic_client {
+    uint64_t serial; /* Below the client's: unused, or left by a client that it has replaced. */
+    struct activity_counts counts;
+};
+
+/* A topic whose clients somebody watches. */
+struct meter_topic {
+    struct uuid id;
+    uint64_t serial;
+    int64_t end_ms;
+    struct meter_topic_client clients[ACTIVITY_CLIENTS]; /* Parallel to meter.clients.entries. */
+};
+
 #define METER_RECENT_CONNECTIONS 251U
 
 struct meter {
@@ -40,12 +54,18 @@ struct meter {
     struct activity_counts total;
     struct map partitions;
     struct meter_partition *last; /* Counted last, or NULL. */
+    uint32_t topic_count;
+    struct meter_topic *topics[ACTIVITY_TOPICS_MAX];
     struct meter_recent recent[METER_RECENT_CONNECTIONS];
     struct activity_clients clients;
 };
 
 /* Starts node->meter, or postpones its end. False: no memory. */
 MUST_USE bool meter_watch(struct node *node);
+
+/* Counts the topic's clients for as long as the last meter_watch() lasts. The result is the
+ * meter's. NULL: too many topics are watched, or there is no memory. */
+const struct meter_topic *meter_watch_topic(struct node *node, struct uuid id);
 
 /* Stops and frees node->meter, if there is one. Call it before the shard closes. */
 void meter_close(struct node *node);

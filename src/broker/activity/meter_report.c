@@ -25,9 +25,24 @@ static void put_row(struct report *report, const struct activity_row *row)
     slice_spend(report->request->shard, 1);
 }
 
+/* NULL: none is requested, the principal may not describe it, or it cannot be watched. */
+static const struct meter_topic *watch_topic(struct request *request, struct node *node)
+{
+    const struct describe_cluster_request *in = request->message;
+    struct reader field;
+    if (!reader_find_tag(in->tags, ACTIVITY_TAG, &field) || reader_left(&field) == 0 ||
+        reader_left(&field) > TOPIC_NAME_MAX)
+        return NULL;
+    const struct image_topic *topic =
+        image_topic(node->image, view_of(field.at, (uint32_t)reader_left(&field)));
+    if (topic == NULL || !auth_probe(request, AUTH_DESCRIBE, AUTH_TOPIC, topic->name)) return NULL;
+    return meter_watch_topic(node, topic->id);
+}
+
 static void put_shard_and_clients(struct report *report, struct node *node)
 {
     const struct meter *meter = node->meter;
+    const struct meter_topic *topic = watch_topic(report->request, node);
     struct activity_identity reader = meter_identity(report->request);
     uint64_t own_hash = activity_clients_principal_hash(&meter->clients, &reader);
     bool sees_all = auth_probe(report->request, AUTH_DESCRIBE, AUTH_CLUSTER, AUTH_CLUSTER_NAME);
@@ -40,10 +55,17 @@ static void put_shard_and_clients(struct report *report, struct node *node)
     struct activity_row total = {.kind = ACTIVITY_TOTAL, .counts = meter->total};
     total.counts.values[ACTIVITY_CPU_US] = (uint64_t)io_cpu_ns(node->io) / 1000;
     if (sees_all) put_row(report, &total);
+    if (topic != NULL)
+        put_row(report, &(struct activity_row){.kind = ACTIVITY_TOPIC, .serial = topic->serial});
     for (uint32_t i = 0; i < ACTIVITY_CLIENTS; i++) {
         const struct activity_client *client = &meter->clients.entries[i];
         if (client->serial == 0 || (!sees_all && client->principal_hash != own_hash)) continue;
         struct activity_row row = activity_client_row(client);
+        put_row(report, &row);
+        if (topic == NULL || topic->clients[i].serial < client->serial) continue;
+        row.kind = ACTIVITY_TOPIC_CLIENT;
+        row.serial = topic->clients[i].serial;
+        row.counts = topic->clients[i].counts;
         put_row(report, &row);
     }
 }

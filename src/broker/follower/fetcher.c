@@ -1,15 +1,17 @@
 /* fetcher.c - the requests to one leader: an incremental fetch session (KIP-227), and ListOffsets
  * for partitions that are out of range or in tiered storage.
  *
- * The next fetch waits until the previous response is stored, which bounds memory. A request costs
+ * The next fetch waits until the previous response is written, which bounds memory. A request costs
  * O(partitions that changed); only a new session lists them all. */
 #include <stdio.h>
 
 #include "broker/follower/follower_inside.h"
 #include "broker/outbound.h"
+#include "core/replication/fetch_ahead.h"
 #include "gen/fetch_request.h"
 #include "gen/list_offsets_request.h"
 #include "gen/list_offsets_response.h"
+#include "log/directory/activity.h"
 
 #define FETCH_VERSION_MIN           13 /* Topic ids. */
 #define FETCH_VERSION_MAX           17
@@ -25,13 +27,21 @@
 #define SYNC_WAIT_MS       500
 #define FAILURE_BACKOFF_MS 50
 
-struct fetcher *fetcher_new(struct node *node, struct followers *all, int32_t leader, uint32_t slot)
+/* The leader visits every partition that is behind, however small the response is. */
+#define CATCH_UP_PARTITION_BYTES (INT64_C(16) * 1024)
+#define CATCH_UP_FIRST_BYTES     (INT64_C(256) * 1024)
+
+struct fetcher *fetcher_new(struct node *node,
+                            struct followers *all,
+                            int32_t leader,
+                            enum fetcher_kind kind,
+                            uint32_t slot)
 {
     struct fetcher *fetcher = mem_get(node->mem, sizeof(*fetcher));
     if (fetcher == NULL) return NULL;
-    char client_id[sizeof("broker--2147483648-fetcher-4294967295")];
-    (void)snprintf(client_id, sizeof(client_id), "broker-%d-fetcher-%u", node->options.node_id,
-                   slot * node->count + node->index);
+    char client_id[sizeof("broker--2147483648-fetcher-4294967295-catch-up")];
+    (void)snprintf(client_id, sizeof(client_id), "broker-%d-fetcher-%u%s", node->options.node_id,
+                   slot * node->count + node->index, kind == FETCHER_CATCH_UP ? "-catch-up" : "");
     /* The first batch is sent whole, however large it is. */
     int64_t max_bytes = MAX(broker_setting_number(node, "replica.fetch.response.max.bytes"), 1) +
                         broker_setting_number(node, "socket.request.max.bytes");
@@ -42,6 +52,7 @@ struct fetcher *fetcher_new(struct node *node, struct followers *all, int32_t le
     fetcher->node = node;
     fetcher->all = all;
     fetcher->leader = leader;
+    fetcher->kind = kind;
     fetcher->slot = slot;
     fetcher->retry_ms = fetcher->interrupt_ms = INT64_MAX;
     list_init(&fetcher->feed.link);
@@ -55,8 +66,15 @@ struct fetcher *fetcher_new(struct node *node, struct followers *all, int32_t le
     return fetcher;
 }
 
+static void end_task(struct fetcher *fetcher)
+{
+    if (fetcher->task != NULL) io_device_end(fetcher->task);
+    fetcher->task = NULL;
+}
+
 void fetcher_free(struct fetcher *fetcher)
 {
+    end_task(fetcher);
     list_foreach (link, &fetcher->members) {
         struct follower *follower = container_of(link, struct follower, member);
         follower_stop(follower, follower->wait.replica);
@@ -121,18 +139,21 @@ static void restart_session(struct fetcher *fetcher)
 /* `part` directly follows the previous one, so neighbours of a topic share its entry. */
 static void add_partition(struct fetch_request *request,
                           struct follower *follower,
-                          struct fetch_request_fetch_partition *part)
+                          struct fetch_request_fetch_partition *part,
+                          struct arena *scratch)
 {
     const struct replica *replica = follower->wait.replica;
     struct fetch_request_fetch_topic *topics = request->topics.items;
     int64_t end = log_end_assigned(replica->log);
-    assert(replica_stored_end(replica) == end);
+    uint32_t unstored = (uint32_t)(end - replica_stored_end(replica));
+    assert(unstored == 0 || follower_may_fetch_ahead(follower));
     end = MIN(end, follower->verified_end);
     follower->fetch_offset = MAX(end, follower->min_offset);
     wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, part);
     part->partition = replica->partition;
     part->current_leader_epoch = follower->leader_epoch;
-    part->fetch_offset = follower->fetch_offset;
+    part->fetch_offset = follower->fetch_offset - unstored;
+    if (unstored > 0) part->tags = fetch_ahead_write(scratch, unstored);
     part->last_fetched_epoch = log_epoch_at(replica->log, end - 1);
     part->log_start_offset = log_start(replica->log);
     part->partition_max_bytes = follower_max_bytes(follower);
@@ -147,14 +168,46 @@ static int32_t max_wait_ms(const struct fetcher *fetcher)
 {
     /* Two cancellations in a row could keep a distant leader from ever responding. */
     if (fetcher->interrupted) return 0;
+    if (!list_empty(&fetcher->syncing)) return 0; /* The next request reports their sync. */
     int64_t until_retry_ms = MAX(fetcher->retry_ms - io_now_ms(fetcher->node->io), 0);
     return (int32_t)MIN(until_retry_ms, fetcher->all->wait_ms);
+}
+
+/* A copy keeps to its share of the device, with two exceptions. The disk is idle during a round
+ * trip, so a response may take as long to store. Responses also grow while the copy is less than
+ * twice as fast as the producers, because it has to end. */
+static int32_t next_response_bytes(struct fetcher *fetcher)
+{
+    if (fetcher->kind == FETCHER_IN_SYNC) return fetcher->all->response_bytes;
+    struct fetcher_response *last = &fetcher->last;
+    int64_t stored_ms = io_now_ms(fetcher->node->io) - last->received_ms;
+    bool grows =
+        last->produced > last->copied / 2 || stored_ms <= last->received_ms - fetcher->sent_ms;
+    int64_t bytes = (int64_t)last->bytes;
+    fetcher->needed_bytes = grows ? MAX(bytes, MIN(fetcher->needed_bytes, 2 * bytes)) * 5 / 4
+                                  : fetcher->needed_bytes * 3 / 4;
+    end_task(fetcher);
+    bytes = last->device != NULL ? io_device_share_bytes(last->device) : CATCH_UP_FIRST_BYTES;
+    *last = (struct fetcher_response){0};
+    bytes = MAX(bytes, fetcher->member_count * CATCH_UP_PARTITION_BYTES);
+    return (int32_t)MIN(MAX(bytes, fetcher->needed_bytes), fetcher->all->response_bytes);
+}
+
+static bool may_fetch_ahead(const struct fetcher *fetcher)
+{
+    if (!fetcher->has_unsent || fetcher->session_stale || fetcher->session_id == 0) return false;
+    list_foreach (link, &fetcher->syncing)
+        if (!follower_may_fetch_ahead(container_of(link, struct follower, queue))) return false;
+    return !list_empty(&fetcher->syncing);
 }
 
 static const void *build_fetch(struct net_call *call, int16_t version, struct arena *scratch)
 {
     struct fetcher *fetcher = container_of(call, struct fetcher, call);
     const struct node *node = fetcher->node;
+    if (!may_fetch_ahead(fetcher))
+        list_foreach (link, &fetcher->syncing)
+            list_remove(link);
     if (fetcher->session_stale || fetcher->session_id == 0) restart_session(fetcher);
     list_foreach (link, &fetcher->changed) { /* A move locks the log without an event. */
         struct follower *follower = container_of(link, struct follower, changed);
@@ -177,7 +230,7 @@ static const void *build_fetch(struct net_call *call, int16_t version, struct ar
     }
     request->max_wait_ms = max_wait_ms(fetcher);
     request->min_bytes = fetcher->all->min_bytes;
-    request->max_bytes = fetcher->all->response_bytes;
+    request->max_bytes = next_response_bytes(fetcher);
     request->session_id = fetcher->session_id;
     request->session_epoch = fetcher->session_epoch;
     request->topics.items = topics;
@@ -185,23 +238,59 @@ static const void *build_fetch(struct net_call *call, int16_t version, struct ar
     for (struct list *link; (link = list_pop(&fetcher->changed)) != NULL;) {
         struct follower *follower = container_of(link, struct follower, changed);
         struct replica *replica = follower->wait.replica;
-        follower->in_session = follower->state == FOLLOWER_READY;
+        follower->in_session =
+            follower->state == FOLLOWER_READY ||
+            (follower->state == FOLLOWER_SYNCING && !list_empty(&follower->queue));
         if (follower->in_session)
-            add_partition(request, follower, parts++);
+            add_partition(request, follower, parts++, scratch);
         else
             forgotten[request->forgotten_topics_data.count++] =
                 (struct fetch_request_forgotten_topic){
                     .topic_id = replica->topic_id, .partitions = {&replica->partition, 1}
             };
     }
-    while (!list_empty(&fetcher->syncing))
-        list_remove(fetcher->syncing.next);
+    list_foreach (link, &fetcher->syncing)
+        list_append(&fetcher->changed, &container_of(link, struct follower, queue)->changed);
+    fetcher->has_unsent = false;
     fetcher->long_poll = request->max_wait_ms > 0;
     fetcher->sent_ms = io_now_ms(node->io);
     fetcher->interrupted = false;
     fetcher->interrupt_ms = INT64_MAX;
     fetcher->received_bytes = net_client_status(fetcher->client).received_bytes;
-    return request;
+    return scratch->failed ? NULL : request;
+}
+
+static void deliver(struct follower *follower,
+                    const struct fetch_response_partition_data *data,
+                    struct buf *buf)
+{
+    if (follower->fetcher->kind == FETCHER_IN_SYNC) {
+        follower->fetcher->has_unsent |= data->records.size > 0 && fetch_has_unsent(data->tags);
+        follower_fetched(follower, data, buf);
+        return;
+    }
+    struct fetcher_response *last = &follower->fetcher->last;
+    struct batch_scan scan = batch_scan_of(data->records);
+    struct batch_header header;
+    struct view batch;
+    while (scan.at < data->records.size && batch_next(&scan, &header, &batch))
+        last->copied += (int64_t)header.last_offset_delta + 1;
+    last->bytes += scan.at;
+    if (scan.at > 0)
+        last->device = logs_dir_device(follower->fetcher->node->logs,
+                                       log_directory(follower->wait.replica->log));
+    if (follower->lag >= 0 && data->high_watermark > follower->high_watermark)
+        last->produced += MIN(data->high_watermark - follower->high_watermark, INT32_MAX);
+    follower_fetched(follower, data, buf);
+}
+
+/* A SYNCING partition only appends. It gets any other result again once its records are stored. */
+static bool accepts(const struct follower *follower,
+                    const struct fetch_response_partition_data *data)
+{
+    if (follower->state != FOLLOWER_SYNCING) return follower->state == FOLLOWER_READY;
+    return data->error_code == KAFKA_NONE && data->diverging_epoch.epoch < 0 &&
+           follower->fetch_offset == log_end_assigned(follower->wait.replica->log);
 }
 
 static void fetched(struct net_call *call, struct net_response *response)
@@ -216,22 +305,25 @@ static void fetched(struct net_call *call, struct net_response *response)
     fetcher->problem = NULL;
     fetcher->session_id = body->session_id;
     fetcher->session_epoch = fetcher->session_epoch % INT32_MAX + 1;
-    fetcher->sync_until_ms = io_now_ms(fetcher->node->io) + SYNC_WAIT_MS;
+    fetcher->last.received_ms = io_now_ms(fetcher->node->io);
+    fetcher->sync_until_ms = fetcher->last.received_ms + SYNC_WAIT_MS;
     for (int32_t t = 0; t < body->responses.count; t++) {
         const struct fetch_response_fetchable_topic_response *topic = &body->responses.items[t];
         for (int32_t p = 0; p < topic->partitions.count; p++) {
             const struct fetch_response_partition_data *data = &topic->partitions.items[p];
             struct follower *follower = member_of(fetcher, topic->topic_id, data->partition_index);
             if (follower == NULL || !follower->in_session) continue;
-            if (follower->state == FOLLOWER_READY)
-                follower_fetched(follower, data, response->buf);
+            if (accepts(follower, data))
+                deliver(follower, data, response->buf);
             else /* The leader takes these offsets as delivered, and would not send them again. */
                 fetcher->session_stale = true;
         }
     }
-    if (!list_empty(&fetcher->syncing))
+    if (!list_empty(&fetcher->syncing) && fetcher->kind == FETCHER_IN_SYNC)
         logs_feed_delivered(fetcher->node->logs, &fetcher->feed,
                             io_now_ms(fetcher->node->io) - fetcher->sent_ms);
+    fetcher->task = fetcher->last.device;
+    if (fetcher->task != NULL) io_device_begin(fetcher->task);
     if (!fetcher->copying) return;
     fetcher->copying = false;
     list_foreach (link, &fetcher->members)
@@ -343,9 +435,10 @@ static int64_t send_next(struct fetcher *fetcher, int64_t now_ms)
         .done = listed,
     };
     bool lists = !list_empty(&fetcher->out_of_range);
-    if (!lists && fetcher->ready_count == 0) return INT64_MAX;
+    bool ahead = may_fetch_ahead(fetcher);
+    if (!lists && !ahead && fetcher->ready_count == 0) return INT64_MAX;
     if (now_ms < fetcher->send_ms) return fetcher->send_ms;
-    if (!list_empty(&fetcher->syncing) && now_ms < fetcher->sync_until_ms)
+    if (!ahead && !list_empty(&fetcher->syncing) && now_ms < fetcher->sync_until_ms)
         return fetcher->sync_until_ms;
     if (!target_leader(fetcher)) {
         fail(fetcher, "the leader has no listener with this broker's inter.broker.listener.name");
@@ -375,6 +468,7 @@ static void resume_delayed(struct fetcher *fetcher, int64_t now_ms)
 static void interrupt(struct fetcher *fetcher)
 {
     fetcher->long_poll = false;
+    if (fetcher->limit == PEER_LIMIT_LOW) return; /* Kafka would count both connections. */
     if (net_client_status(fetcher->client).received_bytes != fetcher->received_bytes) return;
     net_call_cancel(&fetcher->call);
     fetcher->interrupted = fetcher->session_stale = true;
@@ -383,6 +477,7 @@ static void interrupt(struct fetcher *fetcher)
 int64_t fetcher_turn(struct fetcher *fetcher)
 {
     int64_t now_ms = io_now_ms(fetcher->node->io);
+    if (list_empty(&fetcher->syncing)) end_task(fetcher);
     if (now_ms >= fetcher->retry_ms) resume_delayed(fetcher, now_ms);
     if (fetcher->long_poll && now_ms >= fetcher->interrupt_ms) interrupt(fetcher);
     int64_t next_ms = fetcher->long_poll ? fetcher->interrupt_ms : INT64_MAX;

@@ -1,16 +1,16 @@
 /* follower.c - the states of one followed partition; the diagram is in follower_inside.h. */
 #include "broker/follower/follower_inside.h"
 #include "broker/follower/verify.h"
+#include "broker/replica/incoming.h"
 #include "broker/replica/recopy.h"
 #include "broker/replica/replica.h"
 #include "broker/tier/tier.h"
 #include "broker/tier/tier_read.h"
-#include "core/replication/heal_plan.h"
+#include "core/replication/fetch_ahead.h"
 #include "core/tier/remote_record.h"
 #include "log/compaction/deletions.h"
 #include "log/log_missing_head.h"
 #include "log/log_remote.h"
-#include "log/log_room.h"
 
 /* Most errors only mean that one of the two brokers has not seen a leader change yet. */
 #define BACKOFF_MIN_MS 5
@@ -19,6 +19,9 @@
 #define INTERRUPT_AFTER_MS 20   /* A busy leader responds sooner, which saves a reconnect. */
 #define THROTTLE_CHECK_MS  1000 /* The rate or the ISR may change meanwhile. */
 #define REBUILD_WAIT_MS    5000 /* Then it asks the leader again; downloads continue. */
+
+#define LAST_TIERED_WAIT_MS  10000
+#define LAST_TIERED_ATTEMPTS 16U /* A pause of the process must not use up that time. */
 
 #define NO_ROOM                                                                                    \
     "the new replica does not fit below dohle.disk.max.bytes; raise that limit, or run "           \
@@ -112,14 +115,6 @@ static bool is_in_sync(const struct follower *follower)
            partition_replica(replica->state, replica->node->options.node_id)->in_isr;
 }
 
-/* A reassignment adds it, and nothing relies on its records yet. */
-static bool is_incoming(const struct replica *replica)
-{
-    const struct image_partition *state = replica_metadata(replica);
-    return state != NULL && !replica_is_candidate(replica) &&
-           image_ids_have(image_list(state, IMAGE_ADDING), replica->node->options.node_id);
-}
-
 int32_t follower_max_bytes(const struct follower *follower)
 {
     struct replica *replica = follower->wait.replica;
@@ -169,12 +164,11 @@ void follower_resume(struct follower *follower)
         enter(follower, FOLLOWER_LOADING);
         return;
     }
-    if (replica->awaited_room_bytes > 0 && is_incoming(replica) &&
-        !logs_have_room(replica->node->logs, replica->awaited_room_bytes)) {
+    enum incoming_step room = incoming_before_fetch(replica);
+    if (room == INCOMING_WAIT) {
         follower_fail(follower, NO_ROOM);
         return;
     }
-    replica->awaited_room_bytes = 0;
     update_verified_end(follower);
     if (follower->checks_start) {
         enter(follower, FOLLOWER_FIND_START);
@@ -190,8 +184,7 @@ void follower_resume(struct follower *follower)
         assignments_update(replica);
     }
     int64_t wait_ms = is_in_sync(follower) ? 0 : throttle_wait_ms(replica, THROTTLE_FOLLOWER);
-    /* Only a response allows has_room() to remove the partial copy. */
-    if (wait_ms > 0 && !logs_have_room(replica->node->logs, 0) && is_incoming(replica)) wait_ms = 0;
+    if (room == INCOMING_REMOVE) wait_ms = 0;
     /* A fetch could put a log into the ISR that is about to be replaced by an empty one. */
     if (replica->fetch_paused || replica->repair.refetch) wait_ms = THROTTLE_CHECK_MS;
     if (wait_ms > 0)
@@ -201,6 +194,18 @@ void follower_resume(struct follower *follower)
         delay(follower, MIN(wait_ms, THROTTLE_CHECK_MS));
     else
         enter(follower, FOLLOWER_READY);
+}
+
+bool follower_may_fetch_ahead(const struct follower *follower)
+{
+    const struct replica *replica = follower->wait.replica;
+    if (!log_is_ready(replica->log) || !replica->caught_up || replica->fetch_paused ||
+        replica->repair.refetch || follower->verified_end != FOLLOWER_VERIFIED)
+        return false;
+    int64_t stored = replica_stored_end(replica);
+    int64_t end = log_end_assigned(replica->log);
+    return stored >= follower->fetch_offset && log_end_written(replica->log) == end &&
+           end - stored <= UINT32_MAX;
 }
 
 static void rebuild_continue(struct follower *follower);
@@ -417,7 +422,8 @@ static void diverged(struct follower *follower,
  *
  * That is the segment before the leader's local log start offset, or else the last one copied.
  * Failed attempts alternate between the two. The first is not found if an epoch starts at that
- * offset, and may end in a branch that an unclean election has abandoned. */
+ * offset, and may end in a branch that an unclean election has abandoned. If the second is
+ * configured, the leader is first given time to verify that copy. */
 static void rebuild_begin(struct follower *follower, int64_t log_start)
 {
     struct replica *replica = follower->wait.replica;
@@ -425,13 +431,16 @@ static void rebuild_begin(struct follower *follower, int64_t log_start)
         follower_fail(follower, "the records are in tiered storage, which is off on this broker");
         return;
     }
-    if (follower->rebuild.attempts++ > 0)
-        follower->rebuild.last_tiered ^= !follower->rebuild.waiting;
+    bool configured =
+        log_size_bytes(replica->log) == 0 &&
+        view_is(broker_setting(replica->node, VIEW("follower.fetch.last.tiered.offset.enable")),
+                "true");
+    bool patient = follower->rebuild.attempts < LAST_TIERED_ATTEMPTS ||
+                   io_now_ms(replica->node->io) - follower->failing_since_ms < LAST_TIERED_WAIT_MS;
+    if (follower->rebuild.attempts++ == 0 || (configured && patient))
+        follower->rebuild.last_tiered = configured;
     else
-        follower->rebuild.last_tiered =
-            log_size_bytes(replica->log) == 0 &&
-            view_is(broker_setting(replica->node, VIEW("follower.fetch.last.tiered.offset.enable")),
-                    "true");
+        follower->rebuild.last_tiered ^= !follower->rebuild.waiting;
     follower->rebuild.waiting = false;
     follower->rebuild.log_start = MAX(log_start, 0);
     tier_totals(replica->node)->rebuild_requests++;
@@ -607,7 +616,7 @@ static void verify(struct follower *follower, const struct fetch_response_partit
     bool has_more = result.end < log_end_assigned(replica->log);
     bool is_uncommitted = has_more && result.end >= data->high_watermark;
     bool must_ask = is_uncommitted && !result.differs &&
-                    (data->records.size > 0 || heal_has_unsent(data->tags));
+                    (data->records.size > 0 || fetch_has_unsent(data->tags));
     follower->fetcher->session_stale |= must_ask;
     if ((has_more && result.differs) || (is_uncommitted && !must_ask))
         truncate_to(follower, result.end,
@@ -680,23 +689,16 @@ static bool has_all_deletions(struct follower *follower,
     return false;
 }
 
-/* The disk limit must not delete records for an incoming replica. A partial copy that stayed would
- * take the room of later writes, so it is removed. A replica at the high watermark is exempt: the
- * leader may have added it to the ISR. False: the follower has left READY. */
+/* A replica at the high watermark is exempt: the leader may have added it to the ISR. False: the
+ * follower has left READY. */
 static bool has_room(struct follower *follower, const struct fetch_response_partition_data *data)
 {
     struct replica *replica = follower->wait.replica;
-    if (data->high_watermark <= log_end_assigned(replica->log) ||
-        logs_take_room(replica->node->logs, data->records.size) || !is_incoming(replica))
-        return true;
-    uint64_t copied_bytes = log_size_bytes(replica->log);
-    /* A sixteenth more, so that a little freed space does not repeat the whole copy. */
-    replica->awaited_room_bytes = copied_bytes + copied_bytes / 16 + data->records.size;
-    if (copied_bytes > 0)
-        recopy(follower, LOG_REMOVAL_OUTDATED, NO_ROOM);
-    else
-        follower_fail(follower, NO_ROOM);
-    return false;
+    if (data->high_watermark <= log_end_assigned(replica->log)) return true;
+    enum incoming_step step = incoming_before_append(replica, data->records.size);
+    if (step == INCOMING_REMOVE) recopy(follower, LOG_REMOVAL_OUTDATED, NO_ROOM);
+    if (step == INCOMING_WAIT) follower_fail(follower, NO_ROOM);
+    return step == INCOMING_PROCEED;
 }
 
 /* False: nothing was appended, and the follower has left READY. */
@@ -754,7 +756,7 @@ void follower_fetched(struct follower *follower,
                       struct buf *buf)
 {
     struct log *log = follower->wait.replica->log;
-    assert(follower->state == FOLLOWER_READY);
+    assert(follower->state == FOLLOWER_READY || follower->state == FOLLOWER_SYNCING);
     assert(follower->fetch_offset >= MIN(log_end_assigned(log), follower->verified_end));
     if (data->error_code == KAFKA_OFFSET_OUT_OF_RANGE) {
         follower->leader_known_start = data->log_start_offset;

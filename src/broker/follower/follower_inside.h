@@ -5,8 +5,9 @@
  *                            |----moved to tiered storage--> FIND_REMOTE -> REBUILDING -> LOADING
  *                            `----error, throttle--> DELAYED -> SYNCING
  *
- * The fetch offset tells the leader what this replica has stored, so only READY partitions are in
- * a request's session. A follower lives for one leader epoch.
+ * The fetch offset tells the leader what this replica has stored, so SYNCING partitions leave the
+ * session, unless the request fetches ahead (core/replication/fetch_ahead.h). A follower lives for
+ * one leader epoch.
  *
  * A replica that starts to follow outside the ISR and ELR first verifies its log: it fetches from
  * its high watermark and compares the batches (verify.h) instead of appending them. It never
@@ -15,11 +16,17 @@
 
 #include "broker/broker.h"
 #include "broker/follower/followers.h"
+#include "broker/peer_limits.h"
 #include "gen/fetch_response.h"
+#include "io/device.h"
 #include "log/directory/pace.h"
 #include "net/client/client.h"
 
 #define FOLLOWER_VERIFIED INT64_MAX
+
+/* Replicas outside the ISR have their own fetchers, so that no acknowledgement waits for a copy.
+ * With a leader at PEER_LIMIT_LOW, all replicas use FETCHER_IN_SYNC. */
+enum fetcher_kind { FETCHER_IN_SYNC, FETCHER_CATCH_UP };
 
 enum follower_state {
     FOLLOWER_LOADING, /* The log is being opened or truncated, or has failed. */
@@ -48,7 +55,7 @@ struct follower {
     bool checks_start;    /* It starts with FIND_START, because of log_may_lack_head(). */
     bool copied;          /* Its copy from the start has reached the high watermark and kept up. */
     int64_t verified_end; /* The log matches the leader's below this; FOLLOWER_VERIFIED: all. */
-    int64_t fetch_offset; /* As last sent. */
+    int64_t fetch_offset; /* From which the last request reads. */
     int64_t min_offset;   /* The leader's log start offset, if that is inside the first batch. */
     /* From the last OFFSET_OUT_OF_RANGE; -1 unless the leader may lack its oldest segments. */
     int64_t leader_known_start;
@@ -73,7 +80,9 @@ struct fetcher {
     struct node *node;
     struct followers *all;
     int32_t leader;
-    uint32_t slot; /* Among the fetchers of this leader on this shard. */
+    enum peer_limit limit; /* The leader's, as of when the members were assigned. */
+    enum fetcher_kind kind;
+    uint32_t slot; /* Among the fetchers of this leader and kind on this shard. */
     uint32_t member_count;
     struct net_client *client;
     struct net_call call;
@@ -94,6 +103,16 @@ struct fetcher {
     int64_t send_ms;                   /* No request is sent earlier. */
     int64_t sync_until_ms;             /* End of the wait for `syncing`. */
     struct logs_feed feed;
+    bool has_unsent; /* The last response ended at a size limit. */
+    /* The rest of this group is for FETCHER_CATCH_UP. */
+    struct io_device *task; /* The device that is storing the last response, or NULL. */
+    int64_t needed_bytes;   /* The smallest response with which the copy keeps moving. */
+    struct fetcher_response {
+        struct io_device *device; /* Of its last partition with records, or NULL. */
+        uint64_t bytes;
+        int64_t received_ms;
+        int64_t copied, produced; /* How far the logs and their high watermarks have advanced. */
+    } last;
     int64_t retry_ms;     /* The earliest of `delayed`; INT64_MAX: none. */
     int64_t interrupt_ms; /* When to cancel the long poll; INT64_MAX: never. */
     const char *problem;  /* Constant text, for the whole fetcher; NULL after a success. */
@@ -105,6 +124,7 @@ struct followers {
     uint32_t config_changes; /* as of the node's. */
     int32_t wait_ms, timeout_ms, backoff_ms;
     int32_t min_bytes, partition_bytes, response_bytes;
+    struct peer_limits limits;
     struct say_limit lines;
     uint64_t fetched_bytes, truncations;
 };
@@ -127,7 +147,10 @@ void follower_fail(struct follower *follower, const char *problem);
 /* The partition_max_bytes of the next fetch. */
 int32_t follower_max_bytes(const struct follower *follower);
 
-/* Apply a READY partition's part of a Fetch response, whose records lie in `buf`. */
+/* Whether a SYNCING partition may ask for more: only its last response is not stored yet. */
+bool follower_may_fetch_ahead(const struct follower *follower);
+
+/* Apply a READY or SYNCING partition's part of a Fetch response, whose records lie in `buf`. */
 void follower_fetched(struct follower *follower,
                       const struct fetch_response_partition_data *data,
                       struct buf *buf);
@@ -145,6 +168,7 @@ void follower_listed(struct follower *follower, int64_t offset, int32_t epoch);
 MUST_USE struct fetcher *fetcher_new(struct node *node,
                                      struct followers *all,
                                      int32_t leader,
+                                     enum fetcher_kind kind,
                                      uint32_t slot);
 
 /* Stops its followers too. */

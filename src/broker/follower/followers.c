@@ -23,21 +23,24 @@ static struct followers *followers_new(struct node *node)
 }
 
 /* The leader's fetcher with the fewest partitions, or a new one in a free slot. NULL: no memory. */
-static struct fetcher *fetcher_for(struct node *node, int32_t leader)
+static struct fetcher *fetcher_for(struct node *node, int32_t leader, enum fetcher_kind kind)
 {
     struct followers *all = node->replicas->followers;
     struct fetcher *best = NULL;
     uint64_t used = 0;
     list_foreach (link, &all->fetchers) {
         struct fetcher *fetcher = container_of(link, struct fetcher, link);
-        if (fetcher->leader != leader || fetcher->slot >= all->per_leader) continue;
+        if (fetcher->leader != leader || fetcher->kind != kind || fetcher->slot >= all->per_leader)
+            continue;
         used |= UINT64_C(1) << fetcher->slot;
         if (best == NULL || fetcher->member_count < best->member_count) best = fetcher;
     }
     for (uint32_t slot = 0; slot < all->per_leader; slot++) {
         if (used >> slot & 1) continue;
-        struct fetcher *fresh = fetcher_new(node, all, leader, slot);
-        return fresh != NULL ? fresh : best;
+        struct fetcher *fresh = fetcher_new(node, all, leader, kind, slot);
+        if (fresh == NULL) return best;
+        fresh->limit = peer_limits_of(&all->limits, node, leader);
+        return fresh;
     }
     return best;
 }
@@ -47,7 +50,7 @@ static void shed_partitions(struct fetcher *fetcher)
 {
     bool retired = fetcher->slot >= fetcher->all->per_leader;
     while (fetcher->member_count > (retired ? 0 : 1)) {
-        struct fetcher *to = fetcher_for(fetcher->node, fetcher->leader);
+        struct fetcher *to = fetcher_for(fetcher->node, fetcher->leader, fetcher->kind);
         if (to == NULL || (!retired && to->member_count + 1 >= fetcher->member_count)) return;
         follower_move(container_of(fetcher->members.next, struct follower, member), to);
     }
@@ -71,19 +74,45 @@ static void configure(struct node *node, struct followers *all)
         shed_partitions(container_of(link, struct fetcher, link));
 }
 
-/* False: no memory. */
-static bool start_if_follower(struct replica *replica)
+/* Start a follower, or move it if it has joined or left the ISR. False: no memory. */
+static bool assign_fetcher(struct replica *replica)
 {
     int32_t leader = partition_leader(replica->state);
-    if (replica->follower != NULL || leader == IMAGE_NO_LEADER ||
-        partition_role(replica->state) != PARTITION_FOLLOWER)
+    if (leader == IMAGE_NO_LEADER || partition_role(replica->state) != PARTITION_FOLLOWER)
         return true;
     struct node *node = replica->node;
+    struct follower *follower = replica->follower;
     if (node->replicas->followers == NULL) node->replicas->followers = followers_new(node);
     if (node->replicas->followers == NULL) return false;
+    bool separate =
+        !partition_replica(replica->state, node->options.node_id)->in_isr &&
+        peer_limits_of(&node->replicas->followers->limits, node, leader) != PEER_LIMIT_LOW;
+    enum fetcher_kind kind = separate ? FETCHER_CATCH_UP : FETCHER_IN_SYNC;
+    if (follower != NULL &&
+        (follower->fetcher->kind == kind || follower->fetcher->leader != leader))
+        return true;
     configure(node, node->replicas->followers);
-    struct fetcher *fetcher = fetcher_for(node, leader);
-    return fetcher != NULL && follower_start(fetcher, replica);
+    struct fetcher *fetcher = fetcher_for(node, leader, kind);
+    if (fetcher == NULL) return false;
+    if (follower == NULL) return follower_start(fetcher, replica);
+    follower_move(follower, fetcher);
+    return true;
+}
+
+/* Assign the members again if the leader's connection limit has changed. */
+static void follow_limit(struct fetcher *fetcher)
+{
+    struct peer_limits *limits = &fetcher->all->limits;
+    enum peer_limit limit = peer_limits_of(limits, fetcher->node, fetcher->leader);
+    if (limit == PEER_LIMIT_LOW) {
+        peer_limits_learn(limits, fetcher->node, fetcher->leader,
+                          peer_limits_server(fetcher->client));
+        limit = peer_limits_of(limits, fetcher->node, fetcher->leader);
+    }
+    if (limit == fetcher->limit) return;
+    list_foreach (link, &fetcher->members)
+        if (!assign_fetcher(container_of(link, struct follower, member)->wait.replica)) return;
+    fetcher->limit = limit;
 }
 
 int64_t followers_turn(struct node *node)
@@ -92,7 +121,7 @@ int64_t followers_turn(struct node *node)
     int64_t next_ms = INT64_MAX;
     if (process_closing(node->process)) return next_ms;
     list_foreach (link, &replicas->reviewed) {
-        if (!start_if_follower(container_of(link, struct replica, review))) {
+        if (!assign_fetcher(container_of(link, struct replica, review))) {
             next_ms = io_now_ms(node->io) + NO_MEMORY_RETRY_MS;
             break;
         }
@@ -100,6 +129,8 @@ int64_t followers_turn(struct node *node)
     }
     if (replicas->followers == NULL) return next_ms;
     configure(node, replicas->followers);
+    list_foreach (link, &replicas->followers->fetchers)
+        follow_limit(container_of(link, struct fetcher, link));
     list_foreach (link, &replicas->followers->fetchers) {
         struct fetcher *fetcher = container_of(link, struct fetcher, link);
         if (list_empty(&fetcher->members))
@@ -116,6 +147,7 @@ void followers_close(struct node *node)
     if (all == NULL) return;
     list_foreach (link, &all->fetchers)
         fetcher_free(container_of(link, struct fetcher, link));
+    peer_limits_free(&all->limits, node->mem);
     node->replicas->followers = mem_put(node->mem, all, sizeof(*all));
 }
 

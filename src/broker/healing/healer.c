@@ -106,6 +106,9 @@ static int64_t end_round_after(struct replica *replica, int log_result)
     else if (log_result == LOG_HEAL_E_UNREADABLE)
         healer->obstacle = "their segment has unreadable offsets that no running broker has; "
                            "`dohle repair TOPIC PARTITION --accept-loss` gives those up";
+    else if (log_result == LOG_HEAL_E_BAD_COPY)
+        healer->obstacle = "its disk has also damaged the new copy of the segment; if that "
+                           "repeats, replace the disk";
     else if (log_result < 0 && log_result != -ECANCELED)
         healer->obstacle = "the segment cannot be written again; the broker's log has the reason";
     return end_round(replica->node, replica);
@@ -456,7 +459,6 @@ static int64_t step(struct node *node)
 
 int64_t healer_turn(struct node *node)
 {
-    if (list_empty(&node->replicas->damaged) && node->replicas->healer == NULL) return INT64_MAX;
     int64_t notice_ms = notices_turn(node);
     int64_t next_ms = GO_ON;
     for (uint32_t i = 0; i < STEPS_PER_TURN && next_ms == GO_ON; i++)

@@ -196,7 +196,7 @@ static void finish_move(struct replica *replica)
 int64_t assignments_turn(struct node *node)
 {
     struct assignments *assignments = &node->replicas->assignments;
-    if (list_empty(&assignments->queue) || assignments->in_flight) return INT64_MAX;
+    if (assignments->in_flight) return INT64_MAX;
     if (node->broker_epoch < 0 || process_closing(node->process)) return INT64_MAX;
     if (io_now_ms(node->io) < assignments->send_ms) return assignments->send_ms;
     struct assign_call *call = call_new(node);

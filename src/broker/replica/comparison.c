@@ -349,8 +349,7 @@ static void round_start(struct node *node, uint32_t count)
 int64_t comparisons_turn(struct node *node)
 {
     struct comparisons *all = &node->replicas->comparisons;
-    if (image_leaderless(node->image) == 0 || all->running || process_closing(node->process))
-        return INT64_MAX;
+    if (all->running || process_closing(node->process)) return INT64_MAX;
     if (!replicas_registered(node) || !image_broker_active(node->image, node->options.node_id))
         return INT64_MAX;
     int64_t now_ms = io_now_ms(node->io);

@@ -325,7 +325,6 @@ static void check_watched(struct isr_changes *changes, int64_t now_ms)
 int64_t isr_turn(struct node *node)
 {
     struct isr_changes *changes = &node->replicas->isr;
-    if (list_empty(&changes->due) && changes->check_ms == INT64_MAX) return INT64_MAX;
     if (node->broker_epoch < 0 || process_closing(node->process)) return INT64_MAX;
     int64_t now_ms = io_now_ms(node->io);
     if (now_ms >= changes->check_ms) {

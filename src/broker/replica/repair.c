@@ -149,7 +149,7 @@ static void check_done(struct rpc_call *call, enum kafka_error error, const void
     mem_put(node->mem, check, sizeof(*check));
 }
 
-static void ask_leader(struct replica *replica, const struct image_partition *state)
+void repair_ask_leader(struct replica *replica, const struct image_partition *state)
 {
     static const struct rpc_type type = {.api_key = API_OFFSET_FOR_LEADER_EPOCH,
                                          .version_min = CHECK_VERSION,
@@ -343,7 +343,7 @@ enum repair_review repair_review(struct replica *replica)
     if (condition != COPY_DAMAGED && condition != COPY_PARTIAL) return REPAIR_REVIEW_DONE;
     if (has_other_leader(replica, state)) {
         if (condition == COPY_PARTIAL || repair_leader_serves(replica)) return REPAIR_REVIEW_DONE;
-        ask_leader(replica, state);
+        repair_ask_leader(replica, state);
         return REPAIR_REVIEW_AGAIN;
     }
     if (replica->repair.refetch || (replica->replicated && state->leader != IMAGE_NO_LEADER))

@@ -2,6 +2,7 @@
 #include "broker/replica/replica.h"
 
 #include "broker/broker.h"
+#include "broker/replica/incoming.h"
 #include "broker/replica/recopy.h"
 #include "broker/replica/replica_inside.h"
 #include "log/log_missing_head.h"
@@ -179,6 +180,7 @@ void replica_update(struct replica *replica, const struct image_partition *state
             ? state->leader_epoch
             : MAX(replica->in_sync_epoch, replica_history_of(replica)->in_sync_epoch);
     repair_follow(replica, state);
+    incoming_follow(replica, state);
     if (state->leader_epoch > partition_leader_epoch(replica->state)) {
         partition_resign(replica->state);
         replica_drop_role(replica); /* The next leader decides again whether to recopy. */

@@ -88,6 +88,7 @@ struct replica {
     uint32_t throttled_seen;        /* config_changes was this. */
     int32_t min_insync;             /* min.insync.replicas, looked up when the node's */
     uint32_t min_insync_seen;       /* config_changes was this. */
+    uint32_t unrestricted_seen;     /* config_changes when it was last found not to be restoring. */
     uint8_t schema_rules;           /* Owned by validation/, and looked up when the node's */
     uint32_t schema_rules_seen;     /* config_changes was this. */
     uint32_t config_epoch;          /* replicas.config_epoch when the log was last configured. */
@@ -251,6 +252,10 @@ int16_t replica_error(int log_result);
 
 /* The topic's min.insync.replicas. O(1) while no setting changes. The replica has a log. */
 int32_t replica_min_insync(struct replica *replica);
+
+/* Whether `dohle restore` is filling the topic (core/restore.h). It is not while
+ * `unrestricted_seen` is current. The replica has a log. */
+bool replica_is_restoring(struct replica *replica);
 
 /* Wait on the replica; be told by `wake`. The wait must not be on a list. */
 void replica_wait_on(struct replica *replica, struct replica_wait *wait);

@@ -1,6 +1,8 @@
 /* replica_config.c - applies topic configs to the replicas' logs. */
 #include "broker/broker.h"
 #include "broker/replica/replica_inside.h"
+#include "core/restore.h"
+#include "core/tier/remote_record.h"
 #include "log/log_remote.h"
 
 #define CONFIG_LOOKUP_UNITS 15U /* See net/slice.h. */
@@ -71,6 +73,19 @@ bool replicas_configure_some(struct node *node)
         slice_spend(node->shard, 1);
         if (slice_exhausted(node->shard)) return true;
     }
+    return false;
+}
+
+bool replica_is_restoring(struct replica *replica)
+{
+    const struct node *node = replica->node;
+    if (replica->unrestricted_seen == node->config_changes) return false;
+    struct view topic = log_topic(replica->log);
+    const struct image_configs *own = image_configs(node->image, IMAGE_RESOURCE_TOPIC, topic);
+    if (own != NULL && image_config(own, VIEW(RESTORE_CONFIG)).size > 0 &&
+        !topic_is_internal(topic) && !view_is(topic, REMOTE_METADATA_TOPIC))
+        return true;
+    replica->unrestricted_seen = node->config_changes;
     return false;
 }
 

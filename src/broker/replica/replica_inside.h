@@ -37,6 +37,12 @@ void replica_check_tiering(struct replica *replica);
 /* One slice of replicas_configure_all(). True: there is more to do. */
 bool replicas_configure_some(struct node *node);
 
+/* ---- repair.c -------------------------------------------------------------------------------- */
+
+/* Ask how far the leader's log is complete; the response updates replica.repair. Does nothing while
+ * a request is in flight, or without memory. */
+void repair_ask_leader(struct replica *replica, const struct image_partition *state);
+
 /* ---- review.c -------------------------------------------------------------------------------- */
 
 /* Does nothing for the only replica of a partition, unless it is damaged or being repaired. */

@@ -1,5 +1,6 @@
 /* replicas.c - creates and deletes the replicas of a shard as the metadata image changes. */
 #include "broker/broker.h"
+#include "broker/disks.h"
 #include "broker/replica/directory.h"
 #include "broker/replica/moves.h"
 #include "broker/replica/recopy.h"
@@ -340,7 +341,6 @@ static void replica_try(struct node *node, const struct image_change *change)
 static int64_t replicas_create_some(struct node *node)
 {
     struct follow_again *unmade = &node->replicas->unmade;
-    node->replicas->created_count = 0;
     while (replicas_create_deferred(node))
         if (slice_exhausted(node->shard) || list_empty(&node->replicas->deferred)) return 0;
     if (replicas_configure_some(node)) return 0;
@@ -359,13 +359,22 @@ static int64_t replicas_create_some(struct node *node)
 
 int64_t replicas_turn(struct node *node)
 {
-    int64_t next_ms = replicas_create_some(node);
+    struct replicas *replicas = node->replicas;
+    int64_t next_ms = INT64_MAX;
+    replicas->created_count = 0;
+    if (!list_empty(&replicas->deferred) || replicas->configure_next != &replicas->all ||
+        replicas->unmade.at_ms != 0)
+        next_ms = replicas_create_some(node);
     if (node->index == 0) next_ms = sooner_ms(next_ms, logs_set_aside_turn(node->logs));
-    next_ms = sooner_ms(next_ms, replicas_review_some(node));
+    if (!list_empty(&replicas->to_review) || !list_empty(&replicas->to_retry))
+        next_ms = sooner_ms(next_ms, replicas_review_some(node));
     next_ms = sooner_ms(next_ms, recopy_turn(node));
-    next_ms = sooner_ms(next_ms, aside_turn(node));
-    next_ms = sooner_ms(next_ms, comparisons_turn(node));
-    return sooner_ms(next_ms, isr_turn(node));
+    if (replicas->aside.active || replicas->aside.changes_seen != disks_changes(node))
+        next_ms = sooner_ms(next_ms, aside_turn(node));
+    if (image_leaderless(node->image) > 0) next_ms = sooner_ms(next_ms, comparisons_turn(node));
+    if (!list_empty(&replicas->isr.due) || replicas->isr.check_ms != INT64_MAX)
+        next_ms = sooner_ms(next_ms, isr_turn(node));
+    return next_ms;
 }
 
 static bool replica_given(const struct node *node, const struct log *log)

@@ -9,6 +9,7 @@
 struct traffic_counts {
     uint64_t produced_bytes, produced_records, consumed_bytes;
     uint64_t writes, failed_writes, reads, failed_reads; /* One for each partition of a request. */
+    uint64_t schema_refusals;                            /* Batches. */
 };
 
 struct traffic_topic {
@@ -32,6 +33,7 @@ static inline void traffic_counts_add(struct traffic_counts *into, struct traffi
     into->failed_writes += from.failed_writes;
     into->reads += from.reads;
     into->failed_reads += from.failed_reads;
+    into->schema_refusals += from.schema_refusals;
 }
 
 /* Find or create a topic's entry. NULL: out of memory. */

@@ -394,6 +394,8 @@ int tier_open(struct node *node)
     tier->metadata_count = count;
     if (!tier_identity_open(tier)) return -ENOMEM;
     tier->store_config = options->store;
+    tier->store_config.s3.prefetch_credentials = true;
+    tier->store_config.s3.log = node->say;
     tier->store_config.create_root =
         options->store.create_root && node->index == 0 && !has_metadata_replica(node);
     int result = io_object_open(node->io, &tier->store_config, &tier->store.objects, error);

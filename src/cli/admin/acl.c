@@ -344,24 +344,25 @@ static const struct cli_option list_options[] = {
 extern const struct cli_command command_acl_add;
 const struct cli_command command_acl_add = {
     .name = "acl add",
-    .group = CLI_TALK,
     .summary = "allow or deny operations on resources",
     .arguments = CHANGE_ARGUMENTS,
     .about =
-        "Adds an ACL for each operation on each resource. For a consumer:\n\n"
-        "dohle acl add User:alice read topic:orders group:billing\n\n"
+        "Adds an ACL for each operation on each resource.\n\n"
         "PRINCIPAL is User:NAME, or User:* for everyone. OPERATIONS is a comma-separated list of all, read, write, create, delete, alter, describe, cluster-action, describe-configs, alter-configs, idempotent-write, create-tokens, describe-tokens and two-phase-commit.\n\n"
         "RESOURCE is topic:NAME, group:NAME, transactional-id:NAME, delegation-token:ID, user:PRINCIPAL or cluster. The name * means every resource of its type.",
     .options = change_options,
     .words_min = 3,
     .words_max = CLI_WORDS_MAX,
     .run = run_add,
+    .examples = "# Let alice consume a topic as a member of a group.\n"
+                "dohle acl add User:alice read topic:orders group:billing\n"
+                "# Let bob produce to every topic whose name begins with \"logs-\".\n"
+                "dohle acl add User:bob write topic:logs- --prefixed",
 };
 
 extern const struct cli_command command_acl_list;
 const struct cli_command command_acl_list = {
     .name = "acl list",
-    .group = CLI_TALK,
     .summary = "list ACLs",
     .arguments = "[RESOURCE] [--principal PRINCIPAL] [-b HOST:PORT] [--json]",
     .about =
@@ -369,13 +370,13 @@ const struct cli_command command_acl_list = {
     .options = list_options,
     .words_max = 1,
     .run = run_list,
+    .examples = "dohle acl list topic:orders",
 };
 
 extern const struct cli_command command_acl_remove;
 const struct cli_command command_acl_remove = {
     .name = "acl remove",
     .destructive = true,
-    .group = CLI_TALK,
     .summary = "remove ACLs",
     .arguments = CHANGE_ARGUMENTS,
     .about =
@@ -384,4 +385,5 @@ const struct cli_command command_acl_remove = {
     .words_min = 3,
     .words_max = CLI_WORDS_MAX,
     .run = run_remove,
+    .examples = "dohle acl remove User:alice read topic:orders group:billing",
 };

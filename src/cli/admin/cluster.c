@@ -121,11 +121,11 @@ static const struct cli_option options[] = {TALK_OPTIONS, CLI_OPTIONS_END};
 extern const struct cli_command command_cluster_describe;
 const struct cli_command command_cluster_describe = {
     .name = "cluster describe",
-    .group = CLI_TALK,
     .summary = "show brokers, controller and partition health",
     .arguments = "[-b HOST:PORT] [--json]",
     .about = "This is one broker's metadata, in which a failed broker stays until it is fenced. "
              "`dohle cluster health` contacts every broker. The controller is the quorum's leader.",
     .options = options,
     .run = run,
+    .examples = "dohle cluster describe -b prod:9092",
 };

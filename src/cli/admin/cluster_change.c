@@ -4,11 +4,11 @@
 #include <unistd.h>
 
 #include "admin/tasks/membership.h"
-#include "base/limits.h"
 #include "cli/client/talk_open.h"
 #include "core/config.h"
 #include "core/metadata/feature.h"
 #include "core/metadata/image.h"
+#include "core/protected_topics.h"
 #include "gen/add_raft_voter_request.h"
 #include "gen/add_raft_voter_response.h"
 #include "gen/api_versions_response.h"
@@ -314,19 +314,16 @@ static void warn_if_unknown_listener(struct talk *talk,
         (int)config.size, config.data);
 }
 
-/* A negative id selects the defaults. A broker validates its own configs, so it gets the request.
- */
-/* An entry that ends in an asterisk is a prefix. */
-static bool can_match_topic(struct view entry)
+static bool protects_a_topic(const struct metadata_response *metadata, struct view entry)
 {
-    entry.size -= entry.size > 0 && entry.data[entry.size - 1] == '*';
-    for (uint32_t i = 0; i < entry.size; i++)
-        if (!isalnum(entry.data[i]) && strchr("._-", entry.data[i]) == NULL) return false;
-    return entry.size <= TOPIC_NAME_MAX;
+    for (int32_t i = 0; i < metadata->topics.count; i++)
+        if (protected_topics_include(entry, metadata->topics.items[i].name)) return true;
+    return false;
 }
 
-static void warn_if_unprotected(struct cli *cli, int32_t broker, struct view value)
+static void warn_if_unprotected(struct talk *talk, int32_t broker, struct view value)
 {
+    struct cli *cli = talk->cli;
     if (broker >= 0)
         cli_warn(
             cli,
@@ -334,13 +331,18 @@ static void warn_if_unprotected(struct cli *cli, int32_t broker, struct view val
             broker);
     struct view rest = config_list(value);
     for (struct view entry; config_list_next(&rest, &entry);)
-        if (!can_match_topic(entry))
+        if (!protected_topics_can_match(entry))
+            cli_warn(cli, "\"%.*s\" in dohle.protected.topics " PROTECTED_TOPICS_NO_MATCH,
+                     (int)entry.size, (const char *)entry.data);
+        else if (!protects_a_topic(talk->metadata, entry))
             cli_warn(
                 cli,
-                "\"%.*s\" in dohle.protected.topics matches no topic; separate names with commas, and use an asterisk only at the end of a name",
+                "\"%.*s\" protects none of the topics that `dohle topic list` shows now; it is a name or a prefix, not a regular expression",
                 (int)entry.size, (const char *)entry.data);
 }
 
+/* A negative id selects the defaults. A broker validates its own configs, so it gets the request.
+ */
 static int set_configs(struct change *change)
 {
     struct talk *talk = &change->talk;
@@ -353,9 +355,8 @@ static int set_configs(struct change *change)
         if (change->configs[i].config_operation != OPERATION_DELETE)
             warn_if_unknown_listener(talk, broker, view_of_string(name), change->configs[i].name);
     for (int i = 0; i < talk->cli->word_count; i++)
-        if (view_is(change->configs[i].name, "dohle.protected.topics") &&
-            change->configs[i].value.size > 0)
-            warn_if_unprotected(talk->cli, change->id, change->configs[i].value);
+        if (view_is(change->configs[i].name, PROTECTED_TOPICS) && change->configs[i].value.size > 0)
+            warn_if_unprotected(talk, change->id, change->configs[i].value);
     struct incremental_alter_configs_request_alter_configs_resource resource = {
         .resource_type = IMAGE_RESOURCE_BROKER,
         .resource_name = view_of_string(name),
@@ -442,7 +443,6 @@ static const struct cli_option set_options[] = {
 extern const struct cli_command command_cluster_add_controller;
 const struct cli_command command_cluster_add_controller = {
     .name = "cluster add-controller",
-    .group = CLI_TALK,
     .summary = "make a running controller a voter",
     .arguments = "ID HOST:PORT [-b HOST:PORT]",
     .about =
@@ -451,12 +451,12 @@ const struct cli_command command_cluster_add_controller = {
     .words_min = 2,
     .words_max = 2,
     .run = run_add_controller,
+    .examples = "dohle cluster add-controller 3 node3:9093",
 };
 
 extern const struct cli_command command_cluster_remove_controller;
 const struct cli_command command_cluster_remove_controller = {
     .name = "cluster remove-controller",
-    .group = CLI_TALK,
     .summary = "remove a voter from the quorum",
     .arguments = "ID [--unregister] [-b HOST:PORT]",
     .about =
@@ -466,12 +466,12 @@ const struct cli_command command_cluster_remove_controller = {
     .words_max = 1,
     .run = run_remove_controller,
     .destructive = true,
+    .examples = "dohle cluster remove-controller 3",
 };
 
 extern const struct cli_command command_cluster_unregister;
 const struct cli_command command_cluster_unregister = {
     .name = "cluster unregister",
-    .group = CLI_TALK,
     .summary = "remove a stopped broker from the cluster",
     .arguments = "ID [-b HOST:PORT]",
     .about = "Its data is not deleted, and it registers again if it is started.",
@@ -480,12 +480,12 @@ const struct cli_command command_cluster_unregister = {
     .words_max = 1,
     .run = run_unregister,
     .destructive = true,
+    .examples = "dohle cluster unregister 3",
 };
 
 extern const struct cli_command command_cluster_features;
 const struct cli_command command_cluster_features = {
     .name = "cluster features",
-    .group = CLI_TALK,
     .summary = "list or raise feature levels",
     .arguments = "[NAME=LEVEL]... [-b HOST:PORT]",
     .about = "metadata.version also takes a release, such as 4.4. Raising it cannot be undone.",
@@ -493,12 +493,14 @@ const struct cli_command command_cluster_features = {
     .words_min = 0,
     .words_max = CLI_WORDS_MAX,
     .run = run_features,
+    .examples = "dohle cluster features\n"
+                "# Raise the metadata version after upgrading every node.\n"
+                "dohle cluster features metadata.version=4.4",
 };
 
 extern const struct cli_command command_cluster_set;
 const struct cli_command command_cluster_set = {
     .name = "cluster set",
-    .group = CLI_TALK,
     .summary = "set dynamic configs for all brokers, or for one",
     .arguments = "NAME=VALUE... | --unset NAME... [--broker ID] [-b HOST:PORT]",
     .about = "The values override server.properties, and are overridden by topic configs.",
@@ -506,4 +508,7 @@ const struct cli_command command_cluster_set = {
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,
     .run = run_set,
+    .examples = "# Set a default for all topics, and remove it again.\n"
+                "dohle cluster set message.max.bytes=5242880\n"
+                "dohle cluster set --unset message.max.bytes",
 };

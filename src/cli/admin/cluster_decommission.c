@@ -72,7 +72,8 @@ static bool execute(struct cli *cli, struct decommission *d)
 
 static int run(struct cli *cli)
 {
-    static const char *const others[] = {"by", "accept-loss", "dry-run", "throttle", "wait"};
+    static const char *const others[] = {"by",       "accept-loss", "dry-run",
+                                         "throttle", "wait",        "stall-timeout"};
     int64_t id;
     if (!config_parse_int64(view_of_string(cli->words[0]), &id) || id < 0 || id > INT32_MAX)
         return cli_fail(cli, CLI_USAGE, "\"%s\" is not a node id", cli->words[0]);
@@ -112,7 +113,6 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_cluster_decommission;
 const struct cli_command command_cluster_decommission = {
     .name = "cluster decommission",
-    .group = CLI_TALK,
     .summary = "move everything off a node and remove it from the cluster",
     .arguments = "ID [-b HOST:PORT] [--dry-run | --cancel]",
     .about =
@@ -124,4 +124,7 @@ const struct cli_command command_cluster_decommission = {
     .words_max = 1,
     .run = run,
     .destructive = true,
+    .examples = "# Look at the plan, and then remove node 3.\n"
+                "dohle cluster decommission 3 --dry-run\n"
+                "dohle cluster decommission 3",
 };

@@ -407,7 +407,6 @@ static const struct cli_option elect_options[] = {
 extern const struct cli_command command_cluster_elect;
 const struct cli_command command_cluster_elect = {
     .name = "cluster elect",
-    .group = CLI_TALK,
     .summary = "elect a partition's leader",
     .arguments = "TOPIC PARTITION [--unclean [--broker ID] [--dry-run]] [-b HOST:PORT]",
     .about =
@@ -417,4 +416,8 @@ const struct cli_command command_cluster_elect = {
     .words_max = 2,
     .run = run_elect,
     .destructive = true,
+    .examples = "# Give partition 0 back to its preferred leader.\n"
+                "dohle cluster elect orders 0\n"
+                "# Compare the replicas of an offline partition, and change nothing.\n"
+                "dohle cluster elect orders 0 --unclean --dry-run",
 };

@@ -88,7 +88,6 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_cluster_health;
 const struct cli_command command_cluster_health = {
     .name = "cluster health",
-    .group = CLI_TALK,
     .summary = "fail unless all brokers, controllers and replicas are in sync",
     .arguments = "[-b HOST:PORT] [--wait SECONDS] [--json]",
     .about =
@@ -96,4 +95,6 @@ const struct cli_command command_cluster_health = {
         "every partition has a full ISR and a leader that commits its records, and no broker reports a problem such as a damaged replica or a failing tiered store. One check ends within --timeout. With ACLs, it checks the topics that the user may describe.",
     .options = options,
     .run = run,
+    .examples = "# After restarting a node, wait up to five minutes for it to catch up.\n"
+                "dohle cluster health -b prod:9092 --wait 300",
 };

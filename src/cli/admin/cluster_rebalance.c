@@ -76,7 +76,8 @@ static int read_options(struct rebalance *r)
 {
     struct cli *cli = r->cli;
     const struct cli_range factors = {1, INT16_MAX};
-    static const char *const acting[] = {"cancel", "throttle", "dry-run", "save", "wait", NULL};
+    static const char *const acting[] = {"cancel", "throttle",      "dry-run", "save",
+                                         "wait",   "stall-timeout", NULL};
     if (cli_has(cli, "remove-throttles") && !cli_has(cli, "cancel"))
         return cli_fail(cli, CLI_USAGE, "--remove-throttles needs --cancel");
     if (refuse_with(cli, "status", planning) != CLI_OK ||
@@ -452,7 +453,6 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_cluster_rebalance;
 const struct cli_command command_cluster_rebalance = {
     .name = "cluster rebalance",
-    .group = CLI_TALK,
     .summary = "spread replicas and leaders over brokers and racks",
     .arguments =
         "[-b HOST:PORT] [--by count|size|load] [--replication-factor N] [--drain BROKER]... [--dry-run]\n"
@@ -466,4 +466,8 @@ const struct cli_command command_cluster_rebalance = {
     .options = options,
     .run = run,
     .destructive = true,
+    .examples = "# Show the moves that would even out the disks.\n"
+                "dohle cluster rebalance --by size --dry-run\n"
+                "# Spread the replicas after adding a broker.\n"
+                "dohle cluster rebalance",
 };

@@ -163,20 +163,20 @@ static const struct cli_option options[] = {TALK_OPTIONS, CLI_OPTIONS_END};
 extern const struct cli_command command_cluster_brokers;
 const struct cli_command command_cluster_brokers = {
     .name = "cluster brokers",
-    .group = CLI_TALK,
     .summary = "list registered brokers and whether they are fenced",
     .arguments = "[-b HOST:PORT] [--json]",
     .about = "Run `dohle explain broker ID` to see why a broker is fenced.",
     .options = options,
     .run = run_brokers,
+    .examples = "dohle cluster brokers -b prod:9092",
 };
 
 extern const struct cli_command command_cluster_quorum;
 const struct cli_command command_cluster_quorum = {
     .name = "cluster quorum",
-    .group = CLI_TALK,
     .summary = "show the KRaft quorum: leader, voters, observers and lag",
     .arguments = "[-b HOST:PORT] [--json]",
     .options = options,
     .run = run_quorum,
+    .examples = "dohle cluster quorum -b prod:9092",
 };

@@ -102,17 +102,17 @@ static const struct cli_option describe_options[] = {
 extern const struct cli_command command_config_describe;
 const struct cli_command command_config_describe = {
     .name = "config describe",
-    .group = CLI_RUN,
     .summary = "show the effective configs of a topic, broker or group",
     .arguments = "--topic TOPIC|--broker ID|--broker-defaults|--group GROUP [NAME...]",
     .about =
         "Prints each config of a running cluster with its source, such as DYNAMIC_TOPIC_CONFIG or "
         "DEFAULT_CONFIG. --json prints one line per config. `dohle topic alter`, `dohle cluster set` "
-        "and `dohle group alter` change them.\n\n"
-        "    dohle config describe --topic words retention.ms",
+        "and `dohle group alter` change them.",
     .options = describe_options,
     .words_max = CLI_WORDS_MAX,
     .run = run_describe,
+    .examples = "# Show a topic's retention, and where it was set.\n"
+                "dohle config describe --topic orders retention.ms",
 };
 
 static const struct cli_option alter_options[] = {
@@ -125,12 +125,12 @@ static const struct cli_option alter_options[] = {
 extern const struct cli_command command_group_alter;
 const struct cli_command command_group_alter = {
     .name = "group alter",
-    .group = CLI_TALK,
     .summary = "change a group's configs",
     .arguments = "GROUP [--config NAME=VALUE]... [--unset NAME]... [-b HOST:PORT]",
-    .about = "    dohle group alter workers --config share.auto.offset.reset=earliest",
     .options = alter_options,
     .words_min = 1,
     .words_max = 1,
     .run = run_alter_group,
+    .examples = "# Let a new share group start at the oldest record.\n"
+                "dohle group alter workers --config share.auto.offset.reset=earliest",
 };

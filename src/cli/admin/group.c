@@ -113,22 +113,22 @@ static const struct cli_option list_options[] = {
 extern const struct cli_command command_group_list;
 const struct cli_command command_group_list = {
     .name = "group list",
-    .group = CLI_TALK,
     .summary = "list groups with their type and state",
     .arguments = "[--lag] [-b HOST:PORT] [--json]",
     .options = list_options,
     .run = run_list,
+    .examples = "dohle group list --lag",
 };
 
 extern const struct cli_command command_group_delete;
 const struct cli_command command_group_delete = {
     .name = "group delete",
     .destructive = true,
-    .group = CLI_TALK,
     .summary = "delete empty groups and their committed offsets",
     .arguments = "GROUP... [-b HOST:PORT] [--json]",
     .options = options,
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,
     .run = run_delete,
+    .examples = "dohle group delete billing",
 };

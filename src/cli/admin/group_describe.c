@@ -190,7 +190,6 @@ static const struct cli_option options[] = {TALK_OPTIONS, CLI_OPTIONS_END};
 extern const struct cli_command command_group_describe;
 const struct cli_command command_group_describe = {
     .name = "group describe",
-    .group = CLI_TALK,
     .summary = "show state, members, assignments, offsets and lag",
     .arguments = "GROUP... [-b HOST:PORT] [--json]",
     .about =
@@ -201,4 +200,5 @@ const struct cli_command command_group_describe = {
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,
     .run = run,
+    .examples = "dohle group describe billing",
 };

@@ -413,7 +413,6 @@ extern const struct cli_command command_group_reset_offsets;
 const struct cli_command command_group_reset_offsets = {
     .name = "group reset-offsets",
     .destructive = true,
-    .group = CLI_TALK,
     .summary = "reset the committed offsets of an inactive group",
     .arguments =
         "GROUP --to-earliest|--to-latest|--to-offset N|--to-time TIME|--shift-by N [--topic TOPIC]... "
@@ -426,6 +425,10 @@ const struct cli_command command_group_reset_offsets = {
     .words_min = 1,
     .words_max = 1,
     .run = run_reset,
+    .examples = "# Show the offsets of an hour ago, and change nothing.\n"
+                "dohle group reset-offsets billing --to-time -1h --dry-run\n"
+                "# Let the group read a topic again from its beginning.\n"
+                "dohle group reset-offsets billing --topic orders --to-earliest",
 };
 
 static const struct cli_option delete_options[] = {
@@ -444,7 +447,6 @@ extern const struct cli_command command_group_delete_offsets;
 const struct cli_command command_group_delete_offsets = {
     .name = "group delete-offsets",
     .destructive = true,
-    .group = CLI_TALK,
     .summary = "delete a group's committed offsets for some topics",
     .arguments = "GROUP --topic TOPIC|--all-topics [--dry-run] [--yes]",
     .about =
@@ -453,4 +455,5 @@ const struct cli_command command_group_delete_offsets = {
     .words_min = 1,
     .words_max = 1,
     .run = run_delete,
+    .examples = "dohle group delete-offsets billing --topic orders",
 };

@@ -258,15 +258,18 @@ enum balance_measure moves_command_measure(const struct cli *cli)
 
 enum cli_exit moves_command_open(struct cli *cli, struct moves_command *out)
 {
-    long long throttle_mib = 50, wait_s = 60;
+    long long throttle_mib = 50, wait_s = 60, stall_s = 0;
     talk_init(&out->talk, cli->mem, NULL, 0);
     enum cli_exit code = cli_integer(cli, "throttle", (struct cli_range){0, 100000}, &throttle_mib);
     if (code == CLI_OK) code = cli_integer(cli, "wait", (struct cli_range){0, 86400}, &wait_s);
+    if (code == CLI_OK)
+        code = cli_integer(cli, "stall-timeout", (struct cli_range){1, 86400}, &stall_s);
     if (code == CLI_OK) code = talk_open(cli, &out->talk);
     out->moves = (struct moves){.talk = &out->talk,
                                 .command = out->text,
                                 .bytes_per_s = throttle_mib * MIB,
                                 .patience_ms = wait_s * 1000,
+                                .stall_timeout_ms = stall_s * 1000,
                                 .interrupted = &interrupted,
                                 .show = show_progress};
     out->print_message = out->talk.report;

@@ -10,7 +10,9 @@
     CLI_OPTION("throttle", 0, "MIB",                                                               \
                "MiB per second and broker for copying (default: 50; 0: no limit)."),               \
         CLI_OPTION("wait", 0, "SECONDS",                                                           \
-                   "How long a move waits for a broker that is down (default: 60).")
+                   "How long a move waits for a broker that is down (default: 60)."),              \
+        CLI_OPTION("stall-timeout", 0, "SECONDS",                                                  \
+                   "Cancel the moves after this long without progress (default: only warn).")
 
 struct moves_command {
     struct talk talk;

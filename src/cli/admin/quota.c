@@ -180,39 +180,39 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_quota_set;
 const struct cli_command command_quota_set = {
     .name = "quota set",
-    .group = CLI_TALK,
     .summary = "set quotas for a user, a client id or an IP address",
     .arguments = "NAME=NUMBER... [--user NAME] [--client ID] [--ip ADDRESS]",
     .about =
         "Users and client ids, alone or combined, have producer_byte_rate, consumer_byte_rate, "
         "request_percentage and controller_mutation_rate. IP addresses have connection_creation_rate. "
-        "Each broker applies a quota by itself.\n\n"
-        "    dohle quota set --user alice producer_byte_rate=1048576",
+        "Each broker applies a quota by itself.",
     .options = options,
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,
     .run = run_set,
+    .examples = "# Let alice produce 1 MiB per second to each broker.\n"
+                "dohle quota set --user alice producer_byte_rate=1048576",
 };
 
 extern const struct cli_command command_quota_list;
 const struct cli_command command_quota_list = {
     .name = "quota list",
-    .group = CLI_TALK,
     .summary = "list client quotas",
     .arguments = "[--user NAME] [--client ID] [--ip ADDRESS] [--json]",
     .about = "--json prints one line per entity; a null name is the default.",
     .options = options,
     .run = run_list,
+    .examples = "dohle quota list --user alice",
 };
 
 extern const struct cli_command command_quota_delete;
 const struct cli_command command_quota_delete = {
     .name = "quota delete",
     .destructive = true,
-    .group = CLI_TALK,
     .summary = "remove some or all quotas of an entity",
     .arguments = "[NAME...] [--user NAME] [--client ID] [--ip ADDRESS]",
     .options = options,
     .words_max = CLI_WORDS_MAX,
     .run = run_delete,
+    .examples = "dohle quota delete --user alice producer_byte_rate",
 };

@@ -275,7 +275,7 @@ static bool delete_some(struct talk *talk, struct view *names, int32_t count, in
         if (error == KAFKA_POLICY_VIOLATION)
             cli_hint(
                 talk->cli,
-                "if dohle.protected.topics lists it, set the other names with `dohle cluster set dohle.protected.topics=LIST`");
+                "if dohle.protected.topics lists it, run `dohle cluster set dohle.protected.topics=LIST` with only the topics that should stay protected");
     }
     return response != NULL;
 }
@@ -377,14 +377,15 @@ static const struct cli_option create_options[] = {
 extern const struct cli_command command_topic_create;
 const struct cli_command command_topic_create = {
     .name = "topic create",
-    .group = CLI_TALK,
     .summary = "create topics",
     .arguments = "TOPIC... [--partitions N] [--config NAME=VALUE]... [-b HOST:PORT]",
-    .about = "    dohle topic create words --partitions 3 --config retention.ms=3600000",
     .options = create_options,
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,
     .run = run_create,
+    .examples = "dohle topic create orders --partitions 3\n"
+                "# Keep only the latest record of each key.\n"
+                "dohle topic create prices --config cleanup.policy=compact",
 };
 
 static const struct cli_option delete_options[] = {
@@ -398,7 +399,6 @@ extern const struct cli_command command_topic_delete;
 const struct cli_command command_topic_delete = {
     .name = "topic delete",
     .destructive = true,
-    .group = CLI_TALK,
     .summary = "delete topics with all their records",
     .arguments = "TOPIC... [-b HOST:PORT]",
     .about = "If one of them does not exist, none is deleted.",
@@ -406,6 +406,7 @@ const struct cli_command command_topic_delete = {
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,
     .run = run_delete,
+    .examples = "dohle topic delete orders",
 };
 
 static const struct cli_option alter_options[] = {
@@ -423,11 +424,14 @@ static const struct cli_option alter_options[] = {
 extern const struct cli_command command_topic_alter;
 const struct cli_command command_topic_alter = {
     .name = "topic alter",
-    .group = CLI_TALK,
     .summary = "change a topic's configs or add partitions",
     .arguments = "TOPIC [--partitions N] [--config NAME=VALUE]... [--unset NAME]... [-b HOST:PORT]",
     .options = alter_options,
     .words_min = 1,
     .words_max = 1,
     .run = run_alter,
+    .examples = "# Keep records for one day.\n"
+                "dohle topic alter orders --config retention.ms=86400000\n"
+                "# Grow the topic to six partitions.\n"
+                "dohle topic alter orders --partitions 6",
 };

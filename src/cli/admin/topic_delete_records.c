@@ -109,7 +109,6 @@ extern const struct cli_command command_topic_delete_records;
 const struct cli_command command_topic_delete_records = {
     .name = "topic delete-records",
     .destructive = true,
-    .group = CLI_TALK,
     .summary = "delete the oldest records of a topic",
     .arguments =
         "TOPIC --before-offset N|--before-time TIME|--all [--partition N]... [--dry-run] [--yes]",
@@ -120,4 +119,6 @@ const struct cli_command command_topic_delete_records = {
     .words_min = 1,
     .words_max = 1,
     .run = run,
+    .examples = "# Delete the records that are more than a week old.\n"
+                "dohle topic delete-records orders --before-time -7d",
 };

@@ -352,12 +352,14 @@ static const struct cli_option list_options[] = {
 extern const struct cli_command command_topic_list;
 const struct cli_command command_topic_list = {
     .name = "topic list",
-    .group = CLI_TALK,
     .summary = "list topics with their partition counts",
     .arguments = "[--internal] [-b HOST:PORT] [--json]",
     .about = "--json prints one line per topic.",
     .options = list_options,
     .run = run_list,
+    .examples = "dohle topic list\n"
+                "# Ask another cluster, with the TLS and SASL settings of a file.\n"
+                "dohle topic list -b prod:9092 --client-config client.properties",
 };
 
 static const struct cli_option describe_options[] = {TALK_OPTIONS, CLI_OPTIONS_END};
@@ -365,7 +367,6 @@ static const struct cli_option describe_options[] = {TALK_OPTIONS, CLI_OPTIONS_E
 extern const struct cli_command command_topic_describe;
 const struct cli_command command_topic_describe = {
     .name = "topic describe",
-    .group = CLI_TALK,
     .summary = "show a topic's partitions, leaders, ISR, offsets and configs",
     .arguments = "TOPIC... [-b HOST:PORT] [--json]",
     .about =
@@ -377,4 +378,5 @@ const struct cli_command command_topic_describe = {
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,
     .run = run_describe,
+    .examples = "dohle topic describe orders",
 };

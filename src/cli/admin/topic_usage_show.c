@@ -101,7 +101,6 @@ static const struct cli_option options[] = {TALK_OPTIONS, CLI_OPTIONS_END};
 extern const struct cli_command command_topic_usage;
 const struct cli_command command_topic_usage = {
     .name = "topic usage",
-    .group = CLI_TALK,
     .summary = "show the size of topics and the groups that read them",
     .arguments = "[TOPIC...] [-b HOST:PORT] [--json]",
     .about =
@@ -111,4 +110,5 @@ const struct cli_command command_topic_usage = {
     .options = options,
     .words_max = CLI_WORDS_MAX,
     .run = run,
+    .examples = "dohle topic usage orders",
 };

@@ -365,11 +365,12 @@ static const struct cli_option list_options[] = {
 extern const struct cli_command command_txn_list;
 const struct cli_command command_txn_list = {
     .name = "txn list",
-    .group = CLI_TALK,
     .summary = "list transactional ids with their state",
     .arguments = "[--state STATE] [--producer-id N] [-b HOST:PORT] [--json]",
     .options = list_options,
     .run = run_list,
+    .examples = "# List the open transactions.\n"
+                "dohle txn list --state Ongoing",
 };
 
 static const struct cli_option describe_options[] = {TALK_OPTIONS, CLI_OPTIONS_END};
@@ -377,13 +378,13 @@ static const struct cli_option describe_options[] = {TALK_OPTIONS, CLI_OPTIONS_E
 extern const struct cli_command command_txn_describe;
 const struct cli_command command_txn_describe = {
     .name = "txn describe",
-    .group = CLI_TALK,
     .summary = "show a transaction's state, age and partitions",
     .arguments = "ID [-b HOST:PORT] [--json]",
     .options = describe_options,
     .words_min = 1,
     .words_max = 1,
     .run = run_describe,
+    .examples = "dohle txn describe payments-1",
 };
 
 static const struct cli_option abort_options[] = {
@@ -398,7 +399,6 @@ extern const struct cli_command command_txn_abort;
 const struct cli_command command_txn_abort = {
     .name = "txn abort",
     .destructive = true,
-    .group = CLI_TALK,
     .summary = "abort an ongoing or hanging transaction",
     .arguments = "ID [-b HOST:PORT] [--json]\n--topic TOPIC --partition N --start-offset N",
     .about =
@@ -407,4 +407,5 @@ const struct cli_command command_txn_abort = {
     .options = abort_options,
     .words_max = 1,
     .run = run_abort,
+    .examples = "dohle txn abort payments-1",
 };

@@ -232,7 +232,6 @@ static const struct cli_option set_options[] = {
 extern const struct cli_command command_user_set;
 const struct cli_command command_user_set = {
     .name = "user set",
-    .group = CLI_TALK,
     .summary = "create a SCRAM user or change a password",
     .arguments = "NAME [--password-file FILE] [-b HOST:PORT] [--json]",
     .about =
@@ -241,23 +240,23 @@ const struct cli_command command_user_set = {
     .words_min = 1,
     .words_max = 1,
     .run = run_set,
+    .examples = "dohle user set alice --password-file password.txt",
 };
 
 extern const struct cli_command command_user_list;
 const struct cli_command command_user_list = {
     .name = "user list",
-    .group = CLI_TALK,
     .summary = "list SCRAM users and their mechanisms",
     .arguments = "[-b HOST:PORT] [--json]",
     .options = list_options,
     .run = run_list,
+    .examples = "dohle user list",
 };
 
 extern const struct cli_command command_user_delete;
 const struct cli_command command_user_delete = {
     .name = "user delete",
     .destructive = true,
-    .group = CLI_TALK,
     .summary = "delete the SCRAM credentials of users",
     .arguments = "NAME... [-b HOST:PORT] [--json]",
     .about =
@@ -266,4 +265,5 @@ const struct cli_command command_user_delete = {
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,
     .run = run_delete,
+    .examples = "dohle user delete alice",
 };

@@ -74,7 +74,7 @@ static void keep_message(struct talk *talk, enum talk_message kind, const char *
 }
 
 /* Returns the number of lines. */
-static uint32_t put_summary(struct out *out, const struct activity *activity)
+static uint32_t put_summary(struct out *out, const struct activity *activity, struct view topic)
 {
     time_t seconds = (time_t)(activity->wall_ms / 1000);
     struct tm local = {0};
@@ -95,7 +95,10 @@ static uint32_t put_summary(struct out *out, const struct activity *activity)
     if (!activity->sees_cluster)
         out_text(out,
                  "Without Describe on the cluster, totals, sizes and other users are hidden.\n");
-    return 1U + (activity->down_count > 0) + (plain > 0) + !activity->sees_cluster;
+    bool unfiltered = topic.size > 0 && !activity->has_topic_clients && activity->clients.count > 0;
+    if (unfiltered)
+        out_text(out, "A broker does not count this topic's clients, so all clients are shown.\n");
+    return 1U + unfiltered + (activity->down_count > 0) + (plain > 0) + !activity->sees_cluster;
 }
 
 static uint32_t screen_lines(void)
@@ -148,7 +151,8 @@ static void print_round(struct top *top, const struct activity *activity)
     }
     /* Clear the screen, and cut long lines instead of wrapping them. */
     if (top->live) out_text(&cli->out, "\033[H\033[J\033[?7l");
-    uint32_t used = top->message_count + (activity == NULL ? 0 : put_summary(&cli->out, activity));
+    uint32_t used =
+        top->message_count + (activity == NULL ? 0 : put_summary(&cli->out, activity, view.topic));
     out_view(&cli->out, out_so_far(&top->messages));
     if (top->live)
         view.lines = screen_lines() - MIN(used, screen_lines());
@@ -180,15 +184,16 @@ static int watch(struct top *top)
 {
     const unsigned parts = ACTIVITY_WITH_GROUPS | ACTIVITY_WITH_SIZES;
     struct talk *talk = &top->talk;
+    struct view topic = view_of_string(cli_value(talk->cli, "topic"));
     bool complete = true;
     int64_t start_ms = clock_now_ms();
-    const struct activity_sample *before = activity_sample(talk, parts);
+    const struct activity_sample *before = activity_sample(talk, parts, topic);
     for (long long printed = 0; top->count == 0 || printed < top->count;) {
         struct activity activity;
         wait_for_round(top, start_ms);
         start_ms = clock_now_ms();
         const struct activity_sample *after =
-            talk_renew(talk) ? activity_sample(talk, parts) : NULL;
+            talk_renew(talk) ? activity_sample(talk, parts, topic) : NULL;
         bool compared =
             before != NULL && after != NULL && activity_compare(talk, before, after, &activity);
         if (!compared && top->count > 0) return CLI_FAILED;
@@ -255,7 +260,10 @@ static const struct cli_option options[] = {
                "N",
                "The most rows of each table (default: what fits the terminal; 10 with --count or "
                "in a pipe; all with --json)."),
-    CLI_OPTION("topic", 't', "TOPIC", "Leave out the other topics and their partitions."),
+    CLI_OPTION("topic",
+               't',
+               "TOPIC",
+               "Show only this topic, and the clients that write to or read from it."),
     TALK_OPTIONS,
     CLI_OPTIONS_END,
 };
@@ -263,16 +271,17 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_top;
 const struct cli_command command_top = {
     .name = "top",
-    .group = CLI_TALK,
     .summary = "watch the load by broker, topic, partition and client",
     .arguments = "[--sort ORDER] [--json] [--count N] [-b HOST:PORT]",
     .about = "Shows bytes, records, requests, CPU and throttling per second, and the groups whose "
              "lag grows. Replication is not included. Without Describe on the cluster, you see "
              "the topics and groups that you may describe, and your own clients.\n\n"
              "Apache Kafka does not count requests for this command. There it shows how the "
-             "offsets and sizes of the logs grow.\n\n"
-             "    dohle top --sort cpu\n"
-             "    dohle top --json --count 1",
+             "offsets and sizes of the logs grow.",
     .options = options,
     .run = run,
+    .examples = "# Watch what uses the most CPU.\n"
+                "dohle top --sort cpu\n"
+                "# Take one sample for a script.\n"
+                "dohle top --json --count 1",
 };

@@ -36,19 +36,31 @@ static struct view scaled(char cell[TABLE_CELL_BYTES], double value, bool bytes)
 #define BYTES(value)  scaled((char[TABLE_CELL_BYTES]){0}, value, true)
 #define NUMBER(value) scaled((char[TABLE_CELL_BYTES]){0}, value, false)
 
-/* One cell for each of the first `count` load_columns. Returns where the names start. */
-static size_t put_cells(struct out *out, const struct view *cells, size_t count, bool narrow)
+enum width { WIDE, WITHOUT_RECORDS, WITHOUT_RECORDS_AND_SIZE };
+
+/* A client has no size, and the longest name. */
+static enum width width_of(enum table table, bool narrow)
 {
-    enum { BYTES_OUT = 1, RECORDS_IN, RECORDS_OUT };
+    if (!narrow) return WIDE;
+    return table == CLIENTS ? WITHOUT_RECORDS_AND_SIZE : WITHOUT_RECORDS;
+}
+
+/* One cell for each of the first `count` load_columns. Returns where the names start. */
+static size_t put_cells(struct out *out, const struct view *cells, size_t count, enum width width)
+{
+    enum { RECORDS_IN = 2, RECORDS_OUT, SIZE = 7 };
     struct table_column columns[ARRAY_SIZE(load_columns)];
     struct view kept[ARRAY_SIZE(load_columns)];
     size_t kept_count = 0;
-    size_t shift =
-        narrow ? load_columns[RECORDS_OUT].position - load_columns[BYTES_OUT].position : 0;
+    size_t shift = 0;
     for (size_t i = 0; i < count; i++) {
-        if (narrow && (i == RECORDS_IN || i == RECORDS_OUT)) continue;
+        if ((width != WIDE && (i == RECORDS_IN || i == RECORDS_OUT)) ||
+            (width == WITHOUT_RECORDS_AND_SIZE && i == SIZE)) {
+            shift += load_columns[i].position - load_columns[i - 1].position;
+            continue;
+        }
         columns[kept_count] = load_columns[i];
-        if (i > RECORDS_OUT) columns[kept_count].position -= shift;
+        columns[kept_count].position -= shift;
         kept[kept_count++] = cells[i];
     }
     table_cells(out, columns, kept, kept_count);
@@ -56,7 +68,7 @@ static size_t put_cells(struct out *out, const struct view *cells, size_t count,
 }
 
 /* Starts a row, which the caller ends. */
-static void put_load(struct out *out, const struct activity_load *load, bool narrow)
+static void put_load(struct out *out, const struct activity_load *load, enum width width)
 {
     const double *per_s = load->rates.per_s;
     double cpu = per_s[ACTIVITY_CPU_US] / 1e4;
@@ -69,10 +81,15 @@ static void put_load(struct out *out, const struct activity_load *load, bool nar
                                  isnan(cpu) ? VIEW("-") : TABLE_CELL("%.1f%%", cpu),
                                  isnan(throttled) ? VIEW("-") : TABLE_CELL("%.0fms/s", throttled),
                                  BYTES((double)load->size_bytes)};
-    out_column(out, put_cells(out, cells, ARRAY_SIZE(cells), narrow));
+    out_column(out, put_cells(out, cells, ARRAY_SIZE(cells), width));
 }
 
 /* ---- rows ------------------------------------------------------------------------------------ */
+
+static const struct activity_users *clients_of(const struct activity *a)
+{
+    return a->has_topic_clients ? &a->topic_clients : &a->clients;
+}
 
 static bool is_shown(const struct top_view *view, struct view topic)
 {
@@ -98,17 +115,17 @@ static void put_row(struct out *out,
 {
     switch (table) {
     case BROKERS:
-        put_load(out, &a->brokers[i].load, narrow);
+        put_load(out, &a->brokers[i].load, width_of(table, narrow));
         out_format(out, "%d", a->brokers[i].id);
         if (!isnan(a->brokers[i].busiest_shard_cpu))
             out_format(out, " (busiest shard %.0f%%)", a->brokers[i].busiest_shard_cpu / 1e4);
         break;
     case TOPICS:
-        put_load(out, &a->topics[i].load, narrow);
+        put_load(out, &a->topics[i].load, width_of(table, narrow));
         out_escaped(out, a->topics[i].topic);
         break;
     case PARTITIONS:
-        put_load(out, &a->partitions[i].load, narrow);
+        put_load(out, &a->partitions[i].load, width_of(table, narrow));
         out_escaped(out, a->partitions[i].topic);
         out_format(out, "-%d", a->partitions[i].partition);
         if (a->partitions[i].leader < 0)
@@ -117,12 +134,12 @@ static void put_row(struct out *out,
             out_format(out, " on %d", a->partitions[i].leader);
         break;
     case CLIENTS:
-        put_load(out, &a->clients[i].load, narrow);
-        out_literal(out, a->clients[i].client_id);
+        put_load(out, &clients_of(a)->items[i].load, width_of(table, narrow));
+        out_literal(out, clients_of(a)->items[i].client_id);
         out_char(out, ' ');
-        out_escaped(out, a->clients[i].user);
+        out_escaped(out, clients_of(a)->items[i].user);
         out_char(out, '@');
-        out_escaped(out, a->clients[i].address);
+        out_escaped(out, clients_of(a)->items[i].address);
         break;
     case GROUPS:
         TABLE_CELLS(out, group_columns, TABLE_CELL("%" PRId64, a->groups.items[i].lag),
@@ -145,7 +162,7 @@ struct layout {
 static struct layout lay_out(const struct activity *a, const struct top_view *view)
 {
     struct layout layout = {
-        .entries = {a->broker_count, a->topic_count, a->partition_count, a->client_count,
+        .entries = {a->broker_count, a->topic_count, a->partition_count, clients_of(a)->count,
                     a->groups.count}
     };
     uint32_t left = view->lines;
@@ -177,7 +194,7 @@ static void put_headings(struct out *out, enum table table, bool narrow)
     if (table == GROUPS)
         table_cells(out, columns, cells, count);
     else
-        (void)put_cells(out, cells, count, narrow);
+        (void)put_cells(out, cells, count, width_of(table, narrow));
 }
 
 void top_view_print(struct out *out, const struct activity *activity, const struct top_view *view)

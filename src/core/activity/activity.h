@@ -2,7 +2,8 @@
  *
  * A DescribeCluster request with the empty tagged field 10006 asks for the report. Apache Kafka and
  * earlier releases of Dohle ignore the field. The response has the same field, whose value is a
- * sequence of rows. Each shard's rows start with one of the kind ACTIVITY_SHARD.
+ * sequence of rows. Each shard's rows start with one of the kind ACTIVITY_SHARD. If the request's
+ * field holds a topic name, the broker also counts and reports that topic's clients.
  *
  *   int8 kind, int16 length of the rest,
  *   varlong serial, varlong number, int8 count of counters, varlong for each counter,
@@ -20,6 +21,8 @@
 /* A broker counts for this long after the last request for its report. */
 #define ACTIVITY_WATCH_MS        90000
 #define ACTIVITY_INTERVAL_MAX_MS 60000 /* Between two requests of one reader. */
+
+#define ACTIVITY_TOPICS_MAX 8U /* Whose clients a broker counts at one time. */
 
 #define ACTIVITY_TEXT_BYTES_MAX 255U
 #define ACTIVITY_ROW_BYTES_MAX  1024U
@@ -46,13 +49,18 @@ struct activity_counts {
  *   TOTAL      0
  *   PARTITION  unique in the shard and period     the index           topic
  *   CLIENT     unique in the shard and period                         user, client id, address
+ *   TOPIC      unique in the shard and period
  *
- * TOTAL is all clients of the shard, with the processor time of its whole event loop. */
+ * TOTAL is all clients of the shard, with the processor time of its whole event loop. TOPIC says
+ * that the shard counts the clients of the requested topic. TOPIC_CLIENT is like CLIENT, with only
+ * the traffic of that topic. */
 enum activity_kind {
     ACTIVITY_SHARD,
     ACTIVITY_TOTAL,
     ACTIVITY_PARTITION,
     ACTIVITY_CLIENT,
+    ACTIVITY_TOPIC,
+    ACTIVITY_TOPIC_CLIENT,
     ACTIVITY_KINDS
 };
 

@@ -60,7 +60,7 @@ struct balance_partition {
     int32_t index;
     const int32_t *current; /* Broker ids, the preferred leader first. */
     int32_t current_count;
-    const int32_t *lagging; /* Those of `current` that are offline or not in the ISR. */
+    const int32_t *lagging; /* Those of `current` that are offline, damaged or not in the ISR. */
     int32_t lagging_count;
     bool offline;            /* It has no leader to copy from. */
     int64_t bytes;           /* Of one replica. */

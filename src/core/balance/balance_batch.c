@@ -52,6 +52,20 @@ static void check_brokers(const struct balance_batch *batch, struct balance_move
     }
 }
 
+/* A replica that is down may be removed, because a loss cannot be accepted while it is assigned. */
+static void check_damage(const struct balance_batch *batch, struct balance_move *move)
+{
+    move->source_damaged = move->missing_bytes > 0 && has(move->damaged, move->leader);
+    if (move->phase == BALANCE_FOREIGN || move->verdict != BALANCE_PROCEED) return;
+    for (int32_t i = 0; i < move->to.count; i++)
+        if (!has(move->damaged, move->to.items[i])) return;
+    for (int32_t i = 0; i < move->from.count; i++) {
+        int32_t id = move->from.items[i];
+        if (!has(move->to, id) && !has(move->offline, id) && balance_batch_host(batch, id) != NULL)
+            move->verdict = BALANCE_DAMAGED;
+    }
+}
+
 /* ---- room ------------------------------------------------------------------------------------ */
 
 static int64_t missing_bytes(const struct balance_move *move, const struct balance_copy *copy)
@@ -176,6 +190,7 @@ void balance_batch_check(struct balance_batch *batch)
         for (int32_t j = 0; j < move->copy_count; j++)
             move->missing_bytes += missing_bytes(move, &move->copies[j]);
         check_brokers(batch, move);
+        check_damage(batch, move);
         count_traffic(batch, move);
     }
     reserve_all(batch, BALANCE_FOREIGN);

@@ -55,6 +55,7 @@ enum balance_verdict {
     BALANCE_CHANGED,   /* Planned, but its replicas are no longer `from`. */
     BALANCE_TAKEN,     /* Somebody else is reassigning the partition. */
     BALANCE_UNLISTED,  /* Started, but neither in progress nor complete. Metadata may lag. */
+    BALANCE_DAMAGED,   /* It would remove a running replica, and leave only damaged ones. */
     BALANCE_DISK_FULL, /* These two concern `full_broker`. */
     BALANCE_OVER_LIMIT,
 };
@@ -70,7 +71,8 @@ struct balance_move {
     /* The partition now. */
     struct balance_ids replicas; /* None: it was deleted. */
     struct balance_ids isr, offline;
-    struct balance_ids target; /* Of its reassignment; none if there is none in progress. */
+    struct balance_ids damaged; /* Replicas that are known to have damaged ranges. */
+    struct balance_ids target;  /* Of its reassignment; none if there is none in progress. */
     int32_t leader;
     int64_t bytes, growth_per_s; /* Of the leader's log. */
 
@@ -80,6 +82,7 @@ struct balance_move {
     int32_t blocker; /* A broker that it needs and that is down, or one of the values above. */
     int32_t lagging; /* A broker that it needs and that is not in the ISR, or BALANCE_NO_BROKER. */
     int64_t missing_bytes; /* Of all its copies. */
+    bool source_damaged;   /* A copy is unfinished, and may have to wait at a damaged range. */
 };
 
 struct balance_batch {

@@ -111,6 +111,20 @@ static void a_partition_that_others_have_changed_is_left_alone(void **state)
     expect(&f, BALANCE_TAKEN, BALANCE_UNLISTED);
 }
 
+static void a_running_replica_is_not_dropped_for_a_damaged_one(void **state)
+{
+    const struct balance_ids leader = {ids + 1, 1}, follower = {ids + 2, 1};
+    struct fixture f;
+    set_up(&f, BALANCE_RUNNING, 9000);
+    f.moves[0].to = f.moves[0].damaged = f.moves[1].damaged = leader;
+    f.moves[0].copy_count = 0;
+    expect(&f, BALANCE_DAMAGED, BALANCE_PROCEED);
+    assert_true(f.moves[1].source_damaged);
+    f.moves[0].offline = f.moves[1].damaged = follower;
+    expect(&f, BALANCE_PROCEED, BALANCE_PROCEED);
+    assert_false(f.moves[1].source_damaged);
+}
+
 static void retention_and_a_new_leader_do_not_distort_the_growth(void **state)
 {
     struct balance_growth growth = {0};
@@ -131,6 +145,7 @@ int main(void)
         cmocka_unit_test(a_running_move_needs_room_for_the_rest_and_for_growth),
         cmocka_unit_test(unknown_room_cancels_nothing_and_a_dead_broker_is_named),
         cmocka_unit_test(a_partition_that_others_have_changed_is_left_alone),
+        cmocka_unit_test(a_running_replica_is_not_dropped_for_a_damaged_one),
         cmocka_unit_test(retention_and_a_new_leader_do_not_distort_the_growth),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,6 +6,7 @@
 #include "core/controller/cluster_assign.h"
 
 #include "core/names.h"
+#include "core/protected_topics.h"
 #include "gen/create_partitions_request.h"
 #include "gen/create_partitions_response.h"
 #include "gen/create_topics_request.h"
@@ -360,19 +361,11 @@ static void deletion_fail(struct deletion *deletion, int16_t error, struct view 
     deletion->out->error_message = message;
 }
 
-/* An entry of dohle.protected.topics that ends in an asterisk is a prefix. */
 static bool is_protected(const struct cluster *cluster, struct view topic)
 {
     struct cluster_config_context context = cluster_configs(cluster);
-    const struct config_def *def = config_find(CONFIG_BROKER, VIEW("dohle.protected.topics"));
-    struct view rest = config_list(cluster_config_value(&context, VIEW_NULL, def).value);
-    for (struct view entry; config_list_next(&rest, &entry);) {
-        bool prefix = entry.size > 0 && entry.data[entry.size - 1] == '*';
-        entry.size -= prefix;
-        if (view_equal(entry, prefix ? view_of(topic.data, MIN(topic.size, entry.size)) : topic))
-            return true;
-    }
-    return false;
+    const struct config_def *def = config_find(CONFIG_BROKER, VIEW(PROTECTED_TOPICS));
+    return protected_topics_include(cluster_config_value(&context, VIEW_NULL, def).value, topic);
 }
 
 static void deletion_run(struct deletion *deletion)

@@ -7,7 +7,6 @@
 
 #define FETCH_TAG     10022U
 #define SET_ASIDE_TAG 10023U
-#define UNSENT_TAG    10024U
 
 /* A source that keeps failing must not block the operator's way out. */
 #define ATTEMPTS_BEFORE_GIVING_UP 4U
@@ -40,18 +39,6 @@ bool heal_fetch_is_tagged(struct view tags)
 {
     struct reader unused;
     return reader_find_tag(tags, FETCH_TAG, &unused);
-}
-
-struct view heal_unsent_tags(void)
-{
-    static const uint8_t tags[] = {UNSENT_TAG % 0x80 + 0x80, UNSENT_TAG / 0x80, 0};
-    return view_of(tags, sizeof(tags));
-}
-
-bool heal_has_unsent(struct view tags)
-{
-    struct reader unused;
-    return reader_find_tag(tags, UNSENT_TAG, &unused);
 }
 
 struct view heal_peer_write(struct arena *arena, struct heal_peer peer)

@@ -7,7 +7,6 @@
  *   DescribeLogDirs request, tag 10023        struct heal_wanted: uuid, int32 partition, int32
  *                                             leader epoch, int64 offset
  *   DescribeLogDirs response, tag 10023       int64 next offset, then batches that are set aside
- *   Fetch response, partition, tag 10024      empty: the leader has records that it has not sent
  *
  * Both requests need ClusterAction. Apache Kafka and earlier releases ignore the fields, and serve
  * the Fetch as a consumer's. Pure. */
@@ -78,10 +77,6 @@ struct heal_found {
     int64_t next; /* Without batches: the next offset that is set aside, or INT64_MAX. */
     struct view batches;
 };
-
-/* For a follower whose response has no records, although its leader's log goes on. A constant. */
-struct view heal_unsent_tags(void);
-bool heal_has_unsent(struct view tags);
 
 /* The writers return `tags` in `arena`, or the null view without memory. The readers return false
  * if the field is missing or invalid. `batches` is a view of `tags`. */

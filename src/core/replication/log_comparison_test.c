@@ -232,10 +232,22 @@ static void test_a_log_that_recovery_has_cut_does_not_replace_a_damaged_witness(
     assert_int_equal(choose(comparison), 3);
 }
 
+static void test_a_longer_log_wins_if_recovery_has_emptied_the_last_leaders(void **state)
+{
+    struct log_peer peer = answered(2, (struct log_position){0, 50, 0}, -1);
+    struct log_comparison comparison = with_peers(&peer, 1);
+    comparison.own = (struct log_position){-1, 39, 39};
+    comparison.own_latest_epoch = -1;
+    assert_int_equal(choose(comparison), LAST_LEADER);
+    comparison.may_lack_tail = true;
+    assert_int_equal(choose(comparison), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_one_peer),
+        cmocka_unit_test(test_a_longer_log_wins_if_recovery_has_emptied_the_last_leaders),
         cmocka_unit_test(test_an_equal_log_wins_if_the_oldest_segments_may_be_missing),
         cmocka_unit_test(test_a_tail_that_the_last_leader_has_overruled_does_not_win),
         cmocka_unit_test(test_the_metadata_on_the_disk_decides_between_diverged_tails),

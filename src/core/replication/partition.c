@@ -88,7 +88,9 @@ static bool members_take(struct partition *p,
         member->in_isr = in_isr;
         member->copying = member->copying && !in_isr;
         member->aside = step_aside_condition(image_directory(state, i)) != DISK_HEALTHY;
-        member->joining = member->joining && !in_isr && !member->aside;
+        /* A replica empties its log once it is recorded as lost, whatever it has fetched. */
+        bool lost = uuid_equal(image_directory(state, i), image_directory_lost);
+        member->joining = member->joining && !in_isr && !member->aside && !lost;
         member->proposed = false;
     }
     mem_put(p->mem, p->members, p->member_count * sizeof(members[0]));
@@ -283,7 +285,8 @@ enum partition_fetched partition_fetched(struct partition *partition,
     if (fetch->repeated && fetch->fetch_offset < member->end) return PARTITION_FETCHED;
     end_move(p, ends->written, fetch->now_ms);
     /* Under continuous load a follower only ever reaches the end that its previous fetch saw. */
-    bool keeps_up = member->last_end >= 0 && fetch->fetch_offset >= member->last_end;
+    bool keeps_up =
+        member->last_end >= 0 && fetch->fetch_offset + fetch->unstored >= member->last_end;
     bool progressed = fetch->fetch_offset > member->end;
     bool moved = fetch->log_start > member->log_start || fetch->fetch_offset < member->end;
     if (keeps_up) member->caught_up_ms = MAX(member->caught_up_ms, member->last_ms);

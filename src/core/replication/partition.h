@@ -94,6 +94,7 @@ struct partition_fetch {
     int32_t replica;
     int64_t epoch;
     int64_t fetch_offset;
+    uint32_t unstored; /* Offsets above it that the replica has received, and is syncing. */
     int64_t log_start; /* Its own, for DeleteRecords. */
     int64_t now_ms;
     const struct image *image; /* Read only for a new epoch, or outside the ISR. */

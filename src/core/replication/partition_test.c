@@ -17,7 +17,7 @@ static struct image_partition *state_of(int32_t replicas,
                                         int32_t leader_epoch,
                                         int32_t partition_epoch)
 {
-    struct image_partition *state = calloc(1, sizeof(*state) + 16 * sizeof(int32_t));
+    struct image_partition *state = calloc(1, sizeof(*state) + 32 * sizeof(int32_t));
     state->leader = 1;
     state->leader_epoch = leader_epoch;
     state->partition_epoch = partition_epoch;
@@ -140,6 +140,23 @@ static void test_followers_count(void **unused)
     set_broker(&rig, 3, 51, false);
     assert_int_equal(partition_fetched(rig.partition, &unregistered, &rig.ends, 1),
                      PARTITION_HW_ROSE);
+    rig_close(&rig);
+}
+
+static void test_lost_replica_joins_only_after_another_fetch(void **unused)
+{
+    struct rig rig;
+    rig_open(&rig, 3, 1, false);
+    assert_int_equal(fetch(&rig, 2, 0, 1100), PARTITION_FETCHED);
+    struct image_partition *state = state_of(3, 1, 3, 8);
+    state->has_directories = true;
+    ((struct uuid *)&state->ids[4])[1] = image_directory_lost;
+    assert_int_equal(partition_follow(rig.partition, state, &rig.ends, 0, 1200),
+                     PARTITION_NEW_MEMBERS);
+    assert_false(partition_propose(rig.partition, rig.image, 1200));
+    assert_int_equal(fetch(&rig, 2, 0, 1300), PARTITION_FETCHED);
+    assert_true(partition_propose(rig.partition, rig.image, 1300));
+    free(state);
     rig_close(&rig);
 }
 
@@ -374,6 +391,7 @@ int main(void)
         cmocka_unit_test(test_proposed_member_counts_unless_refused),
         cmocka_unit_test(test_low_watermark_ignores_fenced_brokers),
         cmocka_unit_test(test_read_replica_is_the_longest_in_the_rack),
+        cmocka_unit_test(test_lost_replica_joins_only_after_another_fetch),
         cmocka_unit_test(test_epoch_checks),
         cmocka_unit_test(test_two_waiting_fetches_of_a_follower_do_not_wake_each_other),
     };

@@ -52,9 +52,9 @@ def watching(address, *options):
             reader.join()
 
 
-def report_rows(connection):
+def report_rows(connection, topic=""):
     """(kind, number, texts, counters) of each row."""
-    request = kmsg.request_bytes("DescribeCluster", 0, {}, client="reader")[:-1] + b"\1" + kmsg.uvarint(TAG) + b"\0"
+    request = kmsg.request_bytes("DescribeCluster", 0, {}, client="reader")[:-1] + b"\1" + kmsg.uvarint(TAG) + kmsg.uvarint(len(topic)) + topic.encode()
     connection.socket.sendall(struct.pack(">i", len(request)) + request)
     response = connection.exactly(struct.unpack(">i", connection.exactly(4))[0])
     data = io.BytesIO(response.partition(b"\1" + kmsg.uvarint(TAG))[2])
@@ -73,6 +73,16 @@ def report(connection):
         if kind > 0:
             sums[{1: "total", 2: (texts[0], number), 3: tuple(texts)}[kind]].update(counters)
     return dict(sums)
+
+
+def topic_clients(connection, topic):
+    """The counters of all shards by client id, or None if the broker does not count the topic's clients."""
+    rows = list(report_rows(connection, topic))
+    sums = collections.defaultdict(collections.Counter)
+    for kind, _, texts, counters in rows:
+        if kind == 5:
+            sums[texts[1]].update(counters)
+    return dict(sums) if sums or any(row[0] == 4 for row in rows) else None
 
 
 @contextlib.contextmanager

@@ -1,0 +1,29 @@
+/* incoming.h - keeps a replica that a reassignment adds within dohle.disk.max.bytes.
+ *
+ * Its log is incoming (log/log_room.h) until it can be elected. Without room it stops fetching, so
+ * it does not join the ISR. Its partial copy is removed if the leader has all those records.
+ *
+ * Thread: the shard's. */
+#pragma once
+
+#include "base/base.h"
+
+struct image_partition;
+struct replica;
+
+/* The partition has changed in the image. */
+void incoming_follow(struct replica *replica, const struct image_partition *state);
+
+enum incoming_step {
+    INCOMING_PROCEED, /* There is room, or the replica is not incoming. */
+    INCOMING_WAIT,
+    INCOMING_REMOVE,
+};
+
+/* For a follower with an open log. INCOMING_REMOVE: fetch at once, because only the response can
+ * show that the logs agree and that the leader has not added the replica to the ISR. */
+MUST_USE enum incoming_step incoming_before_fetch(struct replica *replica);
+
+/* For a response with `bytes` of records, whose high watermark is above the log end offset.
+ * INCOMING_REMOVE: call replica_recopy(). */
+MUST_USE enum incoming_step incoming_before_append(struct replica *replica, uint32_t bytes);
