@@ -23,6 +23,7 @@
 #include "text/frame.h"
 
 #define API_VERSIONS_KEY 18
+#define FIRST_CONNECT_MS 2500
 
 /* ---- where to -------------------------------------------------------------------------------- */
 
@@ -73,7 +74,7 @@ int dial_resolve(const struct dial_host *host, struct dial_addresses *out)
 
     out->count = 0;
     (void)snprintf(port, sizeof(port), "%u", host->port);
-    int code = getaddrinfo(host->name, port, &hints, &found);
+    int code = getaddrinfo(host_port_lookup_name(host->name), port, &hints, &found);
     if (code != 0) return code;
     for (struct addrinfo *at = found; at != NULL && out->count < DIAL_ADDRESSES_MAX;
          at = at->ai_next) {
@@ -114,9 +115,8 @@ bool dial_is_loopback(const struct dial_address *address)
 
 /* ---- the socket ------------------------------------------------------------------------------ */
 
-int dial_connect(const struct dial_address *address, int timeout_ms)
+static int connect_until(const struct dial_address *address, int64_t limit_ms)
 {
-    int64_t limit_ms = clock_now_ms() + timeout_ms;
     int error = 0;
     socklen_t size = sizeof(error);
     int fd = platform_socket(address->at.ss_family, SOCK_STREAM, PLATFORM_NONBLOCKING);
@@ -134,6 +134,18 @@ int dial_connect(const struct dial_address *address, int timeout_ms)
     if (error == 0) return fd;
     close(fd);
     return -error;
+}
+
+/* A load balancer sends each retransmission to the same server, even if that one is gone. A new
+ * socket may reach another. */
+int dial_connect(const struct dial_address *address, int timeout_ms)
+{
+    int64_t limit_ms = clock_now_ms() + timeout_ms;
+    for (int64_t wait_ms = FIRST_CONNECT_MS;; wait_ms = MIN(2 * wait_ms, timeout_ms)) {
+        int64_t until_ms = clock_now_ms() + wait_ms;
+        int fd = connect_until(address, MIN(until_ms, limit_ms));
+        if (fd != -ETIMEDOUT || clock_now_ms() >= limit_ms) return fd;
+    }
 }
 
 int64_t dial_limit_ms(const struct dial *dial)
@@ -189,23 +201,15 @@ static enum dial_result receive_frame(struct dial *dial, struct arena *arena, st
     return result;
 }
 
-/* Send a request in this version and read its answer into `response`. */
-static enum dial_result ask_version(struct dial *dial,
-                                    const struct dial_question *question,
-                                    struct arena *arena,
-                                    void *response)
+static enum dial_result read_version(struct dial *dial,
+                                     const struct dial_question *question,
+                                     struct arena *arena,
+                                     void *response)
 {
     const struct wire_api *api = question->api;
     int16_t version = question->version_max;
-    struct frame_kind kind = frame_kind_of(api->request, version);
-    struct frame_header header = next_header(dial);
-    struct view frame = frame_encode(&kind, &header, question->request, arena);
-
-    if (frame.null) return DIAL_DAMAGED;
-    enum dial_result result = dial_send(dial, frame, dial_limit_ms(dial));
-    if (response == NULL) return result;
-    /* Who closes because of what was sent may still have said something. */
-    if (result == DIAL_OK || result == DIAL_CLOSED) result = receive_frame(dial, arena, &frame);
+    struct view frame;
+    enum dial_result result = receive_frame(dial, arena, &frame);
     if (result != DIAL_OK) return result;
     struct reader in = reader_of(view_of(frame.data + 8, frame.size - 8));
     if (wire_response_header_version(api, version) >= 1) {
@@ -217,6 +221,56 @@ static enum dial_result ask_version(struct dial *dial,
     return fine ? DIAL_OK : DIAL_DAMAGED;
 }
 
+static enum dial_result send_frame(struct dial *dial,
+                                   struct view frame,
+                                   const struct frame_gaps *gaps)
+{
+    int64_t limit_ms = dial_limit_ms(dial);
+    uint32_t at = 0;
+    for (uint32_t i = 0; i < gaps->count; i++) {
+        const struct wire_gap *gap = &gaps->items[i];
+        enum dial_result result = dial_send(dial, view_of(frame.data + at, gap->at - at), limit_ms);
+        if (result == DIAL_OK) result = dial_send(dial, view_of(gap->token, gap->size), limit_ms);
+        if (result != DIAL_OK) return result;
+        at = gap->at;
+    }
+    return dial_send(dial, view_of(frame.data + at, frame.size - at), limit_ms);
+}
+
+/* Send a request in this version and read its answer into `response`. */
+static enum dial_result ask_version(struct dial *dial,
+                                    const struct dial_question *question,
+                                    struct arena *arena,
+                                    void *response)
+{
+    struct frame_kind kind = frame_kind_of(question->api->request, question->version_max);
+    struct frame_header header = next_header(dial);
+    struct frame_gaps gaps;
+    struct view frame = frame_encode_external(&kind, &header, question->request, arena, &gaps);
+
+    if (frame.null) return DIAL_DAMAGED;
+    enum dial_result result = send_frame(dial, frame, &gaps);
+    /* Who closes because of what was sent may still have said something. */
+    if (response == NULL || (result != DIAL_OK && result != DIAL_CLOSED)) return result;
+    return read_version(dial, question, arena, response);
+}
+
+static struct dial_question negotiate(const struct dial *dial, struct dial_question question)
+{
+    question.version_max = MIN(question.version_max, question.api->stable_max);
+    question.version_max = MIN(question.version_max, dial->apis[question.api->key].max);
+    return question;
+}
+
+enum dial_result dial_read_response(struct dial *dial,
+                                    const struct dial_question *question,
+                                    struct arena *arena,
+                                    void *response)
+{
+    struct dial_question at = negotiate(dial, *question);
+    return read_version(dial, &at, arena, response);
+}
+
 enum dial_result dial_ask(struct dial *dial,
                           const struct dial_question *question,
                           struct arena *arena,
@@ -224,10 +278,8 @@ enum dial_result dial_ask(struct dial *dial,
 {
     assert(question->api->key >= 0 && question->api->key < DIAL_APIS_MAX);
     struct dial_range theirs = dial->apis[question->api->key];
-    struct dial_question at = *question;
+    struct dial_question at = negotiate(dial, *question);
 
-    at.version_max = MIN(at.version_max, question->api->stable_max);
-    at.version_max = MIN(at.version_max, theirs.max);
     if (at.version_max < theirs.min || at.version_max < question->api->served_min)
         return DIAL_LACKING;
     enum dial_result result = dial_authenticate(dial);

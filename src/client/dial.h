@@ -148,7 +148,7 @@ MUST_USE enum dial_result dial_versions(struct dial *dial,
 
 /* Send a request in the highest version that both sides know and that is at most `version_max`, and
  * wait for its answer, whose arrays and views are in the arena. With a NULL `response` it only
- * sends, for Produce with acks=0. */
+ * sends, for Produce with acks=0. Records that are `external` are sent without a copy. */
 struct dial_question {
     const struct wire_api *api;
     const void *request; /* The message's struct. */
@@ -158,6 +158,12 @@ MUST_USE enum dial_result dial_ask(struct dial *dial,
                                    const struct dial_question *question,
                                    struct arena *arena,
                                    void *response);
+
+/* Waits for the response to the last request, which dial_ask() has only sent. */
+MUST_USE enum dial_result dial_read_response(struct dial *dial,
+                                             const struct dial_question *question,
+                                             struct arena *arena,
+                                             void *response);
 
 /* What else listens there, by what it says to a ClientHello of TLS or by `first`. */
 enum dial_smell { DIAL_SMELLS_NOT, DIAL_SMELLS_TLS, DIAL_SMELLS_HTTP };

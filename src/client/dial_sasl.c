@@ -61,6 +61,8 @@ static enum dial_result exchange_tokens(struct dial *dial,
                                          2};
         enum dial_result result = dial_ask(dial, &question, &exchange->arena, &response);
         if (result != DIAL_OK) return result;
+        if (view_is(response.error_message, "{\"status\":\"invalid_token\"}"))
+            response.error_message = VIEW("invalid_token; the broker's log says why");
         if (response.error_code != KAFKA_NONE)
             return login_failed(dial, "rejected the SASL login", response.error_message);
         *lifetime_ms = response.session_lifetime_ms;

@@ -117,7 +117,7 @@ static bool validate(struct console_call *call, const char *method, struct view 
         (void)snprintf(named, sizeof(named), "%.*s", (int)authority.size,
                        (const char *)authority.data);
     const char *host = authority.null ? header(call, "Host") : named;
-    const char *origin = header(call, "Origin");
+    const char *origin = request->origin;
     const char *scheme = tls ? "https://" : "http://";
     if (!tls && (request->remote || !is_local_host(host)))
         return console_fail(
@@ -147,6 +147,7 @@ struct console_call *app_begin(const struct console_endpoint *endpoint,
     *request = (struct console_request){.console = call->http->console,
                                         .path = target.path,
                                         .authorization = header(call, "Authorization"),
+                                        .origin = header(call, "Origin"),
                                         .status = 200,
                                         .type = "application/json"};
     memory_init(&request->mem, APP_MEMORY_BYTES);

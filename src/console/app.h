@@ -11,6 +11,7 @@ struct console_request {
     struct console *console;
     const char *path;          /* Not decoded. */
     const char *authorization; /* The header, or "". */
+    const char *origin;        /* The same. */
     char peer[48];             /* Numeric. */
     bool remote;               /* The peer is not a loopback address. */
     struct mem mem;            /* Bounds this request's memory. */

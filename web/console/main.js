@@ -15,11 +15,31 @@ const routes = new Map(Object.entries({ "": overview, load, brokers, broker, top
 const MECHANISMS = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"];
 const html = document.documentElement;
 
-/** @param {Page} page @param {string} enabled The listener's mechanisms, if this node knows them. */
-function login(page, enabled) {
+async function beginSignOn() {
+  const { url, ticket } = await call("sso-begin");
+  sessionStorage.setItem("sso", JSON.stringify({ ticket, hash: location.hash, state: new URL(url).searchParams.get("state") }));
+  location.assign(url);
+}
+
+/** Completes the login if the identity provider has sent the browser back. */
+async function finishSignOn() {
+  const { state, code, iss, error, error_description: description } = Object.fromEntries(new URLSearchParams(location.search));
+  if (!state) return;
+  const begun = JSON.parse(sessionStorage.getItem("sso") ?? "{}");
+  sessionStorage.removeItem("sso");
+  history.replaceState(null, "", `/${begun.hash ?? ""}`);
+  // Without the state, any link could put its own text on this page.
+  if (error && state === begun.state) throw new Error(`The identity provider refused the login: ${description ?? error}`);
+  localStorage.setItem("authorization", (await call("sso-finish", { ticket: begun.ticket, state, code, iss })).authorization);
+}
+
+/** @param {Page} page @param {string} enabled The listener's mechanisms, if this node knows them. @param {boolean} sso */
+function login(page, enabled, sso) {
   const offered = enabled ? enabled.split(",").map((name) => name.trim()).filter((name) => MECHANISMS.includes(name)) : MECHANISMS;
   heading(page, "Log in");
-  if (!offered.length) throw new Error(`The console logs in with SCRAM or PLAIN, but the listener offers only ${enabled}.`);
+  if (sso) page.root.append(h("div", "login", card("Use your company account", form([], "Single sign-on", beginSignOn))));
+  if (sso && !offered.length) return;
+  if (!offered.length) throw new Error(`The console logs in with SCRAM or PLAIN, but the listener offers only ${enabled}. For OAUTHBEARER, set dohle.console.oidc.client.id.`);
   page.root.append(h("div", "login", card("Use your Kafka credentials", form([
     field("User", "user", { required: true, autocomplete: "username" }),
     field("Password", "password", { required: true, type: "password", autocomplete: "current-password" }),
@@ -59,7 +79,7 @@ async function render() {
       button("Refresh", refresh), button("Light or dark", switchTheme), status.user && button("Log out", logout));
     const route = routes.get(path);
     if (!route) throw new Error("There is no such page.");
-    await (status.login && !status.user ? login(page, status.mechanisms) : route(page));
+    await (status.login && !status.user ? login(page, status.mechanisms, status.sso) : route(page));
   } catch (error) {
     root.append(notice(error), button("Try again", refresh));
   }
@@ -79,4 +99,6 @@ addEventListener("keydown", (event) => {
   filter.focus();
 });
 html.dataset.theme = localStorage.getItem("theme") ?? "";
+const failure = await finishSignOn().catch(notice);
 await render();
+if (failure) document.querySelector("main")?.append(failure);

@@ -194,6 +194,7 @@ static struct inbound *begin(struct request *request, struct authentication *aut
     assert(in->listener != NULL && in->listener->profile != NULL && auth->session == NULL);
     in->again = auth->state == AUTHENTICATION_READY;
     in->session.stepped = stepped;
+    in->session.job.listener = request->listener;
     in->session.exchange.profile = in->listener->profile;
     in->session.exchange.context = node;
     shard_timer_init(&in->delay, delay_over);

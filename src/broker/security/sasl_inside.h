@@ -26,7 +26,9 @@ struct sasl_listener *sasl_node_listener(const struct process *process, struct v
 
 struct sasl_session {
     struct sasl_exchange exchange;
-    void (*stepped)(struct sasl_session *session, enum sasl_status status); /* Never SASL_MOVE. */
+    /* Never with SASL_MOVE or SASL_WAIT. */
+    void (*stepped)(struct sasl_session *session, enum sasl_status status);
+    struct shard_timer poll; /* Set during SASL_WAIT. */
     struct authentication_job job;
     struct view token;
     enum sasl_status status;

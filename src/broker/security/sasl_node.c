@@ -6,6 +6,8 @@
 #include "broker/security/sasl_inside.h"
 #include "core/config.h"
 
+#define FIRST_TOKEN_WAIT_MS 2000 /* A node also starts without its token. */
+
 struct sasl_listener *sasl_node_listener(const struct process *process, struct view name)
 {
     struct sasl_listener *listener = process->sasl;
@@ -160,6 +162,16 @@ static bool has_dynamic_sasl(const struct node *node)
     return false;
 }
 
+static void warn_if_unencrypted(const struct node *node,
+                                const struct node_listener *in,
+                                const struct sasl_profile *profile)
+{
+    if (in->protocol == LISTENER_SASL_PLAINTEXT &&
+        (profile->enabled[SASL_PLAIN] || profile->enabled[SASL_OAUTHBEARER]))
+        say(node->say, SAY_WARN, SAY_IN_CONFIG,
+            "listener %s receives passwords or bearer tokens unencrypted; use SASL_SSL", in->name);
+}
+
 static int add_listener(struct node *first, const struct node_listener *in, bool listens)
 {
     struct sasl_listener *out = mem_get(first->mem, sizeof(*out));
@@ -171,15 +183,15 @@ static int add_listener(struct node *first, const struct node_listener *in, bool
     const char *error = configure(&source, out, in, listens);
     if (error == NULL && listens && !sasl_profile_start(out->profile))
         error = "could not start the thread that refreshes the JWKS";
+    if (error == NULL && out->login != NULL &&
+        !sasl_login_start(out->login, first->say, source.prefetch ? FIRST_TOKEN_WAIT_MS : 0))
+        error = "could not start the thread that requests tokens";
     if (error != NULL) {
         say(first->say, SAY_ERROR, SAY_IN_CONFIG, "listener %s: %s", in->name, error);
         listener_free(out);
         return -EINVAL;
     }
-    if (listens && in->protocol == LISTENER_SASL_PLAINTEXT &&
-        (out->profile->enabled[SASL_PLAIN] || out->profile->enabled[SASL_OAUTHBEARER]))
-        say(first->say, SAY_WARN, SAY_IN_CONFIG,
-            "listener %s receives passwords or bearer tokens unencrypted; use SASL_SSL", in->name);
+    if (listens) warn_if_unencrypted(first, in, out->profile);
     out->next = first->process->sasl;
     first->process->sasl = out;
     return 0;

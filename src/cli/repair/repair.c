@@ -158,6 +158,7 @@ static int run_repair(struct cli *cli)
         return CLI_USAGE;
     for (int i = 0; choice_options[i] != NULL; i++)
         if (cli_has(cli, choice_options[i])) run.choice = (enum repair_choice)(i + 1);
+    if (run.choice != CHOICE_LIST) run.option = choice_options[run.choice - 1];
     bool stopped = cli_has(cli, "data") || cli_has(cli, "node-config");
     const char *conflict = place_conflict_of(&run, stopped) ?: selection_conflict_of(&run, stopped);
     if (conflict != NULL) return cli_fail(cli, CLI_USAGE, "%s", conflict);
@@ -216,8 +217,7 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_repair;
 const struct cli_command command_repair = {
     .name = "repair",
-    .group = CLI_CHECK,
-    .summary = "list the problems of a cluster or a stopped node, and repair them",
+    .summary = "list and repair problems of a cluster or a stopped node",
     .arguments = "[TOPIC [PARTITION]] [--broker ID] [--all] [CHOICE] [-b HOST:PORT]\n"
                  "--node-config FILE | --data DIR [CHOICE]",
     .about =
@@ -228,12 +228,15 @@ const struct cli_command command_repair = {
         "It changes nothing unless you give a choice, which is one of the first ten options. A choice "
         "can be repeated.\n\n"
         "Each problem has a name, which `dohle help NAME` explains. Old records are read only "
-        "with --scrub.\n\n"
-        "    dohle repair\n"
-        "    dohle repair --node-config /etc/dohle/server.properties\n"
-        "    dohle repair orders 0 --accept-loss",
+        "with --scrub.",
     .options = options,
     .words_max = 2,
     .run = run_repair,
     .destructive = true,
+    .examples = "# List a running cluster's problems, and the commands that repair them.\n"
+                "dohle repair\n"
+                "# Bring an offline partition back, although records may be lost.\n"
+                "dohle repair orders 0 --accept-loss\n"
+                "# Find out why a node does not start.\n"
+                "dohle repair --node-config server.properties",
 };

@@ -24,11 +24,12 @@ enum repair_choice {
 struct repair_run {
     struct cli *cli;
     enum repair_choice choice;
-    struct view topic; /* Null: all. */
-    int32_t partition; /* -1: all. */
-    int32_t broker;    /* -1: all. */
-    const char *name;  /* Of set-aside records; NULL: all. */
-    char where[1100];  /* The options that name the cluster or the node, for printed commands. */
+    const char *option; /* The name of its option; NULL for CHOICE_LIST. */
+    struct view topic;  /* Null: all. */
+    int32_t partition;  /* -1: all. */
+    int32_t broker;     /* -1: all. */
+    const char *name;   /* Of set-aside records; NULL: all. */
+    char where[1100];   /* The options that name the cluster or the node, for printed commands. */
 
     /* findings.c */
     struct json_writer json;
@@ -128,6 +129,10 @@ struct repair_directories {
 /* List the selected partitions that are in several of them, or carry out CHOICE_KEEP_COPY. A
  * failure is printed, and sets run->failed. */
 void repair_duplicates(struct repair_run *run, const struct repair_directories *node);
+
+/* repair_audit.c: append the choice and its outcome to the audit file of the first formatted
+ * directory that takes it. If none does, the line goes to standard error. */
+void repair_audit(const struct repair_run *run, const struct repair_directories *node);
 
 /* repair_reports.c: list the selected problems that the brokers and the quorum report, unless a
  * finding has had their name. False: no memory. */

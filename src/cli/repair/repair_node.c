@@ -477,6 +477,9 @@ static int visit_node(struct node_run *node)
         for (uint32_t i = 0; i < node->count; i++)
             visit_directory(node, i);
         code = findings_end(run);
+        if (run->choice != CHOICE_LIST && (code != CLI_OK || run->done_count > 0))
+            repair_audit(run,
+                         &(struct repair_directories){node->io, node->directories, node->count});
     }
     unlock_all(node);
     if (run->choice == CHOICE_ACCEPT_LOSS && run->done_count == 0 && code == CLI_OK)

@@ -19,6 +19,8 @@ static const struct handler {
 } handlers[] = {
     {"status",          web_status,           true },
     {"login",           web_login,            true },
+    {"sso-begin",       web_sso_begin,        true },
+    {"sso-finish",      web_sso_finish,       true },
     {"logout",          web_logout,           true },
     {"kafka",           web_kafka,            false},
     {"task",            web_task,             false},
@@ -151,7 +153,7 @@ bool web_configure(struct settings *settings, struct console_options *options)
     }
     *web = (struct web){.settings = settings, .lock = PTHREAD_MUTEX_INITIALIZER};
     options->app = (struct console_app){web_file, post, web};
-    if (!web_schemas_configure(web)) return false;
+    if (!web_schemas_configure(web) || !web_sso_configure(web)) return false;
     struct view address = settings_value(settings, "dohle.console.https.listener");
     if (address.size == 0) return true;
     options->tls_address = (const char *)address.data;
@@ -163,6 +165,6 @@ void web_free(struct web *web)
     if (web == NULL) return;
     tls_context_release(web->tls);
     serde_free(web->serde);
-    free(web->sessions);
+    web_sessions_free(web);
     free(web);
 }

@@ -9,18 +9,24 @@
 
 #include "client/dial.h"
 #include "console/web/web.h"
-#include "security/sasl/sasl.h"
+#include "security/sasl/oidc.h"
 
 #define WEB_SESSIONS_MAX 256
 #define WEB_ANY_BROKER   (-1)
+/* Logins, and again renewals, that may wait for the identity provider. Leaves threads for others.
+ */
+#define WEB_PROVIDER_CALLS_MAX 3
 
 struct web {
     struct settings *settings;
     struct serde *serde;     /* For an external schema registry, and the libraries of all others. */
     _Atomic int task_count;  /* In progress. */
     _Atomic int login_count; /* In progress. */
-    pthread_mutex_t lock;    /* For the rest, which is created on first use. */
+    struct oidc_client sso;  /* Without its profile. An empty id: single sign-on is off. */
+    _Atomic int sso_login_count;  /* In progress. */
+    pthread_mutex_t lock;         /* For the rest, which is created on first use. */
     struct web_session *sessions; /* WEB_SESSIONS_MAX of them. */
+    int renewal_count;            /* Of sessions' tokens, in progress. */
     struct tls_context *tls;
 };
 
@@ -31,6 +37,8 @@ struct web_route {
     uint32_t shard_count;
     char listener[NODE_NAME_BYTES];
     bool tls, sasl;
+    const struct sasl_profile *profile; /* Of that listener on this node, or NULL. */
+    const struct api *apis;             /* By key. */
     struct dial_host address;
     char name[256]; /* In the broker's certificate. */
 };
@@ -64,7 +72,14 @@ struct view web_listener_setting(struct settings *settings, const char *listener
 /* Sets `route`. */
 MUST_USE bool web_route(struct web_call *call, int32_t broker_id);
 
-/* Sets `login` from the session that the Authorization header names. */
+/* Sets `sso`. False: an error was logged. */
+MUST_USE bool web_sso_configure(struct web *web);
+
+/* Creates a session with a copy of the tokens, and responds as a login does. */
+MUST_USE bool web_session_open(struct web_call *call, const struct oidc_tokens *tokens);
+void web_sessions_free(struct web *web);
+
+/* Sets `login` from the session that the Authorization header names. Renews a token that is due. */
 MUST_USE bool web_session_resume(struct web_call *call);
 
 /* Connects to the route's broker as the user, and closes the call's previous connection. */
@@ -88,6 +103,8 @@ MUST_USE void *web_read_request(struct web_call *call,
 /* The handlers; see the README. */
 bool web_status(struct web_call *call);
 bool web_login(struct web_call *call);
+bool web_sso_begin(struct web_call *call);
+bool web_sso_finish(struct web_call *call);
 bool web_logout(struct web_call *call);
 bool web_kafka(struct web_call *call);
 bool web_fetch(struct web_call *call);

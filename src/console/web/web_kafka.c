@@ -2,6 +2,8 @@
 #include <errno.h>
 #include <netdb.h>
 
+#include "broker/api.h"
+#include "broker/audit/audit_line.h"
 #include "console/web/web_call.h"
 #include "core/config.h"
 #include "gen/api_versions_response.h"
@@ -116,6 +118,21 @@ void *web_read_request(struct web_call *call, const struct wire_message *message
     return request != NULL && web_route(call, web_number(call->input, "broker")) ? request : NULL;
 }
 
+/* The broker's line in the audit trail has this node's address, so this one adds the browser's. */
+static void audit_browser(const struct web_call *call, const struct wire_api *api)
+{
+    struct audit_line line = {0};
+    struct principal user = {.type = PRINCIPAL_USER,
+                             .name = call->route.sasl ? call->login.username : PRINCIPAL_ANONYMOUS,
+                             .token_authenticated = call->login.delegation_token};
+    if (call->route.apis[api->key].audit == NULL) return;
+    (void)snprintf(user.host, sizeof(user.host), "%.*s", (int)sizeof(user.host) - 1,
+                   call->http->peer);
+    audit_line_origin(&line, &user);
+    say(call->web->settings->say, SAY_INFO, SAY_IN_AUDIT, "%s console-request=%s broker=%d",
+        line.text, api->name, call->route.broker_id);
+}
+
 bool web_kafka(struct web_call *call)
 {
     struct view name = web_text(call->input, "api");
@@ -128,8 +145,9 @@ bool web_kafka(struct web_call *call)
         version < api->served_min || version > api->stable_max)
         return console_fail(call->http, 400, "the console does not send this API or version");
     void *request = web_read_request(call, api->request, (int16_t)version);
-    void *response =
-        request == NULL ? NULL : web_exchange(call, api->request, (int16_t)version, request);
+    if (request == NULL) return false;
+    audit_browser(call, api);
+    void *response = web_exchange(call, api->request, (int16_t)version, request);
     if (response == NULL) return false;
     struct frame_kind kind = frame_kind_of(api->response, (int16_t)version);
     struct view frame = frame_encode(&kind, &(struct frame_header){0}, response, &call->arena);

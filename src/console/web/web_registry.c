@@ -66,7 +66,8 @@ static const char *check_identity(struct web_call *call, const struct built_in *
         return "the schema registry needs a login, and the console has none; set dohle.console.listener.name to a SASL listener";
     if (!has_sasl(security) && call->route.sasl && found->has_acls)
         return "the schema registry has no login, so it would apply the ACLs of ANONYMOUS instead of yours; set dohle.registry.security.listener.name to a SASL listener";
-    if (has_sasl(security) && sasl_contains(call->login.username, ":"))
+    if (has_sasl(security) && call->login.mechanism != SASL_OAUTHBEARER &&
+        sasl_contains(call->login.username, ":"))
         return "the schema registry cannot take a user name with a colon; log in with a delegation token";
     return NULL;
 }
@@ -185,7 +186,11 @@ static const char *open_built_in(struct web_call *call,
     if (problem == NULL && listener_uses_tls(security->protocol))
         problem = set_trust(call, security->name, &registry->trust);
     if (problem == NULL) problem = load_curl(call, &(struct endpoint){0});
-    if (problem == NULL && has_sasl(security))
+    if (problem != NULL || !has_sasl(security))
+        return call->arena.failed ? "out of memory" : problem;
+    if (call->login.mechanism == SASL_OAUTHBEARER)
+        registry->token = call->login.password;
+    else
         registry->login = sasl_format(&call->arena, "%.*s:%.*s", SASL_ARG(call->login.username),
                                       SASL_ARG(call->login.password));
     return call->arena.failed ? "out of memory" : problem;
@@ -225,6 +230,7 @@ const char *web_registry_property(void *context, const char *name)
     assert(registry->kind == WEB_REGISTRY_BUILT_IN);
     if (strcmp(name, "url") == 0) return sasl_string(registry->urls);
     if (strcmp(name, "basic.auth.user.info") == 0) return sasl_string(registry->login);
+    if (strcmp(name, "bearer.auth.token") == 0) return sasl_string(registry->token);
     for (enum tls_setting i = 0; i < TLS_RELOADABLE_COUNT; i++)
         if (strcmp(name, tls_setting_name(i)) == 0) return sasl_string(registry->trust.values[i]);
     return NULL;

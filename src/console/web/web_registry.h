@@ -19,9 +19,9 @@ enum web_registry_kind {
 /* The strings live as long as the call. */
 struct web_registry {
     enum web_registry_kind kind;
-    const char *refusal;       /* WEB_REGISTRY_REFUSED: the reason and the cure. */
-    struct settings *settings; /* WEB_REGISTRY_EXTERNAL. */
-    struct view urls, login;   /* WEB_REGISTRY_BUILT_IN, as is `trust`. */
+    const char *refusal;            /* WEB_REGISTRY_REFUSED: the reason and the cure. */
+    struct settings *settings;      /* WEB_REGISTRY_EXTERNAL. */
+    struct view urls, login, token; /* WEB_REGISTRY_BUILT_IN, as is `trust`. */
     struct tls_settings trust;
 };
 

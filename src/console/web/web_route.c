@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "broker/security/authorizer.h"
+#include "broker/security/sasl_node.h"
 #include "console/web/web_call.h"
 #include "core/metadata/image.h"
 #include "net/listener.h"
@@ -87,6 +88,8 @@ static const char *find(const struct node *node, struct web_call *call, int32_t 
         .shard_count = node->process->shard_count,
         .tls = protocol == LISTENER_SSL || protocol == LISTENER_SASL_SSL,
         .sasl = protocol == LISTENER_SASL_PLAINTEXT || protocol == LISTENER_SASL_SSL,
+        .profile = sasl_node_profile(node->process, endpoint->name),
+        .apis = node->process->apis,
         .address.port = endpoint->port,
     };
     (void)snprintf(route->listener, sizeof(route->listener), "%.*s", (int)endpoint->name.size,

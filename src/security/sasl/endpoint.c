@@ -242,7 +242,11 @@ const char *endpoint_read(const struct endpoint *endpoint, struct arena *arena, 
     out_init(&response.body, arena->mem);
     CURLcode code = perform(endpoint, curl, &response);
     (void)lib->curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    curl_off_t pause_seconds = 0;
+    (void)lib->curl_easy_getinfo(curl, CURLINFO_RETRY_AFTER, &pause_seconds);
     lib->curl_easy_cleanup(curl);
+    if (endpoint->retry_after_ms != NULL)
+        *endpoint->retry_after_ms = 1000 * MIN(MAX(pause_seconds, 0), INT32_MAX);
     if (endpoint->status != NULL) *endpoint->status = status;
     if (endpoint->untrusted != NULL) *endpoint->untrusted = code == CURLE_PEER_FAILED_VERIFICATION;
     *body = sasl_copy(arena, out_so_far(&response.body));

@@ -21,6 +21,7 @@ struct endpoint {
     bool direct; /* No proxy of the environment is used, and no redirect is followed. */
     const atomic_bool *cancelled; /* Ends a request within a second; may be NULL. */
     long *status;                 /* Receives the HTTP status, or 0 without one; may be NULL. */
+    int64_t *retry_after_ms;      /* Receives the header Retry-After, or 0; may be NULL. */
     bool *untrusted; /* Receives whether the server's certificate was rejected; may be NULL. */
     const void *curl;
 };
@@ -41,3 +42,10 @@ MUST_USE bool endpoint_copy_stores(struct endpoint *endpoint,
 
 /* Blocks. `body` is also set with an HTTP error status. */
 const char *endpoint_read(const struct endpoint *endpoint, struct arena *arena, struct view *body);
+
+/* Whether a request that has failed with this HTTP status may succeed if it is repeated. Without an
+ * error status, the connection has failed, or something other than the service has responded. */
+static inline bool endpoint_status_is_temporary(long status)
+{
+    return status < 300 || status >= 500 || status == 408 || status == 429;
+}

@@ -1,15 +1,16 @@
 /* jwks.c - the JSON Web Key Set of a listener, and signature verification with cjose.
  *
- * A file is read at every login. A URL is downloaded in the background, and before a login that
- * names an unknown key. While the endpoint fails, the old keys stay in use. */
+ * A file is read at every login. A URL is downloaded by a refresher: periodically, and when a
+ * login names an unknown key. While the endpoint fails, the old keys stay in use. */
 #include <cjose/cjose.h>
 #include <pthread.h>
-#include <stdlib.h>
 
 #include "security/sasl/oauth.h"
+#include "sys/clock.h"
 #include "sys/library.h"
 
 #define SETTING            "sasl.oauthbearer.jwks.endpoint.url"
+#define PREFETCH_ATTEMPTS  4u
 #define KEYS_MAX           256u
 #define UNKNOWN_KEY_GAP_MS 10000 /* Between downloads that clients can cause. */
 
@@ -38,18 +39,20 @@ struct jwks {
     struct mem *mem;
     const struct say *say;
     const char *audited_listener; /* NULL unless differences from Kafka are errors. */
-    int64_t refresh_ms, backoff_min_ms, backoff_max_ms;
+    int64_t refresh_ms;
     struct refresher refresher;
-    int64_t backoff_ms; /* The refresher's; 0 unless its last download failed. */
 
     pthread_mutex_t reading; /* Held while the endpoint is read; taken before `lock`. */
-    uint8_t digest[32];      /* Of the text of `set`. */
-    bool warned;
+    long status;             /* Of the last HTTP response, or 0. */
+    bool untrusted;
+    uint8_t digest[32]; /* Of the text of `set`. */
+    bool warned;        /* The last attempt has failed. */
 
     pthread_mutex_t lock; /* For the rest. */
     struct key_set set;
-    bool requested; /* A login waits for a download. */
-    int64_t unknown_key_wall_ms;
+    enum refresh_outcome outcome;    /* Of the last download. */
+    struct refresh_ticket requested; /* The last download that a login has caused, */
+    int64_t next_request_ms;         /* and when another may. */
 };
 
 static void release_keys(const struct jwks *jwks, const struct key_set *set)
@@ -133,6 +136,21 @@ static bool refresh(struct jwks *jwks)
     return !jwks->warned;
 }
 
+static struct refresh_result download(void *context)
+{
+    struct jwks *jwks = context;
+    struct refresh_result result = {REFRESH_SUCCEEDED, jwks->refresh_ms};
+    (void)pthread_mutex_lock(&jwks->reading);
+    if (!refresh(jwks)) result = (struct refresh_result){REFRESH_UNAVAILABLE, 0};
+    bool refused = jwks->untrusted || !endpoint_status_is_temporary(jwks->status);
+    (void)pthread_mutex_unlock(&jwks->reading);
+    if (refused) result.outcome = REFRESH_REFUSED;
+    (void)pthread_mutex_lock(&jwks->lock);
+    jwks->outcome = result.outcome;
+    (void)pthread_mutex_unlock(&jwks->lock);
+    return result;
+}
+
 struct jwks *jwks_open(struct sasl_settings *settings)
 {
     static const struct library_symbol symbols[] = {FUNCTIONS(LIBRARY_SHARED_SYMBOL)};
@@ -144,11 +162,15 @@ struct jwks *jwks_open(struct sasl_settings *settings)
     jwks->say = settings->say;
     jwks->audited_listener = settings->as_kafka ? settings->listener : NULL;
     jwks->refresh_ms = sasl_setting_number(settings, "sasl.oauthbearer.jwks.endpoint.refresh.ms");
-    jwks->backoff_min_ms =
-        sasl_setting_number(settings, "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms");
-    jwks->backoff_max_ms =
-        sasl_setting_number(settings, "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms");
+    struct refresher_options options = {
+        download, jwks,
+        sasl_setting_number(settings, "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"),
+        sasl_setting_number(settings, "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms")};
+    refresher_init(&jwks->refresher, &options);
     if (!endpoint_open(settings, SETTING, &jwks->endpoint)) return jwks;
+    jwks->endpoint.cancelled = &jwks->refresher.stopping;
+    jwks->endpoint.status = &jwks->status;
+    jwks->endpoint.untrusted = &jwks->untrusted;
     const char *error = library_load("libcjose.so.0", symbols, ARRAY_SIZE(symbols), &jwks->lib);
     if (error != NULL) {
         (void)sasl_settings_fail(settings, SETTING " needs the package libcjose0: %s", error);
@@ -168,29 +190,33 @@ void jwks_close(struct jwks *jwks)
     release_keys(jwks, &jwks->set);
 }
 
-bool jwks_prefetch(struct jwks *jwks)
+const struct endpoint *jwks_endpoint(const struct jwks *jwks)
 {
-    jwks->refresher.delay_ms = jwks->refresh_ms;
-    return refresh(jwks); /* No other thread has it yet. */
+    return &jwks->endpoint;
 }
 
-static int64_t refresh_in_background(void *context)
+bool jwks_prefetch(struct jwks *jwks)
 {
-    struct jwks *jwks = context;
-    (void)pthread_mutex_lock(&jwks->reading);
-    bool done = refresh(jwks);
-    (void)pthread_mutex_unlock(&jwks->reading);
-    jwks->backoff_ms =
-        done ? 0 : MIN(MAX(2 * jwks->backoff_ms, jwks->backoff_min_ms), jwks->backoff_max_ms);
-    return done ? jwks->refresh_ms : jwks->backoff_ms;
+    if (!jwks->endpoint.path.null) return true; /* jwks_open() has read it. */
+    int64_t deadline_ms = clock_now_ms() + jwks->endpoint.timeout_ms;
+    struct refresh_ticket ticket = refresher_join(&jwks->refresher, 0);
+    if (ticket.refresher == NULL) return false;
+    enum refresh_outcome outcome = REFRESH_UNAVAILABLE;
+    (void)refresher_await(ticket, REFRESH_NEVER_MS);
+    while (outcome == REFRESH_UNAVAILABLE && ticket.attempt <= PREFETCH_ATTEMPTS &&
+           refresher_await(ticket, clock_left_ms(deadline_ms))) {
+        (void)pthread_mutex_lock(&jwks->lock);
+        outcome = jwks->outcome;
+        (void)pthread_mutex_unlock(&jwks->lock);
+        ticket.attempt++;
+    }
+    return outcome == REFRESH_SUCCEEDED;
 }
 
 bool jwks_start(struct jwks *jwks)
 {
-    jwks->refresher.refresh = refresh_in_background;
-    jwks->refresher.context = jwks;
-    jwks->endpoint.cancelled = &jwks->refresher.stopping;
-    return !jwks->endpoint.path.null || refresher_start(&jwks->refresher);
+    bool prefetched = refresher_next(&jwks->refresher).refresher != NULL;
+    return !jwks->endpoint.path.null || prefetched || refresher_schedule(&jwks->refresher, 0);
 }
 
 /* True also if either lacks the member. */
@@ -207,35 +233,23 @@ static bool key_named(json_object *key, const struct jwt *jwt)
            agree(key, jwt, "x5t#S256");
 }
 
-bool jwks_download_due(struct jwks *jwks, const struct jwt *jwt, int64_t wall_ms)
+struct refresh_ticket jwks_download_for(struct jwks *jwks, const struct jwt *jwt)
 {
-    if (!jwks->endpoint.path.null) return false;
+    struct refresh_ticket ticket = {0};
+    if (!jwks->endpoint.path.null) return ticket;
     (void)pthread_mutex_lock(&jwks->lock);
     bool known = false;
     for (uint32_t i = 0; i < jwks->set.count; i++)
         known = known || key_named(jwks->set.keys[i].json, jwt);
-    /* The clock may be set back. */
-    if (!known && llabs(wall_ms - jwks->unknown_key_wall_ms) >= UNKNOWN_KEY_GAP_MS) {
-        jwks->unknown_key_wall_ms = wall_ms;
-        jwks->requested = true;
+    if (!known && clock_now_ms() >= jwks->next_request_ms) {
+        jwks->next_request_ms = clock_now_ms() + UNKNOWN_KEY_GAP_MS;
+        /* A download in progress may have missed the key. */
+        jwks->requested = refresher_next(&jwks->refresher);
+        (void)!refresher_schedule(&jwks->refresher, 0);
     }
-    bool due = !known && jwks->requested;
+    if (!known && !refresher_await(jwks->requested, 0)) ticket = jwks->requested;
     (void)pthread_mutex_unlock(&jwks->lock);
-    return due;
-}
-
-void jwks_download(struct jwks *jwks)
-{
-    (void)pthread_mutex_lock(&jwks->reading);
-    (void)pthread_mutex_lock(&jwks->lock);
-    if (jwks->requested) { /* Else another login has done it meanwhile. */
-        (void)pthread_mutex_unlock(&jwks->lock);
-        (void)refresh(jwks);
-        (void)pthread_mutex_lock(&jwks->lock);
-        jwks->requested = false;
-    }
-    (void)pthread_mutex_unlock(&jwks->lock);
-    (void)pthread_mutex_unlock(&jwks->reading);
+    return ticket;
 }
 
 static bool key_fits(json_object *key, struct view algorithm)

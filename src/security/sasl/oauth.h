@@ -7,7 +7,8 @@
 
 #include "security/sasl/endpoint.h"
 #include "security/sasl/inside.h"
-#include "security/sasl/refresher.h"
+
+#define OAUTH_TOKEN_URL "sasl.oauthbearer.token.endpoint.url"
 
 /* ---- endpoint.c: a file: or http(s): URL ---- */
 
@@ -71,12 +72,12 @@ struct view strimzi_user(const struct jwt_validator *validator,
 
 struct jwks *jwks_open(struct sasl_settings *settings);
 void jwks_close(struct jwks *jwks); /* Accepts NULL. */
+const struct endpoint *jwks_endpoint(const struct jwks *jwks);
 bool jwks_prefetch(struct jwks *jwks);
 bool jwks_start(struct jwks *jwks); /* The background refresh. */
 
-/* Whether this login must call jwks_download(), which blocks on the network, before it verifies. */
-bool jwks_download_due(struct jwks *jwks, const struct jwt *jwt, int64_t wall_ms);
-void jwks_download(struct jwks *jwks);
+/* The download that a login should wait for, because it may bring the token's key; or zeroed. */
+struct refresh_ticket jwks_download_for(struct jwks *jwks, const struct jwt *jwt);
 const char *jwks_verify(struct jwks *jwks, const struct jwt *jwt);
 
 /* ---- jwk.c ---- */
@@ -106,3 +107,4 @@ const char *assertion_create(const struct assertion *config,
 
 struct oauth_login *oauth_login_open(struct sasl_settings *settings);
 void oauth_login_close(struct oauth_login *login);
+bool oauth_login_start(struct oauth_login *login, const struct say *log, int64_t wait_ms);

@@ -24,11 +24,9 @@ static bool validate(struct sasl_exchange *exchange, const struct jwt *jwt)
 {
     const struct jwt_validator *validator = exchange->profile->oauth;
     struct jwks *keys = validator->keys;
-    if (keys != NULL && exchange->thread == SASL_THREAD_BLOCKING) {
-        jwks_download(keys);
-    } else if (keys != NULL && jwks_download_due(keys, jwt, exchange->wall_ms)) {
-        exchange->thread = SASL_THREAD_BLOCKING;
-        return false;
+    if (keys != NULL && exchange->awaited.refresher == NULL) {
+        exchange->awaited = jwks_download_for(keys, jwt);
+        if (exchange->awaited.refresher != NULL) return false;
     }
     exchange->reason = jwt_validate(validator, jwt, exchange);
     return true;
@@ -44,7 +42,7 @@ enum sasl_status oauth_server_step(struct sasl_exchange *exchange, struct view t
     exchange->reason = "the token is not a JWT";
     bool decided = !jwt_parse(&exchange->arena, bearer, &jwt) || validate(exchange, &jwt);
     jwt_release(&jwt);
-    if (!decided) return SASL_MOVE;
+    if (!decided) return SASL_WAIT;
     if (exchange->reason != NULL) {
         if (exchange->message == NULL) exchange->message = "{\"status\":\"invalid_token\"}";
         exchange->output = view_of_string(exchange->message);

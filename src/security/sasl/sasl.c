@@ -2,6 +2,7 @@
 #include "security/sasl/inside.h"
 #include "security/sasl/kerberos.h"
 #include "security/sasl/oauth.h"
+#include "sys/clock.h"
 #include "text/out.h"
 
 /* Unless sasl.server.max.receive.size is set. Active Directory's tickets stay below 48,000. */
@@ -175,6 +176,11 @@ struct sasl_login *sasl_login_open(struct sasl_settings *settings, struct view m
     return sasl_settings_valid(settings) ? login : NULL;
 }
 
+bool sasl_login_start(const struct sasl_login *login, const struct say *log, int64_t wait_ms)
+{
+    return login->oauth == NULL || oauth_login_start(login->oauth, log, wait_ms);
+}
+
 void sasl_login_close(struct sasl_login *login)
 {
     if (login != NULL && login->oauth != NULL) oauth_login_close(login->oauth);
@@ -197,9 +203,12 @@ static enum sasl_status client_step(struct sasl_exchange *exchange, struct view 
     return mechanisms[exchange->mechanism].client(exchange, token);
 }
 
-const char *sasl_login_check(const struct sasl_login *login, struct arena *arena, int64_t wall_ms)
+/* Sets `out` to the client's first message. Returns NULL, or the error. Both are in the arena. */
+static const char *first_message(const struct sasl_login *login,
+                                 struct arena *arena,
+                                 int64_t wall_ms,
+                                 struct view *out)
 {
-    if (login->kerberos != NULL) return kerberos_client_check(login->kerberos, arena);
     struct sasl_exchange exchange = {.mechanism = login->mechanism,
                                      .login = login,
                                      .thread = SASL_THREAD_BLOCKING,
@@ -208,8 +217,27 @@ const char *sasl_login_check(const struct sasl_login *login, struct arena *arena
     const char *error = sasl_step(&exchange, VIEW("")) == SASL_CONTINUE
                             ? NULL
                             : sasl_string(sasl_format(arena, "%s", exchange.reason));
+    *out = sasl_copy(arena, exchange.output);
     sasl_exchange_free(&exchange);
     return error;
+}
+
+const char *sasl_login_check(const struct sasl_login *login, struct arena *arena, int64_t wall_ms)
+{
+    struct view message;
+    return login->kerberos != NULL ? kerberos_client_check(login->kerberos, arena)
+                                   : first_message(login, arena, wall_ms, &message);
+}
+
+const char *sasl_login_token(const struct sasl_login *login, struct arena *arena, struct view *out)
+{
+    assert(login->mechanism == SASL_OAUTHBEARER);
+    struct view message;
+    const char *error = first_message(login, arena, clock_wall_ms(), &message);
+    if (error != NULL) return error;
+    if (!sasl_skip(&message, "n,,\001auth=Bearer ")) return "out of memory";
+    *out = sasl_until(&message, '\001');
+    return sasl_in_range(*out, '!', '~') ? NULL : "the token has an invalid character";
 }
 
 static enum sasl_status server_step(struct sasl_exchange *exchange, struct view token)
@@ -228,13 +256,18 @@ enum sasl_status sasl_step(struct sasl_exchange *exchange, struct view token)
     exchange->output = VIEW_NULL;
     if (exchange->round == ROUNDS_MAX) return sasl_fail(exchange, "too many SASL tokens");
     if (token.size == 0) token = VIEW("");
-    enum sasl_status status =
-        exchange->login != NULL ? client_step(exchange, token) : server_step(exchange, token);
+    sasl_stepper *step = exchange->login != NULL ? client_step : server_step;
+    enum sasl_status status = step(exchange, token);
+    while (status == SASL_WAIT && exchange->thread == SASL_THREAD_BLOCKING) {
+        (void)refresher_await(exchange->awaited, REFRESH_NEVER_MS);
+        exchange->wall_ms = clock_wall_ms();
+        status = step(exchange, token);
+    }
     if (exchange->arena.failed) { /* A comparison may have seen an empty value. */
         exchange->reason = "out of memory";
         return SASL_RETRIABLE;
     }
-    if (status != SASL_MOVE) exchange->round++;
+    if (status != SASL_MOVE && status != SASL_WAIT) exchange->round++;
     return status;
 }
 

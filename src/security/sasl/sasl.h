@@ -7,6 +7,7 @@
 
 #include "base/arena.h"
 #include "security/sasl/jaas.h"
+#include "sys/refresher.h"
 #include "sys/say.h"
 
 /* The values for SCRAM are those of Kafka's records and APIs. */
@@ -84,7 +85,7 @@ struct sasl_login {
     enum sasl_mechanism mechanism;
     struct view username, password;
     bool delegation_token;
-    struct oauth_login *oauth;
+    struct oauth_login *oauth; /* If NULL with OAUTHBEARER, `password` is the token. */
     struct kerberos_config *kerberos;
 };
 
@@ -93,6 +94,15 @@ MUST_USE struct sasl_login *sasl_login_open(struct sasl_settings *settings, stru
 /* Whether the login has credentials; requests an OAUTHBEARER token, which blocks. Returns NULL, or
  * an error that is constant or in the arena. */
 const char *sasl_login_check(const struct sasl_login *login, struct arena *arena, int64_t wall_ms);
+/* The current token of an OAUTHBEARER login, in the arena. Blocks if there is none. Returns as
+ * sasl_login_check(). */
+const char *sasl_login_token(const struct sasl_login *login, struct arena *arena, struct view *out);
+
+/* Requests the OAUTHBEARER token now rather than at the first login, and waits up to `wait_ms` for
+ * the response. Failures go to `log`, which the login borrows. False: there is no thread. */
+MUST_USE bool sasl_login_start(const struct sasl_login *login,
+                               const struct say *log,
+                               int64_t wait_ms);
 void sasl_login_close(struct sasl_login *login); /* Accepts NULL. */
 
 /* ---- one authentication ---------------------------------------------------------------------- */
@@ -106,6 +116,7 @@ enum sasl_status {
     SASL_FAILED,
     SASL_RETRIABLE, /* Disconnect without an error, which clients would take as final. */
     SASL_MOVE,      /* `thread` was raised: repeat the step there with the same token. */
+    SASL_WAIT,      /* Repeat the step once `awaited` has ended. Never in SASL_THREAD_BLOCKING. */
 };
 
 /* Starts zeroed. */
@@ -129,6 +140,7 @@ struct sasl_exchange {
     int64_t expiry_wall_ms; /* Of the credential; 0: none. */
     const char *reason;     /* Of a failure, for the log. Has no secret, but is not escaped. */
     const char *message;    /* Of a failure, for the client; NULL: the generic one. */
+    struct refresh_ticket awaited; /* A request to the identity provider; see SASL_WAIT. */
 
     /* Private. */
     uint32_t round;

@@ -72,6 +72,14 @@ def commit(cluster: Any, group: str, topic: str, offsets: list[int]) -> None:
     wait_for("a commit", lambda: coordinator(cluster, group).request("OffsetCommit", 8, request)["Topics"][0]["Partitions"][0]["ErrorCode"] == 0)
 
 
+def prepare_sign_on(cluster: Any) -> None:
+    """The topics and the ACL that sso.js expects."""
+    describe = {"ResourceType": 2, "ResourceName": "orders", "Principal": "User:alice", "Host": "*", "Operation": 8, "PermissionType": 3}
+    assert cluster.request("CreateAcls", 3, {"Creations": [describe]})["Results"][0]["ErrorCode"] == 0
+    for topic in "orders", "payroll":
+        cluster.create_topic(topic, replicas=1)
+
+
 def install() -> None:
     """Installs Node.js, Chromium and the locked packages, or exits with the status of a skipped suite."""
     for toolchain in ("node", "chromium"):

@@ -1,0 +1,93 @@
+/* audit_groups.c - the audit lines of changes to groups and their offsets. */
+#include "broker/audit/audit_writer.h"
+#include "gen/alter_share_group_offsets_request.h"
+#include "gen/alter_share_group_offsets_response.h"
+#include "gen/delete_groups_request.h"
+#include "gen/delete_groups_response.h"
+#include "gen/delete_share_group_offsets_request.h"
+#include "gen/delete_share_group_offsets_response.h"
+#include "gen/offset_commit_request.h"
+#include "gen/offset_commit_response.h"
+#include "gen/offset_delete_request.h"
+#include "gen/offset_delete_response.h"
+
+/* An administrator commits without being a member. So does a consumer that assigns its partitions
+ * itself, and only the frequency tells the two apart. */
+void audit_offset_commit(struct audit_writer *w, const void *request, const void *response)
+{
+    const struct offset_commit_request *in = request;
+    const struct offset_commit_response *out = response;
+    if (in->generation_id_or_member_epoch >= 0 || audit_count_commit(w, in->group_id)) return;
+    audit_line_field(&w->context, "group", in->group_id);
+    bool by_id = false; /* Then the response's names are not sent, and need not be valid. */
+    audit_foreach (topic, in->topics)
+        by_id |= !uuid_is_zero(topic->topic_id);
+    audit_foreach (topic, out->topics) {
+        struct view name = by_id ? audit_topic_name(w, &topic->topic_id) : topic->name;
+        audit_foreach (result, topic->partitions)
+            audit_result(w, name, result->partition_index, result->error_code);
+    }
+    audit_foreach (topic, in->topics) {
+        struct view name = by_id ? audit_topic_name(w, &topic->topic_id) : topic->name;
+        audit_foreach (partition, topic->partitions)
+            if (audit_partition(w, name, partition->partition_index, "offsets"))
+                audit_line_format(&w->line, ":%lld", (long long)partition->committed_offset);
+    }
+}
+
+void audit_offset_delete(struct audit_writer *w, const void *request, const void *response)
+{
+    const struct offset_delete_request *in = request;
+    const struct offset_delete_response *out = response;
+    w->error = out->error_code;
+    audit_line_field(&w->context, "group", in->group_id);
+    audit_foreach (topic, out->topics)
+        audit_foreach (result, topic->partitions)
+            audit_result(w, topic->name, result->partition_index, result->error_code);
+    audit_foreach (topic, in->topics)
+        audit_foreach (partition, topic->partitions)
+            (void)audit_partition(w, topic->name, partition->partition_index, "partitions");
+}
+
+void audit_delete_groups(struct audit_writer *w, const void *request, const void *response)
+{
+    const struct delete_groups_request *in = request;
+    const struct delete_groups_response *out = response;
+    audit_foreach (result, out->results)
+        audit_result(w, result->group_id, 0, result->error_code);
+    audit_foreach (group, in->groups_names)
+        if (audit_begin(w, audit_outcome(w, *group, 0)))
+            audit_line_field(&w->line, "group", *group);
+}
+
+void audit_alter_share_group_offsets(struct audit_writer *w,
+                                     const void *request,
+                                     const void *response)
+{
+    const struct alter_share_group_offsets_request *in = request;
+    const struct alter_share_group_offsets_response *out = response;
+    w->error = out->error_code;
+    audit_line_field(&w->context, "group", in->group_id);
+    audit_foreach (topic, out->responses)
+        audit_foreach (result, topic->partitions)
+            audit_result(w, topic->topic_name, result->partition_index, result->error_code);
+    audit_foreach (topic, in->topics)
+        audit_foreach (partition, topic->partitions)
+            if (audit_partition(w, topic->topic_name, partition->partition_index, "offsets"))
+                audit_line_format(&w->line, ":%lld", (long long)partition->start_offset);
+}
+
+void audit_delete_share_group_offsets(struct audit_writer *w,
+                                      const void *request,
+                                      const void *response)
+{
+    const struct delete_share_group_offsets_request *in = request;
+    const struct delete_share_group_offsets_response *out = response;
+    w->error = out->error_code;
+    audit_line_field(&w->context, "group", in->group_id);
+    audit_foreach (result, out->responses)
+        audit_result(w, result->topic_name, 0, result->error_code);
+    audit_foreach (topic, in->topics)
+        if (audit_begin(w, audit_outcome(w, topic->topic_name, 0)))
+            audit_line_field(&w->line, "topic", topic->topic_name);
+}

@@ -1,0 +1,153 @@
+/* web_sso.c - single sign-on: the settings, and the two calls around the visit to the provider. */
+#include <openssl/rand.h>
+
+#include "console/web/web_call.h"
+#include "core/config.h"
+#include "http/address.h"
+#include "net/listener.h"
+#include "security/sasl/text.h"
+#include "text/json_writer.h"
+
+#define CLIENT_ID     "dohle.console.oidc.client.id"
+#define CLIENT_SECRET "dohle.console.oidc.client.secret"
+#define REDIRECT_URL  "dohle.console.oidc.redirect.url"
+#define SCOPE         "dohle.console.oidc.scope"
+
+/* ---- settings -------------------------------------------------------------------------------- */
+
+/* The console is at the root of its listener, and without TLS serves only this machine. */
+static bool is_console_url(struct view url)
+{
+    char host[64];
+    bool tls = sasl_skip(&url, "https://");
+    if (!tls && !sasl_skip(&url, "http://")) return false;
+    struct view authority = sasl_until(&url, '/');
+    if (url.null || url.size > 0 || !sasl_in_range(authority, '-', 'z') ||
+        sasl_contains(authority, "@") || sasl_contains(authority, "?"))
+        return false;
+    char end = sasl_skip(&authority, "[") ? ']' : ':';
+    struct view name = sasl_until(&authority, end);
+    (void)snprintf(host, sizeof(host), "%.*s", SASL_ARG(name));
+    return tls || strcmp(host, "localhost") == 0 || http_is_loopback(host);
+}
+
+static bool has_openid(struct view scopes)
+{
+    while (!scopes.null)
+        if (view_is(sasl_until(&scopes, ' '), "openid")) return true;
+    return false;
+}
+
+static bool has_oauth_listener(struct settings *settings)
+{
+    for (uint32_t i = 0; i < settings->listener_count; i++) {
+        const struct node_listener *listener = &settings->listeners[i];
+        bool sasl = listener->protocol == LISTENER_SASL_PLAINTEXT ||
+                    listener->protocol == LISTENER_SASL_SSL;
+        struct view mechanisms = web_setting(settings, listener->name, "sasl.enabled.mechanisms");
+        if (sasl && !listener->controller && config_list_has(mechanisms, VIEW("OAUTHBEARER")))
+            return true;
+    }
+    return false;
+}
+
+static bool refuse_setting(struct settings *settings, const char *name, const char *reason)
+{
+    settings_fault(settings, name, "%s", reason);
+    return false;
+}
+
+bool web_sso_configure(struct web *web)
+{
+    struct settings *settings = web->settings;
+    struct oidc_client *client = &web->sso;
+    *client = (struct oidc_client){.id = settings_value(settings, CLIENT_ID),
+                                   .secret = settings_value(settings, CLIENT_SECRET),
+                                   .scope = settings_value(settings, SCOPE),
+                                   .redirect_url = settings_value(settings, REDIRECT_URL)};
+    if (client->id.size == 0)
+        return (client->secret.size == 0 && client->redirect_url.size == 0 &&
+                settings_given(settings, VIEW(SCOPE)).null) ||
+               refuse_setting(settings, CLIENT_ID,
+                              "the other dohle.console.oidc.* settings need it");
+    if (!is_console_url(client->redirect_url))
+        return refuse_setting(
+            settings, REDIRECT_URL,
+            "must be https://HOST:PORT/ or http://localhost:PORT/, with the final slash");
+    if (!has_openid(client->scope)) return refuse_setting(settings, SCOPE, "must include openid");
+    if (!has_oauth_listener(settings))
+        return refuse_setting(
+            settings, CLIENT_ID,
+            "needs a broker listener on this node with OAUTHBEARER in sasl.enabled.mechanisms");
+    return RAND_bytes(client->key, sizeof(client->key)) == 1 ||
+           refuse_setting(settings, CLIENT_ID, "could not generate a random key");
+}
+
+/* ---- calls ----------------------------------------------------------------------------------- */
+
+static bool find_client(struct web_call *call, struct oidc_client *out)
+{
+    *out = call->web->sso;
+    out->profile = call->route.profile;
+    if (out->id.size == 0)
+        return console_fail(call->http, 400, "single sign-on is off; set " CLIENT_ID);
+    const char *problem = oidc_check_listener(out->profile);
+    return problem == NULL || console_fail(call->http, 500, "%s", problem);
+}
+
+/* A browser leaves the default port out of its origin. */
+static bool is_origin_of(const char *origin, struct view url)
+{
+    if (url.size < strlen(origin) ||
+        !sasl_is_ignoring_case(view_of(url.data, (uint32_t)strlen(origin)), origin))
+        return false;
+    struct view rest = view_of(url.data + strlen(origin), url.size - (uint32_t)strlen(origin));
+    return view_is(rest, "/") || view_is(rest, sasl_skip(&url, "https:") ? ":443/" : ":80/");
+}
+
+/* After true, the call counts as waiting for the provider until end_request(). */
+static bool begin_request(struct web_call *call, struct oidc_client *client)
+{
+    if (!find_client(call, client)) return false;
+    if (!is_origin_of(call->http->origin, client->redirect_url))
+        return console_fail(call->http, 403,
+                            "for single sign-on, open the console at %.*s (" REDIRECT_URL ")",
+                            SASL_ARG(client->redirect_url));
+    if (++call->web->sso_login_count <= WEB_PROVIDER_CALLS_MAX) return true;
+    call->web->sso_login_count--;
+    return console_fail(call->http, 429, "too many logins at once; try again");
+}
+
+static bool end_request(struct web_call *call, struct oidc_result result)
+{
+    call->web->sso_login_count--;
+    if (result.error == NULL) return true;
+    say(call->web->settings->say, SAY_WARN, SAY_IN_CONSOLE, "console login from %s failed: %s",
+        call->http->peer, result.error);
+    return console_fail(call->http, result.outcome == REFRESH_REFUSED ? 403 : 502, "%s",
+                        result.error);
+}
+
+bool web_sso_begin(struct web_call *call)
+{
+    struct oidc_client client;
+    struct view url, ticket;
+    if (!begin_request(call, &client) ||
+        !end_request(call, oidc_begin(&client, &call->arena, &url, &ticket)))
+        return false;
+    JSON_ELEMENT(&(struct json_writer){.out = call->out}, JSON_STRING("url", url),
+                 JSON_STRING("ticket", ticket));
+    return true;
+}
+
+bool web_sso_finish(struct web_call *call)
+{
+    struct oidc_client client;
+    struct oidc_tokens tokens = {0};
+    struct oidc_callback callback = {web_text(call->input, "ticket"),
+                                     web_text(call->input, "state"), web_text(call->input, "code"),
+                                     web_text(call->input, "iss")};
+    return begin_request(call, &client) &&
+           end_request(call, oidc_finish(&client, &callback, &call->arena, &tokens)) &&
+           web_session_open(call, &tokens);
+}

@@ -1,0 +1,109 @@
+/* grant.c - see grant.h. */
+#include "security/sasl/grant.h"
+
+#include <ctype.h>
+
+#include "security/sasl/oauth.h"
+#include "text/out.h"
+
+#define RETRY_AFTER_MAX_MS 60000
+
+struct view grant_encode(struct arena *arena, struct view text)
+{
+    struct out out;
+    out_init(&out, arena->mem);
+    for (uint32_t i = 0; i < text.size; i++) {
+        uint8_t c = text.data[i];
+        out_format(&out, isalnum(c) || c == '-' || c == '.' || c == '_' ? "%c" : "%%%02X", c);
+    }
+    if (out.failed) arena->failed = true;
+    struct view encoded = sasl_copy(arena, out_so_far(&out));
+    out_free(&out);
+    return encoded;
+}
+
+const char *grant_field(struct arena *arena, const char *name, struct view value)
+{
+    if (value.size == 0) return "";
+    return sasl_string(sasl_format(arena, "&%s=%s", name, sasl_string(grant_encode(arena, value))));
+}
+
+struct view grant_authorization(struct arena *arena, struct view id, struct view secret)
+{
+    struct view pair = sasl_format(arena, "%.*s:%.*s", SASL_ARG(id), SASL_ARG(secret));
+    return sasl_format(arena, "Authorization: Basic %s", sasl_string(sasl_base64(arena, pair)));
+}
+
+/* Also if `secret` is the form encoding of what the text has. */
+static bool repeats(struct arena *arena, struct view text, struct view secret)
+{
+    if (secret.size == 0) return false;
+    const char *part = sasl_string(sasl_copy(arena, secret));
+    return sasl_contains(text, part) || sasl_contains(grant_encode(arena, text), part);
+}
+
+static bool repeats_request(struct arena *arena, struct view text, const struct endpoint *endpoint)
+{
+    struct view basic = endpoint->authorization;
+    if (sasl_skip(&basic, "Authorization: Basic ") && repeats(arena, text, basic)) return true;
+    for (struct view rest = endpoint->form; !rest.null;) {
+        struct view value = sasl_until(&rest, '&'), name = sasl_until(&value, '=');
+        if (config_list_has(VIEW("assertion,client_assertion,code,code_verifier,refresh_token"),
+                            name) &&
+            repeats(arena, text, value))
+            return true;
+    }
+    return false;
+}
+
+static const char *with_reason(struct arena *arena, const char *error, struct view reason)
+{
+    char text[200];
+    if (reason.size == 0) return error;
+    return sasl_string(sasl_format(arena, "%s: %s", error, say_bytes(reason, text, sizeof(text))));
+}
+
+static bool is_temporary(long status, struct view code)
+{
+    return endpoint_status_is_temporary(status) || view_is(code, "temporarily_unavailable") ||
+           view_is(code, "server_error");
+}
+
+static struct view member(struct arena *arena, json_object *response, const char *name)
+{
+    return sasl_copy(arena, config_trim(jwt_string(response, name)));
+}
+
+struct grant grant_request(const struct endpoint *endpoint, struct view secret, struct arena *arena)
+{
+    struct grant out = {.outcome = REFRESH_SUCCEEDED};
+    struct endpoint request = *endpoint;
+    struct view body = VIEW_EMPTY;
+    long status = 0;
+    bool untrusted = false;
+    request.status = &status;
+    request.untrusted = &untrusted;
+    request.retry_after_ms = &out.retry_after_ms;
+    if (!arena->failed) out.error = endpoint_read(&request, arena, &body);
+    out.retry_after_ms = MIN(out.retry_after_ms, RETRY_AFTER_MAX_MS);
+    json_object *response = jwt_json(body);
+    out.access_token = member(arena, response, "access_token");
+    out.id_token = member(arena, response, "id_token");
+    out.refresh_token = member(arena, response, "refresh_token");
+    int64_t seconds = json_object_get_int(json_object_object_get(response, "expires_in"));
+    out.lifetime_ms = 1000 * MAX(seconds, 0);
+    if (out.error == NULL && out.access_token.size == 0 && out.id_token.size == 0)
+        out.error = "the response has no access_token or id_token";
+    if (out.error != NULL) {
+        const struct view reasons[] = {member(arena, response, "error"),
+                                       member(arena, response, "error_description")};
+        out.outcome =
+            !untrusted && is_temporary(status, reasons[0]) ? REFRESH_UNAVAILABLE : REFRESH_REFUSED;
+        for (size_t i = 0; i < ARRAY_SIZE(reasons); i++)
+            if (!repeats(arena, reasons[i], secret) &&
+                !repeats_request(arena, reasons[i], endpoint))
+                out.error = with_reason(arena, out.error, reasons[i]);
+    }
+    json_object_put(response);
+    return arena->failed ? (struct grant){REFRESH_UNAVAILABLE, .error = "out of memory"} : out;
+}

@@ -1,0 +1,271 @@
+/* oidc.c - see oidc.h. A ticket is "EXPIRY.RANDOM"; the state that is derived from it proves it. */
+#include "security/sasl/oidc.h"
+
+#include "security/sasl/grant.h"
+#include "security/sasl/oauth.h"
+#include "sys/clock.h"
+
+#define TICKET_MS       600000
+#define TIMEOUT_MS      10000L /* A node's shutdown waits for a request in progress. */
+#define TOKEN_MAX_BYTES (32u * 1024u)
+
+static struct oidc_result fail(struct arena *arena,
+                               enum refresh_outcome outcome,
+                               const char *what,
+                               const char *reason)
+{
+    struct view text = sasl_format(arena, "%s: %s", what, reason);
+    return arena->failed ? (struct oidc_result){REFRESH_UNAVAILABLE, "out of memory"}
+                         : (struct oidc_result){outcome, sasl_string(text)};
+}
+
+static struct oidc_result refuse(const char *reason)
+{
+    return (struct oidc_result){REFRESH_REFUSED, reason};
+}
+
+static struct oidc_result succeed(const struct arena *arena)
+{
+    return arena->failed ? (struct oidc_result){REFRESH_UNAVAILABLE, "out of memory"}
+                         : (struct oidc_result){REFRESH_SUCCEEDED, NULL};
+}
+
+static bool starts_with(struct view text, const char *prefix)
+{
+    return sasl_skip(&text, prefix);
+}
+
+/* ---- the provider ---------------------------------------------------------------------------- */
+
+const char *oidc_check_listener(const struct sasl_profile *profile)
+{
+    const struct jwt_validator *validator = profile != NULL ? profile->oauth : NULL;
+    if (validator == NULL || validator->keys == NULL)
+        return "single sign-on needs a listener with OAUTHBEARER and sasl.oauthbearer.jwks.endpoint.url; name one in dohle.console.listener.name";
+    if (!starts_with(validator->issuer, "https://") && !starts_with(validator->issuer, "http://"))
+        return "single sign-on needs the provider's URL in sasl.oauthbearer.expected.issuer";
+    if (jwks_endpoint(validator->keys)->curl == NULL)
+        return "single sign-on needs the provider's URL in sasl.oauthbearer.jwks.endpoint.url, not a file";
+    return NULL;
+}
+
+/* With the TLS stores that the listener uses for the provider's keys. */
+static struct endpoint endpoint_at(const struct oidc_client *client, struct view url)
+{
+    struct endpoint endpoint = *jwks_endpoint(client->profile->oauth->keys);
+    endpoint.url = url;
+    endpoint.https = starts_with(url, "https://");
+    endpoint.timeout_ms = MIN(endpoint.timeout_ms, TIMEOUT_MS);
+    endpoint.status = NULL;
+    endpoint.untrusted = NULL;
+    return endpoint;
+}
+
+/* Sets `out` to the URL with this name in the provider's configuration. */
+static struct oidc_result discover(const struct oidc_client *client,
+                                   const char *name,
+                                   struct arena *arena,
+                                   struct view *out)
+{
+    static const char what[] = "could not read the identity provider's OpenID configuration";
+    struct view issuer = client->profile->oauth->issuer, base = issuer, body;
+    if (base.data[base.size - 1] == '/') base.size--;
+    struct endpoint endpoint = endpoint_at(
+        client, sasl_format(arena, "%.*s/.well-known/openid-configuration", SASL_ARG(base)));
+    const char *error = endpoint_read(&endpoint, arena, &body);
+    if (error != NULL) return fail(arena, REFRESH_UNAVAILABLE, what, error);
+    json_object *document = jwt_json(body);
+    *out = sasl_copy(arena, jwt_string(document, name));
+    bool secure =
+        starts_with(*out, "https://") || (!endpoint.https && starts_with(*out, "http://"));
+    if (!view_equal(jwt_string(document, "issuer"), issuer))
+        error = "its issuer is not sasl.oauthbearer.expected.issuer";
+    else if (!secure || !sasl_in_range(*out, '!', '~'))
+        error = sasl_string(sasl_format(arena, "its %s is not an https URL", name));
+    json_object_put(document);
+    return error != NULL ? fail(arena, REFRESH_UNAVAILABLE, what, error) : succeed(arena);
+}
+
+static struct oidc_result request_tokens(const struct oidc_client *client,
+                                         struct view form,
+                                         struct arena *arena,
+                                         struct grant *out)
+{
+    struct view url = VIEW_NULL;
+    struct oidc_result result = discover(client, "token_endpoint", arena, &url);
+    if (result.error != NULL) return result;
+    struct endpoint endpoint = endpoint_at(client, url);
+    endpoint.form = form;
+    if (client->secret.size > 0)
+        endpoint.authorization = grant_authorization(arena, grant_encode(arena, client->id),
+                                                     grant_encode(arena, client->secret));
+    else
+        endpoint.form = sasl_format(arena, "%s%s", sasl_string(form),
+                                    grant_field(arena, "client_id", client->id));
+    *out = grant_request(&endpoint, client->secret, arena);
+    if (out->error != NULL)
+        return fail(arena, out->outcome, "the identity provider gave no token", out->error);
+    return MAX(out->access_token.size, out->refresh_token.size) > TOKEN_MAX_BYTES
+               ? refuse("the identity provider's token exceeds 32 KiB")
+               : succeed(arena);
+}
+
+/* ---- tokens ---------------------------------------------------------------------------------- */
+
+/* As a login with this token would. Returns NULL and sets all but the refresh token, or the error.
+ */
+static const char *validate(const struct sasl_profile *profile,
+                            struct view token,
+                            struct arena *arena,
+                            struct oidc_tokens *out)
+{
+    if (!sasl_in_range(token, '+', '~')) return "it is missing or malformed";
+    struct sasl_exchange exchange = {.mechanism = SASL_OAUTHBEARER,
+                                     .profile = profile,
+                                     .thread = SASL_THREAD_BLOCKING,
+                                     .wall_ms = clock_wall_ms()};
+    const char *error = NULL;
+    arena_init(&exchange.arena, arena->mem, 0);
+    struct view message = sasl_format(arena, "n,,\001auth=Bearer %.*s\001\001", SASL_ARG(token));
+    if (sasl_step(&exchange, message) == SASL_COMPLETE) {
+        out->user = sasl_copy(arena, exchange.user);
+        out->access_token = token;
+        out->expiry_wall_ms = exchange.expiry_wall_ms;
+    } else {
+        error = sasl_string(sasl_format(arena, "%s", exchange.reason));
+    }
+    sasl_exchange_free(&exchange);
+    return error;
+}
+
+static const char *validate_recipient(const struct oidc_client *client,
+                                      json_object *claims,
+                                      struct view nonce)
+{
+    json_object *audiences = json_object_object_get(claims, "aud");
+    bool shared =
+        json_object_is_type(audiences, json_type_array) && json_object_array_length(audiences) > 1;
+    if (!jwt_has(claims, "aud", client->id))
+        return "the aud claim is not dohle.console.oidc.client.id";
+    if ((shared || json_object_object_get(claims, "azp") != NULL) &&
+        !view_equal(jwt_string(claims, "azp"), client->id))
+        return "the azp claim is not dohle.console.oidc.client.id";
+    return sasl_secrets_equal(jwt_string(claims, "nonce"), nonce)
+               ? NULL
+               : "the nonce is not that of this login";
+}
+
+/* OpenID Connect Core 1.0, section 3.1.3.7. Returns NULL, or the error. */
+static const char *validate_id_token(const struct oidc_client *client,
+                                     struct view token,
+                                     struct view nonce,
+                                     struct arena *arena)
+{
+    const struct jwt_validator *listener = client->profile->oauth;
+    struct jwt_validator validator = {.keys = listener->keys,
+                                      .subject_claim = VIEW("sub"),
+                                      .scope_claim = VIEW("scope"),
+                                      .audiences = VIEW(""),
+                                      .issuer = listener->issuer,
+                                      .skew_ms = listener->skew_ms};
+    struct sasl_profile profile = {.enabled[SASL_OAUTHBEARER] = true, .oauth = &validator};
+    const char *error = validate(&profile, token, arena, &(struct oidc_tokens){0});
+    if (error != NULL) return error;
+    struct jwt jwt;
+    error = jwt_parse(arena, token, &jwt) ? validate_recipient(client, jwt.claims, nonce)
+                                          : "out of memory";
+    jwt_release(&jwt);
+    return error;
+}
+
+/* ---- the flow -------------------------------------------------------------------------------- */
+
+static struct view derive(const struct oidc_client *client,
+                          const char *purpose,
+                          struct view ticket,
+                          struct arena *arena)
+{
+    struct view input = sasl_format(arena, "%s %.*s", purpose, SASL_ARG(ticket));
+    return sasl_base64url(
+        arena, sasl_hmac(arena, SASL_SCRAM_SHA_256, view_of(client->key, OIDC_KEY_BYTES), input));
+}
+
+struct oidc_result oidc_begin(const struct oidc_client *client,
+                              struct arena *arena,
+                              struct view *url,
+                              struct view *ticket)
+{
+    struct view page = VIEW_NULL;
+    struct oidc_result result = discover(client, "authorization_endpoint", arena, &page);
+    if (result.error != NULL) return result;
+    *ticket = sasl_format(arena, "%lld.%s", (long long)clock_wall_ms() + TICKET_MS,
+                          sasl_string(sasl_base64url(arena, sasl_random(arena, OIDC_KEY_BYTES))));
+    struct view challenge =
+        sasl_hash(arena, SASL_SCRAM_SHA_256, derive(client, "verifier", *ticket, arena));
+    *url = sasl_format(arena, "%s%cresponse_type=code&code_challenge_method=S256%s%s%s%s%s%s",
+                       sasl_string(page), sasl_contains(page, "?") ? '&' : '?',
+                       grant_field(arena, "code_challenge", sasl_base64url(arena, challenge)),
+                       grant_field(arena, "client_id", client->id),
+                       grant_field(arena, "redirect_uri", client->redirect_url),
+                       grant_field(arena, "scope", client->scope),
+                       grant_field(arena, "state", derive(client, "state", *ticket, arena)),
+                       grant_field(arena, "nonce", derive(client, "nonce", *ticket, arena)));
+    return succeed(arena);
+}
+
+static const char *validate_callback(const struct oidc_client *client,
+                                     const struct oidc_callback *callback,
+                                     struct arena *arena)
+{
+    struct view ticket = callback->ticket;
+    int64_t expiry_wall_ms = 0;
+    if (!sasl_secrets_equal(callback->state, derive(client, "state", ticket, arena)))
+        return "the state is not that of a login from this browser tab; log in again";
+    if (!config_parse_int64(sasl_until(&ticket, '.'), &expiry_wall_ms) ||
+        expiry_wall_ms < clock_wall_ms())
+        return "the login took more than 10 minutes; log in again";
+    if (!callback->issuer.null && !view_equal(callback->issuer, client->profile->oauth->issuer))
+        return "the response is from another issuer than sasl.oauthbearer.expected.issuer";
+    return callback->code.size > 0 ? NULL : "the identity provider sent no code";
+}
+
+struct oidc_result oidc_finish(const struct oidc_client *client,
+                               const struct oidc_callback *callback,
+                               struct arena *arena,
+                               struct oidc_tokens *out)
+{
+    struct grant grant = {0};
+    const char *error = validate_callback(client, callback, arena);
+    if (error != NULL) return refuse(error);
+    struct view form = sasl_format(
+        arena, "grant_type=authorization_code%s%s%s", grant_field(arena, "code", callback->code),
+        grant_field(arena, "redirect_uri", client->redirect_url),
+        grant_field(arena, "code_verifier", derive(client, "verifier", callback->ticket, arena)));
+    struct oidc_result result = request_tokens(client, form, arena, &grant);
+    if (result.error != NULL) return result;
+    error = validate_id_token(client, grant.id_token,
+                              derive(client, "nonce", callback->ticket, arena), arena);
+    if (error != NULL) return fail(arena, REFRESH_REFUSED, "the ID token is invalid", error);
+    error = validate(client->profile, grant.access_token, arena, out);
+    if (error != NULL) return fail(arena, REFRESH_REFUSED, "the access token is invalid", error);
+    out->refresh_token = grant.refresh_token;
+    return succeed(arena);
+}
+
+struct oidc_result oidc_renew(const struct oidc_client *client,
+                              struct arena *arena,
+                              struct oidc_tokens *tokens)
+{
+    struct grant grant = {0};
+    struct view form = sasl_format(arena, "grant_type=refresh_token%s",
+                                   grant_field(arena, "refresh_token", tokens->refresh_token));
+    struct oidc_result result = request_tokens(client, form, arena, &grant);
+    if (result.error != NULL) return result;
+    struct oidc_tokens renewed = *tokens;
+    if (grant.refresh_token.size > 0) renewed.refresh_token = grant.refresh_token;
+    const char *error = validate(client->profile, grant.access_token, arena, &renewed);
+    if (error != NULL) return fail(arena, REFRESH_REFUSED, "the access token is invalid", error);
+    if (!view_equal(renewed.user, tokens->user)) return refuse("the new token is for another user");
+    *tokens = renewed;
+    return succeed(arena);
+}
