@@ -1,6 +1,7 @@
 /* regex.cc - see regex.h. */
 #include <re2/re2.h>
 
+#include <algorithm>
 #include <new>
 
 #include "regex/regex.h"
@@ -55,7 +56,7 @@ uint64_t regex_size(struct view text)
     return text.size + translate(text).size;
 }
 
-struct regex *regex_new(struct arena *arena, struct view text, struct view *fault)
+static struct regex *compile(struct arena *arena, struct view text, int64_t memory_bytes, struct view *fault)
 {
     regex_translation translated = translate(text);
     if (translated.error != nullptr) {
@@ -64,7 +65,7 @@ struct regex *regex_new(struct arena *arena, struct view text, struct view *faul
     }
     RE2::Options options;
     options.set_never_capture(true);
-    options.set_max_mem(REGEX_MEMORY_BYTES);
+    options.set_max_mem(memory_bytes);
     options.set_log_errors(false);
     struct regex *made = new (std::nothrow) regex(translated.text, options);
     if (made == nullptr || made->compiled.ok()) return made;
@@ -72,6 +73,37 @@ struct regex *regex_new(struct arena *arena, struct view text, struct view *faul
     std::string why = known != nullptr ? known : made->compiled.error();
     *fault = arena_copy(arena, view_of(why.data(), static_cast<uint32_t>(why.size())));
     return regex_free(made);
+}
+
+struct regex *regex_new(struct arena *arena, struct view text, struct view *fault)
+{
+    return compile(arena, text, REGEX_MEMORY_BYTES, fault);
+}
+
+/* RE2 takes its limit before the size is known, so this compiles twice. With too little memory for
+ * states, RE2 uses a slower engine that gives the same result. */
+struct regex *regex_new_compact(struct arena *arena, struct view text, struct view *fault)
+{
+    const int64_t most_bytes = RE2::Options().max_mem();
+    struct regex *measured = compile(arena, text, most_bytes, fault);
+    if (measured == nullptr) return nullptr;
+    int64_t size = regex_instructions(measured);
+    int64_t bytes = (96 << 10) + std::min(256 * size, (1 << 20) + 32 * size);
+    struct view ignored = {};
+    struct regex *compact = bytes < most_bytes ? compile(arena, text, bytes, &ignored) : nullptr;
+    if (compact == nullptr) return measured;
+    regex_free(measured);
+    return compact;
+}
+
+uint32_t regex_instructions(const struct regex *regex)
+{
+    return static_cast<uint32_t>(regex->compiled.ProgramSize());
+}
+
+size_t regex_memory_bytes(const struct regex *regex)
+{
+    return static_cast<size_t>(regex->compiled.options().max_mem());
 }
 
 bool regex_matches(const struct regex *regex, struct view name)

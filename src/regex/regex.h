@@ -17,6 +17,16 @@ struct regex; /* A compiled expression. */
 /* Compile it: NULL if it is not an expression; then `*fault` says why, in the arena. Free it. */
 struct regex *regex_new(struct arena *arena, struct view text, struct view *fault);
 
+/* As regex_new(), for callers that keep many expressions. The program must fit RE2's default memory
+ * limit, and its cache of states is limited in proportion to its size. */
+struct regex *regex_new_compact(struct arena *arena, struct view text, struct view *fault);
+
+/* The size of the compiled program. At worst, a match runs each instruction for each byte. */
+uint32_t regex_instructions(const struct regex *regex);
+
+/* The most that RE2 keeps for it. */
+size_t regex_memory_bytes(const struct regex *regex);
+
 /* Roughly the instructions that it compiles to: about a microsecond each to compile. Cheap for any
  * text, valid or not. */
 uint64_t regex_size(struct view text);

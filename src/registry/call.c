@@ -29,9 +29,37 @@ bool registry_fail(struct registry_call *call, enum registry_error error, const 
 
 bool registry_fail_memory(struct registry_call *call)
 {
+    call->lacked_memory = true;
     return registry_fail(call, REGISTRY_E_STORE,
                          "Not enough memory for the registry's requests; try again, use offset and "
                          "limit, or raise dohle.memory.max");
+}
+
+bool registry_borrow_memory(struct registry_call *call)
+{
+    struct registry_server *server = call->server;
+    assert(call->image == NULL && call->slot == NULL && server->borrower != call);
+    if (!platform_semaphore_wait(&server->slots[SLOTS_BORROWER], call->deadline_ms)) return false;
+    server->borrower = call;
+    arena_free(&call->scratch);
+    arena_init(&call->scratch, &call->memory.mem, 0);
+    out_free(&call->response);
+    out_init(&call->response, &call->memory.mem);
+    /* A block must go back to the memory that it came from. */
+    if (mem_used(&call->memory.mem) > 0) return true;
+    struct mem *node = server->memory.parent;
+    uint64_t used_bytes = mem_used(node);
+    uint64_t spare_bytes = (MAX(node->limit_bytes, used_bytes) - used_bytes) / 8 * 7;
+    if (spare_bytes > server->memory.mem.limit_bytes)
+        memory_share(&call->memory, node, MIN(spare_bytes, REGISTRY_CALL_BYTES));
+    return true;
+}
+
+void registry_return_memory(struct registry_call *call)
+{
+    if (call->server->borrower != call) return;
+    call->server->borrower = NULL;
+    platform_semaphore_post(&call->server->slots[SLOTS_BORROWER]);
 }
 
 bool registry_again(struct registry_call *call)
@@ -149,6 +177,8 @@ bool registry_execute(struct registry_call *call,
     if (call->scratch.failed) return registry_fail_memory(call);
     *out = run(call, command, false);
     if (out->verdict == REGISTRY_STALE) return registry_again(call);
+    call->executed = true;
+    if (out->verdict == REGISTRY_DONE) call->changed_version = out->version;
     return out->verdict == REGISTRY_DONE ||
            registry_fail(call, out->error, "%.*s", REGISTRY_ARG(out->message));
 }

@@ -14,6 +14,7 @@
 #define REGISTRY_NAME_BYTES      4096u
 #define REGISTRY_PARAMETERS_MAX  64u
 #define REGISTRY_CALL_TIMEOUT_MS 20000
+#define REGISTRY_CALL_BYTES      (384u * 1024u * 1024u)
 
 /* The arguments of "%.*s". */
 #define REGISTRY_ARG(view) (int)(view).size, (view).size > 0 ? (const char *)(view).data : ""
@@ -21,9 +22,9 @@
 struct registry_call {
     struct registry_server *server;
     struct http_peer *peer;
-    struct memory_share memory;
-    struct arena request; /* Lives as long as the call. */
-    struct arena scratch; /* Reset when the call starts again. */
+    struct memory_share memory; /* For all but `request` and `body`. */
+    struct arena request;       /* Lives as long as the call. */
+    struct arena scratch;       /* Reset when the call starts again. */
     int64_t deadline_ms;
 
     const char *method;
@@ -42,9 +43,12 @@ struct registry_call {
     const struct registry_image *image; /* Not NULL while it is locked. */
     struct platform_semaphore *slot;
     bool again;
-    bool stale; /* The image may lack changes, so the call must not write. */
+    bool stale;              /* The image may lack changes, so the call must not write. */
+    bool executed;           /* It has run a command, */
+    int32_t changed_version; /* which has added or deleted this version; or 0. */
 
     int status;
+    bool lacked_memory;       /* The reason for `status`. */
     char allowed_methods[48]; /* Of the path, with the status 405. */
     struct out response;
     struct json_writer json; /* To `response`. */
@@ -57,6 +61,14 @@ struct registry_call {
 bool registry_fail(struct registry_call *call, enum registry_error error, const char *format, ...)
     PRINTF(3, 4);
 bool registry_fail_memory(struct registry_call *call);
+
+/* Parsing or listing stored schemas can take more than the share of all requests. So one call at a
+ * time may use the node's free memory. Waits for the call's turn, and empties `scratch` and
+ * `response`. False: the deadline has passed, and the call is unchanged. */
+MUST_USE bool registry_borrow_memory(struct registry_call *call);
+
+/* Ends the call's turn, if it has one. */
+void registry_return_memory(struct registry_call *call);
 
 /* Returns false, and has the call start again. */
 bool registry_again(struct registry_call *call);
@@ -140,6 +152,9 @@ MUST_USE bool registry_find_referred(struct registry_call *call,
                                      const struct registry_holder *versions,
                                      uint32_t count,
                                      const struct registry_holder **out);
+
+/* audit.c. Logs a call that could have changed something, once it has its response. */
+void registry_audit(const struct registry_call *call, const char *path);
 
 /* ---- routes.c and its handlers --------------------------------------------------------------- */
 

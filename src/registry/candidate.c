@@ -112,6 +112,12 @@ static bool read_subject(struct registry_call *call, struct registry_candidate *
     out->next_version =
         subject == NULL || subject->newest == NULL ? 1 : (int64_t)subject->newest->number + 1;
     registry_config_of(call, call->subject, &out->config);
+    struct registry_config merged = out->config;
+    bool differs = registry_config_merge(call, call->subject, &merged);
+    if (out->options == OPTIONS_MERGED)
+        out->config = merged;
+    else if (differs)
+        out->options = OPTIONS_HIDING;
     out->normalize = out->config.normalize || registry_flag(call, "normalize");
     if (latest == NULL) return true;
     out->latest = registry_entry_of(latest);

@@ -5,7 +5,15 @@
 #include "registry/entry.h"
 #include "registry/settings.h"
 
+/* See registry_config_merge(). */
+enum registry_options {
+    OPTIONS_NEAREST, /* Those of the nearest config. */
+    OPTIONS_HIDING,  /* Likewise, and merging would give others. */
+    OPTIONS_MERGED,  /* Set by the caller before it reads the candidate. Only for searches. */
+};
+
 struct registry_candidate {
+    enum registry_options options;
     struct registry_entry entry; /* `id` is -1 and `version` 0 unless the request has them. */
     bool has_metadata;
     bool normalize;

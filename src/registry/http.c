@@ -10,11 +10,10 @@
 #include "sys/clock.h"
 #include "text/http_target.h"
 
-#define CALL_MEMORY_BYTES (384u * 1024u * 1024u)
-#define BULK_BYTES        (256u * 1024u * 1024u)
-#define HEAD_BYTES        (64u * 1024u)
-#define STACK_BYTES       (1024U << 10)
-#define IDLE_S            120
+#define BULK_BYTES  (256u * 1024u * 1024u)
+#define HEAD_BYTES  (64u * 1024u)
+#define STACK_BYTES (1024U << 10)
+#define IDLE_S      120
 
 static const char *header(const struct registry_server *server,
                           struct MHD_Connection *connection,
@@ -30,6 +29,7 @@ bool registry_hold_bulk(struct registry_call *call, size_t size_bytes)
     call->bulk_bytes = held;
     uint64_t total = atomic_fetch_add(&call->server->bulk_bytes, more) + more;
     uint64_t limit = call->server->memory.mem.limit_bytes;
+    if (total == held || call->server->borrower != NULL) limit = call->server->node_max_bytes;
     return held == 0 || total <= (limit > 0 ? MIN(limit, BULK_BYTES) : BULK_BYTES) ||
            registry_fail(call, REGISTRY_E_STORE,
                          "Too much data is in transit; try again, or use offset and limit");
@@ -147,10 +147,10 @@ static struct registry_call *begin(struct registry_server *server,
                                    .method = method,
                                    .status = MHD_HTTP_OK,
                                    .json.out = &call->response};
-    memory_share(&call->memory, &server->memory.mem, CALL_MEMORY_BYTES);
-    arena_init(&call->request, &call->memory.mem, 0);
+    memory_share(&call->memory, &server->memory.mem, REGISTRY_CALL_BYTES);
+    arena_init(&call->request, &server->memory.mem, 0);
     arena_init(&call->scratch, &call->memory.mem, 0);
-    out_init(&call->body, &call->memory.mem);
+    out_init(&call->body, &server->memory.mem);
     out_init(&call->response, &call->memory.mem);
     if (check_head(call, connection, authority))
         (void)server->http.MHD_get_connection_values(connection, MHD_GET_ARGUMENT_KIND,
@@ -252,6 +252,7 @@ static void completed(void *server,
     out_free(&call->response);
     arena_free(&call->request);
     arena_free(&call->scratch);
+    registry_return_memory(call);
     free(call);
     *context = NULL;
 }

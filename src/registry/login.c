@@ -25,11 +25,9 @@ struct login {
 static bool step_succeeds(struct login *login, enum sasl_mechanism mechanism, struct view message)
 {
     struct sasl_exchange *exchange = &login->exchange;
-    enum sasl_status status = SASL_MOVE;
     exchange->mechanism = mechanism;
-    exchange->thread = SASL_THREAD_COMPUTE;
-    while (status == SASL_MOVE)
-        status = sasl_step(exchange, message);
+    exchange->thread = SASL_THREAD_BLOCKING;
+    enum sasl_status status = sasl_step(exchange, message);
     login->unavailable = status == SASL_RETRIABLE;
     return status == SASL_COMPLETE;
 }

@@ -44,28 +44,59 @@ static bool with_candidate(struct registry_call *call,
     return done;
 }
 
+/* Sets `found`, whose version is 0 if the subject lacks the candidate. Sets `problem` if it has
+ * parsed the candidate. */
+typedef bool version_search(struct registry_call *call,
+                            struct registry_candidate *candidate,
+                            struct registry_entry *found,
+                            struct registry_problem *problem);
+
+/* A version may have been stored with options that its subject no longer inherits. Its serializers
+ * still send the same text, and must get the same id. */
+static bool find_version(struct registry_call *call,
+                         struct registry_candidate *candidate,
+                         version_search *search,
+                         struct registry_entry *found,
+                         struct registry_problem *problem)
+{
+    if (!search(call, candidate, found, problem)) return false;
+    if (found->version > 0 || candidate->options != OPTIONS_HIDING || candidate->next_version == 1)
+        return true;
+    struct registry_candidate merged = {.options = OPTIONS_MERGED};
+    struct registry_problem ignored = {0};
+    bool done = registry_candidate_read(call, &merged) && search(call, &merged, found, &ignored);
+    schemas_free(merged.schema);
+    return done;
+}
+
 /* ---- POST /subjects/S ------------------------------------------------------------------------ */
+
+static bool search_for_lookup(struct registry_call *call,
+                              struct registry_candidate *candidate,
+                              struct registry_entry *found,
+                              struct registry_problem *problem)
+{
+    struct registry_search search = {MATCH_TEXT, .deleted = registry_flag(call, "deleted")};
+    candidate->entry.id = -1;
+    if (!registry_match(call, candidate, search, found)) return false;
+    if (found->version > 0) return true;
+    search.match = candidate->normalize ? MATCH_NORMALIZED : MATCH_PARSED;
+    return parse(call, candidate, SCHEMAS_EXISTING, problem) &&
+           (candidate->schema == NULL || registry_match(call, candidate, search, found));
+}
 
 static bool look_up(struct registry_call *call, struct registry_candidate *candidate)
 {
-    struct registry_search search = {MATCH_TEXT, .deleted = registry_flag(call, "deleted")};
+    bool deleted = registry_flag(call, "deleted");
     struct registry_entry found;
     struct registry_problem problem = {0};
-    candidate->entry.id = -1;
-    if (!registry_match(call, candidate, search, &found)) return false;
+    if (!find_version(call, candidate, search_for_lookup, &found, &problem)) return false;
     if (found.version == 0) {
-        search.match = candidate->normalize ? MATCH_NORMALIZED : MATCH_PARSED;
-        if (!parse(call, candidate, SCHEMAS_EXISTING, &problem) ||
-            (candidate->schema != NULL && !registry_match(call, candidate, search, &found)))
-            return false;
-    }
-    if (found.version == 0) {
-        bool exists =
-            candidate->latest.version > 0 || (search.deleted && candidate->next_version > 1);
+        bool exists = candidate->latest.version > 0 || (deleted && candidate->next_version > 1);
         if ((exists && problem.status == SCHEMAS_TOO_LARGE) ||
             (problem.status == SCHEMAS_INVALID && !is_blank(candidate->entry.content.text)))
             return registry_fail_problem(call, &problem);
-        return registry_lock(call) && registry_fail_missing(call, 0, search.deleted);
+        return registry_lock(call) && registry_fail_missing(call, 0, deleted);
     }
     bool same_text = view_equal(found.content.text, candidate->entry.content.text);
     if (!registry_entry_format(call, &found)) return false;
@@ -258,18 +289,25 @@ static bool complete_text(struct registry_call *call, struct registry_candidate 
     return registry_candidate_resolve(call, candidate);
 }
 
+static bool search_for_registration(struct registry_call *call,
+                                    struct registry_candidate *candidate,
+                                    struct registry_entry *found,
+                                    struct registry_problem *problem)
+{
+    if (!complete_text(call, candidate) || !find_registered(call, candidate, MATCH_TEXT, found))
+        return false;
+    if (found->version > 0) return true;
+    return parse(call, candidate, origin_of(candidate), problem) &&
+           (candidate->schema == NULL || find_registered(call, candidate, MATCH_PARSED, found));
+}
+
 /* `found->version` is 0 if the subject lacks the candidate, which is then parsed and valid. */
 static bool find_known(struct registry_call *call,
                        struct registry_candidate *candidate,
                        struct registry_entry *found)
 {
     struct registry_problem problem = {0};
-    if (!complete_text(call, candidate) || !find_registered(call, candidate, MATCH_TEXT, found))
-        return false;
-    if (found->version == 0 &&
-        (!parse(call, candidate, origin_of(candidate), &problem) ||
-         (candidate->schema != NULL && !find_registered(call, candidate, MATCH_PARSED, found))))
-        return false;
+    if (!find_version(call, candidate, search_for_registration, found, &problem)) return false;
     return found->version > 0 || problem.status == SCHEMAS_OK ||
            registry_fail_problem(call, &problem);
 }

@@ -298,9 +298,10 @@ static bool find_subject(struct registry_call *call, const struct route *route, 
            registry_fail(call, REGISTRY_E_INVALID_SUBJECT, "The subject is only a context");
 }
 
-static void attempt(struct registry_call *call, const struct route *route, struct view subject)
+static void handle(struct registry_call *call, const struct route *route, struct view subject)
 {
     call->again = false;
+    call->lacked_memory = false;
     call->status = MHD_HTTP_OK;
     call->json = (struct json_writer){.out = &call->response};
     out_reset(&call->response);
@@ -308,7 +309,15 @@ static void attempt(struct registry_call *call, const struct route *route, struc
     if (find_subject(call, route, subject) && route->handler(call)) json_writer_end(&call->json);
     registry_unlock(call);
     registry_release_slot(call);
-    if (call->scratch.failed) (void)registry_fail_memory(call);
+    if (call->scratch.failed || call->response.failed) (void)registry_fail_memory(call);
+}
+
+static void attempt(struct registry_call *call, const struct route *route, struct view subject)
+{
+    handle(call, route, subject);
+    if (call->lacked_memory && !call->executed && call->server->node_max_bytes > 0 &&
+        call->server->borrower != call && registry_borrow_memory(call))
+        handle(call, route, subject);
 }
 
 /* Answers a read without a long wait. False: it needs a current image. What a stale image lacks may
@@ -343,6 +352,13 @@ static void run(struct registry_call *call, const struct route *route, struct vi
     } while (call->again);
 }
 
+/* A new route with another method than GET is audited unless it is named here. */
+static bool only_reads(const struct route *route)
+{
+    return strcmp(route->method, "GET") == 0 || route->kind == ROUTE_STATIC ||
+           route->handler == registry_look_up || route->handler == registry_test_compatibility;
+}
+
 void registry_route(struct registry_call *call, const char *text)
 {
     struct path path = {0};
@@ -351,6 +367,7 @@ void registry_route(struct registry_call *call, const char *text)
     if (route->kind == ROUTE_STATIC || call->method[0] != 'P' || parse_body(call))
         run(call, route, path.subject);
     registry_release_slot(call);
+    if (!only_reads(route)) registry_audit(call, text);
     json_object_put(call->input);
     call->input = NULL;
 }

@@ -106,7 +106,7 @@ struct registry_server *registry_server_open(const char *address,
                                              const char *version,
                                              const struct say *log)
 {
-    static const unsigned slots[SLOTS_KINDS] = {4, 2, 2};
+    static const unsigned slots[SLOTS_KINDS] = {4, 2, 2, 1};
     struct registry_server *server = malloc(sizeof(*server));
     if (server == NULL) {
         log_listen_error(log, address, ENOMEM);

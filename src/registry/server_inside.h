@@ -15,7 +15,7 @@
 #define REGISTRY_SUBJECT_LOCKS 64u
 
 /* Parsing takes one of a few slots. Large requests have their own, and so delay only each other. */
-enum registry_slots { SLOTS_SMALL, SLOTS_LARGE, SLOTS_LOGIN, SLOTS_KINDS };
+enum registry_slots { SLOTS_SMALL, SLOTS_LARGE, SLOTS_LOGIN, SLOTS_BORROWER, SLOTS_KINDS };
 
 struct registry_server {
     const struct say *log;
@@ -31,9 +31,10 @@ struct registry_server {
     struct http_server *listener;
     struct platform_semaphore slots[SLOTS_KINDS];
     struct platform_semaphore subject_locks[REGISTRY_SUBJECT_LOCKS];
-    uint64_t node_max_bytes;     /* dohle.memory.max; 0: unlimited. */
-    struct memory_share memory;  /* Of all requests together. */
-    _Atomic uint64_t bulk_bytes; /* Of large bodies that are being received or sent. */
+    uint64_t node_max_bytes;                /* dohle.memory.max; 0: unlimited. */
+    struct memory_share memory;             /* Of all requests together, except the next. */
+    struct registry_call *_Atomic borrower; /* Uses the node's free memory; or NULL. */
+    _Atomic uint64_t bulk_bytes;            /* Of large bodies that are being received or sent. */
 
     pthread_mutex_t lock; /* For `running`. */
     bool running;

@@ -51,6 +51,29 @@ void registry_config_of(struct registry_call *call,
     };
 }
 
+static struct view nearest_value(struct registry_call *call, struct view subject, const char *name)
+{
+    const struct registry_settings *scopes[REGISTRY_SCOPES];
+    struct view value = VIEW_NULL;
+    registry_scopes(call->image, subject, scopes);
+    for (size_t i = 0; i < REGISTRY_SCOPES && value.null; i++)
+        value = value_of(scopes[i], name);
+    return arena_copy(&call->scratch, value);
+}
+
+bool registry_config_merge(struct registry_call *call,
+                           struct view subject,
+                           struct registry_config *config)
+{
+    const struct registry_config own = *config;
+    config->normalize = view_is(nearest_value(call, subject, "normalize"), "true");
+    config->default_metadata = nearest_value(call, subject, "defaultMetadata");
+    config->override_metadata = nearest_value(call, subject, "overrideMetadata");
+    return config->normalize != own.normalize ||
+           config->default_metadata.null != own.default_metadata.null ||
+           config->override_metadata.null != own.override_metadata.null;
+}
+
 bool registry_follow_alias(struct registry_call *call, struct view *subject)
 {
     if (!registry_lock(call)) return false;

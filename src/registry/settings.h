@@ -18,6 +18,13 @@ void registry_config_of(struct registry_call *call,
                         struct view subject,
                         struct registry_config *out);
 
+/* Adds the options that shape a stored schema, where the subject's config lacks them and a wider
+ * scope has them: normalize, defaultMetadata and overrideMetadata. False: that changes nothing.
+ * The image must be locked. */
+bool registry_config_merge(struct registry_call *call,
+                           struct view subject,
+                           struct registry_config *config);
+
 /* Replaces an alias with its target. The image must not be locked. */
 MUST_USE bool registry_follow_alias(struct registry_call *call, struct view *subject);
 

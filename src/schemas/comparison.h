@@ -8,14 +8,11 @@ struct comparison_path {
     struct view name;
 };
 
-/* The compiled patterns of JSON Schemas. Starts zeroed, except for the first three fields. */
+/* The compiled patterns of JSON Schemas. Starts zeroed, except for the arena. */
 struct schemas_patterns {
     struct arena *arena; /* For the table and the list. */
-    uint64_t size_max;   /* A pattern with a larger regex_size() is undecided. 0: no limit. */
-    bool ecmascript;     /* Escapes mean what they do there, and not what they do in RE2. */
     struct work_table *by_text;
     struct work_list regexes;
-    uint64_t weight_bytes; /* An upper estimate of what RE2 has allocated for them. */
 };
 
 struct comparison {

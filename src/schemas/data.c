@@ -5,19 +5,19 @@
 
 #include "base/reader.h"
 #include "schemas/avro.h"
-#include "schemas/jsonschema.h"
+#include "schemas/data/patterns.h"
+#include "schemas/data/proto_indexes.h"
 
 #define PATH_BYTES_MAX 150
-/* A larger pattern would use up the steps on a few valid records. */
-#define PATTERN_SIZE_MAX         2000
-#define RELAXED_PATTERN_SIZE_MAX 100000
+/* The steps for each byte of a payload: these, and one for so many bytes of the parsed schema. */
+#define STEPS_PER_BYTE        100U
+#define SCHEMA_BYTES_PER_STEP 16U
 
 struct schemas_checker {
     struct schemas_checker_limits limits;
-    uint64_t steps;
+    struct schemas_budget *budget;
     struct arena call; /* Reset by each call. */
-    struct arena pattern_arena;
-    struct schemas_patterns patterns;
+    struct patterns patterns;
 };
 
 struct call {
@@ -33,31 +33,28 @@ struct schemas_checker *schemas_checker_new(struct mem *mem, struct schemas_chec
     if (checker == NULL) return NULL;
     checker->limits = limits;
     arena_init(&checker->call, mem, 0);
-    arena_init(&checker->pattern_arena, mem, 0);
-    checker->patterns.arena = &checker->pattern_arena;
-    checker->patterns.ecmascript = true;
+    arena_init(&checker->patterns.arena, mem, 0);
     return checker;
 }
 
 void schemas_checker_free(struct schemas_checker *checker)
 {
     if (checker == NULL) return;
-    jsonschema_pattern_free_all(&checker->patterns);
-    arena_free(&checker->pattern_arena);
+    patterns_clear(&checker->patterns);
     arena_free(&checker->call);
     mem_put(checker->call.mem, checker, sizeof(*checker));
 }
 
-void schemas_checker_renew(struct schemas_checker *checker, uint64_t steps)
+void schemas_checker_set_budget(struct schemas_checker *checker, struct schemas_budget *budget)
 {
-    assert(steps > 0);
-    checker->steps = 0;
-    checker->limits.steps = steps;
+    checker->budget = budget;
 }
 
-bool schemas_checker_exhausted(const struct schemas_checker *checker)
+size_t schemas_checker_trim(struct schemas_checker *checker)
 {
-    return checker->steps > checker->limits.steps;
+    const struct patterns *patterns = &checker->patterns;
+    arena_free(&checker->call);
+    return patterns->regexes.count == 0 ? 0 : patterns->regex_bytes + patterns->arena.used_bytes;
 }
 
 void data_refuse(struct work *work, const struct comparison_path *path, const char *problem)
@@ -77,21 +74,21 @@ static enum schemas_status run(void (*function)(struct work *, void *),
                                struct schemas_error *error)
 {
     struct schemas_checker *checker = call->checker;
+    uint64_t byte_steps =
+        STEPS_PER_BYTE + schemas_memory_bytes(call->data->schema) / SCHEMA_BYTES_PER_STEP;
     struct work work = {.arena = &checker->call,
                         .error = error,
                         .relaxed = call->data->schema->relaxed,
-                        .steps = checker->steps,
-                        .steps_max = checker->limits.steps,
+                        .budget = checker->budget,
+                        .steps_max = checker->limits.steps + call->data->payload.size * byte_steps,
                         .memory_max_bytes = checker->limits.memory_bytes};
-    checker->patterns.size_max = work.relaxed ? RELAXED_PATTERN_SIZE_MAX : PATTERN_SIZE_MAX;
     enum schemas_status status = work_run(&work, function, call);
-    checker->steps = work.steps;
     arena_reset(&checker->call);
     /* The messages of the limits are about schemas. */
     if (status == SCHEMAS_TOO_LARGE)
         (void)snprintf(error->message, sizeof(error->message), "%s",
-                       schemas_checker_exhausted(checker)
-                           ? "checking it takes too many steps"
+                       work.steps > work.steps_max
+                           ? "checking it takes too many steps for its size"
                            : "it is nested too deeply, or is too large to check");
     return status;
 }
@@ -111,6 +108,29 @@ enum schemas_status schemas_check_data(struct schemas_checker *checker,
                                        struct schemas_error *error)
 {
     return run(run_check, &(struct call){.checker = checker, .data = data}, error);
+}
+
+static void run_enforceable(struct work *work, void *context)
+{
+    const struct call *call = context;
+    if (call->data->schema->type == SCHEMAS_JSON)
+        jsonschema_enforceable_check(work, call->data->schema->parsed, &call->checker->patterns);
+}
+
+enum schemas_status schemas_check_enforceable(struct schemas_checker *checker,
+                                              const struct schemas_schema *schema,
+                                              struct schemas_error *error)
+{
+    const struct schemas_data data = {.schema = schema};
+    assert(!schema->relaxed);
+    return run(run_enforceable, &(struct call){.checker = checker, .data = &data}, error);
+}
+
+uint32_t schemas_candidate_count(const struct schemas_data *data)
+{
+    struct proto_candidates found;
+    proto_indexes_resolve(data->schema->parsed, data->indexes, PROTO_CANDIDATES_MAX, &found);
+    return found.count;
 }
 
 static void run_name(struct work *work, void *context)

@@ -215,7 +215,15 @@ static void test_json_schema(void **state)
         ROW("{'pattern':'^\\\\S$'}", "'\\u00a0'", "pattern"),
         ROW("{'allOf':[{'$ref':'#'}]}", "1", "nested too deeply"),
         ROW("{'items':{'allOf':[{'$ref':'#'},{'$ref':'#'},{'$ref':'#'}]}}",
+            "[[[[[[[[[[[[[[[[1]]]]]]]]]]]]]]]]", NULL),
+        ROW("{'items':{'anyOf':[{'$ref':'#'},{'$ref':'#'},{'$ref':'#'}]},'type':'array'}",
+            "[[[[[[[[[[[[[[[[1]]]]]]]]]]]]]]]]", "[0]: the value violates \"anyOf\""),
+        ROW("{" D2020
+            "'$dynamicAnchor':'a','items':{'allOf':[{'$dynamicRef':'#a'},{'$ref':'#'},{'$ref':'#'}]}}",
             "[[[[[[[[[[[[[[[[1]]]]]]]]]]]]]]]]", "too many steps"),
+        ROW("{'pattern':'^[^\\\\S\\\\n]$'}", "'\\u00a0'", NULL),
+        ROW("{'pattern':'^[_-\\\\s]+$'}", "'_- '", NULL),
+        ROW("{'pattern':'^[_-\\\\s]+$'}", "'a'", "pattern"),
     };
     check_rows(SCHEMAS_JSON, rows, ARRAY_SIZE(rows));
 }
@@ -270,7 +278,7 @@ static void test_record_names(void **state)
     assert_name(SCHEMAS_PROTOBUF, proto, (struct schemas_data){.indexes = VIEW("\2\4")}, NULL);
     assert_name(SCHEMAS_PROTOBUF, proto, (struct schemas_data){.indexes = VIEW("\4\2\2")}, "p.B.D");
     assert_name(SCHEMAS_PROTOBUF, proto,
-                (struct schemas_data){.indexes = VIEW("\4\2\2"), .count_maps = true}, "p.B.C");
+                (struct schemas_data){.indexes = VIEW("\4\2\2"), .candidate = 1}, "p.B.C");
     assert_int_equal(schemas_index_bytes(VIEW("\4\2\2rest")), 3);
     assert_int_equal(schemas_index_bytes(VIEW("\4\2")), 0);
     assert_int_equal(schemas_index_bytes(VIEW("\2\1")), 0);

@@ -23,16 +23,19 @@ void proto_print(struct work *work, const void *parsed, enum schemas_form form);
 comparison_rule avro_compare, jsonschema_compare, proto_compare;
 
 struct schemas_data;
-struct schemas_patterns;
+struct patterns;
 
 /* These fail the work unless the data fits its schema. They may leave a warning in its error. */
 void avro_data_check(struct work *work, const struct schemas_data *data);
 void jsonschema_data_check(struct work *work,
                            const struct schemas_data *data,
-                           struct schemas_patterns *patterns);
+                           struct patterns *patterns);
 void proto_data_check(struct work *work, const struct schemas_data *data);
 /* The full name of the message that the data's indexes select. */
 struct view proto_data_name(struct work *work, const struct schemas_data *data);
+
+/* Fails the work if jsonschema_data_check() would skip a part of the schema. */
+void jsonschema_enforceable_check(struct work *work, const void *parsed, struct patterns *patterns);
 
 /* data.c. Fails the work with a problem at `path`, whose names are fields. NULL is the root. */
 NORETURN void data_refuse(struct work *work,

@@ -1,16 +1,9 @@
-/* jsonschema_pattern.c - the regular expressions of "pattern" and "patternProperties". */
+/* jsonschema_pattern.c - the regular expressions of "pattern" and "patternProperties", for
+ * parsing and comparing schemas. data/patterns.c applies them to payloads. */
 #include "regex/regex.h"
 #include "schemas/jsonschema.h"
 
 enum { STEPS_PER_INSTRUCTION = 20 };
-
-/* RE2's memory. A search can add one state of its automaton for each byte of the text. */
-enum {
-    REGEX_BYTES = 16384,
-    INSTRUCTION_BYTES = 256,
-    STATE_BYTES = 512,
-    STATE_INSTRUCTION_BYTES = 4
-};
 
 /* `*at` is at the '[', and ends at the ']'. */
 static const char *class_problem(struct view pattern, uint32_t *at)
@@ -58,54 +51,6 @@ const char *jsonschema_pattern_problem(struct view pattern)
     return groups > 0 ? "a '(' is not closed" : NULL;
 }
 
-/* ECMAScript's \s, for a character class. RE2's has only ASCII. */
-#define SPACES "\\t-\\r\\p{Zs}\\x{2028}\\x{2029}\\x{feff}"
-
-/* Writes the escape sequence at `at` in RE2's syntax, and returns its size. What RE2 would read
- * differently becomes \Z, which it refuses. */
-static size_t translate_escape(struct out *out, const char *at, bool in_class)
-{
-    if (at[1] == 'u' && strspn(at + 2, "0123456789abcdefABCDEF") >= 4) {
-        bool surrogate = strchr("dD", at[2]) != NULL && at[3] >= '8';
-        out_format(out, surrogate ? "\\Z%.4s" : "\\x{%.4s}", at + 2);
-        return strlen("\\uXXXX");
-    }
-    if (at[1] == 's')
-        out_text(out, in_class ? SPACES : "[" SPACES "]");
-    else if (at[1] == 'S' && !in_class)
-        out_text(out, "[^" SPACES "]");
-    else
-        out_bytes(out, at, 1 + (at[1] != '\0'));
-    return 1 + (at[1] != '\0');
-}
-
-/* From ECMAScript's syntax to RE2's. */
-static struct view translate(struct work *work, struct view original)
-{
-    struct view pattern = work_copy(work, original); /* With a NUL. */
-    struct out out;
-    bool in_class = false;
-    out_init(&out, work->arena->mem);
-    for (uint32_t i = 0; i < pattern.size;) {
-        const char *at = (const char *)pattern.data + i;
-        if (*at == '\\') {
-            i += (uint32_t)translate_escape(&out, at, in_class);
-        } else if (!in_class && strncmp(at, "[^]", 3) == 0) {
-            out_text(&out, "(?s:.)");
-            i += 3;
-        } else {
-            in_class = in_class ? *at != ']' : *at == '[';
-            out_char(&out, *at);
-            i++;
-        }
-    }
-    out_char(&out, '\0');
-    struct view text = out.failed ? VIEW_NULL : arena_copy(work->arena, out_so_far(&out));
-    out_free(&out);
-    if (text.null) work_no_memory(work);
-    return work_slice(text, 0, text.size - 1);
-}
-
 struct compiled {
     struct regex *regex; /* NULL: RE2 refuses it. */
     uint64_t size;
@@ -119,21 +64,14 @@ static const struct compiled *compile(struct work *work,
     if (*slot != NULL) return *slot;
     struct compiled *compiled = WORK_NEW(work, struct compiled);
     struct view fault = VIEW_NULL;
-    if (patterns->ecmascript) pattern = translate(work, pattern);
     struct view search =
         work_join(work, work_join(work, VIEW("(?s:.*)(?:"), "", pattern), "", VIEW(")(?s:.*)"));
     compiled->size = regex_size(search);
-    if (patterns->size_max != 0 && compiled->size > patterns->size_max) {
-        work_spend(work, search.size);
-        *slot = compiled;
-        return compiled;
-    }
     work_spend(work, 1000 + MIN(compiled->size, SCHEMAS_STEPS_MAX) * STEPS_PER_INSTRUCTION);
     /* The place comes first, so that a failure cannot lose the expression. */
     work_push(work, &patterns->regexes, NULL);
     compiled->regex = regex_new(work->arena, search, &fault);
     patterns->regexes.items[patterns->regexes.count - 1] = compiled->regex;
-    patterns->weight_bytes += REGEX_BYTES + compiled->size * INSTRUCTION_BYTES;
     if (compiled->regex == NULL && fault.null) work_no_memory(work);
     *slot = compiled;
     return compiled;
@@ -149,8 +87,7 @@ enum jsonschema_match jsonschema_pattern_search(struct work *work,
     const struct compiled *compiled = compile(work, patterns, pattern);
     work->arena = arena;
     if (compiled->regex == NULL) return JSONSCHEMA_UNDECIDED;
-    work_spend(work, 4 + (work->relaxed ? 1 : compiled->size) * name.size / 8);
-    patterns->weight_bytes += name.size * (STATE_BYTES + compiled->size * STATE_INSTRUCTION_BYTES);
+    work_spend(work, 4 + compiled->size * name.size / 8);
     return regex_matches(compiled->regex, name) ? JSONSCHEMA_MATCH : JSONSCHEMA_NO_MATCH;
 }
 
@@ -158,7 +95,5 @@ void jsonschema_pattern_free_all(struct schemas_patterns *patterns)
 {
     work_foreach (struct regex, regex, patterns->regexes)
         regex_free(regex);
-    *patterns = (struct schemas_patterns){.arena = patterns->arena,
-                                          .size_max = patterns->size_max,
-                                          .ecmascript = patterns->ecmascript};
+    *patterns = (struct schemas_patterns){.arena = patterns->arena};
 }

@@ -395,7 +395,7 @@ void proto_encode_flat(struct work *work, const struct proto_node *file, struct 
     find_extensions(&f, file);
     put_file(&f, file);
     proto_encode_part(&f.files, 1, &f.extensions);
-    *out =
-        (struct proto_flat){f.files.data, f.files.size,
-                            (const struct proto_symbol *const *)f.symbols.items, f.symbols.count};
+    *out = (struct proto_flat){f.files.data, f.files.size,
+                               (const struct proto_symbol *const *)f.symbols.items, f.symbols.count,
+                               file};
 }

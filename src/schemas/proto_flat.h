@@ -11,6 +11,8 @@
 
 #include <stdint.h>
 
+struct proto_node;
+
 struct proto_symbol {
     /* The full name of a type, or the name of a field or of an enum's value. Empty: the zero that
      * was added to an enum. */
@@ -26,4 +28,5 @@ struct proto_flat {
     uint32_t size_bytes;
     const struct proto_symbol *const *symbols; /* The first is the package of the schema. */
     uint32_t symbol_count;
+    const struct proto_node *declarations; /* The file, for proto_indexes.h. */
 };

@@ -7,6 +7,7 @@
 
 #include "base/map.h"
 #include "base/utf8.h"
+#include "schemas/data.h"
 
 enum { BYTES_PER_STEP = 8, TABLE_FREE_LEVELS = 16 };
 
@@ -74,9 +75,21 @@ void work_no_memory(struct work *work)
     stop(work, SCHEMAS_NO_MEMORY);
 }
 
+void work_charge(struct work *work, uint64_t steps)
+{
+    struct schemas_budget *budget = work->budget;
+    if (budget == NULL) return;
+    if (steps > budget->steps || atomic_load_explicit(budget->cancelled, memory_order_relaxed)) {
+        budget->interrupted = true;
+        work_too_large(work, "the check was interrupted");
+    }
+    budget->steps -= steps;
+}
+
 void work_spend(struct work *work, uint64_t steps)
 {
     uint64_t limit = work->steps_max != 0 ? work->steps_max : SCHEMAS_STEPS_MAX;
+    work_charge(work, steps);
     work->steps += steps;
     if (work->steps > limit)
         work_too_large(work,

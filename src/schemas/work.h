@@ -9,6 +9,8 @@
 #include "base/arena.h"
 #include "schemas/schemas.h"
 
+struct schemas_budget;
+
 struct work {
     struct arena *arena;
     struct out *out; /* Where work_put() writes. */
@@ -19,8 +21,9 @@ struct work {
     const struct schemas_imports *imports; /* May be NULL. */
     enum schemas_status status;
     uint64_t steps;
-    uint64_t steps_max;      /* 0: SCHEMAS_STEPS_MAX. */
-    size_t memory_max_bytes; /* Of the arena. 0: SCHEMAS_MEMORY_BYTES_MAX. */
+    uint64_t steps_max;            /* 0: SCHEMAS_STEPS_MAX. */
+    size_t memory_max_bytes;       /* Of the arena. 0: SCHEMAS_MEMORY_BYTES_MAX. */
+    struct schemas_budget *budget; /* May be NULL. */
     uint32_t depth;
     jmp_buf exit;
 };
@@ -37,6 +40,8 @@ void work_sanitize(char *message);
 
 /* A step is some tens of nanoseconds. */
 void work_spend(struct work *work, uint64_t steps);
+/* Counts steps against the budget alone, and not against the limit. */
+void work_charge(struct work *work, uint64_t steps);
 /* Around each level of a recursion that the nesting of the text does not bound. */
 void work_enter(struct work *work);
 void work_leave(struct work *work);

@@ -44,16 +44,22 @@ bool serde_frame_of(const struct serde_record *record, struct serde_frame *out)
     return true;
 }
 
-/* Reads the message indexes, and chooses the message. False: see `error`. */
+/* Reads the message indexes, and chooses the message. `rival` is that of
+ * protobuf_choose_candidate(). False: see `error`. */
 static bool choose_message(const struct serde_frame *frame,
                            struct serde_job *job,
-                           const char **named)
+                           const char **named,
+                           const char **rival)
 {
-    struct reader in = reader_of(frame->place == SERDE_IN_HEADER ? frame->indexes : job->input);
+    struct view indexes = frame->place == SERDE_IN_HEADER ? frame->indexes : job->input;
+    struct reader in = reader_of(indexes);
     struct reader again = in;
     *named = protobuf_read_indexes(job->schema, &again, job->error);
-    if (!protobuf_skip_indexes(&in) || (*named == NULL && job->message == NULL)) return false;
+    if (!protobuf_skip_indexes(&in)) return false;
     if (frame->place == SERDE_IN_PREFIX) job->input = view_of(in.at, (uint32_t)reader_left(&in));
+    const char *candidate = protobuf_choose_candidate(job, indexes, rival);
+    if (candidate != NULL) *named = candidate;
+    if (*named == NULL && job->message == NULL) return false;
     if (job->message == NULL) job->message = *named;
     job->error->text[0] = '\0';
     return true;
@@ -68,6 +74,7 @@ static const char *decode_job(const struct serde *serde,
 {
     const struct serde_schema *schema = choice->schema;
     const char *named = NULL;
+    const char *rival = NULL;
     struct serde_job job = {
         .schema = schema,
         .message = choice->message,
@@ -81,7 +88,8 @@ static const char *decode_job(const struct serde *serde,
     };
     serde_begin(json, out);
     out->id = frame->id;
-    if (schema->format == &serde_protobuf && job.framed && !choose_message(frame, &job, &named))
+    if (schema->format == &serde_protobuf && job.framed &&
+        !choose_message(frame, &job, &named, &rival))
         return NULL;
     if (!schema->format->decode(&job)) return NULL;
     if (json->failed)
@@ -90,6 +98,10 @@ static const char *decode_job(const struct serde *serde,
         serde_fail(&out->problem, "its JSON is larger than %zu bytes", job.output_max_bytes);
     else
         out->format = schema->format->name;
+    if (out->format != NULL && rival != NULL)
+        serde_warn(&out->problem,
+                   "it may also be a %.200s, because serializers count map fields differently",
+                   rival);
     if (out->format != NULL && schema->has_rules)
         serde_warn(&out->problem, "the schema's rules, such as encryption, are not applied");
     return out->format != NULL ? named : NULL;

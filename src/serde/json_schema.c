@@ -3,8 +3,6 @@
 #include "schemas/jsonschema.h"
 #include "serde/schema.h"
 
-#define STEPS_PER_OUTPUT_BYTE 16
-
 static const struct json_node *root_of(const struct serde_schema *schema)
 {
     return ((const struct jsonschema_node *)schema->tree->parsed)->json->node;
@@ -19,8 +17,9 @@ static bool parse(struct serde *serde, struct serde_schema *schema, struct serde
     if (schema->path != NULL && json_tree_text(root, "schema") != NULL &&
         json_tree_get(root, "type") == NULL && json_tree_get(root, "$schema") == NULL)
         return serde_fail(error, "this is a registry's response; save only its member \"schema\"");
-    schema->parsed = schemas_checker_new(
-        &serde->mem, (struct schemas_checker_limits){1, SCHEMAS_MEMORY_BYTES_MAX});
+    schema->parsed =
+        schemas_checker_new(&serde->mem, (struct schemas_checker_limits){SCHEMAS_RELAXED_STEPS_MAX,
+                                                                         SCHEMAS_MEMORY_BYTES_MAX});
     return schema->parsed != NULL || serde_fail(error, "out of memory");
 }
 
@@ -39,15 +38,14 @@ static bool decode(const struct serde_job *job)
 static bool encode(const struct serde_job *job)
 {
     struct schemas_checker *checker = job->schema->parsed;
-    struct schemas_data data = {.schema = job->schema->tree, .json = job->tree};
+    struct schemas_data data = {
+        .schema = job->schema->tree, .payload = job->input, .json = job->tree};
     struct schemas_error problem;
-    size_t steps = job->output_max_bytes * STEPS_PER_OUTPUT_BYTE;
     if (!json_text_compact(job->input, job->output, job->error)) return false;
-    schemas_checker_renew(checker, steps);
     enum schemas_status status = schemas_check_data(checker, &data, &problem);
     if (status == SCHEMAS_TOO_LARGE)
-        return serde_fail(job->error, "validation takes more than %d levels or %zu steps",
-                          SCHEMAS_WALK_DEPTH_MAX, steps);
+        return serde_fail(job->error, "validation takes more than %d levels, or too many steps",
+                          SCHEMAS_WALK_DEPTH_MAX);
     serde_fail(job->error, "%s", problem.message); /* After success, it is a warning. */
     return status == SCHEMAS_OK;
 }

@@ -2,8 +2,8 @@
 #include <errno.h>
 #include <limits.h>
 
+#include "schemas/data/proto_indexes.h"
 #include "schemas/proto_builtin.h"
-#include "schemas/work.h"
 #include "serde/logical.h"
 #include "serde/protobuf_adapter.h"
 #include "serde/schema.h"
@@ -80,13 +80,19 @@ static bool parse(struct serde *serde, struct serde_schema *schema, struct serde
         schemas_parse_flat(&arena, &input, schema->path != NULL ? &imports : NULL, &flat, &problem);
     if (serde_schema_parsed(status, &problem, error))
         schema->parsed = schema->protobuf->build(&flat, error->text);
-    arena_free(&arena);
+    if (schema->parsed != NULL && proto_indexes_ambiguous(flat.declarations)) {
+        schema->declarations = flat.declarations;
+        schema->declarations_arena = arena;
+    } else {
+        arena_free(&arena);
+    }
     return schema->parsed != NULL;
 }
 
 static void free_schema(struct serde_schema *schema)
 {
     schema->protobuf->free(schema->parsed);
+    if (schema->declarations != NULL) arena_free(&schema->declarations_arena);
 }
 
 /* Without a name, the first. */
@@ -146,6 +152,55 @@ const char *protobuf_read_indexes(const struct serde_schema *schema,
     if (message != NULL) return schema->protobuf->name(schema->parsed, message);
     serde_fail(error, "the message indexes %s", valid ? "name no message" : "are invalid");
     return NULL;
+}
+
+enum fit { FIT_NONE, FIT_WITH_WARNING, FIT_EXACT };
+
+static void discard(void *context, struct protobuf_text text)
+{
+}
+
+static enum fit fit_of(const struct serde_job *job, const struct protobuf_message *message)
+{
+    char warning[PROTOBUF_ERROR_BYTES] = "";
+    struct protobuf_output output = {discard, NULL, job->output_max_bytes, warning, NULL};
+    if (!job->schema->protobuf->decode(job->schema->parsed, message, text_of(job->input), &output))
+        return FIT_NONE;
+    return warning[0] == '\0' ? FIT_EXACT : FIT_WITH_WARNING;
+}
+
+const char *protobuf_choose_candidate(const struct serde_job *job,
+                                      struct view indexes,
+                                      const char **rival)
+{
+    const struct serde_schema *schema = job->schema;
+    const struct protobuf_adapter *adapter = schema->protobuf;
+    struct proto_candidates found;
+    const char *best = NULL;
+    enum fit best_fit = FIT_NONE;
+    *rival = NULL;
+    if (schema->declarations == NULL) return NULL;
+    proto_indexes_resolve(schema->declarations, indexes, PROTO_CANDIDATES_MAX, &found);
+    for (uint32_t i = 0; i < found.count; i++) {
+        const struct protobuf_message *message =
+            adapter->by_name(schema->parsed, (const char *)found.items[i]->full.data);
+        if (message == NULL) continue;
+        const char *name = adapter->name(schema->parsed, message);
+        if (found.count == 1 ||
+            (job->message != NULL && message == adapter->by_name(schema->parsed, job->message))) {
+            *rival = NULL;
+            return name;
+        }
+        enum fit fit = fit_of(job, message);
+        if (best == NULL || fit > best_fit) {
+            best = name;
+            best_fit = fit;
+            *rival = NULL;
+        } else if (fit == best_fit) {
+            *rival = name;
+        }
+    }
+    return best;
 }
 
 static void write_index(struct out *out, int32_t index)

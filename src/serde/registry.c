@@ -7,6 +7,7 @@
 
 #include "schemas/schemas.h"
 #include "security/sasl/endpoint.h"
+#include "security/sasl/sasl.h"
 #include "security/sasl/text.h"
 #include "serde/schema.h"
 #include "sys/clock.h"
@@ -34,7 +35,8 @@ struct entry {
 /* What follows `timeout_ms` is under the lock of the `struct serde`. */
 struct registry {
     struct view urls[URLS_MAX];
-    struct view prefix; /* Of the properties' names. */
+    struct view prefix;                   /* Of the properties' names. */
+    const struct sasl_login *token_login; /* Or NULL. */
     int url_count, timeout_ms;
     struct endpoint endpoint;
     int preferred_url;
@@ -179,6 +181,11 @@ bool serde_registry_connect_as_broker(struct serde *serde,
     return !serde->arena.failed;
 }
 
+void serde_registry_use_tokens(struct serde *serde, const struct sasl_login *login)
+{
+    serde->registry->token_login = login;
+}
+
 void registry_close(struct registry *registry)
 {
     for (int i = 0; registry != NULL && registry->cache != NULL && i < CACHE_ENTRIES; i++)
@@ -235,6 +242,13 @@ static const char *send_request(struct download *d,
                                 struct view *body)
 {
     struct registry *registry = d->serde->registry;
+    if (registry->token_login != NULL) {
+        struct view token;
+        const char *error = sasl_login_token(registry->token_login, &d->arena, &token);
+        if (error != NULL) return error;
+        d->endpoint.authorization =
+            sasl_format(&d->arena, "Authorization: Bearer %.*s", SASL_ARG(token));
+    }
     const char *problem = "Timeout was reached";
     d->endpoint.status = status;
     for (int left = registry->url_count; left > 0; left--) {

@@ -32,6 +32,11 @@ MUST_USE bool serde_registry_connect_as_broker(struct serde *serde,
                                                const struct tls_context *tls,
                                                const char *crl_path);
 
+/* Before the first request: each request sends the current token of this OAUTHBEARER login, which
+ * must stay open until the last one. */
+struct sasl_login;
+void serde_registry_use_tokens(struct serde *serde, const struct sasl_login *login);
+
 /* Percent-encodes `name` between two other parts, in the arena. NULL: out of memory. */
 const char *serde_registry_path(struct arena *arena,
                                 const char *before,

@@ -49,6 +49,8 @@ struct serde_schema {
     struct schemas_schema *tree;    /* Of Avro and JSON Schema. */
     void *parsed;                   /* The adapter's file, or the checker of a JSON Schema. */
     const struct avro_node *avro;
+    const struct proto_node *declarations; /* NULL unless proto_indexes_ambiguous(). */
+    struct arena declarations_arena;
     const struct protobuf_adapter *protobuf;
 };
 
@@ -153,6 +155,14 @@ bool json_text_fail(struct serde_error *error,
 const char *protobuf_read_indexes(const struct serde_schema *schema,
                                   struct reader *in,
                                   struct serde_error *error);
+/* Where serializers disagree on the indexes (schemas/data/proto_indexes.h), chooses among their
+ * messages: the job's own, or else the first that fits the job's input best. NULL: there is no such
+ * choice.
+ * `*rival` is another that fits as well, or NULL. Both are full names that live as long as the
+ * schema. */
+const char *protobuf_choose_candidate(const struct serde_job *job,
+                                      struct view indexes,
+                                      const char **rival);
 MUST_USE bool protobuf_write_indexes(const struct serde_choice *choice,
                                      struct out *out,
                                      struct serde_error *error);

@@ -1,6 +1,6 @@
 /* serde.h - record keys and values in Avro, Protobuf and JSON Schema, to JSON and back.
  *
- * Schemas and record bytes are untrusted; docs/record-formats.md lists the limits.
+ * Schemas and record bytes are untrusted; docs/reference/record-formats.md lists the limits.
  * Thread: calls block on the registry and must not run on an event loop. A `struct serde` and its
  * schemas may be shared by threads that decode. */
 #pragma once

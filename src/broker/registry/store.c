@@ -78,6 +78,8 @@ static void expired(struct shard *shard, struct shard_timer *timer)
     if (operation->fail_fast) store->reader.overdue = true;
     if (operation == store->writer.current)
         store_writer_abandon(store);
+    else if (error == STORE_IMAGE_FULL) /* The attempt in progress will end in the same way. */
+        store_fail(operation, REGISTRY_E_STORE, store_explain(error, &final));
     else
         store_fail(operation, REGISTRY_E_TIMEOUT, store_explain(error, &final));
 }
@@ -118,6 +120,12 @@ const struct registry_image *registry_store_lock(struct registry_store *store)
 void registry_store_unlock(struct registry_store *store)
 {
     pthread_rwlock_unlock(&store->lock);
+}
+
+void registry_store_watch(struct registry_store *store, struct registry_watcher *watcher)
+{
+    assert(store->watcher == NULL);
+    store->watcher = watcher;
 }
 
 uint64_t registry_store_sequence(const struct registry_store *store)
@@ -166,18 +174,21 @@ static struct registry_store *store_of(const struct node *node)
     return node->index == 0 ? node->process->registry : NULL;
 }
 
-/* The image may outgrow the budget through records that other nodes or registries have written. */
+/* The image may outgrow the budget through records that other nodes, releases or registries have
+ * written. Its limit is above dohle.memory.max, so whatever a release has held with that setting
+ * loads again. */
 static void open_image(struct registry_store *store)
 {
     struct node *node = store->node;
     uint64_t node_bytes = (uint64_t)broker_setting_number(node, "dohle.memory.max");
     uint64_t budget = (uint64_t)broker_setting_number(node, "dohle.registry.schemas.max.bytes");
     if (budget == 0) budget = node_bytes > 0 ? node_bytes / 8 : DEFAULT_BUDGET_BYTES;
-    memory_share(&store->image_memory, node->mem, 0);
+    uint64_t counted_bytes = MAX(node->mem->limit_bytes / 3 * 2, budget + budget / 8);
+    image_memory_init(&store->image_memory, node->mem, node_bytes > 0 ? counted_bytes : UINT64_MAX);
     registry_image_init(&store->image, &store->image_memory.mem,
                         io_random(node->io, IO_RANDOM_HASH));
     store->image.budget_bytes = budget;
-    store->image_max_bytes = node_bytes > 0 ? MAX(node_bytes / 3, budget + budget / 8) : UINT64_MAX;
+    store->image_max_bytes = node_bytes > 0 ? node_bytes + node_bytes / 8 : UINT64_MAX;
 }
 
 int registry_store_open(struct node *first)
@@ -220,6 +231,7 @@ void registry_store_stop(struct node *node)
     struct registry_store *store = store_of(node);
     if (store == NULL || store->state == STORE_STOPPED) return;
     store->state = STORE_STOPPED;
+    if (store->watcher != NULL) store->watcher->cancelled = true;
     shard_timer_cancel(&store->reader.timer);
     shard_timer_cancel(&store->writer.timer);
     fail_all(&store->reader.waiting);
@@ -230,6 +242,7 @@ void registry_store_stop(struct node *node)
 bool registry_store_idle(const struct node *node)
 {
     const struct registry_store *store = store_of(node);
+    if (store != NULL && store->watcher != NULL && store->watcher->busy) return false;
     return store == NULL ||
            (store->reader.state != READER_BUSY && store->writer.state < WRITER_DECIDING);
 }

@@ -45,6 +45,17 @@ struct registry_operation {
 /* `done` may be called inside. Commands run one at a time, in order. */
 void registry_store_submit(struct registry_store *store, struct registry_operation *operation);
 
+/* Background work that follows the image. */
+struct registry_watcher {
+    /* After each sync, unless it is busy. An idle store syncs about once a second. */
+    void (*synced)(struct registry_watcher *watcher);
+    bool busy;              /* Set by the watcher. The store is not idle meanwhile. */
+    _Atomic bool cancelled; /* Set when the store stops. */
+};
+
+/* A store has at most one, which it borrows until it has stopped and is idle. */
+void registry_store_watch(struct registry_store *store, struct registry_watcher *watcher);
+
 /* Any thread but an event loop. Locks the image for queries, which keeps this node from applying
  * records: do not parse, and do not wait for an operation. NULL, and not locked: it is loading. */
 const struct registry_image *registry_store_lock(struct registry_store *store);

@@ -6,10 +6,10 @@
 
 #include <pthread.h>
 
+#include "broker/registry/image_memory.h"
 #include "broker/registry/store.h"
 #include "broker/shard/partition_client.h"
 #include "gen/list_groups_request.h"
-#include "sys/memory.h"
 
 #define STORE_LANE IO_COMPUTE_REMOTE
 
@@ -124,6 +124,7 @@ struct registry_store {
     struct store_others others;
     struct say_limit ignored_group_log;
     struct registry_listener listener;
+    struct registry_watcher *watcher; /* May be NULL. */
     struct registry_stats stats;
     _Atomic uint64_t requests, server_errors, stale_responses;
 
@@ -131,9 +132,8 @@ struct registry_store {
     pthread_rwlock_t lock; /* For `image` and `position`. */
     struct registry_image image;
     _Atomic uint64_t image_sequence; /* A copy, for threads that must not take the lock. */
-    struct memory_share image_memory;
-    uint64_t
-        image_max_bytes; /* No record is applied beyond this, so that Kafka keeps its memory. */
+    struct image_memory image_memory;
+    uint64_t image_max_bytes; /* No record is applied beyond this. */
     struct store_position position;
     struct store_attempt attempt;
 };

@@ -117,6 +117,11 @@ static enum store_load_result apply_batch(struct loading *loading,
     return LOAD_OK;
 }
 
+static bool exceeds_counted_memory(const struct registry_store *store)
+{
+    return mem_used(store->image.mem) > store->image_memory.counted_max_bytes;
+}
+
 static enum store_load_result apply_batches(struct registry_store *store, struct view batches)
 {
     struct loading loading = {.store = store, .tokener = json_tokener_new()};
@@ -125,11 +130,16 @@ static enum store_load_result apply_batches(struct registry_store *store, struct
     struct batch_header header;
     struct view bytes;
     enum store_load_result result = LOAD_OK;
+    bool exceeded = exceeds_counted_memory(store);
     compress_work_init(&loading.work, store->node->mem);
     arena_init(&loading.scratch, store->node->mem, 0);
     while (result == LOAD_OK && batch_next(&scan, &header, &bytes))
         result = apply_batch(&loading, &header, bytes);
     if (loading.froze_context && store->position.loaded) log_exempt_subjects(store);
+    if (!exceeded && exceeds_counted_memory(store))
+        say(store->node->say, SAY_WARN, SAY_IN_BROKER,
+            "schema registry: the stored schemas take most of dohle.memory.max, so the node may "
+            "exceed it; raise that setting, or run `dohle schema delete SUBJECT --permanent --yes`");
     arena_free(&loading.scratch);
     compress_work_free(&loading.work);
     json_tokener_free(loading.tokener);

@@ -74,6 +74,7 @@ static void complete(struct registry_store *store)
         if (operation->sync <= reader->completed) store_finish(operation);
     }
     store_writer_synced(store, NULL);
+    if (store->watcher != NULL && !store->watcher->busy) store->watcher->synced(store->watcher);
     if (reader->wanted)
         begin(store);
     else

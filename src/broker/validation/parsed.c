@@ -1,7 +1,12 @@
 /* parsed.c - see parsed.h. */
 #include "broker/validation/parsed.h"
 
-#include "schemas/data.h"
+struct idle_checker {
+    struct list link;
+    struct uuid topic_id;
+    struct schemas_checker *checker;
+    size_t size_bytes;
+};
 
 struct parsed_cache *parsed_cache_new(struct mem *mem, uint64_t limit_bytes)
 {
@@ -12,6 +17,7 @@ struct parsed_cache *parsed_cache_new(struct mem *mem, uint64_t limit_bytes)
     pthread_mutex_init(&cache->lock, NULL);
     map_init(&cache->by_key, &cache->memory.mem, 0); /* A key contains a digest. */
     list_init(&cache->idle);
+    list_init(&cache->checkers);
     return cache;
 }
 
@@ -83,9 +89,64 @@ void parsed_release(struct parsed_cache *cache, struct parsed_schema *parsed)
     pthread_mutex_unlock(&cache->lock);
 }
 
+/* The caller holds the lock. */
+static struct schemas_checker *remove_checker(struct parsed_cache *cache, struct list *link)
+{
+    struct idle_checker *idle = container_of(link, struct idle_checker, link);
+    struct schemas_checker *checker = idle->checker;
+    cache->checker_bytes -= idle->size_bytes;
+    list_remove(link);
+    mem_put(&cache->memory.mem, idle, sizeof(*idle));
+    return checker;
+}
+
+struct schemas_checker *parsed_take_checker(struct parsed_cache *cache,
+                                            struct uuid topic_id,
+                                            struct schemas_budget *budget)
+{
+    const struct schemas_checker_limits limits = {SCHEMAS_STEPS_MAX, cache->part_bytes};
+    struct schemas_checker *checker = NULL;
+    pthread_mutex_lock(&cache->lock);
+    for (struct list *link = cache->checkers.previous; link != &cache->checkers;
+         link = link->previous) {
+        if (!uuid_equal(container_of(link, struct idle_checker, link)->topic_id, topic_id))
+            continue;
+        checker = remove_checker(cache, link);
+        break;
+    }
+    pthread_mutex_unlock(&cache->lock);
+    if (checker == NULL) checker = schemas_checker_new(&cache->memory.mem, limits);
+    if (checker != NULL) schemas_checker_set_budget(checker, budget);
+    return checker;
+}
+
+/* As with schemas, the newest stays whatever its size. */
+void parsed_release_checker(struct parsed_cache *cache,
+                            struct uuid topic_id,
+                            struct schemas_checker *checker)
+{
+    size_t size_bytes = checker == NULL ? 0 : schemas_checker_trim(checker);
+    struct idle_checker *idle = size_bytes == 0 ? NULL : mem_get(&cache->memory.mem, sizeof(*idle));
+    if (idle == NULL) {
+        schemas_checker_free(checker);
+        return;
+    }
+    schemas_checker_set_budget(checker, NULL);
+    *idle =
+        (struct idle_checker){.topic_id = topic_id, .checker = checker, .size_bytes = size_bytes};
+    pthread_mutex_lock(&cache->lock);
+    while (cache->checker_bytes > cache->part_bytes)
+        schemas_checker_free(remove_checker(cache, cache->checkers.next));
+    cache->checker_bytes += size_bytes;
+    list_append(&cache->checkers, &idle->link);
+    pthread_mutex_unlock(&cache->lock);
+}
+
 void parsed_drop_idle(struct parsed_cache *cache)
 {
     pthread_mutex_lock(&cache->lock);
+    while (!list_empty(&cache->checkers))
+        schemas_checker_free(remove_checker(cache, cache->checkers.next));
     while (!list_empty(&cache->idle))
         evict_oldest(cache);
     pthread_mutex_unlock(&cache->lock);

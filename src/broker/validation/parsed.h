@@ -1,4 +1,5 @@
-/* parsed.h - the parsed schemas that the validation jobs of all shards share, and their memory.
+/* parsed.h - the parsed schemas and compiled patterns that the validation jobs of all shards share,
+ * and their memory.
  *
  * Thread: any but an event loop, except for creating and freeing it. */
 #pragma once
@@ -7,7 +8,7 @@
 
 #include "base/list.h"
 #include "base/map.h"
-#include "schemas/schemas.h"
+#include "schemas/data.h"
 #include "sys/memory.h"
 
 /* A registry that has lost its topic may load another schema under an id, hence the GUID. */
@@ -36,6 +37,8 @@ struct parsed_cache {
     struct map by_key;
     struct list idle; /* Least recently used first. */
     size_t idle_bytes;
+    struct list checkers; /* Idle ones that have compiled patterns; least recently used first. */
+    size_t checker_bytes;
 };
 
 /* NULL: out of memory. */
@@ -53,5 +56,15 @@ MUST_USE struct parsed_schema *parsed_add(struct parsed_cache *cache,
 /* Accepts NULL. */
 void parsed_release(struct parsed_cache *cache, struct parsed_schema *parsed);
 
-/* Frees all idle schemas, after an allocation from `memory` has failed. */
+/* A checker for the caller alone, with the patterns of the topic's earlier batches if there is one.
+ * It borrows `budget` until parsed_release_checker(). NULL: out of memory. */
+MUST_USE struct schemas_checker *parsed_take_checker(struct parsed_cache *cache,
+                                                     struct uuid topic_id,
+                                                     struct schemas_budget *budget);
+/* Takes `checker`, which may be NULL. */
+void parsed_release_checker(struct parsed_cache *cache,
+                            struct uuid topic_id,
+                            struct schemas_checker *checker);
+
+/* Frees all idle schemas and checkers, after an allocation from `memory` has failed. */
 void parsed_drop_idle(struct parsed_cache *cache);

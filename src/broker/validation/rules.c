@@ -8,7 +8,6 @@
 #include "core/join.h"
 
 #define PACKAGE        "io.confluent.kafka.serializers.subject."
-#define PAYLOAD_CONFIG "dohle.schema.payload.validation"
 #define CONTEXT_CONFIG "confluent.schema.validation.context.name"
 
 /* The packed form in a replica: two bits for each strategy, then the payload's. */
@@ -43,8 +42,18 @@ static uint8_t packed_rules(const struct node *node, struct view topic)
 {
     unsigned packed = strategy_of(node, topic, RULES_KEY) |
                       (unsigned)strategy_of(node, topic, RULES_VALUE) << STRATEGY_BITS;
-    if (packed != 0 && is_true(node, topic, PAYLOAD_CONFIG)) packed |= PAYLOAD_BIT;
+    if (packed != 0 && is_true(node, topic, RULES_PAYLOAD_CONFIG)) packed |= PAYLOAD_BIT;
     return (uint8_t)packed;
+}
+
+static bool unpack(unsigned packed, struct rules *out)
+{
+    if (packed == 0) return false;
+    *out = (struct rules){
+        .strategies = {packed & STRATEGY_MASK, packed >> STRATEGY_BITS & STRATEGY_MASK},
+        .payload = (packed & PAYLOAD_BIT) != 0
+    };
+    return true;
 }
 
 bool rules_of(struct replica *replica, struct rules *out)
@@ -54,13 +63,12 @@ bool rules_of(struct replica *replica, struct rules *out)
         replica->schema_rules = packed_rules(node, log_topic(replica->log));
         replica->schema_rules_seen = node->config_changes;
     }
-    unsigned packed = replica->schema_rules;
-    if (packed == 0) return false;
-    *out = (struct rules){
-        .strategies = {packed & STRATEGY_MASK, packed >> STRATEGY_BITS & STRATEGY_MASK},
-        .payload = (packed & PAYLOAD_BIT) != 0
-    };
-    return true;
+    return unpack(replica->schema_rules, out);
+}
+
+bool rules_of_topic(const struct node *node, struct view topic, struct rules *out)
+{
+    return unpack(packed_rules(node, topic), out);
 }
 
 struct view rules_context(const struct node *node, struct view topic, struct arena *arena)
@@ -86,7 +94,7 @@ static bool is_validation_config(struct view name)
 {
     for (size_t side = 0; side < RULES_SIDES; side++)
         if (view_is(name, names[side].enabled) || view_is(name, names[side].strategy)) return true;
-    return view_is(name, PAYLOAD_CONFIG) || view_is(name, CONTEXT_CONFIG);
+    return view_is(name, RULES_PAYLOAD_CONFIG) || view_is(name, CONTEXT_CONFIG);
 }
 
 const char *validation_config_problem(const struct node *node, struct view topic, struct view name)
@@ -100,7 +108,7 @@ const char *validation_config_problem(const struct node *node, struct view topic
     if (config_check(def, value) != CONFIG_OK)
         return "accepted but ignored: Dohle does not support this value, so schema validation is "
                "off for the keys or values that it applies to";
-    if (view_is(name, PAYLOAD_CONFIG) && packed_rules(node, topic) == 0)
+    if (view_is(name, RULES_PAYLOAD_CONFIG) && packed_rules(node, topic) == 0)
         return "accepted but ignored: also set confluent.key.schema.validation or "
                "confluent.value.schema.validation";
     return NULL;

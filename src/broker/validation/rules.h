@@ -4,6 +4,8 @@
 #include "base/arena.h"
 #include "record/record.h"
 
+#define RULES_PAYLOAD_CONFIG "dohle.schema.payload.validation"
+
 struct node;
 struct replica;
 
@@ -23,6 +25,9 @@ struct rules {
 
 /* False: nothing is validated. O(1) while no config changes. Thread: the shard's. */
 bool rules_of(struct replica *replica, struct rules *out);
+
+/* The same from the topic's configs, without a cache. */
+bool rules_of_topic(const struct node *node, struct view topic, struct rules *out);
 
 /* The name of the topic's registry context, such as "." or ".lab". Constant or in the arena; null
  * without memory. Thread: the shard's. */

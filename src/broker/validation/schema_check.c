@@ -10,11 +10,7 @@
 #include "schemas/data.h"
 #include "sys/say.h"
 
-/* The steps (schemas/data.h) for the payloads of a batch depend on its size as it was received, so
- * that neither compression nor a schema multiplies the work that a producer can cause. */
-#define STEPS_MIN      5000000U
-#define STEPS_PER_BYTE 100U
-#define STEPS_BRIEF    3000000U
+#define UNITS_PER_STEP 25U /* From the budget of record/compress.h to that of schemas/data.h. */
 /* A compressed record is decompressed as a whole. max.message.bytes can raise this. */
 #define RECORD_BODY_BYTES_MAX ((16U << 20) - 16)
 /* The reasons in a response may be this much larger than the batch. */
@@ -27,12 +23,13 @@ enum verdict {
     FAILED,       /* See the reason. */
     FAILED_FINAL, /* Likewise, and later records would take the same effort to fail. */
     UNDECIDED,
-    NO_MEMORY,
+    NO_MEMORY, /* Or no budget. */
 };
 
 struct run {
     struct schema_check *check;
     struct compress_work work;
+    struct schemas_budget budget;
     struct lookups lookups;
     struct schemas_checker *checker;
     struct schema_check_error **last_error;
@@ -116,11 +113,7 @@ static enum verdict judge_data(struct run *run,
 {
     if (status == SCHEMAS_OK) return PASSED;
     if (status == SCHEMAS_NO_MEMORY) return NO_MEMORY;
-    if (schemas_checker_exhausted(run->checker)) {
-        fail(run, field,
-             "could not be checked: the batch takes too many steps; send smaller batches");
-        return FAILED_FINAL;
-    }
+    if (run->budget.interrupted) return NO_MEMORY;
     if (!may_show_names(run, field)) return fail(run, field, "%s", what);
     return fail(run, field, "%s: %s", what, error->message);
 }
@@ -164,7 +157,8 @@ static enum verdict check_data(struct run *run,
                       "does not match the payload", &error);
 }
 
-/* Serializers disagree on whether a map field counts as a nested message, so either may apply. */
+/* The indexes of a nested message can mean several types (schemas/data/proto_indexes.h). Any may
+ * fit. */
 static enum verdict check_protobuf(struct run *run,
                                    const struct field *field,
                                    struct schemas_data *data)
@@ -175,15 +169,17 @@ static enum verdict check_protobuf(struct run *run,
     if (data->indexes.size == 0)
         return fail(run, field, "is not followed by Protobuf message indexes");
     if (!field->in_header) data->payload = after(rest, data->indexes.size);
-    enum verdict first = check_data(run, field, data);
+    enum verdict verdict = check_data(run, field, data);
     bool nested = data->indexes.size > 2;
-    if (!nested || (first != FAILED && first != UNDECIDED)) return first;
-    if (first == FAILED) memcpy(first_reason, run->reason, REASON_BYTES);
-    data->count_maps = true;
-    enum verdict second = check_data(run, field, data);
-    if (second != FAILED) return second;
-    if (first == FAILED) memcpy(run->reason, first_reason, REASON_BYTES);
-    return first;
+    if (!nested || (verdict != FAILED && verdict != UNDECIDED)) return verdict;
+    memcpy(first_reason, run->reason, REASON_BYTES);
+    for (uint32_t count = schemas_candidate_count(data); ++data->candidate < count;) {
+        enum verdict other = check_data(run, field, data);
+        if (other != FAILED && other != UNDECIDED) return other;
+        if (other == UNDECIDED) verdict = UNDECIDED;
+    }
+    memcpy(run->reason, first_reason, REASON_BYTES);
+    return verdict;
 }
 
 static enum verdict check_field(struct run *run, const struct record *record, enum rules_side side)
@@ -267,8 +263,7 @@ static enum schema_check_outcome check_batch(struct run *run)
     enum verdict last = check_records(run, &iter);
     check->fault = record_iter_end(&iter);
     if (atomic_load(check->cancelled)) return SCHEMA_CHECK_CANCELLED;
-    if (run->work.over_budget || (check->brief && schemas_checker_exhausted(run->checker)))
-        return SCHEMA_CHECK_OVER_BUDGET;
+    if (run->work.over_budget || run->budget.interrupted) return SCHEMA_CHECK_OVER_BUDGET;
     if (last == NO_MEMORY || check->fault == RECORD_MEMORY || check->results.failed)
         return SCHEMA_CHECK_NO_MEMORY;
     if (last == UNDECIDED) return SCHEMA_CHECK_UNDECIDED;
@@ -293,13 +288,11 @@ enum schema_check_outcome schema_check_run(struct schema_check *check)
 {
     struct parsed_cache *cache = check->cache;
     struct run run = {.check = check, .last_error = &check->errors};
-    struct schemas_checker_limits limits = {
-        .steps = check->brief ? STEPS_BRIEF
-                              : STEPS_MIN + (uint64_t)check->received_bytes * STEPS_PER_BYTE,
-        .memory_bytes = cache->part_bytes};
+    run.budget = (struct schemas_budget){.steps = check->budget / UNITS_PER_STEP,
+                                         .cancelled = check->cancelled};
     reset_results(check);
     compress_work_init(&run.work, check->mem);
-    if (check->brief) compress_work_budget(&run.work, COMPRESS_BUDGET_SHORT);
+    compress_work_budget(&run.work, check->budget);
     run.lookups = (struct lookups){.store = check->store,
                                    .cache = cache,
                                    .work = &run.work,
@@ -307,10 +300,10 @@ enum schema_check_outcome schema_check_run(struct schema_check *check)
                                    .topic = check->topic,
                                    .context = check->context};
     lookups_init(&run.lookups, check->hash_seed);
-    run.checker = schemas_checker_new(&cache->memory.mem, limits);
+    run.checker = parsed_take_checker(cache, check->topic_id, &run.budget);
     enum schema_check_outcome outcome =
         run.checker != NULL ? check_batch(&run) : SCHEMA_CHECK_NO_MEMORY;
-    schemas_checker_free(run.checker);
+    parsed_release_checker(cache, check->topic_id, run.checker);
     lookups_free(&run.lookups);
     compress_work_free(&run.work);
     if (outcome == SCHEMA_CHECK_NO_MEMORY) parsed_drop_idle(cache);

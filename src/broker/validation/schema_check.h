@@ -17,7 +17,7 @@ enum schema_check_outcome {
     SCHEMA_CHECK_MALFORMED,   /* See `fault`. Only dohle.produce.validation=header lets one through.
                                */
     SCHEMA_CHECK_UNDECIDED,   /* It depends on registrations that this node may not have read. */
-    SCHEMA_CHECK_OVER_BUDGET, /* Only if `brief`: run it again without that. */
+    SCHEMA_CHECK_OVER_BUDGET, /* Run it again without a budget. */
     SCHEMA_CHECK_NO_MEMORY,
     SCHEMA_CHECK_CANCELLED,
 };
@@ -35,14 +35,15 @@ struct schema_check {
     struct parsed_cache *cache;
     const atomic_bool *cancelled;
     struct rules rules;
+    struct uuid topic_id;
     struct view topic, context;
     struct view batch;          /* Of magic 2, with a valid header. */
-    uint32_t received_bytes;    /* Of the batch; the allowed work depends on it. */
+    uint32_t received_bytes;    /* Of the batch; it limits the size of the reasons. */
     uint32_t message_bytes_max; /* The topic's max.message.bytes. */
     uint64_t hash_seed;
-    bool brief;    /* Use no more than COMPRESS_BUDGET_SHORT. */
-    bool synced;   /* The image has every registration from before the batch arrived. */
-    bool has_acls; /* The producer may not be allowed to read other subjects than the topic's. */
+    uint64_t budget; /* In the units of record/compress.h, or COMPRESS_BUDGET_NONE. */
+    bool synced;     /* The image has every registration from before the batch arrived. */
+    bool has_acls;   /* The producer may not be allowed to read other subjects than the topic's. */
 
     /* Output. */
     struct arena results; /* The caller initializes and frees it. Each run resets it. */

@@ -1,6 +1,6 @@
 /* validation.c - the produce_validator of a shard, and the life of its jobs:
  *
- *   check on the short lane -> (long lane) -> (sync of the registry -> check again) -> result
+ *   check on the short lane -> (schema lane) -> (sync of the registry -> check again) -> result
  *
  * A job blocks the later batches of its connection, as every produce_job does. */
 #include "broker/validation/validation.h"
@@ -11,11 +11,14 @@
 #include "broker/registry/store.h"
 #include "broker/validation/retries.h"
 #include "broker/validation/schema_check.h"
+#include "broker/validation/unenforced.h"
+#include "broker/validation/workers.h"
 #include "net/shard_message.h"
 
-#define SYNC_TIMEOUT_MS  1500
-#define MEMORY_BYTES_MAX (INT64_C(512) << 20)
-#define RETRIABLE_ERROR  KAFKA_NOT_ENOUGH_REPLICAS /* Every client retries it. */
+#define SYNC_TIMEOUT_MS      1500
+#define CHECK_TIMEOUT_MIN_MS 60000 /* How long librdkafka waits for a response by default. */
+#define MEMORY_BYTES_MAX     (INT64_C(512) << 20)
+#define RETRIABLE_ERROR      KAFKA_NOT_ENOUGH_REPLICAS /* Every client retries it. */
 #define NO_MEMORY_TEXT                                                                             \
     "the broker has too little memory for schema validation; see dohle.memory.max"
 
@@ -25,7 +28,9 @@ enum sync_state { SYNC_NOT_TRIED, SYNC_DONE, SYNC_FAILED };
 struct validation {
     struct produce_validator validator;
     struct node *node;
-    struct parsed_cache *cache; /* Owned by the first shard. */
+    struct parsed_cache *cache;    /* Owned by the first shard. */
+    struct unenforced *unenforced; /* Only on the first shard. */
+    struct workers workers;
     struct accepted_table accepted;
     struct say_limit refusal_log;
     struct retries retries;
@@ -34,9 +39,11 @@ struct validation {
 struct job {
     struct produce_job base;
     struct validation *validation;
-    struct uuid topic_id;
-    uint32_t config_changes; /* When the rules were read. */
-    struct arena arena;      /* The first shard's during a sync. */
+    struct workers_topic *share;
+    enum io_compute_lane lane;
+    struct shard_timer timeout; /* Set on a schema lane. */
+    uint32_t config_changes;    /* When the rules were read. */
+    struct arena arena;         /* The first shard's during a sync. */
     struct schema_check check;
     struct letter letter;
     struct registry_operation sync;
@@ -117,13 +124,15 @@ static void refuse(struct job *job)
         item->batch_index_error_message = arena_copy(&request->arena, error->reason);
     }
     log_refusal(job->validation, part);
+    traffic_count(&job->validation->node->replicas->traffic, job->check.topic_id,
+                  (struct traffic_counts){.schema_refusals = 1});
     produce_fail(part, KAFKA_INVALID_RECORD);
 }
 
 static void remember_ids(const struct job *job)
 {
     const struct schema_check *check = &job->check;
-    const struct accepted_scope scope = {job->topic_id, check->registry_sequence,
+    const struct accepted_scope scope = {check->topic_id, check->registry_sequence,
                                          job->config_changes};
     for (uint32_t i = 0; i < check->accepted_count; i++)
         accepted_add(&job->validation->accepted, &scope, &check->accepted[i]);
@@ -152,6 +161,8 @@ static void apply_outcome(struct job *job, enum schema_check_outcome outcome)
 
 static void job_free(struct job *job)
 {
+    shard_timer_cancel(&job->timeout);
+    workers_leave(&job->validation->workers, job->share);
     arena_free(&job->check.results);
     arena_free(&job->arena);
     mem_put(job->arena.mem, job, sizeof(*job));
@@ -161,6 +172,8 @@ static int64_t job_run(struct io *io, void *argument)
 {
     struct job *job = argument;
     int64_t start_ns = io_cpu_ns(io);
+    job->check.budget =
+        job->lane == IO_COMPUTE_SHORT ? workers_short_budget(job->share) : COMPRESS_BUDGET_NONE;
     enum schema_check_outcome outcome = schema_check_run(&job->check);
     job->base.cpu_ns += io_cpu_ns(io) - start_ns;
     return outcome;
@@ -169,8 +182,7 @@ static int64_t job_run(struct io *io, void *argument)
 static void job_submit(struct job *job)
 {
     job->check.synced = job->base.part->produce->validator_state == SYNC_DONE;
-    io_compute(job->validation->node->io, &job->base.op,
-               job->check.brief ? IO_COMPUTE_SHORT : IO_COMPUTE_LONG, job_run, job);
+    io_compute(job->validation->node->io, &job->base.op, job->lane, job_run, job);
 }
 
 /* Even a sync that has failed may have applied the registration. */
@@ -199,6 +211,24 @@ static void sync_begin(void *shard, struct letter *letter)
     registry_store_submit(job->check.store, &job->sync);
 }
 
+static void job_expired(struct shard *shard, struct shard_timer *timer)
+{
+    atomic_store(&container_of(timer, struct job, timeout)->base.cancelled, true);
+}
+
+/* A producer that has timed out sends the batch again, so checks without a timeout would pile up.
+ * A Produce request is not told when its client disconnects. */
+static void move_to_schema_lane(struct job *job)
+{
+    struct node *node = job->validation->node;
+    const struct produce_request *message = job->base.part->produce->request->message;
+    assert(job->lane == IO_COMPUTE_SHORT);
+    job->lane = workers_lane(&job->validation->workers, job->share);
+    shard_timer_set(node->shard, &job->timeout,
+                    io_now_ms(node->io) + MAX(message->timeout_ms, CHECK_TIMEOUT_MIN_MS));
+    job_submit(job);
+}
+
 static void job_done(struct io_op *op)
 {
     struct job *job = container_of(op, struct job, base.op);
@@ -207,9 +237,7 @@ static void job_done(struct io_op *op)
     enum schema_check_outcome outcome = (enum schema_check_outcome)op->result;
     bool wanted = produce_job_wanted(&job->base);
     if (wanted && outcome == SCHEMA_CHECK_OVER_BUDGET) {
-        assert(job->check.brief);
-        job->check.brief = false;
-        job_submit(job);
+        move_to_schema_lane(job);
         return;
     }
     if (wanted && outcome == SCHEMA_CHECK_UNDECIDED &&
@@ -219,7 +247,14 @@ static void job_done(struct io_op *op)
         return;
     }
     produce_job_end(&job->base);
-    if (wanted) apply_outcome(job, outcome); /* Otherwise produce_validated() fails the part. */
+    /* In the remaining cases, produce_validated() fails the part. */
+    if (wanted)
+        apply_outcome(job, outcome);
+    else if (part->produce->abort_error == KAFKA_NONE && part->wait.replica != NULL)
+        fail_for_now(
+            job->validation, part,
+            VIEW("schema validation has timed out; raise the producer's request.timeout.ms, "
+                 "or lower its batch.size"));
     job_free(job);
     produce_validated(part);
 }
@@ -235,7 +270,9 @@ static bool job_start(struct validation *validation,
     if (job == NULL) return false;
     job->base.op.done = job_done;
     job->validation = validation;
-    job->topic_id = part->wait.replica->topic_id;
+    job->share = workers_join(&validation->workers, part->wait.replica->topic_id);
+    job->lane = IO_COMPUTE_SHORT;
+    shard_timer_init(&job->timeout, job_expired);
     job->config_changes = node->config_changes;
     arena_init(&job->arena, node->mem, 0);
     struct batch_rules limits;
@@ -246,17 +283,17 @@ static bool job_start(struct validation *validation,
         .cache = validation->cache,
         .cancelled = &job->base.cancelled,
         .rules = *rules,
+        .topic_id = part->wait.replica->topic_id,
         .topic = arena_copy(&job->arena, log_topic(log)),
         .context = rules_context(node, log_topic(log), &job->arena),
         .batch = batch_of(part),
         .received_bytes = part->records.size,
         .message_bytes_max = limits.message_bytes_max,
         .hash_seed = validation->accepted.seed,
-        .brief = true,
         .has_acls = node->authorizer != NULL,
     };
     arena_init(&job->check.results, node->mem, 0);
-    if (job->arena.failed) {
+    if (job->arena.failed || job->share == NULL) {
         job_free(job);
         return false;
     }
@@ -306,17 +343,24 @@ int validation_open(struct node *node)
     validation->node = node;
     validation->accepted.mem = node->mem;
     validation->accepted.seed = io_random(node->io, IO_RANDOM_HASH);
+    validation->workers.mem = node->mem;
+    map_init(&validation->workers.topics, node->mem, validation->accepted.seed);
     node->produces->validator = &validation->validator;
     uint64_t limit_bytes = (uint64_t)MIN(broker_memory_bytes(node, true) / 8, MEMORY_BYTES_MAX);
     validation->cache = node->index == 0 ? parsed_cache_new(node->mem, limit_bytes)
                                          : validation_of(node->process->peers[0])->cache;
-    return validation->cache != NULL ? 0 : -ENOMEM;
+    if (validation->cache == NULL) return -ENOMEM;
+    if (node->index != 0) return 0;
+    validation->unenforced = unenforced_new(node, validation->cache, &validation->workers);
+    return validation->unenforced != NULL ? 0 : -ENOMEM;
 }
 
 void validation_close(struct node *node)
 {
     struct validation *validation = validation_of(node);
     if (validation == NULL) return;
+    unenforced_free(validation->unenforced);
+    map_free(&validation->workers.topics);
     if (node->index == 0) parsed_cache_free(validation->cache);
     accepted_free(&validation->accepted);
     mem_put(node->mem, validation, sizeof(*validation));

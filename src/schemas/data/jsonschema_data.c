@@ -6,11 +6,12 @@
 #include "base/sort.h"
 #include "base/utf8.h"
 #include "schemas/data.h"
-#include "schemas/jsonschema.h"
+#include "schemas/data/patterns.h"
 
 enum { KEYWORD_STEPS = 2, BYTES_PER_STEP = 16, PARSED_BYTES_PER_STEP = 4, NAMES_PER_STEP = 8 };
-enum { PATTERN_BYTES_MAX = 16 << 20, QUOTED_BYTES = 200, PATH_BYTES = 200 };
+enum { QUOTED_BYTES = 200, PATH_BYTES = 200 };
 enum { CHOICES_PER_STEP = 16 }; /* Short strings of an enum. */
+enum { MEMO_ENTRIES = 2048, MEMO_AFTER_REFERENCES = 500 };
 enum verdict { INVALID, UNDECIDED, VALID };
 
 /* The scopes that were entered, innermost first. */
@@ -25,13 +26,25 @@ struct failure {
     const struct value *missing; /* The name of a property, or NULL. */
 };
 
+/* The result of applying a reference's target to a value. */
+struct memo {
+    const struct value *target;
+    const struct json_node *json;
+    enum verdict verdict;
+    struct failure failure;
+};
+
 struct validation {
     struct work *work;
-    struct schemas_patterns *patterns;
+    struct patterns *patterns;
     const struct entered *entered;
     struct work_table *targets; /* By the node of a reference. A dangling one is its own target. */
-    uint64_t skip_count;        /* Checks that were not made. */
-    struct view skipped;        /* The keyword of the last, and why. */
+    const struct json_node *root;
+    struct memo *memos; /* MEMO_ENTRIES, or NULL while few references were followed. */
+    uint64_t reference_count;
+    uint64_t dynamic_count; /* References whose target depends on the entered scopes. */
+    uint64_t skip_count;    /* Checks that were not made. */
+    struct view skipped;    /* The keyword of the last, and why. */
     struct view detail;
     struct failure failure; /* The last one. */
     struct failure ignored; /* The last one beside a "$ref", if it follows the last skip. */
@@ -219,6 +232,7 @@ static const struct value *retarget(const struct use *u, const struct value *tar
     bool recursive = view_is(u->keyword->key, "$recursiveRef") && is_recursive_anchor(target);
     bool dynamic = view_is(u->keyword->key, "$dynamicRef") && anchor.size > 0 &&
                    view_equal(value_get_text(target, "$dynamicAnchor"), anchor);
+    u->v->dynamic_count += recursive || dynamic;
     for (const struct entered *e = u->v->entered; e != NULL && (recursive || dynamic);
          e = e->outer) {
         const struct value *found = work_find(u->v->work, e->scope->dynamic_anchors, anchor);
@@ -226,6 +240,37 @@ static const struct value *retarget(const struct use *u, const struct value *tar
         if (found != NULL) target = found;
     }
     return target;
+}
+
+static uint64_t mix(uint64_t hash, uint64_t value)
+{
+    hash = (hash ^ value) * 0x9e3779b97f4a7c15u;
+    return hash ^ hash >> 29;
+}
+
+/* The choices of a recursive "oneOf" apply the same target to the same value. Without the memos,
+ * that takes exponential time. An entry's place depends on no address, so runs repeat exactly. */
+static bool check_target(struct validation *v, const struct value *target, struct instance instance)
+{
+    size_t memo_bytes = MEMO_ENTRIES * sizeof(*v->memos);
+    if (++v->reference_count == MEMO_AFTER_REFERENCES) {
+        v->work->memory_max_bytes = work_memory_limit(v->work) + memo_bytes;
+        v->memos = work_get(v->work, memo_bytes);
+    }
+    if (v->memos == NULL || instance.evaluated != NULL) return check(v, target, instance);
+    uint64_t hash =
+        mix(mix(mix(0, target->index), target->size_bytes), (uint64_t)(instance.json - v->root));
+    struct memo *memo = &v->memos[hash % MEMO_ENTRIES];
+    if (memo->target == target && memo->json == instance.json) {
+        v->failure = memo->failure;
+        v->skip_count += memo->verdict == UNDECIDED;
+        return memo->verdict != INVALID;
+    }
+    uint64_t dynamic_count = v->dynamic_count;
+    enum verdict verdict = judge(v, target, instance);
+    if (v->dynamic_count == dynamic_count)
+        *memo = (struct memo){target, instance.json, verdict, v->failure};
+    return verdict != INVALID;
 }
 
 static bool check_reference(const struct use *u)
@@ -236,7 +281,7 @@ static bool check_reference(const struct use *u)
     if (*slot == NULL) *slot = jsonschema_follow(u->v->work, ref);
     if (*slot == NULL) *slot = value_find(ref->parent, ref->key);
     if (*slot == ref) return skip(u->v, ref->key, ref->text);
-    return check(u->v, retarget(u, *slot), u->instance);
+    return check_target(u->v, retarget(u, *slot), u->instance);
 }
 
 /* ---- numbers, strings and sizes -------------------------------------------------------------- */
@@ -293,12 +338,8 @@ static bool check_size(const struct use *u)
 
 static enum verdict match(struct validation *v, struct view pattern, const struct json_node *text)
 {
-    if (v->patterns->weight_bytes > PATTERN_BYTES_MAX && !v->work->relaxed) {
-        jsonschema_pattern_free_all(v->patterns);
-        arena_reset(v->patterns->arena);
-    }
     enum jsonschema_match result =
-        jsonschema_pattern_search(v->work, v->patterns, pattern, json_tree_view(text));
+        patterns_search(v->work, v->patterns, pattern, json_tree_view(text));
     if (result != JSONSCHEMA_UNDECIDED && utf8_is_valid(json_tree_view(text)))
         return result == JSONSCHEMA_MATCH ? VALID : INVALID;
     skip(v, VIEW("pattern"), pattern);
@@ -363,12 +404,6 @@ static bool check_contains(const struct use *u)
         most = count_of(u->v->work, sibling(u, "maxContains"), most);
     }
     return (counts[VALID] + counts[UNDECIDED] >= least && counts[VALID] <= most) || violated(u);
-}
-
-static uint64_t mix(uint64_t hash, uint64_t value)
-{
-    hash = (hash ^ value) * 0x9e3779b97f4a7c15u;
-    return hash ^ hash >> 29;
 }
 
 /* Equal values have equal hashes. */
@@ -687,7 +722,7 @@ static void describe(struct work *work,
 
 void jsonschema_data_check(struct work *work,
                            const struct schemas_data *data,
-                           struct schemas_patterns *patterns)
+                           struct patterns *patterns)
 {
     const struct jsonschema_node *root = data->schema->parsed;
     const struct json_node *json = data->json;
@@ -698,6 +733,7 @@ void jsonschema_data_check(struct work *work,
         if (!utf8_is_valid(data->payload)) work_invalid(work, "the JSON is not UTF-8");
         json = value_parse_tree(work, data->payload, VALUE_EXACT);
     }
+    v.root = json;
     if (!check(&v, root->json, (struct instance){json, NULL})) {
         describe(work, json, &v.failure, problem);
         work_invalid(work, "%s", problem);

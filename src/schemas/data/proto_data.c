@@ -5,7 +5,7 @@
 #include "base/reader.h"
 #include "base/utf8.h"
 #include "schemas/data.h"
-#include "schemas/proto.h"
+#include "schemas/data/proto_indexes.h"
 
 enum wire { WIRE_VARINT, WIRE_64, WIRE_SIZED, WIRE_GROUP, WIRE_GROUP_END, WIRE_32 };
 enum { TEXT_BYTES_PER_STEP = 16, DEPTH_MAX = 100 /* As in libprotobuf. */ };
@@ -183,32 +183,14 @@ static void walk_fields(struct walk *w, struct scope scope)
 
 /* ---- message indexes ------------------------------------------------------------------------- */
 
-/* NULL: there is none, or it is the entry of a map field. */
-static const struct proto_node *message_at(struct work *work,
-                                           const struct proto_node *parent,
-                                           int32_t index,
-                                           bool count_maps)
-{
-    work_foreach (struct proto_node, child, parent->children) {
-        bool message = child->kind == PROTO_MESSAGE || (count_maps && child->kind == PROTO_GROUP);
-        bool map = count_maps && child->kind == PROTO_FIELD && child->key.name.size > 0;
-        work_spend(work, 1);
-        if ((message || map) && index-- == 0) return message ? child : NULL;
-    }
-    return NULL;
-}
-
 static const struct proto_node *selected_message(struct work *work, const struct schemas_data *data)
 {
-    struct reader in = reader_of(data->indexes);
-    const struct proto_node *node = proto_effective_file(data->schema->parsed);
-    int32_t count = reader_varint(&in);
-    if (count == 0) node = message_at(work, node, 0, false); /* Short for one index of 0. */
-    for (int32_t i = 0; i < count && node != NULL && in.fault == READER_OK; i++)
-        node = message_at(work, node, reader_varint(&in), data->count_maps);
-    if (node == NULL || count < 0 || in.fault != READER_OK)
+    struct proto_candidates found;
+    proto_indexes_resolve(data->schema->parsed, data->indexes, data->candidate + 1, &found);
+    work_spend(work, found.steps);
+    if (found.count <= data->candidate)
         work_invalid(work, "the message indexes select no message of the schema");
-    return node;
+    return found.items[data->candidate];
 }
 
 struct view proto_data_name(struct work *work, const struct schemas_data *data)

@@ -17,6 +17,7 @@ from confluent_kafka.serialization import MessageField, SerializationContext
 from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory, struct_pb2, text_format, timestamp_pb2, wrappers_pb2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
+import broker_verdicts
 import properties
 from dohle import Node, Suite
 from schema_commands import Commands
@@ -200,10 +201,14 @@ def test_generated_protobuf():
     properties.check_protobuf(dohle, registry, GENERATED_SCHEMAS)
 
 
+def test_the_broker_agrees_with_jsonschema():
+    broker_verdicts.check(max(GENERATED_SCHEMAS // 2, 1))
+
+
 with Registry() as registry, Node() as node:
     dohle, client, USE = Commands(node), SchemaRegistryClient({"url": registry.url, "timeout": 120}), ("--schema-registry", registry.url)
     suite = Suite()
     suite.run(test_avro, test_avro_keys, test_avro_bytes_as_the_whole_value, test_a_well_known_type_as_the_whole_value,
               test_google_types_need_no_reference, test_protobuf, test_json_schema, test_validation_agrees_with_jsonschema,
-              test_a_guid_in_a_header, test_generated_avro, test_generated_protobuf)
+              test_a_guid_in_a_header, test_generated_avro, test_generated_protobuf, test_the_broker_agrees_with_jsonschema)
 suite.end()

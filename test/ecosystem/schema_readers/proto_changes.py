@@ -47,7 +47,7 @@ def change(random, schema):
 
 
 def narrows(writer, reader):
-    """Whether the change is one of those that docs/registry.md lists as accepted, although the reader cannot hold every value."""
+    """Whether the change is one of those that docs/reference/registry.md lists as accepted, although the reader cannot hold every value."""
     def cannot_hold(kind, other):
         if kind in ("string", "bytes"):
             return (kind, other) == ("bytes", "string")

@@ -45,3 +45,20 @@ def order(kind: str, referencing: bool, id_is_text: bool = False) -> Schema:
         message = f"message Order {{ {id_type} id = 1; string item = 2; {'shop.' * referencing}Customer customer = 3; }}\n"
         text = PROTO_HEAD + (f'import "{name}";\n{message}' if referencing else message + PROTO_CUSTOMER)
     return {"schemaType": kind, "schema": text, "references": [{"name": name, "subject": f"customer-{kind}", "version": 1}] * referencing}
+
+
+NESTED_RECORDS = {"Line": {"sku": "tea"}, "Parcel": {"kg": 1.5}, "Stamp": {"cents": 80}}
+
+
+def nested_descriptors() -> dict[str, Any]:
+    """An order that declares a map, Line, another map, Parcel and Stamp."""
+    def message(name: str, **types: str) -> dict[str, Any]:
+        return {"name": name, "field": [{"name": field, "jsonName": field, "number": number, "label": "LABEL_OPTIONAL", "type": f"TYPE_{kind}"}
+                                        for number, (field, kind) in enumerate(types.items(), 1)]}
+
+    tags, notes = (message(f"{name}Entry", key="STRING", value="INT32") | {"options": {"mapEntry": True}} for name in ("Tags", "Notes"))
+    outer = message("Order", tags="MESSAGE", notes="MESSAGE")
+    for field in outer["field"]:
+        field.update(label="LABEL_REPEATED", typeName=f".shop.Order.{field['name'].title()}Entry")
+    outer["nestedType"] = [tags, message("Line", sku="STRING"), notes, message("Parcel", kg="DOUBLE"), message("Stamp", cents="INT32")]
+    return {"file": [{"syntax": "proto3", "package": "shop", "name": "order.proto", "messageType": [outer]}]}

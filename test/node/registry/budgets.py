@@ -57,10 +57,20 @@ def test_stored_schemas_beyond_the_budget_leave_memory_for_kafka():
             wait_for("the registry to read them", lambda: "Dohle-Stale" not in node.registry.head_of("GET", "/subjects")[1])
 
         create_topic(node)
-        store(range(1, 16))
+        store(range(1, 11))
+        with contextlib.closing(node.registry.connect()) as unfinished:
+            unfinished.request("POST", "/subjects/s1", headers={"Content-Length": "9", "Expect": "100-continue"})
+            assert b" 100 " in unfinished.sock.recv(100)
+            for _ in range(3):
+                assert len(node.registry.get("/schemas")) == 10  # More than the share of all requests.
+        store(range(11, 16))
         assert len(node.registry.get("/subjects")) == 15
         assert "is full" in node.registry.refused(42205, "POST", "/subjects/new/versions", {"schema": record_schema("R")})
-        store(range(16, 46))
+        store(range(16, 66))
+        node.restart()
+        assert len(node.registry.get("/subjects")) == 65 and "the stored schemas take most of dohle.memory.max" in node.said()
+        assert node.registry.register("s65", large("R65", 900000)) == 65
+        store(range(66, 91))
         assert node.registry.get("/schemas/ids/1")["subject"] == "s1"
         for topic in ("before", "after"):
             assert "raise dohle.memory.max" in node.registry.refused(50001, "GET", "/subjects")
@@ -68,7 +78,7 @@ def test_stored_schemas_beyond_the_budget_leave_memory_for_kafka():
             if topic == "after":
                 node.settings["dohle.memory.max"] = str(256 << 20)
             node.restart()
-        assert len(node.registry.get("/subjects")) == 45
+        assert len(node.registry.get("/subjects")) == 90
 
 
 def test_busy_connections_and_their_bodies_are_limited():

@@ -58,7 +58,8 @@ def test_an_old_http_library_is_refused():
 
 def manual_commands(heading, node):
     """The commands of a section of the manual, for this node."""
-    section = (ROOT / "docs/registry.md").read_text().split(f"## {heading}\n")[1].split("\n## ")[0]
+    pages = "\n## ".join((ROOT / page).read_text() for page in ("docs/registry.md", "docs/registry-migration.md"))
+    section = pages.split(f"## {heading}\n")[1].split("\n## ")[0]
     for block in re.findall(r"```sh\n(.*?)```", section, re.S):
         command = block.strip().replace("localhost:8081", f"localhost:{node.registry.port}").replace("localhost:9092", node.address)
         environment = os.environ | {"PATH": f"{os.path.dirname(DOHLE)}:{os.environ['PATH']}"}

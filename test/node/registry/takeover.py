@@ -42,6 +42,24 @@ def setting_record(kind, subject, **members):
     return compact({"keytype": kind, "subject": subject, "magic": 0}), compact({"subject": subject, **members})
 
 
+def test_a_version_is_found_with_the_options_that_it_inherited():
+    with RegistryNode() as node:
+        registry = node.registry
+        registry.ok("PUT", "/config/:.__GLOBAL:", {"normalize": True, "overrideMetadata": {"properties": {"team": "shop"}}})
+        for name in "ab":
+            registry.register(name, record_schema(name))
+        bodies = {"fields": {"schemaType": "PROTOBUF", "schema": 'syntax = "proto3"; message M { string b = 2; int64 a = 1; }'},
+                  ":.lab:keys": {"schemaType": "JSON", "schema": '{"type":"object","title":"T"}', "metadata": {"properties": {"own": "1"}}},
+                  "references": {"schema": '["a","b"]', "references": [{"name": name, "subject": name, "version": 1} for name in "ba"]}}
+        for subject, body in bodies.items():
+            stored = registry.ok("POST", f"/subjects/{subject}/versions", body)
+            registry.ok("PUT", f"/config/{subject.removesuffix('keys')}", {"compatibility": "NONE"})
+            assert registry.ok("POST", f"/subjects/{subject}/versions", body) == stored
+            assert registry.ok("POST", f"/subjects/{subject}", {**body, "metadata": stored["metadata"]})["id"] == stored["id"]
+        unsorted = '{"type":"string","title":"U"}'
+        assert registry.ok("POST", "/subjects/:.lab:keys/versions", {"schemaType": "JSON", "schema": unsorted})["schema"] == unsorted
+
+
 def test_check_migration_lists_the_subjects_that_cannot_evolve():
     """The registry's own verdict on a changed copy of each latest version must agree."""
     proto, bad_name = 'syntax = "proto3"; ', '{"type":"record","name":"a-b","fields":[]}'

@@ -182,5 +182,5 @@ def test_validation_without_a_registry():
 
 def test_validation_as_in_the_manual():
     with RegistryNode() as node:
-        manual.check_output(manual.commands("docs/schema-validation.md"), node.address)
+        manual.check_output(manual.commands("docs/registry.md"), node.address)
         assert json.loads(run_dohle("consume", "orders", "--decode", "--count", "1", "-b", node.address).stdout)["item"] == "tea"

@@ -29,9 +29,10 @@ const clients = {
       const { schema, mode, topic } = request;
       const config = { autoRegisterSchemas: mode === "register" || mode === "header", useLatestVersion: mode === "latest", validate: true };
       if (mode === "header") config.schemaIdSerializer = confluent.HeaderSchemaIdSerializer;
+      config.normalizeSchemas = request.normalize ?? false;
       let record = request.record;
       if (schema.schemaType === "PROTOBUF") {
-        const order = createFileRegistry(fromJson(FileDescriptorSetSchema, request.descriptors)).getMessage("shop.Order");
+        const order = createFileRegistry(fromJson(FileDescriptorSetSchema, request.descriptors)).getMessage(request.message ?? "shop.Order");
         config.registry = createMutableRegistry(order);
         record = create(order, record);
       }

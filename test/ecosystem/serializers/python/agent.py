@@ -24,12 +24,13 @@ def order_class(request: Request) -> Any:
     pool = descriptor_pool.DescriptorPool()
     for file in json_format.ParseDict(request["descriptors"], descriptor_pb2.FileDescriptorSet()).file:
         pool.AddSerializedFile(file.SerializeToString())
-    return message_factory.GetMessageClass(pool.FindMessageTypeByName("shop.Order"))
+    return message_factory.GetMessageClass(pool.FindMessageTypeByName(request.get("message", "shop.Order")))
 
 
 def write(client: Any, request: Request) -> dict[str, Any]:
     kind, record, mode = request["schema"]["schemaType"], request["record"], request["mode"]
     config: dict[str, Any] = {"auto.register.schemas": mode in ("register", "header"), "use.latest.version": mode == "latest"}
+    config["normalize.schemas"] = request.get("normalize", False)
     if mode == "header":
         config["schema.id.serializer"] = header_schema_id_serializer
     schema = Schema(request["schema"]["schema"], kind, [SchemaReference(**reference) for reference in request["schema"]["references"]])
