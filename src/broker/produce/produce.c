@@ -68,6 +68,11 @@ static void produce_finish(struct produce *produce)
     request_finish(request);
 }
 
+static void release_frame_if_written(struct produce *produce)
+{
+    if (!produce->starting && produce->unwritten == 0) request_release_frame(produce->request);
+}
+
 /* Continue or finish the request if what it waited for has happened. */
 static void produce_advance(struct produce *produce)
 {
@@ -77,6 +82,8 @@ static void produce_advance(struct produce *produce)
         request_yield(produce->request, produce_run);
     } else if (!produce->starting && produce->pending == 0) {
         produce_finish(produce);
+    } else {
+        release_frame_if_written(produce);
     }
 }
 
@@ -93,6 +100,8 @@ static void produce_abort(struct produce *produce)
     for (uint32_t i = 0; i < produce->started; i++) {
         struct produce_part *part = &produce->parts[i];
         if (part->state == PRODUCE_DONE || part->state == PRODUCE_VALIDATING) continue;
+        if (part->state == PRODUCE_QUEUED)
+            (void)verification_expect_retry(part->wait.replica, part->records);
         bool appended = part->state == PRODUCE_WAITING; /* The response says where. */
         int64_t base_offset = part->out->base_offset, ms = part->out->log_append_time_ms;
         produce_fail(part, produce->abort_error);
@@ -172,19 +181,23 @@ static void part_start_next(struct produce *produce)
     *part = (struct produce_part){
         .wait.wake = produce_wake,
         .produce = produce,
+        .needs_frame = true,
         .records = in->partition_data.items[at].records,
         .out = &produce->response->responses.items[produce->topic].partition_responses.items[at],
     };
     part->condition.end_offset = -1;
-    if (UNLIKELY(in->partition_data.items[at].tags.size > 0))
+    if (UNLIKELY(in->partition_data.items[at].tags.size > 0)) {
         part->condition = produce_condition_detach(in->partition_data.items[at].tags, part->records,
                                                    produce->request->buf);
+        produce_restore_detach(part, in->partition_data.items[at].tags);
+    }
     list_init(&part->wait.link);
     list_init(&part->opening);
     list_init(&part->busy);
     wire_struct_defaults(&wire_produce_response_partition_produce_response_shape, part->out);
     part->out->index = in->partition_data.items[at].index;
     produce->pending++;
+    produce->unwritten++;
 
     const struct image *image = produce->node->image;
     bool by_id = produce->request->version >= 13;
@@ -194,6 +207,8 @@ static void part_start_next(struct produce *produce)
         produce_fail(part, produce->abort_error);
     else if (by_id && topic == NULL)
         produce_fail(part, KAFKA_UNKNOWN_TOPIC_ID);
+    else if (UNLIKELY(part->keeps_offsets))
+        produce_restore_validate(part, topic, topic != NULL ? topic->name : in->name);
     else
         produce_validate(part, topic, by_id ? topic->name : in->name);
     if (part->state == PRODUCE_NEW) part_submit(part);
@@ -223,10 +238,12 @@ static void produce_run(struct request *request)
     }
     produce->starting = false;
     queue_leave(produce);
-    if (produce->pending == 0)
+    if (produce->pending == 0) {
         produce_finish(produce);
-    else
-        produce_set_timeout(produce);
+        return;
+    }
+    produce_set_timeout(produce);
+    release_frame_if_written(produce);
 }
 
 /* Allocate the parts and the response. False: no memory. */
@@ -286,7 +303,8 @@ struct produces *produces_new(struct node *node)
     if (!map_insert(&produces->queues, &probe))
         return mem_put(node->mem, produces, sizeof(*produces));
     map_remove(&produces->queues, &probe);
-    list_init(&produces->busy);
+    for (uint32_t i = 0; i < LOG_DIRS_MAX; i++)
+        list_init(&produces->busy[i]);
     list_init(&produces->stalled);
     list_init(&produces->orphans);
     list_init(&produces->ids.waits);

@@ -3,12 +3,14 @@
  * Memory: the node's. Thread: the shard's. */
 #pragma once
 
+#include "base/limits.h"
 #include "base/list.h"
 #include "base/map.h"
 #include "record/compress.h"
 
 struct node;
 struct request;
+struct shard;
 
 /* The block of producer ids that the controller has allocated to this broker. */
 struct producer_ids {
@@ -29,13 +31,15 @@ struct produce_validator {
 };
 
 struct produces {
-    struct map queues;   /* By connection id: its oldest request with unvalidated batches. */
-    struct list busy;    /* Appends that wait for room in a log directory, oldest first. */
+    struct map queues; /* By connection id: its oldest request with unvalidated batches. */
+    struct list busy[LOG_DIRS_MAX]; /* Appends that wait for room in a directory, oldest first. */
+    uint32_t busy_directories;      /* One bit for each of these lists that may have any. */
     struct list stalled; /* The same for directories whose sync stalls; others overtake them. */
     struct list orphans; /* Unfinished requests whose connection has closed. */
     struct compress_work compress; /* For validation on the event loop. */
     uint64_t inline_units;         /* Budget units that it has spent in the iteration */
     int64_t inline_at_ms;          /* that started at this time. */
+    uint64_t verifying_bytes;      /* Records that wait for a transaction coordinator. */
     struct producer_ids ids;
     struct verifications *verifications; /* NULL until a transaction needs it. */
     struct produce_validator *validator; /* May be NULL. Owned by validation/. */
@@ -51,7 +55,10 @@ void produces_free(struct node *node, struct produces *produces);
 /* Call before shard_disconnect(): from now on, a request without a connection is abandoned. */
 void produces_stop(struct node *node);
 
-/* Whether an append waits for room in a log directory. */
+/* shard_hooks.admit_produce. Without memory, the request's arena fails. */
+void produce_admit_request(struct shard *shard, struct request *request);
+
+/* Whether an append may be waiting for room in a log directory. */
 bool produces_blocked(const struct node *node);
 
 /* Retry those appends. Call at the end of an event-loop iteration. */

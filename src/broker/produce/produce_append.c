@@ -8,8 +8,22 @@
 #include "broker/replica/replica_request.h"
 #include "core/tier/remote_record.h"
 #include "log/directory/activity.h"
+#include "net/limits/receive_budget.h"
 
 #define LEADER_HINTS_SINCE 10
+
+static void leave_frame(struct produce_part *part)
+{
+    part->produce->unwritten -= part->needs_frame;
+    part->needs_frame = false;
+}
+
+static void leave_frame_if_written(struct produce_part *part)
+{
+    if (part->state == PRODUCE_WAITING && part->needs_frame &&
+        log_end_written(part->wait.replica->log) >= part->offset_end)
+        leave_frame(part);
+}
 
 static void produce_become(struct produce_part *part, enum produce_state state)
 {
@@ -26,6 +40,7 @@ static void produce_become(struct produce_part *part, enum produce_state state)
     if (state == PRODUCE_QUEUED) return;
     batch_prepared_free(part->produce->node->mem, &part->prepared);
     if (state != PRODUCE_DONE) return;
+    leave_frame(part);
     list_remove(&part->busy);
     replica_wait_end(&part->wait);
     assert(part->produce->pending > 0);
@@ -143,6 +158,7 @@ static void produce_refused(struct produce_part *part,
         __attribute__((fallthrough));
     default: part->out->log_start_offset = log_start(part->wait.replica->log);
     }
+    if (part->keeps_offsets) produce_restore_audit(part, error);
     if (result == LOG_E_INVALID) produce_record_errors(part, appended);
     produce_fail(part, error);
 }
@@ -179,6 +195,8 @@ static void produce_appended(struct produce_part *part,
                              const struct log_appended *appended)
 {
     struct traffic_counts counts = {.writes = 1};
+    if (UNLIKELY(part->keeps_offsets)) produce_restore_audit(part, KAFKA_NONE);
+    verification_batch_appended(part->wait.replica, part->records);
     if (result != LOG_DUPLICATE) {
         counts.produced_bytes = part->records.size;
         counts.produced_records = (uint64_t)(appended->offset_end - appended->offset_first);
@@ -194,6 +212,7 @@ static void produce_appended(struct produce_part *part,
         produce_acknowledge(part);
     else
         produce_become(part, PRODUCE_WAITING);
+    if (result == LOG_DUPLICATE) leave_frame(part);
 }
 
 /* Returns LOG_E_BUSY if it waits. Requests that piled up for a hung directory would use up the
@@ -206,21 +225,31 @@ static int produce_wait_for_room(struct produce_part *part)
     if (stalled && logs_dir_count(node->logs) > 1 &&
         disks_report(node, directory).symptom == DISK_HUNG)
         return LOG_E_FULL;
-    list_append(stalled ? &node->produces->stalled : &node->produces->busy, &part->busy);
+    list_append(stalled ? &node->produces->stalled : &node->produces->busy[directory], &part->busy);
+    _Static_assert(LOG_DIRS_MAX <= 32, "busy_directories has one bit per directory");
+    if (!stalled) node->produces->busy_directories |= 1U << directory;
     return LOG_E_BUSY;
 }
 
 /* The checks that must hold at the moment of the append. False: the part has failed. */
 static bool produce_admit(struct produce_part *part)
 {
-    const struct replica *replica = part->wait.replica;
+    struct replica *replica = part->wait.replica;
+    if (UNLIKELY(part->keeps_offsets ||
+                 (replica->unrestricted_seen != replica->node->config_changes &&
+                  replica_is_restoring(replica))))
+        return produce_restore_admit(part);
     if (part->condition.end_offset >= 0 &&
         (part->condition.end_offset != log_end_assigned(replica->log) ||
          part->condition.leader_epoch != partition_leader_epoch(replica->state))) {
         produce_fail(part, PRODUCE_CONDITION_FAILED);
         return false;
     }
-    return part->guard == NULL || produce_transaction_admit(part);
+    if (part->guard != NULL) return produce_transaction_admit(part);
+    if (!verification_overtakes_retry(replica, part->records)) return true;
+    part->out->log_start_offset = log_start(replica->log);
+    produce_fail(part, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    return false;
 }
 
 void produce_append(struct produce_part *part)
@@ -239,7 +268,9 @@ void produce_append(struct produce_part *part)
     struct log_appended appended = {0};
     list_remove(&part->busy);
     /* Nobody overtakes who waits: a smaller append might fit where an earlier one did not. */
-    if (result == LOG_OK && !list_empty(&node->produces->busy)) result = LOG_E_BUSY;
+    if (result == LOG_OK && node->produces->busy_directories != 0 &&
+        !list_empty(&node->produces->busy[log_directory(part->wait.replica->log)]))
+        result = LOG_E_BUSY;
     if (result == LOG_OK && produce_overtakes(part)) result = LOG_LATER;
     if (result == LOG_OK) {
         if (!produce_admit(part)) return;
@@ -254,11 +285,13 @@ void produce_append(struct produce_part *part)
             /* No tiered log can free space until its copy is recorded there. */
             .last_room =
                 view_equal(log_topic(part->wait.replica->log), VIEW(REMOTE_METADATA_TOPIC)),
+            .keeps_offsets = part->keeps_offsets,
             .prepared = &part->prepared,
         };
         result = log_append(part->wait.replica->log, &in, &appended);
     }
     if (result == LOG_E_BUSY) result = produce_wait_for_room(part);
+    if (result == LOG_E_FULL) (void)verification_expect_retry(part->wait.replica, part->records);
     if (result == LOG_OK || result == LOG_DUPLICATE)
         produce_appended(part, result, &appended);
     else if (result == LOG_LATER || result == LOG_E_BUSY)
@@ -282,12 +315,35 @@ void produce_wake(struct replica_wait *wait, struct replica *replica, int events
     } else if (!part->stored && replica_stored_end(replica) >= part->offset_end) {
         produce_stored(part);
     }
+    leave_frame_if_written(part);
     produce_part_changed(part);
 }
 
 bool produces_blocked(const struct node *node)
 {
-    return !list_empty(&node->produces->busy) || !list_empty(&node->produces->stalled);
+    return node->produces->busy_directories != 0 || !list_empty(&node->produces->stalled);
+}
+
+/* Free the receive budget for the other directories. The queued parts of a partition fail together,
+ * so that none overtakes an earlier one. Those with acks=0 stay, because nobody would retry them.
+ */
+static void fail_stalled(struct node *node)
+{
+    struct list unseen;
+    list_init(&unseen);
+    for (struct list *link; (link = list_pop(&node->produces->stalled)) != NULL;)
+        list_append(&unseen, link);
+    for (struct list *link; (link = list_pop(&unseen)) != NULL;) {
+        struct replica *replica = container_of(link, struct produce_part, busy)->wait.replica;
+        list_append(&node->produces->stalled, link);
+        list_foreach (queued, &replica->opening) {
+            struct produce_part *part = container_of(queued, struct produce_part, opening);
+            if (part->produce->acks == 0 || !verification_expect_retry(replica, part->records))
+                continue;
+            produce_fail(part, KAFKA_KAFKA_STORAGE_ERROR);
+            produce_part_changed(part);
+        }
+    }
 }
 
 void produces_retry(struct node *node)
@@ -297,11 +353,16 @@ void produces_retry(struct node *node)
     struct list *link;
     while ((link = list_pop(&node->produces->stalled)) != NULL)
         list_append(&again, link);
-    while ((link = list_pop(&node->produces->busy)) != NULL)
-        list_append(&again, link);
+    for (uint32_t i = 0; i < logs_dir_count(node->logs); i++)
+        while ((link = list_pop(&node->produces->busy[i])) != NULL)
+            list_append(&again, link);
+    node->produces->busy_directories = 0;
     while ((link = list_pop(&again)) != NULL) {
         struct produce_part *part = container_of(link, struct produce_part, busy);
         produce_append(part);
         produce_part_changed(part);
     }
+    if (logs_dir_count(node->logs) > 1 && !node->produces->stopped &&
+        receive_budget_is_overdrawn(node->shard))
+        fail_stalled(node);
 }

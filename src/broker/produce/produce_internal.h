@@ -42,7 +42,10 @@ struct produce_part {
     struct batch_prepared prepared;
     int64_t offset_end; /* Of its records, once appended. */
     enum produce_state state;
-    bool stored; /* It waits only for followers. */
+    uint32_t restore_crc; /* With `keeps_offsets`: see RESTORE_TAG. */
+    bool needs_frame;     /* Its records are neither written nor refused yet. */
+    bool keeps_offsets;   /* It writes at given offsets. */
+    bool stored;          /* It waits only for followers. */
     struct produce_response_partition_produce_response *out;
 };
 
@@ -63,6 +66,7 @@ struct produce {
     uint32_t part_count;
     uint32_t started;         /* Parts below this index are initialized. */
     uint32_t pending;         /* Started parts that are not DONE. */
+    uint32_t unwritten;       /* Those of them with `needs_frame`. */
     int32_t topic, partition; /* Position of the next part in the request. */
     int16_t acks;
     int16_t abort_error;     /* Not NONE: the error for all parts that have not started. */
@@ -123,6 +127,23 @@ MUST_USE int16_t produce_transaction_check(struct produce_part *part);
 
 /* Check that guard immediately before the append. False: the part has failed. */
 MUST_USE bool produce_transaction_admit(struct produce_part *part);
+
+/* ---- produce_restore.c ----------------------------------------------------------------------- */
+
+/* Set `keeps_offsets` if the partition's `tags` ask for it, and remove the mark from the batch. */
+void produce_restore_detach(struct produce_part *part, struct view tags);
+
+/* produce_validate() for a part with `keeps_offsets`. It becomes DONE or stays NEW. */
+void produce_restore_validate(struct produce_part *part,
+                              const struct image_topic *topic,
+                              struct view name);
+
+/* Immediately before the append of such a part, or of any part to a topic that is being restored.
+ * False: the part has failed. */
+MUST_USE bool produce_restore_admit(struct produce_part *part);
+
+/* Write the outcome of its append to the audit trail. */
+void produce_restore_audit(const struct produce_part *part, int16_t error);
 
 /* ---- produce_append.c ------------------------------------------------------------------------ */
 

@@ -3,6 +3,7 @@
 #include "broker/produce/produce_internal.h"
 #include "broker/produce/verification.h"
 #include "broker/security/auth.h"
+#include "net/limits/receive_budget.h"
 
 #define ABORTABLE_FROM 11
 #define ADDS_FROM      12
@@ -13,14 +14,28 @@ struct produce_transaction {
     void (*resume)(struct request *request);
     int32_t topic, partition; /* Of the next batch. */
     uint32_t next;
+    uint32_t record_bytes;
     bool started;
     struct verification_guard guards[]; /* By part. */
 };
 
 static void verified(struct verification *verification)
 {
-    container_of(verification, struct produce_transaction, verification)
-        ->resume(verification->request);
+    struct produce_transaction *t =
+        container_of(verification, struct produce_transaction, verification);
+    node_of(verification->request->shard)->produces->verifying_bytes -= t->record_bytes;
+    t->resume(verification->request);
+}
+
+/* Requests that wait for a coordinator must leave the reserve of the receive budget to others. One
+ * that may not wait gets the retriable error of an unavailable coordinator. */
+static bool may_wait(const struct produce *produce)
+{
+    const struct shard *shard = produce->node->shard;
+    return produce->transaction->record_bytes <= NET_KEPT_FRAME_BYTES ||
+           produce->node->produces->verifying_bytes <=
+               shard->budget->bytes.limit / 8 / shard->count ||
+           !receive_budget_is_overdrawn(shard);
 }
 
 static void begin(struct produce *produce, const struct batch_header *first)
@@ -53,6 +68,7 @@ static void include(struct produce *produce,
     struct replica *replica;
     if (!produce_is_transactional(records) || batch_header_load(records, &header) != RECORD_OK)
         return;
+    produce->transaction->record_bytes += records.size;
     if (verification->request == NULL) begin(produce, &header);
     if (header.producer_id != verification->producer.id)
         produce->abort_error = KAFKA_INVALID_PRODUCER_ID_MAPPING;
@@ -93,7 +109,11 @@ bool produce_transaction_verify(struct produce *produce, void (*resume)(struct r
     }
     t->started = true;
     t->resume = resume;
-    return produce->abort_error != KAFKA_NONE || !verification_start(&t->verification);
+    if (produce->abort_error != KAFKA_NONE || !may_wait(produce) ||
+        !verification_start(&t->verification))
+        return true;
+    produce->node->produces->verifying_bytes += t->record_bytes;
+    return false;
 }
 
 int16_t produce_transaction_check(struct produce_part *part)

@@ -2,6 +2,7 @@
 #include "cli/client/client.h"
 #include "cli/stop.h"
 
+#include <netdb.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <syslog.h>
@@ -9,6 +10,8 @@
 
 #include "cli/load.h"
 #include "gen/errors.h"
+#include "sys/host_port.h"
+#include "sys/library.h"
 
 #define SHUTDOWN_LIMIT_S        3
 #define FAILED_SHUTDOWN_LIMIT_S 1
@@ -186,6 +189,30 @@ static enum cli_exit connect_admin(struct client *client, rd_kafka_conf_t *conf)
     return code == CLI_OK ? client_set(client, conf, "bootstrap.servers", address) : code;
 }
 
+/* The signature is the library's. Without hints, it frees an earlier result. */
+static int on_resolve(const char *host,
+                      const char *port,
+                      const struct addrinfo *hints,
+                      struct addrinfo **found,
+                      void *opaque)
+{
+    if (hints != NULL)
+        return getaddrinfo(host != NULL ? host_port_lookup_name(host) : NULL, port, hints, found);
+    freeaddrinfo(*found);
+    return 0;
+}
+
+/* Versions of the library that lack the callback resolve names by themselves. */
+static void set_resolver(rd_kafka_conf_t *conf)
+{
+    struct functions {
+        LIBRARY_POINTER(rd_kafka_conf_set_resolve_cb)
+    } library;
+    static const struct library_symbol symbols[] = {LIBRARY_SYMBOL(rd_kafka_conf_set_resolve_cb)};
+    if (library_load("librdkafka.so.1", symbols, ARRAY_SIZE(symbols), &library) == NULL)
+        library.rd_kafka_conf_set_resolve_cb(conf, on_resolve);
+}
+
 enum cli_exit client_open(struct cli *cli,
                           rd_kafka_type_t type,
                           const char *const *settings,
@@ -205,6 +232,7 @@ enum cli_exit client_open(struct cli *cli,
         out->rd.conf_destroy(conf);
         return code;
     }
+    set_resolver(conf);
     out->rd.conf_set_opaque(conf, out);
     out->rd.conf_set_log_cb(conf, on_log);
     out->rd.conf_set_error_cb(conf, on_error);

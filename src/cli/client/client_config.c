@@ -263,6 +263,7 @@ enum cli_exit client_config_read_properties(struct cli *cli,
     /* The file's credentials are for its own cluster, not for one that is named elsewhere. */
     if (implied && named && (out->bootstrap == NULL || strcmp(out->bootstrap, text) != 0))
         *out = (struct client_config){0};
+    out->ignores_default = r.source == NULL && file != NULL && *file != '\0';
     if (out->bootstrap == NULL) out->bootstrap = named ? text : "localhost:9092";
     r.target = &out->overrides;
     r.source = "--set";

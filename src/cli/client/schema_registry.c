@@ -6,7 +6,6 @@
 #include "security/sasl/sasl.h"
 #include "security/sasl/text.h"
 #include "serde/registry.h"
-#include "sys/clock.h"
 
 #define DECODED_MAX_BYTES (256u << 20)
 #define PREFIX            "schema.registry."
@@ -19,7 +18,7 @@ struct source {
     struct talk *talk;
     const char *url;
     enum { LOGIN_GIVEN, LOGIN_NONE, LOGIN_INHERITED } login;
-    const char *user_info, *token; /* With LOGIN_INHERITED, one of them. */
+    const char *user_info; /* With LOGIN_INHERITED; NULL if the login has tokens. */
 };
 
 static const char *given(const struct talk *talk, const char *name)
@@ -39,31 +38,13 @@ static const char *property(void *context, const char *name)
     if (strcmp(name, "url") == 0) return source->url;
     if (source->login == LOGIN_GIVEN || strstr(name, ".auth.") == NULL)
         return given(source->talk, name);
-    if (strcmp(name, USER_INFO) == 0) return source->user_info;
-    return strcmp(name, TOKEN) == 0 ? source->token : NULL;
+    return strcmp(name, USER_INFO) == 0 ? source->user_info : NULL;
 }
 
 static bool asks_to_inherit(const struct talk *talk)
 {
     const char *value = given(talk, LOGIN_SOURCE);
     return value != NULL && strcasecmp(value, "SASL_INHERIT") == 0;
-}
-
-/* The token is taken from the mechanism's first message. Returns NULL, or the error. */
-static const char *inherit_token(struct source *source)
-{
-    struct arena *arena = &source->talk->arena;
-    struct sasl_exchange exchange = {.mechanism = SASL_OAUTHBEARER,
-                                     .login = source->talk->security.login,
-                                     .thread = SASL_THREAD_BLOCKING,
-                                     .wall_ms = clock_wall_ms()};
-    arena_init(&exchange.arena, arena->mem, 0);
-    bool sent = sasl_step(&exchange, VIEW("")) == SASL_CONTINUE;
-    struct view rest = exchange.output;
-    if (sent && sasl_skip(&rest, "n,,\001auth=Bearer "))
-        source->token = sasl_string(sasl_copy(arena, sasl_until(&rest, '\001')));
-    sasl_exchange_free(&exchange);
-    return source->token != NULL ? NULL : "could not get an OAUTHBEARER token";
 }
 
 /* Returns NULL, or the error. */
@@ -73,7 +54,9 @@ static const char *inherit_login(struct source *source)
     source->login = LOGIN_INHERITED;
     if (login == NULL || login->mechanism == SASL_GSSAPI)
         return "the client has no SASL password or token; set " USER_INFO " or " TOKEN;
-    if (login->mechanism == SASL_OAUTHBEARER) return inherit_token(source);
+    struct view token;
+    if (login->mechanism == SASL_OAUTHBEARER)
+        return sasl_login_token(login, &source->talk->arena, &token);
     source->user_info = sasl_string(sasl_format(
         &source->talk->arena, "%.*s:%.*s", SASL_ARG(login->username), SASL_ARG(login->password)));
     return source->talk->arena.failed ? "out of memory" : NULL;
@@ -83,7 +66,10 @@ static struct serde *open_source(struct source *source, struct serde_error *erro
 {
     struct serde_options options = {property, source, PREFIX, source->talk->timeout_ms,
                                     DECODED_MAX_BYTES};
-    return serde_new(&options, error);
+    struct serde *serde = serde_new(&options, error);
+    if (serde != NULL && source->login == LOGIN_INHERITED && source->user_info == NULL)
+        serde_registry_use_tokens(serde, source->talk->security.login);
+    return serde;
 }
 
 /* ---- a registry that the user names ---------------------------------------------------------- */

@@ -1,0 +1,179 @@
+/* backup_list.c - `dohle backup list`: an archive's restore points, or the partitions of one. */
+#include "cli/backup/archive.h"
+#include "cli/client/progress.h"
+#include "sys/clock.h"
+#include "text/json_writer.h"
+#include "text/table.h"
+
+static const struct table_column point_columns[] = {TABLE_LEFT("point", 0), TABLE_LEFT("time", 9),
+                                                    TABLE_RIGHT("new records", 50),
+                                                    TABLE_RIGHT("new data", 64)};
+static const struct table_column partition_columns[] = {
+    TABLE_LEFT("partition", 0), TABLE_RIGHT("start", 50), TABLE_RIGHT("end", 64)};
+
+/* What a restore point and the checkpoints before it have added. */
+struct added {
+    uint64_t records, bytes;
+    BACKUP_LIST(struct backup_missing) missing;
+};
+
+static bool add_manifest(struct archive *archive,
+                         struct view name,
+                         struct arena *arena,
+                         struct added *added)
+{
+    struct backup_manifest manifest;
+    arena_reset(arena);
+    if (archive_read_manifest(archive, name, arena, &manifest) != ARCHIVE_OK) return false;
+    backup_foreach (object, manifest.objects)
+        backup_foreach (chunk, object->chunks) {
+            added->records += (uint64_t)chunk->records;
+            added->bytes += (uint64_t)chunk->size;
+        }
+    backup_foreach (missing, manifest.missing) {
+        missing->topic = backup_copy(&archive->cli->lists, missing->topic);
+        *BACKUP_ADD(&archive->cli->lists, added->missing) = *missing;
+    }
+    return true;
+}
+
+static void print_point(struct cli *cli,
+                        const struct archive_entry *point,
+                        const struct added *added)
+{
+    char time[BACKUP_TIME_BYTES];
+    char records[CLIENT_NUMBER_BYTES];
+    char bytes[CLIENT_NUMBER_BYTES];
+    if (cli_has(cli, "json")) {
+        struct json_writer w = {.out = &cli->out};
+        JSON_PUT(&w, JSON_OBJECT(NULL), JSON_INT("point", point->sequence),
+                 JSON_INT("timeMs", point->time_ms), JSON_UINT("addedRecords", added->records),
+                 JSON_UINT("addedBytes", added->bytes), JSON_ARRAY("missing"));
+        backup_foreach (missing, added->missing)
+            JSON_ELEMENT(&w, JSON_STRING("topic", missing->topic),
+                         JSON_INT("partition", missing->partition),
+                         JSON_INT("start", missing->start), JSON_INT("end", missing->end));
+        json_writer_end_line(&w);
+        return;
+    }
+    TABLE_ROW(&cli->out, point_columns, TABLE_CELL("%lld", (long long)point->sequence),
+              view_of_string(backup_time_text(point->time_ms, time)),
+              view_of_string(client_count_text(added->records, records)),
+              view_of_string(client_bytes_text(added->bytes, bytes)));
+    backup_foreach (missing, added->missing) {
+        out_format(&cli->out, "  missing: offsets %lld to %lld of ", (long long)missing->start,
+                   (long long)missing->end - 1);
+        out_escaped(&cli->out, missing->topic);
+        out_format(&cli->out, "-%d\n", (int)missing->partition);
+    }
+}
+
+static int list_points(struct archive *archive, struct arena *arena)
+{
+    struct cli *cli = archive->cli;
+    struct added added = {0};
+    int code = CLI_OK;
+    if (!cli_has(cli, "json")) TABLE_HEADINGS(&cli->out, point_columns);
+    backup_foreach (entry, archive->entries) {
+        if (!add_manifest(archive, entry->name, arena, &added)) {
+            code = CLI_FAILED;
+        } else if (entry->is_point) {
+            print_point(cli, entry, &added);
+            added = (struct added){0};
+        }
+        if (cli_flush(cli) != CLI_OK) return CLI_FAILED;
+    }
+    return code;
+}
+
+static int list_partitions(struct archive *archive, struct arena *arena, long long number)
+{
+    struct cli *cli = archive->cli;
+    const struct archive_entry *point = archive_point(archive, number);
+    struct backup_state state;
+    if (point == NULL)
+        return cli_fail(cli, CLI_FAILED,
+                        "there is no restore point %lld; see `dohle backup list %s`", number,
+                        archive->location);
+    if (archive_read_point(archive, point, arena, &state) != ARCHIVE_OK) return CLI_FAILED;
+    if (!cli_has(cli, "json")) TABLE_HEADINGS(&cli->out, partition_columns);
+    backup_foreach (topic, state.topics)
+        backup_foreach (partition, topic->partitions) {
+            int32_t index = backup_index(topic, partition);
+            if (cli_has(cli, "json"))
+                JSON_LINE(&cli->out, JSON_STRING("topic", topic->name),
+                          JSON_INT("partition", index), JSON_INT("start", partition->start),
+                          JSON_INT("end", partition->end));
+            else
+                TABLE_ROW(&cli->out, partition_columns, TABLE_PARTITION(topic->name, index),
+                          TABLE_CELL("%lld", (long long)partition->start),
+                          TABLE_CELL("%lld", (long long)partition->end));
+        }
+    return CLI_OK;
+}
+
+static int check_age(struct archive *archive, long long max_seconds)
+{
+    struct cli *cli = archive->cli;
+    const struct archive_entry *point = archive_point_at(archive, INT64_MAX);
+    long long age_ms = clock_wall_ms() - point->time_ms;
+    if (cli_has(cli, "json"))
+        JSON_LINE(&cli->out, JSON_INT("point", point->sequence), JSON_INT("timeMs", point->time_ms),
+                  JSON_INT("ageMs", age_ms));
+    else
+        out_format(&cli->out, "restore point %lld is %lld s old\n", (long long)point->sequence,
+                   age_ms / 1000);
+    if (age_ms <= max_seconds * 1000) return CLI_OK;
+    return cli_fail(cli, CLI_FAILED,
+                    "the latest restore point is older than %lld s; `dohle backup create` adds one",
+                    max_seconds);
+}
+
+static int run_on(struct archive *archive)
+{
+    struct cli *cli = archive->cli;
+    const char *given = NULL;
+    long long number = 0;
+    struct arena arena;
+    if (cli_only_one(cli, (const char *const[]){"point", "max-age", NULL}, &given) != CLI_OK ||
+        (given != NULL &&
+         cli_integer(cli, given, (struct cli_range){1, INT64_MAX / 1000}, &number) != CLI_OK))
+        return CLI_USAGE;
+    if (cli_has(cli, "max-age")) return check_age(archive, number);
+    arena_init(&arena, cli->mem, 0);
+    int code =
+        given == NULL ? list_points(archive, &arena) : list_partitions(archive, &arena, number);
+    arena_free(&arena);
+    return code;
+}
+
+static int run(struct cli *cli)
+{
+    return archive_run(cli, ARCHIVE_EXISTING, run_on);
+}
+
+static const struct cli_option options[] = {
+    CLI_OPTION("point", 0, "N", "List the partitions and offsets of this restore point."),
+    CLI_OPTION("max-age",
+               0,
+               "SECONDS",
+               "Show only the latest point's age, and fail if it is older."),
+    ARCHIVE_OPTIONS,
+    CLI_FLAG("json", 'j', "Print a line of JSON for each row."),
+    CLI_OPTIONS_END,
+};
+
+extern const struct cli_command command_backup_list;
+const struct cli_command command_backup_list = {
+    .name = "backup list",
+    .summary = "list an archive's restore points",
+    .arguments = "ARCHIVE [--point N | --max-age SECONDS]",
+    .about = "Also lists the offsets that the source deleted before they were copied.",
+    .options = options,
+    .words_min = 1,
+    .words_max = 1,
+    .run = run,
+    .examples = "dohle backup list /srv/backup\n"
+                "# Fail if the latest restore point is more than an hour old.\n"
+                "dohle backup list /srv/backup --max-age 3600",
+};

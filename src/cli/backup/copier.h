@@ -1,0 +1,64 @@
+/* copier.h - passes raw batches from a source to a destination, with a rate limit and progress.
+ *
+ * A source (cluster_source.h, archive_source.h) calls copier_pass() for each chunk, in the order of
+ * each partition's offsets. It knows nothing of the destination (archive_destination.h,
+ * cluster_destination.h). Both work on one struct backup_state. */
+#pragma once
+
+#include "cli/backup/model.h"
+#include "cli/cli.h"
+#include "cli/client/progress.h"
+
+#define COPIER_OPTIONS CLI_OPTION("rate", 0, "BYTES", "Copy at most so many bytes per second.")
+
+#define COPIER_RETRY_OPTION                                                                        \
+    CLI_OPTION("retry-for", 0, "SECONDS", "How long to repeat requests that fail (default: 120).")
+
+enum copy_result {
+    COPY_OK,
+    COPY_RETRY,  /* A cluster has failed in a way that may pass. See brokers_retry(). */
+    COPY_FAILED, /* The reason was printed, or a signal has stopped the command. */
+};
+
+/* What a cluster source or destination does with a partition that cannot continue. */
+enum copy_policy {
+    COPY_WHOLE_STATE,    /* A source begins a new generation, and a destination fails the step. */
+    COPY_STOP_PARTITION, /* Either sets its `stop`, and continues with the others. */
+};
+
+static inline enum copy_result copier_worse(enum copy_result a, enum copy_result b)
+{
+    return a > b ? a : b;
+}
+
+struct copier_destination {
+    /* The arguments are borrowed for the call. The batches are whole, and their CRCs match.
+     * It may overwrite them. */
+    enum copy_result (*write)(struct copier_destination *destination,
+                              const struct backup_chunk *chunk,
+                              struct view batches);
+    /* The source no longer has these offsets. NULL: the destination keeps no record of that. */
+    void (*skip)(struct copier_destination *destination, const struct backup_missing *missing);
+};
+
+struct copier {
+    struct copier_destination *destination;
+    long long bytes_per_second;          /* 0: no limit. */
+    int64_t due_us;                      /* When the limit allows the next chunk; monotonic. */
+    int64_t offsets_total, offsets_done; /* For the progress line. The source sets the total. */
+    uint64_t total_bytes;                /* Since copier_init(). */
+    struct client_progress progress;
+};
+
+/* Reads COPIER_RETRY_OPTION. */
+MUST_USE enum cli_exit copier_retry_ms(struct cli *cli, int64_t *out);
+
+/* Reads COPIER_OPTIONS. */
+MUST_USE enum cli_exit copier_init(struct cli *cli, struct copier *out);
+
+MUST_USE enum copy_result copier_pass(struct copier *copier,
+                                      const struct backup_chunk *chunk,
+                                      struct view batches);
+
+/* False: a signal has asked the command to stop. */
+bool copier_sleep(int64_t duration_ms);

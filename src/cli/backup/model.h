@@ -1,0 +1,206 @@
+/* model.h - what an archive says about a cluster. docs/backup-format.md explains the stored
+ * members.
+ *
+ * Memory: an arena that the caller names. Without memory the program exits, which is as harmless to
+ * an archive or a restore as a kill. */
+#pragma once
+
+#include "base/arena.h"
+
+#define BACKUP_LIST(type)                                                                          \
+    struct {                                                                                       \
+        __typeof__(type) *items;                                                                   \
+        uint32_t count, capacity;                                                                  \
+    }
+
+/* Appends a zeroed item and returns it. Earlier items may move. */
+#define BACKUP_ADD(arena, list)                                                                    \
+    ((list).items =                                                                                \
+         backup_grow(arena, (list).items, (list).count, &(list).capacity, sizeof(*(list).items)),  \
+     &(list).items[(list).count++])
+
+/* Sets `pointer` to `count` zeroed items. */
+#define BACKUP_ARRAY(arena, pointer, count)                                                        \
+    ((pointer) = backup_get(arena, (size_t)(count) * sizeof(*(pointer))))
+
+/* Declares `item`, which points to each item of a list, or of a message's array, in turn. */
+#define backup_foreach(item, list)                                                                 \
+    for (__typeof__(*(list).items) *(item) = (list).items;                                         \
+         (item) != NULL && (item) - (list).items < (ptrdiff_t)(list).count; (item)++)
+
+/* The arguments for "%.*s". */
+#define BACKUP_TEXT(view) (int)(view).size, (const char *)(view).data
+
+struct backup_pair {
+    struct view name, value;
+};
+typedef BACKUP_LIST(struct backup_pair) backup_pairs;
+
+/* A transaction without a marker in its partition, and how a restore ends it. */
+struct backup_transaction {
+    int64_t producer_id, epoch;
+    bool commit;
+};
+
+/* A commit marker that a restore turns into an abort marker. */
+struct backup_marker {
+    int64_t offset, producer_id, epoch;
+};
+
+/* A producer's latest marker. */
+struct backup_producer {
+    int64_t id, epoch;
+    bool commit;
+    /* Not stored: its latest marker below the partitions' `cut`. The epoch is -1 without one. */
+    int64_t cut_epoch;
+    bool cut_commit;
+    /* Not stored: see transactions_exclude(). */
+    bool has_excluded;
+    int64_t excluded_epoch;
+};
+
+/* Why a mirror does not copy a partition. Checkpoints store the numbers, except for the last. */
+enum backup_stop {
+    BACKUP_RUNNING = 0,
+    BACKUP_DIVERGED = 1,
+    BACKUP_LOST_TOMBSTONES = 2,
+    BACKUP_BLOCKED = 3, /* A gap is too small for the abort markers that it needs. */
+    BACKUP_UNCHECKED,   /* After a failure, both logs must be compared again. */
+};
+
+struct backup_partition {
+    int64_t generation; /* Names one copy of the partition; unique in the archive. */
+    int64_t since_ms;   /* When that copy began; wall clock. */
+    int64_t start, end;
+    int64_t leader_epoch;         /* In which the source last agreed with the copy. */
+    int64_t last_epoch, last_crc; /* Of the batch that ends at `end`. The CRC is -1 without one. */
+    int64_t last_manifest; /* The sequence number of the one with its last chunk. 0: unknown. */
+    BACKUP_LIST(struct backup_transaction) open;
+    BACKUP_LIST(struct backup_marker) revoked;
+
+    /* Not stored; for reading a cluster. */
+    int64_t cut, goal; /* See transactions.h. */
+    bool compared;     /* With the source, in this run and `leader_epoch`. */
+    bool fresh;        /* The generation began in this run. */
+    /* Not stored; for writing an archive. */
+    struct archive_buffer *buffer; /* That takes its chunks, or NULL. */
+    /* Not stored; for reading an archive and writing a cluster. */
+    int64_t covered;                        /* The chunks so far reach from `start` to here. */
+    int64_t position;                       /* The destination has the offsets below this one. */
+    uint64_t producer_shift, producer_mask; /* Added to, and XORed with, each producer id. */
+    /* Not stored; for a mirror, which also raises `since_ms` to `synced_ms`. */
+    int64_t synced_ms; /* The copy has all that the source had then; wall clock. 0: unknown. */
+    enum backup_stop stop;
+};
+
+struct backup_topic {
+    struct view name;
+    struct uuid id; /* Zero: the source has no topic ids. */
+    int64_t replication_factor;
+    backup_pairs configs;
+    backup_pairs defaults; /* Inherited configs that decide which records are kept. */
+    BACKUP_LIST(struct backup_partition) partitions; /* By index. */
+
+    /* Not stored. */
+    struct view target; /* Its name in the destination. */
+    bool exists;        /* This restore has created it there. */
+};
+
+struct backup_offset {
+    struct view topic, metadata;
+    int64_t partition, offset;
+};
+
+struct backup_group {
+    struct view id, type;
+    BACKUP_LIST(struct backup_offset) offsets; /* By topic and partition. */
+};
+
+struct backup_acl {
+    struct view resource, principal, host;
+    int64_t resource_type, pattern_type, operation, permission;
+};
+
+struct backup_quota {
+    backup_pairs entity; /* A null value is the default entity. */
+    struct view key;
+    double value;
+};
+
+struct backup_state {
+    struct view cluster_id;
+    int64_t next_generation;
+    BACKUP_LIST(struct backup_topic) topics;       /* By name. */
+    BACKUP_LIST(struct backup_producer) producers; /* By id. */
+    BACKUP_LIST(struct backup_group) groups;
+    BACKUP_LIST(struct backup_acl) acls;
+    BACKUP_LIST(struct backup_quota) quotas;
+    bool has_authorizer; /* Not stored: the ACLs were read from one. */
+};
+
+/* All batches that a partition had from offset `start` to below `end`. */
+struct backup_chunk {
+    struct view topic;
+    int64_t partition, generation, start, end, records;
+    int64_t position, size, crc; /* In its data object; bytes. */
+    int64_t previous_manifest;   /* The `last_manifest` of its partition before it. */
+};
+
+struct backup_object {
+    struct view name;
+    BACKUP_LIST(struct backup_chunk) chunks;
+};
+
+/* Offsets that the source deleted before they were copied. */
+struct backup_missing {
+    struct view topic;
+    int64_t partition, start, end;
+};
+
+struct backup_manifest {
+    struct view name, parent, state; /* Names of objects. The first parent is empty. */
+    struct view state_base;          /* The state that `state` is a difference to; or empty. */
+    int64_t state_crc;
+    int64_t point_ms; /* The time of the latest restore point up to this manifest, or 0. */
+    BACKUP_LIST(struct backup_object) objects;
+    BACKUP_LIST(struct backup_missing) missing;
+};
+
+_Noreturn void backup_out_of_memory(void);
+
+/* Zeroed memory; never NULL. */
+void *backup_get(struct arena *arena, size_t size_bytes) __attribute__((returns_nonnull));
+void *backup_grow(struct arena *arena,
+                  void *items,
+                  uint32_t count,
+                  uint32_t *capacity,
+                  size_t item_bytes) __attribute__((returns_nonnull));
+
+/* A copy with NUL after it. Null stays null. */
+struct view backup_copy(struct arena *arena, struct view text);
+
+/* The null view if there is no such name. */
+struct view backup_value(const backup_pairs *pairs, struct view name);
+
+/* Adds or replaces a pair, and copies both texts. */
+void backup_set(struct arena *arena, backup_pairs *pairs, struct view name, struct view value);
+
+/* The topic's own or inherited value, or the null view. */
+struct view backup_config(const struct backup_topic *topic, const char *name);
+
+/* NULL if there is none. O(log n). */
+struct backup_topic *backup_find_topic(const struct backup_state *state, struct view name);
+
+/* The partition whose restore needs the chunk, or NULL. */
+struct backup_partition *backup_chunk_owner(const struct backup_state *state,
+                                            const struct backup_chunk *chunk);
+
+static inline int32_t backup_index(const struct backup_topic *topic,
+                                   const struct backup_partition *partition)
+{
+    return (int32_t)(partition - topic->partitions.items);
+}
+
+/* "2026-11-30T10:00:00.000Z", in `out`. */
+#define BACKUP_TIME_BYTES 48
+const char *backup_time_text(int64_t wall_ms, char out[BACKUP_TIME_BYTES]);

@@ -1,0 +1,178 @@
+/* mirror.h - the parts of the `dohle mirror` commands. "Local" is the destination cluster.
+ *
+ * Functions that return an enum copy_result are parts of a step of brokers_retry() on `to`. */
+#pragma once
+
+#include "cli/backup/brokers.h"
+#include "cli/backup/rename.h"
+#include "cli/backup/selection.h"
+#include "core/restore.h"
+
+/* clang-format off */
+#define MIRROR_OPTIONS \
+    CLI_OPTION("from", 0, "HOST:PORT", "Bootstrap servers of the source cluster."), \
+    CLI_OPTION("from-config", 0, "FILE", "client.properties for the source cluster."), \
+    BROKERS_OPTIONS, \
+    COPIER_RETRY_OPTION, \
+    SELECTION_TOPIC_OPTIONS, \
+    RENAME_OPTION
+#define MIRROR_COPY_OPTIONS \
+    SELECTION_GROUP_OPTIONS, \
+    CLI_CHOICE("skip", 0, "WHAT", "groups|acls|quotas", "Leave these out; may be repeated."), \
+    CLI_CHOICE("delete-extra", 0, "WHAT", "acls|quotas", "Delete those that the source does not have; may be repeated."), \
+    CLI_OPTION("exclude-user", 0, "NAME", "Not the ACLs and quotas of this user, or PREFIX*; may be repeated."), \
+    CLI_OPTION("replication-factor", 0, "N", "For new topics (default: as in the source)."), \
+    CLI_OPTION("topic-config", 0, "NAME=VALUE", "Override a topic config; may be repeated."), \
+    COPIER_OPTIONS
+/* clang-format on */
+
+#define MIRROR_PROMOTING_ID RESTORE_MIRROR_PREFIX "promoting"
+#define MIRROR_DEMOTING_ID  RESTORE_MIRROR_PREFIX "demoting"
+
+enum mirror_state {
+    MIRROR_FOLLOWING,
+    MIRROR_NEW,       /* The local topic, or some of its partitions, must be created. */
+    MIRROR_NO_SOURCE, /* The source does not list it, or the command has no source. */
+    MIRROR_HIDDEN,    /* The user may no longer describe the source's topic. */
+    MIRROR_PROMOTING,
+    MIRROR_DEMOTING,  /* It has diverged, and is to be set aside. */
+    MIRROR_RECREATED, /* It mirrors a topic with another id, or of another cluster. */
+    MIRROR_CONFLICT,  /* The local topic is no mirror. */
+    MIRROR_CHAINED,   /* The source's topic is itself being mirrored or restored. */
+};
+
+/* See struct backup_partition. */
+struct mirror_checkpoint {
+    int64_t synced_ms, since_ms, end;
+    enum backup_stop stop;
+    int64_t set;    /* Identifies the partitions that share `synced_ms`, or is 0. */
+    int64_t own_ms; /* The `synced_ms` that was stored for this partition itself. */
+};
+
+struct mirror_partition {
+    struct mirror_checkpoint stored;
+    int64_t gap_end;    /* The source has deleted the offsets from the local end to below this. */
+    int64_t common_end; /* Both clusters have the same log below this offset. 0: no such batch. */
+    int64_t equal_ms;   /* The timestamp of the last local batch if the source has it too, or -1. */
+    bool lacks_comparison; /* It has records, but no last batch that could show a divergence. */
+};
+
+struct mirror_topic {
+    struct view name; /* In the local cluster. */
+    enum mirror_state state;
+    /* Either may be NULL. The source's partitions are those of the copy. */
+    struct backup_topic *source, *local;
+    struct mirror_partition *partitions; /* One for each local partition. */
+};
+
+struct mirror {
+    struct cli *cli;
+    struct brokers from, to;
+    struct copier copier;
+    struct view source_id; /* The source's cluster id at the first survey; in `cli->lists`. */
+    struct arena arena;    /* Of the next four members, until the next mirror_survey(). */
+    struct backup_state source, local;
+    struct backup_state copy; /* The source's topics that are followed; set by mirror_compare(). */
+    BACKUP_LIST(struct mirror_topic) topics;
+    int64_t synced_ms; /* When the copy of all partitions began; wall clock. 0 after a survey. */
+    uint32_t promoted_count; /* Topics of the source that are, or become, writable here. */
+    struct arena previous_arena;
+    struct backup_state previous; /* The last `copy`. Its comparisons need not be repeated. */
+    struct arena groups_arena;
+    BACKUP_LIST(uint64_t) committed;   /* Sorted hashes of the groups that were last copied. */
+    int64_t recommit_ms;               /* When unchanged groups are copied again; monotonic. */
+    uint32_t extra_acls, extra_quotas; /* The local cluster's own, as last printed. */
+};
+
+/* ---- session.c ------------------------------------------------------------------------------- */
+
+/* Connects, to the source only with --from, and returns the exit code of `run`. */
+int mirror_session(struct cli *cli, int (*run)(struct mirror *mirror));
+
+/* Reads MIRROR_COPY_OPTIONS, and checks the permission to write. Returns an exit code. */
+MUST_USE int mirror_prepare_copy(struct mirror *mirror);
+
+/* Returns the result of a request to the source, and passes its reason on to `to`. */
+MUST_USE enum copy_result mirror_of_source(struct mirror *mirror, enum copy_result result);
+MUST_USE enum copy_result mirror_renew_source(struct mirror *mirror);
+
+/* ---- topics.c -------------------------------------------------------------------------------- */
+
+/* Reads the selected topics of both clusters, and their checkpoints. */
+MUST_USE enum copy_result mirror_survey(struct mirror *mirror);
+
+/* Whether the local topic mirrors any topic of the source's cluster. */
+bool mirror_is_of_source(const struct mirror *mirror, const struct mirror_topic *topic);
+
+/* Both continue after a topic that fails. What is created gives COPY_RETRY, for a new survey. */
+MUST_USE enum copy_result mirror_create_topics(struct mirror *mirror);
+MUST_USE enum copy_result mirror_update_configs(struct mirror *mirror);
+
+/* Names the configs that mirror_update_configs() would change. */
+void mirror_warn_about_configs(struct mirror *mirror);
+
+/* ---- compare.c ------------------------------------------------------------------------------- */
+
+/* Sets `copy`: where each partition continues, or why it stops. It changes neither cluster. After
+ * COPY_RETRY, the partitions that have failed are BACKUP_UNCHECKED. */
+MUST_USE enum copy_result mirror_compare(struct mirror *mirror);
+
+/* After that: sets `common_end` for the topics that have since become MIRROR_DEMOTING. */
+MUST_USE enum copy_result mirror_find_common(struct mirror *mirror);
+
+/* What a mirror XORs with each producer id. The same in both directions, and never 0. */
+uint64_t mirror_producer_mask(struct uuid source_id, struct uuid local_id);
+
+/* ---- checkpoints.c --------------------------------------------------------------------------- */
+
+MUST_USE enum copy_result mirror_read_checkpoints(struct mirror *mirror);
+
+/* The earliest stored `synced_ms` of the topic, or 0. */
+int64_t mirror_synced_ms(const struct mirror_topic *topic);
+
+/* Stores those of the followed topics that have changed. */
+MUST_USE enum copy_result mirror_write_checkpoints(struct mirror *mirror);
+
+/* ---- aborts.c -------------------------------------------------------------------------------- */
+
+/* Sets a local partition's `open`, and appends their abort markers at its `end` if they all fit
+ * below the offset `limit`. Sets `position` to the new end. */
+MUST_USE enum copy_result mirror_abort_open(struct mirror *mirror,
+                                            const struct backup_topic *local,
+                                            struct backup_partition *partition,
+                                            int64_t limit);
+
+/* ---- sync.c, groups.c ------------------------------------------------------------------------ */
+
+/* After a survey: creates topics, and copies records and group offsets as far as it can. */
+MUST_USE enum copy_result mirror_sync(struct mirror *mirror);
+
+/* These need a mirror_sync() since the last survey. `changed` has the source's offsets of the
+ * partitions to copy, read after the wall-clock time `began_ms`. NULL stands for all partitions. */
+MUST_USE enum copy_result mirror_copy_records(struct mirror *mirror,
+                                              const struct offset_rows *changed,
+                                              int64_t began_ms);
+MUST_USE enum copy_result mirror_follow_log_starts(struct mirror *mirror);
+
+/* Commits the offsets of the groups in `copy`, whose records have been copied since. */
+MUST_USE enum copy_result mirror_commit_groups(struct mirror *mirror);
+
+/* ---- access.c -------------------------------------------------------------------------------- */
+
+MUST_USE enum cli_exit mirror_check_access_options(struct cli *cli);
+
+/* Whether the options make the local cluster a standby for all of the source. */
+bool mirror_has_whole_cluster(const struct cli *cli);
+
+/* Whether the options include "acls" or "quotas". */
+bool mirror_copies_access(const struct cli *cli, const char *what);
+
+/* After a survey: copies the ACLs and quotas, unless a topic has been promoted. */
+MUST_USE enum copy_result mirror_copy_access(struct mirror *mirror);
+
+/* ---- problems.c ------------------------------------------------------------------------------ */
+
+/* The number of topics and partitions that are not mirrored until the operator acts. */
+uint32_t mirror_count_problems(const struct mirror *mirror);
+uint32_t mirror_count_stopped(const struct mirror_topic *topic);
+void mirror_print_problems(const struct mirror *mirror);
