@@ -8,6 +8,7 @@
 #include "gen/api/keys.h"
 #include "net/shard.h"
 
+struct audit_writer;
 struct controller;
 struct node;
 struct spread;
@@ -20,6 +21,9 @@ typedef enum step_result api_controller_step(struct controller *c,
                                              struct step *step,
                                              const void *in,
                                              void *out);
+
+/* Writes the lines of the audit trail for the API's request and response: see audit/README.md. */
+typedef void api_auditor(struct audit_writer *w, const void *request, const void *response);
 
 #include "gen/api/handlers.h"
 
@@ -71,6 +75,7 @@ struct api_permission {
 
 struct api {
     struct net_handler net; /* `handle` is NULL if the API is not served. */
+    api_auditor *audit;     /* NULL unless administrators change something with it. */
     struct spread_rule route;
     struct api_permission permissions[API_PERMISSIONS_MAX];
     uint8_t permission_count;

@@ -41,6 +41,7 @@ struct node {
     struct config_state config;
 
     struct authorizer *authorizer;         /* security/; NULL: ACLs are disabled. */
+    struct audit_repeats *audit_repeats;   /* audit/; NULL: nothing is being counted. */
     struct subscriber *subscriber;         /* raft/ */
     struct quota *quota;                   /* quota/ */
     struct meter *meter;                   /* activity/; NULL: nobody watches. */

@@ -35,6 +35,7 @@ struct disks {
     struct logs_sync_watch watch;
     struct node *node;
     enum disk_condition worst;
+    bool resting; /* At the last poll, all were healthy and idle. No sync has ended since. */
     uint32_t changes;
     int64_t refresh_ms;       /* The next one is not earlier. */
     int64_t shutdown_warn_ms; /* The same for the warning; 0: the node is not stopping. */
@@ -52,6 +53,7 @@ static void synced(struct logs_sync_watch *watch, uint32_t directory, int64_t du
 {
     struct disks *disks = container_of(watch, struct disks, watch);
     atomic_store_explicit(&disks->items[directory].shared_probing, false, memory_order_relaxed);
+    disks->resting = false;
     disk_health_synced(&disks->items[directory].health, io_now_ms(disks->node->io), duration_ms);
 }
 
@@ -257,9 +259,19 @@ static void merge(struct node *node)
     if (node->index == 0) process_wake_metadata(node->process);
 }
 
+static bool has_activity(const struct node *node)
+{
+    for (uint32_t i = 0; i < node->disks->count; i++)
+        if (logs_dir_sync_started_ms(node->logs, i) != DISK_NO_SYNC ||
+            io_disk_job_count(node->io, i) > 0 || logs_dir_full(node->logs, i))
+            return true;
+    return logs_at_limit(node->logs);
+}
+
 int64_t disks_turn(struct node *node)
 {
     struct disks *disks = node->disks;
+    if (disks->resting && !disks->changed && !has_activity(node)) return INT64_MAX;
     int64_t now_ms = io_now_ms(node->io), next_ms = INT64_MAX;
     for (uint32_t i = 0; i < disks->count; i++)
         next_ms = sooner_ms(next_ms, poll_disk(node, i, now_ms));
@@ -274,5 +286,6 @@ int64_t disks_turn(struct node *node)
         logs_dir_judge(node->logs, i, rank,
                        disk->health.running_ms >= STALLED_MS || disk->health.symptom == DISK_HUNG);
     }
+    disks->resting = next_ms == INT64_MAX && !has_activity(node);
     return next_ms;
 }

@@ -15,9 +15,6 @@
 
 enum cli_exit { CLI_OK = 0, CLI_FAILED = 1, CLI_USAGE = 2 };
 
-/* The four parts of the screen that `dohle` alone prints. */
-enum cli_group { CLI_RUN, CLI_TALK, CLI_LOOK, CLI_CHECK };
-
 struct cli_option {
     const char *name;    /* "version" for --version */
     char letter;         /* 'v' for -v; 0: none. */
@@ -51,11 +48,11 @@ struct cli_option {
 struct cli;
 
 struct cli_command {
-    const char *name; /* "start", "wire show" */
-    enum cli_group group;
+    const char *name;      /* "start", "wire show" */
     const char *summary;   /* One line of the screen, no full stop. */
     const char *arguments; /* "MESSAGE [--version N]"; a line for each way to call it. */
     const char *about;     /* Paragraphs of `dohle help`, parted by an empty line; may be NULL. */
+    const char *examples;  /* Lines of shell, with `# ` comments. test/cli/help runs them. */
     const struct cli_option *options; /* Ends with a NULL name; NULL: none. */
     int words_min, words_max;
     int (*run)(struct cli *cli); /* Returns an enum cli_exit. */
@@ -153,18 +150,25 @@ MUST_USE struct view cli_read_text(struct cli *cli,
 /* Advance `text` past a UTF-8 byte order mark. False: it is UTF-16, and an error was printed. */
 MUST_USE bool cli_skip_bom(struct cli *cli, struct view *text);
 
-/* All commands, in the order of the screen. */
+/* All commands, in the order of the man page and of each family's help. */
 extern const struct cli_command *const cli_commands[];
 extern const int cli_command_count;
 
 /* Families of commands that share their first word: "wire". */
 struct cli_family {
     const char *name;
-    enum cli_group group;
     const char *summary;
 };
 extern const struct cli_family cli_families[];
 extern const int cli_family_count;
+
+/* The headings of `dohle help`. Each family, and each command without one, is under exactly one. */
+struct cli_group {
+    const char *heading;
+    const char *names[8]; /* Of commands and families; the rest is NULL. */
+};
+extern const struct cli_group cli_groups[];
+extern const int cli_group_count;
 
 /* The one screen; the commands of one family; the page of one command. */
 void cli_screen(struct out *out);

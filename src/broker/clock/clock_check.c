@@ -18,7 +18,8 @@
 #define TAG        10007U
 #define TAG_VARINT "\x97\x4e"
 
-#define RETRY_MS              1000  /* While no node has responded, or none agrees. */
+#define RETRY_MS              1000 /* While no node has responded, or none agrees. */
+#define ALONE_MS              1000
 #define PENDING_MS            10000 /* Other brokers may be starting too. */
 #define CONTROLLER_TIMEOUT_MS 2000
 
@@ -35,6 +36,7 @@ enum finding {
 };
 
 struct clock_check {
+    int64_t alone_until_ms; /* There is no other node to ask; when to look for new voters. */
     struct node *node;
     bool in_flight;
     int64_t asked; /* In this round: -1, the id of the last broker, or ASKED_CONTROLLER. */
@@ -262,12 +264,16 @@ int64_t clock_check_turn(struct node *node)
     struct clock_check *check = node->process->clock_check;
     if (check == NULL || process_closing(node->process)) return INT64_MAX;
     int64_t now_ms = io_now_ms(node->io);
+    if (now_ms < check->alone_until_ms) return INT64_MAX;
     if (check->pending_end_ms == 0) {
         check->pending_end_ms = now_ms + PENDING_MS;
         publish(node, (struct expiry_clock){.source = EXPIRY_CLOCK_PENDING});
     }
     bool uses_own = expiry_clock_get(node->logs).source == EXPIRY_CLOCK_OWN;
-    if (uses_own && check->difference.node_id < 0 && channel_standalone(node)) return INT64_MAX;
+    if (uses_own && check->difference.node_id < 0 && channel_standalone(node)) {
+        check->alone_until_ms = now_ms + ALONE_MS;
+        return INT64_MAX;
+    }
     if (!check->in_flight && is_due(check)) continue_round(check);
     int64_t next_ms = check->in_flight ? INT64_MAX : check->next_ms;
     if (expiry_clock_get(node->logs).source != EXPIRY_CLOCK_PENDING) return next_ms;
@@ -280,6 +286,7 @@ void clock_check_follow(struct node *node, const struct image_change *change)
 {
     if (node->index != 0 || change->kind != IMAGE_BROKER || node->process->clock_check == NULL)
         return;
+    node->process->clock_check->alone_until_ms = 0;
     /* The broker may be the first that tells its clock. */
     if (expiry_clock_get(node->logs).source != EXPIRY_CLOCK_PEER)
         node->process->clock_check->next_ms = 0;

@@ -6,6 +6,7 @@
 
 #include <arpa/inet.h>
 
+#include "broker/audit/audit_trail.h"
 #include "broker/broker.h"
 #include "gen/default_principal_data.h"
 #include "gen/envelope_request.h"
@@ -115,6 +116,13 @@ static void envelope_done(struct controller_call *call, int16_t error)
         envelope_end(envelope, error); /* NOT_CONTROLLER: the broker looks for another one. */
         return;
     }
+    /* The broker may be a Kafka broker, or fail before it has logged the change. */
+    const struct origin *client = &envelope->client;
+    if (node_api(node_of(request->shard), client->api->key)->audit != NULL)
+        audit_log(node_of(request->shard),
+                  &(struct audit_event){&client->principal, client->client_id, client->api,
+                                        client->message, request->arena.failed ? NULL : call->out,
+                                        &envelope->broker.principal});
     const struct wire_form *head =
         wire_form(&wire_response_header,
                   wire_response_header_version(envelope->client.api, envelope->client.version));

@@ -5,6 +5,7 @@
 
 #include "broker/api_error.h"
 #include "broker/fault/fault_error.h"
+#include "broker/outbound.h"
 #include "broker/partition_filter.h"
 #include "broker/shard/spread.h"
 #include "broker/share/share.h"
@@ -194,16 +195,9 @@ static bool end_fetch_session(struct request *request)
     return true;
 }
 
-/* By the client ids of follower/fetcher.c and shard/rpc.c. */
 static bool is_from_node(const struct request *request)
 {
-    struct view id = request->client_id;
-    if (request->listener->kind == WIRE_CONTROLLER || view_is(id, "dohle-coordinator")) return true;
-    if (id.size < 7 || memcmp(id.data, "broker-", 7) != 0) return false;
-    uint32_t at = 7;
-    while (at < id.size && id.data[at] >= '0' && id.data[at] <= '9')
-        at++;
-    return id.size - at > 9 && memcmp(id.data + at, "-fetcher-", 9) == 0;
+    return request->listener->kind == WIRE_CONTROLLER || outbound_is_broker_id(request->client_id);
 }
 
 static void handle(struct shard *shard, struct request *request)

@@ -1,4 +1,5 @@
 /* auto_create.c - creates a topic on its first use. */
+#include "broker/audit/audit_trail.h"
 #include "broker/controller/channel.h"
 #include "broker/controller/controller.h"
 #include "broker/coordinator/coordinator.h"
@@ -43,6 +44,16 @@ static void creation_log_error(const struct creation *creation)
         factor ? setting : "");
 }
 
+static void creation_audit(const struct creation *creation)
+{
+    const struct controller_call *call = &creation->call;
+    if (call->on_behalf_of == NULL || creation->out.topics.items[0].error_code != KAFKA_NONE)
+        return;
+    audit_log(creation->node,
+              &(struct audit_event){call->on_behalf_of, call->client_id,
+                                    wire_api(API_CREATE_TOPICS), call->in, .response = call->out});
+}
+
 static void creation_free(struct creation *creation)
 {
     arena_free(&creation->arena);
@@ -70,6 +81,7 @@ static void creation_done(struct controller_call *call, int16_t error)
         if (code == KAFKA_NONE && call->on_behalf_of != NULL && !call->route.remote)
             quotas_mutated(node, creation->principal.name, call->client_id,
                            (uint32_t)creation->out.topics.items[0].num_partitions);
+        creation_audit(creation);
         bool told = code == KAFKA_KAFKA_STORAGE_ERROR || code == KAFKA_REQUEST_TIMED_OUT;
         rejected = code != KAFKA_NONE && code != KAFKA_TOPIC_ALREADY_EXISTS;
         if (rejected && !told) creation_log_error(creation);

@@ -182,7 +182,8 @@ static void put_topics(struct scrape *scrape, const struct map *map, struct out 
                                              COLLECTED_TOPIC_UNDER_REPLICATED_PARTITIONS,
                                              COLLECTED_TOPIC_PARTITIONS_WITH_LATE_TRANSACTIONS,
                                              COLLECTED_TOPIC_REMOTE_SIZE_BYTES,
-                                             COLLECTED_TOPIC_REMOTE_COPY_LAG_BYTES};
+                                             COLLECTED_TOPIC_REMOTE_COPY_LAG_BYTES,
+                                             COLLECTED_TOPIC_SCHEMA_REFUSALS};
     struct scrape_selection topics = scrape_select(scrape, map, topic_is_local, SCRAPE_TOPICS_MAX);
     for (size_t m = 0; m < ARRAY_SIZE(metrics); m++) {
         const char *name = put_family(out, metrics[m]);
@@ -192,13 +193,15 @@ static void put_topics(struct scrape *scrape, const struct map *map, struct out 
                 topic->traffic.produced_bytes, topic->traffic.produced_records,
                 topic->traffic.consumed_bytes, topic->size_bytes,
                 topic->under_replicated,       topic->late_transactions,
-                topic->remote_bytes,           topic->copy_lag_bytes};
+                topic->remote_bytes,           topic->copy_lag_bytes,
+                topic->traffic.schema_refusals};
             if (!topic->tiered && (metrics[m] == COLLECTED_TOPIC_REMOTE_SIZE_BYTES ||
                                    metrics[m] == COLLECTED_TOPIC_REMOTE_COPY_LAG_BYTES))
                 continue;
             if (metrics[m] == COLLECTED_TOPIC_SIZE_BYTES && topic->size_unknown) continue;
             if (metrics[m] == COLLECTED_TOPIC_PARTITIONS_WITH_LATE_TRANSACTIONS && values[m] == 0)
                 continue;
+            if (metrics[m] == COLLECTED_TOPIC_SCHEMA_REFUSALS && values[m] == 0) continue;
             put_series(out, name, "topic", topic->node.key, TOPIC_NAME_MAX);
             out_format(out, "} %" PRIu64 "\n", values[m]);
         }

@@ -41,7 +41,7 @@ static bool any_awaits_disk(const struct node *node)
 
 int64_t added_directories_turn(struct node *node, struct added_directories *added)
 {
-    if (added->settled || added->image_offset == node->image_offset || !replicas_registered(node) ||
+    if (added->image_offset == node->image_offset || !replicas_registered(node) ||
         process_closing(node->process))
         return INT64_MAX;
     int64_t now_ms = io_now_ms(node->io);

@@ -7,6 +7,7 @@
 #include "broker/node/dynamic.h"
 #include "broker/security/config_variables.h"
 #include "broker/validation/validation.h"
+#include "core/protected_topics.h"
 #include "gen/config_table.h"
 #include "security/providers.h"
 
@@ -27,6 +28,16 @@ static const char *provider_problem(const struct node *node,
     if (view_is(config->name, "config.providers") || providers_setting(config->name))
         return "accepted but ignored: config providers are defined only in the configuration file";
     return config_variables_resolve(node, arena, config->name, &value);
+}
+
+static const char *broker_problem(const struct node *node,
+                                  struct view resource,
+                                  const struct image_config *config,
+                                  struct arena *arena)
+{
+    if (!view_is(config->name, PROTECTED_TOPICS)) return provider_problem(node, config, arena);
+    return protected_topics_warning(config->value, resource.size > 0 ? PROTECTED_TOPICS_ONE_NODE
+                                                                     : PROTECTED_TOPICS_SHARED);
 }
 
 static void report_config(struct ignored_configs *state,
@@ -53,7 +64,7 @@ static void report_config(struct ignored_configs *state,
         effect = CONFIG_EFFECT_UNSAFE;
     }
     const char *problem = NULL;
-    if (scope == CONFIG_BROKER) problem = provider_problem(state->node, config, arena);
+    if (scope == CONFIG_BROKER) problem = broker_problem(state->node, resource, config, arena);
     if (scope == CONFIG_TOPIC)
         problem = validation_config_problem(state->node, resource, config->name);
     if (problem != NULL) {

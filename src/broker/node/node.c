@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "broker/activity/meter.h"
+#include "broker/audit/audit_trail.h"
 #include "broker/broker.h"
 #include "broker/clock/clock_check.h"
 #include "broker/controller/channel.h"
@@ -155,12 +156,12 @@ static void node_image_changed(struct image_watch *watch, const struct image_cha
 
 /* ---- the shard ------------------------------------------------------------------------------- */
 
-/* Has a log directory so much unsynced that sockets are not to be read? */
+/* Whether no directory of log.dirs takes appends, so that Produce requests are to wait. */
 static bool node_logs_busy(const struct node *node)
 {
-    for (uint32_t i = 0; i < logs_dir_count(node->logs); i++)
-        if (logs_dir_busy(node->logs, i)) return true;
-    return false;
+    for (uint32_t i = 0; i < node->options.log_dir_count; i++)
+        if (!logs_dir_busy(node->logs, i)) return false;
+    return true;
 }
 
 /* Assigned and not durable yet, in all directories. */
@@ -214,6 +215,25 @@ static void node_metadata_turn(struct node *first)
     process->metadata_due_ms = sooner_ms(process->metadata_due_ms, next_ms);
 }
 
+/* Each step may give a later one work. Returns the earliest of their deadlines. */
+static int64_t node_run_due(struct node *node)
+{
+    const struct replicas *replicas = node->replicas;
+    struct added_directories *added = &private_of(node)->added;
+    int64_t next = subscribers_turn(node);
+    next = sooner_ms(next, disks_turn(node));
+    next = sooner_ms(next, replicas_turn(node));
+    if (replicas->followers != NULL || !list_empty(&replicas->reviewed))
+        next = sooner_ms(next, followers_turn(node));
+    if (replicas->healer != NULL || !list_empty(&replicas->damaged))
+        next = sooner_ms(next, healer_turn(node));
+    if (node->index == 0 && !added->settled)
+        next = sooner_ms(next, added_directories_turn(node, added));
+    if (node->index == 0) next = sooner_ms(next, clock_check_turn(node));
+    if (!list_empty(&replicas->assignments.queue)) next = sooner_ms(next, assignments_turn(node));
+    return next;
+}
+
 /* What this turn gathered: steps of the controller, fetches that were woken, then the logs' writes.
  */
 static void node_turn_end(struct shard *shard)
@@ -237,16 +257,7 @@ static void node_turn_end(struct shard *shard)
     int64_t logs_next;
     bool moved = node_logs_turn(node, &logs_next);
     if (node->tier != NULL) tier_turn(node);
-    int64_t next = subscribers_turn(node);
-    next = sooner_ms(next, disks_turn(node));
-    next = sooner_ms(next, replicas_turn(node));
-    next = sooner_ms(next, followers_turn(node));
-    next = sooner_ms(next, healer_turn(node));
-    if (node->index == 0) {
-        next = sooner_ms(next, added_directories_turn(node, &private_of(node)->added));
-        next = sooner_ms(next, clock_check_turn(node));
-    }
-    private_of(node)->next_ms = sooner_ms(next, sooner_ms(logs_next, assignments_turn(node)));
+    private_of(node)->next_ms = sooner_ms(logs_next, node_run_due(node));
     /* The logs tell of ends that moved only now: who waits for them acts in a turn of its own, at
      * once. */
     if (moved || fetches_due(node)) private_of(node)->next_ms = 0;
@@ -291,10 +302,10 @@ static int node_shard(struct node *node)
         .settings =
             {
                        .request_max_bytes = node_request_max(node),
-                       .limits = {UINT32_MAX, UINT32_MAX, NULL, 0},               /* Until dynamic_apply(). */
+                       .limits = {UINT32_MAX, UINT32_MAX, NULL, 0},                     /* Until dynamic_apply(). */
                 .idle_ms = broker_setting_number(node, "connections.max.idle.ms"),
                        .receive_budget_bytes = node_receive_budget(node),
-                       .slow_request_ms = broker_setting_number(node,                            "dohle.request.slow.ms"),
+                       .slow_request_ms = broker_setting_number(node,                                    "dohle.request.slow.ms"),
                        .legacy_versions =
                     view_is(broker_setting(node, VIEW("dohle.legacy.protocols")), "true"),
                        .unstable_versions =
@@ -304,9 +315,12 @@ static int node_shard(struct node *node)
         .hooks = {.node = node,
                        .turn_end = node_turn_end,
                        .api_versions = node_api_versions,
+                       .admit_produce = produce_admit_request,
+                       .is_from_broker = admission_is_from_broker,
                        .charge = quotas_charge,
                        .observe = meter_observe,
-                       .admit = node_admit},
+                       .audit = audit_respond,
+                       .admit = node_admit                                                                   },
     };
     int result = shard_open(&options, &node->shard);
     node->process->shards[node->index] = node->shard;

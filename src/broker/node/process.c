@@ -7,6 +7,7 @@
 #include <errno.h>
 
 #include "broker/activity/meter.h"
+#include "broker/audit/audit_trail.h"
 #include "broker/clock/clock_check.h"
 #include "broker/controller/channel.h"
 #include "broker/controller/controller.h"
@@ -154,6 +155,7 @@ static void begin_syncing(struct process *process)
         coordinator_stop(process->peers[i]);
         coordinator_close(process->peers[i]);
         meter_close(process->peers[i]);
+        audit_close(process->peers[i]);
         process->peers[i]->shard = shard_close(process->peers[i]->shard);
     }
     channel_close(first);

@@ -8,6 +8,7 @@
 #include "broker/settings/settings.h"
 #include "core/config.h"
 #include "net/transport/transport.h"
+#include "sys/host_port.h"
 
 static void told_fault(void *context, const char *setting, const char *text)
 {
@@ -25,7 +26,8 @@ static const char *resolve(void *context,
     (void)context;
     (void)listener;
     if (listeners_literal(host, out, size)) return NULL; /* Nobody needs to be asked. */
-    if (getaddrinfo(host, NULL, &hints, &found) != 0) return "cannot be resolved";
+    if (getaddrinfo(host_port_lookup_name(host), NULL, &hints, &found) != 0)
+        return "cannot be resolved";
     const struct addrinfo *best = found;
     for (const struct addrinfo *at = found; at != NULL; at = at->ai_next)
         if (at->ai_family == AF_INET && best->ai_family != AF_INET) best = at;

@@ -13,6 +13,7 @@
 
 #include "broker/settings/settings.h"
 #include "core/config.h"
+#include "sys/host_port.h"
 #include "sys/platform/platform.h"
 
 #define HOST_BYTES 256
@@ -106,7 +107,7 @@ static bool is_local(const struct addrinfo *address)
 static bool resolves_to(const char *host, const struct node_listener *listener)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *all;
-    if (getaddrinfo(host, NULL, &hints, &all) != 0) {
+    if (getaddrinfo(host_port_lookup_name(host), NULL, &hints, &all) != 0) {
         /* A pod's name, HOSTNAME.SERVICE, may not resolve until the pod is ready. */
         char own[HOST_BYTES] = "";
         size_t size = gethostname(own, sizeof(own) - 1) == 0 ? strlen(own) : 0;

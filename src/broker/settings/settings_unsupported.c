@@ -8,6 +8,7 @@
 #include "broker/node/listener_security.h"
 #include "broker/settings/settings.h"
 #include "core/config.h"
+#include "core/protected_topics.h"
 #include "net/listener.h"
 #include "security/sasl/text.h"
 
@@ -67,6 +68,10 @@ static void check_implemented(struct settings *settings,
         warning = "accepted but ignored: only " FETCHES_RACK_SELECTOR " is built in";
     else if (view_is(property->name, "max.connections.per.ip.overrides"))
         warning = dynamic_host_limits_warning(property->value);
+    else if (view_is(property->name, PROTECTED_TOPICS))
+        warning = protected_topics_warning(property->value, settings->broker_only
+                                                                ? PROTECTED_TOPICS_BROKER_FILE
+                                                                : PROTECTED_TOPICS_SHARED);
     else if (property->name.size != def->name_size &&
              !names_listener(settings, (const char *)property->name.data))
         warning = "matches no listener; the prefix needs a name from listeners, in lower case";

@@ -106,7 +106,6 @@ static const struct cli_option liveness_options[] = {
 extern const struct cli_command command_check_liveness;
 const struct cli_command command_check_liveness = {
     .name = "check liveness",
-    .group = CLI_CHECK,
     .summary = "test group heartbeats, session timeouts and rebalances",
     .arguments = "HOST:PORT [--json] [--long] [--only TEXT] [--restart COMMAND]",
     .about =
@@ -125,12 +124,12 @@ const struct cli_command command_check_liveness = {
     .words_min = 1,
     .words_max = 1,
     .run = run_liveness,
+    .examples = "dohle check liveness localhost:9092",
 };
 
 extern const struct cli_command command_check_broker_liveness;
 const struct cli_command command_check_broker_liveness = {
     .name = "check broker-liveness",
-    .group = CLI_CHECK,
     .summary = "test a controller's broker registration, heartbeats and fencing",
     .arguments = "HOST:PORT [--json] [--only TEXT]",
     .about =
@@ -148,4 +147,5 @@ const struct cli_command command_check_broker_liveness = {
     .words_min = 1,
     .words_max = 1,
     .run = run_broker_liveness,
+    .examples = "dohle check broker-liveness localhost:9093",
 };

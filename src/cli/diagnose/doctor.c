@@ -32,7 +32,7 @@
 
 static double now_ms(void)
 {
-    return (double)clock_us(CLOCK_MONOTONIC) / 1e3;
+    return (double)clock_now_us() / 1e3;
 }
 
 void doctor_begin(struct doctor *doctor)
@@ -537,7 +537,6 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_doctor;
 const struct cli_command command_doctor = {
     .name = "doctor",
-    .group = CLI_CHECK,
     .summary = "diagnose why a client cannot connect to a broker",
     .arguments =
         "[HOST:PORT] [--write [--topic NAME]] [--timeout SECONDS] [--json]\n--config FILE|--tier URL [--timeout SECONDS] [--json]",
@@ -554,4 +553,7 @@ const struct cli_command command_doctor = {
     .options = options,
     .words_max = 1,
     .run = run,
+    .examples = "dohle doctor prod:9092\n"
+                "# Use an application's settings, and also produce and fetch a record.\n"
+                "dohle doctor prod:9092 --client-config client.properties --write",
 };

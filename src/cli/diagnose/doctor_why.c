@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "gen/errors.h"
+#include "security/sasl/sasl.h"
 
 /* ---- the diagnosis --------------------------------------------------------------------------- */
 
@@ -162,6 +163,10 @@ static struct security_advice security_advice_for(const struct dial *dial, enum 
             "sasl-mechanism",
             "set sasl.mechanism to one that is offered, or add it to the broker's sasl.enabled.mechanisms"};
     case DIAL_SASL_FAILED:
+        if (dial->security->login->mechanism == SASL_OAUTHBEARER)
+            return (struct security_advice){
+                "sasl-credentials",
+                "check the token endpoint, the client id and the client secret; if the broker rejected the token, its log says why"};
         return (struct security_advice){
             "sasl-credentials",
             "check the credentials in sasl.jaas.config (Java), or sasl.username and sasl.password (librdkafka); the broker's log has the details"};

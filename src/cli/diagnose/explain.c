@@ -75,7 +75,6 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_explain_member;
 const struct cli_command command_explain_member = {
     .name = "explain member",
-    .group = CLI_LOOK,
     .summary = "show a group member's session, or why it was removed",
     .arguments = "GROUP MEMBER [--json] [--data DIR | --http ADDRESS:PORT]",
     .about =
@@ -88,12 +87,13 @@ const struct cli_command command_explain_member = {
     .words_min = 2,
     .words_max = 2,
     .run = run_member,
+    .examples = "# Run this on the machine of the group's coordinator.\n"
+                "dohle explain member billing fT3kq0xNQ9eWm1ZcY7pLuA --data /var/lib/dohle",
 };
 
 extern const struct cli_command command_explain_partition;
 const struct cli_command command_explain_partition = {
     .name = "explain partition",
-    .group = CLI_LOOK,
     .summary = "show why a replica is out of sync or none leads",
     .arguments = "TOPIC N [--json] [--data DIR | --http ADDRESS:PORT]",
     .about = "Shows the state of a partition and of each replica, and the offsets of this node's "
@@ -104,6 +104,7 @@ const struct cli_command command_explain_partition = {
     .words_min = 2,
     .words_max = 2,
     .run = run_partition,
+    .examples = "dohle explain partition orders 0 --data /var/lib/dohle",
 };
 
 static int run_quorum(struct cli *cli)
@@ -114,7 +115,6 @@ static int run_quorum(struct cli *cli)
 extern const struct cli_command command_explain_quorum;
 const struct cli_command command_explain_quorum = {
     .name = "explain quorum",
-    .group = CLI_LOOK,
     .summary = "show a node's view of the quorum, and whom it cannot reach",
     .arguments = "[--json] [--data DIR | --http ADDRESS:PORT]",
     .about = "Shows the node's role and epoch, the leader, the voters, and the error of each "
@@ -122,12 +122,12 @@ const struct cli_command command_explain_quorum = {
              "The exit code is 1 if no leader responds to the node.",
     .options = options,
     .run = run_quorum,
+    .examples = "dohle explain quorum --data /var/lib/dohle",
 };
 
 extern const struct cli_command command_explain_broker;
 const struct cli_command command_explain_broker = {
     .name = "explain broker",
-    .group = CLI_LOOK,
     .summary = "show a broker's session, or why it is fenced",
     .arguments = "ID [--json] [--data DIR | --http ADDRESS:PORT]",
     .about = "Shows the controller's view of a broker: its state with time and reason, what blocks "
@@ -139,6 +139,8 @@ const struct cli_command command_explain_broker = {
     .words_min = 1,
     .words_max = 1,
     .run = run_broker,
+    .examples = "# Run this on the active controller's machine.\n"
+                "dohle explain broker 1 --data /var/lib/dohle",
 };
 
 static int run_access(struct cli *cli)
@@ -157,7 +159,6 @@ static const struct cli_option access_options[] = {
 extern const struct cli_command command_explain_access;
 const struct cli_command command_explain_access = {
     .name = "explain access",
-    .group = CLI_LOOK,
     .summary = "show why a principal is allowed or denied an operation",
     .arguments = "PRINCIPAL OPERATION RESOURCE [--data DIR] [OPTIONS]",
     .about =
@@ -167,4 +168,5 @@ const struct cli_command command_explain_access = {
     .words_min = 3,
     .words_max = 3,
     .run = run_access,
+    .examples = "dohle explain access User:alice write topic:orders --data /var/lib/dohle",
 };

@@ -51,7 +51,6 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_ready;
 const struct cli_command command_ready = {
     .name = "ready",
-    .group = CLI_RUN,
     .summary = "check that a node is ready, for scripts and health checks",
     .arguments = "[--data DIR | --http ADDRESS:PORT] [--wait SECONDS]",
     .about =
@@ -59,4 +58,6 @@ const struct cli_command command_ready = {
         "is ready, and 1 otherwise.",
     .options = options,
     .run = run,
+    .examples = "# Wait up to a minute for the node on this machine.\n"
+                "dohle ready --data /var/lib/dohle --wait 60",
 };

@@ -473,7 +473,6 @@ static int run(struct cli *cli)
 
 const struct cli_command command_log_check = {
     .name = "log check",
-    .group = CLI_CHECK,
     .summary = "check a log directory for corruption and preview log recovery",
     .arguments = "DIR... [--verbose] [--json]",
     .about = "DIR is an entry of log.dirs or a partition directory. Reads every byte and changes "
@@ -488,4 +487,5 @@ const struct cli_command command_log_check = {
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,
     .run = run,
+    .examples = "dohle log check /var/lib/dohle",
 };

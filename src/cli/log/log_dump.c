@@ -209,7 +209,6 @@ static int run(struct cli *cli)
 
 const struct cli_command command_log_dump = {
     .name = "log dump",
-    .group = CLI_LOOK,
     .summary = "print log segments, indexes, snapshots and checkpoints",
     .arguments = "FILE|DIR... [--batches] [--json] [--verify] [--from OFFSET] [--to OFFSET]",
     .about =
@@ -225,4 +224,6 @@ const struct cli_command command_log_dump = {
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,
     .run = run,
+    .examples = "# Print the records of a partition up to offset 9.\n"
+                "dohle log dump /var/lib/dohle/orders-0/*.log --to 9",
 };

@@ -123,7 +123,6 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_log_replay;
 const struct cli_command command_log_replay = {
     .name = "log replay",
-    .group = CLI_CHECK,
     .summary = "write the journal of a crashed node into its segments",
     .arguments = "DIR... [--accept-loss] [--force]",
     .about =
@@ -140,4 +139,5 @@ const struct cli_command command_log_replay = {
     .words_max = CLI_WORDS_MAX,
     .run = run,
     .destructive = true,
+    .examples = "dohle log replay /var/lib/dohle",
 };

@@ -1,5 +1,6 @@
 /* start_permissions.c - keeps other local users out of the files of a secured node. Its metadata
  * log holds SCRAM verifiers and dynamic passwords, and its partitions are subject to ACLs. */
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -43,21 +44,36 @@ void start_restrict_permissions(const struct settings *settings)
 }
 
 struct ownership {
-    const char *dir;
+    int directory; /* A descriptor, because that user could replace the path meanwhile. */
     struct stat owner;
 };
 
 static bool give_file(void *context, const char *name)
 {
     const struct ownership *to = context;
-    return lchown(disk_join(to->dir, name).text, to->owner.st_uid, to->owner.st_gid) == 0;
+    return fchownat(to->directory, name, to->owner.st_uid, to->owner.st_gid, AT_SYMLINK_NOFOLLOW) ==
+           0;
+}
+
+/* The node's user could make a symbolic link point to anyone's files. -1 unless it is safe. */
+static int open_for_owner(const char *dir, uid_t owner)
+{
+    struct stat target;
+    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd >= 0) return fd;
+    fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0 || (fstat(fd, &target) == 0 && target.st_uid == owner)) return fd;
+    close(fd);
+    return -1;
 }
 
 void start_restore_owner(struct io *io, const char *log_dir, const char *dir)
 {
-    struct ownership to = {.dir = log_dir};
+    struct ownership to;
     if (geteuid() != 0 || stat(log_dir, &to.owner) != 0) return;
-    (void)give_file(&to, ".lock");
-    to.dir = dir;
+    (void)!lchown(disk_join(log_dir, ".lock").text, to.owner.st_uid, to.owner.st_gid);
+    to.directory = open_for_owner(dir, to.owner.st_uid);
+    if (to.directory < 0) return;
     if (give_file(&to, ".")) (void)io_disk_list(io, dir, give_file, &to);
+    close(to.directory);
 }

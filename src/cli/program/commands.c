@@ -1,10 +1,19 @@
 /* commands.c - the list of all commands. To add one: write its file, declare it here, put it in the
- * list at its place on the screen. */
+ * list and, unless it belongs to a family, in a group. */
 #include "cli/cli.h"
 
 extern const struct cli_command command_acl_add;
 extern const struct cli_command command_acl_list;
 extern const struct cli_command command_acl_remove;
+extern const struct cli_command command_backup_create;
+extern const struct cli_command command_backup_list;
+extern const struct cli_command command_backup_verify;
+extern const struct cli_command command_backup_prune;
+extern const struct cli_command command_restore;
+extern const struct cli_command command_mirror_run;
+extern const struct cli_command command_mirror_status;
+extern const struct cli_command command_mirror_promote;
+extern const struct cli_command command_mirror_demote;
 extern const struct cli_command command_quota_set;
 extern const struct cli_command command_quota_list;
 extern const struct cli_command command_quota_delete;
@@ -88,7 +97,7 @@ extern const struct cli_command command_wire_show;
 extern const struct cli_command command_wire_site;
 extern const struct cli_command command_wire_tap;
 
-/* One a line, in the order of the screen. */
+/* One a line, in the order of the man page. */
 /* clang-format off */
 const struct cli_command *const cli_commands[] = {
     &command_start,
@@ -102,6 +111,15 @@ const struct cli_command *const cli_commands[] = {
     &command_produce,
     &command_consume,
     &command_top,
+    &command_backup_create,
+    &command_backup_list,
+    &command_backup_verify,
+    &command_backup_prune,
+    &command_restore,
+    &command_mirror_run,
+    &command_mirror_status,
+    &command_mirror_promote,
+    &command_mirror_demote,
     &command_topic_create,
     &command_topic_list,
     &command_topic_describe,
@@ -180,20 +198,33 @@ const struct cli_command *const cli_commands[] = {
 const int cli_command_count = ARRAY_SIZE(cli_commands);
 
 const struct cli_family cli_families[] = {
-    {"config", CLI_RUN, "configs: list, explain, describe"},
-    {"topic", CLI_TALK, "topics: create, list, describe, alter, usage, delete, delete-records"},
-    {"group", CLI_TALK, "groups: list, describe, alter, reset-offsets, delete-offsets, delete"},
-    {"schema", CLI_TALK, "schemas: list, show, register, check, diff, delete"},
-    {"txn", CLI_TALK, "transactions: list, describe, abort"},
-    {"user", CLI_TALK, "SCRAM users: set, list, delete"},
-    {"acl", CLI_TALK, "access control: add, list, remove"},
-    {"quota", CLI_TALK, "client quotas: set, list, delete"},
-    {"cluster", CLI_TALK, "clusters: health, rebalancing, members, features, defaults"},
-    {"explain", CLI_LOOK, "why access is denied, a broker fenced or a member removed"},
-    {"log", CLI_LOOK, "log segments and indexes: dump, check, replay"},
-    {"wire", CLI_LOOK, "the Kafka protocol: list, show, decode, encode, diff, tap, page, site"},
-    {"check", CLI_CHECK, "a server's conformance with Kafka; a node's migration"},
-    {"tier", CLI_CHECK, "tiered storage: check, restore, adopt, confirm, delete"},
+    {"config", "look up settings, and their values in a running cluster"},
+    {"topic", "create, list, describe, alter and delete topics"},
+    {"group", "show consumer groups and their lag, and reset offsets"},
+    {"schema", "register, compare and delete the registry's schemas"},
+    {"txn", "list, describe and abort transactions"},
+    {"user", "manage SCRAM users and their passwords"},
+    {"acl", "allow or deny access to topics and other resources"},
+    {"quota", "limit the traffic of users and clients"},
+    {"cluster", "check health, rebalance replicas, and add or remove nodes"},
+    {"backup", "create, list, verify and prune backups"},
+    {"mirror", "keep copies of topics in a standby cluster, and fail over"},
+    {"explain", "show why access is denied, a broker fenced or a member removed"},
+    {"log", "check and print log segments, or replay a journal"},
+    {"wire", "look up the Kafka protocol, and decode or watch traffic"},
+    {"check", "check a Kafka node before migration, or a server's conformance"},
+    {"tier", "check tiered storage, and restore topics from it"},
+};
+const int cli_family_count = ARRAY_SIZE(cli_families);
+
+const struct cli_group cli_groups[] = {
+    {"Run a server", {"start", "format", "ready", "config"}},
+    {"Work with records and topics", {"produce", "consume", "topic", "group", "schema", "txn"}},
+    {"Test an application", {"run", "fault"}},
+    {"Operate a cluster", {"cluster", "top", "user", "acl", "quota"}},
+    {"Back up and restore", {"backup", "restore", "mirror", "tier"}},
+    {"Diagnose and repair", {"doctor", "repair", "explain", "log", "wire", "check"}},
+    {"Set up your shell", {"completions", "man"}},
 };
 /* clang-format on */
-const int cli_family_count = ARRAY_SIZE(cli_families);
+const int cli_group_count = ARRAY_SIZE(cli_groups);

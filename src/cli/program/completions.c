@@ -311,13 +311,15 @@ static int run(struct cli *cli)
 
 const struct cli_command command_completions = {
     .name = "completions",
-    .group = CLI_CHECK,
     .summary = "print the completion script for bash or zsh",
     .arguments = "bash|zsh",
-    .about = "  source <(dohle completions bash)            # now\n"
-             "  dohle completions bash > ~/.local/share/bash-completion/completions/dohle\n"
-             "  dohle completions zsh > ~/.zfunc/_dohle     # with ~/.zfunc in fpath",
     .words_min = 1,
     .words_max = 1,
     .run = run,
+    .examples = "# Complete commands in this Bash session.\n"
+                "source <(dohle completions bash)\n"
+                "# Install the script for Bash.\n"
+                "dohle completions bash > ~/.local/share/bash-completion/completions/dohle\n"
+                "# Install it for zsh, if ~/.zfunc is in fpath.\n"
+                "dohle completions zsh > ~/.zfunc/_dohle",
 };

@@ -49,15 +49,14 @@ static void put_option(struct out *out, const struct cli_option *option)
     out_text(out, ".\n");
 }
 
-/* Paragraphs; those that begin with a blank are set by hand. */
 static void put_about(struct out *out, const char *text)
 {
     while (*text != '\0') {
         const char *end = strstr(text, "\n\n");
         size_t size = end == NULL ? strlen(text) : (size_t)(end - text);
-        out_text(out, text[0] == ' ' ? ".PP\n.nf\n" : ".PP\n");
+        out_text(out, ".PP\n");
         put(out, text, size);
-        out_text(out, text[0] == ' ' ? "\n.fi\n" : "\n");
+        out_char(out, '\n');
         text += size + (end == NULL ? 0 : 2);
     }
 }
@@ -84,6 +83,9 @@ static void put_command(struct out *out, const struct cli_command *command)
          option++)
         put_option(out, option);
     if (command->about != NULL) put_about(out, command->about);
+    out_text(out, ".PP\nExamples:\n.PP\n.nf\n");
+    put_text(out, command->examples);
+    out_text(out, "\n.fi\n");
 }
 
 static int run(struct cli *cli)
@@ -108,12 +110,13 @@ static int run(struct cli *cli)
 extern const struct cli_command command_man;
 const struct cli_command command_man = {
     .name = "man",
-    .group = CLI_CHECK,
     .summary = "print the manual page",
     .arguments = "",
-    .about = "  dohle man > /usr/local/share/man/man1/dohle.1\n"
-             "  dohle man | man -l -",
     .words_min = 0,
     .words_max = 0,
     .run = run,
+    .examples = "# Read the page.\n"
+                "dohle man | man -l -\n"
+                "# Install it, as root.\n"
+                "dohle man > /usr/local/share/man/man1/dohle.1",
 };

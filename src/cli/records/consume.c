@@ -5,6 +5,7 @@
 
 #include <unistd.h>
 
+#define WARNING_INTERVAL_MS     60000
 #define TRANSACTION_NOTICES_MAX 10
 #define SETTINGS_MAX            13 /* Six names and values, and NULL. */
 
@@ -37,6 +38,17 @@ void consume_report_stalled(struct consume *consume)
     (void)snprintf(problem, sizeof(problem), "not read to the end; no response in %d s%s",
                    consume->client.talk.timeout_ms / 1000, client_reason(&consume->client));
     offsets_report_error(&consume->client.talk, &consume->rows, KAFKA_REQUEST_TIMED_OUT, problem);
+}
+
+void consume_idle(struct consume *consume)
+{
+    char problem[sizeof(consume->client.tunnels.problem)];
+    cli_stop_check_output();
+    if (!consume->follow || clock_now_ms() < consume->warning_due_ms ||
+        !tunnels_problem(&consume->client.tunnels, problem, sizeof(problem)))
+        return;
+    consume->warning_due_ms = clock_now_ms() + WARNING_INTERVAL_MS;
+    cli_warn(consume->client.cli, "%s; retrying", problem);
 }
 
 void consume_report_corrupt(struct consume *consume,
@@ -395,7 +407,6 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_consume;
 const struct cli_command command_consume = {
     .name = "consume",
-    .group = CLI_TALK,
     .summary = "read records from an offset or a time, or follow a topic",
     .arguments =
         "TOPIC... [--from WHERE | --tail N] [--until WHERE] [--follow] [--count N] [--group GROUP] [--json] [-b HOST:PORT]",
@@ -406,11 +417,17 @@ const struct cli_command command_consume = {
         "A corrupt batch ends its partition in the same way. "
         "`dohle produce --format json` reads the --json output. Progress is shown on the "
         "terminal when the output is redirected.\n\n"
-        "With a registry or a schema file, Avro, Protobuf and JSON Schema records are printed as JSON, and those that cannot be decoded as hex with the reason. Internal topics are decoded with --decode, --json or --format full. So are records of the cluster's built-in registry, and those also on a terminal.\n\n"
-        "    dohle consume words --tail 10 --format full\n    dohle consume words --from @-1h "
-        "--follow\n    dohle consume words --print '%p:%o %k=%v\\n'",
+        "With a registry or a schema file, Avro, Protobuf and JSON Schema records are printed as JSON, and those that cannot be decoded as hex with the reason. Internal topics are decoded with --decode, --json or --format full. So are records of the cluster's built-in registry, and those also on a terminal.",
     .options = options,
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,
     .run = run,
+    .examples = "# Print all values, and exit.\n"
+                "dohle consume orders\n"
+                "# Show the last ten records of each partition in detail.\n"
+                "dohle consume orders --tail 10 --format full\n"
+                "# Start an hour ago, and wait for new records.\n"
+                "dohle consume orders --from -1h --follow\n"
+                "# Print each record's partition, offset, key and value.\n"
+                "dohle consume orders --print '%p:%o %k=%v\\n'",
 };

@@ -105,8 +105,9 @@ struct consume {
     struct consume_part *parts; /* In the order of `rows`. */
     rd_kafka_queue_t *queue;    /* For records, or in a group for the results of commits. */
     bool follow;
-    uint64_t limit;    /* Records; 0: no limit. */
-    int64_t active_ms; /* When the last record or end of a partition was handled. */
+    uint64_t limit;         /* Records; 0: no limit. */
+    int64_t active_ms;      /* When the last record or end of a partition was handled. */
+    int64_t warning_due_ms; /* The earliest time for another warning about connections. */
 };
 
 /* The message's partition; NULL if it is not in `rows`. */
@@ -117,6 +118,10 @@ bool consume_is_stalled(const struct consume *consume);
 
 /* Prints the partitions whose rows have REQUEST_TIMED_OUT. */
 void consume_report_stalled(struct consume *consume);
+
+/* While no record arrives: notices a closed output. --follow never gives up, so it also warns once
+ * a minute while secured connections fail. */
+void consume_idle(struct consume *consume);
 
 /* Prints the error that `message` carries, and sets it in the partition's row. */
 void consume_report_error(struct consume *consume,

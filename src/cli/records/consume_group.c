@@ -135,7 +135,7 @@ static enum cli_exit read_assigned(struct consume *consume)
             uncommitted = false;
             active = true;
         }
-        if (message == NULL) cli_stop_check_output();
+        if (message == NULL) consume_idle(consume);
         client_progress_tell(&consume->progress);
         if (active) consume->active_ms = clock_now_ms();
         if (is_record || consume->follow || code != CLI_OK) continue;

@@ -739,17 +739,19 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_produce;
 const struct cli_command command_produce = {
     .name = "produce",
-    .group = CLI_TALK,
     .summary = "write records: lines, JSON or a whole file",
     .arguments = "TOPIC [FILE] [--format lines|json|whole] [--key-separator TEXT] [-b HOST:PORT]",
     .about =
         "Reads FILE or standard input and prints the number of acknowledged records. The exit code is 1 if a record failed or the input was not read completely.\n\n"
-        "--format json reads what `dohle consume --json` prints: {\"key\", \"value\", \"headers\": [{\"name\", \"value\"}], \"partition\", \"timestamp\"}. Each field is optional; \"topic\" and \"offset\" are ignored, and any other field is an error. The offsets of consumer groups do not carry over to a copy. A value that is not a string is stored as its JSON text without white space. Use \"keyBase64\", \"valueBase64\" and a header's \"nameBase64\" for binary data. With a schema, \"keyDecoded\" and \"valueDecoded\" take precedence, and a record whose bytes still mean that JSON keeps them. Without one, they are ignored with a warning.\n\n"
-        "    dohle produce words /usr/share/dict/words\n"
-        "    printf 'de:Dohle\\ncs:kavka\\n' | dohle produce words -K :\n"
-        "    dohle consume words --json | dohle produce copy --format json",
+        "--format json reads what `dohle consume --json` prints: {\"key\", \"value\", \"headers\": [{\"name\", \"value\"}], \"partition\", \"timestamp\"}. Each field is optional; \"topic\" and \"offset\" are ignored, and any other field is an error. The offsets of consumer groups do not carry over to a copy. A value that is not a string is stored as its JSON text without white space. Use \"keyBase64\", \"valueBase64\" and a header's \"nameBase64\" for binary data. With a schema, \"keyDecoded\" and \"valueDecoded\" take precedence, and a record whose bytes still mean that JSON keeps them. Without one, they are ignored with a warning.",
     .options = options,
     .words_min = 1,
     .words_max = 2,
     .run = run,
+    .examples = "# Write each line of a file as a record.\n"
+                "dohle produce orders orders.txt\n"
+                "# Write a record with the key \"alice\".\n"
+                "echo 'alice:2 apples' | dohle produce orders --key-separator :\n"
+                "# Copy records with their keys, headers and timestamps.\n"
+                "dohle consume orders --json | dohle produce orders-copy --format json",
 };

@@ -117,7 +117,6 @@ extern const struct cli_command command_schema_delete;
 const struct cli_command command_schema_delete = {
     .name = "schema delete",
     .destructive = true,
-    .group = CLI_TALK,
     .summary = "delete a subject or one of its versions",
     .arguments = "SUBJECT [VERSION] [--permanent] [--dry-run] [--yes]",
     .about = "Without --permanent, consumers still find a deleted schema by its id.",
@@ -125,4 +124,6 @@ const struct cli_command command_schema_delete = {
     .words_min = 1,
     .words_max = 2,
     .run = run,
+    .examples = "# Delete version 1, and keep the others.\n"
+                "dohle schema delete orders-value 1",
 };

@@ -97,7 +97,6 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_schema_diff;
 const struct cli_command command_schema_diff = {
     .name = "schema diff",
-    .group = CLI_TALK,
     .summary = "show what changed between two versions of a subject",
     .arguments = "SUBJECT [FROM] [TO] [--deleted] [--json]",
     .about =
@@ -106,4 +105,5 @@ const struct cli_command command_schema_diff = {
     .words_min = 1,
     .words_max = 3,
     .run = run,
+    .examples = "dohle schema diff orders-value 1 2",
 };

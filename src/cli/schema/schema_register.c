@@ -263,16 +263,15 @@ static const struct cli_option register_options[] = {FILE_OPTIONS, SCHEMA_OPTION
 extern const struct cli_command command_schema_register;
 const struct cli_command command_schema_register = {
     .name = "schema register",
-    .group = CLI_TALK,
     .summary = "add a schema file to a subject as its next version",
     .arguments = "SUBJECT FILE [--format FORMAT] [--reference NAME=SUBJECT:VERSION]...",
     .about =
-        "FILE may be - for standard input. A schema that the subject has already keeps its version and id. Serializers use the subjects TOPIC-key and TOPIC-value.\n\n"
-        "    dohle schema register orders-value order.avsc",
+        "FILE may be - for standard input. A schema that the subject has already keeps its version and id. Serializers use the subjects TOPIC-key and TOPIC-value.",
     .options = register_options,
     .words_min = 2,
     .words_max = 2,
     .run = run_register,
+    .examples = "dohle schema register orders-value order.avsc",
 };
 
 static const struct cli_option check_options[] = {
@@ -285,7 +284,6 @@ static const struct cli_option check_options[] = {
 extern const struct cli_command command_schema_check;
 const struct cli_command command_schema_check = {
     .name = "schema check",
-    .group = CLI_TALK,
     .summary = "test whether a schema file is compatible with a subject",
     .arguments = "SUBJECT FILE [--version VERSION] [--json]",
     .about =
@@ -294,4 +292,5 @@ const struct cli_command command_schema_check = {
     .words_min = 2,
     .words_max = 2,
     .run = run_check,
+    .examples = "dohle schema check orders-value order.avsc",
 };

@@ -86,7 +86,6 @@ static const struct cli_option mode_options[] = {
 extern const struct cli_command command_schema_level;
 const struct cli_command command_schema_level = {
     .name = "schema level",
-    .group = CLI_TALK,
     .summary = "show or set a compatibility level",
     .arguments = "[SUBJECT] [--to LEVEL]",
     .about = "Prints the level that applies to the subject. Without a subject, it is the level of "
@@ -94,12 +93,13 @@ const struct cli_command command_schema_level = {
     .options = level_options,
     .words_max = 1,
     .run = run_level,
+    .examples = "# Require new versions to be backward and forward compatible.\n"
+                "dohle schema level orders-value --to FULL",
 };
 
 extern const struct cli_command command_schema_mode;
 const struct cli_command command_schema_mode = {
     .name = "schema mode",
-    .group = CLI_TALK,
     .summary = "show or set whether schemas can be changed",
     .arguments = "[SUBJECT] [--to MODE]",
     .about =
@@ -109,4 +109,6 @@ const struct cli_command command_schema_mode = {
     .options = mode_options,
     .words_max = 1,
     .run = run_mode,
+    .examples = "# Refuse changes to a subject.\n"
+                "dohle schema mode orders-value --to READONLY",
 };

@@ -155,12 +155,14 @@ static const struct cli_option list_options[] = {
 extern const struct cli_command command_schema_list;
 const struct cli_command command_schema_list = {
     .name = "schema list",
-    .group = CLI_TALK,
     .summary = "list the subjects, or the versions of one",
     .arguments = "[SUBJECT] [--deleted] [--json]",
     .options = list_options,
     .words_max = 1,
     .run = run_list,
+    .examples = "dohle schema list\n"
+                "# List the versions of one subject.\n"
+                "dohle schema list orders-value",
 };
 
 static const struct cli_option show_options[] = {
@@ -173,7 +175,6 @@ static const struct cli_option show_options[] = {
 extern const struct cli_command command_schema_show;
 const struct cli_command command_schema_show = {
     .name = "schema show",
-    .group = CLI_TALK,
     .summary = "print a schema",
     .arguments = "SUBJECT [VERSION] [--deleted] [--json]\n--id N [--json]",
     .about =
@@ -181,4 +182,7 @@ const struct cli_command command_schema_show = {
     .options = show_options,
     .words_max = 2,
     .run = run_show,
+    .examples = "dohle schema show orders-value\n"
+                "# Save version 1 as a file.\n"
+                "dohle schema show orders-value 1 > order-v1.avsc",
 };

@@ -150,16 +150,18 @@ static int run_explain(struct cli *cli)
 }
 
 static const struct cli_option list_options[] = {
-    {"scope", 0, "SCOPE", "broker|topic|group|client-metrics",
-     "only the settings of this resource type"                                               },
-    {"own",   0, NULL,    NULL,                                "only Dohle-specific settings"},
-    {NULL,    0, NULL,    NULL,                                NULL                          },
+    CLI_CHOICE("scope",
+               0,
+               "SCOPE",
+               "broker|topic|group|client-metrics",
+               "Only the settings of this resource type."),
+    CLI_FLAG("own", 0, "Only Dohle-specific settings."),
+    CLI_OPTIONS_END,
 };
 
 extern const struct cli_command command_config_list;
 const struct cli_command command_config_list = {
     .name = "config list",
-    .group = CLI_RUN,
     .summary = "list settings with their type, default and whether they are implemented",
     .arguments = "[PART] [--scope SCOPE] [--own]",
     .about =
@@ -167,15 +169,17 @@ const struct cli_command command_config_list = {
     .options = list_options,
     .words_max = 1,
     .run = run_list,
+    .examples = "# Find the topic configs for retention.\n"
+                "dohle config list retention --scope topic",
 };
 
 extern const struct cli_command command_config_explain;
 const struct cli_command command_config_explain = {
     .name = "config explain",
-    .group = CLI_RUN,
     .summary = "describe one setting",
     .arguments = "NAME",
     .words_min = 1,
     .words_max = 1,
     .run = run_explain,
+    .examples = "dohle config explain min.insync.replicas",
 };

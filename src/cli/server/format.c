@@ -1,5 +1,6 @@
 /* format.c - `dohle format`: the counterpart of `kafka-storage.sh format`. */
 #include <errno.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "broker/provision/provision_format.h"
@@ -8,7 +9,9 @@
 #include "cli/server/initial_voters.h"
 #include "core/config.h"
 #include "core/metadata/feature.h"
+#include "core/raft/quorum.h"
 #include "io/posix/posix.h"
+#include "log/format/disk.h"
 #include "security/sasl/scram_argument.h"
 
 #define CREDENTIALS_MAX 48u /* With the features, they must fit RAFT_BOOTSTRAP_RECORDS. */
@@ -243,6 +246,18 @@ static void print_result(struct cli *cli, const struct provision_format *job)
         cli_warn(cli, "--add-scram has no effect on a formatted node; use `dohle user set`");
 }
 
+/* After `sudo dohle format`, the node's user must be able to open the new files. */
+static void restore_owners(struct io *io, const struct node_options *node)
+{
+    for (uint32_t i = 0; i < node_dir_count(node); i++) {
+        const char *dir = node->log_dirs[i];
+        struct stat status;
+        if (stat(dir, &status) != 0 || status.st_uid == 0) continue;
+        start_restore_owner(io, dir, dir);
+        start_restore_owner(io, dir, disk_join(dir, QUORUM_TOPIC "-0").text);
+    }
+}
+
 static int format_directories(struct cli *cli, struct io *io)
 {
     struct format format = {.cli = cli};
@@ -252,6 +267,7 @@ static int format_directories(struct cli *cli, struct io *io)
     arena_init(&format.arena, cli->mem, 0);
     int code = read_options(&format, io, &say);
     if (code == CLI_OK && provision_format_run(&format.job) != 0) code = CLI_FAILED;
+    if (code == CLI_OK) restore_owners(io, &format.job.options);
     if (code == CLI_OK) print_result(cli, &format.job);
     settings_close(&format.settings);
     arena_free(&format.arena);
@@ -278,42 +294,47 @@ static int run(struct cli *cli)
 }
 
 static const struct cli_option options[] = {
-    CLI_OPTION("config", 'c', "FILE", "the node's server.properties"),
-    CLI_OPTION("cluster-id", 't', "ID", "the same on every node of the cluster"),
-    CLI_FLAG("standalone", 's', "a new cluster; the settings name no other controller"),
+    CLI_OPTION("config", 'c', "FILE", "The node's server.properties."),
+    CLI_OPTION("cluster-id", 't', "ID", "The cluster id, which is the same on every node."),
+    CLI_FLAG("standalone", 's', "Create a cluster whose only controller is this node."),
     CLI_OPTION("initial-controllers",
                'I',
                "LIST",
-               "ID@HOST:PORT:DIRECTORY-ID,... of all initial controllers"),
-    CLI_FLAG("no-initial-controllers", 'N', "this node joins an existing quorum"),
-    CLI_OPTION("release-version", 'r', "RELEASE", "4.2 or 4.2-IV1 (the newest otherwise)"),
-    CLI_OPTION("feature", 'f', "NAME=LEVEL", "initial level of a feature; may be repeated"),
+               "ID@HOST:PORT:DIRECTORY-ID,... of all initial controllers."),
+    CLI_FLAG("no-initial-controllers", 'N', "This node joins an existing quorum."),
+    CLI_OPTION("release-version",
+               'r',
+               "RELEASE",
+               "The initial metadata.version, such as 4.2 or 4.2-IV1 (default: the newest)."),
+    CLI_OPTION("feature", 'f', "NAME=LEVEL", "Initial level of a feature; may be repeated."),
     CLI_OPTION("add-scram",
                'S',
                "CREDENTIAL",
-               "SCRAM-SHA-256=[name=NAME,password=PASSWORD]; may be repeated"),
-    CLI_FLAG("ignore-formatted", 'g', "skip directories that are already formatted"),
-    CLI_OPTION("data", 'd', "DIR", "data directory, instead of log.dirs"),
-    CLI_OPTION("set", 0, "NAME=VALUE", "override one setting of the file; may be repeated"),
-    CLI_FLAG("random-uuid", 0, "only print a new cluster id or directory id"),
+               "SCRAM-SHA-256=[name=NAME,password=PASSWORD]; may be repeated."),
+    CLI_FLAG("ignore-formatted", 'g', "Skip directories that are already formatted."),
+    CLI_OPTION("data", 'd', "DIR", "Data directory, instead of log.dirs."),
+    CLI_OPTION("set", 0, "NAME=VALUE", "Override one setting of the file; may be repeated."),
+    CLI_FLAG("random-uuid", 0, "Only print a new cluster id or directory id."),
     CLI_OPTIONS_END,
 };
 
 extern const struct cli_command command_format;
 const struct cli_command command_format = {
     .name = "format",
-    .group = CLI_RUN,
     .summary = "format the log directories of a cluster's node",
     .arguments = "--config FILE --cluster-id ID [OPTION]...\n--random-uuid",
     .about =
         "Takes the options of `kafka-storage.sh format`, and never overwrites data. `dohle "
         "start` formats the empty directories of a standalone node, a broker or an observer; use "
         "this command for the voters of a cluster, feature levels and SCRAM users. "
-        "It also restores a lost meta.properties.\n\n"
-        "A new cluster of one controller, and a node that joins a cluster or has a new disk:\n\n"
-        "    dohle format -c server.properties -t $(dohle format --random-uuid) --standalone\n"
-        "    dohle format -c server.properties -t $CLUSTER_ID --no-initial-controllers",
+        "It also restores a lost meta.properties.",
     .options = options,
     .run = run,
     .argparse_spellings = true,
+    .examples = "# Format the only controller of a new cluster.\n"
+                "dohle format --config server.properties --standalone \\\n"
+                "    --cluster-id \"$(dohle format --random-uuid)\"\n"
+                "# Format a node that joins a cluster, or that has a new disk.\n"
+                "dohle format --config node2.properties --no-initial-controllers \\\n"
+                "    --cluster-id \"$CLUSTER_ID\"",
 };

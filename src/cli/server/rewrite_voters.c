@@ -294,7 +294,6 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_cluster_rewrite_voters;
 const struct cli_command command_cluster_rewrite_voters = {
     .name = "cluster rewrite-voters",
-    .group = CLI_TALK,
     .summary = "show or rewrite the voter set of a stopped node",
     .arguments = "--config FILE [--addresses LIST | --only-voter] [--execute]",
     .about =
@@ -304,4 +303,9 @@ const struct cli_command command_cluster_rewrite_voters = {
     .options = options,
     .run = run,
     .destructive = true,
+    .examples = "# Show the voters that the stopped node knows.\n"
+                "dohle cluster rewrite-voters --config server.properties\n"
+                "# Record that voter 1 has a new address.\n"
+                "dohle cluster rewrite-voters --config server.properties \\\n"
+                "    --addresses 1@new-host:9093 --execute",
 };

@@ -96,7 +96,7 @@ struct start {
 /* What the process has computed until now lies between exec and here. */
 static int64_t find_exec_us(void)
 {
-    return clock_us(CLOCK_MONOTONIC) - clock_us(CLOCK_PROCESS_CPUTIME_ID);
+    return clock_now_us() - clock_us(CLOCK_PROCESS_CPUTIME_ID);
 }
 
 static enum cli_exit add_set(struct start *start, const char *text)
@@ -513,6 +513,13 @@ static enum cli_exit run_cluster_node(struct start *start)
     return code == CLI_OK ? run_node(start) : code;
 }
 
+/* A test that never reads the server's standard error would block it once the pipe is full. */
+static void quieten_test_server(struct start *start)
+{
+    if (cli_has(start->cli, "test") && !cli_has(start->cli, "log-level"))
+        say_set(&start->levels, SAY_IN_AUDIT, SAY_WARN);
+}
+
 static enum cli_exit begin_test(struct start *start)
 {
     struct cli *cli = start->cli;
@@ -579,6 +586,7 @@ static int run(struct cli *cli)
                                    : level[0] == 'w' ? SAY_WARN
                                    : level[0] == 'e' ? SAY_ERROR
                                                      : SAY_INFO);
+    quieten_test_server(&start);
     catch_signals();
     arena_init(&start.config, cli->mem, 0);
     enum cli_exit code = start_launch_is_node() ? run_cluster_node(&start) : run_server(&start);
@@ -588,58 +596,89 @@ static int run(struct cli *cli)
 }
 
 static const struct cli_option options[] = {
-    {"config",              'c', "FILE",            NULL,                    "server.properties, with Kafka's names; none is needed"     },
-    {"data",                'd', "DIR",             NULL,
-     "data directory, instead of log.dirs; formatted if it is empty (without both: dohle-data)"                                          },
-    {"set",                 's', "NAME=VALUE",      NULL,                    "override one setting of the file; may be repeated"         },
-    {"strict",              0,   NULL,              NULL,                    "refuse an unknown setting instead of warning about it"     },
-    {"cluster-id",          0,   "ID",              NULL,                    "cluster id to format with (optional for a standalone node)"},
-    {"form-cluster",        0,   NULL,              NULL,
-     "an empty voter waits for the others, and is formatted if they are all empty"                                                       },
-    {"await-brokers",       0,   "IDS",             NULL,
-     "with --form-cluster: these brokers, too, must have started with empty directories"                                                 },
-    {"initial-controllers", 0,   "LIST",            NULL,
-     "with --form-cluster: ID@HOST:PORT:DIRECTORY-ID,... of the first voters of a dynamic quorum"                                        },
-    {"release-version",     0,   "RELEASE",         NULL,
-     "metadata.version to format with, for brokers of that release: 4.2 or 4.2-IV1 (the newest otherwise)"                               },
-    {"registry",            0,   NULL,              NULL,
-     "serve a schema registry on 127.0.0.1:8081; with --test on a free port, which the ready line names"                                 },
-    {"log",                 0,   "FORMAT",          "text|json",             "format of the log lines on standard error"                 },
-    {"log-level",           0,   "LEVEL",           "debug|info|warn|error", "minimum level to log"                                      },
-    {"test",                't', NULL,              NULL,
-     "for test suites: a private directory that is removed at exit, a free port of 127.0.0.1, the "
-     "ready line as JSON, the commands of `dohle fault` on standard input; exits when that closes or the parent process exits"           },
-    {"secure",              0,   NULL,              NULL,
-     "with --test: SASL_SSL and ACLs; the ready line has a new CA and user"                                                              },
-    {"topic",               0,   "NAME:PARTITIONS", NULL,                    "with --test: create this topic; may be repeated"           },
-    {"nodes",               0,   "N",               NULL,
-     "with --test: a cluster of N processes, which can be killed, paused and restarted; see `dohle help fault`"                          },
-    {"port",                0,   "PORT,...",        NULL,
-     "with --test: the nodes' ports on localhost; 0 or none: a free one"                                                                 },
-    {"node-id",             0,   "ID,...",          NULL,                    "with --test: the nodes' ids, instead of 1, 2 and so on"    },
-    {"ready-line",          0,   "TEXT",            NULL,                    "also print this line when ready; may be repeated"          },
-    {"tap",                 0,   "FILE",            NULL,
-     "capture requests and responses, except credentials (pcapng), for `wire decode --pcap`, tshark and Wireshark"                       },
-    {NULL,                  0,   NULL,              NULL,                    NULL                                                        },
+    CLI_OPTION("config", 'c', "FILE", "An optional server.properties, with Kafka's setting names."),
+    CLI_OPTION("data",
+               'd',
+               "DIR",
+               "The data directory (default: log.dirs, or else dohle-data). It is formatted if "
+               "it is empty."),
+    CLI_OPTION("set", 's', "NAME=VALUE", "Override one setting of the file; may be repeated."),
+    CLI_FLAG("strict", 0, "Refuse an unknown setting instead of warning about it."),
+    CLI_OPTION("cluster-id",
+               0,
+               "ID",
+               "Cluster id to format with (optional for a standalone node)."),
+    CLI_FLAG("form-cluster",
+             0,
+             "An empty voter waits for the others, and is formatted if they are all empty."),
+    CLI_OPTION(
+        "await-brokers",
+        0,
+        "IDS",
+        "With --form-cluster: these brokers, too, must have started with empty directories."),
+    CLI_OPTION("initial-controllers",
+               0,
+               "LIST",
+               "With --form-cluster: ID@HOST:PORT:DIRECTORY-ID,... of the first voters of a "
+               "dynamic quorum."),
+    CLI_OPTION("release-version",
+               0,
+               "RELEASE",
+               "The metadata.version to format with, for brokers of that release, such as 4.2 "
+               "or 4.2-IV1 (default: the newest)."),
+    CLI_FLAG("registry",
+             0,
+             "Serve a schema registry on 127.0.0.1:8081; with --test on a free port, which "
+             "the ready line names."),
+    CLI_CHOICE("log", 0, "FORMAT", "text|json", "Format of the log lines on standard error."),
+    CLI_CHOICE("log-level", 0, "LEVEL", "debug|info|warn|error", "Minimum level to log."),
+    CLI_FLAG("test",
+             't',
+             "Start a temporary server on a free port of 127.0.0.1, and print the ready line "
+             "as JSON. It reads the commands of `dohle fault` from standard input. When that "
+             "closes or the parent process exits, it stops and removes its temporary "
+             "directory."),
+    CLI_FLAG("secure", 0, "With --test: SASL_SSL and ACLs; the ready line has a new CA and user."),
+    CLI_OPTION("topic", 0, "NAME:PARTITIONS", "With --test: create this topic; may be repeated."),
+    CLI_OPTION("nodes",
+               0,
+               "N",
+               "With --test: a cluster of N processes, which can be killed, paused and "
+               "restarted; see `dohle help fault`."),
+    CLI_OPTION("port",
+               0,
+               "PORT,...",
+               "With --test: the nodes' ports on localhost. A node with 0 or without a port "
+               "gets a free one."),
+    CLI_OPTION("node-id", 0, "ID,...", "With --test: the nodes' ids, instead of 1, 2 and so on."),
+    CLI_OPTION("ready-line", 0, "TEXT", "Also print this line when ready; may be repeated."),
+    CLI_OPTION("tap",
+               0,
+               "FILE",
+               "Capture requests and responses, except credentials (pcapng), for `wire decode "
+               "--pcap`, tshark and Wireshark."),
+    CLI_OPTIONS_END,
 };
 
 extern const struct cli_command command_start;
 const struct cli_command command_start = {
     .name = "start",
-    .group = CLI_RUN,
-    .summary = "start a server: no configuration needed, ready in milliseconds",
+    .summary = "start a server; it needs no configuration",
     .words_max = 1,
     .arguments =
         "[[--config] FILE] [--data DIR] [--set NAME=VALUE]... [--test [--topic NAME:N]...]",
     .about =
         "Without `listeners` it listens on port 9092 of 127.0.0.1 and ::1. One line on standard "
         "output says when it is ready; log lines go to standard error. SIGTERM and SIGINT stop "
-        "it cleanly, a second one at once.\n\n"
-        "    dohle start\n"
-        "    dohle start --data /var/lib/dohle --set listeners=PLAINTEXT://:9092\n"
-        "    dohle start --config /etc/kafka/server.properties\n"
-        "    dohle start --test --topic words:3\n"
-        "    dohle start --test --nodes 3",
+        "it cleanly, a second one at once.",
     .options = options,
     .run = run,
+    .examples = "# Start a server on localhost:9092, with its data in ./dohle-data.\n"
+                "dohle start\n"
+                "# Accept clients from other machines, without authentication.\n"
+                "dohle start --data /var/lib/dohle --set listeners=PLAINTEXT://:9092\n"
+                "# Start a node from a settings file.\n"
+                "dohle start --config server.properties\n"
+                "# Start a temporary server with a topic of three partitions.\n"
+                "dohle start --test --topic orders:3",
 };

@@ -84,14 +84,16 @@ static int run(struct cli *cli)
 }
 
 static const struct cli_option options[] = {
-    CLI_OPTION("control", 0, "PATH", "the control socket, from the ready line (DOHLE_CONTROL)"),
+    CLI_OPTION("control",
+               0,
+               "PATH",
+               "The control socket, from the ready line (default: DOHLE_CONTROL)."),
     CLI_OPTIONS_END,
 };
 
 extern const struct cli_command command_fault;
 const struct cli_command command_fault = {
     .name = "fault",
-    .group = CLI_RUN,
     .summary = "make a test server fail on demand, or list its requests",
     .words_min = 1,
     .words_max = CLI_WORDS_MAX,
@@ -102,13 +104,19 @@ const struct cli_command command_fault = {
         "Rules: add, rule, rules, remove, reset. Events: expire-member, rebalance, "
         "move-coordinator, expire-transaction, fence, unfence, fill-disk, free-disk, leader. Nodes: "
         "status, kill, stop, start, restart, pause, resume. Received requests: requests. "
-        "docs/faults.md describes them all.\n\n"
-        "    dohle fault add api=Produce lose_response times=1\n"
-        "    dohle fault add api=OffsetCommit group=billing error=NOT_COORDINATOR\n"
-        "    dohle fault add api=Fetch topic=words delay_ms=500 probability=0.1\n"
-        "    dohle fault expire-member group=billing\n"
-        "    dohle fault requests api=Produce\n"
-        "    dohle fault kill 2",
+        "docs/faults.md describes them all.",
     .options = options,
     .run = run,
+    .examples = "# Carry out the next Produce request, but lose its response.\n"
+                "dohle fault add api=Produce lose_response times=1\n"
+                "# Fail a group's offset commits.\n"
+                "dohle fault add api=OffsetCommit group=billing error=NOT_COORDINATOR\n"
+                "# Delay one fetch in ten.\n"
+                "dohle fault add api=Fetch topic=orders delay_ms=500 probability=0.1\n"
+                "# Expire the sessions of a group's members.\n"
+                "dohle fault expire-member group=billing\n"
+                "# List the Produce requests that the server has received.\n"
+                "dohle fault requests api=Produce\n"
+                "# Kill node 2 of a test cluster.\n"
+                "dohle fault kill 2",
 };

@@ -141,13 +141,13 @@ int start_ports_reserve(uint16_t *port)
 {
     struct sockaddr_in address = {
         .sin_family = AF_INET, .sin_port = htons(*port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    struct sockaddr *any = (struct sockaddr *)&address;
     socklen_t size = sizeof(address);
-    int on = 1, fd = platform_socket(AF_INET, SOCK_STREAM, PLATFORM_BLOCKING);
+    int fd = platform_socket(AF_INET, SOCK_STREAM, PLATFORM_BLOCKING);
     /* A chosen port may have connections of the last server in TIME_WAIT. A free one is picked
      * without SO_REUSEADDR, so that it is not one that another server has reserved. */
-    if (fd < 0 || (*port != 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0) ||
-        bind(fd, (struct sockaddr *)&address, size) != 0 ||
-        getsockname(fd, (struct sockaddr *)&address, &size) != 0)
+    if (fd < 0 || (*port != 0 ? platform_bind(fd, any, size) : bind(fd, any, size)) != 0 ||
+        getsockname(fd, any, &size) != 0)
         return -1;
     *port = ntohs(address.sin_port);
     return fd;

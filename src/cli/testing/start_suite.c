@@ -55,6 +55,14 @@ static void find_ends(struct start_test *test)
     test->parent_fd = test->parent <= 1 ? -1 : platform_watch_parent(test->parent);
 }
 
+/* The path goes into log.dirs, which is a list, and into properties files, whose escapes differ
+ * between clients. */
+static bool can_hold_data(const char *folder)
+{
+    return folder != NULL && folder[0] == '/' && strlen(folder) <= TMPDIR_MAX &&
+           folder[strcspn(folder, ",\\\r\n")] == '\0';
+}
+
 enum cli_exit start_test_begin(struct cli *cli, struct start_test *test)
 {
     const char *folder = getenv("TMPDIR");
@@ -62,7 +70,7 @@ enum cli_exit start_test_begin(struct cli *cli, struct start_test *test)
     const char *new_session = getenv("DOHLE_NEW_SESSION");
     if (new_session != NULL && strcmp(new_session, "1") == 0) (void)setsid();
     find_ends(test);
-    if (folder == NULL || folder[0] != '/' || strlen(folder) > TMPDIR_MAX) folder = "/tmp";
+    if (!can_hold_data(folder)) folder = "/tmp";
     start_directory_remove_leftovers(folder);
     int error = start_directory_create(folder, test->directory, &test->directory_lock);
     if (error != 0)
@@ -172,7 +180,7 @@ bool start_test_topics(const struct start_test *test,
 
 double start_ready_ms(int64_t exec_us)
 {
-    return (double)(clock_us(CLOCK_MONOTONIC) - exec_us) / 1000.0;
+    return (double)(clock_now_us() - exec_us) / 1000.0;
 }
 
 /* Lines that somebody who waits for another server's wants to see. */

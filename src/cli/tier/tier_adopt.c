@@ -57,7 +57,6 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_tier_adopt;
 const struct cli_command command_tier_adopt = {
     .name = "tier adopt",
-    .group = CLI_CHECK,
     .summary = "let a cluster use a store that lacks its remote segments",
     .arguments = "--config FILE|--tier URL [--yes]",
     .about = "Brokers refuse a store that has neither the cluster's marker nor its recent copies. "
@@ -65,4 +64,5 @@ const struct cli_command command_tier_adopt = {
              "segments. Do not use it on a volume that is just not mounted.",
     .options = options,
     .run = run,
+    .examples = "dohle tier adopt --config server.properties",
 };

@@ -476,7 +476,6 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_tier_check;
 const struct cli_command command_tier_check = {
     .name = "tier check",
-    .group = CLI_CHECK,
     .summary = "list missing, damaged and orphaned objects of tiered storage",
     .arguments = "[TOPIC] --config FILE|--tier URL [--quick] [--delete-orphans [--yes]]",
     .about =
@@ -487,4 +486,5 @@ const struct cli_command command_tier_check = {
     .options = options,
     .words_max = 1,
     .run = run,
+    .examples = "dohle tier check events --config server.properties",
 };

@@ -177,7 +177,6 @@ static const struct cli_option confirm_options[] = {
 extern const struct cli_command command_tier_confirm;
 const struct cli_command command_tier_confirm = {
     .name = "tier confirm",
-    .group = CLI_CHECK,
     .summary = "accept a tiered topic's configs after a controller was restored",
     .arguments = "TOPIC [--yes]",
     .about = "Brokers keep a topic's remote segments while the cluster's metadata has an earlier "
@@ -187,6 +186,7 @@ const struct cli_command command_tier_confirm = {
     .words_min = 1,
     .words_max = 1,
     .run = run_confirm,
+    .examples = "dohle tier confirm events",
 };
 
 static const struct cli_option delete_options[] = {
@@ -199,11 +199,11 @@ static const struct cli_option delete_options[] = {
 extern const struct cli_command command_tier_delete;
 const struct cli_command command_tier_delete = {
     .name = "tier delete",
-    .group = CLI_CHECK,
     .summary = "delete the remote segments of a topic that the cluster does not know",
     .arguments = "--topic-id ID [--yes]",
     .about = "Brokers keep the remote segments of an unknown topic unless one of them has seen its "
              "deletion. This records the deletion, and they then remove the objects.",
     .options = delete_options,
     .run = run_delete,
+    .examples = "dohle tier delete --topic-id 5kXhW2mRTqyB8nVd0cJz4g",
 };

@@ -606,7 +606,6 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_tier_restore;
 const struct cli_command command_tier_restore = {
     .name = "tier restore",
-    .group = CLI_CHECK,
     .summary = "rebuild a topic, with its offsets, from tiered storage alone",
     .arguments =
         "TOPIC --config FILE|--tier URL --data DIR [--to TOPIC] [--topic-id ID] [--history ID]\n"
@@ -624,4 +623,8 @@ const struct cli_command command_tier_restore = {
     .words_max = 1,
     .run = run,
     .destructive = true,
+    .examples = "# See what the store has, and then restore it into a new, empty topic.\n"
+                "dohle tier restore events --config server.properties --list\n"
+                "dohle tier restore events --config server.properties \\\n"
+                "    --to events-restored --data /var/lib/dohle",
 };

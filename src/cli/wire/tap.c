@@ -50,17 +50,17 @@ static int listen_on(const char *host, uint16_t port)
 {
     struct dial_host at = {.port = port};
     struct dial_addresses addresses;
-    int on = 1, off = 0;
+    int off = 0;
 
     (void)snprintf(at.name, sizeof(at.name), "%s", host[0] == '\0' ? "::" : host);
     if (dial_resolve(&at, &addresses) != 0) return -EADDRNOTAVAIL;
     const struct dial_address *first = &addresses.items[0];
     int fd = platform_socket(first->at.ss_family, SOCK_STREAM, PLATFORM_NONBLOCKING);
     if (fd < 0) return -errno;
-    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
     if (first->at.ss_family == AF_INET6)
         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off));
-    if (bind(fd, (const struct sockaddr *)&first->at, first->size) == 0 && listen(fd, 128) == 0)
+    if (platform_bind(fd, (const struct sockaddr *)&first->at, first->size) == 0 &&
+        listen(fd, 128) == 0)
         return fd;
     int error = errno;
     close(fd);
@@ -317,7 +317,6 @@ static const struct cli_option options[] = {
 extern const struct cli_command command_wire_tap;
 const struct cli_command command_wire_tap = {
     .name = "wire tap",
-    .group = CLI_LOOK,
     .summary = "proxy a broker and print every request and response",
     .arguments = "LISTEN UPSTREAM [-v | --json | --pcapng FILE]",
     .about =
@@ -325,11 +324,12 @@ const struct cli_command command_wire_tap = {
         "them to the broker at UPSTREAM. Broker addresses in responses are rewritten to the "
         "ports after LISTEN, so that clients keep using the proxy; the original frames are "
         "printed. Stop it with Ctrl-C.\n\n"
-        "    dohle wire tap 9192 localhost:9092\n    kcat -b localhost:9192 -L\n\n"
         "TLS connections are forwarded but not decoded. Requests that can carry credentials, "
         "and their responses, are forwarded but not shown.",
     .options = options,
     .words_min = 2,
     .words_max = 2,
     .run = run,
+    .examples = "# Print the traffic of clients that connect to localhost:9192.\n"
+                "dohle wire tap 9192 localhost:9092",
 };

@@ -244,7 +244,6 @@ static const struct cli_option options[] = {
 
 const struct cli_command command_wire_decode = {
     .name = "wire decode",
-    .group = CLI_LOOK,
     .summary = "decode frames, hex dumps or packet captures",
     .arguments = "[--request API | --response API --version N | --record RECORD] [-v | --json] "
                  "HEX|FILE|-\n--pcap FILE [--port N] [-v | --json]",
@@ -261,4 +260,8 @@ const struct cli_command command_wire_decode = {
     .options = options,
     .words_max = 1,
     .run = run,
+    .examples = "# Decode a request from hex digits.\n"
+                "dohle wire decode -v '0000000d 0012 0000 00000001 0003 617070'\n"
+                "# List the requests and responses in a packet capture.\n"
+                "dohle wire decode --pcap traffic.pcapng",
 };

@@ -99,7 +99,6 @@ static int run(struct cli *cli)
 
 const struct cli_command command_wire_diff = {
     .name = "wire diff",
-    .group = CLI_LOOK,
     .summary = "compare two versions of an API or message",
     .arguments = "API V1 V2",
     .about = "Prints the fields that are added (+), removed (-) or changed (~) in V2, and the "
@@ -108,4 +107,5 @@ const struct cli_command command_wire_diff = {
     .words_min = 3,
     .words_max = 3,
     .run = run,
+    .examples = "dohle wire diff Fetch 12 13",
 };

@@ -86,7 +86,6 @@ static const struct cli_option options[] = {
 
 const struct cli_command command_wire_encode = {
     .name = "wire encode",
-    .group = CLI_LOOK,
     .summary = "encode a message from JSON",
     .arguments =
         "MESSAGE [--version N] [--correlation N] [--client ID] [--format raw|hex] [FILE|-]",
@@ -94,10 +93,10 @@ const struct cli_command command_wire_encode = {
         "Reads the message body as JSON from FILE or standard input and writes the frame with "
         "its size and header; a record is prefixed with its type and version. The JSON is that "
         "of Apache Kafka's converters: camelCase field names, and base64 for bytes, records "
-        "and UUIDs. Omitted fields have their default values; duplicate keys are errors.\n\n"
-        "  dohle wire show HeartbeatRequest -f json | dohle wire encode HeartbeatRequest -f hex",
+        "and UUIDs. Omitted fields have their default values; duplicate keys are errors.",
     .options = options,
     .words_min = 1,
     .words_max = 2,
     .run = run,
+    .examples = "echo '{\"groupId\": \"billing\"}' | dohle wire encode HeartbeatRequest -f hex",
 };

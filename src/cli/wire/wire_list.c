@@ -165,7 +165,6 @@ static const struct cli_option options[] = {
 
 const struct cli_command command_wire_list = {
     .name = "wire list",
-    .group = CLI_LOOK,
     .summary = "list APIs with their keys, versions, header versions and listeners",
     .arguments = "[--format table|tsv|json]",
     .about = "Known versions are those that this program can decode and encode: all of Apache "
@@ -173,4 +172,5 @@ const struct cli_command command_wire_list = {
              "supports; keys 4 to 7 are reserved there.",
     .options = options,
     .run = run,
+    .examples = "dohle wire list",
 };

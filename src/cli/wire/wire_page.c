@@ -43,7 +43,6 @@ static const struct cli_option options[] = {
 
 const struct cli_command command_wire_page = {
     .name = "wire page",
-    .group = CLI_LOOK,
     .summary = "print the reference page of an API or record type",
     .arguments = "API|RECORD [--version N] [--format text|html]",
     .about = "Shows the API or record type as of one version, without later additions. `dohle wire "
@@ -52,4 +51,5 @@ const struct cli_command command_wire_page = {
     .words_min = 1,
     .words_max = 1,
     .run = run,
+    .examples = "dohle wire page Fetch --version 12",
 };

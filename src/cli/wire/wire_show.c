@@ -104,7 +104,6 @@ static const struct cli_option options[] = {
 
 const struct cli_command command_wire_show = {
     .name = "wire show",
-    .group = CLI_LOOK,
     .summary = "show a message as a tree, bytes, table, JSON or schema",
     .arguments = "MESSAGE [--version N] [--format tree|rows|hex|tsv|json|schema]",
     .about = "MESSAGE is an API (Heartbeat, or its key 12: request and response), a message "
@@ -117,4 +116,5 @@ const struct cli_command command_wire_show = {
     .words_min = 1,
     .words_max = 1,
     .run = run,
+    .examples = "dohle wire show Heartbeat --version 4",
 };

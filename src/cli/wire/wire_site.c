@@ -147,7 +147,6 @@ static int run(struct cli *cli)
 
 const struct cli_command command_wire_site = {
     .name = "wire site",
-    .group = CLI_LOOK,
     .summary = "write the protocol reference as a static web site",
     .arguments = "DIR",
     .about =
@@ -157,4 +156,6 @@ const struct cli_command command_wire_site = {
     .words_min = 1,
     .words_max = 1,
     .run = run,
+    .examples = "# Write the pages, and then open protocol/index.html in a browser.\n"
+                "dohle wire site protocol",
 };

@@ -3,8 +3,10 @@ import json
 import os
 import subprocess
 
+import config_client
 from dohle import DOHLE, Node
 from kmsg import Connection
+from nodes import Cluster, wait_for
 
 SCRIPT = ("sh", "-c", '"$@"; exit $?', "script")
 CONTROLLING_TERMINAL = ("setsid", "--ctty", "--wait")
@@ -76,4 +78,18 @@ def test_protected_topics_cannot_be_deleted():
         for value, warned in (("*.prod", True), ("kept,payments refunds", True), ("a.b_c-d*, *", False)):
             done = run(node, "cluster", "set", f"dohle.protected.topics={value}")
             assert done.returncode == 0 and ("matches no topic" in done.stderr) == warned, done
+        for value, warned in ("audit.*", True), ("audit-*", False):
+            assert ("protects none" in run(node, "cluster", "set", f"dohle.protected.topics={value}").stderr) == warned
         assert "set it without --broker" in run(node, "cluster", "set", "--broker", "1", "dohle.protected.topics=kept").stderr
+
+
+def test_nodes_log_protected_topics_that_protect_nothing():
+    name = "dohle.protected.topics"
+    with Cluster(controllers=["dohle"], brokers=["dohle"], settings={name: "*.prod"}) as cluster:
+        cluster.start()
+        assert f"{name}: an entry matches no topic" in cluster.controllers[0].output(1 << 20)
+        assert f"{name}: has no effect on a node that is not a controller" in cluster[1].output(1 << 20)
+        for resource, value in ("", "kept,audit-*"), ("", "a b"), ("1", "kept"):
+            config_client.alter(cluster[1], config_client.BROKER, resource, {name: value})
+        wait_for("the warning", lambda: f"broker 1: {name}: has effect only while" in cluster[1].output(1 << 20), 30)
+        assert cluster[1].output(1 << 20).count(f"broker default: {name}: an entry matches no topic") == 1

@@ -1,4 +1,4 @@
-"""What both doctor suites use: run it, read its JSON, hold its words against docs/doctor.md."""
+"""What both doctor suites use: run it, read its JSON, hold its words against docs/reference/doctor.md."""
 import json
 import re
 import socket
@@ -10,7 +10,7 @@ from pathlib import Path
 
 from dohle import DOHLE, ROOT
 
-DOC = ROOT / "docs/doctor.md"
+DOC = ROOT / "docs/reference/doctor.md"
 
 
 def doctor(target, *more):
@@ -32,7 +32,7 @@ def expect(said, hop, kind, ok=False):
     assert (said.get("hop"), said.get("kind"), said["ok"]) == (hop, kind, ok), said
     guide = same(DOC.read_text())
     for text in [said["cause"], *said["changes"]]:
-        assert same(text) in guide, f"docs/doctor.md does not have: {text}"
+        assert same(text) in guide, f"docs/reference/doctor.md does not have: {text}"
 
 
 class Server:
