@@ -62,3 +62,10 @@ def written(paths: list[Path]) -> tuple[int, int]:
     devices = [path.stat().st_dev for path in paths]
     stats = [Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split() for device in devices]
     return sum(int(fields[4]) for fields in stats), sum(int(fields[6]) for fields in stats) * SECTOR_BYTES
+
+
+def transferred_bytes(path: Path) -> int:
+    """What the device of `path` has read and written so far."""
+    device = path.stat().st_dev
+    fields = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()
+    return (int(fields[2]) + int(fields[6])) * SECTOR_BYTES
