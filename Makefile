@@ -10,6 +10,7 @@
 #   make B=other   build into another folder
 #   make CC=clang  the other compiler
 #   make PLATFORM=posix   without Linux's own calls: src/sys/platform/README.md
+#   make LTO=1     link-time optimization with gcc, as in the packages (use with B=)
 #   make SAN=1     sanitizers in everything (use with B=); TSAN=1: the thread sanitizer instead
 
 B      ?= build
@@ -40,7 +41,13 @@ endif
 # -g costs nothing at run time; `strip` removes it.
 DOHLE_DEBUG_INFO ?= -g
 # Sanitizer reports need only line tables, and instrumented code compiles much faster at -O1.
-OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,-O2 $(DOHLE_DEBUG_INFO) $(HARDEN))
+OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,$(SPEED) $(DOHLE_DEBUG_INFO) $(HARDEN))
+# These mostly wait for a server or a person, so their size matters more than their speed.
+# Their unwind tables are part of the debug information.
+SMALL    = admin check console registry security/sasl broker/audit broker/provision \
+           $(addprefix cli/,admin backup client diagnose log mirror node program repair schema server testing tier top wire)
+$(patsubst %,$(B)/src/%/%.o,$(SMALL)): private SPEED = -Os -fno-asynchronous-unwind-tables
+SPEED    = -O2
 # Some compilers define _FORTIFY_SOURCE themselves.
 HARDEN   = -fPIE -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
 # The isa-l CRC and OpenSSL choose by cpuid at run time, so the baseline stays generic.
@@ -86,6 +93,10 @@ ifdef COVERAGE
 OPT = -O1
 $(B)/src/log/%.o $(B)/src/broker/%.o: private OPT = -O0 --coverage
 LDFLAGS += --coverage
+endif
+ifdef LTO
+CFLAGS  += -flto
+LDFLAGS += -flto=auto
 endif
 ifdef FUZZ
 SANFLAGS += -fsanitize=fuzzer-no-link
@@ -173,8 +184,11 @@ $(B)/src/text/page_assets.o: web/wire.css web/wire.js
 $(B)/src/console/web/web_file.o: $(wildcard web/console/*.* web/console/vendor/*)
 $(B)/src/serde/protobuf_shared.o: $(B)/src/serde/protobuf_adapter.so
 $(B)/src/serde/protobuf_shared.o: private CFLAGS += -Wa,-I$(B)/src/serde
+EMBEDDING = $(B)/src/serde/protobuf_shared.o $(B)/src/text/page_assets.o $(B)/src/console/web/web_file.o
+# Link-time optimization would separate the assembler's labels from their users.
+$(EMBEDDING): private CFLAGS += $(if $(LTO),-fno-lto)
 # In its depend mode, ccache does not notice that an embedded file has changed.
-$(B)/src/serde/protobuf_shared.o $(B)/src/text/page_assets.o $(B)/src/console/web/web_file.o: private export CCACHE_DISABLE = 1
+$(EMBEDDING): private export CCACHE_DISABLE = 1
 
 # The same in every kind of build: libprotobuf is not instrumented, and it throws exceptions.
 ADAPTER := $(patsubst %.cc,$(B)/%.pic,$(wildcard src/serde/*.cc))
@@ -295,6 +309,7 @@ $(B)/bench/%: $(B)/bench/%.o $(B)/libbench.a $(B)/libdohle.a $(B)/libgen.a
 	$(call step,LINK)$(CC) $(LDFLAGS) $< $(B)/libbench.a $(LINK_ALL) $(LIBS) -o $@
 
 $(B)/bench/producer: LIBS += -lrdkafka
+$(B)/bench/cloud_disk: private LIBS += -lfuse3
 bench-%: $(B)/bench/% ;
 .PRECIOUS: $(B)/bench/%
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Completes an installed manual: manual_links.py DIRECTORY.
 
-The manual links to pages in the source tree for details, so those pages are installed too. Every other link into the source tree
+The manual links to examples and to the methods of benchmarks, so those pages are installed too. Every other link into the source tree
 becomes a plain path.
 """
 
@@ -21,10 +21,10 @@ def target(doc: Path, page: Path, link: re.Match[str]) -> str:
 
 
 def install_linked_pages(doc: Path) -> None:
-    for page in sorted(doc.glob("docs/*.md")):
+    for page in sorted(doc.glob("docs/**/*.md")):
         for link in LINK.finditer(page.read_text()):
             path = target(doc, page, link)
-            if path.endswith(".md") and not (doc / path).exists():
+            if path.startswith(("examples/", "bench/")) and path.endswith(".md") and not (doc / path).exists():
                 (doc / path).parent.mkdir(parents=True, exist_ok=True)
                 shutil.copyfile(ROOT / path, doc / path)
 

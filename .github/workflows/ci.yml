@@ -1,4 +1,5 @@
-# Runs .ci/run, and tests the macOS packages on Macs. For a tag vVERSION, it then builds every package and attaches the files to a GitHub release.
+# Runs the stages of .ci/run side by side, and tests the macOS packages on Macs. For main, it then publishes the manual's site.
+# For a tag vVERSION, it then builds every package and attaches the files to a GitHub release.
 name: CI
 
 on:
@@ -12,6 +13,10 @@ permissions:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [quick, long, one-shard, posix, interop, release]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
@@ -39,13 +44,44 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.stage }}
       - name: Keep the logs of a failed run
         if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: test-logs
+          name: test-logs-${{ matrix.stage }}
           path: build/logs
+
+  site:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: tools/doc_site.py --source-url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_SHA"
+      - uses: actions/upload-pages-artifact@v3
+        with:
+          path: build/site
+
+  publish-site:
+    if: github.ref == 'refs/heads/main'
+    needs: [site, test]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    concurrency: pages
+    permissions:
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - id: deploy
+        uses: actions/deploy-pages@v4
 
   macos-packages:
     runs-on: ubuntu-24.04
@@ -102,6 +138,19 @@ jobs:
         run: |
           tar -C "$RUNNER_TEMP" -xf "$PACKAGES"/dohle-*-macos-"$(uname -m)".tar.gz
           DOHLE="$RUNNER_TEMP/dohle/bin/dohle" python test/project/cross/features.py
+      - name: The rules of Darwin that the POSIX build imitates on Linux
+        if: ${{ !cancelled() }}
+        run: cc -Wno-deprecated-declarations test/node/platform/rules.c -o "$RUNNER_TEMP/rules" && "$RUNNER_TEMP/rules"
+      - name: The platform layer
+        if: ${{ !cancelled() }}
+        run: |
+          brew install cmocka
+          cc -std=gnu17 -Isrc -I"$(brew --prefix)/include" src/sys/platform/{common*,posix_*,system_apple,platform_test}.c \
+            -L"$(brew --prefix)/lib" -lcmocka -o "$RUNNER_TEMP/platform_test"
+          "$RUNNER_TEMP/platform_test"
+      - name: The lifetime of test servers
+        if: ${{ !cancelled() }}
+        run: DOHLE="$RUNNER_TEMP/dohle/bin/dohle" python test/project/lifetime/run-interop
       - name: The Node.js example
         if: ${{ !cancelled() }}
         working-directory: examples/node

@@ -23,7 +23,7 @@ It also contains Zig's builds of LLVM's C++ runtime and, on Linux, of musl.
 
 libmicrohttpd is licensed under the GNU Lesser General Public License, version 2.1 or later. You may
 change it and link the program again. dohle-VERSION-source.tar.gz, which is offered with this package,
-has the source code of Dohle and of these libraries. Its docs/install.md has the steps.
+has the source code of Dohle and of these libraries. Its docs/reference/packages.md has the steps.
 
 """
 UNTESTED = "Nobody has run this program on macOS. It was built and linked for macOS, but tested only through the same code on Linux.\n"

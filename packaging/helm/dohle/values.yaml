@@ -60,6 +60,34 @@ tier:
   # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Not needed if the service account has a web identity.
   secretName: ""
 
+# A Deployment that backs up this cluster with `dohle backup create --follow`.
+backup:
+  # Either s3://BUCKET/PREFIX, or an existing PersistentVolumeClaim. The archive on a claim is /mnt/backup/archive.
+  url: ""
+  claimName: ""
+  # As for tier.
+  endpoint: ""
+  region: ""
+  secretName: ""
+  # A Secret with key.pem, the key pair that encrypts the archive.
+  keySecretName: ""
+  # Further options, such as [--interval=3600].
+  args: []
+  # If set, the pod is ready only while the latest restore point is at most this old. `helm --wait` then waits for the first one.
+  staleSeconds: 0
+  resources: {}
+
+# A Deployment that mirrors another cluster into this one with `dohle mirror run`.
+mirror:
+  # The source's bootstrap servers.
+  from: ""
+  # A Secret with client.properties for the source. Its other files, such as certificates, are in /mnt/secret.
+  secretName: ""
+  args: []
+  # If set, the pod is ready only while the mirror is at most this far behind, and no partition has stopped.
+  staleSeconds: 0
+  resources: {}
+
 # true: the platform assigns the pods' user id and fsGroup, instead of 1000. auto: true on OpenShift.
 assignedUserId: auto
 
@@ -70,7 +98,7 @@ tolerations: []
 affinity: {}
 imagePullSecrets: []
 
-# An existing service account for the nodes.
+# An existing service account for the nodes, the backup and the mirror.
 serviceAccountName: ""
 
 # With tls or an authorizer, the metrics name topics and groups only if settings has `dohle.http.trusted: true`. The lag alert needs them.

@@ -43,9 +43,14 @@ def need(toolchain):
         raise Skip(reason)
 
 
-def blocks(heading, language, page="docs/testing.md"):
-    """The code blocks of one section."""
-    section = (ROOT / page).read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+def blocks(heading, language, page=None):
+    """The code blocks of one section of the page. Without a page, those of one language's instructions."""
+    instructions = {"Python": ("docs/test/python.md", None), "Node.js": ("docs/test/node.md", None), "Java": ("docs/test/java.md", None),
+                    "Go": ("docs/test/go.md", "Go applications"), "Go libraries": ("docs/test/go.md", "Go libraries")}
+    page, heading = (page, heading) if page else instructions[heading]
+    section = (ROOT / page).read_text()
+    if heading:
+        section = section.split(f"\n## {heading}\n")[1].split("\n## ")[0]
     found = [textwrap.dedent(block) for block in re.findall(rf"^ *```{language}\n(.*?)^ *```", section, re.S | re.M)]
     assert found, f"{page} has no {language} block under {heading}"
     return found
@@ -66,6 +71,9 @@ def python_tools():
 def left_behind(directory):
     """The servers' files in a temporary directory, and the servers that use it."""
     found = [path.name for path in Path(directory).glob("dohle*")]
+    if sys.platform == "darwin":
+        processes = run("ps", "-axEww", "-o", "pid=,command=").splitlines()
+        return found + [line.split()[0] for line in processes if f"TMPDIR={directory}" in line and " --test" in line]
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             if f"TMPDIR={directory}".encode() in (process / "environ").read_bytes() and b"--test" in (process / "cmdline").read_bytes():
