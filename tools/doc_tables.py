@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Regenerate the manual's tables of APIs, settings, metrics and problems from schema/.
+"""Regenerate the manual's tables of APIs, settings, metrics, problems, files and tagged fields from schema/.
 
 Each table stands between the lines <!-- NAME --> and <!-- end of NAME --> of its page.
 The version in the examples comes from src/cli/version.h.
 """
 import argparse
 import json
+import os
 import re
 import sys
 import textwrap
@@ -57,8 +58,8 @@ def apis() -> str:
     return textwrap.fill(", ".join(entries) + ".", 130, break_on_hyphens=False)
 
 
-def by_subject(kind: str, entries: list[Entry]) -> Iterator[tuple[str, list[Entry]]]:
-    """Each subject's heading and introduction, with its entries."""
+def by_subject(kind: str, entries: list[Entry], folder: str) -> Iterator[tuple[str, list[Entry]]]:
+    """Each subject's heading and introduction, with its entries. The links are for a page in that folder of docs/."""
     subjects = load(SCHEMA / "subjects.json")[kind]
     members: list[list[Entry]] = [[] for _ in subjects]
     for entry in entries:
@@ -70,7 +71,7 @@ def by_subject(kind: str, entries: list[Entry]) -> Iterator[tuple[str, list[Entr
         text = f"## {subject['subject']}"
         if page := subject.get("page"):
             title = (ROOT / "docs" / page).read_text().partition("\n")[0].removeprefix("# ")
-            text += f"\n\nSee [{title}]({page})."
+            text += f"\n\nSee [{title}]({os.path.relpath(page, folder)})."
         yield text, found
 
 
@@ -119,7 +120,7 @@ def settings_section(heading: str, configs: list[Entry]) -> str:
 
 def settings() -> str:
     configs = load(SCHEMA / "configs.json")
-    sections = [settings_section(*subject) for subject in by_subject("settings", [c for c in configs if c["scope"] == "broker"])]
+    sections = [settings_section(*subject) for subject in by_subject("settings", [c for c in configs if c["scope"] == "broker"], "reference")]
     return with_contents(sections + [settings_section(heading, [c for c in configs if c["scope"] == scope]) for scope, heading in SCOPES.items()])
 
 
@@ -133,7 +134,7 @@ def metric_row(metric: Entry) -> list[str]:
 def metrics() -> str:
     schema = load(SCHEMA / "metrics.json")
     return with_contents([f"{heading}\n\n{table(['Metric', 'Description', 'JMX'], map(metric_row, found))}"
-                          for heading, found in by_subject("metrics", schema["collected"] + schema["metrics"])])
+                          for heading, found in by_subject("metrics", schema["collected"] + schema["metrics"], ".")])
 
 
 def exported_metrics() -> str:
@@ -145,7 +146,7 @@ def exported_metrics() -> str:
 
 
 def problem_index() -> str:
-    rows = [[f"[`{row['name']}`](problems.md#{row['name']})", prose(row["summary"])] for row in load(SCHEMA / "problems.json")["problems"]]
+    rows = [[f"[`{row['name']}`](reference/problems.md#{row['name']})", prose(row["summary"])] for row in load(SCHEMA / "problems.json")["problems"]]
     return table(["Name", "Meaning"], rows)
 
 
@@ -154,7 +155,7 @@ def problem_section(row: Entry) -> str:
     parts = [f"## {row['name']}", *(textwrap.fill(text, 150, break_on_hyphens=False) for text in paragraphs),
              f"```text\n{row['command']}\n```"]
     if "page" in row:
-        parts.append(f"[The manual has the details]({row['page']}).")
+        parts.append(f"[The manual has the details]({os.path.relpath(row['page'], 'reference')}).")
     return "\n\n".join(parts)
 
 
@@ -162,11 +163,26 @@ def problems() -> str:
     return "\n\n".join(map(problem_section, load(SCHEMA / "problems.json")["problems"]))
 
 
+def files() -> str:
+    places = {"log directory": "In a log directory", "partition": "In a partition's directory", "metadata log": "In `__cluster_metadata-0`"}
+    rows: dict[str, list[list[str]]] = {place: [] for place in places}
+    for file in load(SCHEMA / "files.json"):
+        rows[file["place"]].append([f"`{file['name']}`", file["purpose"]])
+    return "\n\n".join(table([title, "Purpose"], rows[place]) for place, title in places.items())
+
+
+def tagged_fields() -> str:
+    return table(["Tag", "Messages", "Purpose"],
+                 ([str(field["tag"]), ", ".join(field["messages"]), field["purpose"]] for field in load(SCHEMA / "tagged_fields.json")))
+
+
 BLOCKS = [
+    ("docs/reference/files.md", "files", files),
+    ("docs/reference/protocol-fields.md", "tagged fields", tagged_fields),
     ("docs/troubleshooting.md", "problem index", problem_index),
-    ("docs/problems.md", "problems", problems),
+    ("docs/reference/problems.md", "problems", problems),
     ("docs/compatibility.md", "apis", apis),
-    ("docs/settings-reference.md", "settings", settings),
+    ("docs/reference/settings.md", "settings", settings),
     ("docs/metrics.md", "metrics", metrics),
     ("docs/metrics.md", "exported metrics", exported_metrics),
 ]
@@ -193,7 +209,7 @@ def main() -> int:
     parser.add_argument("--check", action="store_true", help="write nothing; exit with 1 if a table is out of date")
     check = parser.parse_args().check
     status = 0
-    for path in [ROOT / "README.md", *ROOT.glob("docs/*.md"), *ROOT.glob("examples/*/pom.xml")]:
+    for path in [ROOT / "README.md", *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/*/pom.xml")]:
         page, old = str(path.relative_to(ROOT)), path.read_text()
         new = with_version(with_tables(page, old))
         if new == old:

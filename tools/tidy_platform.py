@@ -27,6 +27,7 @@ RULES = {
         r"|O_(?:DIRECT|NOATIME|PATH|TMPFILE)|F_(?:OFD_\w+|FULLFSYNC|[GS]ETPIPE_SZ)|MAP_(?:POPULATE|HUGETLB|STACK)|AT_EMPTY_PATH"
         r"|CLOCK_(?:BOOTTIME|\w+_COARSE)|SIGRT(?:MIN|MAX)|st_[acm]tim(?:espec)?|HOST_NAME_MAX|TEMP_FAILURE_RETRY"
         r"|E(?:UCLEAN|NONET|REMOTEIO|NOMEDIUM|BADFD|NOKEY|RESTART))\b",
+    "a clock that counts sleep on macOS, unlike clock_now_us()": r"\bCLOCK_MONOTONIC\b",
     "a path of one system": r'"/(?:proc|sys)[/"]',
 }
 

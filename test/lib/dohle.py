@@ -15,6 +15,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -50,6 +51,9 @@ def below_outgoing_ports():
 
 def free_port():
     """An unused port of 127.0.0.1, reserved against other callers in any process until this process exits."""
+    if sys.platform == "darwin":  # It has no abstract sockets, and its suites run one at a time.
+        with socket.create_server(("127.0.0.1", 0)) as probe:
+            return probe.getsockname()[1]
     while True:
         port = random.SystemRandom().choice(below_outgoing_ports())
         # An abstract socket name is a lock with the scope of a port (the network namespace) and leaves no file.
@@ -139,6 +143,17 @@ def check_not_crashed(process, output):
         f"the server crashed with signal {-status}:\n{output()}"
 
 
+def log_tail(text, characters):
+    """The end of a log. Lines of the audit trail are included but not counted, so that they push out no other line."""
+    start = len(text)
+    while start > characters > 0:
+        line = text.rfind("\n", 0, start - 1) + 1
+        if not text.startswith(" info audit: ", line + len("2026-01-01 00:00:00.000")):
+            characters -= start - line
+        start = line
+    return text[max(start - characters, 0):]
+
+
 class Node:
     def __init__(self, settings=None, data=None, options=(), dirs=0, http=False):
         self.directory = data or tempfile.mkdtemp(prefix="dohle-test-")
@@ -177,7 +192,7 @@ class Node:
 
     def said(self):
         # The server shares the file offset of self.log: after a seek it would overwrite earlier lines.
-        return Path(self.log.name).read_bytes().decode(errors="replace")[-4000:]
+        return log_tail(Path(self.log.name).read_bytes().decode(errors="replace"), 4000)
 
     def kill(self):
         self.process.send_signal(signal.SIGKILL)

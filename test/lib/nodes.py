@@ -22,7 +22,7 @@ from pathlib import Path
 import kafka
 import kmsg
 import topic_client
-from dohle import DOHLE, KCAT, LATE_RETENTION_CHECK, check_not_crashed, default_shards, free_port
+from dohle import DOHLE, KCAT, LATE_RETENTION_CHECK, check_not_crashed, default_shards, free_port, log_tail
 
 # Small internal topics and buffers, so that several JVMs fit beside each other.
 SMALL = {
@@ -181,7 +181,7 @@ class Member:
             return connection.ask(api, version, values)
 
     def output(self, characters=3000):
-        return self.log.read_text(errors="replace")[-characters:] if self.log.exists() else ""
+        return log_tail(self.log.read_text(errors="replace"), characters) if self.log.exists() else ""
 
 
 class Cluster:

@@ -144,10 +144,19 @@ class Provider(http.server.ThreadingHTTPServer):
         os.environ["no_proxy"] = "127.0.0.1"
         self.keys, self.status, self.url = list(keys), 200, f"http://127.0.0.1:{self.server_port}/"
         self.requests: list[str] = []
+        self.answered: list[str] = []
+        self.failures: dict[str, list[tuple[int, object]]] = {}  # By method: the status and body of the next responses.
+        self.lifetimes: list[int] = []  # Of the next tokens, in seconds. Later ones last an hour.
+        self.granted: list[str] = []
         self.client_key = keys[0]  # Verifies assertions.
         self.assertions: list[tuple[dict[str, str], Any, Any]] = []  # The rest of the form, the header and the claims.
         self.open = threading.Event()
         self.open.set()
+
+    def grant(self, **changes: object) -> str:
+        token = self.keys[0].sign(claims(exp=int(time.time()) + (self.lifetimes.pop(0) if self.lifetimes else 3600), **changes))
+        self.granted.append(token)
+        return token
 
     def __enter__(self) -> "Provider":
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
@@ -165,10 +174,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def respond(self, status: int, body: object) -> None:
         self.server.requests.append(self.command)
         self.server.open.wait()
-        self.send_response(status)
-        self.send_header("Content-Type", "application/json")
-        self.end_headers()
-        self.wfile.write(json.dumps(body).encode())
+        if failures := self.server.failures.get(self.command):
+            status, body = failures.pop(0)
+        with contextlib.suppress(ConnectionError):
+            self.send_response(status)
+            self.send_header("Content-Type", "application/json")
+            self.end_headers()
+            self.wfile.write(json.dumps(body).encode())
+        self.server.answered.append(self.command)
 
     def do_GET(self) -> None:
         self.respond(self.server.status, {"keys": [key.jwk for key in self.server.keys]})
@@ -184,7 +197,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return
         client, secret = base64.b64decode(self.headers["Authorization"].split()[1]).decode().split(":")
         if secret == CLIENT_SECRET and b"grant_type=client_credentials" in form:
-            self.respond(200, {"access_token": self.server.keys[0].sign(claims(sub=client))})
+            self.respond(200, {"access_token": self.server.grant(sub=client)})
         else:
             self.respond(401, {"error": "invalid_client"})
 

@@ -157,7 +157,10 @@ def only_the_target_fails():
         server.add(f"api=Metadata error={topic}")
         assert {entry.error.code() for entry in admin.list_topics(timeout=120).topics.values()} == {topic}
         errors, producer = [], Producer(config(server))
-        producer.produce("a", b"v", on_delivery=lambda error, _: errors.append(error and error.code()))
+        try:
+            producer.produce("a", b"v", on_delivery=lambda error, _: errors.append(error and error.code()))
+        except KafkaException as refusal:  # The Metadata response arrived before the record was queued.
+            errors.append(refusal.args[0].code())
         assert producer.flush(120) == 0 and errors == [topic], errors
         server("reset")
         check("ConsumerGroupDescribe group=a", group, lambda: admin.describe_consumer_groups(both))

@@ -152,7 +152,7 @@ def patterns(group):
     say("m1")
     say("m1", owned={})
     say("m5")
-    # The new name starts an epoch in both. For the pattern alone, only Dohle does (docs/compatibility.md).
+    # The new name starts an epoch in both. For the pattern alone, only Dohle does (docs/reference/differences.md).
     epoch = group.describe()["GroupEpoch"]
     say("m5", regex="bar", names=["foobar"])
     say("m5")
@@ -234,7 +234,7 @@ def test_answers_and_records_are_kafkas():
         broker.stop()
         their_records = records(broker.directory, theirs)
     assert len(theirs.told) > 60 and len(their_records) > 60
-    assert (ours.repeated_join, theirs.repeated_join) == (0, 111)  # Listed in docs/compatibility.md.
+    assert (ours.repeated_join, theirs.repeated_join) == (0, 111)  # Listed in docs/reference/differences.md.
     assert ours.told == theirs.told, "answers differ:\n" + different(theirs.told, ours.told)
     assert our_records == their_records, "records differ:\n" + different(their_records, our_records)
 

@@ -175,7 +175,7 @@ def static_members(cluster):
     epoch = a.beat().epoch
     assert b.send() == 111
     again = Member(cluster, "static", "a", InstanceId="i", ProcessId="p")  # As if the response to its join was lost.
-    if cluster[1].kind == "kafka":  # Listed in docs/compatibility.md.
+    if cluster[1].kind == "kafka":  # Listed in docs/reference/differences.md.
         assert again.send() == 111
     else:
         assert (again.beat().epoch, len(again.active)) == (epoch, 4)

@@ -156,7 +156,7 @@ def random_transcript(client, seed, steps):
         stale = draw.random() < 0.25 and p.epoch > 0
         sender = copy(p) if stale else p
         sender.epoch -= stale
-        # Kafka lets a stale InitProducerId abort an ongoing transaction; see docs/compatibility.md.
+        # Kafka lets a stale InitProducerId abort an ongoing transaction; see docs/reference/differences.md.
         resume = sender.identity() if draw.random() < 0.7 and not (stale and p.state() == "Ongoing") else {}
         method, arguments, fields = draw.choice([
             (Producer.init, (draw.randint(3, 5),), resume),

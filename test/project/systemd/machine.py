@@ -62,6 +62,7 @@ def create_disk(disk: Path, package: Path) -> None:
     """The package is in the user's build/package, where `./dev package deb` would have written it."""
     create_tree(package)
     files = {"usr/local/bin/agent": AGENT, "etc/systemd/system/agent.service": AGENT_UNIT, "etc/hostname": "localhost\n",
+             "etc/systemd/system.conf": "[Manager]\nDefaultDeviceTimeoutSec=900\n",  # On a busy host, the agent's port appears late.
              "etc/resolv.conf": "", f"etc/sudoers.d/{USER}": f"{USER} ALL=(ALL:ALL) NOPASSWD: ALL\n"}
     for name, text in files.items():
         (TREE / name).write_text(text)
