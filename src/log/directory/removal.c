@@ -78,6 +78,7 @@ static void removal_done(struct io_op *op)
     if (removal->emptied && set_aside_is_name(strrchr(removal->path, '/') + 1))
         log_set_aside_changed(directory);
     if (removal->base >= 0 || removal->emptied) {
+        log_removal_count(directory, -(int64_t)removal->bytes);
         removal_free(removal);
         return;
     }

@@ -331,9 +331,11 @@ static int admit_on_full_disk(const struct log *log, const struct log_append *in
 }
 
 /* Apply dohle.disk.max.bytes. */
-static int admit_below_limit(struct logs *logs, const struct log_append *in)
+static int admit_below_limit(const struct log_directory *directory, const struct log_append *in)
 {
+    struct logs *logs = directory->logs;
     if (logs->space.max == 0 || in->origin != LOG_CLIENT || in->last_room) return LOG_OK;
+    if (log_removal_holds_room(directory)) return LOG_E_BUSY;
     /* Published first, so that two shards do not both take the last room. */
     budget_set(&logs->space.account, logs->space.used + in->size_bytes);
     if (budget_total(&logs->space.account) <= logs->space.max) return LOG_OK;
@@ -364,7 +366,7 @@ static int append_admit(struct log *log, const struct log_append *in)
     if (log->logs->stopping) return LOG_E_BUSY;
     int last = in->preallocated ? LOG_OK : admit_on_full_disk(log, in);
     if (last != LOG_OK) return last;
-    int room = admit_below_limit(log->logs, in);
+    int room = admit_below_limit(directory, in);
     if (room != LOG_OK) return room;
     /* Producers can keep the backlog full, which must not starve the metadata log. */
     uint64_t limit = log_unsynced_limit(directory) * (log->kind == LOG_KIND_METADATA ? 2 : 1);

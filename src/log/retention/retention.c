@@ -30,10 +30,12 @@ struct retention_job {
     struct log_work work;
     int64_t end;          /* No later offset was known when `epochs` was printed. */
     int32_t latest_epoch; /* At that time. */
+    struct log_directory *directory;
     struct disk_path dir;
     int64_t *bases;
     uint32_t count;
-    bool at_once; /* Ignore file.delete.delay.ms. */
+    uint64_t bytes; /* Of all those segments. */
+    bool at_once;   /* Ignore file.delete.delay.ms. */
     bool skip;
     int64_t create_base; /* The base of the remaining segment if it has no file yet, or -1. */
     struct sink epochs;  /* For leader-epoch-checkpoint; empty if that need not be written. */
@@ -117,8 +119,10 @@ static void retention_finish(struct log_work *work, int64_t result)
     log->retention.epochs_stale = !job->stored_epochs && log->kind == LOG_KIND_REPLICA;
     logs->changed.start_offsets |= log->retention.epochs_stale && !log->config.remote_storage;
     for (uint32_t i = 0; i < job->count && result == 0 && !job->skip; i++)
-        if (!log_removal_add_segment(log->directory, log_dir_path(log).text, job->bases[i], at_ms))
+        if (!log_removal_add_segment(log->directory, log_dir_path(log).text, job->bases[i], at_ms,
+                                     i + 1 == job->count ? job->bytes : 0))
             break; /* The next start removes the files. */
+    log_removal_count(job->directory, -(int64_t)job->bytes);
     sink_free(&job->epochs);
     mem_put(logs->mem, job->bases, job->count * sizeof(job->bases[0]));
     mem_put(logs->mem, job, sizeof(*job));
@@ -164,6 +168,7 @@ static bool retention_delete(struct log *log, uint32_t count, enum log_removal_r
     for (uint32_t i = 0; i < count; i++) {
         struct segment *segment = log->segments[i];
         bases[i] = segment->base;
+        job->bytes += segment->size_bytes;
         log_set_size(log, log->size_bytes - segment->size_bytes);
         log_hints_drop(log, segment);
         log_unsynced_drop(segment);
@@ -172,6 +177,8 @@ static bool retention_delete(struct log *log, uint32_t count, enum log_removal_r
     log->segment_count -= count;
     memmove(log->segments, log->segments + count, log->segment_count * sizeof(log->segments[0]));
     log->modified = true;
+    job->directory = log->directory;
+    log_removal_count(job->directory, (int64_t)job->bytes);
     job->dir = log_dir_path(log);
     job->epochs = epochs;
     job->needs_epochs = log->config.remote_storage || log->config.remote_protected;

@@ -5,6 +5,19 @@
 
 #include "log/shard/shard.h"
 
+void log_removal_count(struct log_directory *directory, int64_t bytes)
+{
+    if (bytes == 0 || !logs_counts_space(directory->logs) || directory->logs->stopping) return;
+    log_directory_shared(directory)->removals.bytes += (uint64_t)bytes;
+    if (bytes < 0) budget_wake_others(&directory->logs->space.account);
+}
+
+bool log_removal_holds_room(const struct log_directory *directory)
+{
+    uint64_t bytes = log_directory_shared(directory)->removals.bytes;
+    return bytes > 0 && logs_space_used(directory->logs) + bytes >= directory->logs->space.max;
+}
+
 static bool removal_add(struct log_directory *directory,
                         const char *path,
                         const struct removal *fields)
@@ -22,6 +35,7 @@ static bool removal_add(struct log_directory *directory,
            container_of(place->previous, struct removal, link)->at_ms > removal->at_ms)
         place = place->previous;
     list_add_before(place, &removal->link);
+    log_removal_count(directory, (int64_t)removal->bytes);
     return true;
 }
 
@@ -49,9 +63,11 @@ bool log_removal_add_file(struct log_directory *directory, const char *name)
 bool log_removal_add_segment(struct log_directory *directory,
                              const char *path,
                              int64_t base,
-                             int64_t at_ms)
+                             int64_t at_ms,
+                             uint64_t bytes)
 {
-    return removal_add(directory, path, &(struct removal){.at_ms = at_ms, .base = base});
+    return removal_add(directory, path,
+                       &(struct removal){.at_ms = at_ms, .base = base, .bytes = bytes});
 }
 
 void log_removal_free(struct log_directory *directory)

@@ -14,6 +14,7 @@ struct removal {
     int64_t at_ms;    /* Monotonic: when it is due. */
     int64_t base;     /* Of a segment in `path`; -1: the directory itself. */
     uint64_t barrier; /* The directory stays until this checkpoint barrier has passed. */
+    uint64_t bytes;   /* Counted by log_removal_count() until the files are unlinked. */
     bool emptied;     /* The directory's log files are gone. */
     bool is_file;     /* `path` is no directory of a log, so nothing below it is removed. */
     char path[];
@@ -25,15 +26,26 @@ struct log_removals {
     bool busy;                  /* A job runs. */
     int64_t directories_due_ms; /* Monotonic: when the last directory in the queue is due. */
     int64_t retry_ms;           /* Monotonic: no job starts earlier. */
+    _Atomic uint64_t bytes;     /* On the first shard: the sum of log_removal_count(). */
 };
 
 /* At `at_ms`, remove the entry `name` of the log directory, or the .deleted files of the segment
- * `base` in the partition directory `path`. False: no memory; the next start removes them. */
+ * `base` in the partition directory `path`. False: no memory; the next start removes them. `bytes`
+ * are counted until then. */
 MUST_USE bool log_removal_add(struct log_directory *directory, const char *name, int64_t at_ms);
 MUST_USE bool log_removal_add_segment(struct log_directory *directory,
                                       const char *path,
                                       int64_t base,
-                                      int64_t at_ms);
+                                      int64_t at_ms,
+                                      uint64_t bytes);
+
+/* With a disk limit: add to the size of the segments that have left their logs and are not unlinked
+ * yet, or subtract from it. */
+void log_removal_count(struct log_directory *directory, int64_t bytes);
+
+/* Whether those segments keep the node at its disk limit, so that producers must wait for them.
+ * Each directory waits only for its own, because another disk may hang. */
+bool log_removal_holds_room(const struct log_directory *directory);
 
 /* Remove the file `name` of the log directory once a new checkpoint barrier has passed. False: no
  * memory. */
