@@ -132,6 +132,30 @@ static bool replicas_can_notice(const struct world *world, const struct tier_par
     return holders > 0;
 }
 
+static void note_last_checks(struct world *world, const struct server *server, uint32_t topic)
+{
+    struct remote_checked *checked = &world->mistakes.risks.checked[mistakes_log(topic)];
+    struct uuid id = world->history.topics[mistakes_topic(topic)].id;
+    const struct replica *replica = operator_replica(server, id, 0);
+    if (!uuid_equal(checked->topic_id, id)) *checked = (struct remote_checked){.topic_id = id};
+    if (replica == NULL || replica->log == NULL || !log_is_ready(replica->log)) return;
+    int64_t end = MAX(replica->log->local_start, replica->log->recheck.wanted_end);
+    checked->end = MAX(checked->end, end);
+}
+
+/* A replica that is down has made its last check of the copy. If it leads again, the others can
+ * only set those records aside. */
+static void allow_aside_if_checked(struct world *world, const struct tier_parsed_key *parsed)
+{
+    for (uint32_t i = 0; i < world->copies.count; i++) {
+        struct copies_batch *batch = &world->copies.batches[i];
+        const struct remote_checked *checked = &world->mistakes.risks.checked[batch->log];
+        if (uuid_equal(checked->topic_id, parsed->partition.topic_id) &&
+            batch->offset >= parsed->offset_first && batch->offset < checked->end)
+            batch->duty = MAX(batch->duty, COPIES_KEEP);
+    }
+}
+
 /* Only the batches have a checksum in both layouts, so only they get flipped bits. */
 static const char *damage(struct world *world, const char *key, enum tier_object object)
 {
@@ -171,6 +195,7 @@ static void damage_any_object(struct world *world)
     world_trace(world, "fault: the object %s %s", key, damage(world, key, parsed.object));
     risks->damaged[risks->damaged_count++] = parsed.segment_id;
     world->counts[COUNT_OBJECTS_DAMAGED]++;
+    allow_aside_if_checked(world, &parsed);
     copies_excuse_destroyed(world);
 }
 
@@ -184,6 +209,7 @@ void remote_risks_tick(struct world *world)
         for (uint32_t i = world->first_broker; i < world->server_count; i++) {
             note_expiry(world, &world->servers[i], topic);
             note_deletions(world, &world->servers[i], topic);
+            note_last_checks(world, &world->servers[i], topic);
         }
     if (world->features[FEATURE_DAMAGED_OBJECTS] && world->storm && now_us >= risks->next_damage_us)
         damage_any_object(world);

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "core/tier/remote_segment.h"
+#include "sim/checkers/history.h"
 #include "sim/harness/chance.h"
 
 #define REMOTE_RISKS_DAMAGED_MAX 8U
@@ -13,7 +14,14 @@
 struct server;
 struct world;
 
+/* Some replica has begun its last check of the copies below `end`. */
+struct remote_checked {
+    struct uuid topic_id;
+    int64_t end;
+};
+
 struct remote_risks {
+    struct remote_checked checked[HISTORY_LOGS_MAX];
     struct chance chance;
     struct remote_limits retention; /* Of the tiered topics. */
     int64_t next_damage_us;

@@ -485,14 +485,26 @@ static void rebuild_download(struct follower *follower, const struct remote_segm
         rebuild_fail(follower, "the producer state cannot be read from tiered storage");
 }
 
-/* A leader that has lost local segments before it copied them leaves a gap in the store. */
-static bool store_has_own_records(const struct follower *follower,
-                                  const struct remote_segment *segment)
+/* The local records are set aside unless the store has them. A candidate's log cannot be. */
+static void rebuild_from(struct follower *follower, const struct remote_segment *segment)
 {
     struct replica *replica = follower->wait.replica;
-    return tier_has_offsets(replica,
-                            MAX(log_local_start(replica->log), follower->rebuild.log_start),
-                            MIN(log_end_assigned(replica->log), segment->offset_end));
+    bool candidate = replica_is_candidate(replica);
+    int copied = remote_copies_check(&follower->rebuild.copies, replica,
+                                     follower->rebuild.log_start, segment->offset_end);
+    follower->rebuild.waiting = copied == LOG_LATER;
+    if (copied == LOG_LATER) return;
+    if (copied == LOG_NOT_FOUND && !candidate)
+        recopy(follower, LOG_REMOVAL_DIVERGED,
+               "remote storage lacks some of this replica's offsets");
+    else if (copied != LOG_OK)
+        rebuild_fail(follower, "the copies of its records cannot be read from tiered storage");
+    else if (segment->offset_end >= log_end_assigned(replica->log) || candidate)
+        rebuild_download(follower, segment);
+    else
+        recopy(follower, LOG_REMOVAL_OUTDATED,
+               "the leader has moved records that this replica has yet to verify to "
+               "tiered storage");
 }
 
 static void rebuild_continue(struct follower *follower)
@@ -509,16 +521,8 @@ static void rebuild_continue(struct follower *follower)
     if (lookup == TIER_LOADING) return;
     if (lookup == TIER_NOT_FOUND)
         follower_fail(follower, "__remote_log_metadata has no segment for the leader's offset yet");
-    else if (!replica_is_candidate(replica) && !store_has_own_records(follower, found.segment))
-        recopy(follower, LOG_REMOVAL_DIVERGED,
-               "remote storage lacks some of this replica's offsets");
-    else if (found.segment->offset_end >= log_end_assigned(replica->log) ||
-             replica_is_candidate(replica))
-        rebuild_download(follower, found.segment);
     else
-        recopy(follower, LOG_REMOVAL_OUTDATED,
-               "the leader has moved records that this replica has yet to verify to "
-               "tiered storage");
+        rebuild_from(follower, found.segment);
 }
 
 /* If a segment has the epoch of the local log start offset one offset earlier, so has the leader:
@@ -590,6 +594,7 @@ static void note_offsets(struct follower *follower,
     int64_t end = log_end_assigned(replica->log);
     follower->problem = NULL;
     follower->rebuild.attempts = follower->rebuild.waited = 0;
+    follower->rebuild.copies = (struct remote_copies){0};
     follower->high_watermark = data->high_watermark;
     follower->log_start = data->log_start_offset;
     if (follower->verified_end >= end) follower->lag = MAX(data->high_watermark, end) - end;

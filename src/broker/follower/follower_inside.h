@@ -16,6 +16,7 @@
 
 #include "broker/broker.h"
 #include "broker/follower/followers.h"
+#include "broker/follower/remote_copies.h"
 #include "broker/peer_limits.h"
 #include "gen/fetch_response.h"
 #include "io/device.h"
@@ -68,6 +69,7 @@ struct follower {
         uint32_t waited;   /* The last attempt whose divergence has been waited out. */
         bool waiting;      /* This attempt has not failed: metadata or a download is slow. */
         bool last_tiered;  /* Ask for the highest remote offset, not for the local log start. */
+        struct remote_copies copies;
     } rebuild;
     int64_t lag;
     int64_t retry_ms, backoff_ms;

@@ -43,10 +43,6 @@ MUST_USE enum tier_lookup tier_find_epoch(struct replica *replica,
                                           int64_t offset,
                                           struct tier_found *out);
 
-/* After that has found a segment: whether finished segments of any leader epochs have all offsets
- * from `from` up to `to`. O(segments). */
-bool tier_has_offsets(struct replica *replica, int64_t from, int64_t to);
-
 /* A new follower starts at the end of a copy that has `offset`. TIER_NOT_FOUND: it might then skip
  * local records that the copy is not yet known to have. */
 MUST_USE enum tier_lookup tier_find_start(struct replica *replica, int64_t offset);

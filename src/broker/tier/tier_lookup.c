@@ -89,13 +89,6 @@ enum tier_lookup tier_find_epoch(struct replica *replica,
     return TIER_FOUND;
 }
 
-bool tier_has_offsets(struct replica *replica, int64_t from, int64_t to)
-{
-    struct tier_partition *p = NULL;
-    return loaded_partition(replica, &p) == TIER_FOUND &&
-           remote_index_first_missing(&p->index, from) >= to;
-}
-
 enum tier_lookup tier_find_start(struct replica *replica, int64_t offset)
 {
     struct tier_partition *p = NULL;
