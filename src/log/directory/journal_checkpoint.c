@@ -18,21 +18,33 @@
  * whole file system, and each has little to write. */
 #define WHOLE_SEGMENTS 1024U
 
-/* How full the ring or the share of unsynced data is, in sixteenths. */
-enum checkpoint_level { LEVEL_STARTS = 8, LEVEL_BEHIND = 9, LEVEL_HURRIED = 12 };
+enum checkpoint_level { LEVEL_STARTS, LEVEL_BEHIND, LEVEL_HURRIED };
+
+/* For each level, how full the ring or the share of unsynced data is, in sixteenths. */
+static const uint8_t usual_levels[] = {8, 9, 12};
+static const uint8_t saturated_levels[] = {4, 13, 15};
 
 static struct segment *segment_of(struct list *node)
 {
     return container_of(node, struct segment, journal.link);
 }
 
+/* Writes wait for the journal of a slow device. That device is idle during the latency of every
+ * commit, so small slices without pauses cost less than a late and hurried checkpoint. */
+static bool is_saturated(const struct log_directory *directory)
+{
+    return !list_empty(&directory->unjournaled) &&
+           io_device_lacks_operations(directory->device, io_now_ms(directory->logs->io));
+}
+
 static bool has_reached(const struct journal_committer *committer, enum checkpoint_level level)
 {
     const struct journal_progress *progress = &committer->journal.member.progress;
     const struct log_directory *directory = committer->directory;
-    return (directory->unsynced_bytes * 16 >= directory->unsynced_max * level &&
+    uint64_t sixteenths = (is_saturated(directory) ? saturated_levels : usual_levels)[level];
+    return (directory->unsynced_bytes * 16 >= directory->unsynced_max * sixteenths &&
             log_journal_takes_room(directory)) ||
-           (progress->head - progress->header.start) * 16 >= progress->full_sectors * level;
+           (progress->head - progress->header.start) * 16 >= progress->full_sectors * sixteenths;
 }
 
 static bool blocks_writers(const struct journal_committer *committer)
@@ -157,7 +169,7 @@ static int64_t checkpoint_continue(struct journal_committer *committer, int64_t 
         count = UINT32_MAX;
     else if (has_reached(committer, LEVEL_BEHIND))
         count = IO_SYNCS_AT_ONCE;
-    else if (now_ms < committer->slice_ms)
+    else if (now_ms < committer->slice_ms && !is_saturated(committer->directory))
         return committer->slice_ms;
     committer->slice_running = checkpoint_flush(committer, count);
     committer->slice_ms = now_ms;
