@@ -87,6 +87,52 @@ element part(const pb::Message &message, int position)
     return {message, message.GetDescriptor()->field(position), -1};
 }
 
+// A registry stores the group of a binary descriptor as a message field, so the parser takes the
+// group's data for an unknown field. This moves such data into its field. False: it is invalid.
+bool merge_groups(protobuf_file &file, pb::Message &message)
+{
+    const pb::Descriptor *type = message.GetDescriptor();
+    const pb::Reflection &reflection = *message.GetReflection();
+    if (type->file()->syntax() != pb::FileDescriptor::SYNTAX_PROTO2 ||
+        reflection.GetUnknownFields(message).empty())
+        return true;
+    pb::UnknownFieldSet unknown, groups;
+    unknown.Swap(reflection.MutableUnknownFields(&message));
+    for (int i = 0; i < unknown.field_count(); i++) {
+        const pb::UnknownField &data = unknown.field(i);
+        const field_type *field = type->FindFieldByNumber(data.number());
+        if (field == nullptr) field = file.pool.FindExtensionByNumber(type, data.number());
+        if (data.type() == pb::UnknownField::TYPE_GROUP && field != nullptr &&
+            field->type() == field_type::TYPE_MESSAGE && !field->is_map())
+            data.group().SerializeToString(groups.AddLengthDelimited(data.number()));
+        else
+            reflection.MutableUnknownFields(&message)->AddField(data);
+    }
+    std::string bytes;
+    groups.SerializeToString(&bytes);
+    pb::io::CodedInputStream input(reinterpret_cast<const uint8_t *>(bytes.data()), static_cast<int>(bytes.size()));
+    return message.MergePartialFromCodedStream(&input);
+}
+
+// Stops at the depth at which the printer refuses the value.
+bool merge_nested_groups(protobuf_file &file, pb::Message &message, int depth)
+{
+    if (depth > 2 * VALUE_DEPTH_MAX) return true; // The printer does not count a map's entry.
+    const pb::Reflection &reflection = *message.GetReflection();
+    bool valid = merge_groups(file, message);
+    std::vector<const field_type *> fields;
+    reflection.ListFields(message, &fields);
+    for (const field_type *field : fields) {
+        if (field->cpp_type() != field_type::CPPTYPE_MESSAGE) continue;
+        int count = field->is_repeated() ? reflection.FieldSize(message, field) : 1;
+        for (int i = 0; valid && i < count; i++) {
+            pb::Message *inner = field->is_repeated() ? reflection.MutableRepeatedMessage(&message, field, i) : reflection.MutableMessage(&message, field);
+            valid = merge_nested_groups(file, *inner, depth + 1);
+        }
+    }
+    return valid;
+}
+
 struct printer {
     protobuf_file &file;
     pb::Arena &arena;
@@ -98,7 +144,7 @@ struct printer {
     const pb::Message &read(const pb::Descriptor *type, protobuf_text bytes)
     {
         pb::Message &message = *file.factory.GetPrototype(type)->New(&arena);
-        if (!message.ParsePartialFromArray(bytes.data, static_cast<int>(bytes.size)))
+        if (!message.ParsePartialFromArray(bytes.data, static_cast<int>(bytes.size)) || !merge_nested_groups(file, message, 0))
             protobuf_fail("the data is not a valid " + file.full_name(type));
         if (!message.IsInitialized())
             protobuf_fail(file.full_name(type) + " lacks a required field");

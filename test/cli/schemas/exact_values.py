@@ -143,6 +143,13 @@ class ExactValues:
             output, errors = self.dohle.run("consume", topic, *use, "--print", "%k %v")
         assert output == '"k" {"sum":{"cents":2}}' and "encryption" in errors, (output, errors)
 
+    def test_protobuf_groups_that_a_registry_has_turned_into_messages(self):
+        option = self.file("proto", 'syntax = "proto2"; message M { required G g = 1; optional M m = 2; extensions 9; '
+                           "message G { repeated H h = 3; message H { optional int32 x = 4; } } } extend M { optional E e = 9; } message E {}")
+        for data, line in [("0b1b20011c1b20021c0c", '{"g":{"h":[{"x":1},{"x":2}]}}'), ("0a0012020b0c4b4c", '{"g":{},"m":{"g":{}},"[e]":{}}')]:
+            assert self.dohle.run("consume", self.dohle.topic(bytes.fromhex(data)), *option) == (line + "\n", ""), data
+        assert "1 unknown fields" in self.dohle.run("consume", self.dohle.topic(bytes.fromhex("0b0c2b2c")), *option)[1]
+
     def test_protobuf_of_current_protoc(self):
         for source, line, data in [
             (PROTO3 + 'import "confluent/type/variant.proto"; message M { string id = 1 [debug_redact = true, (x) = -inf]; string _id = 2; '
