@@ -15,9 +15,6 @@
 #include "gen/problems.h"
 #include "log/retention/expiry_clock.h"
 
-#define TAG        10007U
-#define TAG_VARINT "\x97\x4e"
-
 #define RETRY_MS              1000 /* While no node has responded, or none agrees. */
 #define ALONE_MS              1000
 #define PENDING_MS            10000 /* Other brokers may be starting too. */
@@ -114,7 +111,7 @@ static void broker_responded(struct rpc_call *call, enum kafka_error error, cons
     check->in_flight = false;
     if (error == KAFKA_NETWORK_EXCEPTION)
         note(check, FOUND_FAILURE);
-    else if (response == NULL || !reader_find_tag(response->tags, TAG, &value) ||
+    else if (response == NULL || !reader_find_tag(response->tags, CLOCK_CHECK_TAG, &value) ||
              reader_left(&value) < sizeof(int64_t))
         note(check, FOUND_NO_CLOCK);
     else
@@ -170,7 +167,7 @@ static void ask_broker(struct clock_check *check, int32_t id)
     wire_defaults(&wire_api_versions_request, &check->versions);
     check->versions.client_software_name = VIEW("dohle");
     check->versions.client_software_version = VIEW("1");
-    check->versions.tags = VIEW(TAG_VARINT "\x00");
+    check->versions.tags = VIEW(CLOCK_CHECK_TAG_VARINT "\x00");
     check->broker_call =
         (struct rpc_call){.type = &type, .request = &check->versions, .done = broker_responded};
     check->asked = id;
@@ -300,11 +297,12 @@ struct clock_difference clock_check_difference(const struct node *node)
 
 struct view clock_check_response_tags(struct request *request, struct view request_tags)
 {
-    static const uint8_t head[] = TAG_VARINT "\x08";
+    static const uint8_t head[] = CLOCK_CHECK_TAG_VARINT "\x08";
     const uint32_t head_bytes = sizeof(head) - 1, size_bytes = head_bytes + sizeof(int64_t);
     struct reader value;
-    uint8_t *tags =
-        reader_find_tag(request_tags, TAG, &value) ? arena_get(&request->arena, size_bytes) : NULL;
+    uint8_t *tags = reader_find_tag(request_tags, CLOCK_CHECK_TAG, &value)
+                        ? arena_get(&request->arena, size_bytes)
+                        : NULL;
     if (tags == NULL) return VIEW_EMPTY;
     memcpy(tags, head, head_bytes);
     store_be64(tags + head_bytes, (uint64_t)io_wall_ms(request->shard->io));

@@ -14,6 +14,9 @@
 
 #include "base/view.h"
 
+#define CLOCK_CHECK_TAG        10007U
+#define CLOCK_CHECK_TAG_VARINT "\x97\x4e"
+
 struct image_change;
 struct node;
 struct request;

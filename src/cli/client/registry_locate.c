@@ -2,7 +2,11 @@
 #include "cli/client/registry_locate.h"
 
 #include "admin/tasks/configs.h"
+#include "base/reader.h"
+#include "broker/clock/clock_check.h"
 #include "core/config.h"
+#include "gen/api_versions_request.h"
+#include "gen/api_versions_response.h"
 #include "gen/describe_configs_request.h"
 #include "gen/fetch_request.h"
 #include "security/sasl/text.h"
@@ -111,12 +115,31 @@ static struct registry_location locate_in(struct talk *talk, const struct candid
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
-/* Kafka 4.0 removed Fetch v0 to v3, and v18 came later, so no Kafka offers both. With
- * dohle.legacy.protocols=false, Dohle looks like Kafka. */
-static bool is_surely_dohle(const struct dial *dial)
+static bool may_be_dohle(const struct dial *dial)
 {
-    struct dial_range fetch = dial->apis[wire_fetch_request.api_key];
-    return fetch.min < 4 && fetch.max >= 18;
+    return dial->apis[wire_fetch_request.api_key].max >= 18;
+}
+
+/* Kafka 4.0 removed Fetch v0 to v3, and v18 came later, so no Kafka offers both. */
+static bool has_dohle_versions(const struct dial *dial)
+{
+    return may_be_dohle(dial) && dial->apis[wire_fetch_request.api_key].min < 4;
+}
+
+/* With dohle.legacy.protocols=false, the versions are Kafka's. But only Dohle returns its time. */
+static bool is_dohle(struct talk *talk, struct dial *dial)
+{
+    if (!may_be_dohle(dial)) return false;
+    if (has_dohle_versions(dial)) return true;
+    struct api_versions_request request;
+    wire_defaults(&wire_api_versions_request, &request);
+    request.client_software_name = VIEW("dohle");
+    request.client_software_version = VIEW("1");
+    request.tags = VIEW(CLOCK_CHECK_TAG_VARINT "\x00");
+    const struct api_versions_response *response = talk_try(
+        talk, dial, &(struct talk_question){&wire_api_versions_request, &request, 3, NULL});
+    struct reader value;
+    return response != NULL && reader_find_tag(response->tags, CLOCK_CHECK_TAG, &value);
 }
 
 static void note_distance(int fd, struct candidate *broker)
@@ -160,15 +183,20 @@ static const char *read_settings(struct talk *talk, struct dial *dial, struct ca
 
 /* On a connection of its own: the command's may have been idle for long, and must not fail. */
 static struct registry_location ask(struct talk *talk,
-                                    const struct metadata_response_metadata_response_broker *row)
+                                    const struct metadata_response_metadata_response_broker *row,
+                                    enum registry_search search)
 {
     struct candidate broker = {.id = row->node_id, .host.port = (uint16_t)row->port};
     struct registry_location location = {.state = REGISTRY_ABSENT};
     struct dial dial;
     (void)snprintf(broker.host.name, sizeof(broker.host.name), "%.*s", SASL_ARG(row->host));
     const char *problem = talk_reach(talk, broker.id, &broker.host, &dial);
-    bool like_kafka = problem == NULL && !is_surely_dohle(&dial);
-    if (problem == NULL) problem = read_settings(talk, &dial, &broker);
+    bool like_kafka = problem == NULL
+                          ? !is_dohle(talk, &dial)
+                          : search == REGISTRY_ASK_ONE && !has_dohle_versions(&talk->boot);
+    /* Kafka would log a denied request that the user never asked for. */
+    if (problem == NULL && (!like_kafka || search == REGISTRY_ASK_ALL))
+        problem = read_settings(talk, &dial, &broker);
     if (problem != NULL && !like_kafka)
         location =
             failure(talk, REGISTRY_UNKNOWN,
@@ -203,12 +231,11 @@ struct registry_location registry_locate(struct talk *talk, enum registry_search
     struct registry_location best = {.state = REGISTRY_ABSENT};
     int32_t first = bootstrap_index(talk), count = talk->metadata->brokers.count;
     int32_t limit = search == REGISTRY_ASK_ONE ? MIN(count, 1) : count;
-    /* Kafka would log a denied request that the user never asked for. */
-    if (search == REGISTRY_ASK_ONE && !is_surely_dohle(&talk->boot)) return best;
+    if (search == REGISTRY_ASK_ONE && !may_be_dohle(&talk->boot)) return best;
     int64_t budget_ms = talk->budget_ms;
     for (int32_t i = 0; i < limit && best.state != REGISTRY_FOUND; i++) {
         struct registry_location next =
-            ask(talk, &talk->metadata->brokers.items[(first + i) % count]);
+            ask(talk, &talk->metadata->brokers.items[(first + i) % count], search);
         if (next.state > best.state) best = next;
     }
     if (search == REGISTRY_ASK_ONE) talk->budget_ms = budget_ms;

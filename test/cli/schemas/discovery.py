@@ -3,10 +3,13 @@ import contextlib
 import json
 import os
 import pty
+import select
 import socket
+import socketserver
 import subprocess
 import sys
 import tempfile
+import threading
 from collections.abc import Iterator
 from typing import Any
 
@@ -110,8 +113,34 @@ def test_discovery_without_a_registry() -> None:
         assert "dohle start --registry" in commands.run("schema", "list", code=1)[1]
 
 
-def test_discovery_asks_a_broker_like_kafka_only_on_request() -> None:
+def test_discovery_without_legacy_protocols() -> None:
     with RegistryNode({"dohle.legacy.protocols": "false"}) as node:
+        commands = Commands(node)
+        commands.run("schema", "register", "orders-value", AVSC)
+        assert commands.records(commands.topic(ORDER))[0]["valueDecoded"] == json.loads(ORDER_JSON)
+
+
+@contextlib.contextmanager
+def node_like_kafka() -> Iterator[RegistryNode]:
+    """Advertises a proxy that replaces tag 10007 of ApiVersions with a tag that the node ignores."""
+    class Relay(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            with contextlib.suppress(ConnectionError), socket.create_connection(("127.0.0.1", node.port)) as broker:
+                while data := (source := select.select([self.request, broker], [], [])[0][0]).recv(65536):
+                    (self.request if source is broker else broker).sendall(data.replace(b"\x021\x01\x97\x4e\0", b"\x021\x01\x97\x7f\0"))
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay) as proxy:
+        node = RegistryNode({"dohle.legacy.protocols": "false", "advertised.listeners": f"PLAINTEXT://127.0.0.1:{proxy.server_address[1]}"})
+        threading.Thread(target=proxy.serve_forever).start()
+        try:
+            with node:
+                yield node
+        finally:
+            proxy.shutdown()
+
+
+def test_discovery_asks_a_broker_like_kafka_only_on_request() -> None:
+    with node_like_kafka() as node:
         commands = Commands(node)
         commands.run("schema", "register", "orders-value", AVSC)
         topic = commands.topic(ORDER)
