@@ -188,6 +188,9 @@ static struct segment *query_segment(const struct log_query *query)
             (work->searched_end > 0 && segment->written_end <= work->searched_end))
             continue;
         if (query->timestamp_ms == LOG_MAX_TIMESTAMP) {
+            if (work->searched_end > 0 &&
+                segment->max_time.max_timestamp_ms < work->max_timestamp_ms)
+                continue; /* The skipped segments may have a record with a larger timestamp. */
             if (best == NULL ||
                 segment->max_time.max_timestamp_ms > best->max_time.max_timestamp_ms)
                 best = segment;
