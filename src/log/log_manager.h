@@ -171,7 +171,7 @@ void logs_watch_add(struct logs *logs, struct logs_watch *watch);
 /* Take the directory offline because it has failed on another shard with `error` (-errno). */
 void logs_dir_fail(struct logs *logs, uint32_t index, int error);
 
-/* Whether appends to this directory would still get LOG_E_BUSY. */
+/* True: appends to this directory would still get LOG_E_BUSY. False: they are worth repeating. */
 bool logs_dir_busy(const struct logs *logs, uint32_t index);
 
 /* As log_dir_info.full. */

@@ -491,14 +491,14 @@ static void rebuild_from(struct follower *follower, const struct remote_segment 
     struct replica *replica = follower->wait.replica;
     bool candidate = replica_is_candidate(replica);
     int copied = remote_copies_check(&follower->rebuild.copies, replica,
-                                     follower->rebuild.log_start, segment->offset_end);
+                                     follower->rebuild.log_start, segment);
     follower->rebuild.waiting = copied == LOG_LATER;
     if (copied == LOG_LATER) return;
     if (copied == LOG_NOT_FOUND && !candidate)
         recopy(follower, LOG_REMOVAL_DIVERGED,
                "remote storage lacks some of this replica's offsets");
     else if (copied != LOG_OK)
-        rebuild_fail(follower, "the copies of its records cannot be read from tiered storage");
+        rebuild_fail(follower, "remote segments cannot be read; see `dohle tier check`");
     else if (segment->offset_end >= log_end_assigned(replica->log) || candidate)
         rebuild_download(follower, segment);
     else

@@ -6,18 +6,21 @@
 
 #include "broker/replica/replica.h"
 
+struct remote_segment;
+
 /* The progress of a check. Zeroed, it starts again. */
 struct remote_copies {
     int64_t checked_end;
     struct uuid reading; /* The remote segment that was last read. */
 };
 
-/* Continue with the local offsets from `first` to below `end`. It reads the last batch of each
- * copy, or all batches with dohle.tier.verify.contents. The remote metadata must be loaded.
+/* Continue with the local offsets from `first` to the end of `last`. Of each copy it reads an
+ * index, the last batch, and the batches that this broker has not verified; with
+ * dohle.tier.verify.contents, all batches. The remote metadata must be loaded.
  *
  * LOG_OK; LOG_NOT_FOUND: a copy is missing, truncated or corrupt; LOG_LATER: call again when the
- * replica's waits are woken; -EIO: the store fails. */
+ * replica's waits are woken. Any other result: the store or `last` cannot be read. */
 MUST_USE int remote_copies_check(struct remote_copies *check,
                                  struct replica *replica,
                                  int64_t first,
-                                 int64_t end);
+                                 const struct remote_segment *last);
