@@ -64,8 +64,9 @@ enum backup_stop {
     BACKUP_RUNNING = 0,
     BACKUP_DIVERGED = 1,
     BACKUP_LOST_TOMBSTONES = 2,
-    BACKUP_BLOCKED = 3, /* A gap is too small for the abort markers that it needs. */
-    BACKUP_UNCHECKED,   /* After a failure, both logs must be compared again. */
+    BACKUP_BLOCKED = 3,   /* A gap is too small for the abort markers that it needs. */
+    BACKUP_REWRITTEN = 4, /* The logs differ, although their last batches are equal. */
+    BACKUP_UNCHECKED,     /* After a failure, both logs must be compared again. */
 };
 
 struct backup_partition {

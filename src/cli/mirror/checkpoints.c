@@ -1,8 +1,8 @@
 /* checkpoints.c - what a mirror must remember of each partition, stored as a group's offsets.
  *
- * The metadata is "TOPIC-ID SYNCED-MS SINCE-MS END STOP SET": the local topic's id, and then a
- * struct mirror_checkpoint in decimal. A reader ignores further words. The offset is -1, so that
- * the group has no lag.
+ * The metadata is "TOPIC-ID SYNCED-MS SINCE-MS END STOP SET LEADER-EPOCH LAST-EPOCH COPY-EPOCH":
+ * the local topic's id, and then a struct mirror_checkpoint in decimal. The epochs are optional,
+ * and a reader ignores further words. The offset is -1, so that the group has no lag.
  *
  * SET is a hash of all partitions that were up to date at SYNCED-MS. The latest time of a set
  * counts for each partition that names it, so an idle mirror writes only one checkpoint. */
@@ -21,17 +21,24 @@
 
 typedef BACKUP_LIST(struct mirror_checkpoint) set_list; /* The latest checkpoint of each set. */
 
+static bool parse_number(struct view *text, int64_t *out)
+{
+    return !text->null && config_parse_int64(sasl_until(text, ' '), out);
+}
+
 static bool parse(struct view text, struct uuid *topic_id, struct mirror_checkpoint *out)
 {
     int64_t numbers[5];
     if (text.size == 0 || !uuid_from_base64(sasl_until(&text, ' '), topic_id)) return false;
     for (size_t i = 0; i < ARRAY_SIZE(numbers); i++)
-        if (text.null || !config_parse_int64(sasl_until(&text, ' '), &numbers[i]) || numbers[i] < 0)
-            return false;
+        if (!parse_number(&text, &numbers[i]) || numbers[i] < 0) return false;
     enum backup_stop stop =
         numbers[3] < BACKUP_UNCHECKED ? (enum backup_stop)numbers[3] : BACKUP_DIVERGED;
     *out = (struct mirror_checkpoint){numbers[0], numbers[1], numbers[2],
-                                      stop,       numbers[4], numbers[0]};
+                                      stop,       numbers[4], .own_ms = numbers[0]};
+    out->has_epochs = parse_number(&text, &out->leader_epoch) &&
+                      parse_number(&text, &out->last_epoch) &&
+                      parse_number(&text, &out->copy_epoch);
     return true;
 }
 
@@ -86,19 +93,51 @@ static void take_response(struct mirror *mirror, const struct offset_fetch_respo
     share_times(mirror, &sets);
 }
 
-enum copy_result mirror_read_checkpoints(struct mirror *mirror)
+/* Returns Kafka's error code, and sets `out` if there is none. */
+static int16_t fetch_offsets(struct brokers *brokers, const struct offset_fetch_response **out)
 {
     struct offset_fetch_request request = {.group_id = VIEW(GROUP), .topics.count = -1};
     int32_t coordinator = -1;
-    int16_t error = brokers_coordinator(&mirror->to, request.group_id, &coordinator);
-    if (error == KAFKA_NONE) {
-        const struct offset_fetch_response *response =
-            brokers_ask(&mirror->to, coordinator, &wire_offset_fetch_request, &request, 7);
-        if (response == NULL) return COPY_RETRY;
-        error = response->error_code;
-        take_response(mirror, response);
-    }
+    int16_t error = brokers_coordinator(brokers, request.group_id, &coordinator);
+    if (error != KAFKA_NONE) return error;
+    *out = brokers_ask(brokers, coordinator, &wire_offset_fetch_request, &request, 7);
+    if (*out == NULL) return KAFKA_NETWORK_EXCEPTION;
+    return (*out)->error_code;
+}
+
+enum copy_result mirror_read_checkpoints(struct mirror *mirror)
+{
+    const struct offset_fetch_response *response = NULL;
+    int16_t error = fetch_offsets(&mirror->to, &response);
+    if (error == KAFKA_NONE) take_response(mirror, response);
     return brokers_check(&mirror->to, error, VIEW_NULL, "read the offsets of group " GROUP);
+}
+
+static void take_reverse(const struct mirror_topic *topic,
+                         const struct offset_fetch_response_offset_fetch_response_topic *offsets)
+{
+    backup_foreach (in, offsets->partitions) {
+        struct mirror_checkpoint checkpoint;
+        struct uuid id;
+        if (parse(in->metadata, &id, &checkpoint) && uuid_equal(id, topic->source->id) &&
+            (uint32_t)in->partition_index < topic->local->partitions.count)
+            topic->partitions[in->partition_index].reverse = checkpoint;
+    }
+}
+
+enum copy_result mirror_read_reverse_checkpoints(struct mirror *mirror)
+{
+    const struct offset_fetch_response *response = NULL;
+    int16_t error = fetch_offsets(&mirror->from, &response);
+    if (error == KAFKA_GROUP_AUTHORIZATION_FAILED || error == KAFKA_GROUP_ID_NOT_FOUND)
+        return COPY_OK;
+    if (error != KAFKA_NONE)
+        return mirror_of_source(mirror, brokers_check(&mirror->from, error, VIEW_NULL,
+                                                      "read the offsets of group " GROUP));
+    backup_foreach (offsets, response->topics)
+        backup_foreach (topic, mirror->topics)
+            if (view_equal(topic->source->name, offsets->name)) take_reverse(topic, offsets);
+    return COPY_OK;
 }
 
 int64_t mirror_synced_ms(const struct mirror_topic *topic)
@@ -139,7 +178,9 @@ static bool is_due(const struct commit *commit,
                    const struct mirror_checkpoint *now)
 {
     if (now->stop != BACKUP_RUNNING) return now->stop != BACKUP_UNCHECKED;
-    if (stored->stop != now->stop || stored->end != now->end) return true;
+    if (stored->stop != now->stop || stored->end != now->end || !stored->has_epochs ||
+        stored->leader_epoch != now->leader_epoch)
+        return true;
     if (now->set != 0 && now->set == stored->set)
         return commit->set_count == 0 || now->own_ms - stored->own_ms >= REFRESH_MS;
     return (now->set != 0 && stored->set == 0) || now->synced_ms - stored->synced_ms >= IDLE_MS ||
@@ -156,16 +197,23 @@ static void add_changed(struct mirror *mirror,
     backup_foreach (partition, topic->source->partitions) {
         int32_t index = backup_index(topic->source, partition);
         struct mirror_checkpoint *stored = &topic->partitions[index].stored;
-        struct mirror_checkpoint now = {partition->synced_ms,
-                                        partition->since_ms,
-                                        MAX(partition->position, 0),
-                                        partition->stop,
-                                        .set = is_in_set(mirror, partition) ? commit->set : 0,
-                                        .own_ms = partition->synced_ms};
+        struct mirror_checkpoint now = {
+            partition->synced_ms,
+            partition->since_ms,
+            MAX(partition->position, 0),
+            partition->stop,
+            .set = is_in_set(mirror, partition) ? commit->set : 0,
+            .own_ms = partition->synced_ms,
+            .has_epochs = true,
+            .leader_epoch = partition->stop == BACKUP_RUNNING ? partition->leader_epoch : -1,
+            .last_epoch = partition->last_epoch};
         if (!is_due(commit, stored, &now)) continue;
-        struct view text = sasl_format(step, "%s %lld %lld %lld %d %lld", id,
-                                       (long long)now.synced_ms, (long long)now.since_ms,
-                                       (long long)now.end, (int)now.stop, (long long)now.set);
+        const partition_metadata *local = talk_find_partition(&mirror->to.talk, topic->name, index);
+        now.copy_epoch = local == NULL ? -1 : local->leader_epoch;
+        struct view text = sasl_format(
+            step, "%s %lld %lld %lld %d %lld %lld %lld %lld", id, (long long)now.synced_ms,
+            (long long)now.since_ms, (long long)now.end, (int)now.stop, (long long)now.set,
+            (long long)now.leader_epoch, (long long)now.last_epoch, (long long)now.copy_epoch);
         if (step->failed) backup_out_of_memory();
         *BACKUP_ADD(step, commit->group.offsets) =
             (struct backup_offset){topic->name, text, index, -1};

@@ -4,8 +4,13 @@
  * source's batch at that offset. If retention or compaction has removed either, a partition that
  * has stopped stays stopped, and any other continues with a warning.
  *
- * A batch without a producer id can be written twice with the same bytes, so the batches before it
- * are compared too. */
+ * A producer can write the same bytes twice, so an equal batch says nothing about those before it.
+ * The leader epoch does: two logs of a partition that have a batch of the same offset and epoch are
+ * equal up to it. So the checkpoints have the source's epochs, and a batch of any other epoch leads
+ * to a scan of both logs.
+ *
+ * A source that was restored from a copy of its files repeats its epochs. For that case, a few more
+ * batches are always compared if they have no producer id. */
 #include "cli/backup/cluster_source.h"
 #include "cli/mirror/mirror.h"
 #include "cli/mirror/probe.h"
@@ -122,6 +127,13 @@ static enum copy_result compare_backwards(struct mirror *mirror,
     return result;
 }
 
+/* Whether the mirror that wrote the checkpoint has followed the log of this leader epoch. */
+static bool has_followed(const struct mirror_checkpoint *checkpoint, int64_t epoch)
+{
+    return checkpoint->has_epochs && epoch >= 0 &&
+           (epoch == checkpoint->leader_epoch || epoch == checkpoint->last_epoch);
+}
+
 static void conclude(struct comparison *comparison,
                      const struct mirror_topic *topic,
                      const struct probe *source,
@@ -138,6 +150,11 @@ static void conclude(struct comparison *comparison,
     if (verdict == VERDICT_EQUAL) {
         partition->stop = BACKUP_RUNNING;
         known->equal_ms = MAX(local->header.max_timestamp, 0);
+        known->source_epoch = source->header.leader_epoch;
+        known->local_epoch = local->header.leader_epoch;
+        known->needs_scan = known->source_epoch != partition->last_epoch &&
+                            !has_followed(&known->stored, known->source_epoch) &&
+                            !has_followed(&known->stored, partition->leader_epoch);
         if (local->header.producer_id < 0)
             *BACKUP_ADD(&comparison->mirror->to.talk.arena, comparison->earlier) =
                 search_below(topic, source->partition, local->header.base_offset);
@@ -149,8 +166,14 @@ static void conclude(struct comparison *comparison,
     if (source->state != PROBE_FOUND) return;
     known->gap_end = MIN(partition->start, source->header.base_offset);
     if (batch_last_offset(&source->header) != partition->end - 1) return;
-    partition->last_epoch = source->header.leader_epoch;
+    if (partition->stop == BACKUP_RUNNING && !known->needs_scan)
+        partition->last_epoch = source->header.leader_epoch;
     partition->last_crc = source->header.crc;
+}
+
+static bool is_permanent(enum backup_stop stop)
+{
+    return stop == BACKUP_LOST_TOMBSTONES || stop == BACKUP_REWRITTEN;
 }
 
 /* Takes what this process knows from its last copy. True: that needs no comparison. */
@@ -165,13 +188,12 @@ static bool resume(const struct mirror *mirror,
     if (last->producer_mask != partition->producer_mask) return false;
     partition->since_ms = MAX(partition->since_ms, last->since_ms);
     partition->synced_ms = MAX(partition->synced_ms, last->synced_ms);
-    if (last->stop == BACKUP_DIVERGED || last->stop == BACKUP_LOST_TOMBSTONES)
-        partition->stop = last->stop;
+    partition->last_epoch = last->last_epoch;
+    if (last->stop == BACKUP_DIVERGED || is_permanent(last->stop)) partition->stop = last->stop;
     if (last->stop != BACKUP_RUNNING || partition->stop != BACKUP_RUNNING ||
         last->end != partition->end || partition->position != partition->end ||
         last->leader_epoch != partition->leader_epoch)
         return false;
-    partition->last_epoch = last->last_epoch;
     partition->last_crc = last->last_crc;
     return true;
 }
@@ -215,7 +237,7 @@ static bool plan(struct comparison *comparison, struct mirror_topic *topic, int3
         .start = source->start,
         .end = MAX(source->start, local->end),
         .leader_epoch = metadata == NULL ? -1 : metadata->leader_epoch,
-        .last_epoch = -1,
+        .last_epoch = stored->has_epochs ? stored->last_epoch : -1,
         .last_crc = -1,
         .goal = source->end,
         .position = local->end,
@@ -227,7 +249,7 @@ static bool plan(struct comparison *comparison, struct mirror_topic *topic, int3
         if (partition->stop == BACKUP_RUNNING) partition->stop = BACKUP_UNCHECKED;
         return false;
     }
-    if (partition->stop == BACKUP_LOST_TOMBSTONES) return true;
+    if (is_permanent(partition->stop)) return true;
     if (source->end < local->end)
         partition->stop = BACKUP_DIVERGED;
     else if (!resumed && (local->end > 0 || (partition->synced_ms > 0 && source->start > 0)))
@@ -272,64 +294,160 @@ enum copy_result mirror_compare(struct mirror *mirror)
                         compare_backwards(mirror, &comparison.earlier, COMPARED_BATCHES - 1));
 }
 
-/* ---- the end of the common log --------------------------------------------------------------- */
+/* ---- scans ----------------------------------------------------------------------------------- */
 
-/* A batch that cannot be compared counts as different, so the result may be too low. */
-static void narrow(struct search *search, const struct probe *source, const struct probe *local)
+/* Reads a partition from both clusters, from `range.low` on. */
+struct scan {
+    struct search range;
+    struct probe source, local;
+    enum verdict verdict; /* The worst so far. */
+    int64_t equal_end;    /* Of the last batch before any that is not equal, or 0. */
+};
+
+static struct scan scan_of(struct search range)
 {
-    int64_t end = batch_last_offset(&local->header) + 1;
-    if (compare_batches(&search->topic->source->partitions.items[search->index], end, source,
-                        local) == VERDICT_EQUAL)
-        search->low = search->topic->partitions[search->index].common_end = end;
-    else
-        search->high = local->offset;
+    return (struct scan){
+        range,
+        {.topic = range.topic->source->name, .partition = range.index},
+        .local = {.topic = range.topic->name,         .partition = range.index}
+    };
 }
 
-static enum copy_result bisect(struct mirror *mirror, search_list *searches)
+static int64_t end_of(const struct probe *probe)
 {
-    probe_list source = {0};
-    probe_list local = {0};
-    while (searches->count > 0) {
-        source.count = local.count = 0;
-        backup_foreach (search, *searches) {
-            if (search->low >= search->high) continue;
-            searches->items[local.count] = *search;
-            struct probe probe = {PROBE_WANTED, search->topic->name, search->index,
-                                  .offset = search->low + (search->high - search->low) / 2};
-            *BACKUP_ADD(&mirror->arena, local) = probe;
-            probe.topic = search->topic->source->name;
-            *BACKUP_ADD(&mirror->arena, source) = probe;
-        }
-        searches->count = local.count;
-        enum copy_result result = probe_all(&mirror->to, &local);
-        if (result == COPY_OK) result = mirror_of_source(mirror, probe_all(&mirror->from, &source));
-        if (result != COPY_OK) return result;
-        for (uint32_t i = 0; i < searches->count; i++)
-            narrow(&searches->items[i], &source.items[i], &local.items[i]);
-    }
+    return probe->state == PROBE_FOUND ? batch_last_offset(&probe->header) + 1 : 0;
+}
+
+static bool has_records_below(const struct probe *probe, int64_t end)
+{
+    return probe->header.magic != 2 ||
+           (probe->header.record_count > 0 && probe->header.base_offset < end);
+}
+
+/* Compares the offsets up to the next end of a batch in either log. */
+static enum copy_result scan_step(struct mirror *mirror, struct scan *scan)
+{
+    struct search *range = &scan->range;
+    enum copy_result result = COPY_OK;
+    if (end_of(&scan->local) <= range->low)
+        result = probe_advance(&mirror->to, &scan->local, range->low);
+    if (result == COPY_OK && end_of(&scan->source) <= range->low)
+        result = mirror_of_source(mirror, probe_advance(&mirror->from, &scan->source, range->low));
+    if (result != COPY_OK) return result;
+    int64_t end = range->low = MIN(end_of(&scan->source), end_of(&scan->local));
+    bool in_source = has_records_below(&scan->source, end);
+    bool in_local = has_records_below(&scan->local, end);
+    enum verdict verdict = in_source || in_local ? VERDICT_UNKNOWN : VERDICT_EQUAL;
+    if (in_source && in_local && scan->source.header.magic == 2 && scan->local.header.magic == 2)
+        verdict = end_of(&scan->source) != end_of(&scan->local)
+                      ? VERDICT_DIFFERENT
+                      : compare_batches(&range->topic->source->partitions.items[range->index], end,
+                                        &scan->source, &scan->local);
+    if (verdict > scan->verdict) scan->verdict = verdict;
+    if (scan->verdict == VERDICT_EQUAL && end_of(&scan->source) == end_of(&scan->local))
+        scan->equal_end = end;
     return COPY_OK;
+}
+
+/* To the end of the range, or until the verdict is as bad as `limit`. */
+static enum copy_result scan_until(struct mirror *mirror, struct scan *scan, enum verdict limit)
+{
+    enum copy_result result = COPY_OK;
+    while (result == COPY_OK && scan->range.low < scan->range.high && scan->verdict < limit)
+        result = scan_step(mirror, scan);
+    return result;
+}
+
+static void warn_about_scan(const struct mirror *mirror, const struct search *range)
+{
+    cli_warn(
+        mirror->cli,
+        "reading %.*s-%d from its start in both clusters, because no checkpoint shows how far they agree",
+        BACKUP_TEXT(range->topic->name), range->index);
+}
+
+enum copy_result mirror_check_rewrites(struct mirror *mirror)
+{
+    enum copy_result worst = COPY_OK;
+    backup_foreach (topic, mirror->topics) {
+        if (topic->state != MIRROR_FOLLOWING) continue;
+        backup_foreach (partition, topic->source->partitions) {
+            int32_t index = backup_index(topic->source, partition);
+            struct mirror_partition *known = &topic->partitions[index];
+            if (!known->needs_scan || partition->stop != BACKUP_RUNNING) continue;
+            struct scan scan = scan_of(search_below(topic, index, partition->position));
+            warn_about_scan(mirror, &scan.range);
+            enum copy_result result =
+                worst == COPY_FAILED ? worst : scan_until(mirror, &scan, VERDICT_DIFFERENT);
+            if (result != COPY_OK)
+                partition->stop = BACKUP_UNCHECKED;
+            else if (scan.verdict == VERDICT_DIFFERENT)
+                partition->stop = BACKUP_REWRITTEN;
+            else
+                partition->last_epoch = known->source_epoch;
+            known->lacks_comparison = scan.verdict == VERDICT_UNKNOWN;
+            worst = copier_worse(worst, result);
+        }
+    }
+    return worst;
+}
+
+/* ---- the end of the common log --------------------------------------------------------------- */
+
+/* For an equal batch below the checkpoint's end: whether neither cluster has written it again. */
+static bool was_mirrored(const struct mirror_checkpoint *reverse,
+                         int32_t source_epoch,
+                         int32_t local_epoch)
+{
+    return reverse->stop == BACKUP_RUNNING && has_followed(reverse, local_epoch) &&
+           source_epoch <= reverse->copy_epoch;
+}
+
+/* Skips what the source has mirrored from this cluster. A batch that cannot be compared counts as
+ * different, so `common_end` may be too low. */
+static enum copy_result find_common_end(struct mirror *mirror, struct search range)
+{
+    struct mirror_partition *known = &range.topic->partitions[range.index];
+    int64_t mirrored_end = MIN(known->reverse.end, range.high);
+    struct scan scan = scan_of(range);
+    if (range.low >= range.high) return COPY_OK;
+    if (known->equal_ms >= 0 && mirrored_end == range.high &&
+        was_mirrored(&known->reverse, known->source_epoch, known->local_epoch)) {
+        known->common_end = range.high;
+        return COPY_OK;
+    }
+    if (mirrored_end > range.low) {
+        scan.range.low = mirrored_end - 1;
+        enum copy_result result = scan_step(mirror, &scan);
+        if (result != COPY_OK) return result;
+        if (scan.equal_end != mirrored_end ||
+            !was_mirrored(&known->reverse, scan.source.header.leader_epoch,
+                          scan.local.header.leader_epoch))
+            scan = scan_of(range);
+    }
+    if (scan.equal_end == 0 && (mirrored_end > range.low || !known->reverse.has_epochs))
+        warn_about_scan(mirror, &range);
+    enum copy_result result = scan_until(mirror, &scan, VERDICT_UNKNOWN);
+    known->common_end = scan.equal_end;
+    known->lacks_comparison |= scan.verdict == VERDICT_UNKNOWN;
+    return result;
 }
 
 enum copy_result mirror_find_common(struct mirror *mirror)
 {
-    search_list searches = {0};
-    backup_foreach (topic, mirror->topics) {
-        if (topic->state != MIRROR_DEMOTING) continue;
+    search_list found = {0};
+    backup_foreach (topic, mirror->topics)
         backup_foreach (source, topic->source->partitions) {
             int32_t index = backup_index(topic->source, source);
-            const struct backup_partition *local = &topic->local->partitions.items[index];
-            if (topic->partitions[index].equal_ms >= 0)
-                topic->partitions[index].common_end = local->end;
+            struct mirror_partition *known = &topic->partitions[index];
+            enum copy_result result = find_common_end(
+                mirror, search_below(topic, index, MIN(source->goal, source->position)));
+            if (result != COPY_OK) return result;
+            if (known->common_end < source->position) known->equal_ms = -1;
+            if (known->equal_ms >= 0)
+                source->last_epoch = known->source_epoch;
             else
-                *BACKUP_ADD(&mirror->arena, searches) =
-                    search_below(topic, index, MIN(source->goal, local->end));
+                *BACKUP_ADD(&mirror->arena, found) = search_below(topic, index, known->common_end);
         }
-    }
-    search_list found = {0};
-    backup_foreach (search, searches)
-        *BACKUP_ADD(&mirror->arena, found) = *search;
-    enum copy_result result = bisect(mirror, &searches);
-    backup_foreach (search, found)
-        search->high = search->topic->partitions[search->index].common_end;
-    return result == COPY_OK ? compare_backwards(mirror, &found, COMPARED_BATCHES) : result;
+    return compare_backwards(mirror, &found, COMPARED_BATCHES);
 }

@@ -47,14 +47,20 @@ struct mirror_checkpoint {
     enum backup_stop stop;
     int64_t set;    /* Identifies the partitions that share `synced_ms`, or is 0. */
     int64_t own_ms; /* The `synced_ms` that was stored for this partition itself. */
+    bool has_epochs;
+    int64_t leader_epoch, last_epoch; /* The source's, when it last agreed with the copy; or -1. */
+    int64_t copy_epoch; /* The leader epoch of the partition that has the copy, or -1. */
 };
 
 struct mirror_partition {
     struct mirror_checkpoint stored;
+    struct mirror_checkpoint reverse; /* The source's own, from when it was the mirror. */
     int64_t gap_end;    /* The source has deleted the offsets from the local end to below this. */
     int64_t common_end; /* Both clusters have the same log below this offset. 0: no such batch. */
     int64_t equal_ms;   /* The timestamp of the last local batch if the source has it too, or -1. */
-    bool lacks_comparison; /* It has records, but no last batch that could show a divergence. */
+    int32_t source_epoch, local_epoch; /* That batch's leader epoch in each cluster. */
+    bool lacks_comparison;             /* It has records whose divergence would not show. */
+    bool needs_scan; /* The source may have written the last batch again, after a truncation. */
 };
 
 struct mirror_topic {
@@ -117,7 +123,10 @@ void mirror_warn_about_configs(struct mirror *mirror);
  * COPY_RETRY, the partitions that have failed are BACKUP_UNCHECKED. */
 MUST_USE enum copy_result mirror_compare(struct mirror *mirror);
 
-/* After that: sets `common_end` for the topics that have since become MIRROR_DEMOTING. */
+/* After that, and before a copy: compares all batches of the partitions with `needs_scan`. */
+MUST_USE enum copy_result mirror_check_rewrites(struct mirror *mirror);
+
+/* Or before a demotion: sets `common_end`, and clears `equal_ms` if there are batches above it. */
 MUST_USE enum copy_result mirror_find_common(struct mirror *mirror);
 
 /* What a mirror XORs with each producer id. The same in both directions, and never 0. */
@@ -126,6 +135,9 @@ uint64_t mirror_producer_mask(struct uuid source_id, struct uuid local_id);
 /* ---- checkpoints.c --------------------------------------------------------------------------- */
 
 MUST_USE enum copy_result mirror_read_checkpoints(struct mirror *mirror);
+
+/* Sets `reverse`, if the source has checkpoints and lets this user read them. */
+MUST_USE enum copy_result mirror_read_reverse_checkpoints(struct mirror *mirror);
 
 /* The earliest stored `synced_ms` of the topic, or 0. */
 int64_t mirror_synced_ms(const struct mirror_topic *topic);

@@ -54,10 +54,12 @@ static enum copy_result compare(void *context)
     mirror->topics.count = kept;
     mirror->previous = (struct backup_state){0};
     result = mirror_compare(mirror);
+    if (result == COPY_OK && kept > 0) result = mirror_read_reverse_checkpoints(mirror);
+    if (result == COPY_OK) result = mirror_find_common(mirror);
     if (result != COPY_OK) return result;
     backup_foreach (topic, mirror->topics)
         classify(topic);
-    return mirror_find_common(mirror);
+    return COPY_OK;
 }
 
 static void print_topic(struct out *out, const struct mirror_topic *topic)
@@ -69,9 +71,8 @@ static void print_topic(struct out *out, const struct mirror_topic *topic)
         const struct backup_partition *local = &topic->local->partitions.items[i];
         int64_t first = MAX(local->start, topic->partitions[i].common_end);
         if (topic->partitions[i].lacks_comparison)
-            out_format(
-                out,
-                "  partition %u: its last batch cannot be compared, so it counts as diverged\n", i);
+            out_format(out,
+                       "  partition %u: a batch cannot be compared, so it counts as diverged\n", i);
         if (i >= topic->source->partitions.count)
             out_format(out, "  partition %u: the source does not have it\n", i);
         else if (!source_continues(topic, i) && first < local->end)

@@ -16,7 +16,7 @@ struct request {
     struct fetch_request_fetch_topic topics[PARTITIONS_MAX];
     struct fetch_request_fetch_partition partitions[PARTITIONS_MAX];
     struct fetch_request body;
-    int32_t count, leader;
+    int32_t count, leader, partition_bytes;
 };
 
 static void add_probe(struct request *request, struct probe *probe)
@@ -30,7 +30,7 @@ static void add_probe(struct request *request, struct probe *probe)
     out->partition = probe->partition;
     out->current_leader_epoch = metadata == NULL ? -1 : metadata->leader_epoch;
     out->fetch_offset = probe->offset;
-    out->partition_max_bytes = PARTITION_BYTES;
+    out->partition_max_bytes = request->partition_bytes;
     if (request->count == 0 ||
         !view_equal(request->probes[request->count - 1]->topic, probe->topic))
         request->topics[request->body.topics.count++] =
@@ -48,6 +48,7 @@ static void take_batch(struct probe *probe, struct view records)
         if (batch_last_offset(&probe->header) < probe->offset) continue;
         if (!batch_crc_valid(&probe->header, batch)) return;
         probe->state = PROBE_FOUND;
+        probe->rest = view_of(records.data + scan.at, records.size - scan.at);
         if (probe->header.magic == 2)
             probe->records_crc =
                 crc_32c(batch.data + BATCH_HEADER_BYTES, batch.size - BATCH_HEADER_BYTES);
@@ -78,9 +79,10 @@ static enum copy_result take_result(const struct request *request,
 
 static enum copy_result fetch_once(struct brokers *brokers,
                                    const probe_list *probes,
-                                   struct probe *first)
+                                   struct probe *first,
+                                   int32_t partition_bytes)
 {
-    struct request request = {.brokers = brokers};
+    struct request request = {.brokers = brokers, .partition_bytes = partition_bytes};
     const struct fetch_response *response = NULL;
     enum copy_result worst = COPY_OK;
     wire_defaults(&wire_fetch_request, &request.body);
@@ -114,7 +116,19 @@ enum copy_result probe_all(struct brokers *brokers, const probe_list *probes)
             if (worst == COPY_FAILED)
                 probe->state = PROBE_FAILED;
             else
-                worst = copier_worse(worst, fetch_once(brokers, probes, probe));
+                worst = copier_worse(worst, fetch_once(brokers, probes, probe, PARTITION_BYTES));
         }
     return worst;
+}
+
+enum copy_result probe_advance(struct brokers *brokers, struct probe *probe, int64_t offset)
+{
+    enum copy_result result = COPY_OK;
+    probe->state = PROBE_WANTED;
+    probe->offset = offset;
+    if (probe->rest.size > 0) take_batch(probe, probe->rest);
+    while (probe->state == PROBE_WANTED && result == COPY_OK)
+        result = fetch_once(brokers, &(probe_list){probe, 1, 1}, probe,
+                            PARTITIONS_MAX * PARTITION_BYTES);
+    return result;
 }

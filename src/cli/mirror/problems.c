@@ -23,6 +23,7 @@ static const char *stop_reason(const struct mirror_topic *topic, uint32_t index)
     bool compared = topic->state == MIRROR_FOLLOWING && index < topic->source->partitions.count;
     switch (compared ? topic->source->partitions.items[index].stop
                      : topic->partitions[index].stored.stop) {
+    case BACKUP_REWRITTEN:
     case BACKUP_DIVERGED: return "the source was truncated, or has other records";
     case BACKUP_LOST_TOMBSTONES:
         return "the source compacted it, and the mirror was behind for longer than delete.retention.ms";

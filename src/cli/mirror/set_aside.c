@@ -312,6 +312,31 @@ static enum copy_result copy_common_records(void *context)
     return result;
 }
 
+/* Without a checkpoint, the mirror would read the common records from both clusters. */
+static enum copy_result write_checkpoints(void *context)
+{
+    struct set_aside *aside = context;
+    struct mirror *mirror = aside->mirror;
+    backup_foreach (topic, mirror->topics) {
+        const struct backup_topic *kept = backup_find_topic(&aside->kept, topic->name);
+        const topic_metadata *metadata = talk_find_topic(&mirror->to.talk, topic->name);
+        if (kept == NULL || metadata == NULL) continue;
+        topic->state = MIRROR_FOLLOWING;
+        topic->local->id = metadata->topic_id;
+        backup_foreach (source, topic->source->partitions) {
+            int32_t index = backup_index(topic->source, source);
+            int64_t end = kept->partitions.items[index].position;
+            topic->partitions[index].stored.end = -1;
+            *source =
+                (struct backup_partition){.leader_epoch = source->leader_epoch,
+                                          .last_epoch = -1,
+                                          .position = end,
+                                          .stop = end > 0 ? BACKUP_RUNNING : BACKUP_UNCHECKED};
+        }
+    }
+    return mirror_write_checkpoints(mirror);
+}
+
 int set_aside_topics(struct mirror *mirror, struct archive *archive)
 {
     struct set_aside aside = {.mirror = mirror, .from.archive = archive};
@@ -334,5 +359,7 @@ int set_aside_topics(struct mirror *mirror, struct archive *archive)
         cli_warn(
             mirror->cli,
             "not all common records were put back; `dohle mirror run` copies them from the source");
+    else if (!brokers_retry(&mirror->to, write_checkpoints, &aside))
+        cli_warn(mirror->cli, "`dohle mirror run` will compare the common records again");
     return CLI_OK;
 }

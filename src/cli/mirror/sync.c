@@ -146,6 +146,7 @@ static void warn_about_new_partitions(const struct mirror *mirror)
 static enum copy_result prepare_partitions(struct mirror *mirror)
 {
     enum copy_result result = mirror_compare(mirror);
+    result = copier_worse(result, mirror_check_rewrites(mirror));
     warn_about_new_partitions(mirror);
     backup_foreach (topic, mirror->topics) {
         if (topic->state != MIRROR_FOLLOWING) continue;
@@ -157,7 +158,7 @@ static enum copy_result prepare_partitions(struct mirror *mirror)
             if (partition->stop == BACKUP_RUNNING && topic->partitions[index].lacks_comparison)
                 cli_warn(
                     mirror->cli,
-                    "the last copied batch of %.*s-%d cannot be compared with the source, so a truncation there would go unnoticed",
+                    "a copied batch of %.*s-%d cannot be compared with the source, so a truncation there would go unnoticed",
                     BACKUP_TEXT(topic->name), index);
         }
     }
