@@ -1,7 +1,8 @@
 /* backup_create.c - `dohle backup create`: copies from a cluster to an archive.
  *
  * It first catches up, which may take hours. Then it reads the groups and copies the little that is
- * new, so that a restore point describes a short span of time. */
+ * new, so that a restore point describes a short span of time. While a followed cluster is idle,
+ * there is nothing to catch up with. */
 #include "cli/backup/archive_destination.h"
 #include "cli/backup/capture.h"
 #include "cli/backup/cluster_source.h"
@@ -23,6 +24,7 @@ struct backup {
     struct cluster_source from;
     struct archive_destination to;
     uint64_t point_count; /* Added by this process. */
+    bool was_idle;        /* Its last attempt added a restore point without new records. */
 };
 
 static enum copy_result catch_up(void *context)
@@ -58,8 +60,22 @@ static enum copy_result reach_point(void *context)
         return brokers_later(
             brokers,
             "topics or group coordinators keep changing; --exclude-topic leaves out short-lived topics");
-    transactions_decide(&backup->state, &backup->arena);
     return COPY_OK;
+}
+
+static bool copy_cluster(struct backup *backup)
+{
+    struct brokers *brokers = &backup->brokers;
+    enum copy_result result =
+        backup->was_idle && brokers_renew(brokers) ? reach_point(backup) : COPY_RETRY;
+    if (result == COPY_FAILED ||
+        (result == COPY_RETRY && !brokers_retry(brokers, catch_up, backup)))
+        return false;
+    if ((result != COPY_OK || backup->copier.offsets_done > 0) &&
+        !brokers_retry(brokers, reach_point, backup))
+        return false;
+    transactions_decide(&backup->state, &backup->arena);
+    return true;
 }
 
 static void print_point(struct backup *backup)
@@ -105,12 +121,12 @@ static bool add_point(struct backup *backup)
     backup->from =
         (struct cluster_source){&backup->brokers, &backup->copier, &backup->state, &backup->arena,
                                 .point_ms = cli_has(cli, "full") ? 0 : backup->to.point_ms};
-    added = added && brokers_retry(&backup->brokers, catch_up, backup) &&
-            brokers_retry(&backup->brokers, reach_point, backup) &&
+    added = added && copy_cluster(backup) &&
             archive_destination_add_point(&backup->to, backup->from.goal_ms);
     client_progress_end(&backup->copier.progress);
     if (added) print_point(backup);
     backup->point_count += added;
+    backup->was_idle = added && backup->copier.offsets_done == 0;
     archive_destination_close(&backup->to);
     arena_free(&backup->arena);
     return added;

@@ -267,12 +267,18 @@ static enum copy_result list_offsets(struct brokers *brokers,
     return brokers_check_rows(brokers, out);
 }
 
-enum copy_result mirror_compare(struct mirror *mirror)
+void mirror_select_followed(struct mirror *mirror)
 {
-    struct comparison comparison = {.mirror = mirror};
+    mirror->copy.topics.count = 0;
     backup_foreach (topic, mirror->topics)
         if (topic->state == MIRROR_FOLLOWING)
             *BACKUP_ADD(&mirror->arena, mirror->copy.topics) = *topic->source;
+}
+
+enum copy_result mirror_compare(struct mirror *mirror)
+{
+    struct comparison comparison = {.mirror = mirror};
+    mirror_select_followed(mirror);
     /* In the other order, a running mirror would make the local log seem the longer one. */
     enum copy_result result = list_offsets(&mirror->to, &mirror->copy, &comparison.local_rows);
     result =

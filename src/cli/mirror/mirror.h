@@ -119,6 +119,9 @@ void mirror_warn_about_configs(struct mirror *mirror);
 
 /* ---- compare.c ------------------------------------------------------------------------------- */
 
+/* Sets the topics of `copy`. Their partitions are not valid before mirror_compare(). */
+void mirror_select_followed(struct mirror *mirror);
+
 /* Sets `copy`: where each partition continues, or why it stops. It changes neither cluster. After
  * COPY_RETRY, the partitions that have failed are BACKUP_UNCHECKED. */
 MUST_USE enum copy_result mirror_compare(struct mirror *mirror);
@@ -160,7 +163,7 @@ MUST_USE enum copy_result mirror_abort_open(struct mirror *mirror,
 MUST_USE enum copy_result mirror_sync(struct mirror *mirror);
 
 /* These need a mirror_sync() since the last survey. `changed` has the source's offsets of the
- * partitions to copy, read after the wall-clock time `began_ms`. NULL stands for all partitions. */
+ * partitions to copy, read after the wall-clock time `began_ms`. */
 MUST_USE enum copy_result mirror_copy_records(struct mirror *mirror,
                                               const struct offset_rows *changed,
                                               int64_t began_ms);

@@ -2,7 +2,6 @@
  *
  * A full round reads the topics, configs and groups. Between those, it only watches for new
  * records. */
-#include "cli/backup/capture.h"
 #include "cli/client/metrics_file.h"
 #include "cli/mirror/mirror.h"
 #include "cli/mirror/watch.h"
@@ -64,9 +63,7 @@ static enum copy_result full_round(void *context)
     if (result != COPY_OK) return result;
     result = mirror_update_configs(mirror);
     result = copier_worse(result, mirror_sync(mirror));
-    /* ListOffsets takes a name, so the log start offsets could be those of a recreated topic. */
-    if (!has_own_retention(mirror->cli) && talk_try_metadata(&mirror->from.talk) &&
-        capture_has_same_ids(&mirror->from, &mirror->copy))
+    if (!has_own_retention(mirror->cli))
         result = copier_worse(result, mirror_follow_log_starts(mirror));
     uint32_t problem_count = mirror_count_problems(mirror);
     if (problem_count != run->problem_count) mirror_print_problems(mirror);

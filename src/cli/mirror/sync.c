@@ -74,23 +74,20 @@ enum copy_result mirror_copy_records(struct mirror *mirror,
 {
     struct cluster_source from = {&mirror->from, &mirror->copier, &mirror->copy, &mirror->arena,
                                   .policy = COPY_STOP_PARTITION};
-    struct offset_rows rows =
-        changed != NULL ? *changed : brokers_rows(&mirror->from, &mirror->copy);
     struct cluster_destination to;
-    backup_foreach (row, rows) {
+    backup_foreach (row, *changed) {
         struct backup_partition *partition = partition_of(mirror, row);
         partition->compared = partition->last_crc < 0;
         partition->fresh = partition->position == 0;
     }
     cluster_destination_init(&mirror->to, &mirror->copy, COPY_STOP_PARTITION, &to);
     mirror->copier.destination = &to.base;
-    enum copy_result read =
-        changed != NULL ? cluster_source_copy_rows(&from, changed) : cluster_source_copy(&from);
-    enum copy_result result = read == COPY_FAILED ? read : finish_copy(mirror, &rows, &to);
+    enum copy_result read = cluster_source_copy_rows(&from, changed);
+    enum copy_result result = read == COPY_FAILED ? read : finish_copy(mirror, changed, &to);
     if (result == COPY_OK) result = mirror_of_source(mirror, read);
     cluster_destination_close(&to);
     mirror->copier.destination = NULL;
-    backup_foreach (row, rows) {
+    backup_foreach (row, *changed) {
         struct backup_partition *partition = partition_of(mirror, row);
         if (partition->stop != BACKUP_RUNNING) continue;
         if (result == COPY_FAILED)
@@ -98,23 +95,44 @@ enum copy_result mirror_copy_records(struct mirror *mirror,
         else
             partition->synced_ms = partition->since_ms = began_ms;
     }
-    if (changed == NULL) mirror->synced_ms = began_ms;
     return result;
+}
+
+/* Up to the offsets that mirror_compare() has listed after `began_ms`. */
+static enum copy_result copy_all_partitions(struct mirror *mirror, int64_t began_ms)
+{
+    struct offset_rows rows = brokers_rows(&mirror->from, &mirror->copy);
+    backup_foreach (row, rows) {
+        const struct backup_partition *partition = partition_of(mirror, row);
+        row->start = partition->start;
+        row->end = partition->goal;
+    }
+    mirror->copier.offsets_total = mirror->copier.offsets_done;
+    mirror->synced_ms = began_ms;
+    (void)brokers_later(&mirror->from, "a partition has no leader");
+    return mirror_copy_records(mirror, &rows, began_ms);
 }
 
 enum copy_result mirror_follow_log_starts(struct mirror *mirror)
 {
     struct offset_rows rows = brokers_rows(&mirror->to, &mirror->copy);
+    bool has_moved = false;
     backup_foreach (topic, mirror->copy.topics) {
         const struct backup_topic *local = backup_find_topic(&mirror->local, topic->target);
         backup_foreach (partition, topic->partitions) {
             int32_t index = backup_index(topic, partition);
             int64_t start = MIN(partition->start, partition->position);
-            if (partition->stop == BACKUP_RUNNING && allows_deletion(local) &&
-                start > local->partitions.items[index].start)
-                offsets_row_of(&rows, topic->target, index)->target = start;
+            if (partition->stop != BACKUP_RUNNING || !allows_deletion(local) ||
+                start <= local->partitions.items[index].start)
+                continue;
+            offsets_row_of(&rows, topic->target, index)->target = start;
+            has_moved = true;
         }
     }
+    /* ListOffsets takes a name, so the log start offsets could be those of a recreated topic. */
+    if (!has_moved || !talk_try_metadata(&mirror->from.talk) ||
+        !capture_has_same_ids(&mirror->from, &mirror->copy))
+        return COPY_OK;
     return cluster_destination_set_starts(&mirror->to, &rows);
 }
 
@@ -170,11 +188,13 @@ enum copy_result mirror_sync(struct mirror *mirror)
     enum copy_result access = mirror_copy_access(mirror);
     /* A new topic needs its ACLs first. */
     enum copy_result created = access == COPY_OK ? mirror_create_topics(mirror) : access;
-    enum copy_result result = prepare_partitions(mirror);
-    result = copier_worse(
-        result,
-        mirror_of_source(mirror, capture_groups(&mirror->from, &mirror->arena, &mirror->copy)));
-    result = copier_worse(result, mirror_copy_records(mirror, NULL, clock_wall_ms()));
+    mirror_select_followed(mirror);
+    /* Before the end offsets, so that the copy has the output for what the groups have consumed. */
+    enum copy_result result =
+        mirror_of_source(mirror, capture_groups(&mirror->from, &mirror->arena, &mirror->copy));
+    int64_t began_ms = clock_wall_ms();
+    result = copier_worse(result, prepare_partitions(mirror));
+    result = copier_worse(result, copy_all_partitions(mirror, began_ms));
     /* A group must not skip input whose output is in a partition that is behind. */
     if (result == COPY_OK && created != COPY_RETRY) result = mirror_commit_groups(mirror);
     result = copier_worse(result, mirror_write_checkpoints(mirror));

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/map.h"
 #include "base/sort.h"
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
@@ -12,6 +13,7 @@
 
 struct watch_session {
     int32_t leader, id, epoch;
+    uint64_t hash; /* Of what its first request names. 0 once anything has changed or failed. */
     struct offset_rows rows;    /* All its partitions; in `arena`. */
     struct offset_rows updates; /* Those that the last response had; in `poll_arena`. */
     struct brokers_call call;
@@ -40,18 +42,24 @@ static int compare_ids(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct uuid));
 }
 
-/* A request with the id of an old session and epoch 0 replaces that session. */
-static struct watch_session *session_of(struct watch *watch,
-                                        const struct watch *old,
-                                        int32_t leader)
+static struct watch_session *session_of(struct watch *watch, int32_t leader)
 {
     backup_foreach (session, watch->sessions)
         if (session->leader == leader) return session;
     struct watch_session *added = BACKUP_ADD(&watch->arena, watch->sessions);
     added->leader = leader;
-    backup_foreach (session, old->sessions)
-        if (session->leader == leader) added->id = session->id;
     return added;
+}
+
+/* A request with the id of an old session and epoch 0 replaces that session. */
+static void continue_sessions(const struct watch *watch, const struct watch *old)
+{
+    backup_foreach (session, watch->sessions)
+        backup_foreach (earlier, old->sessions) {
+            if (earlier->leader != session->leader) continue;
+            session->id = earlier->id;
+            if (earlier->hash == session->hash) session->epoch = earlier->epoch;
+        }
 }
 
 void watch_reset(struct watch *watch, const struct backup_state *state)
@@ -63,18 +71,23 @@ void watch_reset(struct watch *watch, const struct backup_state *state)
     backup_foreach (topic, state->topics) {
         *BACKUP_ADD(&watch->arena, watch->topics) = (struct watch_topic){topic->id, topic->name};
         if (uuid_is_zero(topic->id)) watch->version = FETCH_BY_NAME;
+        uint64_t topic_hash =
+            map_hash(map_hash(0, topic->name), view_of(&topic->id, sizeof(topic->id)));
         backup_foreach (partition, topic->partitions) {
             if (partition->stop != BACKUP_RUNNING) continue;
             int32_t index = backup_index(topic, partition);
             const partition_metadata *metadata =
                 talk_find_partition(&watch->brokers->talk, topic->name, index);
             struct watch_session *session =
-                session_of(watch, &old, metadata == NULL ? -1 : metadata->leader_id);
+                session_of(watch, metadata == NULL ? -1 : metadata->leader_id);
+            int64_t numbers[] = {index, partition->leader_epoch, partition->end};
+            session->hash = map_hash(session->hash ^ topic_hash, view_of(numbers, sizeof(numbers)));
             *BACKUP_ADD(&watch->arena, session->rows) =
                 (struct offset_row){topic->name, .partition = index};
         }
     }
     sort_items(watch->topics.items, watch->topics.count, sizeof(struct watch_topic), compare_ids);
+    continue_sessions(watch, &old);
     watch_free(&old);
 }
 
@@ -138,7 +151,7 @@ static bool take_response(struct watch *watch, struct watch_session *session)
     const struct fetch_response *response = brokers_receive(watch->brokers, &session->call);
     if (response == NULL || response->error_code != KAFKA_NONE) return false;
     session->id = response->session_id;
-    session->epoch = session->id == 0 ? 0 : session->epoch + 1;
+    session->epoch = session->id == 0 ? 0 : session->epoch % INT32_MAX + 1;
     backup_foreach (topic, response->responses)
         if (!take_topic(watch, session, topic)) return false;
     offsets_sort(&session->updates);
@@ -152,8 +165,10 @@ bool watch_poll(struct watch *watch)
         send_request(watch, session);
     arena_reset(&watch->poll_arena);
     watch->changed = (struct offset_rows){0};
-    backup_foreach (session, watch->sessions)
+    backup_foreach (session, watch->sessions) {
         valid = take_response(watch, session) && valid;
+        if (!valid || session->updates.count > 0) session->hash = 0;
+    }
     offsets_sort(&watch->changed);
     return valid;
 }
