@@ -190,7 +190,7 @@ static enum dial_result receive_frame(struct dial *dial, struct arena *arena, st
     dial->first_size = got;
     if (result != DIAL_OK) return got > 0 && result != DIAL_FAILED ? DIAL_FOREIGN : result;
     uint32_t size = load_be32(head);
-    bool ours = (int32_t)load_be32(head + 4) == dial->correlation_id;
+    bool ours = (int32_t)load_be32(head + 4) == dial->correlation_id - dial->unread_count;
     if (size < 4 || size > (dial->frame_max > 0 ? dial->frame_max : DIAL_FRAME_MAX) || !ours)
         return DIAL_FOREIGN;
     uint8_t *bytes = arena_take(arena, (size_t)size + 4);
@@ -282,7 +282,7 @@ enum dial_result dial_ask(struct dial *dial,
 
     if (at.version_max < theirs.min || at.version_max < question->api->served_min)
         return DIAL_LACKING;
-    enum dial_result result = dial_authenticate(dial);
+    enum dial_result result = dial->unread_count > 0 ? DIAL_OK : dial_authenticate(dial);
     return result == DIAL_OK ? ask_version(dial, &at, arena, response) : result;
 }
 

@@ -87,6 +87,9 @@ struct dial {
     int timeout_ms;      /* Of each step. */
     int64_t deadline_ms; /* No step waits beyond this clock_now_ms(). 0: no such bound. */
     int32_t correlation_id;
+    /* Kept by a caller that pipelines: the requests in flight, without one whose response it is
+     * reading. Re-authentication waits until there is none. */
+    int32_t unread_count;
     struct mem *mem;
     const char *client_id;                 /* Borrowed. NULL: "dohle". */
     uint32_t frame_max;                    /* The largest response in bytes. 0: DIAL_FRAME_MAX. */

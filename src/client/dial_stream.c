@@ -150,4 +150,5 @@ void dial_close(struct dial *dial)
     dial->tls = mem_put(dial->mem, tls, sizeof(*tls));
     if (dial->fd >= 0) close(dial->fd);
     dial->fd = -1;
+    dial->unread_count = 0;
 }

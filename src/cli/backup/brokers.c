@@ -119,6 +119,8 @@ struct brokers_call brokers_send(struct brokers *brokers,
     if (call.dial == NULL || !talk_try_send(talk, call.dial, &call.question, &frame)) {
         (void)brokers_later(brokers, "%s", talk->problem);
         call.dial = NULL;
+    } else {
+        call.dial->unread_count++;
     }
     arena_free(&frame);
     call.question.request = NULL;
@@ -128,7 +130,10 @@ struct brokers_call brokers_send(struct brokers *brokers,
 const void *brokers_receive(struct brokers *brokers, struct brokers_call *call)
 {
     struct talk *talk = &brokers->talk;
+    if (call->dial != NULL && call->dial->fd < 0) call->dial = NULL; /* Another call has failed. */
     if (call->dial == NULL) return NULL;
+    assert(call->dial->unread_count > 0);
+    call->dial->unread_count--;
     arena_reset(&brokers->response);
     talk->budget_ms = talk->timeout_ms;
     call->dial->frame_max = FRAME_BYTES_MAX;
@@ -136,6 +141,13 @@ const void *brokers_receive(struct brokers *brokers, struct brokers_call *call)
     call->dial = NULL;
     if (response == NULL) (void)brokers_later(brokers, "%s", talk->problem);
     return response;
+}
+
+bool brokers_can_pipeline(const struct brokers_call *call)
+{
+    const struct dial *dial = call->dial;
+    return dial != NULL && dial->fd >= 0 &&
+           (dial->authenticate_ms == 0 || clock_now_ms() < dial->authenticate_ms);
 }
 
 void brokers_cancel(struct brokers_call *call)

@@ -53,7 +53,8 @@ MUST_USE const void *brokers_ask(struct brokers *brokers,
                                  const void *body,
                                  int16_t version_max);
 
-/* A request whose response is read later. Its broker takes no other request until then. */
+/* A request whose response is read later. Until then, its broker takes another brokers_send() only
+ * if brokers_can_pipeline() says so. Receive the calls in their order. */
 struct brokers_call {
     struct dial *dial; /* NULL: it is not in flight. */
     struct dial_question question;
@@ -68,6 +69,9 @@ MUST_USE struct brokers_call brokers_send(struct brokers *brokers,
                                           int16_t version_max);
 MUST_USE const void *brokers_receive(struct brokers *brokers, struct brokers_call *call);
 void brokers_cancel(struct brokers_call *call);
+
+/* False: the call's connection has failed, or is due for re-authentication. */
+bool brokers_can_pipeline(const struct brokers_call *call);
 
 /* Notes the reason, and returns COPY_RETRY. */
 PRINTF(2, 3) enum copy_result brokers_later(struct brokers *brokers, const char *format, ...);

@@ -89,34 +89,59 @@ static struct brokers_call produce(struct cluster_destination *to,
     return call;
 }
 
-static enum copy_result receive_responses(struct cluster_destination *to)
+static bool begins_request(const struct cluster_requests *sent, const struct cluster_append *append)
+{
+    return append == sent->items || append->leader != append[-1].leader;
+}
+
+static enum copy_result receive_responses(struct cluster_destination *to,
+                                          struct cluster_requests *sent)
 {
     const struct produce_response *response = NULL;
     int32_t throttle_ms = 0;
-    for (struct cluster_append *append = to->sent; append < to->sent + to->sent_count; append++) {
-        if (append == to->sent || append->leader != append[-1].leader)
-            response = brokers_receive(to->brokers, &append->call);
-        enum copy_result result = apply_policy(to, &append->topic->partitions.items[append->index],
-                                               check_append(to, append, response));
-        if (result != COPY_OK) return result;
+    backup_foreach (append, *sent) {
+        struct backup_partition *partition = &append->topic->partitions.items[append->index];
+        if (begins_request(sent, append)) response = brokers_receive(to->brokers, &append->call);
         if (response != NULL) throttle_ms = MAX(throttle_ms, response->throttle_time_ms);
+        if (partition->stop == BACKUP_UNCHECKED) continue; /* The first error is the reason. */
+        enum copy_result result = apply_policy(to, partition, check_append(to, append, response));
+        if (result != COPY_OK) return result;
     }
-    to->sent_count = 0;
+    sent->count = 0;
     return throttle_ms == 0 || copier_sleep(throttle_ms) ? COPY_OK : COPY_FAILED;
+}
+
+static enum copy_result receive_all(struct cluster_destination *to)
+{
+    enum copy_result result = COPY_OK;
+    for (uint32_t i = 0; i < ARRAY_SIZE(to->sent) && result == COPY_OK; i++)
+        result = receive_responses(to, &to->sent[(to->oldest + i) % ARRAY_SIZE(to->sent)]);
+    return result;
+}
+
+static bool can_pipeline(const struct cluster_destination *to)
+{
+    for (uint32_t i = 0; i < ARRAY_SIZE(to->sent); i++)
+        backup_foreach (append, to->sent[i])
+            if (begins_request(&to->sent[i], append) && !brokers_can_pipeline(&append->call))
+                return false;
+    return true;
 }
 
 static enum copy_result send_buffered(struct cluster_destination *to)
 {
-    enum copy_result result = receive_responses(to);
+    struct cluster_requests *sent = &to->sent[to->oldest];
+    enum copy_result result = receive_responses(to, sent);
     uint32_t first = 0;
+    if (result == COPY_OK && !can_pipeline(to)) result = receive_all(to);
     if (result != COPY_OK) return result;
-    for (const struct cluster_append *append = to->appends; append < to->appends + to->append_count;
-         append++)
-        to->sent[to->sent_count++] = *append;
-    sort_items(to->sent, to->sent_count, sizeof(to->sent[0]), compare_appends);
-    for (uint32_t end = 1; end <= to->sent_count; end++) {
-        if (end < to->sent_count && to->sent[end].leader == to->sent[first].leader) continue;
-        to->sent[first].call = produce(to, &to->sent[first], end - first);
+    to->oldest = (to->oldest + 1) % CLUSTER_DESTINATION_IN_FLIGHT;
+    sent->count = to->append_count;
+    memcpy(sent->items, to->appends, sent->count * sizeof(sent->items[0]));
+    sort_items(sent->items, sent->count, sizeof(sent->items[0]), compare_appends);
+    for (uint32_t end = 1; end <= sent->count; end++) {
+        if (end < sent->count && !begins_request(sent, &sent->items[end])) continue;
+        sent->items[first].call = produce(to, &sent->items[first], end - first);
         first = end;
     }
     to->append_count = 0;
@@ -127,7 +152,7 @@ static enum copy_result send_buffered(struct cluster_destination *to)
 static enum copy_result flush(struct cluster_destination *to)
 {
     enum copy_result result = send_buffered(to);
-    return result == COPY_OK ? receive_responses(to) : result;
+    return result == COPY_OK ? receive_all(to) : result;
 }
 
 /* A request has each partition at most once. */
@@ -251,8 +276,9 @@ enum copy_result cluster_destination_open(struct brokers *brokers,
 
 void cluster_destination_close(struct cluster_destination *to)
 {
-    for (uint32_t i = 0; i < to->sent_count; i++)
-        brokers_cancel(&to->sent[i].call);
+    for (uint32_t i = 0; i < ARRAY_SIZE(to->sent); i++)
+        backup_foreach (append, to->sent[i])
+            brokers_cancel(&append->call);
     sink_free(&to->batches);
 }
 

@@ -1,14 +1,16 @@
 /* cluster_destination.h - writes batches at their offsets to a Dohle cluster (core/restore.h).
  *
  * It lives for one step of brokers_retry(). After a failure, the next step begins at the
- * partitions' high watermarks, and a broker refuses whatever does not continue its log. One request
- * to each leader is in flight while the next ones are filled. */
+ * partitions' high watermarks, and a broker refuses whatever does not continue its log. Several
+ * requests to each leader are in flight, so that it receives one while it syncs and replicates
+ * another. */
 #pragma once
 
 #include "cli/backup/brokers.h"
 #include "record/sink.h"
 
-#define CLUSTER_DESTINATION_APPENDS 256
+#define CLUSTER_DESTINATION_APPENDS   256
+#define CLUSTER_DESTINATION_IN_FLIGHT 4
 
 struct cluster_destination {
     struct copier_destination base;
@@ -25,8 +27,14 @@ struct cluster_destination {
         uint32_t at_bytes, size_bytes; /* In `batches`. */
         uint8_t *borrowed;             /* The source's own bytes instead; or NULL. */
         struct brokers_call call;      /* Of the first append of a request that was sent. */
-    } appends[CLUSTER_DESTINATION_APPENDS], sent[CLUSTER_DESTINATION_APPENDS];
-    uint32_t append_count, sent_count;
+    } appends[CLUSTER_DESTINATION_APPENDS];
+    uint32_t append_count;
+    /* A ring. Each item has at most one request for each leader. */
+    struct cluster_requests {
+        struct cluster_append items[CLUSTER_DESTINATION_APPENDS]; /* By leader. */
+        uint32_t count;
+    } sent[CLUSTER_DESTINATION_IN_FLIGHT];
+    uint32_t oldest;
 };
 
 /* For a caller that sets the `position` of each partition. */
