@@ -2,9 +2,10 @@
 
 Both copiers run between the same two Dohle nodes. In each round, the copier is paused while an idempotent producer writes a backlog in
 batches of 16 KiB. The round lasts until the destination has it all, and counts the CPU time of the copier alone. MirrorMaker has large
-batches and buffers, and warms up until its JIT compilers are nearly idle; their time is subtracted.
+batches and buffers, and warms up until its JIT compilers are nearly idle; their time is subtracted. The destination syncs what it
+gets, so the disk's own throughput is printed too.
 
-Exits with 1 below twice MirrorMaker's throughput, above a fifth of its CPU, or from 128 MiB of memory."""
+Exits with 1 if MirrorMaker is not warm, below twice its throughput, above a fifth of its CPU, or from 128 MiB of memory."""
 import argparse
 import contextlib
 import os
@@ -73,11 +74,27 @@ def copy_backlog(copier: subprocess.Popen[str], source: Node, target: Node, topi
     return Round(backlog.stat().st_size / 1e6 / seconds, (cpu_s - jit_s) * 1e9 / backlog.stat().st_size, jit_s / cpu_s)
 
 
+def is_warm(rounds: list[Round]) -> bool:
+    return len(rounds) >= 3 and statistics.mean(each.jit_share for each in rounds[-3:]) <= WARM_JIT_SHARE
+
+
+def disk_mb_per_s(work: Path, megabytes: int) -> float:
+    """Syncs after as many bytes as a mirror has in flight."""
+    block, began = random.randbytes(16 << 20), time.monotonic()
+    with tempfile.TemporaryFile(dir=work, buffering=0) as file:
+        while file.tell() < megabytes * 10**6:
+            file.write(block)
+            os.fdatasync(file)
+        return file.tell() / 1e6 / (time.monotonic() - began)
+
+
 def throughput(options: argparse.Namespace, work: Path) -> bool:
     backlog, properties, medians = work / "backlog", work / "mirror.properties", []
     with backlog.open("w") as file:
         megabyte = "".join(random.randbytes(options.size // 2).hex() + "\n" for _ in range(10**6 // options.size))
         file.writelines([megabyte] * options.megabytes)
+        os.fsync(file)
+    print(f"disk: {disk_mb_per_s(work, options.megabytes):.0f} MB/s", flush=True)
     with Node(SETTINGS) as source, Node(SETTINGS) as target:
         settings = MIRROR_MAKER | {"a.bootstrap.servers": source.address, "b.bootstrap.servers": target.address}
         properties.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
@@ -88,15 +105,18 @@ def throughput(options: argparse.Namespace, work: Path) -> bool:
             create(source, topic, len(PARTITIONS))
             with running(*command) as copier:
                 deadline = time.monotonic() + options.warm_up
-                while copy_backlog(copier, source, target, topic, backlog).jit_share > WARM_JIT_SHARE and time.monotonic() < deadline:
-                    pass
+                warm_up: list[Round] = []
+                while not is_warm(warm_up) and time.monotonic() < deadline:
+                    warm_up.append(copy_backlog(copier, source, target, topic, backlog))
+                print(f"{name}, warm-up in MB/s (JIT):", ", ".join(f"{each.mb_per_s:.0f} ({each.jit_share:.0%})" for each in warm_up), flush=True)
                 rounds = [copy_backlog(copier, source, target, topic, backlog) for _ in range(options.rounds)]
                 medians.append(median := Round(*map(statistics.median, zip(*rounds, strict=True))))
                 print(f"{name}: {median.mb_per_s:.0f} MB/s ({min(rounds).mb_per_s:.0f} to {max(rounds).mb_per_s:.0f}), {median.cpu_s_per_gb:.2f} CPU s/GB, "
                       f"JIT {median.jit_share:.0%}, peak memory {process_status(copier, 'VmHWM') >> 10} MiB", flush=True)
     speed, cpu = medians[0].mb_per_s / medians[1].mb_per_s, medians[0].cpu_s_per_gb / medians[1].cpu_s_per_gb
-    print(f"{speed:.2f} times the throughput, at {cpu:.2f} times the CPU", flush=True)
-    return speed >= 2 and cpu <= 0.2
+    warm = medians[1].jit_share <= WARM_JIT_SHARE
+    print(f"{speed:.2f} times the throughput, at {cpu:.2f} times the CPU; MirrorMaker is {'warm' if warm else 'not warm, so raise --warm-up'}", flush=True)
+    return warm and speed >= 2 and cpu <= 0.2
 
 
 def wait_for_line(process: subprocess.Popen[str], start: str) -> None:
@@ -113,7 +133,7 @@ def idle_backup(source: Node, archive: Path) -> int:
     """Returns the peak memory in MiB."""
     size, cpu_s = 0, 0.0
     with running(DOHLE, "backup", "create", archive, "-b", source.address, "--follow", "--interval", "5") as process:
-        for name in ("first", "idle", "one new record"):
+        for name in ("first", "second", "idle", "one new record"):
             if name == "one new record":
                 write_record(source, "t0", 1)
             wait_for_line(process, "restore point ")
@@ -153,7 +173,7 @@ def main(words: list[str]) -> int:
     parser.add_argument("--megabytes", type=int, default=300, help="of each backlog (default: 300)")
     parser.add_argument("--size", type=int, default=1000, help="of a record, in bytes (default: 1000)")
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--warm-up", type=float, default=70, help="at most so many seconds (default: 70)")
+    parser.add_argument("--warm-up", type=float, default=210, help="at most so many seconds (default: 210)")
     parser.add_argument("--partitions", type=int, default=10000)
     parser.add_argument("--per-topic", type=int, default=100, help="partitions of each of those topics (default: 100)")
     options = parser.parse_args(words)
