@@ -32,16 +32,20 @@ bool copier_sleep(int64_t duration_ms)
     return cli_stop_signal == 0;
 }
 
+void copier_throttle(struct copier *copier, uint32_t size_bytes)
+{
+    if (copier->bytes_per_second == 0) return;
+    int64_t now_us = clock_now_us();
+    (void)copier_sleep((copier->due_us - now_us) / 1000);
+    copier->due_us =
+        MAX(copier->due_us, now_us) + size_bytes * 1000000LL / copier->bytes_per_second;
+}
+
 enum copy_result copier_pass(struct copier *copier,
                              const struct backup_chunk *chunk,
                              struct view batches)
 {
-    if (copier->bytes_per_second > 0) {
-        int64_t now_us = clock_now_us();
-        (void)copier_sleep((copier->due_us - now_us) / 1000);
-        copier->due_us =
-            MAX(copier->due_us, now_us) + batches.size * 1000000LL / copier->bytes_per_second;
-    }
+    copier_throttle(copier, batches.size);
     copier->offsets_done += chunk->end - chunk->start;
     copier->progress.records += (uint64_t)chunk->records;
     copier->total_bytes += batches.size;

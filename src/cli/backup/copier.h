@@ -60,5 +60,8 @@ MUST_USE enum copy_result copier_pass(struct copier *copier,
                                       const struct backup_chunk *chunk,
                                       struct view batches);
 
+/* Applies the rate limit to bytes that are read but not passed. */
+void copier_throttle(struct copier *copier, uint32_t size_bytes);
+
 /* False: a signal has asked the command to stop. */
 bool copier_sleep(int64_t duration_ms);

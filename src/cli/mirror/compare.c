@@ -341,6 +341,8 @@ static enum copy_result scan_step(struct mirror *mirror, struct scan *scan)
         result = mirror_of_source(mirror, probe_advance(&mirror->from, &scan->source, range->low));
     if (result != COPY_OK) return result;
     int64_t end = range->low = MIN(end_of(&scan->source), end_of(&scan->local));
+    if (end == end_of(&scan->source))
+        copier_throttle(&mirror->copier, batch_size(&scan->source.header));
     bool in_source = has_records_below(&scan->source, end);
     bool in_local = has_records_below(&scan->local, end);
     enum verdict verdict = in_source || in_local ? VERDICT_UNKNOWN : VERDICT_EQUAL;
