@@ -344,7 +344,7 @@ static void warn_if_volatile(struct io *io, const struct io_file *file, const ch
     const struct posix *p = container_of(io, struct posix, io);
     if (p->say != NULL && !p->no_sync && platform_ignores_syncs(file->fd))
         say(p->say, SAY_WARN, SAY_IN_LOG,
-            "%s is on a volatile overlay, which ignores every sync: acknowledged records do not survive a power failure; put this log directory on a volume",
+            "%s is on tmpfs, ramfs or a volatile overlay, which ignores every sync: acknowledged records do not survive a power failure; put this log directory on a disk or a persistent volume",
             path);
 }
 

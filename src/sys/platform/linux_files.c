@@ -120,7 +120,9 @@ static bool mount_is_volatile(uint64_t mount_id)
 bool platform_ignores_syncs(int fd)
 {
     struct extended_status status;
-    return filesystem_type(fd) == OVERLAYFS_SUPER_MAGIC &&
+    uint32_t type = filesystem_type(fd);
+    if (type == TMPFS_MAGIC || type == RAMFS_MAGIC) return true;
+    return type == OVERLAYFS_SUPER_MAGIC &&
            syscall(SYS_statx, fd, "", AT_EMPTY_PATH, WANT_MOUNT_ID, &status) == 0 &&
            (status.mask & WANT_MOUNT_ID) != 0 && mount_is_volatile(status.mount_id);
 }

@@ -149,7 +149,7 @@ def test_full_disk_at_the_start():
 
 def test_file_of_kafka():
     """A server.properties as Apache Kafka ships it works; --set is stronger."""
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as folder:  # /tmp may be a tmpfs, which causes a warning.
         port, control = free_port(), free_port()
         path = os.path.join(folder, "server.properties")
         with open(path, "w") as file:
