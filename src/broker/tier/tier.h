@@ -29,6 +29,10 @@ MUST_USE enum tier_lookup tier_find(struct replica *replica,
                                     int64_t offset,
                                     struct tier_found *out);
 
+/* A read of what a lookup has found for `offset` shows that it is missing or corrupt. True: lookups
+ * now find another copy of the same records. */
+bool tier_fail_over(struct replica *replica, const struct tier_found *found, int64_t offset);
+
 /* The first such segment from `offset` on whose largest timestamp is at least `timestamp_ms`. For
  * LOG_MAX_TIMESTAMP, the first one with the largest timestamp of all. O(segments). */
 MUST_USE enum tier_lookup tier_find_time(struct replica *replica,

@@ -47,7 +47,18 @@ enum tier_lookup tier_find(struct replica *replica, int64_t offset, struct tier_
     enum tier_lookup result = begin(replica, &p, &lineage);
     if (result != TIER_FOUND) return result;
     out->segment = remote_index_find(&p->index, &lineage, offset, &out->offset_end);
+    out->segment =
+        remote_index_substitute(&p->index, &lineage, out->segment, offset, &out->offset_end);
     return end(p, out->segment != NULL);
+}
+
+bool tier_fail_over(struct replica *replica, const struct tier_found *found, int64_t offset)
+{
+    struct tier_partition *p = NULL;
+    struct remote_lineage lineage;
+    return begin(replica, &p, &lineage) == TIER_FOUND &&
+           end(p, remote_index_fail_over(&p->index, &lineage, found->segment->id, offset)) ==
+               TIER_FOUND;
 }
 
 enum tier_lookup tier_find_time(struct replica *replica,
@@ -69,6 +80,10 @@ enum tier_lookup tier_find_time(struct replica *replica,
         if (out->segment == NULL || segment->max_timestamp_ms > out->segment->max_timestamp_ms)
             *out = (struct tier_found){segment, cursor.offset};
     }
+    if (out->segment != NULL && !largest)
+        out->segment =
+            remote_index_substitute(&p->index, &lineage, out->segment,
+                                    MAX(offset, out->segment->offset_first), &out->offset_end);
     return end(p, out->segment != NULL);
 }
 

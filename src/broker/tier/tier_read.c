@@ -221,6 +221,19 @@ static int result_of(struct replica *replica, enum tier_result result)
     return result == TIER_E_MISSING || result == TIER_E_UNSUPPORTED ? LOG_E_REMOTE : -EIO;
 }
 
+/* `result` is of a read at `offset`. LOG_LATER instead, if another copy can be read. */
+static int try_other_copy(struct replica *replica,
+                          const struct tier_found *found,
+                          int64_t offset,
+                          int result)
+{
+    if ((result != LOG_E_REMOTE && result != LOG_E_DAMAGED) ||
+        !tier_fail_over(replica, found, offset))
+        return result;
+    tier_read_wake_at(replica, io_now_ms(replica->node->io));
+    return LOG_LATER;
+}
+
 int tier_read_index(struct replica *replica,
                     const struct remote_segment *segment,
                     enum tier_index index,
@@ -351,7 +364,7 @@ static int read_segment(struct replica *replica,
     };
     int result = result_of(replica, tier_cache_read(replica->node->tier_reads->cache, &read, out));
     if (result == LOG_OK || result == LOG_LATER) read_ahead(replica, found, out);
-    return result;
+    return try_other_copy(replica, &found, in->offset, result);
 }
 
 int tier_read_copy(struct replica *replica, const struct log_read *in, struct tier_bytes *out)
@@ -435,7 +448,7 @@ static int scan_segment(struct replica *replica,
 {
     struct tier_bytes file;
     int result = tier_read_index(replica, found->segment, TIER_INDEX_TXN, &file);
-    if (result != LOG_OK) return result;
+    if (result != LOG_OK) return try_other_copy(replica, found, scan->offset, result);
     struct index index = tier_cache_entries(file, INDEX_TXN_BYTES);
     for (uint32_t i = 0; i < index.count && !scan->complete; i++) {
         struct index_txn txn = index_get_txn(&index, i);
@@ -575,7 +588,8 @@ int tier_read_time(struct replica *replica, struct tier_search *search, struct t
             result_of(replica, tier_cache_find_time(replica->node->tier_reads->cache, &query, out));
         search->offset = query.offset;
         search->index_used = query.index_used;
-        if (result != LOG_OK || out->offset >= 0) return result;
+        if (result != LOG_OK || out->offset >= 0)
+            return try_other_copy(replica, &found, query.offset, result);
         search->offset = query.offset_end;
         search->index_used = false;
     }

@@ -10,6 +10,7 @@ struct remote_entry {
     uint32_t finish_order;
     uint32_t finish_hash; /* That of the index when this copy had finished. */
     bool condemned;
+    bool read_failed;
     uint8_t objects; /* enum remote_objects */
     uint8_t records; /* enum remote_records */
     struct remote_epoch epochs[];
@@ -390,6 +391,55 @@ const struct remote_segment *remote_index_find(const struct remote_index *index,
                                                int64_t *end)
 {
     return find(index, lineage, offset, position_above(index, offset), end);
+}
+
+/* Equal offsets and leader epochs prove nothing; see remote_verdict.h. */
+static bool may_substitute(const struct remote_segment *copy,
+                           const struct remote_segment *preferred)
+{
+    enum remote_verdict verdict = remote_verdict_of(remote_index_evidence(copy));
+    if (entry_of(copy)->read_failed || verdict == REMOTE_VERDICT_BROKEN) return false;
+    return verdict == REMOTE_VERDICT_SAME ||
+           (copy->content_crc != 0 && copy->content_crc == preferred->content_crc &&
+            copy->offset_first == preferred->offset_first &&
+            copy->offset_end == preferred->offset_end);
+}
+
+const struct remote_segment *remote_index_substitute(const struct remote_index *index,
+                                                     const struct remote_lineage *lineage,
+                                                     const struct remote_segment *preferred,
+                                                     int64_t offset,
+                                                     int64_t *end)
+{
+    if (preferred == NULL || !entry_of(preferred)->read_failed) return preferred;
+    uint32_t position = position_above(index, offset);
+    for (const struct remote_segment *copy;
+         (copy = containing(index, offset, &position)) != NULL;) {
+        int64_t usable = remote_index_usable_end(copy, lineage);
+        if (usable <= offset || !may_substitute(copy, preferred)) continue;
+        *end = MIN(*end, usable);
+        return copy;
+    }
+    return preferred;
+}
+
+bool remote_index_fail_over(struct remote_index *index,
+                            const struct remote_lineage *lineage,
+                            struct uuid id,
+                            int64_t offset)
+{
+    int64_t end = 0;
+    struct remote_entry *failed = entry_find(index, id);
+    assert(failed != NULL);
+    bool is_news = !failed->read_failed;
+    failed->read_failed = true;
+    const struct remote_segment *preferred = remote_index_find(index, lineage, offset, &end);
+    if (is_news && remote_index_substitute(index, lineage, preferred, offset, &end) != preferred)
+        return true;
+    uint32_t position = position_above(index, offset);
+    while (containing(index, offset, &position) != NULL)
+        index->slots[index->first + position]->read_failed = false;
+    return false;
 }
 
 const struct remote_segment *remote_index_next(const struct remote_index *index,

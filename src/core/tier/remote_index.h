@@ -108,6 +108,21 @@ const struct remote_segment *remote_index_find(const struct remote_index *index,
                                                int64_t offset,
                                                int64_t *end);
 
+/* The segment to read at `offset`: `preferred`, or after remote_index_fail_over() another copy that
+ * is known to have the same records. `*end` is then lowered to the end of their common part. */
+const struct remote_segment *remote_index_substitute(const struct remote_index *index,
+                                                     const struct remote_lineage *lineage,
+                                                     const struct remote_segment *preferred,
+                                                     int64_t offset,
+                                                     int64_t *end);
+
+/* A read at `offset` has found the segment `id` missing or corrupt. False: no substitute is left,
+ * and the next read starts again with the preferred copy. */
+bool remote_index_fail_over(struct remote_index *index,
+                            const struct remote_lineage *lineage,
+                            struct uuid id,
+                            int64_t offset);
+
 /* Walks a lineage through its remote segments. Start with only `offset` set. */
 struct remote_cursor {
     int64_t offset;

@@ -7,6 +7,7 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 import batches
 import kmsg
@@ -396,6 +397,29 @@ def records_that_differ_from_their_copy_expire_by_their_own_time() -> None:
         wait_for("the total retention", lambda: t.offset(EARLIEST) >= 12)
 
 
+def reads_fail_over_only_to_a_copy_with_the_same_records() -> None:
+    """The two copies of [4, 8) have the same records, and those of [8, 12) do not."""
+    timestamp = now_ms()
+
+    def write_old(t: Partition) -> int:
+        send_letters(t, b"sssooooo", timestamp)
+        return 12
+
+    with server_after_a_whole_restore(write_old) as (s, t, records, old_keys):
+        send_letters(t, b"sssnnnnn", timestamp)
+        t.await_offset(LOCAL_START, 12)
+        Partition(s, METADATA).send(batches.batch(values=records, first_ms=now_ms()))
+        wait_for("the old copies", lambda: t.status()["remoteSegments"] == 5)
+        for key in set(s.store.objects("t")) - old_keys:
+            s.store.delete(key)
+
+        def first_result(offset: int) -> Any:
+            return wait_for("records or an error", lambda: ((result := t.fetch(offset))["Records"] or result["ErrorCode"]) and result)
+
+        assert first_result(5)["Records"].count(b"s" * 100) == 3
+        assert first_result(8)["ErrorCode"] == -1
+
+
 def reads_prefer_the_later_upload_whatever_the_order_of_the_metadata() -> None:
     with server_with_forgotten_copies() as (s, t, records, _):
         s.configure("t", {"local.retention.bytes": 1})
@@ -783,6 +807,7 @@ CASES = (
     a_follower_compares_a_stale_copy_of_a_leader_whose_clock_was_ahead, a_follower_verifies_a_new_copy_without_a_download,
     a_new_leader_deletes_an_unfinished_copy_of_its_own_records, a_damaged_copy_whose_records_are_written_again_keeps_its_segment,
     a_stale_copy_does_not_make_new_records_expire, records_that_differ_from_their_copy_expire_by_their_own_time,
+    reads_fail_over_only_to_a_copy_with_the_same_records,
     reads_prefer_the_later_upload_whatever_the_order_of_the_metadata, the_size_of_a_stale_copy_does_not_count_for_retention,
     a_stale_copy_from_a_clock_that_was_ahead_does_not_make_new_records_expire,
     a_larger_stale_copy_from_a_clock_that_was_ahead_does_not_count_for_retention,
