@@ -88,7 +88,9 @@ static void check_directory(struct migration *m, const char *path)
                meta.node_id, meta.cluster_id, *id, cluster);
     if (access(path, W_OK) != 0)
         REPORT(m, WARN, "this user cannot write %s; run Dohle as Kafka's user", path);
-    journals_check(m->cli->mem, path, report_journal, m);
+    struct journals_paths all = {m->settings.log_dirs,
+                                 MAX(m->settings.log_dir_count, m->settings.metadata_dir + 1)};
+    journals_check(m->cli->mem, path, all, report_journal, m);
 }
 
 /* ---- the metadata log ------------------------------------------------------------------------ */

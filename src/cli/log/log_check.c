@@ -322,7 +322,8 @@ static void check_journals(struct dump *dump, const char *path)
 {
     struct check_partition root = {.dump = dump};
     (void)snprintf(root.path, sizeof(root.path), "%s", path);
-    journals_check(dump->cli->mem, path, report_journal, &root);
+    struct journals_paths given = {dump->cli->words, (uint32_t)dump->cli->word_count};
+    journals_check(dump->cli->mem, path, given, report_journal, &root);
 }
 
 static struct check_directory open_directory(struct dump *dump, const char *path)

@@ -19,7 +19,8 @@ struct replay_command {
     struct cli *cli;
     struct io *io;
     int code;
-    bool found; /* The current directory has a journal. */
+    bool found;                /* The current directory has a journal. */
+    struct journals_node node; /* Of the current directory. */
 
     /* All are locked first, because a partition may have been moved from one to another. */
     uint32_t count;
@@ -37,7 +38,8 @@ static bool report(void *context, const struct journal_replay *replay, int error
         command->code = cli_fail(cli, CLI_FAILED, "could not replay the journal: \"%s\": %s",
                                  replay->path.text, say_errno(error));
     else if (journal_is_refused(replay))
-        command->code = cli_fail(cli, CLI_FAILED, "%s", journal_describe_state(replay).text);
+        command->code =
+            cli_fail(cli, CLI_FAILED, "%s", journals_node_describe(&command->node, replay).text);
     else
         out_format(&cli->out, "%s\n", journal_describe_result(replay).text);
     return true;
@@ -51,10 +53,15 @@ static void replay_directory(struct replay_command *command, uint32_t which)
                                        .directory_count = command->count,
                                        .accept_loss = cli_has(cli, "accept-loss"),
                                        .force = cli_has(cli, "force"),
+                                       .has_other_copy = journals_node_has_other_copy,
+                                       .copy_context = &command->node,
                                        .report = report,
                                        .context = command};
     command->found = false;
+    journals_node_open(&command->node, command->io, directory,
+                       (struct journals_paths){command->directories, command->count});
     int error = journals_replay(command->io, &request, which);
+    journals_node_close(&command->node);
     if (error < 0)
         command->code =
             cli_fail(cli, CLI_FAILED, "could not list \"%s\": %s", directory, say_errno(error));
@@ -130,7 +137,7 @@ const struct cli_command command_log_replay = {
         "power failure can leave acknowledged records only in the journal. This command writes "
         "them into their segments, syncs those and removes the journal. Apache Kafka or an "
         "earlier release can then use the directory. Dohle does the same when it starts.\n\n"
-        "Nothing is written unless every entry continues the log that it was made for. With "
+        "Nothing is written unless every entry continues the log that it was made for, or belongs to missing files that another in-sync replica has. With "
         "--accept-loss, the journal is kept as *.stray, and replicas that may lack records are "
         "fetched again from other brokers.\n\n"
         "After an interruption, run the command again.",

@@ -351,7 +351,7 @@ static enum cli_exit lock_directories(struct restore *r)
             strcmp(d->meta.cluster_id, r->dirs[0].meta.cluster_id) != 0)
             return FAIL(r, "%s and %s belong to different nodes", r->dirs[0].path, dir);
         bool has_journal = false; /* It may hold records of a partition that looks empty. */
-        journals_check(r->cli->mem, dir, note_journal, &has_journal);
+        journals_check(r->cli->mem, dir, (struct journals_paths){0}, note_journal, &has_journal);
         if (has_journal)
             return FAIL(r, "a crash has left a journal in %s; start the node and stop it again",
                         dir);
