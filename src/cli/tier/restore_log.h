@@ -2,8 +2,8 @@
  *
  * Offsets, timestamps and records are kept. Leader epochs become 0, which every leader's epoch
  * follows. Producer ids are moved out of the range that the new cluster assigns, or a new producer
- * could be mistaken for an old one. Segments are staged under names that a starting node deletes,
- * and that let a repeated command reuse them.
+ * could be mistaken for an old one. Segments are staged under names that let a repeated command
+ * reuse them. A node deletes them only if the log has records (log/recovery/load_files.c).
  *
  * Functions return 0 or -errno. */
 #pragma once

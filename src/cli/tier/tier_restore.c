@@ -543,7 +543,7 @@ static enum cli_exit restore_all(struct restore *r)
     if (code == CLI_OK) return commit(r);
     cli_hint(
         r->cli,
-        "no partition was changed; until the node starts, a repeated command reuses the segments that are downloaded");
+        "no partition was changed; a repeated command reuses the segments that are downloaded");
     return code;
 }
 

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/uuid.h"
 #include "log/format/loss_marker.h"
 #include "log/format/names.h"
 #include "log/format/partition_metadata.h"
@@ -31,7 +32,15 @@ const char *load_path(struct load *load, const char *name)
 struct load_name {
     int64_t base;
     int kind;
-    enum { NAME_OTHER, NAME_PLAIN, NAME_DELETED, NAME_CLEANED, NAME_SWAP, NAME_TMP } state;
+    enum {
+        NAME_OTHER,
+        NAME_PLAIN,
+        NAME_DELETED,
+        NAME_CLEANED,
+        NAME_SWAP,
+        NAME_TMP,
+        NAME_DOWNLOAD
+    } state;
 };
 
 static bool name_ends(const char *name, const char *suffix)
@@ -59,6 +68,13 @@ static int name_kind(const char *rest, size_t size)
     return 0;
 }
 
+/* `dohle tier restore` names a segment that it has downloaded "%020d.SEGMENT_ID-COUNT.tmp". */
+static bool name_is_download(const char *rest)
+{
+    return strlen(rest) > 1 + UUID_BASE64_BYTES && rest[1 + UUID_BASE64_BYTES] == '-' &&
+           strchr(rest + 1, '.') == strrchr(rest, '.');
+}
+
 static struct load_name name_parse(const char *name)
 {
     struct load_name out = {.state = NAME_OTHER};
@@ -70,7 +86,7 @@ static struct load_name name_parse(const char *name)
     int64_t base;
     const char *rest = names_parse_segment_file(name, &base);
     if (rest == NULL || strlen(name) >= sizeof(struct segment_name)) return out;
-    if (name_ends(rest, ".tmp")) out.state = NAME_TMP;
+    if (name_ends(rest, ".tmp")) out.state = name_is_download(rest) ? NAME_DOWNLOAD : NAME_TMP;
     size_t size = strlen(rest);
     int state = NAME_PLAIN;
     if (name_ends(rest, ".deleted")) {
@@ -164,6 +180,7 @@ struct settle {
     int64_t cleaned_min; /* Smallest base of a .cleaned file. */
     int64_t swap_min;    /* Smallest base of a .log.swap file. */
     int64_t swap_end;    /* The end offset of the last such file. */
+    int64_t base_max;    /* Of the segments. */
 };
 
 static bool settle_survey(void *context, const char *name)
@@ -171,12 +188,22 @@ static bool settle_survey(void *context, const char *name)
     struct settle *settle = context;
     struct load_name parsed = name_parse(name);
     if (parsed.state != NAME_PLAIN) parsed = name_examine(settle->load, name);
+    if (parsed.kind == LOAD_LOG) settle->base_max = MAX(settle->base_max, parsed.base);
     if (parsed.state == NAME_DELETED)
         settle->load->deleted_max = MAX(settle->load->deleted_max, parsed.base);
     if (parsed.state == NAME_CLEANED) settle->cleaned_min = MIN(settle->cleaned_min, parsed.base);
     if (parsed.state == NAME_SWAP && parsed.kind == LOAD_LOG)
         settle->swap_min = MIN(settle->swap_min, parsed.base);
     return true;
+}
+
+/* An interrupted restore can be resumed as long as the log has never had a record. */
+static bool has_had_records(const struct settle *settle)
+{
+    struct io_stat stat;
+    const char *first = load_path(settle->load, names_segment_file(0, ".log").text);
+    return settle->base_max > 0 ||
+           (io_disk_stat(settle->load->io, first, &stat) == 0 && stat.size_bytes > 0);
 }
 
 /* Remove the leftovers. */
@@ -186,7 +213,8 @@ static bool settle_unlink(void *context, const char *name)
     struct load_name parsed = name_parse(name);
     bool split = parsed.state == NAME_SWAP && parsed.base >= settle->cleaned_min;
     bool gone = parsed.state == NAME_DELETED || parsed.state == NAME_CLEANED ||
-                parsed.state == NAME_TMP || split;
+                parsed.state == NAME_TMP || split ||
+                (parsed.state == NAME_DOWNLOAD && has_had_records(settle));
     if (!gone) return true;
     settle->error = disk_unlink_if_there(settle->load->io, load_path(settle->load, name));
     return settle->error == 0;
