@@ -5,6 +5,7 @@
 
 #include "io/file_checksum.h"
 #include "log/format/checkpoint.h"
+#include "log/format/missing_segments.h"
 #include "record/crc.h"
 
 /* Reflected, as the CRC is computed. */
@@ -31,6 +32,7 @@ void bit_flip_protect(struct io *io, struct io_file *file, const char *path, str
 {
     const char *name = strrchr(path, '/');
     if (name != NULL && (strcmp(name + 1, CHECKPOINT_EPOCHS ".tmp") == 0 ||
+                         strcmp(name + 1, MISSING_SEGMENTS_NAME ".tmp") == 0 ||
                          strcmp(name + 1, CHECKPOINT_CLEANER ".tmp") == 0))
         io_disk_set_checksum(io, file, crc_32c(bytes.data, bytes.size));
 }

@@ -9,8 +9,9 @@
 /* If flipping one bit gives `bytes` this CRC-32C, do that and return true. O(size). */
 bool bit_flip_undo(struct disk_bytes *bytes, uint32_t expected_crc);
 
-/* `bytes` were just written to `file` at `path`. If it is a new leader-epoch-checkpoint or
- * cleaner-offset-checkpoint, attach their CRC (io/file_checksum.h). Blocks. */
+/* `bytes` were just written to `file` at `path`. If it is a new leader-epoch-checkpoint,
+ * cleaner-offset-checkpoint or dohle-missing-segments, attach their CRC (io/file_checksum.h).
+ * Blocks. */
 void bit_flip_protect(struct io *io, struct io_file *file, const char *path, struct view bytes);
 
 /* `bytes` were read from such a file, or from a .txnindex. 1: a bit of them was corrected; 0; or

@@ -76,6 +76,7 @@ struct load {
 
     bool has_missing_file;                    /* The directory lists MISSING_SEGMENTS_NAME, */
     struct missing_segments missing_segments; /* which says this. */
+    bool missing_damaged;                     /* That file must be written again. */
     bool missing_unknown;                     /* That file is invalid, or may not be read. */
 
     bool has_verified_file; /* The directory lists VERIFIED_OFFSET_NAME. */

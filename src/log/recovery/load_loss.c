@@ -37,15 +37,31 @@ int load_check_loss(struct load *load)
     return disk_is_full(error) ? 0 : error;
 }
 
+static int read_missing_file(struct load *load, const char *name)
+{
+    return missing_segments_read(load->io, load->mem, load_path(load, name),
+                                 &load->missing_segments);
+}
+
+/* A copy that ends elsewhere than at the first segment may be outdated. */
+static int read_missing_copy(struct load *load)
+{
+    int result = read_missing_file(load, MISSING_SEGMENTS_COPY_NAME);
+    if (result < 0) return result;
+    for (uint32_t i = 0; i < load->base_count; i++)
+        if ((load->bases[i].kinds & LOAD_LOG) != 0)
+            return load->bases[i].base == load->missing_segments.end ? 0 : -EBADMSG;
+    return -EBADMSG;
+}
+
 int load_read_missing_head(struct load *load)
 {
     if (!load->has_missing_file) return 0;
-    int error =
-        missing_segments_read(load->io, load->mem, load_path(load, NULL), &load->missing_segments);
-    load->missing_unknown = disk_is_unreadable(error); /* Also -EBADMSG, for an invalid one. */
-    if (error == 0 || load->missing_unknown) return 0;
-    (void)load_path(load, MISSING_SEGMENTS_NAME); /* For the message. */
-    return error;
+    int result = read_missing_file(load, MISSING_SEGMENTS_NAME);
+    load->missing_damaged = result != 0;
+    if (disk_is_unreadable(result)) result = read_missing_copy(load);
+    load->missing_unknown = disk_is_unreadable(result); /* Also -EBADMSG, for an invalid one. */
+    return load->missing_unknown ? 0 : MIN(result, 0);
 }
 
 int load_suspect(struct load *load, struct log_loss range)
@@ -122,7 +138,7 @@ int load_judge(struct load *load)
                                      take_state_line, load);
     struct log_evidence evidence = evidence_of(load);
     struct log_verdict verdict = log_losses_of(&evidence);
-    load->missing_is_current = verdict.missing_is_current && !load->missing_unknown;
+    load->missing_is_current = verdict.missing_is_current && !load->missing_damaged;
     for (uint32_t i = 0; i < verdict.count && error == 0; i++)
         if (!loss_list_add(load->mem, &load->found, &verdict.losses[i])) error = -ENOMEM;
     return error;
@@ -140,6 +156,9 @@ static void adopt_head(const struct load *load)
                    "cannot read \"%s\"; it assumes that other replicas may still have offsets "
                    "below %lld",
                    log_path(log, MISSING_SEGMENTS_NAME).text, (long long)base);
+    if (load->missing_damaged && !load->missing_unknown)
+        log_report(log, "has recovered the offsets of the damaged file \"%s\"",
+                   log_path(log, MISSING_SEGMENTS_NAME).text);
 }
 
 /* The ranges of an earlier load stay until their checks, as far as the log still has them. */
