@@ -33,6 +33,7 @@ struct process {
     struct node *peers[NET_SHARDS_MAX];   /* By shard. */
     struct shard *shards[NET_SHARDS_MAX]; /* Their event loops. */
     char cluster_id[LOG_CLUSTER_ID_MAX];
+    bool has_new_directory;                   /* One of log.dirs may replace a lost disk. */
     struct listeners_set *listeners_given;    /* Of the static configuration. */
     const struct api *apis;                   /* By key. */
     struct net_handler handlers[API_KEY_END]; /* The served ones, with shard routing applied. */

@@ -188,6 +188,9 @@ bool logs_dir_full_on_node(const struct logs *logs, uint32_t index);
  * point of a missing disk. The operator removes it to give that disk up. */
 #define LOG_AUTO_FORMAT_NAME "dohle-formatted-at-startup"
 
+/* An empty file in a log directory that was added to used ones, and may replace a lost disk. */
+#define LOG_NEW_DIRECTORY_NAME ".dohle-new-directory"
+
 struct logs_replica {
     struct view topic;
     int32_t partition;
@@ -199,6 +202,7 @@ struct logs_replica {
     struct uuid assigned; /* Its directory ID in the cluster metadata, or zero. */
     bool is_new;          /* The controller has just assigned it, so it has no files. */
     bool sole;            /* The partition has no other replica. */
+    bool not_replaced;    /* `assigned` is a real log directory, and no new one replaces it. */
     bool on_disk;         /* It is the metadata log, whose directory exists but is not listed. */
     bool recover;         /* With `on_disk`: recover it even after a clean shutdown. */
 };
@@ -209,7 +213,8 @@ struct logs_replica {
  * - LOG_OK: `*out` is set, and valid until logs_remove().
  * - LOG_E_DAMAGED: the partition is lost: it is not new, a checkpoint names it, and it has no
  *   directory, not even a -delete one. Or its directory was set aside as unassigned. Or it is
- *   the sole replica, and its log directory may be unmounted (LOG_AUTO_FORMAT_NAME).
+ *   the sole replica, and its log directory may be unmounted (LOG_AUTO_FORMAT_NAME) or was
+ *   dropped from log.dirs.
  * - LOG_E_MEMORY.
  * - -errno: its directory, or every directory, is offline. */
 MUST_USE int logs_replica(struct logs *logs, const struct logs_replica *in, struct log **out);

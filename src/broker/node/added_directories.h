@@ -2,8 +2,8 @@
  *
  * Such a directory has the file LOG_AUTO_FORMAT_NAME, because it may be the mount point of a
  * missing disk. The file is removed once the metadata shows that no partition waits for a disk.
- * Otherwise the directory would pass for the mount point of every disk that is lost later. Thread:
- * the first shard's. */
+ * Otherwise the directory would pass for the mount point of every disk that is lost later. The same
+ * goes for LOG_NEW_DIRECTORY_NAME. Thread: the first shard's. */
 #pragma once
 
 #include <stdbool.h>

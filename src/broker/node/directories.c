@@ -560,6 +560,37 @@ static int directories_check_identity(struct node *node)
     return -EINVAL;
 }
 
+/* Has no node run on this directory with its present id? An early crash leaves only the lock. */
+static bool directories_is_new(struct node *node, const char *path)
+{
+    struct log_meta meta;
+    if (log_meta_read(node->io, path, &meta) != LOG_META_OK) return false;
+    return uuid_is_zero(meta.directory_id) ||
+           (!directories_was_used(node, path) && !directories_has(node, path, ".lock") &&
+            log_dir_has_partitions(node->io, path) == 0);
+}
+
+/* A log directory that is gone counts as replaced only if another one is new. Beside used ones, it
+ * stays new until no partition waits for a disk (added_directories.h). If that cannot be stored,
+ * such partitions are offline after the next start, which loses nothing. */
+static void directories_find_new(struct node *node)
+{
+    const struct node_options *options = &node->options;
+    bool is_new[LOG_DIRS_MAX] = {false};
+    bool all_new = true;
+    for (uint32_t i = 0; i < node_dir_count(options); i++) {
+        is_new[i] = directories_is_new(node, options->log_dirs[i]);
+        all_new &= is_new[i];
+    }
+    for (uint32_t i = 0; i < options->log_dir_count; i++) {
+        const char *path = options->log_dirs[i];
+        if (is_new[i] && !all_new)
+            (void)!disk_replace(node->io, path, LOG_NEW_DIRECTORY_NAME, VIEW_EMPTY);
+        node->process->has_new_directory |=
+            is_new[i] || directories_has(node, path, LOG_NEW_DIRECTORY_NAME);
+    }
+}
+
 int directories_open(struct node *node, uint32_t *were_empty)
 {
     const struct node_options *options = &node->options;
@@ -583,5 +614,6 @@ int directories_open(struct node *node, uint32_t *were_empty)
             *were_empty |= 1u << i;
         result = directories_format_at_start(node, i, !missing[metadata]);
     }
+    if (result == 0 && !options->controller_only) directories_find_new(node);
     return result;
 }

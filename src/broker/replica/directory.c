@@ -11,6 +11,12 @@ bool directory_is_supported(const struct node *node)
     return image_metadata_version(node->image) >= FEATURE_METADATA_DIRECTORIES;
 }
 
+bool directory_is_real(struct uuid id)
+{
+    return !image_uuid_reserved(id) && !uuid_equal(id, directory_choice_resigned) &&
+           step_aside_condition(id) == DISK_HEALTHY;
+}
+
 struct uuid directory_recorded(const struct node *node,
                                const struct image_topic *topic,
                                int32_t partition)

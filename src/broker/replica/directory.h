@@ -9,6 +9,9 @@ struct uuid directory_recorded(const struct node *node,
                                const struct image_topic *topic,
                                int32_t partition);
 
+/* False for the ids that stand for a state of the replica, such as UNASSIGNED. */
+bool directory_is_real(struct uuid id);
+
 /* Whether metadata.version is recent enough for the metadata to name directories. */
 bool directory_is_supported(const struct node *node);
 

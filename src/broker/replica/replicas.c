@@ -101,6 +101,7 @@ static void replica_attach(struct replica *replica, const struct image_topic *to
         .is_new = is_new,
         .sole = image_partition(topic, replica->partition)->counts[IMAGE_REPLICAS] == 1,
     };
+    want.not_replaced = directory_is_real(want.assigned) && !node->process->has_new_directory;
     replica->log_error = logs_replica(node->logs, &want, &replica->log);
     if (replica->log_error != LOG_OK) {
         replica->log = NULL;

@@ -298,6 +298,7 @@ static bool list_future(struct listing *listing, const struct dir_name *parsed, 
 static void note_name(struct log_directory *directory, const char *name)
 {
     directory->auto_formatted |= strcmp(name, LOG_AUTO_FORMAT_NAME) == 0;
+    directory->marked_new |= strcmp(name, LOG_NEW_DIRECTORY_NAME) == 0;
     if (set_aside_is_name(name) && logs_is_first_shard(directory->logs))
         log_set_aside_changed(directory);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "gen/problems.h"
+#include "log/format/meta_properties.h"
 #include "log/format/partition_metadata.h"
 #include "log/log_room.h"
 #include "log/partition/jobs.h"
@@ -197,7 +198,20 @@ static bool replica_report_unmounted(struct logs *logs, const struct logs_replic
     return false;
 }
 
-/* The disk may have been replaced, or may be an empty mount point, or missing from log.dirs. */
+static int replica_report_dropped(struct logs *logs, const struct logs_replica *in)
+{
+    char id[23];
+    log_uuid_print(in->assigned, id);
+    logs_say(logs,
+             "partition %.*s-%d is offline: its log directory (directory.id=%s) is missing from "
+             "log.dirs; put it back and restart, or give up the records with `dohle repair %.*s %d "
+             "--accept-loss`" SEE_PARTITION_OFFLINE,
+             (int)in->topic.size, (const char *)in->topic.data, in->partition, id,
+             (int)in->topic.size, (const char *)in->topic.data, in->partition);
+    return LOG_E_DAMAGED;
+}
+
+/* The disk may have been replaced, or may be an empty mount point. */
 static void replica_report_restarted(struct logs *logs, const struct logs_replica *in)
 {
     if (load_be64(in->assigned.bytes) == 0) return;
@@ -238,6 +252,7 @@ static int replica_new(struct logs *logs, const struct logs_replica *in, struct 
         error = replica_offline(logs);
         if (error != 0) return error;
         if (in->sole && replica_report_unmounted(logs, in)) return LOG_E_DAMAGED;
+        if (in->sole && in->not_replaced) return replica_report_dropped(logs, in);
     }
     if (directory != NULL) return replica_new_in(directory, in, out);
     /* Only an accepted loss makes a replica new that has a log directory in the metadata. */

@@ -47,6 +47,7 @@ struct log_directory {
     bool durable_watermarks;     /* Its high watermarks covered only durable records. */
     bool after_other_server;     /* Apache Kafka has stopped cleanly on it since Dohle last did. */
     bool auto_formatted;         /* It has the file LOG_AUTO_FORMAT_NAME. */
+    bool marked_new;             /* It has the file LOG_NEW_DIRECTORY_NAME. */
     bool metadata_unrecovered;   /* It holds a metadata log that nobody has asked to recover. */
     _Atomic bool entries_synced; /* A recovery has synced the entries that it had. */
     int64_t previous_epoch;      /* The broker epoch in the clean shutdown file, or -1. */
