@@ -301,7 +301,8 @@ static void item_add(struct round *round, struct replica *replica, uint32_t capa
         .disk_leader_epoch = history->disk_leader_epoch,
         .disk_in_sync =
             history->disk_in_sync && log_directory(replica->log) == node->options.metadata_dir,
-        .min_insync = replica_min_insync(replica),
+        .min_insync =
+            replica_history_may_have_committed_alone(replica) ? 1 : replica_min_insync(replica),
         .silent_wait_ms = broker_setting_number(node, "broker.session.timeout.ms"),
         .peers = peers,
     };

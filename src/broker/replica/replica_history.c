@@ -4,6 +4,8 @@
 #include "broker/broker.h"
 #include "broker/replica/replica.h"
 #include "broker/shard/shards.h"
+#include "core/config.h"
+#include "core/controller/cluster.h"
 
 struct entry {
     struct map_node node;
@@ -11,6 +13,7 @@ struct entry {
     struct replica_history history;
     bool out_of_sync;
     bool changed;                /* Since the metadata that was on the disk at startup. */
+    bool could_commit_alone;     /* As the leader, at some time since then. */
     int64_t lowest_retention_ms; /* While it is out of sync: since `retention_offset`, */
     int64_t retention_offset;    /* an offset of the metadata log. */
 };
@@ -63,6 +66,14 @@ const struct replica_history *replica_history_of(const struct replica *replica)
 {
     const struct entry *entry = find(replica->node, replica->key);
     return entry == NULL ? &unknown : &entry->history;
+}
+
+bool replica_history_may_have_committed_alone(const struct replica *replica)
+{
+    const struct node *node = replica->node;
+    const struct entry *entry = find(node, replica->key);
+    return entry == NULL || entry->could_commit_alone ||
+           node->image_snapshot_end > node->process->disk_metadata_end;
 }
 
 static int64_t retention_ms(const struct node *node, const struct image_topic *topic)
@@ -153,6 +164,22 @@ static void note_disk_state(const struct node *node,
          (before->leader != IMAGE_NO_LEADER && image_ids_have(image_list(before, IMAGE_ISR), id)));
 }
 
+/* A static value does not count, because the previous process may have had another one. */
+static void note_min_insync(const struct node *node,
+                            struct entry *entry,
+                            struct view topic,
+                            const struct image_partition *state)
+{
+    if (!node->replicas->histories.scanned || state == NULL ||
+        state->leader != node->options.node_id)
+        return;
+    struct cluster_config_context context = {.image = node->image,
+                                             .node_id = node->options.node_id};
+    struct cluster_config_value value = cluster_config_value(
+        &context, topic, config_find(CONFIG_TOPIC, VIEW("min.insync.replicas")));
+    entry->could_commit_alone |= cluster_config_number(&value) <= 1;
+}
+
 static void follow_partition(struct node *node, const struct image_change *change)
 {
     struct replica_key key = {change->topic->id, change->partition};
@@ -167,6 +194,7 @@ static void follow_partition(struct node *node, const struct image_change *chang
     const struct image_partition *now = (const struct image_partition *)change->now;
     const struct image_partition *before = (const struct image_partition *)change->before;
     note_disk_state(node, entry, before);
+    note_min_insync(node, entry, change->topic->name, now);
     isr_history_follow(&entry->history.isr, id, self == NULL ? -1 : self->epoch, before, now);
     if (before != NULL && isr_history_is_candidate(before, id))
         entry->history.in_sync_epoch = before->leader_epoch;
@@ -175,11 +203,13 @@ static void follow_partition(struct node *node, const struct image_change *chang
     if (entry->out_of_sync) restart_retention(node, entry, change->topic);
 }
 
-static void note_retention(const struct node *node, struct entry *entry)
+static void note_configs(const struct node *node, struct entry *entry)
 {
-    if (entry == NULL || !entry->out_of_sync) return;
+    if (entry == NULL) return;
     const struct image_topic *topic = image_topic_by_id(node->image, entry->key.topic_id);
-    if (topic != NULL)
+    if (topic == NULL) return;
+    note_min_insync(node, entry, topic->name, image_partition(topic, entry->key.partition));
+    if (entry->out_of_sync)
         entry->lowest_retention_ms = MIN(entry->lowest_retention_ms, retention_ms(node, topic));
 }
 
@@ -189,11 +219,11 @@ static void follow_configs(struct node *node, const struct image_configs *config
     if (map->count == 0) return;
     if (configs->type == IMAGE_RESOURCE_BROKER) {
         for (struct map_node *at = NULL; (at = map_next(map, at)) != NULL;)
-            note_retention(node, container_of(at, struct entry, node));
+            note_configs(node, container_of(at, struct entry, node));
     } else if (configs->type == IMAGE_RESOURCE_TOPIC) {
         const struct image_topic *topic = image_topic(node->image, configs->resource);
         for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++)
-            note_retention(node, find(node, (struct replica_key){topic->id, i}));
+            note_configs(node, find(node, (struct replica_key){topic->id, i}));
     }
 }
 

@@ -35,6 +35,10 @@ void replica_history_follow(struct node *node, const struct image_change *change
 /* Never NULL. Valid until the image changes. */
 const struct replica_history *replica_history_of(const struct replica *replica);
 
+/* Whether it may have led with min.insync.replicas=1 since the metadata that was on the disk at
+ * startup. True also if the metadata log does not show that. */
+bool replica_history_may_have_committed_alone(const struct replica *replica);
+
 /* The lowest delete.retention.ms since the replica left the ISR and ELR. INT64_MAX if it has not
  * left; 0 if a metadata snapshot hides a part of that time. */
 int64_t replica_history_lowest_retention_ms(const struct replica *replica);

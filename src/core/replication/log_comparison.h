@@ -63,7 +63,7 @@ struct log_comparison {
     /* The latest leader epoch in the metadata on its disk at startup; INT32_MAX: unknown. */
     int32_t disk_leader_epoch;
     bool disk_in_sync;  /* Its log is known to have been in sync in that epoch. */
-    int32_t min_insync; /* min.insync.replicas */
+    int32_t min_insync; /* min.insync.replicas; 1 if it may have led with that value since. */
     int64_t waited_ms;
     int64_t silent_wait_ms; /* How long a silent peer is awaited once a witness has answered. */
     const struct log_peer *peers;

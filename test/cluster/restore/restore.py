@@ -272,6 +272,17 @@ def diverged_logs_stay_offline_if_one_replica_can_commit(cluster):
     assert_has_acknowledged_records(partition)
 
 
+def raising_min_insync_replicas_does_not_decide_between_diverged_logs(cluster):
+    partition = restore_a_diverged_tail(cluster, "raised", min_insync=1)
+    configure(cluster[OBSERVER], TOPIC, "raised", {"min.insync.replicas": "2"})
+    cluster[1].start()
+    cluster[2].start()
+    assert_waits(partition, 1, "stays offline: its logs on this broker and on broker 2 differ from offset 1")
+    assert elect(partition, "--broker", "1").returncode == 0
+    cluster.wait_in_sync()
+    wait_for("the last leader's records", lambda: cluster.kcat("-Ceqt", partition.name) == b"record\n" + b"truncated\n" * 4)
+
+
 def operator_elects_the_last_leader_of_diverged_logs(cluster):
     partition = restore_a_diverged_tail(cluster, "named", min_insync=1)
     cluster[1].start()
