@@ -85,6 +85,9 @@ static struct scene *scene_new(void)
 
 static void scene_free(struct scene *scene)
 {
+    struct history closing = {0}; /* The shutdown closes the callers' connections. */
+    for (uint32_t i = 0; i < NODES; i++)
+        if (scene->callers[i] != NULL) scene->callers[i]->client.history = &closing;
     for (uint32_t i = 0; i < NODES; i++)
         if (scene->nodes[i].node != NULL) node_shutdown(scene->nodes[i].node);
     for (uint32_t i = 0; i < NODES; i++)

@@ -202,8 +202,7 @@ static int directories_read(struct node *node, const char *path, bool optional, 
     return *missing ? directories_stranger(node, path) : 0;
 }
 
-/* Is this a controller whose empty metadata log would be filled by other controllers? */
-static bool directories_joins_quorum(const struct node_options *options)
+bool directories_joins_quorum(const struct node_options *options)
 {
     if (options->broker_only) return false;
     if (options->quorum != NODE_QUORUM_STATIC) return options->quorum == NODE_QUORUM_JOIN;

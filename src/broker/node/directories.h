@@ -42,6 +42,9 @@ enum directories_metadata {
     DIRECTORIES_METADATA_LOST,      /* It is missing, and this is the only voter. */
 };
 
+/* Is this a controller whose empty metadata log would be filled by other controllers? */
+bool directories_joins_quorum(const struct node_options *options);
+
 /* For a stopped node whose metadata directory is formatted. Reads no record. Blocks. */
 enum directories_metadata directories_examine_metadata(const struct node_options *options);
 

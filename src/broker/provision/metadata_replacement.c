@@ -4,12 +4,15 @@
 #include <errno.h>
 #include <string.h>
 
+#include "broker/node/directories.h"
 #include "broker/provision/voter_log.h"
+#include "broker/raft/metadata_log.h"
 #include "broker/raft/metadata_loss.h"
 #include "core/raft/quorum.h"
 #include "log/format/meta_properties.h"
 
-#define LOG_NAME QUORUM_TOPIC "-0"
+#define LOG_NAME           QUORUM_TOPIC "-0"
+#define QUORUM_STATE_BYTES 4096U
 
 static const char *target_of(const struct metadata_replacement *replacement)
 {
@@ -85,4 +88,39 @@ enum metadata_replacement_result metadata_replacement_copy(struct metadata_repla
     result = error < 0 ? result_of(replacement, error) : copy_log(replacement, source);
     if (lock != NULL) io_disk_close(io, lock);
     return result;
+}
+
+static bool is_sole_voter(const struct node_options *options, const struct voter_log *log)
+{
+    if (options->broker_only || metadata_loss_was_refused(options->io, log->dir.text)) return false;
+    /* With --data alone, only quorum-state shows the other voters of a static quorum. */
+    char state[QUORUM_STATE_BYTES] = "";
+    if (metadata_quorum_read(options->io, log->dir.text, state, sizeof(state)) == 0 &&
+        quorum_stored_has_other_voter(view_of_string(state), options->node_id))
+        return false;
+    if (log->voters != NULL)
+        return log->voters->count == 1 && log->voters->voters[0].id == options->node_id;
+    return !directories_joins_quorum(options);
+}
+
+bool metadata_replacement_find_lost_end(const struct node_options *options,
+                                        struct metadata_lost_end *out)
+{
+    struct io *io = options->io;
+    struct voter_log log = {.io = io,
+                            .mem = io_mem(io),
+                            .dir = disk_join(options->log_dirs[options->metadata_dir], LOG_NAME)};
+    int64_t synced_end = metadata_loss_read_synced_end(io, log.dir.text);
+    bool lost = synced_end > 0 && voter_log_read(&log) == 0 && log.last_segment[0] != '\0' &&
+                log.end < synced_end && is_sole_voter(options, &log);
+    *out = (struct metadata_lost_end){log.end, synced_end, log.torn_bytes > 0};
+    voter_log_free(&log);
+    return lost;
+}
+
+int metadata_replacement_accept_lost_end(const struct node_options *options)
+{
+    struct disk_path dir = disk_join(options->log_dirs[options->metadata_dir], LOG_NAME);
+    int error = metadata_loss_forget(options->io, dir.text);
+    return error != 0 ? error : io_disk_sync_dir(options->io, dir.text);
 }

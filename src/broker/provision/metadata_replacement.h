@@ -33,3 +33,16 @@ MUST_USE enum metadata_replacement_result metadata_replacement_set_aside(
 MUST_USE enum metadata_replacement_result metadata_replacement_copy(
     struct metadata_replacement *replacement,
     const char *source);
+
+/* The offsets that the metadata log of a sole voter has lost at its end. */
+struct metadata_lost_end {
+    int64_t first, end;
+    bool corrupt; /* Invalid bytes follow the last valid batch. */
+};
+
+/* False if nothing is lost, the log is unreadable, or the node is not the only voter. */
+bool metadata_replacement_find_lost_end(const struct node_options *options,
+                                        struct metadata_lost_end *out);
+
+/* Lets the node start without those offsets. 0 or -errno. */
+MUST_USE int metadata_replacement_accept_lost_end(const struct node_options *options);

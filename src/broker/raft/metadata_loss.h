@@ -9,6 +9,8 @@
  * |                  | A big-endian int64, and then its complement. The file is not synced.       |
  * | dohle-incomplete | Empty. The last start refused the log, and other nodes have the metadata.  |
  *
+ * A sole voter has no other copy to fetch, so it writes only dohle-synced.
+ *
  * `dir` is always the path of __cluster_metadata-0. All calls block. */
 #pragma once
 

@@ -198,6 +198,12 @@ static int64_t write_run(struct io *io, void *argument)
     return metadata_loss_write_synced_end(io, raft->dir, raft->history.synced_end);
 }
 
+static int64_t synced_end_run(struct io *io, void *argument)
+{
+    const struct raft *raft = argument;
+    return metadata_loss_write_synced_end(io, raft->dir, raft->history.synced_end);
+}
+
 /* After a failure, the next committed batch tries again; the log itself reports a bad disk. */
 static void write_done(struct io_op *op)
 {
@@ -241,6 +247,19 @@ static void store_broker_epoch(struct raft *raft, int64_t now_ms)
     log_job(raft->log, &history->op, broker_epoch_run, raft);
 }
 
+/* A sole voter's whole log is committed, so it needs no dohle-committed. It writes after each sync,
+ * because no other voter makes up for a loss that it overlooks. */
+static void store_sole_voter_end(struct raft *raft)
+{
+    struct raft_history *history = &raft->history;
+    int64_t synced_end = MIN(history->committed.end, log_end_durable(raft->log));
+    if (history->writing || synced_end <= history->synced_end) return;
+    history->synced_end = synced_end;
+    history->writing = true;
+    history->op.done = write_done;
+    log_job(raft->log, &history->op, synced_end_run, raft);
+}
+
 static void report_refusal(struct raft *raft, int64_t now_ms)
 {
     struct quorum_refusal refusal = quorum_refusal(raft->quorum);
@@ -268,9 +287,13 @@ int64_t raft_history_turn(struct raft *raft)
     report_refusal(raft, now_ms);
     report_other_quorum(raft, now_ms);
     store_broker_epoch(raft, now_ms);
-    /* A bypass publishes batches that the log lacks. A sole voter's whole log is committed. */
+    if (quorum_sole_voter(raft->quorum)) {
+        store_sole_voter_end(raft);
+        return INT64_MAX;
+    }
+    /* A bypass publishes batches that the log lacks. */
     if (history->writing || history->committed.end == 0 || history->committed.from_snapshot ||
-        history->committed.end > raft->committed || quorum_sole_voter(raft->quorum))
+        history->committed.end > raft->committed)
         return INT64_MAX;
     int64_t synced_end =
         raft->listener == NULL ? 0 : MIN(history->committed.end, log_end_durable(raft->log));

@@ -20,6 +20,9 @@
 #define SHORTENED                                                                                  \
     "it has lost committed records at its end, and voting without them can lose metadata; restore the missing .log files"
 
+#define ONLY_COPY_SHORTENED                                                                        \
+    "it has lost committed records at its end, and this node is the only voter; restore the .log files, or take another broker's copy. To start without the latest changes of topics, configs, ACLs and users, run `dohle repair --node-config FILE --accept-loss`" SEE_METADATA_LOG_LOST
+
 #define CORRUPT_LOG                                                                                \
     "a segment or snapshot is corrupt or missing; see `dohle log check`. Restore the file"
 
@@ -128,8 +131,8 @@ static int open_quorum(struct raft *raft)
     struct raft_event event;
     int result = metadata_quorum_read(node->io, raft->dir, text, sizeof(text));
     if (result != 0 && result != -ENOENT) return result;
-    if (result == -ENOENT && raft->listener != NULL &&
-        metadata_loss_read_synced_end(node->io, raft->dir) > 0)
+    if (result == -ENOENT && raft->listener != NULL && !options.standalone &&
+        options.voter_count != 1 && metadata_loss_read_synced_end(node->io, raft->dir) > 0)
         say(node->say, SAY_WARN, SAY_IN_CONTROLLER,
             "\"%s/quorum-state\" is missing, so this node has forgotten its last vote; that is safe if the other voters have a leader",
             raft->dir);
@@ -353,23 +356,26 @@ static const char *admit_controller(struct raft *raft)
     return NULL;
 }
 
-/* Why this controller has too little of its former state to vote, or NULL. */
-static const char *find_loss(struct raft *raft)
+/* Stops a controller that has too little of its former state to vote. Returns whether it did. */
+static bool refuse_loss(struct raft *raft)
 {
-    if (quorum_sole_voter(raft->quorum)) return NULL;
-    if (raft->stored_invalid) return CORRUPT_VOTE FETCH_AGAIN;
+    bool sole = quorum_sole_voter(raft->quorum);
     raft->history.synced_end = metadata_loss_read_synced_end(raft->node->io, raft->dir);
-    return raft->history.synced_end > raft->scan_offset ? SHORTENED FETCH_AGAIN : NULL;
+    if (raft->stored_invalid && !sole)
+        refuse_log(raft, CORRUPT_VOTE FETCH_AGAIN);
+    else if (raft->history.synced_end <= raft->scan_offset)
+        return false;
+    else if (sole && !raft->stored_with_others) /* The lost records may have added voters. */
+        raft_fail(raft, ONLY_COPY_SHORTENED);
+    else
+        refuse_log(raft, SHORTENED FETCH_AGAIN);
+    return true;
 }
 
 static void finish_scan(struct raft *raft)
 {
     const char *reason = raft->listener != NULL ? admit_controller(raft) : NULL;
-    const char *loss = reason == NULL && raft->listener != NULL ? find_loss(raft) : NULL;
-    if (loss != NULL) {
-        refuse_log(raft, loss);
-        return;
-    }
+    if (reason == NULL && raft->listener != NULL && refuse_loss(raft)) return;
     int result = reason == NULL ? raft_history_take_broker_epoch(raft) : 0;
     if (reason == NULL && result == 0 && metadata_loss_was_refused(raft->node->io, raft->dir))
         result = metadata_loss_set_refused(raft->node->io, raft->dir, false);

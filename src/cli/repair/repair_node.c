@@ -193,6 +193,44 @@ static void visit_identity(struct node_run *node)
 
 /* ---- the metadata log ------------------------------------------------------------------------ */
 
+static void list_broker_copy(struct repair_run *run)
+{
+    findings_choice(
+        run, NULL,
+        "If the cluster has another broker, stop that broker, and run this command with --copy-metadata-from and that broker's log directory.");
+}
+
+/* The trial start reports a corrupt log. */
+static void list_lost_end(struct node_run *node, const char *path)
+{
+    struct repair_run *run = node->run;
+    struct metadata_lost_end lost;
+    if (!metadata_replacement_find_lost_end(&node->options, &lost) || lost.corrupt) return;
+    findings_name(run, PROBLEM_METADATA_LOG_LOST);
+    findings_problem(
+        run,
+        "The metadata log in %s has lost the offsets %lld to %lld, so the node does not start.",
+        path, (long long)lost.first, (long long)lost.end - 1);
+    findings_choice(run, NULL, "If its files were moved, put them back. That loses nothing.");
+    list_broker_copy(run);
+    findings_choice(
+        run, "repair --accept-loss",
+        "Otherwise give up the latest changes of topics, configs, ACLs and users. The next start sets the partitions of lost topics aside, and applies the older configs, including a shorter retention:");
+}
+
+static void accept_lost_end(struct node_run *node)
+{
+    const char *path = node->options.log_dirs[node->options.metadata_dir];
+    struct metadata_lost_end lost;
+    if (!metadata_replacement_find_lost_end(&node->options, &lost)) return;
+    int error = metadata_replacement_accept_lost_end(&node->options);
+    if (error < 0)
+        fail(node, "change the metadata log in", path, error);
+    else
+        findings_done(node->run, "gave up the offsets %lld to %lld of the metadata log",
+                      (long long)lost.first, (long long)lost.end - 1);
+}
+
 static void list_metadata(struct node_run *node)
 {
     struct repair_run *run = node->run;
@@ -200,7 +238,10 @@ static void list_metadata(struct node_run *node)
     struct log_meta meta;
     if (log_meta_read(node->io, path, &meta) != LOG_META_OK) return;
     enum directories_metadata state = directories_examine_metadata(&node->options);
-    if (state == DIRECTORIES_METADATA_PRESENT) return;
+    if (state == DIRECTORIES_METADATA_PRESENT) {
+        list_lost_end(node, path);
+        return;
+    }
     findings_name(run, state == DIRECTORIES_METADATA_ELSEWHERE ? PROBLEM_METADATA_LOG_DAMAGED
                                                                : PROBLEM_METADATA_LOG_LOST);
     findings_problem(
@@ -213,9 +254,7 @@ static void list_metadata(struct node_run *node)
     }
     findings_choice(run, NULL, "If its files were moved, put them back. That loses nothing.");
     if (state == DIRECTORIES_METADATA_ELSEWHERE) return;
-    findings_choice(
-        run, NULL,
-        "If the cluster has another broker, stop that broker, and run this command with --copy-metadata-from and that broker's log directory.");
+    list_broker_copy(run);
     findings_choice(
         run, "repair --set-metadata-aside",
         "Otherwise begin again without any topic, config, ACL or user. The next start sets all partition directories aside, where `dohle log dump` reads their records:");
@@ -476,6 +515,7 @@ static int visit_node(struct node_run *node)
                 run, &(struct repair_directories){node->io, node->directories, node->count});
         for (uint32_t i = 0; i < node->count; i++)
             visit_directory(node, i);
+        if (run->choice == CHOICE_ACCEPT_LOSS) accept_lost_end(node);
         code = findings_end(run);
         if (run->choice != CHOICE_LIST && (code != CLI_OK || run->done_count > 0))
             repair_audit(run,
