@@ -37,6 +37,7 @@ struct caller {
     struct formation_link stream;
     enum caller_state state;
     int32_t prober_id;
+    int32_t member_id; /* From its ApiVersions request; negative: it has claimed no metadata. */
     uint32_t request_count;
     bool awaited; /* It connected while the listener was waiting. */
 };
@@ -106,7 +107,10 @@ static bool answer_handshake(const struct exchange *exchange, struct view mechan
     if (exchange->listener->endpoint->protocol == LISTENER_PLAINTEXT) return false;
     if (exchange->header.request_api_version == 0 ||
         (!view_is(mechanism, "PLAIN") && !view_is(mechanism, "OAUTHBEARER"))) {
-        note_unreadable(exchange->listener);
+        if (exchange->caller->member_id >= 0)
+            note_member(exchange->listener, exchange->caller->member_id);
+        else
+            note_unreadable(exchange->listener);
         return false;
     }
     respond(exchange, &(struct sasl_handshake_response){.mechanisms.items = &mechanism,
@@ -126,6 +130,7 @@ static void read_fetch(struct formation_listener *listener, const struct fetch_r
 static bool read_request(struct exchange *exchange, struct view frame, struct arena *arena)
 {
     struct reader in = reader_of(frame);
+    struct api_versions_request versions;
     struct fetch_request fetch;
     struct broker_heartbeat_request heartbeat;
     struct sasl_handshake_request handshake;
@@ -138,6 +143,8 @@ static bool read_request(struct exchange *exchange, struct view frame, struct ar
                      arena, &exchange->header))
         return false;
     if (api->request == &wire_api_versions_request) {
+        if (wire_decode(&in, form, arena, &versions))
+            exchange->caller->member_id = formation_member_read(versions.tags);
         answer_versions(exchange);
         return true;
     }
@@ -253,7 +260,8 @@ static void accepted(void *context, struct io_stream *stream, const struct io_ad
         wait_again(listener);
         return;
     }
-    *caller = (struct caller){.awaited = listener->state == FORMATION_LISTENER_WAITING};
+    *caller =
+        (struct caller){.member_id = -1, .awaited = listener->state == FORMATION_LISTENER_WAITING};
     list_init(&caller->link);
     list_append(&listener->connections, &caller->link);
     listener->connection_count++;

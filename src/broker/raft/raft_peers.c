@@ -3,6 +3,7 @@
 
 #include "broker/outbound.h"
 #include "broker/raft/raft_inside.h"
+#include "core/raft/formation.h"
 #include "gen/problems.h"
 #include "net/client/client.h"
 
@@ -21,6 +22,7 @@ struct raft_peer {
     int64_t done_ms;    /* Of the last call; -1: none has ended. */
     int64_t behind_ms;  /* Since when it has responded with a lower epoch; 0: it has not. */
     char error[200];    /* Why it failed, or empty. */
+    uint8_t member_tags[FORMATION_MEMBER_TAGS_BYTES];
 };
 
 static void add_bytes(struct raft_traffic *traffic, const struct raft_peer *peer)
@@ -173,6 +175,9 @@ static bool send_request(struct raft *raft,
     if (peer == NULL) return false;
     list_remove(&peer->link);
     list_append(&raft->peers, &peer->link);
+    if (event.log->end > 0)
+        net_client_set_api_versions_tags(
+            peer->client, formation_member_write(raft->node->options.node_id, peer->member_tags));
     arena_reset(&peer->arena);
     event.arena = &peer->arena;
     peer->call.api_key = request->message->api_key;

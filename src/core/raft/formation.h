@@ -6,7 +6,7 @@
  * have agreed. No cluster is therefore formed that a restarted voter could not join. */
 #pragma once
 
-#include "base/base.h"
+#include "base/view.h"
 
 enum formation_voter {
     FORMATION_SILENT,  /* It does not answer, which proves nothing. */
@@ -48,3 +48,14 @@ enum formation_decision {
 };
 
 enum formation_decision formation_decide(const struct formation_facts *facts);
+
+/* An empty voter cannot complete a SCRAM or Kerberos login, so it never sees such a node's Fetch.
+ * A node that has a metadata log therefore says so before the login, in tagged field 10009 of its
+ * ApiVersions request. The value is its node id as an int32. */
+#define FORMATION_MEMBER_TAGS_BYTES 7U
+
+/* Returns a view of `out`. */
+struct view formation_member_write(int32_t node_id, uint8_t out[FORMATION_MEMBER_TAGS_BYTES]);
+
+/* The node id; negative if the field is missing or invalid. */
+int32_t formation_member_read(struct view tags);

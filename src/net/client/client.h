@@ -115,6 +115,10 @@ void net_call_cancel(struct net_call *call);
  * new endpoint. A backoff in progress is shortened to `backoff_ms`. */
 void net_client_retarget(struct net_client *client, const struct net_endpoint *endpoint);
 
+/* Tagged fields for the ApiVersions request of each later connection. They are borrowed until the
+ * client is closed. */
+void net_client_set_api_versions_tags(struct net_client *client, struct view tags);
+
 /* Closes the connection as a failure with this reason (copied): all calls fail, and the next one
  * waits for the backoff and resolves the host again. */
 void net_client_disconnect(struct net_client *client, const char *reason);

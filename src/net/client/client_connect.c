@@ -126,6 +126,11 @@ int16_t net_client_version(const struct net_client *client,
     return version;
 }
 
+void net_client_set_api_versions_tags(struct net_client *client, struct view tags)
+{
+    client->api_versions_tags = tags;
+}
+
 static const void *build_api_versions(struct net_call *call, int16_t version, struct arena *scratch)
 {
     struct api_versions_request *request = arena_get(scratch, sizeof(*request));
@@ -133,6 +138,7 @@ static const void *build_api_versions(struct net_call *call, int16_t version, st
     wire_defaults(&wire_api_versions_request, request);
     request->client_software_name = VIEW("dohle");
     request->client_software_version = VIEW("1");
+    request->tags = container_of(call, struct net_client, api_versions)->api_versions_tags;
     return request;
 }
 

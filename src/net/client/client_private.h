@@ -42,6 +42,7 @@ struct net_client {
     int64_t deadline_ms;    /* No call's deadline is earlier. */
     struct net_call *first; /* ApiVersions or SASL; on none of the lists. */
     struct net_call api_versions;
+    struct view api_versions_tags;
 
     enum client_state state;
     int64_t setup_start_ms;
