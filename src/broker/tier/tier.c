@@ -119,11 +119,24 @@ static bool config_differs(const struct image_change *change, struct view name)
                        now == NULL ? VIEW_NULL : image_config(now, name));
 }
 
+/* The leaders stamp the new value at once, while they still know that it was set on purpose. */
+static void note_defaults_change(struct tier *tier, const struct image_change *event)
+{
+    if (!config_differs(event, VIEW("log.retention.ms")) &&
+        !config_differs(event, VIEW("log.retention.bytes")))
+        return;
+    tier->defaults_offset = MAX(tier->defaults_offset, event->offset);
+    map_foreach (node, &tier->partitions)
+        tier_partition_wake(container_of(node, struct tier_partition, by_key));
+}
+
 static void note_retention_change(struct tier *tier, const struct image_change *event)
 {
     const struct image_configs *configs =
         (const struct image_configs *)(event->now != NULL ? event->now : event->before);
     int64_t offset = event->offset;
+    if (configs->type == IMAGE_RESOURCE_BROKER && configs->resource.size == 0)
+        note_defaults_change(tier, event);
     if (configs->type != IMAGE_RESOURCE_TOPIC || offset < 0 ||
         (!config_differs(event, VIEW("retention.ms")) &&
          !config_differs(event, VIEW("retention.bytes")) &&
@@ -148,8 +161,7 @@ static void note_retention_change(struct tier *tier, const struct image_change *
 int64_t tier_retention_offset(const struct tier *tier, struct uuid topic_id)
 {
     const struct retention_change *change = retention_change_of(tier, topic_id);
-    int64_t floor = MAX(tier->retention_floor, tier->node->image_snapshot_end - 1);
-    return change == NULL ? floor : MAX(floor, change->offset);
+    return change == NULL ? tier->retention_floor : MAX(tier->retention_floor, change->offset);
 }
 
 /* A snapshot that lacks the topic proves no deletion: it may be of a restored controller. */

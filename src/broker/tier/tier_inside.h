@@ -49,6 +49,7 @@ struct tier {
     uint32_t deleted_count;
     struct map retention_changes; /* By topic id; see tier_retention_offset(). */
     int64_t retention_floor;      /* The last change that did not fit in there. */
+    int64_t defaults_offset;      /* Of the last record that changed the cluster-wide retention. */
     struct tier_contact contact;  /* The first shard's serves all, under process.quota_lock. */
     uint32_t marking_rounds;      /* For which the creation of the metadata topic has waited. */
     bool started, stopped;
@@ -138,8 +139,8 @@ struct tier_partition *tier_partition_find(const struct tier *tier, struct uuid 
 /* Whether the topic is tiered, or its remote segments are to be deleted because it no longer is. */
 bool tier_topic_tracked(const struct node *node, struct view topic);
 
-/* The last offset of __cluster_metadata at which a topic's own retention or tiering may have
- * changed. */
+/* The last offset of __cluster_metadata at which a record has changed a topic's own retention or
+ * tiering. A snapshot proves no change: it may be of a restored controller. */
 int64_t tier_retention_offset(const struct tier *tier, struct uuid topic_id);
 
 /* Whether this shard has lately applied the record that deletes the topic. */

@@ -18,12 +18,10 @@
 
 /* ---- the fence ------------------------------------------------------------------------------- */
 
-static int64_t own_limit(const struct tier_partition *p, struct view name)
+static int64_t limit_in(const struct image_configs *configs, struct view name)
 {
-    const struct image_configs *own =
-        image_configs(p->tier->node->image, IMAGE_RESOURCE_TOPIC, p->name.topic);
     int64_t limit = 0;
-    if (own == NULL || !config_parse_int64(image_config(own, name), &limit))
+    if (configs == NULL || !config_parse_int64(image_config(configs, name), &limit))
         return REMOTE_RETENTION_UNSET;
     return MAX(limit, -1);
 }
@@ -43,25 +41,60 @@ static bool deletion_is_asked(const struct tier_partition *p)
 static struct remote_limits own_retention(const struct tier_partition *p)
 {
     if (deletion_is_asked(p)) return (struct remote_limits){0, 0};
-    return (struct remote_limits){own_limit(p, VIEW("retention.ms")),
-                                  own_limit(p, VIEW("retention.bytes"))};
+    const struct image_configs *own =
+        image_configs(p->tier->node->image, IMAGE_RESOURCE_TOPIC, p->name.topic);
+    return (struct remote_limits){limit_in(own, VIEW("retention.ms")),
+                                  limit_in(own, VIEW("retention.bytes"))};
+}
+
+/* The cluster-wide dynamic defaults, with `overridden` in place of those that the topic overrides.
+ */
+static struct remote_limits default_retention(const struct tier_partition *p, int64_t overridden)
+{
+    const struct image_configs *defaults =
+        image_configs(p->tier->node->image, IMAGE_RESOURCE_BROKER, VIEW_EMPTY);
+    struct remote_limits own = own_retention(p);
+    return (struct remote_limits){
+        own.ms == REMOTE_RETENTION_UNSET ? limit_in(defaults, VIEW("log.retention.ms"))
+                                         : overridden,
+        own.bytes == REMOTE_RETENTION_UNSET ? limit_in(defaults, VIEW("log.retention.bytes"))
+                                            : overridden};
+}
+
+/* Without a finished segment, no leader stamps a change, so a snapshot must count as one. */
+static int64_t changed_offset(const struct tier_partition *p, int64_t record_offset)
+{
+    if (p->index.finished_segments > 0) return record_offset;
+    return MAX(record_offset, p->tier->node->image_snapshot_end - 1);
+}
+
+static bool own_retention_is_lost(const struct tier_partition *p)
+{
+    /* A deletion that is asked for while the segments are kept is a new decision. */
+    return (deletion_is_asked(p) ? !p->undecided : p->mode != REMOTE_MODE_OFF) &&
+           remote_fence_retention_lost(
+               &p->fence, own_retention(p),
+               changed_offset(p, tier_retention_offset(p->tier, p->key.topic_id)));
 }
 
 static bool retention_is_lost(const struct tier_partition *p)
 {
-    /* A deletion that is asked for while the segments are kept is a new decision. */
-    return (deletion_is_asked(p) ? !p->undecided : p->mode != REMOTE_MODE_OFF) &&
-           remote_fence_retention_lost(&p->fence, own_retention(p),
-                                       tier_retention_offset(p->tier, p->key.topic_id));
+    return own_retention_is_lost(p) ||
+           (p->mode != REMOTE_MODE_OFF &&
+            remote_fence_defaults_lost(&p->fence, default_retention(p, -1),
+                                       changed_offset(p, p->tier->defaults_offset)));
 }
 
 struct remote_stamp tier_removal_stamp(const struct tier_partition *p, int32_t leader_epoch)
 {
     struct remote_stamp stamp = {REMOTE_STAMP_PRESENT, leader_epoch, p->tier->node->image_offset,
-                                 own_retention(p)};
+                                 own_retention(p), default_retention(p, 0)};
+    if (stamp.defaults.ms == REMOTE_RETENTION_UNSET) stamp.defaults.ms = 0;
+    if (stamp.defaults.bytes == REMOTE_RETENTION_UNSET) stamp.defaults.bytes = 0;
     if (retention_is_lost(p)) {
         stamp.flags |= REMOTE_STAMP_RETENTION_LOST;
         stamp.retention = p->fence.latest.retention;
+        stamp.defaults = p->fence.latest.defaults;
     }
     if (tier_identity_marked(p->tier)) stamp.flags |= REMOTE_STAMP_STORE_MARKED;
     if (p->deleted_ms != 0) stamp.flags |= REMOTE_STAMP_TOPIC_DELETED;
@@ -154,7 +187,15 @@ static void keep_for_lost_retention(struct tier_partition *p)
 {
     char reason[TIER_FAILURE_BYTES];
     const struct remote_limits *before = &p->fence.latest.retention;
-    if (deletion_is_asked(p))
+    const struct remote_limits *defaults = &p->fence.latest.defaults;
+    if (!own_retention_is_lost(p))
+        (void)snprintf(reason, sizeof(reason),
+                       "the cluster's metadata has lost the cluster-wide log.retention.ms=%lld and "
+                       "log.retention.bytes=%lld (-2: not used); set them again, or accept the "
+                       "present ones with \"dohle tier confirm %s\"",
+                       (long long)(defaults->ms ?: REMOTE_RETENTION_UNSET),
+                       (long long)(defaults->bytes ?: REMOTE_RETENTION_UNSET), p->topic);
+    else if (deletion_is_asked(p))
         (void)snprintf(reason, sizeof(reason),
                        "the cluster's metadata has lost the topic's remote.storage.enable=true; "
                        "set it again, or delete them with \"dohle tier confirm %s\"",

@@ -37,16 +37,30 @@ static bool may_be_shorter(int64_t limit, int64_t before)
            (limit < 0 || before < 0 || limit < before);
 }
 
+static bool limits_are_lost(const struct remote_stamp *stamp,
+                            struct remote_limits before,
+                            struct remote_limits now,
+                            int64_t changed_offset)
+{
+    if (stamp->flags == 0 ||
+        !(may_be_shorter(now.ms, before.ms) || may_be_shorter(now.bytes, before.bytes)))
+        return false;
+    return (stamp->flags & REMOTE_STAMP_RETENTION_LOST) != 0 ||
+           changed_offset < stamp->metadata_offset;
+}
+
 bool remote_fence_retention_lost(const struct remote_fence *fence,
                                  struct remote_limits retention,
                                  int64_t changed_offset)
 {
-    const struct remote_stamp *stamp = &fence->latest;
-    if (stamp->flags == 0 || !(may_be_shorter(retention.ms, stamp->retention.ms) ||
-                               may_be_shorter(retention.bytes, stamp->retention.bytes)))
-        return false;
-    return (stamp->flags & REMOTE_STAMP_RETENTION_LOST) != 0 ||
-           changed_offset < stamp->metadata_offset;
+    return limits_are_lost(&fence->latest, fence->latest.retention, retention, changed_offset);
+}
+
+bool remote_fence_defaults_lost(const struct remote_fence *fence,
+                                struct remote_limits defaults,
+                                int64_t changed_offset)
+{
+    return limits_are_lost(&fence->latest, fence->latest.defaults, defaults, changed_offset);
 }
 
 bool remote_fence_outdated(const struct remote_fence *fence, const struct remote_stamp *stamp)
@@ -56,5 +70,7 @@ bool remote_fence_outdated(const struct remote_fence *fence, const struct remote
         return stamp->leader_epoch > remote_fence_epoch(fence);
     return stamp->retention.ms != latest->retention.ms ||
            stamp->retention.bytes != latest->retention.bytes ||
+           stamp->defaults.ms != latest->defaults.ms ||
+           stamp->defaults.bytes != latest->defaults.bytes ||
            ((stamp->flags ^ latest->flags) & REMOTE_STAMP_RETENTION_LOST) != 0;
 }

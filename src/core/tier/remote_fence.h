@@ -29,6 +29,9 @@ struct remote_stamp {
     /* The topic's own configs at that offset. Both are 0 while tiering is off and
      * remote.log.delete.on.disable is true. */
     struct remote_limits retention;
+    /* The cluster-wide dynamic defaults, where the topic uses them. 0: it does not, or there is
+     * none. */
+    struct remote_limits defaults;
 };
 
 /* The stamps of one partition so far. All zero: none. */
@@ -50,10 +53,16 @@ void remote_fence_apply(struct remote_fence *fence, const struct remote_stamp *s
 
 /* Whether `retention`, the topic's own configs now, may be shorter than the stamped one without
  * anyone having changed it. `changed_offset` is the last offset of __cluster_metadata at which the
- * topic's own retention may have changed. */
+ * topic's own retention is known to have changed. */
 bool remote_fence_retention_lost(const struct remote_fence *fence,
                                  struct remote_limits retention,
                                  int64_t changed_offset);
+
+/* The same for the cluster-wide defaults. In `defaults`, a missing one is REMOTE_RETENTION_UNSET,
+ * and one that the topic overrides is -1. */
+bool remote_fence_defaults_lost(const struct remote_fence *fence,
+                                struct remote_limits defaults,
+                                int64_t changed_offset);
 
 /* Whether a leader that would write `stamp` has to write a record only to update the fence. */
 bool remote_fence_outdated(const struct remote_fence *fence, const struct remote_stamp *stamp);

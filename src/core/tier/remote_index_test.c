@@ -276,7 +276,7 @@ static void test_the_fence_voids_deletions_of_earlier_epochs(void **state)
 static void test_a_retention_that_nobody_shortened_is_lost(void **state)
 {
     struct remote_fence fence = {
-        .latest = {REMOTE_STAMP_PRESENT, 0, 50, {1000, REMOTE_RETENTION_UNSET}}
+        .latest = {REMOTE_STAMP_PRESENT, 0, 50, {1000, REMOTE_RETENTION_UNSET}, {0, 70}}
     };
     struct remote_limits shorter = {999, REMOTE_RETENTION_UNSET};
     assert_true(remote_fence_retention_lost(&fence, shorter, 49));
@@ -284,6 +284,9 @@ static void test_a_retention_that_nobody_shortened_is_lost(void **state)
     assert_true(remote_fence_retention_lost(
         &fence, (struct remote_limits){REMOTE_RETENTION_UNSET, -1}, 49));
     assert_true(remote_fence_retention_lost(&fence, (struct remote_limits){1000, 5}, 49));
+    assert_true(remote_fence_defaults_lost(&fence, (struct remote_limits){-1, 69}, 49));
+    assert_false(remote_fence_defaults_lost(&fence, (struct remote_limits){-1, 69}, 50));
+    assert_false(remote_fence_defaults_lost(&fence, (struct remote_limits){1, 70}, 49));
     fence.latest.flags |= REMOTE_STAMP_RETENTION_LOST;
     assert_true(remote_fence_retention_lost(&fence, shorter, 50));
     assert_false(remote_fence_retention_lost(&fence, (struct remote_limits){1001, -1}, 49));

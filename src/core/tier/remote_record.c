@@ -3,13 +3,15 @@
 
 #include "base/bytes.h"
 #include "base/sort.h"
+#include "core/join.h"
 #include "core/tagged_field.h"
 #include "gen/remote_log_segment_metadata_record.h"
 #include "gen/remote_log_segment_metadata_update_record.h"
 
 enum { FRAME_VERSION = 1, TYPE_SEGMENT = 0, TYPE_UPDATE = 1, HEADER_BYTES = 3 };
 
-#define STAMP_TAG 10004U
+#define STAMP_TAG    10004U
+#define DEFAULTS_TAG 10010U
 
 /* A segment's first record may have its content_crc after the stamp; `first` is NULL
  * for other records. Readers ignore what follows the fields that they know. */
@@ -25,6 +27,10 @@ static struct remote_stamp decode_stamp(struct view tags, struct remote_segment 
     stamp.retention.bytes = reader_varlong(&in);
     if (in.fault != READER_OK) return (struct remote_stamp){0};
     if (first != NULL && reader_left(&in) >= 4) first->content_crc = reader_be32(&in);
+    if (reader_find_tag(tags, DEFAULTS_TAG, &in) && reader_left(&in) >= 2 * sizeof(int64_t)) {
+        stamp.defaults.ms = (int64_t)reader_be64(&in);
+        stamp.defaults.bytes = (int64_t)reader_be64(&in);
+    }
     return stamp;
 }
 
@@ -48,7 +54,13 @@ static struct view encode_stamp(const struct remote_stamp *stamp,
         store_be32(value + size, first->content_crc);
         size += 4;
     }
-    return tagged_field_encode(arena, STAMP_TAG, view_of(value, size));
+    struct view tags = tagged_field_encode(arena, STAMP_TAG, view_of(value, size));
+    if (tags.null || (stamp->defaults.ms == 0 && stamp->defaults.bytes == 0)) return tags;
+    store_be64(value, (uint64_t)stamp->defaults.ms);
+    store_be64(value + sizeof(int64_t), (uint64_t)stamp->defaults.bytes);
+    struct view defaults =
+        tagged_field_encode(arena, DEFAULTS_TAG, view_of(value, 2 * sizeof(int64_t)));
+    return defaults.null ? defaults : JOIN(arena, tags, defaults);
 }
 
 static int by_epoch(const void *a, const void *b)

@@ -7,6 +7,7 @@
  *
  * The stamp is tagged field 10004 of either record: one byte of flags, and as zigzag varints the
  * leader epoch, the metadata offset, retention.ms and retention.bytes. Further bytes are ignored.
+ * Unless both are 0, the stamp's defaults follow in tagged field 10010, as two int64.
  *
  * Pure. Thread: any. */
 #pragma once

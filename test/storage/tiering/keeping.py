@@ -1,5 +1,6 @@
 """Cases in which records must stay: a store that is not the cluster's, and a controller that has lost metadata."""
 import contextlib
+import itertools
 import json
 import shutil
 import socket
@@ -7,7 +8,7 @@ import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import batches
@@ -15,6 +16,7 @@ import problems
 from disks import Disks
 from dohle import DOHLE
 from nodes import Cluster, wait_for
+from quorum import snapshots
 from tier_stores import Folder, folder_store, new_store
 from tiering import EARLIEST, HIGHEST_REMOTE, LOCAL_START, METADATA, TIERED, Broker, Partition, now_ms, settings
 
@@ -192,7 +194,7 @@ def a_lost_copy_is_made_again_before_the_local_segment_goes() -> None:
 
 
 @contextlib.contextmanager
-def controller_backup(cluster: Cluster) -> Iterator[None]:
+def controller_backup(cluster: Cluster, before_the_broker: Callable[[], None] = lambda: None) -> Iterator[None]:
     """Afterwards the controller is restored, and the broker gives up its newer metadata, as docs/troubleshooting.md describes."""
     controller, broker = cluster[101], cluster[1]
     with tempfile.TemporaryDirectory() as backup:
@@ -205,6 +207,7 @@ def controller_backup(cluster: Cluster) -> Iterator[None]:
         shutil.copytree(Path(backup, "data"), controller.directory)
     shutil.rmtree(broker.directory / "__cluster_metadata-0")
     controller.start()
+    before_the_broker()
     broker.start()
 
 
@@ -261,6 +264,47 @@ def a_restored_controller_deletes_nothing() -> None:
         new.broker.configure("enabled", SWITCHED_OFF)
         wait_for("the end of tiering", lambda: not store.segments("dropped") and not store.segments("enabled"))
         dropped.verify(8, 9)
+
+
+def a_snapshot_of_a_restored_controller_deletes_nothing() -> None:
+    """The snapshot is beyond the offsets of the lost changes: a topic's own retention, and the cluster-wide default."""
+    fast = ONE_REPLICA | {"broker.session.timeout.ms": 2000, "broker.heartbeat.interval.ms": 200, "log.retention.bytes": 1}
+    with folder_store() as store, Cluster(controllers=["dohle"], brokers=["dohle"], settings=settings(store) | fast) as cluster:
+        cluster.start().create_topic("own", replicas=1, configs=TIERED | {"retention.bytes": 1})
+        cluster.create_topic("inherited", replicas=1, configs=TIERED)
+        wait_for("the metadata topic", lambda: cluster.partitions(METADATA))
+        own, inherited = partition_on(cluster, 1, "own"), partition_on(cluster, 1, "inherited")
+        controller, values = cluster[101], itertools.count(1000)
+
+        def replace_the_log() -> None:
+            def replaced() -> bool:
+                Broker(controller.controller_port, controller.http).configure("own", {"delete.retention.ms": next(values)})
+                return snapshots(controller)[0] > lost_end
+            wait_for("the snapshots", replaced)
+
+        with controller_backup(cluster, replace_the_log):
+            wait_for("the controller", lambda: cluster.quorum())
+            own.broker.configure("own", {"retention.bytes": -1})
+            own.broker.configure("", {"log.retention.bytes": -1}, resource_type=4)
+            cluster.create_topic("applied", replicas=1)
+            for partition in (own, inherited):
+                partition.produce(9)
+                partition.await_offset(LOCAL_START, 8)
+            lost_end = cluster.quorum()["HighWatermark"] + 20  # The broker's shutdown adds a few records.
+            controller.settings["metadata.log.max.record.bytes.between.snapshots"] = 1
+        for partition, reason in ((own, "has lost the topic's"), (inherited, "log.retention.ms=-2 and log.retention.bytes=-1")):
+            wait_for("a decision", lambda p=partition, text=reason: p.offset(EARLIEST) == 8 or text in (p.status().get("deleteProblem") or ""))
+            partition.verify(0, 9)
+
+        assert tier(cluster, "confirm", "own").returncode == 0
+        own.await_offset(EARLIEST, 8)
+        own.broker.configure("", {"log.retention.bytes": -1}, resource_type=4)
+        wait_for("the end of the problem", lambda: not inherited.status()["failing"])
+        inherited.produce(4)
+        inherited.await_offset(LOCAL_START, 12)
+        inherited.verify(0, 13)
+        own.broker.configure("", {"log.retention.bytes": 1}, resource_type=4)
+        inherited.await_offset(EARLIEST, 12)
 
 
 @contextlib.contextmanager
@@ -347,4 +391,5 @@ def tiering_can_be_enabled_on_a_full_disk() -> None:
 FOR_EVERY_STORE = (a_store_without_the_marker_is_recognized_by_its_segments, a_lost_copy_is_made_again_before_the_local_segment_goes)
 OTHERS = (an_unmounted_store_is_not_used_until_it_is_adopted, a_broker_with_another_directory_copies_nothing, the_store_is_identified_before_the_first_copy,
           a_restored_controller_deletes_nothing, a_later_leader_epoch_fences_deletions, tiering_can_be_enabled_on_a_full_disk,
-          an_adopted_store_gets_the_local_segments_again, a_late_switch_gives_up_nothing, a_restart_before_the_metadata_topic_exists_marks_no_second_store)
+          an_adopted_store_gets_the_local_segments_again, a_late_switch_gives_up_nothing, a_restart_before_the_metadata_topic_exists_marks_no_second_store,
+          a_snapshot_of_a_restored_controller_deletes_nothing)
