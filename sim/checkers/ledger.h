@@ -30,7 +30,7 @@ struct ledger {
     struct ledger_entry *entries;
     uint32_t count, capacity;
     int64_t end;
-    int64_t pruned; /* The share coordinator has deleted the records below this offset. */
+    int64_t pruned; /* Without a history: the deletion of the records below it was asked for. */
     struct ledger_gap {
         int64_t from, to;
     } gaps[LEDGER_GAPS_MAX];

@@ -57,6 +57,7 @@ static void delete_records(struct actor *actor)
     if (kept > 0 && kept <= contents->record_count)
         offset = contents->records[contents->record_count - kept].offset;
     chosen->deletable = MAX(chosen->deletable, offset);
+    chosen->ledger.pruned = chosen->deletable;
     struct delete_records_request_delete_records_partition partition = {
         .partition_index = (int32_t)index, .offset = offset};
     struct delete_records_request_delete_records_topic topic = {
