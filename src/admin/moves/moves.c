@@ -295,7 +295,8 @@ int32_t moves_cancel(struct moves *moves, int32_t broker)
     bool current = !saved_configs_may_store(talk, &moves->saved) ||
                    saved_configs_catch_up(talk, &moves->saved);
     saved_configs_free(&moves->saved);
-    if (!saved_configs_load(talk, &moves->saved)) return -1;
+    /* The list of brokers may have lagged too. */
+    if (!talk_renew(talk) || !saved_configs_load(talk, &moves->saved)) return -1;
     int32_t commands = stop_commands(moves, broker < 0), others = 0, refused = 0;
     const reassignments *list = reassignments_list(talk);
     if (list == NULL) talk_report(talk, TALK_ERROR, "%s", talk->problem);
