@@ -2,6 +2,7 @@
 import contextlib
 import functools
 import json
+import os
 import subprocess
 import threading
 import time
@@ -324,7 +325,7 @@ def a_hung_data_directory_does_not_delay_fencing(shards):
 
 
 def requests_are_decided_between_many_fencings():
-    """After a restart of the controller, all sessions end in the same millisecond."""
+    """After a restart of the controller, all sessions end in the same millisecond. A request arrives during the first fencing."""
     count = 60
     with Cluster(controllers=["dohle"], settings={**SETTINGS, "broker.session.timeout.ms": 600000}) as cluster:
         node = cluster.start()[101]
@@ -339,12 +340,15 @@ def requests_are_decided_between_many_fencings():
             created = connection.ask("CreateTopics", 7, {"Topics": [{"Name": "t", "NumPartitions": 9000, "ReplicationFactor": 3}], "timeoutMs": 60000})
             assert created["Topics"][0]["ErrorCode"] == 0, created
         node.stop()
-        node.settings["broker.session.timeout.ms"] = 2000
-        node.start()
-        with node.connect() as connection:  # Each of these requests appends a record, at once or after the fencings.
-            while len(fencings(cluster)) < count:
-                for _ in range(20):
-                    assert connection.ask("AllocateProducerIds", 0, {"BrokerId": count, "BrokerEpoch": epoch})["ErrorCode"] == 0
+        node.settings |= {"broker.session.timeout.ms": 2000, "dohle.shards": 1}
+        preload(cluster, HERE / "pause_at_line.c", "PAUSE_AT_LINE")[101].symlink_to("is fenced")
+        node.launch()
+        wait_for("the first fencing", lambda: os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WNOHANG))
+        with node.connect() as connection:
+            connection.send("AllocateProducerIds", 0, {"BrokerId": count, "BrokerEpoch": epoch})
+            node.resume()
+            assert connection.receive()["ErrorCode"] == 0
+        wait_for("all fencings", lambda: len(fencings(cluster)) >= count)
         node.stop()
         names = [name for path in sorted(node.directory.glob("__cluster_metadata-0/*.log")) for _, name, _, fields in metadata.records(path.read_bytes())
                  if name == "ProducerIdsRecord" or (name == "BrokerRegistrationChangeRecord" and fields["Fenced"] == 1)]
