@@ -10,10 +10,12 @@ import json
 import re
 import socket
 import struct
+from pathlib import Path
 
-from dohle import ROOT
+from dohle import ROOT, until
 
 FIXED = {"int8": ">b", "int16": ">h", "int32": ">i", "int64": ">q", "uint16": ">H", "uint32": ">I", "float64": ">d"}
+ESTABLISHED, SEND_QUEUE, RECEIVE_QUEUE = "01", 0, 1  # In /proc/net/tcp.
 
 
 def within(versions, version):
@@ -238,6 +240,17 @@ class Connection:
         data = request_bytes(api, version, values, self.sent, self.client)
         self.socket.sendall(struct.pack(">i", len(data)) + data)
         self.waiting.append((self.sent, api, version))
+
+    def wait_until_read(self):
+        """Returns when the server has read all that was sent. Until then, a signal or a request on another connection can overtake it."""
+        client, server = (f":{address[1]:04X}" for address in (self.socket.getsockname(), self.socket.getpeername()))
+
+        def is_empty(local, remote, queue):
+            rows = map(str.split, Path("/proc/net/tcp").read_text().splitlines())
+            return any(row[1].endswith(local) and row[2].endswith(remote) and row[3] == ESTABLISHED and int(row[4].split(":")[queue], 16) == 0
+                       for row in rows)
+
+        until(lambda: is_empty(client, server, SEND_QUEUE) and is_empty(server, client, RECEIVE_QUEUE), "the server to read the request")
 
     def exactly(self, size):
         got = b""

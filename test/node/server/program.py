@@ -179,7 +179,7 @@ def test_terminate_and_interrupt():
             node.kcat("-P", "-t", "t", data=b"x\n")
             with Raw(node.port) as waiting, Raw(node.port):
                 waiting.send(fetch(1, b"t", offset=1, wait_ms=30000))
-                time.sleep(0.1)
+                waiting.wait_until_read()
                 node.process.send_signal(signal.SIGHUP)  # Of no meaning.
                 time.sleep(0.1)
                 assert node.process.poll() is None
