@@ -37,7 +37,8 @@ def tier(cluster: Cluster, *arguments: str) -> subprocess.CompletedProcess[str]:
 
 
 def markers(store: Folder) -> list[str]:
-    return [key for key in store.keys() if key.startswith("dohle-cluster-") and ".proposal-" not in key]  # noqa: SIM118
+    """Each shard writes a missing marker, so an upload may be unfinished although the marker exists."""
+    return [key for key in store.keys() if key.startswith("dohle-cluster-") and ".proposal-" not in key and ".upload-" not in key]  # noqa: SIM118
 
 
 @contextlib.contextmanager
