@@ -281,6 +281,8 @@ static void replace_ranges(struct rewrite *job)
             log, &(struct log_loss){.start = start, .end = job->base, .place = LOG_LOSS_HOLE});
     for (uint32_t i = 0; i < job->left.count; i++)
         (void)log_loss_add(log, &job->left.items[i]);
+    /* Above the recovery point, a recovery would cut the log at what stays damaged. */
+    if (job->left.count > 0) (void)log_checkpoint_barrier(log->directory);
     log_suspect(log, job->base);
     log->losses->suspect_ms = 0;
     outdate_check(job->logs->healing->urgent, job);

@@ -42,6 +42,15 @@ bool segment_check_applies(const struct segment_check *check)
     return !check->log->logs->stopping && segment_of(check) != NULL;
 }
 
+/* Only a check that has trusted the log's epochs blames a segment's only batch. The load after a
+ * truncation forgets that trust, but keeps the finding. */
+static bool has_blamed_only_batch(const struct segment_check *check)
+{
+    const struct log_loss *range = log_damage_from(check->log, check->walk.base);
+    return range != NULL && range->place == LOG_LOSS_HEADER && range->start == check->walk.base &&
+           range->end == check->walk.end;
+}
+
 static void describe(struct segment_check *check, const struct segment *segment)
 {
     const struct log *log = segment->log;
@@ -61,7 +70,7 @@ static void describe(struct segment_check *check, const struct segment *segment)
         .next = segment->base,
     };
     check->epoch_before = log_epoch_at(log, MAX(segment->base, log->start));
-    check->trusts_epochs = segment->epochs == SEGMENT_EPOCHS_AGREE;
+    check->trusts_epochs = segment->epochs == SEGMENT_EPOCHS_AGREE || has_blamed_only_batch(check);
     check->max_timestamp_ms = -1;
     check->offsets = index_new(INDEX_OFFSET_BYTES);
     check->times = index_new(INDEX_TIME_BYTES);

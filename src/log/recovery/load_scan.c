@@ -61,13 +61,14 @@ static enum scan_result load_check_after_gap(struct load *load, const struct seg
     uint64_t at_bytes = scan->at - batch_size(&scan->header);
     int64_t last = batch_last_offset(&scan->header);
     /* If recovery cuts the log after it, nothing could ever contradict its offset. */
-    bool needs_next =
-        crc && load->end >= load_flushed_end(load) && load_gap_is_one_bit(load, segment);
+    bool needs_next = crc && last >= load_flushed_end(load) && load_gap_is_one_bit(load, segment);
     scan->crc = false;
     enum scan_result next = scan_next(scan);
     if (next == SCAN_FAILED) return next;
     bool wrong = next == SCAN_BATCH && scan->header.magic >= 2 && scan->header.base_offset <= last;
-    wrong |= needs_next && next == SCAN_BAD;
+    /* A torn write may follow a real gap, but the recovery point does not lie inside one. */
+    bool spans_flushed_end = load->end < load_flushed_end(load);
+    wrong |= needs_next && (next == SCAN_BAD || (next == SCAN_PART && spans_flushed_end));
     scan->crc = crc;
     scan->at = at_bytes;
     return wrong ? SCAN_BAD : scan_next(scan);
