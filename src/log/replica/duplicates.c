@@ -10,13 +10,29 @@
 #include "log/replica/replica.h"
 #include "log/replica/strays.h"
 
+/* Kafka reserves it, so no topic has it. */
+static const struct uuid no_topic = {.bytes[15] = 1};
+
+/* A directory can fail before a new replica's first sync. That leaves an empty partition.metadata
+ * and no stored leader epoch. Such a copy is set aside like one of another topic. */
+static bool read_topic_id(struct logs *logs, struct disk_path dir, struct uuid *out)
+{
+    struct io_stat stat;
+    if (!log_read_topic_id(logs, dir, out)) return false;
+    if (uuid_is_zero(*out) &&
+        io_disk_stat(logs->io, disk_join(dir.text, PARTITION_METADATA_NAME).text, &stat) == 0 &&
+        stat.size_bytes == 0 &&
+        io_disk_stat(logs->io, disk_join(dir.text, CHECKPOINT_EPOCHS).text, &stat) == -ENOENT)
+        *out = no_topic;
+    return true;
+}
+
 bool log_duplicates_add(struct log *first, struct log_directory *directory, const char *name)
 {
     struct uuid topic_id = {{0}};
     log_fail(first, -EEXIST);
-    return log_read_topic_id(first->logs, disk_join(first->directory->path, name),
-                             &first->topic_id) &&
-           log_read_topic_id(first->logs, disk_join(directory->path, name), &topic_id) &&
+    return read_topic_id(first->logs, disk_join(first->directory->path, name), &first->topic_id) &&
+           read_topic_id(first->logs, disk_join(directory->path, name), &topic_id) &&
            log_missing_add_duplicate(directory, first->topic, first->partition, topic_id);
 }
 
