@@ -155,6 +155,10 @@ void ledger_batch(struct ledger *ledger,
     /* An operator may give up damaged records whose deletion was asked for. */
     int64_t deletable =
         ledger->log >= 0 ? ledger->history->logs[ledger->log].deletable : ledger->pruned;
+    if (log_heal_is_filler(header) && entry.end_offset <= deletable)
+        ledger->given_up = MAX(ledger->given_up, entry.end_offset);
+    /* Or those that compaction has removed elsewhere; contents.h checks which are missing. */
+    if (ledger->compacted && ledger->contents != NULL) deletable = ledger->end;
     if (log_heal_is_filler(header) && entry.end_offset <= MIN(ledger->end, deletable)) return;
     if (!batch_crc_valid(header, batch)) {
         history_violation(ledger->history, "I4: %s: %s has a corrupt batch at offset %lld",

@@ -30,7 +30,8 @@ struct ledger {
     struct ledger_entry *entries;
     uint32_t count, capacity;
     int64_t end;
-    int64_t pruned; /* Without a history: the deletion of the records below it was asked for. */
+    int64_t pruned;   /* Without a history: the deletion of the records below it was asked for. */
+    int64_t given_up; /* The end of the last such records whose loss an operator has accepted. */
     struct ledger_gap {
         int64_t from, to;
     } gaps[LEDGER_GAPS_MAX];

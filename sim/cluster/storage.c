@@ -48,7 +48,8 @@ static void check_keys(struct world *world,
             contents_witness(&partition->contents, server->name, &header, batch);
         }
     }
-    contents_check_replica(&partition->contents, server->name, start);
+    contents_check_replica(&partition->contents, server->name,
+                           MAX(start, partition->ledger.given_up));
     world->counts[COUNT_COMPACTED_COMPARED]++;
 }
 

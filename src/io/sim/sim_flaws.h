@@ -13,6 +13,10 @@
 
 #define SIM_FLAWS_MAX 8U /* Of one file. */
 
+/* A larger read from the page cache counts as io_stream_send_file(), which it replaces for short
+ * ranges of a response. */
+#define SIM_FLAWS_COPY_BYTES 16384
+
 struct sim_flaw {
     uint32_t at_bytes, end_bytes;
     uint8_t flipped;       /* These bits of its one byte. 0: reads that touch its bytes get -EIO. */
