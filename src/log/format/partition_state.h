@@ -11,9 +11,10 @@
  * | corrupt START END    | The bytes of those offsets were invalid                           |
  * | unreadable START END | They could not be read                                            |
  * | sparse 0 END         | Compaction on another replica explains the gaps below END         |
+ * | emptied 0 END        | Recovery has set all records aside, and the log restarted at END  |
  *
- * A reader skips the lines that it does not know. Nothing relies on the file: a range is checked
- * again before it counts, and a lost line only changes the time of a check. Calls block. */
+ * A reader skips the lines that it does not know. A range is checked again before it counts, and
+ * its lost line only changes the time of a check. Calls block. */
 #pragma once
 
 #include "log/format/disk.h"
@@ -27,6 +28,7 @@ enum partition_state_kind {
     PARTITION_STATE_CORRUPT,
     PARTITION_STATE_UNREADABLE,
     PARTITION_STATE_SPARSE,
+    PARTITION_STATE_EMPTIED,
 };
 
 struct partition_state_line {

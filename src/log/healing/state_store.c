@@ -51,6 +51,9 @@ bool log_state_store(struct log *log)
     if (log->scrub.sparse_end > 0)
         partition_state_print(&job->text, (struct partition_state_line){PARTITION_STATE_SPARSE, 0,
                                                                         log->scrub.sparse_end});
+    if (log->recovery.set_aside && log->size_bytes == 0 && log_epoch_latest(log) < 0)
+        partition_state_print(&job->text,
+                              (struct partition_state_line){PARTITION_STATE_EMPTIED, 0, log->end});
     const struct log_loss *range = NULL;
     for (uint32_t i = 0; i < RANGES_MAX && (range = log_damaged_range(log, i)) != NULL; i++) {
         enum partition_state_kind kind =

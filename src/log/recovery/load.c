@@ -331,7 +331,8 @@ static int load_ends(struct load *load)
         /* The checkpoint's line may be about another directory of this name. */
         load->salvage_reason = LOG_REMOVAL_UNVERIFIED;
         load->salvage_first = log->segments[0]->base;
-        error = load_drop_segments(load, 0);
+        if (log->recovery.cut_bytes > 0) error = load_store_emptied(load, start);
+        if (error == 0) error = load_drop_segments(load, 0);
         log_clear_epochs(log);
         log_clear_producers(log, start);
     }
@@ -455,7 +456,8 @@ static void load_ready(struct load *load)
 {
     struct log *log = load->log;
     log->has_dir = load->has_dir;
-    log->recovery.set_aside = log_salvage_path(&load->salvage) != NULL && !load->accepts_damage;
+    log->recovery.set_aside =
+        (log_salvage_path(&load->salvage) != NULL || load->was_emptied) && !load->accepts_damage;
     log_update_end_load(log, load->unstable_end);
     log_active(log)->jitter_ms = segment_jitter(log);
     if (log->checkpoint.cleaner > log_active(log)->base) { /* The log has lost its tail. */

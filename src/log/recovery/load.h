@@ -82,6 +82,7 @@ struct load {
     bool has_verified_file; /* The directory lists VERIFIED_OFFSET_NAME. */
 
     bool has_state_file; /* The directory lists PARTITION_STATE_NAME. */
+    bool was_emptied;    /* By an earlier recovery, according to that file. */
     bool seeks_holes;
     struct loss_list found;  /* The suspected ranges, and at the end the log's other losses. */
     bool missing_is_current; /* See struct log_verdict. */
@@ -152,6 +153,10 @@ int64_t load_start(const struct load *load, int64_t checkpointed);
 /* load_loss.c: once the log's end is known, set `marked_lost` and `lost_watermark`. 0 or -errno.
  * The second call is on the shard. */
 MUST_USE int load_check_loss(struct load *load);
+
+/* Recovery has cut the log below its start offset. Store that: after another restart, the empty log
+ * would look as if all its records were deleted, and could win an election. */
+MUST_USE int load_store_emptied(struct load *load, int64_t start);
 void load_report_loss(const struct load *load);
 
 /* load_remote.c, once the log end offset is known: set log->verified. 0 or -errno. */

@@ -37,6 +37,19 @@ int load_check_loss(struct load *load)
     return disk_is_full(error) ? 0 : error;
 }
 
+int load_store_emptied(struct load *load, int64_t start)
+{
+    if (load->log->kind != LOG_KIND_REPLICA || load->accepts_damage) return 0;
+    struct sink text;
+    sink_init(&text, load->mem, UINT32_MAX);
+    partition_state_print(&text, (struct partition_state_line){PARTITION_STATE_EMPTIED, 0, start});
+    int error = text.fault != SINK_OK ? -ENOMEM
+                                      : disk_replace(load->io, load_path(load, NULL),
+                                                     PARTITION_STATE_NAME, sink_view(&text));
+    sink_free(&text);
+    return disk_is_full(error) ? 0 : error;
+}
+
 static int read_missing_file(struct load *load, const char *name)
 {
     return missing_segments_read(load->io, load->mem, load_path(load, name),
@@ -78,6 +91,10 @@ static int take_state_line(void *context, struct partition_state_line line)
     if (line.kind == PARTITION_STATE_SCRUBBED) {
         load->scrubbed_wall_ms = line.first;
         load->scrub_offset = MAX(line.second, -1);
+        return 0;
+    }
+    if (line.kind == PARTITION_STATE_EMPTIED) {
+        load->was_emptied = line.second == load->end && load->log->size_bytes == 0;
         return 0;
     }
     if (line.kind == PARTITION_STATE_SPARSE) {
