@@ -215,7 +215,7 @@ static void list_lost_end(struct node_run *node, const char *path)
     list_broker_copy(run);
     findings_choice(
         run, "repair --accept-loss",
-        "Otherwise give up the latest changes of topics, configs, ACLs and users. The next start sets the partitions of lost topics aside, and applies the older configs, including a shorter retention:");
+        "Otherwise give up the latest changes of topics, configs, ACLs and users. Brokers that have them then refuse to follow this node. The next start sets the partitions of lost topics aside, and applies the older configs, including a shorter retention:");
 }
 
 static void accept_lost_end(struct node_run *node)
