@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "gen/problems.h"
+#include "log/format/loss_marker.h"
 #include "log/format/partition_metadata.h"
 #include "log/partition/failure.h"
 #include "log/recovery/recovery.h"
@@ -14,15 +15,16 @@
 static const struct uuid no_topic = {.bytes[15] = 1};
 
 /* A directory can fail before a new replica's first sync. That leaves an empty partition.metadata
- * and no stored leader epoch. Such a copy is set aside like one of another topic. */
+ * and no records. Such a copy is set aside like one of another topic. */
 static bool read_topic_id(struct logs *logs, struct disk_path dir, struct uuid *out)
 {
     struct io_stat stat;
+    struct log_tail tail;
     if (!log_read_topic_id(logs, dir, out)) return false;
     if (uuid_is_zero(*out) &&
         io_disk_stat(logs->io, disk_join(dir.text, PARTITION_METADATA_NAME).text, &stat) == 0 &&
-        stat.size_bytes == 0 &&
-        io_disk_stat(logs->io, disk_join(dir.text, CHECKPOINT_EPOCHS).text, &stat) == -ENOENT)
+        stat.size_bytes == 0 && log_tail_find(logs->io, dir.text, &tail) == 0 &&
+        tail.size_bytes == 0)
         *out = no_topic;
     return true;
 }
