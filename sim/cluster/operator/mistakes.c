@@ -11,6 +11,7 @@
 #include "io/sim/sim_object.h"
 #include "log/format/clean_shutdown.h"
 #include "log/journal/journal_format.h"
+#include "log/log_remote.h"
 #include "sim/clients/actor.h"
 #include "sim/cluster/faults.h"
 #include "sim/cluster/operator/damage.h"
@@ -500,9 +501,22 @@ static void set_tiering(struct world *world, const struct server *except, const 
                          1, &request);
 }
 
+/* A metadata snapshot can hide that tiering was switched off on purpose. The log then asks for a
+ * decision. */
+static bool awaits_tiering_decision(const struct world *world)
+{
+    struct uuid id = world->history.topics[mistakes_topic(0)].id;
+    for (uint32_t i = world->first_broker; i < world->server_count; i++) {
+        const struct replica *replica = operator_replica(&world->servers[i], id, 0);
+        if (replica != NULL && replica->log != NULL && log_holds_remote(replica->log)) return true;
+    }
+    return false;
+}
+
 bool mistakes_restore_tiering(struct world *world)
 {
-    if (!world->mistakes.metadata_destroyed || !is_tiering(world, operator_image(world), "false"))
+    if (!(world->mistakes.metadata_destroyed || awaits_tiering_decision(world)) ||
+        !is_tiering(world, operator_image(world), "false"))
         return false;
     set_tiering(world, NULL, "true");
     return true;
