@@ -43,6 +43,7 @@ struct clock_check {
     int64_t
         wall_offset_ms; /* The wall clock minus the monotonic one, at the end of the last round. */
     int64_t pending_end_ms; /* Monotonic. 0: before the first turn. */
+    bool only_broker;       /* At the last turn. */
     struct clock_difference found, difference;
 
     struct rpc_call broker_call;
@@ -262,7 +263,12 @@ int64_t clock_check_turn(struct node *node)
     if (check == NULL || process_closing(node->process)) return INT64_MAX;
     int64_t now_ms = io_now_ms(node->io);
     if (now_ms < check->alone_until_ms) return INT64_MAX;
-    if (check->pending_end_ms == 0) {
+    /* A broker that was alone stops trusting its clock before the second one has responded. */
+    bool only_broker = image_count(node->image, IMAGE_BROKER) <= 1;
+    bool joined = check->only_broker && !only_broker &&
+                  expiry_clock_get(node->logs).source == EXPIRY_CLOCK_OWN;
+    check->only_broker = only_broker;
+    if (check->pending_end_ms == 0 || joined) {
         check->pending_end_ms = now_ms + PENDING_MS;
         publish(node, (struct expiry_clock){.source = EXPIRY_CLOCK_PENDING});
     }
