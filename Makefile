@@ -8,6 +8,7 @@
 #   make install   program, library, header, manual, completions under PREFIX (/usr/local), below DESTDIR
 #   make V=1       print each command in full
 #   make B=other   build into another folder
+#   make DOHLE_DEBUG_INFO=-g   with the variables, for a debugger (use with B=)
 #   make CC=clang  the other compiler
 #   make PLATFORM=posix   without Linux's own calls: src/sys/platform/README.md
 #   make LTO=1     link-time optimization with gcc, as in the packages (use with B=)
@@ -38,8 +39,8 @@ WARN     = -Wall -Wextra -Wno-unused-parameter -Wshadow -Wstrict-prototypes -Wmi
 ifdef STRICT
 WARN    += -Werror
 endif
-# -g costs nothing at run time; `strip` removes it.
-DOHLE_DEBUG_INFO ?= -g
+# Line tables are enough for backtraces and profiles. Describing the variables too takes a fifth longer.
+DOHLE_DEBUG_INFO ?= -g1
 # Sanitizer reports need only line tables, and instrumented code compiles much faster at -O1.
 OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,$(SPEED) $(DOHLE_DEBUG_INFO) $(HARDEN))
 # These mostly wait for a server or a person, so their size matters more than their speed.
@@ -78,7 +79,9 @@ SANFLAGS = -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omi
 $(B)/%_test.o: private OPT = $(if $(filter log_%,$(@F)),-O1,-O0) -g1
 ifndef FUZZ
 # So do the layers that no test spends much time in.
-$(patsubst %,$(B)/src/%/%.o,admin broker check cli client console core security serde): private OPT = -O0 -g1
+$(patsubst %,$(B)/src/%/%.o,admin broker check cli client console core http registry security serde): private OPT = -O0 -g1
+# -Og compiles about as fast as -O0.
+$(patsubst %,$(B)/%/%.o,gen src/net src/schemas src/text src/tier): private OPT = -Og -g1
 $(B)/src/core/balance/%.o: private OPT = -O1 -g1
 # Over a hundred test programs are linked, and mold takes a quarter of the time. glibc rejects the
 # packed relocations of mold 1.10, so sanitized builds have none.

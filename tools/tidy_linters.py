@@ -4,7 +4,8 @@
     tools/tidy_linters.py [FILE...]     default: all scripts, no C
     tools/tidy_linters.py --unchanged   the files that `tools/tidy --lint-changed` leaves out
 
-Files listed in tools/tidy-legacy are exempt. `./dev tidy` installs the linters and runs them on everything.
+Files listed in tools/tidy-legacy are exempt from those. Every C file must also be formatted, and every header must compile alone.
+`./dev tidy` installs the linters and runs them on everything.
 """
 import itertools
 import os
@@ -81,7 +82,17 @@ def mypy_batches(names: list[str]) -> list[list[str]]:
     return [list(batch.values()) for batch in batches if batch]
 
 
+def checks_of_all_c_files(names: list[str], build: Path) -> Iterator[Check]:
+    if sources := [name for name in names if name.endswith((".c", ".h"))]:
+        yield ["clang-format-14", "--dry-run", "-Werror", "--ferror-limit=1", *sources], sources
+    flags = ["-std=gnu17", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Wno-unused-parameter", "-Werror", "-Isrc", f"-I{build}", "-I.", "-Itools"]
+    for name in sources:
+        if name.endswith(".h"):
+            yield ["gcc", "-fsyntax-only", *flags, "-include", name, "-x", "c", "/dev/null"], [name]
+
+
 def checks(names: list[str], build: Path) -> Iterator[Check]:
+    yield from checks_of_all_c_files(names, build)
     legacy = legacy_files()
     files: dict[str | None, list[str]] = {}
     for name in sorted(set(names) - legacy):
@@ -115,7 +126,8 @@ def run_check(check: Check) -> tuple[str, int, list[str]]:
         return linter, 0, [f"{command[0]} is not installed; run ./dev tidy"]
     if done.returncode == 0:
         return linter, len(names), []
-    findings = re.findall(r"^\S+:\d+:.*", done.stdout.replace(f"{ROOT}/", ""), re.MULTILINE)
+    findings = re.findall(r"^\S+:\d+:.*", (done.stdout + done.stderr).replace(f"{ROOT}/", ""), re.MULTILINE)
+    findings = [finding.replace("[-Wclang-format-violations]", "(run ./dev format)") for finding in findings]
     return linter, len(names), findings or [f"exit code {done.returncode}: {(done.stdout + done.stderr)[-600:]}"]
 
 
@@ -135,7 +147,7 @@ def main(arguments: list[str]) -> int:
     elif missing := [name for name in arguments if not os.path.isfile(name)]:
         sys.exit(f"{missing[0]}: no such file")
     else:
-        names = [os.path.relpath(name, ROOT) for name in arguments] or [name for name in project_files() if language(name) != "c"]
+        names = [os.path.relpath(name, ROOT) for name in arguments] or [name for name in project_files() if language(name) not in ("c", "header")]
     results = lint(names)
     for linter, (count, findings) in results.items():
         print(*findings, f"{linter}: {count} files, {len(findings)} findings", sep="\n")
