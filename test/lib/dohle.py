@@ -101,7 +101,12 @@ def find_files(directory, pattern):
 @retry_if_deleted
 def segment_bytes(directory):
     """The concatenated segments in a partition's directory."""
-    return b"".join(path.read_bytes() for path in find_files(directory, "*.log"))
+    for _ in range(1000):  # Compaction and healing rename a segment away before its .swap file takes the name.
+        paths = find_files(directory, "*.log*")
+        if all(path.with_suffix("") in paths for path in paths if path.suffix == ".swap"):
+            break
+        time.sleep(0.01)
+    return b"".join(path.read_bytes() for path in paths if path.suffix == ".log")
 
 
 def until(condition, what="a condition", seconds=120):
