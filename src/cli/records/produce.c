@@ -624,7 +624,7 @@ static void note_copy(struct produce *produce)
 {
     if (isatty(STDERR_FILENO) == 1 || has_consumer_groups(&produce->client.talk, produce->source))
         (void)fputs(
-            "note: the copies have offsets of their own, so the offsets of consumer groups do not carry over; MirrorMaker 2 can translate them (see docs/commands.md)\n",
+            "note: the copies have offsets of their own, so the offsets of consumer groups do not carry over; `dohle mirror` keeps them, and MirrorMaker 2 can translate them (see docs/commands.md)\n",
             produce->client.cli->errors);
 }
 
