@@ -162,9 +162,10 @@ static int16_t locate(struct fetch_item *item)
     if (replica == NULL) return error;
     replica_wait_on(replica, &item->wait);
     if (item->sync_offset < 0) item->sync_offset = replica->acked_end;
-    bool as_follower =
-        error == KAFKA_NOT_LEADER_OR_FOLLOWER && fetch_may_read(&part->reader, replica);
-    return as_follower ? KAFKA_NONE : error;
+    if (error != KAFKA_NOT_LEADER_OR_FOLLOWER) return error;
+    if (fetch_may_read(&part->reader, replica)) return KAFKA_NONE;
+    bool opening = part->reader.heals && log_failure(replica->log) == LOG_OK;
+    return opening ? KAFKA_REPLICA_NOT_AVAILABLE : error;
 }
 
 /* The offset below which this reader may read. */

@@ -78,6 +78,8 @@ static void fill(struct fetch *fetch, uint32_t index, struct fetch_response_part
         item->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     out->partition_index = item->wanted.partition;
     out->error_code = item->error;
+    /* To a healer, an empty response would mean that this replica lacks the offset. */
+    if (fetch->reader.heals && item->opening) out->error_code = KAFKA_REPLICA_NOT_AVAILABLE;
     if (fetch->reader.version <= 5 && item->error == KAFKA_KAFKA_STORAGE_ERROR)
         out->error_code = KAFKA_NOT_LEADER_OR_FOLLOWER;
     out->high_watermark = item->high_watermark;

@@ -289,6 +289,23 @@ static bool defers_patch(struct healer *healer, const struct log_loss *range)
     return true;
 }
 
+/* The source has sent nothing that can be used. */
+static void note_failure(struct healer *healer,
+                         const struct replica *replica,
+                         const struct log_loss *range)
+{
+    const struct source *source = &healer->source;
+    bool unready = source->state == SOURCE_UNREADY;
+    healer->search.source_failed |=
+        source->state == SOURCE_FAILED || unready || healer->patch.corrupt;
+    if (source->state != SOURCE_DOWN && !unready) return;
+    healer->search.replica_down = true;
+    /* Otherwise the replicas would differ once it returns. Release 0.3.0 gave a hole up at once. */
+    healer->search.must_wait |=
+        range->place == LOG_LOSS_CORRUPT &&
+        !image_ids_have(image_list(replica_metadata(replica), IMAGE_REMOVING), source->broker);
+}
+
 static void take_response(struct healer *healer,
                           struct replica *replica,
                           const struct log_loss *range)
@@ -324,12 +341,7 @@ static void take_response(struct healer *healer,
     }
     int64_t next = MIN(source->next, healer->patch.next);
     if (next > healer->offset) healer->resume = MIN(healer->resume, next);
-    healer->search.source_failed |= source->state == SOURCE_FAILED || healer->patch.corrupt;
-    healer->search.replica_down |= source->state == SOURCE_DOWN;
-    /* Otherwise the replicas would differ once it returns. Release 0.3.0 gave a hole up at once. */
-    healer->search.must_wait |=
-        source->state == SOURCE_DOWN && range->place == LOG_LOSS_CORRUPT &&
-        !image_ids_have(image_list(replica_metadata(replica), IMAGE_REMOVING), source->broker);
+    note_failure(healer, replica, range);
     source_next(source, replica);
 }
 
@@ -420,7 +432,10 @@ static int64_t begin_round(struct node *node)
     if (replicas->healer == NULL) replicas->healer = mem_take(node->mem, sizeof(*replicas->healer));
     if (replicas->healer == NULL) return now_ms + RETRY_MIN_MS;
     *replicas->healer = (struct healer){
-        .state = HEALER_CHOOSING, .key = replica->key, .progress_ms = now_ms, .range = {-1, -1}
+        .state = HEALER_CHOOSING,
+        .key = replica->key,
+        .progress_ms = now_ms,
+        .range = {.start = -1, .end = -1}
     };
     replica->damage.search_ms = now_ms + 1;
     list_remove(&replica->damage.link); /* The others go first next time. */

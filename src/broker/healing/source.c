@@ -83,6 +83,8 @@ static void fetched(struct partition_reader *reader, int16_t error, struct buf *
     bool lacks = reader->peer.damage_end >= 0 || error == KAFKA_OFFSET_OUT_OF_RANGE ||
                  error == KAFKA_CORRUPT_MESSAGE;
     source->state = error == KAFKA_NONE || lacks ? SOURCE_RESPONDED : SOURCE_FAILED;
+    if (error == KAFKA_NETWORK_EXCEPTION || error == KAFKA_REPLICA_NOT_AVAILABLE)
+        source->state = SOURCE_UNREADY;
     source->buf = buf;
     if (buf != NULL) source->batches = view_of(buf->data, buf->size_bytes);
     if (reader->peer.damage_end >= 0) source->next = reader->peer.damage_end;

@@ -14,6 +14,7 @@ enum source_state {
     SOURCE_ASKING,
     SOURCE_RESPONDED, /* With the batches that it has, if any. */
     SOURCE_FAILED,    /* It could not say whether it has any. */
+    SOURCE_UNREADY,   /* A replica whose broker cannot be reached, or is still opening the log. */
     SOURCE_DOWN,      /* Its broker is fenced. */
 };
 

@@ -18,7 +18,7 @@
 
 /* How the search has ended for offsets that no source has sent. */
 struct heal_search {
-    bool replica_down;  /* A replica's broker is fenced. */
+    bool replica_down;  /* A replica's broker is fenced, unreachable or starting. */
     bool must_wait;     /* For that one, even if their loss is accepted. */
     bool source_failed; /* A source that runs could not say whether it has them. */
     bool accepted;      /* An operator has accepted their loss. */
