@@ -15,6 +15,12 @@ PARTITIONS = 3
 SETTINGS = {"broker.session.timeout.ms": 2000, "broker.heartbeat.interval.ms": 200}
 
 
+def await_leader(cluster, topic, partition=0):
+    """A partition has no leader while a stall has expired the sessions of its in-sync replicas."""
+    return wait_for("a leader", lambda: [cluster[each["LeaderId"]] for each in cluster.partitions(topic)
+                                         if each["PartitionIndex"] == partition and each["LeaderId"] >= 0])[0]
+
+
 def disturb(rng, command, cluster, store, victim):
     """Starts the command, and strikes shortly after a random request to the store. Returns its exit status and output."""
     for operation in ("PutObject", "GetObject", "ListObjects"):
@@ -27,7 +33,7 @@ def disturb(rng, command, cluster, store, victim):
             time.sleep(0.001)
         time.sleep(rng.random() ** 3 * 0.5)
         if victim == "leader":
-            leader = wait_for("a leader", lambda: cluster.leader("t", rng.randrange(PARTITIONS)))
+            leader = await_leader(cluster, "t", rng.randrange(PARTITIONS))
             leader.kill()
             leader.start()
         else:
@@ -98,7 +104,7 @@ def run_mirror(seed, kills, leader_kills):
                 with running("mirror", "run", *clusters, "--rate", 100000, "--once") as process:
                     time.sleep(rng.random() * 0.3)
                     if victim in (source, target):
-                        leader = wait_for("a leader", lambda victim=victim: victim.leader("t", rng.randrange(PARTITIONS)))
+                        leader = await_leader(victim, "t", rng.randrange(PARTITIONS))
                         leader.kill()
                         leader.start()
                         victim.wait_in_sync()
