@@ -8,6 +8,7 @@ from pathlib import Path
 
 import sasl
 from certificates import Authority, as_options
+from config_client import TOPIC, describe
 from dohle import DOHLE, Node, Skip, find_files, process_status, until
 from nodes import Cluster
 from topic_client import try_create
@@ -77,13 +78,14 @@ def three_secured_nodes_fit_512_mib():
             for node in cluster.nodes:
                 node.environment = small_machine(directory, 8, 512)
             cluster.start()
-            cluster.create_topic("table", partitions, configs={"min.cleanable.dirty.ratio": 0})
+            cluster.create_topic("table", partitions, configs={"min.cleanable.dirty.ratio": 0, "file.delete.delay.ms": 3600000})
             cluster.create_topic("stream", 24)
             rows = b"".join(b"%d:v\n" % key for key in range(keys))
             for partition in range(partitions):
                 cluster.kcat(*login, "-P", "-t", "table", "-p", str(partition), "-K:", data=rows)
             changes = [{"Name": "segment.ms", "Value": "1"}, {"Name": "cleanup.policy", "Value": "compact"}]
             cluster.request("IncrementalAlterConfigs", 1, {"Resources": [{"ResourceType": 2, "ResourceName": "table", "Configs": changes}]})
+            until(lambda: all(describe(node, TOPIC, "table")["segment.ms"]["Value"] == "1" for node in cluster.nodes), "the config on all nodes")
 
             def stream():
                 cluster.kcat(*login, "-P", "-t", "stream", "-X", "enable.idempotence=true",
