@@ -8,6 +8,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 import dohle
+import kmsg
 import nodes
 from dohle import DOHLE, KCAT, Node
 from history import released_program
@@ -83,10 +84,18 @@ def starting(program: str) -> Iterator[None]:
         yield
 
 
+def has_topic(address: str, topic: str) -> bool:
+    with kmsg.Connection(int(address.rpartition(":")[2])) as connection:
+        response = connection.ask("Metadata", 12, {"Topics": [{"Name": topic}], "AllowAutoTopicCreation": False})
+    return bool(response["Topics"][0]["Partitions"])
+
+
 def there_and_back(released: str, bootstrap: str, replace: Callable[[Load], None]) -> None:
     """`replace` restarts every node. At each stage, the release's own commands must work."""
     with contextlib.ExitStack() as stack:
         run(released, "topic", "create", "load", "-p", str(PARTITIONS), "-c", TOPIC_CONFIG, "-b", bootstrap)
+        # kcat's consumer exits if the broker that it asks does not know the topic.
+        wait_for("the topic on all brokers", lambda: all(has_topic(address, "load") for address in bootstrap.split(",")))
         load = Load(bootstrap, stack)
         load.wait_for_progress()
         for stage, program in (("upgraded", DOHLE), ("rolled-back", released)):
