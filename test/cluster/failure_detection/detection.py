@@ -341,7 +341,7 @@ def requests_are_decided_between_many_fencings():
             assert created["Topics"][0]["ErrorCode"] == 0, created
         node.stop()
         node.settings |= {"broker.session.timeout.ms": 2000, "dohle.shards": 1}
-        preload(cluster, HERE / "pause_at_line.c", "PAUSE_AT_LINE")[101].symlink_to("is fenced")
+        preload(cluster, HERE / "pause_at_append.c", "PAUSE_AT_APPEND")[101].touch()  # Only a fencing changes many partitions.
         node.launch()
         wait_for("the first fencing", lambda: os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WNOHANG))
         with node.connect() as connection:
