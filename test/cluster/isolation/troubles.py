@@ -1,5 +1,6 @@
 """Each function causes one kind of trouble (src/net/isolation.md), and has the bystanders advance while it lasts."""
 import contextlib
+import os
 import select
 import socket
 import ssl
@@ -241,6 +242,12 @@ def client_hello(context):
     return out.read()
 
 
+def set_cpus(node, cpus):
+    for thread in os.listdir(f"/proc/{node.process.pid}/task"):
+        with contextlib.suppress(ProcessLookupError):
+            os.sched_setaffinity(int(thread), cpus)
+
+
 def many_handshakes(stage, stack):
     """A broker's hello arrives after all of the clients'. Some clients give up while they wait."""
     node, hello, count = stage.node, client_hello(stage.authority.context()), 120 * stage.scale
@@ -250,6 +257,10 @@ def many_handshakes(stage, stack):
     stage.bystanders.advance()
     node.pause()
     try:
+        if stage.shards == stage.scale == 1:  # The broker's handshake has a worker of its own, whose CPU must not stall alone.
+            cpus = os.sched_getaffinity(node.process.pid)
+            stack.callback(set_cpus, node, cpus)
+            set_cpus(node, {min(cpus)})
         for link in links:
             answers.register(link, select.EPOLLIN | select.EPOLLONESHOT)
             link.sendall(hello)
