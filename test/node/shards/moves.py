@@ -75,6 +75,7 @@ def test_moved_connections_keep_order_tls_and_principal():
             return metric(http_port, "connections_moved_total") >= 4
 
         wait_for("the moves", four_have_moved)  # A busy shard attracts nobody, so this may take several rounds.
+        wait_for("the last sync", lambda: fetch(alices[0], 0)["HighWatermark"] == offset)  # acks=1 does not wait for it.
         for alice, bob in zip(alices, bobs, strict=True):
             assert sasl.plain(alice, "alice", "a")["ErrorCode"] == 0  # Reauthentication.
             assert fetch(alice, 0)["HighWatermark"] == offset
