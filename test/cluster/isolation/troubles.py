@@ -67,7 +67,9 @@ def a_slow_disk(stage, stack):
     def appended_bytes():
         return metrics(stage.node)["produced_bytes_total"] if stage.kind == "dohle" else 0
 
-    def overtakes():
+    def overtakes(attempt):
+        if attempt == 40 and stage.kind == "dohle":  # On a busy machine, this producer is too slow to fill the queue.
+            stage.second_disk.slow(8000)
         goal = appended_bytes() + LARGE
         producer.send(*topic_calls.produce("second-disk", {0: records(LARGE)}))
         is_queued = not select.select([producer.socket], [], [], 0.1)[0]
@@ -77,7 +79,7 @@ def a_slow_disk(stage, stack):
         checked(producer.receive())
         return is_queued
 
-    assert any(overtakes() for _ in range(100)) or stage.kind != "dohle"  # Kafka queues no writes.
+    assert any(map(overtakes, range(100))) or stage.kind != "dohle"  # Kafka queues no writes.
     stage.bystanders.advance()
 
 
