@@ -10,13 +10,13 @@
 #define SCAN_VERIFY_BYTES_MAX   (4u * 1024u * 1024u)
 #define SCAN_VERIFY_PIECE_BYTES (64u * 1024u)
 
-static int64_t scan_read(const struct scan *scan, size_t size)
+static int64_t scan_read(const struct scan *scan, size_t size, bool direct)
 {
     uint8_t *out = scan->window + scan->window_bytes;
     uint64_t from = scan->window_at + scan->window_bytes;
     if (scan->cached) return io_disk_read_cached(scan->io, scan->file, out, size, from);
-    return scan->direct ? io_disk_read_direct(scan->io, scan->file, out, size, from)
-                        : io_disk_read(scan->io, scan->file, out, size, from);
+    return direct ? io_disk_read_direct(scan->io, scan->file, out, size, from)
+                  : io_disk_read(scan->io, scan->file, out, size, from);
 }
 
 /* Make [at, at + size) part of the window. `size` <= capacity, and within `end`. */
@@ -39,10 +39,14 @@ static bool scan_fill(struct scan *scan, uint64_t at, uint32_t size)
     size_t needed =
         MIN(want,
             (size - keep + IO_DIRECT_BYTES - 1 + from) / IO_DIRECT_BYTES * IO_DIRECT_BYTES - from);
-    int64_t got = scan_read(scan, from < scan->careful_end ? needed : want);
+    bool careful = from < scan->careful_end;
+    /* The page cache fails a whole folio, which can have many intact sectors. */
+    bool falls_back = scan->owns_file && !scan->direct;
+    int64_t got = scan_read(scan, careful ? needed : want, scan->direct);
     if (disk_is_unreadable(got)) {
-        if (from >= scan->careful_end) scan->careful_end = from + want;
-        got = scan_read(scan, needed);
+        if (!careful) scan->careful_end = from + want;
+        if (!careful || !falls_back) got = scan_read(scan, needed, scan->direct);
+        if (falls_back && disk_is_unreadable(got)) got = scan_read(scan, needed, true);
     }
     if (got > 0) scan->window_bytes += (uint32_t)got;
     if (scan->window_bytes >= size) return true;

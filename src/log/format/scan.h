@@ -38,6 +38,7 @@ struct scan {
     uint64_t careful_end; /* A read has failed below this position, so it does not read ahead. */
     bool cached;          /* Read only from the page cache. */
     bool direct;          /* Read past the page cache; see io_disk_read_direct(). */
+    bool owns_file;       /* Nobody else uses `file`, so a failed read may be repeated directly. */
     bool crc;             /* Check each batch's CRC. */
     int64_t error;
     struct batch_header header;

@@ -102,6 +102,7 @@ static void describe(struct rewrite *job, const struct log_loss *range, uint32_t
     const struct segment *segment = log->segments[at];
     memory_share(&job->memory, log->logs->mem, 0);
     scan_begin(&job->scan, log->logs->io, &job->memory.mem, SCAN_WINDOW_LARGE);
+    job->scan.owns_file = true;
     sink_init(&job->buffer, &job->memory.mem, UINT32_MAX);
     job->folder = log_dir_path(log);
     job->inserts = needs_new_segment(range, segment);

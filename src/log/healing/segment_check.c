@@ -89,6 +89,7 @@ int segment_check_new(struct segment *segment, bool direct, struct segment_check
     memory_share(&check->memory, logs->mem, 0);
     scan_begin(&check->scan, logs->io, &check->memory.mem, SCAN_WINDOW_LARGE);
     check->scan.direct = direct;
+    check->scan.owns_file = true;
     describe(check, segment);
     bool copied = index_copy(&check->memory.mem, &check->txns, &segment->txns) &&
                   epochs_copy(&check->memory.mem, &check->epochs, &log->epochs);

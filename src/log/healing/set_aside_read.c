@@ -107,6 +107,7 @@ static void read_segment(struct search *search, const char *folder)
     int64_t size = io_disk_size(search->io, file);
     scan_begin(&scan, search->io, search->mem, SCAN_WINDOW_LARGE);
     scan.file = file;
+    scan.owns_file = true;
     struct batch_walk walk = {
         .scan = &scan,
         .base = search->base,
