@@ -164,7 +164,10 @@ static int16_t locate(struct fetch_item *item)
     if (item->sync_offset < 0) item->sync_offset = replica->acked_end;
     if (error != KAFKA_NOT_LEADER_OR_FOLLOWER) return error;
     if (fetch_may_read(&part->reader, replica)) return KAFKA_NONE;
-    bool opening = part->reader.heals && log_failure(replica->log) == LOG_OK;
+    if (!part->reader.heals) return error;
+    struct log_dir_info directory;
+    logs_dir_info(part->node->logs, log_directory(replica->log), &directory);
+    bool opening = directory.error == 0 && log_failure(replica->log) == LOG_OK;
     return opening ? KAFKA_REPLICA_NOT_AVAILABLE : error;
 }
 
