@@ -120,14 +120,22 @@ static uint32_t iov_rest(const struct iovec *iov, uint32_t count, uint64_t skip,
     return n;
 }
 
+/* One bad sector fails a whole folio. Without readahead, the kernel reads into single pages, so the
+ * sector's neighbours can be read and sent again. */
 int64_t posix_readv(int fd, const struct iovec *iov, uint32_t count, uint64_t offset)
 {
-    int64_t done = 0;
+    int64_t done = 0, retried_at = -1;
     struct iovec part[POSIX_IOV_PART];
     uint32_t n;
     while ((n = iov_rest(iov, count, (uint64_t)done, part)) > 0) {
         ssize_t got = preadv(fd, part, (int)n, (off_t)(offset + (uint64_t)done));
         if (got < 0 && errno == EINTR) continue;
+        if (got < 0 && errno == EIO && done != retried_at) {
+            if (!platform_drop_failed_pages(fd, offset + (uint64_t)done)) return -EIO;
+            platform_disable_readahead(fd);
+            retried_at = done;
+            continue;
+        }
         if (got < 0) return -errno;
         if (got == 0) break;
         done += got;

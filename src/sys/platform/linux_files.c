@@ -16,6 +16,8 @@
 
 #define PROBE_PAGES 257u /* An unaligned MiB in pages of 4 KiB. */
 
+#define FOLIO_PAGES_MAX 2048u /* A folio is aligned to its size. */
+
 /* ---- syncs ----------------------------------------------------------------------------------- */
 
 /* What system call filters answer. */
@@ -59,6 +61,27 @@ void platform_disable_readahead(int fd)
 void platform_start_read(int fd, uint64_t offset, uint64_t size)
 {
     (void)posix_fadvise(fd, (off_t)offset, (off_t)size, POSIX_FADV_WILLNEED);
+}
+
+/* mincore() does not count the pages of a failed folio. */
+bool platform_drop_failed_pages(int fd, uint64_t offset)
+{
+    unsigned char pages[FOLIO_PAGES_MAX];
+    size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    size_t span = FOLIO_PAGES_MAX * page;
+    uint64_t base = offset - offset % span;
+    size_t first = (size_t)(offset - base) / page, end = first + 1;
+    void *map = mmap(NULL, span, PROT_READ, MAP_SHARED, fd, (off_t)base);
+    if (map == MAP_FAILED) return false;
+    bool missing = mincore(map, span, pages) == 0 && (pages[first] & 1) == 0;
+    munmap(map, span);
+    if (!missing) return false;
+    while (first > 0 && (pages[first - 1] & 1) == 0)
+        first--;
+    while (end < FOLIO_PAGES_MAX && (pages[end] & 1) == 0)
+        end++;
+    return posix_fadvise(fd, (off_t)(base + first * page), (off_t)((end - first) * page),
+                         POSIX_FADV_DONTNEED) == 0;
 }
 
 int platform_await_writeback(int fd)

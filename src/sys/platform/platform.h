@@ -178,6 +178,10 @@ void platform_start_writeback(int fd, uint64_t offset, uint64_t size);
 void platform_disable_readahead(int fd);
 void platform_start_read(int fd, uint64_t offset, uint64_t size);
 
+/* After a read at `offset` has failed, removes the pages around it that have no data from the page
+ * cache. The others stay, because they may be the last intact copy. False: nothing was done. */
+bool platform_drop_failed_pages(int fd, uint64_t offset);
+
 /* Waits for the writes in progress and reports their error, without a flush of the device.
  * ENOSYS as above. */
 int platform_await_writeback(int fd);

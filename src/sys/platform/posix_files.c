@@ -37,6 +37,11 @@ void platform_disable_readahead(int fd)
 {
 }
 
+bool platform_drop_failed_pages(int fd, uint64_t offset)
+{
+    return false;
+}
+
 void platform_start_read(int fd, uint64_t offset, uint64_t size)
 {
 }
