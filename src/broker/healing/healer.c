@@ -93,6 +93,7 @@ static int64_t end_round(struct node *node, struct replica *replica)
     if (replica->damage.search_ms == 0) return GO_ON;
     replica->damage.search_ms = io_now_ms(node->io) + pause_ms(replica);
     replica->damage.attempts++;
+    if (healer->search.must_wait) replica->damage.waits = replica->damage.attempts;
     return GO_ON;
 }
 
@@ -189,8 +190,9 @@ static int64_t choose(struct healer *healer, struct replica *replica)
     if (range == NULL) return end_round(replica->node, replica);
     healer->range = *range;
     healer->is_whole = true;
-    healer->search = (struct heal_search){.accepted = range->state == LOG_LOSS_ACCEPTED,
-                                          .attempts = replica->damage.attempts};
+    healer->search =
+        (struct heal_search){.accepted = range->state == LOG_LOSS_ACCEPTED,
+                             .attempts = replica->damage.attempts - replica->damage.waits};
     healer->splice = (struct heal_splice){
         .compacted = log_config_of(log)->cleanup_compact,
         .cleaned = range->end <= log_cleaned_end(log),

@@ -29,7 +29,7 @@ void replica_damage_review(struct replica *replica)
     if (list_empty(&replica->damage.link)) list_append(&replicas->damaged, &replica->damage.link);
     replica->damage.search_ms = replicas->damaged_ms = 0;
     replica->damage.notice_ms = replicas->notice_ms = 0;
-    replica->damage.attempts = 0;
+    replica->damage.attempts = replica->damage.waits = 0;
     io_wake(replica->node->io);
 }
 

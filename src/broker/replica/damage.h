@@ -17,6 +17,7 @@ struct replica_damage {
     int64_t search_ms;    /* When their copies are sought next. */
     int64_t notice_ms;    /* When the other replicas are told of them next. */
     uint32_t attempts;    /* Searches since the ranges last changed. */
+    uint32_t waits;       /* Those up to the last one that had to wait for a replica. */
     const char *obstacle; /* Static: why the last search has left one unhealed; or NULL. */
     int64_t hand_over_ms; /* When it hands over, if it still leads with damage; 0: not planned. */
     int64_t needed_ms;    /* Until then, another replica may need its records. */

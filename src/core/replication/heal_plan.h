@@ -22,7 +22,7 @@ struct heal_search {
     bool must_wait;     /* For that one, even if their loss is accepted. */
     bool source_failed; /* A source that runs could not say whether it has them. */
     bool accepted;      /* An operator has accepted their loss. */
-    uint32_t attempts;  /* Earlier searches since the damage last changed. */
+    uint32_t attempts;  /* Earlier searches since the damage changed, or one had to wait. */
 };
 
 enum heal_outcome {

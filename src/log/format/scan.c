@@ -40,7 +40,7 @@ static bool scan_fill(struct scan *scan, uint64_t at, uint32_t size)
         MIN(want,
             (size - keep + IO_DIRECT_BYTES - 1 + from) / IO_DIRECT_BYTES * IO_DIRECT_BYTES - from);
     bool careful = from < scan->careful_end;
-    /* The page cache fails a whole folio, which can have many intact sectors. */
+    /* The page cache fails at least a whole page, which can be larger than a direct read. */
     bool falls_back = scan->owns_file && !scan->direct;
     int64_t got = scan_read(scan, careful ? needed : want, scan->direct);
     if (disk_is_unreadable(got)) {
