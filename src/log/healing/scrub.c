@@ -7,6 +7,7 @@
 #include "log/healing/healing.h"
 
 #include "log/healing/segment_check.h"
+#include "log/partition/jobs.h"
 #include "log/partition/segment_list.h"
 
 #define URGENT_SLICE_BYTES (4U * 1024U * 1024U)
@@ -257,6 +258,10 @@ static int64_t scrub_turn(struct logs *logs, int64_t now_ms)
     if (check != NULL) {
         healing->totals.scrubbed_bytes += check->walk.at_bytes - check->counted_bytes;
         check->counted_bytes = check->walk.at_bytes;
+        /* The end of a scrub cannot be stored while an earlier position is being written. */
+        if (check->state >= CHECK_DONE && check->last && !logs->stopping &&
+            log_job_is_running(check->log, LOG_JOB_STORE_STATE))
+            return now_ms + POLL_MS;
         if (check->state >= CHECK_DONE) end_scrub_check(logs, now_ms);
     }
     if (healing->scrub.check == NULL) {
