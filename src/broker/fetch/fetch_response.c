@@ -72,14 +72,14 @@ static void fill(struct fetch *fetch, uint32_t index, struct fetch_response_part
     struct fetch_item *item = fetch->items[index];
     wire_struct_defaults(&wire_fetch_response_partition_data_shape, out);
     out->records = records_of(fetch, index);
+    /* A healer waits for a replica that gives this error. */
+    if (fetch->reader.heals && item->opening) item->error = KAFKA_REPLICA_NOT_AVAILABLE;
     /* Still being opened at the end of its wait: no high watermark is known. Without an error a
      * client would take -1 for one, and its position for the end. */
     if (item->high_watermark < 0 && item->error == KAFKA_NONE)
         item->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     out->partition_index = item->wanted.partition;
     out->error_code = item->error;
-    /* To a healer, an empty response would mean that this replica lacks the offset. */
-    if (fetch->reader.heals && item->opening) out->error_code = KAFKA_REPLICA_NOT_AVAILABLE;
     if (fetch->reader.version <= 5 && item->error == KAFKA_KAFKA_STORAGE_ERROR)
         out->error_code = KAFKA_NOT_LEADER_OR_FOLLOWER;
     out->high_watermark = item->high_watermark;
