@@ -18,7 +18,8 @@ import subprocess
 import threading
 from pathlib import Path
 
-from dohle import ROOT, Skip, build_lock
+import preload
+from dohle import Skip
 
 CLONE_NEWNS = 0x20000
 # Thresholds for tests that wait for a sick disk to be detected. Syncs of SLOW_MS are then slow.
@@ -26,13 +27,9 @@ FAST_DETECTION = {"dohle.disk.hung.ms": 2000, "dohle.disk.slow.ms": 200, "dohle.
 SLOW_MS = 400
 
 
-def library():
-    source, built = Path(__file__).with_name("sync_delay.c"), ROOT / "build/test-lib/sync_delay.so"
-    with build_lock(built.name):
-        if not built.exists() or built.stat().st_mtime < source.stat().st_mtime:
-            built.parent.mkdir(exist_ok=True)
-            subprocess.run(["cc", "-O2", "-shared", "-fPIC", source, "-o", built], check=True)
-    return built
+def environment():
+    """The variables that a process needs for its disks to hang or become slow."""
+    return preload.environment(Path(__file__).with_name("sync_delay.c"))
 
 
 class Disk:
@@ -104,7 +101,7 @@ class Disks:
         path.mkdir()
         if self.megabytes:
             subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={self.megabytes}m", "disk", path], check=True)
-        node.environment.update(LD_PRELOAD=str(library()), ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
+        node.environment.update(environment())
         self.all.append(Disk(path, bool(self.megabytes)))
         return self.all[-1]
 

@@ -1,7 +1,6 @@
 """A cluster whose nodes' clocks can be set, and the cases that also run beside Apache Kafka."""
 import contextlib
 import re
-import subprocess
 import sys
 import time
 from collections.abc import Iterator
@@ -9,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
+import preload
 import problems
 from batches import batch, record
 from nodes import FAST_FAILOVER, Cluster, Member, wait_for
@@ -25,12 +25,11 @@ SEGMENT_PER_BATCH = {"internal.segment.bytes": 1024}
 @contextlib.contextmanager
 def started(**nodes: Any) -> Iterator[Cluster]:
     with Cluster(settings=SETTINGS, **nodes) as cluster:
-        library = cluster.directory / "clock_jump.so"
-        subprocess.run(["cc", "-shared", "-fPIC", Path(__file__).parents[1] / "health/clock_jump.c", "-o", library], check=True)
+        preloaded = preload.environment(Path(__file__).parents[1] / "health/clock_jump.c")
         for node in cluster.nodes:
             if node.kind == "dohle":
                 node.settings = {"broker.session.timeout.ms": 60000, "replica.lag.time.max.ms": 60000}  # A pause must not move a leader.
-                node.environment.update(LD_PRELOAD=str(library), CLOCK_JUMP=f"{node.directory}.clock", ASAN_OPTIONS="verify_asan_link_order=0")
+                node.environment.update(preloaded, CLOCK_JUMP=f"{node.directory}.clock")
         yield cluster.start()
 
 

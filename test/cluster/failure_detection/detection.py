@@ -11,6 +11,7 @@ from pathlib import Path
 
 import kafka
 import metadata
+import preload
 from batches import batch
 from disks import Disks
 from dohle import DOHLE, Skip
@@ -32,12 +33,10 @@ def with_shards(test, shards):
     return bound
 
 
-def preload(cluster, source, variable):
+def add_library(cluster, source, variable):
     """Returns the path that controls the library, by node id."""
-    library = cluster.directory / f"{source.stem}.so"
-    subprocess.run(["cc", "-shared", "-fPIC", source, "-o", library], check=True)
     for node in cluster.nodes:
-        node.environment.update({"LD_PRELOAD": str(library), variable: f"{node.directory}.control", "ASAN_OPTIONS": "verify_asan_link_order=0"})
+        node.environment.update({**preload.environment(source), variable: f"{node.directory}.control"})
     return {node.id: Path(node.environment[variable]) for node in cluster.nodes}
 
 
@@ -121,7 +120,7 @@ def a_blocked_shard_gets_its_broker_fenced(shards, voters=3):
     settings = {**SETTINGS, "dohle.shards": shards}
     with Cluster(combined=["dohle"] * voters, brokers=["dohle"] * (4 - voters), settings=settings) as cluster:
         assert shards == 1 or shard_of("frozen", shards) != 0
-        flags = preload(cluster, HERE / "frozen_writes.c", "FROZEN_WRITES")
+        flags = add_library(cluster, HERE / "frozen_writes.c", "FROZEN_WRITES")
         blocked, victim = cluster.start().active_controller(), cluster[4]
         heir = next(node for node in cluster.nodes if node is not blocked)
         cluster.create_topic("frozen", assignment=[[blocked.id, heir.id]])
@@ -147,7 +146,7 @@ def members_expire_beside_a_blocked_shard():
     with Cluster(combined=["dohle"], settings={**SETTINGS, "dohle.shards": 3}) as cluster:
         blocked = shard_of("frozen", 3)
         assert blocked not in (0, shard_of("__consumer_offsets", 3))
-        flag = preload(cluster, HERE / "frozen_writes.c", "FROZEN_WRITES")[1]
+        flag = add_library(cluster, HERE / "frozen_writes.c", "FROZEN_WRITES")[1]
         node = cluster.start()[1]
         cluster.create_topic("frozen", replicas=1)
         wait_writable(node, "frozen")
@@ -239,7 +238,7 @@ def members_outlive_a_paused_machine(shards):
 
 def a_clock_that_jumps_changes_no_timeout(shards):
     with Cluster(combined=["dohle"] * 3, brokers=["dohle"], settings={**SETTINGS, "dohle.shards": shards}) as cluster:
-        links = preload(cluster, HERE.parent / "health/clock_jump.c", "CLOCK_JUMP")
+        links = add_library(cluster, HERE.parent / "health/clock_jump.c", "CLOCK_JUMP")
 
         def jump(seconds):
             for node_id, link in links.items():  # Neighbours jump in opposite directions.
@@ -341,7 +340,7 @@ def requests_are_decided_between_many_fencings():
             assert created["Topics"][0]["ErrorCode"] == 0, created
         node.stop()
         node.settings |= {"broker.session.timeout.ms": 2000, "dohle.shards": 1}
-        preload(cluster, HERE / "pause_at_append.c", "PAUSE_AT_APPEND")[101].touch()  # Only a fencing changes many partitions.
+        add_library(cluster, HERE / "pause_at_append.c", "PAUSE_AT_APPEND")[101].touch()  # Only a fencing changes many partitions.
         node.launch()
         wait_for("the first fencing", lambda: os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WNOHANG))
         with node.connect() as connection:

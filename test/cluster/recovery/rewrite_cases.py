@@ -4,10 +4,10 @@ import os
 import re
 import shutil
 import signal
-import subprocess
 from pathlib import Path
 
 import kafka
+import preload
 import quorum
 from dohle import free_port, run_dohle as dohle
 from history_cases import METADATA, QUICK, metadata_files, start_with_a_record
@@ -112,8 +112,7 @@ def it_can_be_killed_at_any_point():
         quorum.wait_replicated(cluster)
         for node in cluster.nodes:
             node.kill()
-        node, library = cluster[101], cluster.directory / "kill_at.so"
-        subprocess.run([os.environ.get("CC", "cc"), "-shared", "-fPIC", Path(__file__).with_name("kill_at.c"), "-o", library], check=True)
+        node, preloaded = cluster[101], preload.environment(Path(__file__).with_name("kill_at.c"))
         with open(max((node.directory / METADATA).glob("*.log")), "ab") as segment:
             segment.write(b"\0" * 7 + b"torn write")
         original = node.copy_directory(cluster.directory / "original")
@@ -123,7 +122,7 @@ def it_can_be_killed_at_any_point():
             for point in itertools.count(1):
                 node.wipe()
                 shutil.copytree(original, node.directory)
-                environment = dict(os.environ, LD_PRELOAD=library, KILL_AT=str(point), ASAN_OPTIONS="verify_asan_link_order=0")
+                environment = dict(os.environ, **preloaded, KILL_AT=str(point))
                 status = rewrite(node, *options, "--execute", status=None, env=environment).returncode
                 assert status in (0, -signal.SIGKILL) and all(contents(copy) == before for copy in copies(node))
                 if not copies(node):

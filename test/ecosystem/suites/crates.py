@@ -14,13 +14,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import kafka
+import preload
 from dohle import build_lock
 
 ROOT = Path(__file__).resolve().parents[3]
 BUILD = ROOT / "build/test-suites"
 SYS = ("rdkafka-sys", "4.10.0+2.12.1")  # The crate with librdkafka's source: the one of SUITES' rdkafka.
 LIBRDKAFKA = BUILD / f"librdkafka-{SYS[1].partition('+')[2]}"
-HANDSHAKE_RACE = BUILD / "handshake_race.so"
 
 
 class Unbuilt(Exception):
@@ -161,8 +161,7 @@ class LibrdkafkaSuite:
         folder = librdkafka() / "tests"
         must(["make", f"-j{os.cpu_count() or 1}", "build"], folder)
         if self.secured:
-            must([os.environ.get("CC", "cc"), "-shared", "-fPIC", "handshake_race.c", "-o", HANDSHAKE_RACE, "-lssl", "-lcrypto"], Path(__file__).parent)
-            self.environment["LD_PRELOAD"] = str(HANDSHAKE_RACE)
+            self.environment.update(preload.environment(Path(__file__).with_name("handshake_race.c"), flags=("-lssl", "-lcrypto")))
         return folder / "test-runner", folder
 
     def run(self, address, program, folder, names):
@@ -213,7 +212,7 @@ class LibrdkafkaSuite:
                 shutil.copytree(folder / name, Path(scratch) / name)
             output = told_by([program, *arguments], scratch, {
                 "CI": "true", "TEST_KAFKA_VERSION": "4.0.0", "RDKAFKA_TEST_CONF": str(configuration), "BROKERS": address,
-                "LD_LIBRARY_PATH": f"{folder.parent / 'src'}:{folder.parent / 'src-cpp'}", **self.environment, **environment}, 600)
+                **self.environment, "LD_LIBRARY_PATH": f"{folder.parent / 'src'}:{folder.parent / 'src-cpp'}:{preload.DIRECTORY}", **environment}, 600)
         output = re.sub(r"\x1b\[[0-9;]*m", "", output)
         found = {}
         for name in re.findall(r"=+ Running test (\S+) =", output):

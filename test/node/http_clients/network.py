@@ -5,20 +5,18 @@ import re
 import select
 import socket
 import struct
-import subprocess
 import threading
 from collections.abc import Iterator
 from pathlib import Path
 
+import preload
 from dohle import free_port
 
 HOST = "service.test"
 
 
 def resolver_environment(directory: Path) -> dict[str, str]:
-    library = directory / "resolver.so"
-    subprocess.run(["cc", "-shared", "-fPIC", Path(__file__).with_name("resolver.c"), "-o", library, "-ldl"], check=True)
-    return {"LD_PRELOAD": str(library), "LOOKUP_FAILS": str(directory / "no-lookup"), "ASAN_OPTIONS": "verify_asan_link_order=0"}
+    return {**preload.environment(Path(__file__).with_name("resolver.c")), "LOOKUP_FAILS": str(directory / "no-lookup")}
 
 
 class Relay:

@@ -6,6 +6,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import preload
 import sasl
 from certificates import Authority, as_options
 from config_client import TOPIC, describe
@@ -16,12 +17,10 @@ from topic_client import try_create
 MIB = 1 << 20
 
 
-def small_machine(directory, cpus, memory_mib):
+def small_machine(cpus, memory_mib):
     """The environment of a server that finds so many CPUs and so much memory."""
-    here, library = Path(__file__).parent, Path(directory) / "machine.so"
-    if not library.exists():
-        subprocess.run(["cc", "-shared", "-fPIC", here / "memory.c", here.parent / "shards/cpus.c", "-o", library], check=True)
-    return {"LD_PRELOAD": str(library), "TEST_CPUS": str(cpus), "TEST_MEMORY_MIB": str(memory_mib)}
+    here = Path(__file__).parent
+    return {**preload.environment(here / "memory.c", here.parent / "shards/cpus.c"), "TEST_CPUS": str(cpus), "TEST_MEMORY_MIB": str(memory_mib)}
 
 
 def the_number_of_shards_fits_the_memory():
@@ -29,7 +28,7 @@ def the_number_of_shards_fits_the_memory():
         def choice(memory_mib):
             command = [DOHLE, "start", "--data", f"{directory}/data", "--set", "dohle.shards=auto", "--set", "dohle.http.listener=",
                        "--set", "listeners=PLAINTEXT://127.0.0.1:0"]
-            with subprocess.Popen(command, env=os.environ | small_machine(directory, 8, memory_mib), stdin=subprocess.DEVNULL,
+            with subprocess.Popen(command, env=os.environ | small_machine(8, memory_mib), stdin=subprocess.DEVNULL,
                                   stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as server:
                 try:
                     return next(found[1] for line in server.stderr if (found := re.search(r"auto: using (.*)", line)))
@@ -76,7 +75,7 @@ def three_secured_nodes_fit_512_mib():
             cluster.protocol = "SASL_SSL"
             cluster.authenticate = lambda connection, host: sasl.plain(ca.wrap(connection, host), "alice", "a")
             for node in cluster.nodes:
-                node.environment = small_machine(directory, 8, 512)
+                node.environment = small_machine(8, 512)
             cluster.start()
             cluster.create_topic("table", partitions, configs={"min.cleanable.dirty.ratio": 0, "file.delete.delay.ms": 3600000})
             cluster.create_topic("stream", 24)

@@ -49,7 +49,7 @@ def test_ready_lines_and_bad_settings():
 def test_an_old_http_library_is_refused():
     functions = set(re.findall(r"X\((MHD_\w+)\)", (ROOT / "src/http/library.h").read_text()))
     source = "".join(f'const char *{name}(void) {{ return "0.9.9"; }}\n' for name in functions)
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory(dir=ROOT / "build") as folder:  # TMPDIR may be mounted noexec.
         subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-", "-o", f"{folder}/libmicrohttpd.so.12"], input=source, text=True, check=True)
         done = subprocess.run([DOHLE, "start", "--test", "--registry"], env=os.environ | {"LD_LIBRARY_PATH": folder},
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, timeout=60)
