@@ -19,13 +19,18 @@ import sys
 import tempfile
 import threading
 import time
-import traceback
 from pathlib import Path
+
+import assertions
+import failures
+from failures import Skip
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 DOHLE = os.environ.get("DOHLE", str(ROOT / "build/dohle"))
 SHARD_COUNTS = [4, 1, 3, 2, 8]  # The same on every machine. A single node has the first; the nodes of a cluster take them in turn.
 SEED = int(os.environ.get("DOHLE_SEED", "1"))  # For all random test input. ./dev soak sets it to the date.
+# How long a test waits for anything. A wait has another limit only if the time is its subject, or if the work takes minutes.
+DEADLINE_SECONDS = int(os.environ.get("DOHLE_DEADLINE_SECONDS", "120"))
 KCAT = ("kcat", "-m", "60")  # By default, kcat waits only 5 s for metadata and for each step of a transaction.
 
 
@@ -109,16 +114,18 @@ def segment_bytes(directory):
     return b"".join(path.read_bytes() for path in paths if path.suffix == ".log")
 
 
-def until(condition, what="a condition", seconds=120):
+def until(condition, what="a condition", seconds=DEADLINE_SECONDS):
     """The first true result of condition(). Unlike nodes.wait_for(), it lets every error through. `what` may be a function."""
     deadline, pause = time.monotonic() + seconds, 0.002
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"timed out after {seconds} s: {what() if callable(what) else what}"
-        time.sleep(pause := min(2 * pause, 0.05))
+    with assertions.Operands():
+        while not (result := condition()):
+            if time.monotonic() >= deadline:
+                raise AssertionError(f"timed out after {seconds} s: {what() if callable(what) else what}")
+            time.sleep(pause := min(2 * pause, 0.05))
     return result
 
 
-def run_dohle(*arguments, seconds=120, **options):
+def run_dohle(*arguments, seconds=DEADLINE_SECONDS, **options):
     """Run a command to its end and capture its output as text. The caller judges the exit status."""
     return subprocess.run([DOHLE, *map(str, arguments)], capture_output=True, text=True, timeout=seconds, check=False, **options)
 
@@ -187,7 +194,7 @@ class Node:
                 command += ["--set", f"{name}={value}"]
         self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=self.log, stdin=subprocess.DEVNULL)
 
-    def start(self, seconds=120):
+    def start(self, seconds=DEADLINE_SECONDS):
         self.launch()
         limit = time.monotonic() + seconds
         line = self.process.stdout.readline()
@@ -203,11 +210,11 @@ class Node:
         self.process.send_signal(signal.SIGKILL)
         self.process.wait()
 
-    def stop(self, seconds=120):
+    def stop(self, seconds=DEADLINE_SECONDS):
         self.process.send_signal(signal.SIGTERM)
         return self.process.wait(timeout=seconds)
 
-    def kcat(self, *arguments, data=None, seconds=120, check=True):
+    def kcat(self, *arguments, data=None, seconds=DEADLINE_SECONDS, check=True):
         done = subprocess.run([*KCAT, "-b", self.address, *arguments], input=data, stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE, timeout=seconds)
         if check and done.returncode != 0:
@@ -222,16 +229,14 @@ class Node:
         if self.process is not None and self.process.poll() is None:
             self.process.kill()
             self.process.wait()
+        failures.keep_files()
         if not failure:
             check_not_crashed(self.process, self.said)
+            failures.check_no_errors_logged(Path(self.log.name))
         self.log.close()
         os.unlink(self.log.name)
         if self.mine:
             shutil.rmtree(self.directory, ignore_errors=True)
-
-
-class Skip(Exception):
-    """Raised by a test that cannot run here, with the reason. Suite reports it as a named skip."""
 
 
 def case_matches(pattern: str, name: str) -> bool:
@@ -254,6 +259,7 @@ class Suite:
         self.passed = self.failed = 0
         self.skipped = []
         threading.excepthook = self.thread_failed
+        assertions.instrument(ROOT / "test")
 
     def thread_failed(self, hook):
         """Python only prints an exception that ends a thread. Daemon threads serve mocks, whose clients may vanish."""
@@ -263,24 +269,24 @@ class Suite:
             self.fail(hook.thread.name, hook.exc_value)
 
     def run(self, *tests):
+        assertions.instrument(ROOT / "test")
         for test in tests:
             if not is_selected(test.__name__):
                 continue
             start = time.monotonic()
             try:
-                test()
+                with failures.time_limit():
+                    test()
                 self.passed += 1
                 print(f"ok   {test.__name__}  {time.monotonic() - start:.1f} s", flush=True)
             except Skip as reason:
                 self.skip(test.__name__, reason)
-            except Exception as reason:  # A test may fail in any way; the rest still runs.
+            except (Exception, failures.CaseTimeout) as reason:  # A test may fail in any way; the rest still runs.
                 self.fail(test.__name__, reason)
 
     def fail(self, name: str, reason: BaseException) -> None:
         self.failed += 1
-        first, *rest = str(reason).splitlines() or [""]  # The rest may be a long server log, so it follows the traceback.
-        frames = "".join(traceback.format_tb(reason.__traceback__)).rstrip()
-        print(f"FAIL {name}: {type(reason).__name__}: {first}", frames, *rest, sep="\n", flush=True)
+        failures.report(name, reason)
 
     def skip(self, name, reason):
         self.skipped.append(name)

@@ -10,7 +10,8 @@ import time
 from pathlib import Path
 
 import class_archive
-from dohle import ROOT, build_lock, free_port, need_toolchain, until
+import failures
+from dohle import DEADLINE_SECONDS, ROOT, build_lock, free_port, need_toolchain, until
 from topic_client import list_offsets
 
 LIBS = ROOT / "build/kafka-libs"
@@ -56,7 +57,7 @@ def available(version=None, shell=False):
     return reason
 
 
-def java(main, *arguments, data=None, seconds=120, check=True, libs=LIBS):
+def java(main, *arguments, data=None, seconds=DEADLINE_SECONDS, check=True, libs=LIBS):
     done = subprocess.run(["java", "-Xmx512m", "-cp", f"{libs}/*", main, *arguments], input=data, stdout=subprocess.PIPE,
                           stderr=subprocess.PIPE, timeout=seconds)
     if check and done.returncode != 0:
@@ -168,6 +169,7 @@ class Kafka:
         if self.process is not None and self.process.poll() is None:
             self.process.kill()
             self.process.wait()
+        failures.keep_files()
         for path in (self.config.name, self.log.name):
             Path(path).unlink(missing_ok=True)
         if self.mine:

@@ -19,10 +19,12 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+import assertions
+import failures
 import kafka
 import kmsg
 import topic_client
-from dohle import DOHLE, KCAT, LATE_RETENTION_CHECK, check_not_crashed, default_shards, free_port, log_tail
+from dohle import DEADLINE_SECONDS, DOHLE, KCAT, LATE_RETENTION_CHECK, check_not_crashed, default_shards, free_port, log_tail
 
 # Small internal topics and buffers, so that several JVMs fit beside each other.
 SMALL = {
@@ -39,17 +41,18 @@ READY_SECONDS = 240  # On a busy machine, a Kafka controller can take minutes to
 JVM = ("-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog4j2.level=WARN")
 
 
-def wait_for(what, condition, seconds=120):
+def wait_for(what, condition, seconds=DEADLINE_SECONDS):
     """Returns the first true result of condition(). A connection error counts as false."""
     deadline, error = time.monotonic() + seconds, ""
-    while time.monotonic() < deadline:
-        try:
-            if result := condition():
-                return result
-        except (OSError, EOFError) as failure:
-            error = f" (last error: {failure})"
-        time.sleep(0.1)
-    raise AssertionError(f"timed out after {seconds} s waiting for {what}{error}")
+    with assertions.Operands():
+        while time.monotonic() < deadline:
+            try:
+                if result := condition():
+                    return result
+            except (OSError, EOFError) as failure:
+                error = f" (last error: {failure})"
+            time.sleep(0.1)
+        raise AssertionError(f"timed out after {seconds} s waiting for {what}{error}")
 
 
 def write_properties(path, settings):
@@ -142,7 +145,7 @@ class Member:
         self.launch(kind)
         self.wait_ready()
 
-    def stop(self, seconds=120):
+    def stop(self, seconds=DEADLINE_SECONDS):
         """Sends SIGTERM and returns the exit status."""
         self.process.terminate()
         return self.process.wait(timeout=seconds)
@@ -302,13 +305,13 @@ class Cluster:
         return [p for node in self.brokers if node.running for p in self.partitions(topic, node)
                 if p["LeaderId"] < 0 or set(p["IsrNodes"]) != set(p["ReplicaNodes"])]
 
-    def wait_in_sync(self, topic=None, seconds=120):
+    def wait_in_sync(self, topic=None, seconds=DEADLINE_SECONDS):
         try:
             wait_for("all replicas to be in sync", lambda: not self.out_of_sync(topic), seconds)
         except AssertionError as error:
             raise AssertionError(f"{error}: {self.out_of_sync(topic)[:3]}") from None
 
-    def kcat(self, *arguments, data=None, seconds=120):
+    def kcat(self, *arguments, data=None, seconds=DEADLINE_SECONDS):
         done = subprocess.run([*KCAT, "-b", self.bootstrap, *arguments], input=data, capture_output=True, timeout=seconds)
         assert done.returncode == 0, f"kcat {arguments}: {done.stderr.decode()}"
         return done.stdout
@@ -323,8 +326,10 @@ class Cluster:
                 print(f"--- node {node.id} ({node.kind}, exit status {node.process and node.process.poll()}):\n{node.output(1500)}")
             if node.running:
                 node.kill()
+        failures.keep_files()
         for node in () if failure else self.nodes:
             node.check_not_crashed()
+            failures.check_no_errors_logged(node.log)
         if failure and os.environ.get("DOHLE_KEEP"):
             print(f"kept {self.directory}")
         else:
