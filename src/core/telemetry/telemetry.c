@@ -136,6 +136,10 @@ struct telemetry_instance *telemetry_instance(struct telemetry *telemetry,
 static int32_t subscription_of(const struct telemetry_instance *instance)
 {
     const struct telemetry_wanted *wanted = &instance->wanted;
+    /* Without a subscription, the id is 0. With any other id, librdkafka logs that its client
+     * instance id has changed, each time that a client starts. */
+    if (!wanted->all && wanted->metric_count == 0 && wanted->interval_ms == INTERVAL_MAX_MS)
+        return 0;
     uint64_t sum = map_hash((uint64_t)wanted->interval_ms, view_of(&wanted->all, 1));
     for (uint32_t i = 0; i < wanted->metric_count; i++)
         sum += map_hash(1, wanted->metrics[i]); /* In whatever order they were found. */
