@@ -229,6 +229,14 @@ public final class Patcher {
         });
     }
 
+    /**
+     * The admin client's thread takes the new calls before it checks whether close() has been called. If a call and
+     * close() both run in between, the thread sees no work and exits, and the request is never sent.
+     */
+    private void closeRaceInAdminClose() throws NotFoundException, CannotCompileException {
+        method("org.apache.kafka.clients.admin.KafkaAdminClient$AdminClientRunnable", "threadShouldExit").insertBefore("drainNewCalls();");
+    }
+
     private void keepLogDirectories() throws NotFoundException, CannotCompileException {
         method("org.apache.kafka.common.utils.Utils", "delete", 1).insertBefore("shim.NodeFiles.beforeDelete($1);");
     }
@@ -285,6 +293,7 @@ public final class Patcher {
         patcher.adaptTieredStorageHarness();
         patcher.skipChecksOfInternals();
         patcher.closeRaceInAbortTransaction();
+        patcher.closeRaceInAdminClose();
         patcher.allowDeferredAssertions();
         patcher.restoreMovedHelper();
         for (String jar : List.of(arguments).subList(1, arguments.length)) {
