@@ -54,9 +54,8 @@ def running_cluster(case: Case, settings: list[str]) -> Iterator[tuple[Cluster, 
         disks = Disks(cluster).all
         for disk in disks:
             mounts.enter_context(loop_devices.mounted(disk.path, case.file_system, DEVICE_BYTES))
-        for node in cluster.nodes:
-            node.environment["DELAY_ONLY_SYNCS"] = "1"
-            if case.delay_ms == 0:
+        if case.delay_ms == 0:
+            for node in cluster.nodes:
                 del node.environment["LD_PRELOAD"]
         cluster.start().create_topic("t", case.partitions, NODES)
         yield cluster, disks

@@ -16,8 +16,8 @@ import os
 import shutil
 import subprocess
 import threading
-from pathlib import Path
 
+import holds
 import preload
 from dohle import Skip
 
@@ -29,14 +29,14 @@ SLOW_MS = 400
 
 def environment():
     """The variables that a process needs for its disks to hang or become slow."""
-    return preload.environment(Path(__file__).with_name("sync_delay.c"))
+    return preload.environment(holds.LIBRARY)
 
 
 class Disk:
     def __init__(self, path, mounted):
         self.path, self.mounted = path, mounted
         self.filler, self.delay = path / "filler", path.with_name(f"{path.name}.delay")
-        self.snapshot_delay = self.delay.with_suffix(".snapshot-delay")
+        self.hold = None
         self.filling, self.healed = None, threading.Event()
 
     def take(self, size):
@@ -62,16 +62,13 @@ class Disk:
         self.filling.start()
 
     def slow(self, milliseconds=SLOW_MS):
-        link = self.delay.with_suffix(".new")
-        link.symlink_to(str(milliseconds))
-        link.replace(self.delay)
+        holds.replace_link(self.delay, str(milliseconds))
 
     def hang(self):
-        self.slow(-1)
-
-    def block_snapshots(self):
-        """Writes of metadata snapshots hang, and nothing else does."""
-        self.snapshot_delay.symlink_to("-1")
+        """Holds every sync until heal() or slow(). Returns the holds.Hold."""
+        if not (self.hold and self.hold.active):
+            self.hold = holds.FileHold(self.delay, "*")
+        return self.hold
 
     def heal(self):
         self.healed.set()
@@ -79,7 +76,6 @@ class Disk:
             self.filling.join()
         self.filler.unlink(missing_ok=True)
         self.delay.unlink(missing_ok=True)
-        self.snapshot_delay.unlink(missing_ok=True)
 
 
 class Disks:

@@ -3,15 +3,18 @@ import contextlib
 import functools
 import json
 import os
+import select
 import subprocess
 import threading
 import time
 import uuid
 from pathlib import Path
 
+import holds
 import kafka
 import metadata
 import preload
+import topic_calls
 from batches import batch
 from disks import Disks
 from dohle import DOHLE, Skip
@@ -115,24 +118,33 @@ class Consumer:
             time.sleep(0.1)
 
 
+def block_shard(node, files):
+    """Blocks the shard of the topic "frozen" in a write, as a frozen file system does. Returns the hold."""
+    hold = files.writes("*/frozen-0/*.log")
+    with node.connect() as connection:
+        connection.send(*topic_calls.produce("frozen", {0: batch()}, -1, 11))
+        hold.wait()
+        assert not select.select([connection.socket], [], [], 0)[0], "a response came before the write"
+    return hold
+
+
 def a_blocked_shard_gets_its_broker_fenced(shards, voters=3):
     """The node is also the active controller, and must still fence a broker that dies."""
     settings = {**SETTINGS, "dohle.shards": shards}
     with Cluster(combined=["dohle"] * voters, brokers=["dohle"] * (4 - voters), settings=settings) as cluster:
         assert shards == 1 or shard_of("frozen", shards) != 0
-        flags = add_library(cluster, HERE / "frozen_writes.c", "FROZEN_WRITES")
+        files = {node: holds.Files.of(node) for node in cluster.nodes}
         blocked, victim = cluster.start().active_controller(), cluster[4]
         heir = next(node for node in cluster.nodes if node is not blocked)
         cluster.create_topic("frozen", assignment=[[blocked.id, heir.id]])
         cluster.create_topic("t", assignment=[[victim.id, heir.id]])
         wait_writable(blocked, "frozen")
-        flags[blocked.id].touch()
-        assert write(blocked, "frozen", 1) is None
+        hold = block_shard(blocked, files[blocked])
         victim.kill()
         for topic in ("t", "frozen"):
             wait_leader(cluster, heir, topic, heir)
             wait_writable(heir, topic)
-        flags[blocked.id].unlink()
+        hold.release()
         victim.start()
         wait_healthy(heir)
 
@@ -146,14 +158,13 @@ def members_expire_beside_a_blocked_shard():
     with Cluster(combined=["dohle"], settings={**SETTINGS, "dohle.shards": 3}) as cluster:
         blocked = shard_of("frozen", 3)
         assert blocked not in (0, shard_of("__consumer_offsets", 3))
-        flag = add_library(cluster, HERE / "frozen_writes.c", "FROZEN_WRITES")[1]
+        files = holds.Files.of(cluster[1])
         node = cluster.start()[1]
         cluster.create_topic("frozen", replicas=1)
         wait_writable(node, "frozen")
         coordinator(cluster)
         consumers = [Consumer(node, f"m{i}", "frozen") for i in range(9)]  # Connections are dealt evenly.
-        flag.touch()
-        assert write(node, "frozen", 0.5) is None
+        hold = block_shard(node, files)
         heard = set()
 
         def probe(consumer):
@@ -174,7 +185,7 @@ def members_expire_beside_a_blocked_shard():
             wait_for("the warning", lambda: watcher.members() and f"shard {blocked} has not responded to shard 0" in node.output())
             for _ in range(30):
                 assert stack.enter_context(node.connect()).ask("Metadata", 12, {"Topics": []})["Brokers"]
-        flag.unlink()
+        hold.release()
         for thread in threads:
             thread.join()
         assert heard == set(consumers)

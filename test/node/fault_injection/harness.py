@@ -4,6 +4,7 @@ import subprocess
 import tempfile
 from typing import Any
 
+import holds
 import kmsg
 from dohle import DOHLE
 
@@ -35,6 +36,9 @@ class Server:
 
     def add(self, words: str) -> int:
         return int(self(f"add {words}")["id"])
+
+    def hold(self, rule: str) -> holds.Hold:
+        return holds.requests(self.ready["control"], rule)
 
     def fired(self, rule: int) -> int:
         return int(self(f"rule {rule}")["fired"])

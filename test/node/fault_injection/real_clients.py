@@ -187,10 +187,9 @@ def delayed_heartbeats_end_a_session():
     with (Server("--topic", "t:1", settings={"group.min.session.timeout.ms": 100}) as server,
           contextlib.closing(Member(server, session_timeout_ms=3000)) as member):
         member.expect("assign")
-        server.add("api=Heartbeat group=g delay_ms=3600000")
-        connection = server.connect()
-        wait_for("an empty group", lambda: not connection.ask("DescribeGroups", 5, {"Groups": ["g"]})["Groups"][0]["Members"])
-        server("reset")
+        with server.hold("api=Heartbeat group=g") as hold, server.connect() as connection:
+            hold.wait()
+            wait_for("an empty group", lambda: not connection.ask("DescribeGroups", 5, {"Groups": ["g"]})["Groups"][0]["Members"])
         member.expect("lost", "assign")
 
 
