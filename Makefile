@@ -23,8 +23,10 @@ ifeq ($(origin CXX),default)
 CXX     = $(if $(findstring clang,$(CC)),$(subst clang,clang++,$(CC)),g++)
 endif
 AR     ?= ar
+PKG_CONFIG ?= pkg-config
 # For the generators, which run here also when $(CC) is a cross compiler.
 HOSTCC ?= $(CC)
+HOST_PKG_CONFIG ?= $(PKG_CONFIG)
 PREFIX ?= /usr/local
 
 # Before a command, $(call step,NAME) replaces its echo with NAME and the target. `make -s` prints neither.
@@ -55,12 +57,25 @@ HARDEN   = -fPIE -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SO
 CPPFLAGS += -D_GNU_SOURCE -Isrc -I$(B)
 # sim/ includes its own headers by folder too, and unit tests include test/rig/ or test/storage/rig/.
 $(B)/sim/%.o $(patsubst %,$(B)/src/%/%_test.o,broker core log net record schemas text): CPPFLAGS += -I.
-PACKAGES = isa-l libzstd liblz4 snappy re2 zlib libxxhash openssl json-c libmicrohttpd rdkafka libpcap
-# What the server needs is linked in, but libc and isa-l; what only a command or the HTTP listener
-# needs (librdkafka, libpcap, libmicrohttpd) is loaded by it: src/decisions.md, 6.
-# snappy is C++ inside. Where there are no static libraries: make LIBS='-lisal -lzstd ...'.
+# The libraries, by their names in pkg-config. Those of the server are linked statically where the system has
+# archives, and the others are loaded on first use: src/decisions.md, 6.
+STATIC_MODULES = libzstd liblz4 snappy re2 zlib libxxhash json-c
+LOADED_MODULES = libmicrohttpd rdkafka libpcap libcurl expat krb5-gssapi cjose
+# $(call once,NAME,COMMAND): the command's output. It runs only when a recipe first needs it.
+once     = $(if $(filter undefined,$(origin once_$(1))),$(eval once_$(1) := $$(shell $(2)))$(if $(filter-out 0,$(.SHELLSTATUS)), \
+           $(error A library or pkg-config is missing. Run ./dev build, which installs or names the packages)))$(once_$(1))
+libs     = $(call once,libs_$(1),$(PKG_CONFIG) --libs $(1))
+# The sources name a system's headers by their whole path, so they need no directories below /usr/include or /usr/lib.
+# Other directories count as the system's, whose headers cause no warnings.
+system   = $(patsubst -I%,-isystem%,$(filter-out -I/usr/include/% -I/usr/lib% -std=% -pthread,$(1)))
+cflags   = $(call system,$(call once,cflags_$(1),$(PKG_CONFIG) --cflags $(1)))
+C_MODULES = $(filter-out re2,$(STATIC_MODULES)) openssl libisal $(LOADED_MODULES)
+# This fails if a dependency of a loaded library has no development files, although the build does not need them.
+CPPFLAGS += $(call system,$(filter -I%,$(call once,includes,$(PKG_CONFIG) --silence-errors --cflags-only-I $(C_MODULES) || true)))
+HOST_JSON = $(call once,host_json,$(HOST_PKG_CONFIG) --cflags --libs json-c)
 # SHARED_OPENSSL=1 uses the system's OpenSSL at run time, as the packages do, for its security updates.
-LIBS    ?= -Wl,-Bstatic -lzstd -llz4 -lsnappy -lre2 -lstdc++ -lz -lxxhash -ljson-c $(if $(SHARED_OPENSSL),-Xlinker -Bdynamic) -lssl -lcrypto -Wl,-Bdynamic -lisal -lpthread -ldl
+LIBS    ?= $(call once,link$(SHARED_OPENSSL),CC="$(CC)" PKG_CONFIG="$(PKG_CONFIG)" tools/link-flags \
+           "$(STATIC_MODULES) $(if $(SHARED_OPENSSL),,openssl)" "$(if $(SHARED_OPENSSL),openssl) libisal" $(B)/link-flags$(SHARED_OPENSSL))
 # These replace crc.c and protobuf_shared.c in some packages.
 NOT_LINKED = src/record/crc_plain.c src/serde/protobuf_linked.c
 # The files of src/sys/platform for each implementation. A compiler for Darwin selects posix.
@@ -127,13 +142,15 @@ TESTS   := $(call below,src sim,*_test.c)
 
 GEN_STAMP = $(B)/gen.stamp
 TEST_BINS = $(TESTS:%.c=$(B)/%)
+$(B)/%_test.o $(B)/test/%.o: private CFLAGS += $(call cflags,cmocka)
 
 .PHONY: all build test check unit tidy clean print-libs sim
 all: build
 build: $(B)/dohle $(B)/libdohle-wire.a $(B)/compile_commands.json
 
 # The checkout itself, also when a test runs make in a tree of symbolic links to it.
-ROOT := $(patsubst %/,%,$(dir $(realpath Makefile)))
+# The shell finds it, because make would split a path at its spaces.
+ROOT = $$(dirname "$$(realpath Makefile)")
 
 # For editors and clangd. A directory is newer than the file when a source was added or removed.
 C_FILES = $(SOURCES) $(CLI) $(SIM) $(TESTS)
@@ -147,12 +164,12 @@ $(B)/compile_commands.json: Makefile $(sort $(dir $(C_FILES)))
 # schemac reads schema/ and writes $(B)/gen/*.h (one per message) and $(B)/gen/*.c (tables).
 $(B)/schemac: $(wildcard tools/schemac*.c tools/schemac*.h) tools/output.c tools/output.h
 	@mkdir -p $(@D)
-	$(call step,CC)$(HOSTCC) $(CSTD) $(WARN) -O1 -g -D_GNU_SOURCE -Itools -Isrc $(filter %.c,$^) -o $@ -ljson-c
+	$(call step,CC)$(HOSTCC) $(CSTD) $(WARN) -O1 -g -D_GNU_SOURCE -Itools -Isrc $(filter %.c,$^) -o $@ $(HOST_JSON)
 
 TABLE_TOOLS = $(B)/metricc $(B)/configc $(B)/problemc $(B)/apic
 $(TABLE_TOOLS): $(B)/%: tools/%.c tools/output.c tools/output.h
 	@mkdir -p $(@D)
-	$(call step,CC)$(HOSTCC) $(CSTD) $(WARN) -O1 -g -D_GNU_SOURCE $(filter %.c,$^) -o $@ -ljson-c
+	$(call step,CC)$(HOSTCC) $(CSTD) $(WARN) -O1 -g -D_GNU_SOURCE $(filter %.c,$^) -o $@ $(HOST_JSON)
 
 # The stamp is a piece of makefile that names the generated sources: make reads it, and makes it
 # first if it is old. A generated file that would not change is not touched.
@@ -180,7 +197,7 @@ $(B)/%.o: %.c | $(GEN_STAMP)
 
 $(B)/%.o: %.cc | $(GEN_STAMP)
 	@mkdir -p $(@D)
-	$(call step,CXX)$(CXX) $(CPPFLAGS) $(CXXFLAGS) -MMD -MP -c $< -o $@
+	$(call step,CXX)$(CXX) $(CPPFLAGS) $(call cflags,re2) $(CXXFLAGS) -MMD -MP -c $< -o $@
 
 # It holds these files as they are.
 $(B)/src/text/page_assets.o: web/wire.css web/wire.js
@@ -197,10 +214,10 @@ $(EMBEDDING): private export CCACHE_DISABLE = 1
 ADAPTER := $(patsubst %.cc,$(B)/%.pic,$(wildcard src/serde/*.cc))
 $(ADAPTER): $(B)/src/serde/%.pic: src/serde/%.cc $(wildcard src/serde/protobuf_*.h) src/schemas/proto_flat.h src/text/json_tree/json_tree.h src/text/json_tree/json_number.h
 	@mkdir -p $(@D)
-	$(call step,CXX)$(CXX) -Isrc -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) -O1 -DNDEBUG $(filter-out -fPIE,$(HARDEN)) -fPIC -fvisibility=hidden -c $< -o $@
+	$(call step,CXX)$(CXX) -Isrc $(call cflags,protobuf) -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) -O1 -DNDEBUG $(filter-out -fPIE,$(HARDEN)) -fPIC -fvisibility=hidden -c $< -o $@
 
 $(B)/src/serde/protobuf_adapter.so: $(ADAPTER)
-	$(call step,LINK)$(CXX) -shared -s -Wl,-z,now,-z,relro,-z,noexecstack $^ -lprotobuf -o $@
+	$(call step,LINK)$(CXX) -shared -s -Wl,-z,now,-z,relro,-z,noexecstack $^ $(call libs,protobuf) -o $@
 
 # Another PLATFORM in the same folder needs a new archive, although no object is newer.
 $(B)/platform.$(PLATFORM):
@@ -278,7 +295,7 @@ $(B)/posix/platform_test: $(B)/src/sys/platform/platform_test.o $(B)/test/lib/cm
 $(B)/posix/rules: $(B)/test/node/platform/rules.o
 $(B)/posix/platform_test $(B)/posix/rules: $(PLATFORM_posix:%.c=$(B)/%.o) $(B)/libdohle.a
 	@mkdir -p $(@D)
-	$(call step,LINK)$(CC) $(LDFLAGS) $(DARWIN_RULES) $(filter %.o,$^) $(B)/libdohle.a -Wl,--no-as-needed -lcmocka -o $@
+	$(call step,LINK)$(CC) $(LDFLAGS) $(DARWIN_RULES) $(filter %.o,$^) $(B)/libdohle.a -Wl,--no-as-needed $(call libs,cmocka) -o $@
 
 # ---- the simulator: make sim ARGS="FIRST COUNT [--world=controller] [--trace] [--twice]" -----------
 $(B)/sim/seeds: $(B)/sim/seeds.o $(B)/libsim.a $(B)/libdohle.a $(B)/libgen.a
@@ -289,7 +306,7 @@ sim: $(B)/sim/seeds
 
 # ---- tests: src/x/y_test.c is a cmocka program over libdohle.a -----------------------------------
 $(TEST_BINS): $(B)/%: $(B)/%.o $(B)/test/lib/cmocka_hooks.o $(B)/libdohle.a $(B)/libgen.a $(B)/libsim.a $(B)/libcli.a
-	$(call step,LINK)$(CC) $(LDFLAGS) $(filter %.o,$^) -Wl,--start-group $(B)/libcli.a $(B)/libsim.a $(B)/libdohle.a $(B)/libgen.a -Wl,--end-group $(LIBS) -Wl,--no-as-needed -lcmocka -o $@
+	$(call step,LINK)$(CC) $(LDFLAGS) $(filter %.o,$^) -Wl,--start-group $(B)/libcli.a $(B)/libsim.a $(B)/libdohle.a $(B)/libgen.a -Wl,--end-group $(LIBS) -Wl,--no-as-needed $(call libs,cmocka) -o $@
 
 # The runner starts its own makes, and tests the program in build/.
 test check:
@@ -311,8 +328,8 @@ $(B)/libbench.a: $(patsubst %.c,$(B)/%.o,$(wildcard bench/lib/*.c))
 $(B)/bench/%: $(B)/bench/%.o $(B)/libbench.a $(B)/libdohle.a $(B)/libgen.a
 	$(call step,LINK)$(CC) $(LDFLAGS) $< $(B)/libbench.a $(LINK_ALL) $(LIBS) -o $@
 
-$(B)/bench/producer: LIBS += -lrdkafka
-$(B)/bench/cloud_disk: private LIBS += -lfuse3
+$(B)/bench/producer: LIBS += $(call libs,rdkafka)
+$(B)/bench/cloud_disk: private LIBS += $(call libs,fuse3)
 bench-%: $(B)/bench/% ;
 .PRECIOUS: $(B)/bench/%
 
@@ -327,16 +344,16 @@ VERSION = $(shell sed -n 's/^\#define DOHLE_VERSION  *"\(.*\)".*/\1/p' src/cli/v
 
 .PHONY: install
 install: build $(B)/include/dohle-wire.h
-	install -d $(DESTDIR)$(PREFIX)/bin $(DESTDIR)$(PREFIX)/include $(DESTDIR)$(PREFIX)/lib/pkgconfig
-	install -d $(DESTDIR)$(PREFIX)/share/bash-completion/completions $(DESTDIR)$(PREFIX)/share/zsh/site-functions \
-		$(DESTDIR)$(PREFIX)/share/man/man1
-	install -m 755 $(B)/dohle $(DESTDIR)$(PREFIX)/bin/
-	install -m 644 $(B)/include/dohle-wire.h $(DESTDIR)$(PREFIX)/include/
-	install -m 644 $(B)/libdohle-wire.a $(DESTDIR)$(PREFIX)/lib/
-	sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@VERSION@|$(VERSION)|' include/dohle-wire.pc.in > $(DESTDIR)$(PREFIX)/lib/pkgconfig/dohle-wire.pc
-	$(B)/dohle completions bash > $(DESTDIR)$(PREFIX)/share/bash-completion/completions/dohle
-	$(B)/dohle completions zsh > $(DESTDIR)$(PREFIX)/share/zsh/site-functions/_dohle
-	$(B)/dohle man > $(DESTDIR)$(PREFIX)/share/man/man1/dohle.1
+	install -d "$(DESTDIR)$(PREFIX)"/bin "$(DESTDIR)$(PREFIX)"/include "$(DESTDIR)$(PREFIX)"/lib/pkgconfig
+	install -d "$(DESTDIR)$(PREFIX)"/share/bash-completion/completions "$(DESTDIR)$(PREFIX)"/share/zsh/site-functions \
+		"$(DESTDIR)$(PREFIX)"/share/man/man1
+	install -m 755 $(B)/dohle "$(DESTDIR)$(PREFIX)"/bin/
+	install -m 644 $(B)/include/dohle-wire.h "$(DESTDIR)$(PREFIX)"/include/
+	install -m 644 $(B)/libdohle-wire.a "$(DESTDIR)$(PREFIX)"/lib/
+	sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@VERSION@|$(VERSION)|' include/dohle-wire.pc.in > "$(DESTDIR)$(PREFIX)"/lib/pkgconfig/dohle-wire.pc
+	$(B)/dohle completions bash > "$(DESTDIR)$(PREFIX)"/share/bash-completion/completions/dohle
+	$(B)/dohle completions zsh > "$(DESTDIR)$(PREFIX)"/share/zsh/site-functions/_dohle
+	$(B)/dohle man > "$(DESTDIR)$(PREFIX)"/share/man/man1/dohle.1
 
 # ---- fuzzing: test/fuzz/x.c is a target of libFuzzer; test/fuzz/run builds (clang, FUZZ=1) and runs them
 LINK_FUZZ = -Wl,--start-group $(B)/libcli.a $(B)/libdohle.a $(B)/libgen.a -Wl,--end-group

@@ -7,6 +7,9 @@ B        := $(O)/objects
 CC       := $(O)/bin/cc -isystem $(O)/include
 CXX      := $(O)/bin/c++ -isystem $(O)/include
 HOSTCC   := gcc
+# The libraries are in $(O), so only the generators ask the system.
+PKG_CONFIG      := true
+HOST_PKG_CONFIG := pkg-config
 # Zig defines NDEBUG when it optimizes, but Dohle keeps its assertions.
 CPPFLAGS := -DDOHLE_STATIC -DDOHLE_LINKED -UNDEBUG
 OPT      ?= -O2
