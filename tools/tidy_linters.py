@@ -84,7 +84,7 @@ def mypy_batches(names: list[str]) -> list[list[str]]:
 
 def checks_of_all_c_files(names: list[str], build: Path) -> Iterator[Check]:
     if sources := [name for name in names if name.endswith((".c", ".h"))]:
-        yield ["clang-format-14", "--dry-run", "-Werror", "--ferror-limit=1", *sources], sources
+        yield [str(VENV / "bin/clang-format"), "--dry-run", "-Werror", "--ferror-limit=1", *sources], sources
     flags = ["-std=gnu17", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Wno-unused-parameter", "-Werror", "-Isrc", f"-I{build}", "-I.", "-Itools"]
     for name in sources:
         if name.endswith(".h"):
@@ -114,7 +114,7 @@ def checks(names: list[str], build: Path) -> Iterator[Check]:
     sources = files.get("c", [])
     for first in range(0, len(sources), C_FILES_PER_PROCESS):
         batch = sources[first:first + C_FILES_PER_PROCESS]
-        yield ["clang-tidy-14", *options, *batch, "--", *flags], batch
+        yield [str(VENV / "bin/clang-tidy"), *options, *batch, "--", *flags], batch
 
 
 def run_check(check: Check) -> tuple[str, int, list[str]]:
