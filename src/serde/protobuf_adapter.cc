@@ -19,13 +19,13 @@ bool report(char *error, const std::exception &exception)
 struct errors : pb::DescriptorPool::ErrorCollector {
     std::string first;
 
-    void AddError(const std::string &,
-                  const std::string &element,
-                  const pb::Message *,
-                  ErrorLocation,
-                  const std::string &text) override
+    void PROTOBUF_ON_ERROR(compat::text,
+                           compat::text element,
+                           const pb::Message *,
+                           ErrorLocation,
+                           compat::text text) override
     {
-        if (first.empty()) first = element + ": " + text;
+        if (first.empty()) first = std::string(element) + ": " + std::string(text);
     }
 };
 
@@ -33,7 +33,7 @@ struct errors : pb::DescriptorPool::ErrorCollector {
 // The library's own definition replaces it, as for an import.
 void add_message(protobuf_file &file, const proto_flat &flat, const pb::Descriptor *type)
 {
-    const proto_symbol *symbol = flat.symbols[std::stoi(type->name())];
+    const proto_symbol *symbol = flat.symbols[std::stoi(std::string(type->name()))];
     const pb::Descriptor *known =
         pb::DescriptorPool::generated_pool()->FindMessageTypeByName(symbol->name);
     if (known != nullptr && known->field_count() == type->field_count()) type = known;
@@ -49,8 +49,7 @@ void add_message(protobuf_file &file, const proto_flat &flat, const pb::Descript
 protobuf_file *build(const proto_flat *flat, char *error)
 {
     try {
-        static pb::LogHandler *const previous = pb::SetLogHandler(nullptr);
-        (void)previous;
+        [[maybe_unused]] static const bool once = (compat::disable_logging(), true);
         auto file = std::make_unique<protobuf_file>();
         pb::FileDescriptorSet set;
         if (!set.ParseFromArray(flat->files, static_cast<int>(flat->size_bytes)))

@@ -2,7 +2,6 @@
 //
 // libprotobuf parses the bytes. Its JSON printer is not used: it drops a Value without a kind, text
 // after invalid UTF-8, groups and extensions, and does not count its depth across an Any.
-#include <google/protobuf/stubs/strutil.h>
 #include <google/protobuf/util/time_util.h>
 
 #include <cmath>
@@ -93,8 +92,7 @@ bool merge_groups(protobuf_file &file, pb::Message &message)
 {
     const pb::Descriptor *type = message.GetDescriptor();
     const pb::Reflection &reflection = *message.GetReflection();
-    if (type->file()->syntax() != pb::FileDescriptor::SYNTAX_PROTO2 ||
-        reflection.GetUnknownFields(message).empty())
+    if (reflection.GetUnknownFields(message).empty() || compat::is_proto3(type->file()))
         return true;
     pb::UnknownFieldSet unknown, groups;
     unknown.Swap(reflection.MutableUnknownFields(&message));
@@ -103,13 +101,16 @@ bool merge_groups(protobuf_file &file, pb::Message &message)
         const field_type *field = type->FindFieldByNumber(data.number());
         if (field == nullptr) field = file.pool.FindExtensionByNumber(type, data.number());
         if (data.type() == pb::UnknownField::TYPE_GROUP && field != nullptr &&
-            field->type() == field_type::TYPE_MESSAGE && !field->is_map())
-            data.group().SerializeToString(groups.AddLengthDelimited(data.number()));
-        else
+            field->type() == field_type::TYPE_MESSAGE && !field->is_map()) {
+            std::string group;
+            (void)data.group().SerializeToString(&group);
+            groups.AddLengthDelimited(data.number(), group);
+        } else {
             reflection.MutableUnknownFields(&message)->AddField(data);
+        }
     }
     std::string bytes;
-    groups.SerializeToString(&bytes);
+    (void)groups.SerializeToString(&bytes);
     pb::io::CodedInputStream input(reinterpret_cast<const uint8_t *>(bytes.data()), static_cast<int>(bytes.size()));
     return message.MergePartialFromCodedStream(&input);
 }
@@ -180,8 +181,7 @@ struct printer {
         for (size_t at = 0; at < text.size();) {
             auto lead = static_cast<uint8_t>(text[at]);
             int size = lead < 0x80 ? 1 : lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
-            if (size == 1 || (at + size <= text.size() &&
-                              pb::internal::IsStructurallyValidUTF8(&text[at], size))) {
+            if (size == 1 || (at + size <= text.size() && compat::is_utf8(&text[at], size))) {
                 print_character(&text[at], size);
                 at += size;
                 continue;
@@ -216,7 +216,6 @@ struct printer {
     {
         if (json.size() + extra_cost > output.max_bytes)
             protobuf_fail("its JSON is larger than " + std::to_string(output.max_bytes) + " bytes");
-        std::string text;
         switch (e.field->cpp_type()) {
         case field_type::CPPTYPE_INT32: json += std::to_string(VALUE_OF(e, Int32)); break;
         case field_type::CPPTYPE_UINT32: json += std::to_string(VALUE_OF(e, UInt32)); break;
@@ -228,15 +227,14 @@ struct printer {
             break;
         case field_type::CPPTYPE_MESSAGE: print_message(VALUE_OF(e, Message), depth + 1); break;
         case field_type::CPPTYPE_FLOAT:
-            print_real(VALUE_OF(e, Float), pb::SimpleFtoa(VALUE_OF(e, Float)));
+            print_real(VALUE_OF(e, Float), compat::SimpleFtoa(VALUE_OF(e, Float)));
             break;
         case field_type::CPPTYPE_DOUBLE:
-            print_real(VALUE_OF(e, Double), pb::SimpleDtoa(VALUE_OF(e, Double)));
+            print_real(VALUE_OF(e, Double), compat::SimpleDtoa(VALUE_OF(e, Double)));
             break;
         case field_type::CPPTYPE_STRING:
             if (e.field->type() != field_type::TYPE_BYTES) return print_string(VALUE_OF(e, String));
-            pb::Base64Escape(VALUE_OF(e, String), &text);
-            ((json += '"') += text) += '"';
+            ((json += '"') += compat::base64(VALUE_OF(e, String))) += '"';
         }
     }
 
@@ -334,7 +332,7 @@ struct printer {
             seconds > (duration ? TimeUtil::kDurationMaxSeconds : TimeUtil::kTimestampMaxSeconds) ||
             nanos >= NANOS_PER_SECOND || nanos <= (duration ? -NANOS_PER_SECOND : -1) ||
             (duration && seconds < 0 && nanos > 0))
-            protobuf_fail("a " + message.GetDescriptor()->name() + " is out of range");
+            protobuf_fail("a " + file.name(message.GetDescriptor()) + " is out of range");
         pb::Duration length;
         pb::Timestamp time;
         length.set_seconds(seconds), length.set_nanos(nanos);

@@ -2,7 +2,6 @@
 //
 // libprotobuf's JSON parser is not used: it flattens nested arrays, drops nulls in them, merges
 // repeated names, reads "yes" as true, rounds integers, and loses the sign of -0.
-#include <google/protobuf/stubs/strutil.h>
 #include <google/protobuf/util/time_util.h>
 #include <google/protobuf/wire_format.h>
 
@@ -127,7 +126,7 @@ struct encoder {
         if (!special && warning.empty() && !json_number_is_kept(&number, value))
             warning = located(
                 "the number is rounded to the " +
-                (single ? "float " + pb::SimpleFtoa(value) : "double " + pb::SimpleDtoa(value)));
+                (single ? "float " + compat::SimpleFtoa(value) : "double " + compat::SimpleDtoa(value)));
         static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "Protobuf's byte order");
         return {reinterpret_cast<const char *>(&value), sizeof(value)};
     }
@@ -135,8 +134,7 @@ struct encoder {
     std::string string(node json) const
     {
         expect(json->kind == JSON_TREE_STRING, "a string");
-        expect(pb::internal::IsStructurallyValidUTF8(json->text, static_cast<int>(json->size)),
-               "a string without half a surrogate pair");
+        expect(compat::is_utf8(json->text, json->size), "a string without half a surrogate pair");
         return text_of(json);
     }
 
@@ -144,7 +142,7 @@ struct encoder {
     {
         std::string text = string(json), out;
         expect(text.find('\0') == std::string::npos &&
-                   (pb::Base64Unescape(text, &out) || pb::WebSafeBase64Unescape(text, &out)),
+                   (compat::Base64Unescape(text, &out) || compat::WebSafeBase64Unescape(text, &out)),
                "base64");
         return out;
     }
@@ -158,7 +156,7 @@ struct encoder {
         for (int i = 0; named && i < type->value_count(); i++)
             if (json_tree_spells(json, file.name(type->value(i)).c_str()))
                 return type->value(i)->number();
-        bool open = field->file()->syntax() == pb::FileDescriptor::SYNTAX_PROTO3;
+        bool open = compat::is_proto3(field->file());
         if (!json_number_of(json, &number) || (!open && type->FindValueByNumber(static_cast<int>(
                                                             integer(json, true, 32))) == nullptr))
             protobuf_fail(located(file.full_name(type) + " has no value " + text_of(json)));
@@ -361,7 +359,7 @@ struct encoder {
     std::string mask(node json) const
     {
         std::string out;
-        for (const std::string &name : pb::Split(string(json), ",")) {
+        for (const std::string &name : compat::split_at_commas(string(json))) {
             std::string snake;
             for (char c : name)
                 snake += c >= 'A' && c <= 'Z' ? std::string{'_', static_cast<char>(tolower(c))}

@@ -11,8 +11,7 @@
 #include <vector>
 
 #include "serde/protobuf_adapter.h"
-
-namespace pb = google::protobuf;
+#include "serde/protobuf_compat.h"
 
 struct protobuf_file {
     pb::DescriptorPool pool{pb::DescriptorPool::generated_pool()};
@@ -26,10 +25,10 @@ struct protobuf_file {
 
     // `otherwise` is for Google's well-known types, which have no symbols.
     static const std::string &look_up(const std::vector<std::string> &table,
-                                      const std::string &name,
-                                      const std::string &otherwise)
+                                      compat::text name,
+                                      compat::text otherwise)
     {
-        return name[0] <= '9' ? table.at(strtoul(name.c_str(), nullptr, 10)) : otherwise;
+        return name[0] <= '9' ? table.at(std::stoul(std::string(name))) : compat::intern(otherwise);
     }
 
     template <typename Type> const std::string &full_name(const Type *type) const
