@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 #include <errno.h>
+#include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -313,11 +314,27 @@ static void talk_over(struct rig *rig, const struct io_address *address)
 static void test_streams(void **state)
 {
     struct rig *rig = *state;
-    struct io_address tcp = {.host = "127.0.0.1"}, tcp6 = {.host = "::1"}, local = {0};
+    struct io_address tcp = {.host = "127.0.0.1"}, local = {0};
     talk_over(rig, &tcp);
-    talk_over(rig, &tcp6);
     (void)snprintf(local.host, sizeof(local.host), "%s/socket", rig->dir);
     talk_over(rig, &local);
+}
+
+static bool has_ipv6(void)
+{
+    struct sockaddr_in6 address = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
+    int fd = socket(AF_INET6, SOCK_STREAM, 0);
+    if (fd < 0) return false;
+    bool bound = bind(fd, (struct sockaddr *)&address, sizeof(address)) == 0;
+    (void)close(fd);
+    return bound;
+}
+
+static void test_ipv6_streams(void **state)
+{
+    struct rig *rig = *state;
+    if (rig->world == NULL && !has_ipv6()) skip();
+    talk_over(rig, &(struct io_address){.host = "::1"});
 }
 
 static void test_random(void **state)
@@ -347,6 +364,7 @@ int main(void)
         IN_BOTH(test_directories),
         IN_BOTH(test_lock),
         IN_BOTH(test_streams),
+        IN_BOTH(test_ipv6_streams),
         IN_BOTH(test_random),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
