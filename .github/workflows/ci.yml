@@ -1,4 +1,5 @@
-# Runs the stages of .ci/run side by side, and tests the macOS packages on Macs. For main, it then publishes the manual's site.
+# Runs the stages of .ci/run side by side, runs the quick tests on other distributions, and tests the macOS packages on Macs.
+# For main, it then publishes the manual's site.
 # For a tag vVERSION, it then builds every package and attaches the files to a GitHub release.
 name: CI
 
@@ -50,6 +51,32 @@ jobs:
         uses: actions/upload-artifact@v4
         with:
           name: test-logs-${{ matrix.stage }}
+          path: build/logs
+
+  distributions:
+    strategy:
+      fail-fast: false
+      matrix:
+        image: ["debian:13", "fedora:latest", "ubuntu:26.04"]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: ${{ matrix.image }}
+      options: --privileged --init
+    steps:
+      # The images have no git, so this unpacks a source archive.
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - name: Install the packages that ./dev names
+        if: startsWith(matrix.image, 'fedora')
+        run: ./dev test 2>&1 | sed -n 's/.* sudo dnf install //p' | xargs dnf install -y
+      - run: ./dev test
+      - name: Keep the logs of a failed run
+        if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: distribution-logs-${{ strategy.job-index }}
           path: build/logs
 
   site:
