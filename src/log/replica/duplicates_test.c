@@ -176,6 +176,35 @@ static void copies_that_may_be_of_one_topic_stay_offline(void **state)
     struct view one_wrong_character = VIEW("version: 0\ntopic_id: CQgHBgUEAwIBAAAABAAAAA");
     assert_int_equal(disk_write_synced(rig->io, metadata.text, one_wrong_character), 0);
     expect_offline(rig);
+    assert_int_equal(disk_write_synced(rig->io, metadata.text, VIEW_EMPTY), 0);
+    expect_offline(rig);
+}
+
+/* The other log directories have failed before the first sync of t-0, which leaves empty files. */
+static void use_the_synced_copy_in(struct rig *rig, uint32_t index)
+{
+    static const char *const files[] = {"partition.metadata", "00000000000000000000.log"};
+    write_log(rig, index, new_id, NEW_RECORDS);
+    for (uint32_t i = 0; i < DIRS; i++) {
+        if (i == index) continue;
+        struct disk_path dir = disk_join(dir_path(rig, i).text, "t-0");
+        assert_int_equal(io_disk_mkdir(rig->io, dir.text), 0);
+        for (size_t k = 0; k < ARRAY_SIZE(files); k++)
+            assert_int_equal(
+                disk_write_synced(rig->io, disk_join(dir.text, files[k]).text, VIEW_EMPTY), 0);
+    }
+    start(rig, 0, DIRS);
+    expect_new_topic(rig, index);
+}
+
+static void only_the_first_copy_was_synced(void **state)
+{
+    use_the_synced_copy_in(*state, 0);
+}
+
+static void only_a_later_copy_was_synced(void **state)
+{
+    use_the_synced_copy_in(*state, 1);
 }
 
 /* The old topic's directory must not stand in for the replica, which would start empty. */
@@ -274,6 +303,8 @@ int main(void)
         TEST(a_later_copy_has_the_topic_id),
         TEST(no_copy_has_the_topic_id),
         TEST(copies_that_may_be_of_one_topic_stay_offline),
+        TEST(only_the_first_copy_was_synced),
+        TEST(only_a_later_copy_was_synced),
         TEST(the_replica_is_in_an_offline_log_directory),
         TEST(the_replica_is_missing),
         TEST(a_replica_that_the_operator_moved_is_not_missing),

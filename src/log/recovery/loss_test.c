@@ -1,0 +1,271 @@
+/* loss_test.c - what a log knows about its lost records after a restart or a truncation. */
+#include "log/log_repair.h"
+#include "test/storage/rig/damage.h"
+
+#define RECOVERY_POINTS "recovery-point-offset-checkpoint"
+#define HIGH_WATERMARKS "replication-offset-checkpoint"
+#define START_OFFSETS   "log-start-offset-checkpoint"
+
+static void write_checkpoint(struct rig *rig, const char *name, int offset)
+{
+    char text[32];
+    (void)snprintf(text, sizeof(text), "0\n1\nt 0 %d\n", offset);
+    assert_int_equal(disk_replace(rig->io, rig->dir, name, view_of_string(text)), 0);
+}
+
+/* Give the empty log `count` committed batches of one record. Returns the size of each. */
+static uint32_t fill(struct rig *rig, uint32_t count)
+{
+    struct log *log = rig_log(rig);
+    for (uint32_t i = 0; i < count; i++)
+        append(rig, log);
+    return (uint32_t)log_size_bytes(log) / count;
+}
+
+/* Start, and load the log before its topic's config is known, as a broker does after a crash. */
+static struct log *recover(struct rig *rig)
+{
+    rig_start(rig);
+    struct log *log = logs_find(rig->logs, VIEW("t"), 0);
+    assert_non_null(log);
+    while (log_open(log) == LOG_LATER)
+        rig_turn(rig);
+    return log;
+}
+
+static struct log *crash_and_recover(struct rig *rig)
+{
+    rig_crash(rig);
+    (void)recover(rig);
+    return rig_log(rig);
+}
+
+/* ---- a gap before an empty last segment ------------------------------------------------------ */
+
+/* A follower has offsets 0 and 1, rolls for a batch at offset 5, and loses that batch in a crash.
+ */
+static void recover_with_gap(struct rig *rig, int high_watermark)
+{
+    (void)fill(rig, 2);
+    rig_crash(rig);
+    assert_int_equal(disk_write_synced(rig->io, path_of(rig, 5).text, VIEW_EMPTY), 0);
+    write_checkpoint(rig, HIGH_WATERMARKS, high_watermark);
+    assert_int_equal(log_open(recover(rig)), LOG_OK);
+}
+
+static void an_uncommitted_gap_leaves_a_compacted_log_online(void **state)
+{
+    struct rig *rig = *state;
+    recover_with_gap(rig, 2);
+    rig->config.cleanup_compact = true;
+    struct log *log = rig_log(rig);
+    assert_int_equal(log_require_complete(log), LOG_OK);
+    await_checks(rig, log);
+    assert_null(log_damaged_range(log, 0));
+    assert_int_equal(log_open(log), LOG_OK);
+}
+
+static void a_committed_gap_takes_a_compacted_log_offline(void **state)
+{
+    struct rig *rig = *state;
+    recover_with_gap(rig, 3);
+    rig->config.cleanup_compact = true;
+    assert_int_equal(log_require_complete(rig_log(rig)), LOG_E_DAMAGED);
+}
+
+static void a_gap_takes_a_log_without_compaction_offline(void **state)
+{
+    struct rig *rig = *state;
+    recover_with_gap(rig, 2);
+    assert_int_equal(log_require_complete(rig_log(rig)), LOG_E_DAMAGED);
+}
+
+static void enabling_compaction_does_not_explain_a_confirmed_gap(void **state)
+{
+    struct rig *rig = *state;
+    recover_with_gap(rig, 2);
+    struct log *log = rig_log(rig);
+    await_checks(rig, log);
+    rig->config.cleanup_compact = true;
+    log_configure(log, &rig->config);
+    assert_int_equal(log_require_complete(log), LOG_E_DAMAGED);
+}
+
+/* ---- a log that recovery has emptied --------------------------------------------------------- */
+
+/* The batch at offset 0 is corrupt and the log starts at 2, so recovery removes the committed
+ * offsets 2 and 3. Only `set_aside` tells an election that they were not deleted. */
+static struct log *recover_to_empty(struct rig *rig)
+{
+    (void)fill(rig, 4);
+    assert_int_equal(log_delete_records(rig_log(rig), 2), LOG_OK);
+    rig_crash(rig);
+    flip(rig, 0, BATCH_HEADER_BYTES, 1);
+    forget_recovery_point(rig);
+    write_checkpoint(rig, HIGH_WATERMARKS, 2);
+    write_checkpoint(rig, START_OFFSETS, 2);
+    struct log *log = recover(rig);
+    assert_int_equal(log_open(log), LOG_OK);
+    assert_int_equal(log_start(log), 2);
+    assert_int_equal(log_end_assigned(log), 2);
+    assert_true(log_recovered(log)->set_aside);
+    return rig_log(rig);
+}
+
+static void an_emptied_log_remembers_its_loss_across_restarts(void **state)
+{
+    struct rig *rig = *state;
+    (void)recover_to_empty(rig);
+    assert_true(log_recovered(crash_and_recover(rig))->set_aside);
+    rig_stop(rig);
+    rig_start(rig);
+    assert_true(log_recovered(rig_log(rig))->set_aside);
+}
+
+/* A scrub replaces the file that records the loss. */
+static void an_emptied_log_remembers_its_loss_after_a_scrub(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = recover_to_empty(rig);
+    log_scrub(log);
+    for (int i = 0; i < 1000 && log_scrub_left_bytes(log) > 0; i++)
+        rig_turn(rig);
+    assert_int_equal(log_scrub_left_bytes(log), 0);
+    assert_true(log_recovered(crash_and_recover(rig))->set_aside);
+}
+
+static void an_emptied_log_forgets_its_loss_once_it_has_records(void **state)
+{
+    struct rig *rig = *state;
+    append(rig, recover_to_empty(rig));
+    assert_false(log_recovered(crash_and_recover(rig))->set_aside);
+}
+
+/* ---- a base offset that no later batch confirms ---------------------------------------------- */
+
+/* Of three batches, the second has base offset 65 instead of 1. Returns the third's position. */
+static uint32_t crash_with_offset_jump(struct rig *rig, int recovery_point)
+{
+    uint32_t batch_bytes = fill(rig, 3);
+    rig_crash(rig);
+    flip(rig, 0, batch_bytes + BATCH_AT_LENGTH - 1, 0x40);
+    write_checkpoint(rig, RECOVERY_POINTS, recovery_point);
+    write_checkpoint(rig, HIGH_WATERMARKS, recovery_point);
+    return 2 * batch_bytes;
+}
+
+static void tear_batch(struct rig *rig, uint32_t at_bytes)
+{
+    struct io_file *file = NULL;
+    assert_int_equal(io_disk_open(rig->io, path_of(rig, 0).text, IO_OPEN_WRITE, &file), 0);
+    assert_int_equal(io_disk_truncate(rig->io, file, at_bytes + BATCH_HEADER_BYTES), 0);
+    io_disk_close(rig->io, file);
+}
+
+static void a_flipped_base_offset_before_a_torn_batch_is_found(void **state)
+{
+    struct rig *rig = *state;
+    tear_batch(rig, crash_with_offset_jump(rig, 2));
+    struct log *log = recover(rig);
+    assert_int_equal(log_survey(log).end, 1);
+    assert_int_equal(log_open(log), LOG_E_DAMAGED);
+}
+
+static void a_flipped_base_offset_before_an_invalid_batch_is_found(void **state)
+{
+    struct rig *rig = *state;
+    flip(rig, 0, crash_with_offset_jump(rig, 2) + BATCH_AT_MAGIC, 0x40);
+    struct log *log = recover(rig);
+    assert_int_equal(log_survey(log).end, 1);
+    assert_int_equal(log_open(log), LOG_E_DAMAGED);
+}
+
+/* A follower of a compacted log writes the same bytes. */
+static void a_gap_above_the_recovery_point_may_precede_a_torn_batch(void **state)
+{
+    struct rig *rig = *state;
+    tear_batch(rig, crash_with_offset_jump(rig, 1));
+    struct log *log = recover(rig);
+    assert_int_equal(log_open(log), LOG_OK);
+    assert_int_equal(log_end_assigned(log), 66);
+}
+
+/* ---- damage that a check has found ----------------------------------------------------------- */
+
+static const struct log_loss *check_first_segment(struct rig *rig, struct log *log)
+{
+    log_suspect(log, 0);
+    await_checks(rig, log);
+    return log_damaged_range(log, 0);
+}
+
+static void a_crash_does_not_truncate_a_partly_healed_segment(void **state)
+{
+    struct rig *rig = *state;
+    uint32_t batch_bytes = fill(rig, 1);
+    rig_stop(rig); /* Stores the leader epoch, without which the recovery point cannot advance. */
+    rig_start(rig);
+    struct log *log = rig_log(rig);
+    for (int i = 0; i < 4; i++)
+        append(rig, log);
+    roll(rig, log);
+    flip(rig, 0, batch_bytes + BATCH_AT_MAGIC, 0x40);      /* Healing needs no copy for this. */
+    flip(rig, 0, 3 * batch_bytes + BATCH_HEADER_BYTES, 1); /* This stays damaged. */
+    heal(rig, log, check_first_segment(rig, log));
+
+    log = crash_and_recover(rig);
+    assert_int_equal(log_end_assigned(log), 5);
+    await_checks(rig, log);
+    assert_false(log_has_damage(log, 0, 3));
+    assert_true(log_has_damage(log, 3, 4));
+    assert_int_equal(rig_read_all(rig, log, 4), 1);
+}
+
+static void expect_success(struct log_task *task)
+{
+    assert_int_equal(task->result, LOG_OK);
+}
+
+static void a_wrong_leader_epoch_is_still_healed_after_a_truncation(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    assert_int_equal(log_epoch_begin(log, 3), LOG_OK);
+    append(rig, log);
+    roll(rig, log);
+    rig_fill(rig, log, 2, BATCH_BYTES);
+    flip(rig, 0, BATCH_AT_MAGIC - 1, 0x40);
+    assert_non_null(check_first_segment(rig, log));
+
+    struct log_task task = {.done = expect_success};
+    log_truncate(log, 2, &task);
+    rig_settle(rig);
+    assert_int_equal(log_end_assigned(log), 2);
+    assert_non_null(check_first_segment(rig, log));
+
+    heal(rig, log, log_damaged_range(log, 0));
+    struct disk_bytes segment = rig_file(rig, names_segment_file(0, ".log").text);
+    assert_int_equal(load_be32(segment.data + BATCH_AT_LEADER_EPOCH), 3);
+    disk_free(io_mem(rig->io), &segment);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, rig_open, rig_close)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(an_uncommitted_gap_leaves_a_compacted_log_online),
+        TEST(a_committed_gap_takes_a_compacted_log_offline),
+        TEST(a_gap_takes_a_log_without_compaction_offline),
+        TEST(enabling_compaction_does_not_explain_a_confirmed_gap),
+        TEST(an_emptied_log_remembers_its_loss_across_restarts),
+        TEST(an_emptied_log_remembers_its_loss_after_a_scrub),
+        TEST(an_emptied_log_forgets_its_loss_once_it_has_records),
+        TEST(a_flipped_base_offset_before_a_torn_batch_is_found),
+        TEST(a_flipped_base_offset_before_an_invalid_batch_is_found),
+        TEST(a_gap_above_the_recovery_point_may_precede_a_torn_batch),
+        TEST(a_crash_does_not_truncate_a_partly_healed_segment),
+        TEST(a_wrong_leader_epoch_is_still_healed_after_a_truncation),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
