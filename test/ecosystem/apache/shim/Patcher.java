@@ -237,6 +237,15 @@ public final class Patcher {
         method("org.apache.kafka.clients.admin.KafkaAdminClient$AdminClientRunnable", "threadShouldExit").insertBefore("drainNewCalls();");
     }
 
+    /**
+     * Three tests produce as soon as a share consumer has its assignment, and expect it to read those records. Its start
+     * offset is the end of the log at its first fetch, so it must poll once more before they go on.
+     */
+    private void pollAfterShareAssignment() throws NotFoundException, CannotCompileException {
+        method("org.apache.kafka.clients.consumer.ShareConsumerTest", "waitedPoll", 6)
+            .insertAfter("if ($4 && $_.isEmpty()) $_ = $1.poll(java.time.Duration.ofMillis($2));");
+    }
+
     private void keepLogDirectories() throws NotFoundException, CannotCompileException {
         method("org.apache.kafka.common.utils.Utils", "delete", 1).insertBefore("shim.NodeFiles.beforeDelete($1);");
     }
@@ -294,6 +303,7 @@ public final class Patcher {
         patcher.skipChecksOfInternals();
         patcher.closeRaceInAbortTransaction();
         patcher.closeRaceInAdminClose();
+        patcher.pollAfterShareAssignment();
         patcher.allowDeferredAssertions();
         patcher.restoreMovedHelper();
         for (String jar : List.of(arguments).subList(1, arguments.length)) {
