@@ -17,6 +17,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 import kafka
+import preload
 from dohle import DOHLE, ROOT, build_lock
 
 HERE = Path(__file__).resolve().parent
@@ -221,7 +222,7 @@ class Pass:
              *(f"-D{name}={value}" for name, value in properties.items()),
              "-cp", class_path(not self.options.kafka), "shim.Runner", scratch / "jobs", self.directory / f"results-{time.time_ns()}.tsv",
              self.directory / "failures", "1" if alone else str(self.options.threads), str(self.options.limit)],
-            cwd=scratch, stdin=subprocess.DEVNULL)
+            cwd=scratch, env=os.environ | preload.environment(ROOT / "test/lib/no_reserve.c"), stdin=subprocess.DEVNULL)
 
     def run(self) -> None:
         if not (self.options.resume or self.options.retry):
@@ -272,7 +273,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--resume", action="store_true", help="keep earlier results, and run only the tests without one")
     parser.add_argument("--retry", action="store_true", help="like --resume, and run the tests with an unexpected result again")
     parser.add_argument("--report", action="store_true", help="run nothing; judge the earlier results")
-    parser.add_argument("--threads", type=int, default=14, help="tests that run at once in the shared JVM (default: %(default)s)")
+    parser.add_argument("--threads", type=int, default=14, help="the most tests that run at once in the shared JVM (default: %(default)s)")
     parser.add_argument("--serial-jvms", type=int, default=2, help="JVMs for tests that must run one at a time (default: %(default)s)")
     parser.add_argument("--limit", type=int, default=400, metavar="SECONDS", help="for one test (default: %(default)s)")
     options = parser.parse_intermixed_args()

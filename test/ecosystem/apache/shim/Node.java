@@ -287,9 +287,10 @@ final class Node {
     long metric(String name) {
         try (Socket socket = connect(httpPort)) {
             socket.getOutputStream().write("GET /metrics HTTP/1.0\r\nHost: 127.0.0.1\r\n\r\n".getBytes(StandardCharsets.US_ASCII));
+            String prefix = name + " ";
             return new String(socket.getInputStream().readAllBytes(), StandardCharsets.ISO_8859_1).lines()
-                .filter(line -> line.startsWith(name + " "))
-                .mapToLong(line -> (long) Double.parseDouble(line.substring(name.length() + 1)))
+                .filter(line -> line.startsWith(prefix))
+                .mapToLong(line -> (long) Double.parseDouble(line.substring(prefix.length())))
                 .findFirst().orElse(-1);
         } catch (IOException e) {
             return -1;

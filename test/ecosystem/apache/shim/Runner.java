@@ -44,6 +44,8 @@ import org.junit.platform.launcher.core.LauncherFactory;
 public final class Runner {
     private static final long INTERRUPT_INTERVAL_MS = 5_000;
     private static final long RAMP_UP_MS = 20_000;
+    /** Tests mostly wait, but time out if too many compete. Beyond this number, one starts only while a core is idle. */
+    private static final int BUSY_THREADS_MAX = 14;
     private static final int INTERRUPTS_MAX = 6;
     private static final int MESSAGE_MAX = 600;
     /** System.err, before it is redirected to the tests. */
@@ -266,7 +268,13 @@ public final class Runner {
         return text.substring(0, Math.min(MESSAGE_MAX, text.length()));
     }
 
-    private void run(List<String> jobs, int threads) throws InterruptedException {
+    /** The fourth field of /proc/loadavg starts with the number of runnable threads, which includes this one. */
+    private static boolean hasIdleCore() throws IOException {
+        int runnable = Integer.parseInt(Files.readAllLines(Path.of("/proc/loadavg")).get(0).split("[ /]")[3]);
+        return runnable <= Runtime.getRuntime().availableProcessors();
+    }
+
+    private void run(List<String> jobs, int threads) throws InterruptedException, IOException {
         Deque<String> waiting = new ArrayDeque<>(jobs);
         List<Job> running = new ArrayList<>();
         long startMs = nowMs();
@@ -275,13 +283,12 @@ public final class Runner {
             // The first tests load the classes, and would time out if many of them waited for each other.
             long finished = jobs.size() - waiting.size() - running.size();
             long allowed = Math.min(threads, 1 + finished + (nowMs() - startMs) / RAMP_UP_MS);
-            if (running.size() < allowed && !waiting.isEmpty()) {
+            if (!waiting.isEmpty() && running.size() < allowed && (running.size() < BUSY_THREADS_MAX || hasIdleCore())) {
                 Job job = new Job(waiting.poll());
                 running.add(job);
                 job.start();
-            } else {
-                Thread.sleep(50);
             }
+            Thread.sleep(50);
         }
     }
 
