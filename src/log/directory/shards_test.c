@@ -8,6 +8,8 @@
 #include "log/partition/partition.h"
 #include "log/shard/shard.h"
 
+#undef stop /* A macro of cmocka 2. */
+
 enum { PARTS = 3 };
 
 struct parts {

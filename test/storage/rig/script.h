@@ -5,6 +5,8 @@
 #include "log/log_damage.h"
 #include "test/storage/rig/simulated.h"
 
+#undef stop /* A macro of cmocka 2. */
+
 #define MODEL_RECORDS 4096
 
 struct model {
