@@ -29,6 +29,7 @@ struct logs_lines {
     uint32_t count;
     uint64_t barrier; /* The sender's latest checkpoint barrier that the lines cover. */
     struct view text; /* Borrowed for the call. */
+    uint64_t round;   /* In which they were collected (log_rounds.h); 0: at startup or shutdown. */
 };
 
 struct logs_part {

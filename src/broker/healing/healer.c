@@ -91,7 +91,13 @@ static int64_t end_round(struct node *node, struct replica *replica)
     if (replica == NULL || replica->log == NULL) return GO_ON;
     replica->damage.obstacle = healer->obstacle;
     if (replica->damage.search_ms == 0) return GO_ON;
-    replica->damage.search_ms = io_now_ms(node->io) + pause_ms(replica);
+    int64_t delay_ms = pause_ms(replica);
+    struct rounds *rounds = logs_rounds(node->logs, BACKGROUND_HEALING);
+    if (delay_ms == RETRY_NO_COPY_MS)
+        rounds_leave(rounds, &replica->damage.round);
+    else
+        rounds_end_pass(rounds, &replica->damage.round);
+    replica->damage.search_ms = io_now_ms(node->io) + delay_ms;
     replica->damage.attempts++;
     if (healer->search.must_wait) replica->damage.waits = replica->damage.attempts;
     return GO_ON;
@@ -409,6 +415,7 @@ static struct replica *next_replica(struct node *node)
         if (replica->log == NULL || !log_is_ready(replica->log) ||
             log_damaged_range(replica->log, 0) == NULL) {
             list_remove(link);
+            rounds_leave(logs_rounds(node->logs, BACKGROUND_HEALING), &replica->damage.round);
             replica->damage.hand_over_ms = 0;
             replica->damage.obstacle = NULL;
         } else if (replica->damage.search_ms <= io_now_ms(node->io)) {
@@ -440,6 +447,7 @@ static int64_t begin_round(struct node *node)
         .range = {.start = -1, .end = -1}
     };
     replica->damage.search_ms = now_ms + 1;
+    rounds_begin_pass(logs_rounds(node->logs, BACKGROUND_HEALING), &replica->damage.round);
     list_remove(&replica->damage.link); /* The others go first next time. */
     list_append(&replicas->damaged, &replica->damage.link);
     return GO_ON;

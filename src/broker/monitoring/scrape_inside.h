@@ -8,6 +8,7 @@
 #include "core/problem.h"
 #include "core/tier/remote_removal.h"
 #include "log/log_removal.h"
+#include "log/log_rounds.h"
 #include "log/sweep.h"
 #include "net/latency.h"
 
@@ -123,6 +124,7 @@ struct scrape {
     uint32_t problems[PROBLEM_COUNT];
     uint64_t log_removals[LOG_REMOVAL_REASONS];
     uint64_t remote_removals[REMOTE_REASONS];
+    struct rounds_status rounds[BACKGROUND_TASKS];
     double idle_ratios[NET_SHARDS_MAX];
     int64_t busy_ms[NET_SHARDS_MAX];
     uint32_t shard_count;

@@ -273,6 +273,18 @@ static void put_removals(const struct scrape *scrape, struct out *out)
     }
 }
 
+static void put_rounds(const struct scrape *scrape, struct out *out)
+{
+    const char *name = put_family(out, COLLECTED_BACKGROUND_ROUNDS);
+    for (enum background_task task = 0; task < BACKGROUND_TASKS; task++)
+        out_format(out, "%s{task=\"%s\"} %" PRIu64 "\n", name, background_task_name(task),
+                   scrape->rounds[task].finished);
+    name = put_family(out, COLLECTED_BACKGROUND_TASK_ACTIVE);
+    for (enum background_task task = 0; task < BACKGROUND_TASKS; task++)
+        out_format(out, "%s{task=\"%s\"} %d\n", name, background_task_name(task),
+                   scrape->rounds[task].active);
+}
+
 void scrape_put_listeners(const struct scrape *scrape, const char *name, struct out *out)
 {
     for (uint32_t i = 0; i < scrape->listener_count; i++) {
@@ -319,6 +331,7 @@ bool scrape_print(struct scrape *scrape, bool restricted, struct out *out)
     put_disks(scrape, out);
     put_problems(scrape, out);
     put_removals(scrape, out);
+    put_rounds(scrape, out);
     put_node(scrape, out); /* Last, because it reports what the others dropped. */
     return !scrape->arena.failed && !out->failed;
 }

@@ -249,6 +249,8 @@ bool scrape_totals(struct scrape *scrape)
     collect_shares(scrape, node);
     collect_tier(scrape, tier_totals(node));
     if (node->index > 0) return true;
+    for (enum background_task task = 0; task < BACKGROUND_TASKS; task++)
+        scrape->rounds[task] = rounds_status(logs_rounds(node->logs, task));
     collect_quorum(scrape, node->process->raft);
     collect_cluster(scrape, node);
     collect_disks(scrape, node);

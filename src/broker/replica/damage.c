@@ -27,6 +27,7 @@ void replica_damage_review(struct replica *replica)
                        replica->replicated || log_config_of(replica->log)->remote_storage);
     if (log_damaged_range(replica->log, 0) == NULL) return;
     if (list_empty(&replica->damage.link)) list_append(&replicas->damaged, &replica->damage.link);
+    rounds_join(logs_rounds(replica->node->logs, BACKGROUND_HEALING), &replica->damage.round);
     replica->damage.search_ms = replicas->damaged_ms = 0;
     replica->damage.notice_ms = replicas->notice_ms = 0;
     replica->damage.attempts = replica->damage.waits = 0;

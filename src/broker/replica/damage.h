@@ -6,6 +6,7 @@
 
 #include "base/list.h"
 #include "core/replication/heal_plan.h"
+#include "log/log_rounds.h"
 
 struct describe_log_dirs_response;
 struct replica;
@@ -26,6 +27,7 @@ struct replica_damage {
         int32_t broker;
         uint32_t count;
     } sent; /* The records that the slowest follower was sent last, and how often. */
+    struct round_member round; /* Joined until every range is healed or has no copy. */
 };
 
 /* Its ranges or its partition have changed: seek the copies soon, if it has any ranges. */

@@ -69,6 +69,7 @@ static void replica_free(struct replica *replica)
     list_remove(&replica->isr);
     list_remove(&replica->review);
     list_remove(&replica->damage.link);
+    rounds_leave(logs_rounds(replica->node->logs, BACKGROUND_HEALING), &replica->damage.round);
     list_remove(&replica->assignment.link);
     if (replica->log != NULL) log_watch_remove(&replica->watch);
     partition_free(replica->state);

@@ -319,6 +319,7 @@ static void run_round(struct shard *shard, struct shard_timer *timer)
             track_configs(tier, object);
     }
     if (topic != NULL) track_held_logs(tier);
+    rounds_leave(tier_rounds(tier), &tier->startup);
     shard_timer_set(shard, timer, tier_now_ms(tier) + pause_ms);
     if (topic == NULL && tier->topic_wanted && node->index == 0) create_metadata_topic(tier);
     if (topic == NULL || topic->partition_count != tier->metadata_count) return;
@@ -388,6 +389,7 @@ int tier_open(struct node *node)
     if (tier == NULL) return -ENOMEM;
     node->tier = tier;
     tier->node = node;
+    rounds_join(tier_rounds(tier), &tier->startup);
     tier->copies = budget_open(&node->process->tier_copies, node->io, node->index, 0);
     tier->store = (struct tier_store){.io = node->io, .format = &options->format};
     tier->interval_ms.name = "remote.log.manager.task.interval.ms";

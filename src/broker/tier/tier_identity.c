@@ -43,6 +43,7 @@ struct tier_identity {
     int64_t own_proposal;
     uint64_t started; /* Checks. */
     int64_t ended_ms;
+    struct round_job round;
     struct list waits;
     struct shard_timer timer;
     struct io_object_op op;
@@ -65,6 +66,7 @@ static void start_soon(struct tier_identity *identity)
 {
     if (identity->step != IDLE || identity->tier->stopped) return;
     identity->step = STARTING;
+    rounds_begin_job(tier_rounds(identity->tier), &identity->round);
     shard_timer_set(identity->tier->node->shard, &identity->timer, tier_now_ms(identity->tier));
 }
 
@@ -91,6 +93,7 @@ static void end_check(struct tier_identity *identity, enum tier_verdict verdict)
     identity->step = IDLE;
     identity->ended_ms = tier_now_ms(identity->tier);
     note_verdict(identity, verdict);
+    rounds_end_job(tier_rounds(identity->tier), &identity->round);
     while (!list_empty(&identity->waits)) {
         struct tier_identity_wait *wait =
             container_of(identity->waits.next, struct tier_identity_wait, link);

@@ -52,6 +52,7 @@ struct tier {
     int64_t defaults_offset;      /* Of the last record that changed the cluster-wide retention. */
     struct tier_contact contact;  /* The first shard's serves all, under process.quota_lock. */
     uint32_t marking_rounds;      /* For which the creation of the metadata topic has waited. */
+    struct round_member startup;  /* Joined until the tiered partitions have been found. */
     bool started, stopped;
     bool rescan;       /* A tiered partition may lack its tier_partition. */
     bool topic_wanted; /* The cluster has a tiered topic. */
@@ -106,6 +107,11 @@ struct tier_partition {
         int64_t end;  /* Of the pass. The copies before that one are compared up to here. */
         struct log_content_crc crc; /* Of the local batches at the offsets of that copy. */
     } match;
+    struct {
+        struct round_member member; /* Joined while a review is expected. */
+        uint64_t sync;              /* Of the metadata, which the pass waits for; 0: none. */
+        int64_t until_ms;           /* Then it waits for the steps that are put off until then. */
+    } round;
     int64_t match_logged_base;
     int64_t suspected_end; /* Of the last segment whose gap a copy has had checked. */
     uint64_t lag_bytes;
@@ -125,6 +131,11 @@ struct tier_partition {
 static inline int64_t tier_now_ms(const struct tier *tier)
 {
     return io_now_ms(tier->node->io);
+}
+
+static inline struct rounds *tier_rounds(const struct tier *tier)
+{
+    return logs_rounds(tier->node->logs, BACKGROUND_TIERING);
 }
 
 static inline int64_t tier_interval_ms(struct tier *tier)

@@ -26,6 +26,7 @@ static void review_by(struct tier_partition *p, int64_t at_ms)
 {
     if (!p->tier->stopped && at_ms < p->review_ms) {
         p->review_ms = at_ms;
+        rounds_join(tier_rounds(p->tier), &p->round.member);
         shard_timer_set(p->tier->node->shard, &p->timer, at_ms);
     }
 }
@@ -422,7 +423,11 @@ static void review_replica(struct tier_partition *p, struct replica *replica)
     int result = log == NULL ? LOG_E_DELETED : replica_open(replica);
     if (result == LOG_LATER || (result == LOG_E_DAMAGED && tier_repair_lost_epochs(p, replica)))
         tier_partition_review_in(p, RETRY_MS);
-    if (result != LOG_OK) return;
+    if (result != LOG_OK) {
+        if (result == LOG_LATER) rounds_cancel_pass(&p->round.member);
+        p->round.sync = 0; /* None is requested for an offline log. */
+        return;
+    }
     note_role(p, replica);
     replica_wait_end(&p->wait);
     if (p->mode != REMOTE_MODE_OFF) replica_wait_on(replica, &p->wait);
@@ -484,17 +489,54 @@ static bool review(struct tier_partition *p)
     return true;
 }
 
+/* A pass of a tiering round (log/log_rounds.h) spans several reviews. It waits for a new sync of
+ * the metadata, then for the next retention check and retries, and then until no work is left. */
+static void update_round_before_review(struct tier_partition *p)
+{
+    if (p->round.sync == 0 || p->metadata->completed < p->round.sync) return;
+    p->round.sync = 0;
+    p->round.until_ms = p->retention_ms;
+    for (uint32_t kind = 0; kind < TIER_TASK_KINDS; kind++)
+        p->round.until_ms = MAX(p->round.until_ms, p->failures[kind].retry_ms);
+}
+
+static bool has_work(const struct tier_partition *p)
+{
+    for (uint32_t kind = 0; kind < TIER_TASK_KINDS; kind++)
+        if (!list_empty(&p->waiting[kind])) return true;
+    return p->task != NULL || !list_empty(&p->comparison) || p->review_ms <= tier_now_ms(p->tier) ||
+           p->metadata->completed < MAX(p->load_sync, p->fresh_sync);
+}
+
+static void update_round_after_review(struct tier_partition *p)
+{
+    struct rounds *rounds = tier_rounds(p->tier);
+    if (!has_work(p)) {
+        if (p->review_ms == INT64_MAX) {
+            rounds_leave(rounds, &p->round.member);
+            return;
+        }
+        if (p->round.sync == 0 && p->round.until_ms <= tier_now_ms(p->tier))
+            rounds_end_pass(rounds, &p->round.member);
+    }
+    if (p->round.member.in_pass) return;
+    rounds_begin_pass(rounds, &p->round.member);
+    p->round.sync = p->metadata->started + 1;
+}
+
 static void timer_fired(struct shard *shard, struct shard_timer *timer)
 {
     struct tier_partition *p = container_of(timer, struct tier_partition, timer);
     struct tier *tier = p->tier;
     p->review_ms = INT64_MAX;
+    update_round_before_review(p);
     bool needed = review(p);
     for (uint32_t kind = 0; kind < TIER_TASK_KINDS; kind++) {
         if (!p->queued[kind] || p->task != NULL) list_remove(&p->waiting[kind]);
         p->queued[kind] = false;
     }
     tier_match_yield(p);
+    update_round_after_review(p);
     arena_reset(&tier->scratch);
     if (p->task != NULL)
         tier_task_review(p->task);
@@ -568,6 +610,7 @@ void tier_partition_reset(struct tier_partition *p)
 void tier_partition_free(struct tier_partition *p)
 {
     assert(p->task == NULL);
+    rounds_leave(tier_rounds(p->tier), &p->round.member);
     for (enum tier_task_kind kind = 0; kind < TIER_TASK_KINDS; kind++) {
         tier_partition_clear(p, kind);
         list_remove(&p->waiting[kind]);

@@ -532,6 +532,7 @@ int64_t logs_clean_turn(struct logs *logs, int64_t now_ms)
     if (clean == NULL) {
         budget_set(&logs->cleaner->memory, 0);
         if (log != NULL) clean_select_failed(log);
+        rounds_end_pass(logs_rounds(logs, BACKGROUND_COMPACTION), &logs->cleaner->round);
         logs->cleaner->next_ms = log_after_ms(now_ms, logs->options.cleaner_backoff_ms);
         return logs->cleaner->next_ms;
     }
@@ -561,6 +562,8 @@ void logs_clean_init(struct logs *logs)
 {
     logs->cleaner->memory = logs_account(logs, &logs->limits->compaction_bytes, 0);
     logs->cleaner->threads = 1;
+    if (!logs->options.cleaner_off)
+        rounds_join(logs_rounds(logs, BACKGROUND_COMPACTION), &logs->cleaner->round);
     logs->cleaner->next_ms = log_after_ms(logs->started_ms, logs->options.cleaner_backoff_ms);
 }
 

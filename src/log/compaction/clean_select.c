@@ -92,7 +92,9 @@ static bool clean_retain(struct log *log)
     log_retention_reseal(log);
     int result = log_is_readable(log) ? log_retention_run(log) : LOG_LATER;
     if (result == LOG_LATER) log_retention_schedule(log);
-    return log_is_readable(log) && log_times_load(log) == LOG_OK;
+    bool ready = log_is_readable(log) && log_times_load(log) == LOG_OK;
+    if (!ready && log->state != LOG_OFFLINE) rounds_cancel_pass(&log->logs->cleaner->round);
+    return ready;
 }
 
 static void clean_consider(void *context, struct map_node *node)
@@ -112,7 +114,10 @@ static void clean_consider(void *context, struct map_node *node)
 
 bool clean_select_step(struct logs *logs)
 {
-    if (!logs->cleaner->sweep.active) logs->cleaner->sweep = LOG_SWEEP_START;
+    if (!logs->cleaner->sweep.active) {
+        logs->cleaner->sweep = LOG_SWEEP_START;
+        rounds_begin_pass(logs_rounds(logs, BACKGROUND_COMPACTION), &logs->cleaner->round);
+    }
     return log_sweep_step(&logs->cleaner->sweep, &logs->map, clean_consider, logs);
 }
 

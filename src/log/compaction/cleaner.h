@@ -15,7 +15,8 @@ struct log_cleaner {
     struct log_sweep sweep; /* Looks for the most urgent log. */
     struct log *best;       /* The most urgent one so far, or NULL. */
     uint64_t best_rank;
-    bool was_overdue; /* The last log was chosen because of max.compaction.lag.ms. */
+    bool was_overdue;          /* The last log was chosen because of max.compaction.lag.ms. */
+    struct round_member round; /* A round waits for a sweep that starts no compaction. */
 
     struct budget_account memory; /* The offset map of `pass`. */
     uint32_t threads;             /* Passes that the node runs at a time. */

@@ -22,11 +22,20 @@ const char *log_checkpoint_name(enum checkpoint_kind kind)
     return names[kind];
 }
 
+static struct rounds *rounds_of(const struct log_directory *directory)
+{
+    return logs_rounds(directory->logs, BACKGROUND_CHECKPOINT);
+}
+
 void log_checkpoint_init(struct log_directory *directory)
 {
     for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++)
         directory->checkpointer->files[kind] =
             (struct checkpointer_file){.directory = directory, .kind = (enum checkpoint_kind)kind};
+    if (!logs_is_first_shard(directory->logs)) return;
+    struct checkpointer_file *files = directory->checkpointer->files;
+    rounds_join(rounds_of(directory), &files[CHECKPOINT_OF_RECOVERY].member);
+    rounds_join(rounds_of(directory), &files[CHECKPOINT_OF_STARTS].member);
 }
 
 void log_checkpoint_free(struct log_directory *directory)
@@ -120,6 +129,8 @@ static void write_done(struct io_op *op)
     logs->in_flight--;
     pass_end(file, op->result);
     if (op->result < 0) return;
+    struct rounds *rounds = rounds_of(file->directory);
+    if (file->round == rounds_current(rounds)) rounds_end_pass(rounds, &file->member);
     file->durable = file->barrier;
     for (uint32_t part = 1; part <= logs_other_shards(logs); part++) {
         struct shard_lines *lines = shards_lines_of(file->directory, file->kind, part);
@@ -137,6 +148,7 @@ static void pass_send(struct checkpointer_file *file)
         .kind = file->kind,
         .count = file->count,
         .barrier = file->barrier,
+        .round = file->round,
         .text = view_of(file->text.data + HEADER_BYTES, file->text.size_bytes - HEADER_BYTES),
     };
     part->tell(part->context, &lines);
@@ -159,6 +171,7 @@ static void pass_publish(struct checkpointer_file *file)
         for (uint32_t part = 1; part <= logs_other_shards(logs); part++) {
             struct shard_lines *lines = shards_lines_of(directory, file->kind, part);
             lines->writing = lines->barrier;
+            file->round = MIN(file->round, lines->round);
         }
         file->op.done = write_done;
         logs->in_flight++;
@@ -176,6 +189,8 @@ static void pass_begin(struct checkpointer_file *file)
     file->buckets = directory->logs->map.bucket_count;
     file->barrier = directory->checkpoints.barrier;
     file->restarts = directory->checkpoints.restarts;
+    file->round = rounds_current(rounds_of(directory));
+    if (file->member.joined) rounds_begin_pass(rounds_of(directory), &file->member);
     file->count = 0;
     sink_free(&file->text);
     sink_init(&file->text, directory->logs->mem, CHECKPOINT_BYTES_MAX);
@@ -246,7 +261,11 @@ static int64_t barrier_turn(struct log_directory *directory, int64_t now_ms)
 
 int64_t log_checkpoint_turn(struct log_directory *directory, int64_t now_ms)
 {
-    if (directory->error != 0) return INT64_MAX;
+    if (directory->error != 0) {
+        for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++)
+            rounds_leave(rounds_of(directory), &directory->checkpointer->files[kind].member);
+        return INT64_MAX;
+    }
     int64_t next_ms = barrier_turn(directory, now_ms);
     for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++) {
         struct checkpointer_file *file = &directory->checkpointer->files[kind];

@@ -7,6 +7,7 @@
 
 #include "io/io.h"
 #include "log/format/checkpoint.h"
+#include "log/log_rounds.h"
 #include "log/sweep.h"
 #include "record/sink.h"
 
@@ -24,8 +25,10 @@ struct checkpointer_file {
     uint32_t restarts; /* checkpoint_requests.restarts at that time. */
     struct sink text;  /* Room for the header, then the lines. */
     uint32_t count;
-    uint64_t barrier; /* The latest barrier that this pass covers. */
-    uint64_t durable; /* On the first shard: the latest barrier on disk. */
+    uint64_t barrier;           /* The latest barrier that this pass covers. */
+    uint64_t durable;           /* On the first shard: the latest barrier on disk. */
+    uint64_t round;             /* In which the oldest lines of this pass were collected. */
+    struct round_member member; /* On the first shard, for files that each interval writes. */
 };
 
 struct checkpointer {

@@ -75,6 +75,7 @@ bool logs_flush_turn(struct logs *logs, int64_t now_ms)
             logs->flusher->next_checkpoint_ms = now_ms + logs->options.checkpoint_interval_ms;
             logs->changed.recovery_points = logs->changed.start_offsets = true;
             log_files_resize(logs);
+            rounds_begin_pass(logs_rounds(logs, BACKGROUND_CHECKPOINT), &logs->flusher->round);
         }
     }
     checkpoints_due(logs, CHECKPOINT_OF_RECOVERY, &logs->changed.recovery_points);
@@ -84,12 +85,15 @@ bool logs_flush_turn(struct logs *logs, int64_t now_ms)
         logs->flusher->next_watermark_ms = now_ms + logs->options.high_watermark_interval_ms;
         checkpoints_due(logs, CHECKPOINT_OF_WATERMARKS, &logs->changed.high_watermarks);
     }
-    return logs->flusher->sweep.active &&
-           log_sweep_step(&logs->flusher->sweep, &logs->map, flush_visit, logs);
+    if (!logs->flusher->sweep.active) return false;
+    if (log_sweep_step(&logs->flusher->sweep, &logs->map, flush_visit, logs)) return true;
+    rounds_end_pass(logs_rounds(logs, BACKGROUND_CHECKPOINT), &logs->flusher->round);
+    return false;
 }
 
 void logs_flush_init(struct logs *logs)
 {
+    rounds_join(logs_rounds(logs, BACKGROUND_CHECKPOINT), &logs->flusher->round);
     logs->flusher->next_checkpoint_ms = logs->started_ms + logs->options.checkpoint_interval_ms;
     logs->flusher->next_watermark_ms = logs->started_ms + logs->options.high_watermark_interval_ms;
 }

@@ -13,6 +13,7 @@ struct log_flusher {
     bool timed;        /* The sweep was started by the checkpoint interval. */
     uint32_t started;  /* Logs for which it has started a job. */
     uint32_t unmarked; /* Logs whose creation marker it has queued for removal. */
+    struct round_member round;
 };
 
 void logs_flush_init(struct logs *logs);

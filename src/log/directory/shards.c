@@ -58,6 +58,7 @@ static bool lines_keep(struct logs *logs, const struct logs_lines *lines)
     place->size_bytes = lines->text.size;
     place->count = lines->count;
     place->barrier = lines->barrier;
+    place->round = lines->round;
     place->received = true;
     return true;
 }
@@ -122,7 +123,7 @@ static bool lines_make(struct log_directory *directory,
     sink_init(out, logs->mem, CHECKPOINT_BYTES_MAX);
     uint32_t count = log_checkpoint_lines(directory, (enum checkpoint_kind)kind, out);
     *lines = (struct logs_lines){logs->options.part->index,      directory->index, kind, count,
-                                 directory->checkpoints.barrier, sink_view(out)};
+                                 directory->checkpoints.barrier, sink_view(out),   0};
     return out->fault == SINK_OK;
 }
 

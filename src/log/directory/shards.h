@@ -14,6 +14,7 @@ struct shard_lines {
     uint32_t size_bytes;
     uint32_t count;
     bool received;            /* The shard has sent lines since the start. */
+    uint64_t round;           /* See struct logs_lines. */
     uint64_t barrier;         /* The shard's barrier that `text` covers. */
     uint64_t writing;         /* The one that the write in progress covers. */
     _Atomic uint64_t durable; /* The one that is on disk. The shard itself reads this. */

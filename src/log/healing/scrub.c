@@ -103,6 +103,14 @@ static int64_t visit_damaged(struct log *log, int64_t now_ms)
     return losses->suspect_ms;
 }
 
+/* Whether a healing round waits for the log. A closed log is checked only once it is used. */
+static bool delays_round(const struct log *log)
+{
+    const struct segment_check *check = log->logs->healing->urgent;
+    if (log->state == LOG_CLOSED) return false;
+    return log_has_suspects(log) || log->losses->unstored || (check != NULL && check->log == log);
+}
+
 static int64_t urgent_turn(struct logs *logs, int64_t now_ms)
 {
     struct log_healing *healing = logs->healing;
@@ -121,8 +129,10 @@ static int64_t urgent_turn(struct logs *logs, int64_t now_ms)
     if (now_ms >= queues->damaged_ms && !logs->stopping) {
         int64_t next_ms = INT64_MAX;
         list_foreach (node, &queues->damaged) {
-            int64_t due_ms =
-                visit_damaged(container_of(node, struct log_losses, link)->log, now_ms);
+            struct log_losses *losses = container_of(node, struct log_losses, link);
+            int64_t due_ms = visit_damaged(losses->log, now_ms);
+            if (due_ms == INT64_MAX || !delays_round(losses->log))
+                rounds_leave(logs_rounds(logs, BACKGROUND_HEALING), &losses->round);
             if (due_ms == INT64_MAX) list_remove(node);
             next_ms = MIN(next_ms, due_ms);
         }

@@ -72,6 +72,8 @@ static void init_layers(struct log_manager *manager)
 {
     struct logs *logs = &manager->logs;
     manager->limits.placement_lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
+    for (enum background_task task = 0; task < BACKGROUND_TASKS; task++)
+        rounds_init(&manager->limits.rounds[task]);
     logs->limits = logs_is_first_shard(logs) ? &manager->limits : logs->options.part->first->limits;
     logs->load = log_load_start;
     logs->disk_full = log_directory_full;

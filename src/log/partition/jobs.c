@@ -112,11 +112,28 @@ static bool queue_has(const struct log *log, enum log_job_kind kind)
     return false;
 }
 
+/* The rounds that wait for a job of this kind, or NULL. */
+static struct rounds *rounds_of(const struct log *log, enum log_job_kind kind)
+{
+    switch (kind) {
+    case LOG_JOB_RETENTION: return logs_rounds(log->logs, BACKGROUND_RETENTION);
+    case LOG_JOB_SEAL:
+    case LOG_JOB_STORE_EPOCHS:
+    case LOG_JOB_STORE_MISSING:
+    case LOG_JOB_RESUME_POINT: return logs_rounds(log->logs, BACKGROUND_CHECKPOINT);
+    case LOG_JOB_STORE_VERIFIED: return logs_rounds(log->logs, BACKGROUND_TIERING);
+    case LOG_JOB_STORE_STATE: /* For an intact log, it only stores the scrubber's position. */
+        return log->losses == NULL ? NULL : logs_rounds(log->logs, BACKGROUND_HEALING);
+    default: return NULL;
+    }
+}
+
 static void work_end(struct log_work *work, int64_t result)
 {
     struct log *log = work->log;
     list_remove(&work->link);
     if (!queue_has(log, work->kind)) log_job_end(log, work->kind);
+    if (work->rounds != NULL) rounds_end_job(work->rounds, &work->round);
     log->holds++; /* `finish` may delete the log. */
     work->finish(work, result);
     log->holds--;
@@ -220,6 +237,8 @@ void log_work_add(struct log *log, struct log_work *work)
     assert(work->kind >= LOG_JOB_LOAD && work->kind <= LOG_JOB_TRUNCATION);
     log_job_begin(log, work->kind);
     work->log = log;
+    work->rounds = rounds_of(log, work->kind);
+    if (work->rounds != NULL) rounds_begin_job(work->rounds, &work->round);
     list_init(&work->link);
     list_append(&log->works, &work->link);
     if (!log->queue_running) work_start(work);

@@ -69,6 +69,8 @@ struct log_work {
     struct list link;           /* On log->works. */
     struct list deferred;       /* On log_queues.deferred or log_queues.grouped. */
     int64_t retry_ms;           /* Monotonic: when a failed job runs again; 0: it has not failed. */
+    struct rounds *rounds;      /* That wait for it, or NULL. */
+    struct round_job round;
     struct io_op op;
 };
 

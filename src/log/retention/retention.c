@@ -432,6 +432,7 @@ void log_retention_init(struct logs *logs)
 {
     const struct logs_options *options = &logs->options;
     list_init(&logs->retention->due);
+    rounds_join(logs_rounds(logs, BACKGROUND_RETENTION), &logs->retention->round);
     logs->retention->next_ms =
         logs->started_ms + MIN(options->retention_interval_ms, options->initial_delay_ms);
 }
@@ -439,6 +440,7 @@ void log_retention_init(struct logs *logs)
 int64_t logs_retention_turn(struct logs *logs, int64_t now_ms)
 {
     struct log_retention *retention = logs->retention;
+    struct rounds *rounds = logs_rounds(logs, BACKGROUND_RETENTION);
     if (retention->awaits_clock && !is_clock_pending(logs)) {
         retention->awaits_clock = false;
         retention->next_ms = now_ms;
@@ -446,9 +448,12 @@ int64_t logs_retention_turn(struct logs *logs, int64_t now_ms)
     if (now_ms >= retention->next_ms && !retention->sweep.active) {
         retention->next_ms = log_after_ms(now_ms, logs->options.retention_interval_ms);
         retention->sweep = LOG_SWEEP_START;
+        rounds_begin_pass(rounds, &retention->round);
     }
 
     int64_t next_ms =
         retention_step(logs, now_ms) ? MIN(now_ms, retention->next_ms) : retention->next_ms;
+    if (!retention->sweep.active && list_empty(&retention->due) && !retention->awaits_clock)
+        rounds_end_pass(rounds, &retention->round);
     return list_empty(&retention->due) ? next_ms : MIN(next_ms, retention->wait_ms);
 }

@@ -12,6 +12,7 @@ struct log_retention {
     int64_t next_ms;        /* Monotonic: when the next sweep starts. */
     int64_t wait_ms;        /* Monotonic: until when the first of `due` is waited for, or 0. */
     bool awaits_clock;      /* A log was checked while the clock was EXPIRY_CLOCK_PENDING. */
+    struct round_member round;
 };
 
 void log_retention_init(struct logs *logs);

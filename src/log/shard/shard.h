@@ -14,6 +14,7 @@
 #include "log/format/disk.h"
 #include "log/log_manager.h"
 #include "log/log_removal.h"
+#include "log/log_rounds.h"
 #include "log/shard/backpressure.h"
 #include "log/shard/missing.h"
 #include "log/shard/removal_queue.h"
@@ -131,6 +132,7 @@ struct logs_limits {
     _Atomic bool awaits_disk;      /* Partitions are offline until a disk is mounted or given up. */
     _Atomic uint32_t clock_source; /* Private to retention/expiry_clock.c. */
     _Atomic int64_t clock_offset_ms;
+    struct rounds rounds[BACKGROUND_TASKS];
     pthread_mutex_t
         placement_lock; /* Held from choosing a new replica's directory to counting it. */
 };

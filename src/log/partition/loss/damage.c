@@ -28,6 +28,7 @@ static void request_turn(struct log *log)
     struct log_queues *queues = log->logs->queues;
     if (list_empty(&log->losses->link)) list_append(&queues->damaged, &log->losses->link);
     queues->damaged_ms = 0;
+    rounds_join(logs_rounds(log->logs, BACKGROUND_HEALING), &log->losses->round);
     io_wake(log->logs->io);
 }
 
@@ -49,6 +50,7 @@ void log_losses_free(struct log *log)
 {
     if (log->losses == NULL) return;
     list_remove(&log->losses->link);
+    rounds_leave(logs_rounds(log->logs, BACKGROUND_HEALING), &log->losses->round);
     loss_list_free(log->logs->mem, &log->losses->list);
     log->losses = mem_put(log->logs->mem, log->losses, sizeof(*log->losses));
 }
