@@ -1,14 +1,14 @@
 """Damage does not reach the store, and a damaged copy does not replace an intact local segment."""
 import tempfile
-import time
 from collections.abc import Callable
 from pathlib import Path
 
 import batches
+import rounds
 from dohle import check_dohle, run_dohle
 from incomplete import DELETE_LOCAL, await_local_start, keys_of
 from nodes import Cluster, wait_for
-from tiered_node import SEVERAL_REVIEWS, first_committed_fetch, server, transactional_producer
+from tiered_node import first_committed_fetch, server, transactional_producer
 from tiering import BATCH_BYTES, HIGHEST_REMOTE, LATEST, LOCAL_START, METADATA, TIERED, Broker, Partition, now_ms, settings
 from tier_stores import Folder, new_store
 from verifying import KEEP_LOCAL
@@ -87,7 +87,7 @@ def a_follower_keeps_the_aborts_that_a_copy_lacks() -> None:
             index.write_bytes(b"")
             cluster[2].start()
             follower.await_problem("it lacks aborted transactions; restore it, or make this broker the leader")
-            time.sleep(SEVERAL_REVIEWS)
+            rounds.wait_for_tiered_storage(follower.broker)
             assert follower.status()["localStartOffset"] <= 4
             cluster.wait_in_sync()
             check_dohle("cluster", "rebalance", "--topic", "t", "--partition", 0, "--to", "2,1", "-b", cluster[1].address)
@@ -150,7 +150,7 @@ def a_healed_segment_is_compared_with_its_copy_again() -> None:
         t.broker.configure("t", DELETE_LOCAL)
         for replica in (t, other):
             wait_for("the local retention", lambda replica=replica: replica.status().get("localStartOffset", 0) >= 4)
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait_for_tiered_storage(t.broker)
         assert t.status()["localStartOffset"] == 4 and t.status()["failing"]
 
 

@@ -9,10 +9,11 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import rounds
 from dohle import check_dohle
 from nodes import Cluster, wait_for
 from tier_stores import Factory, MockBucket, Store, folder_store, mock_store, new_store, selected
-from tiered_node import SEVERAL_REVIEWS, Server, server
+from tiered_node import Server, server
 from tiering import (
     COPY_FINISHED,
     COPY_STARTED,
@@ -209,7 +210,8 @@ def a_truncated_manifest_keeps_its_segment(extra: dict[str, object] | None = Non
         s.configure("t", DELETE_LOCAL)
         wait_for("the warning", lambda: "it is corrupt" in s.node.said() or t.offset(LOCAL_START) > 4)
         wait_for("the local retention", lambda: t.offset(LOCAL_START) >= 4)
-        time.sleep(SEVERAL_REVIEWS + 1)  # Longer than the cache keeps a failure.
+        time.sleep(1)  # Longer than the cache keeps a failure.
+        rounds.wait_for_tiered_storage(s)
         assert t.offset(LOCAL_START) == 4 and "could verify a segment in remote storage again" not in s.node.said()
         s.store.delete(manifest)
         t.await_offset(LOCAL_START, 8)
@@ -266,7 +268,7 @@ def a_wrong_key_pair_replaces_no_copy() -> None:
             s.node.start(120)
             s.configure("t", DELETE_LOCAL)
             t.await_problem("correct the key pair")
-            time.sleep(SEVERAL_REVIEWS)
+            rounds.wait_for_tiered_storage(s)
             assert t.offset(LOCAL_START) == 0 and s.node.stop(120) == 0
             s.node.settings |= right
             s.node.start(120)
@@ -356,7 +358,7 @@ def an_old_copy_whose_object_returns_during_the_new_upload_stays() -> None:
             wait_for("the upload", reached.is_set)
             s.store.write(key, data)
         wait_for("the warning", lambda: "remote storage has other records" in s.node.said() or key not in s.store.keys())
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait_for_tiered_storage(s)
         assert key in s.store.keys() and [value[:1] for _, value in t.read(5)] == [b"n"] * 4
 
 
@@ -395,7 +397,7 @@ def an_incomplete_copy_does_not_stop_other_checks_and_copies() -> None:
         s.node.start(120)
         s.configure("t", DELETE_LOCAL)
         wait_for("new copies of both segments", lambda: keys_of(s.store, 4, ".log") and keys_of(s.store, 0, ".rsm-manifest"))
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait_for_tiered_storage(s)
         assert t.offset(LOCAL_START) == 0 and len(keys_of(s.store, 0, ".log")) == 2
         s.store.write(manifest, saved)
         t.await_offset(LOCAL_START, 8)
@@ -413,7 +415,7 @@ def recording_a_new_retention_does_not_end_a_failed_verification() -> None:
         records = len(s.remote_metadata())
         s.configure("t", {"retention.ms": 10**9})
         wait_for("the record of the retention", lambda: len(s.remote_metadata()) > records)
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait(s, rounds.TIERING)
         assert "could verify a segment in remote storage again" not in s.node.said().partition("it is missing or truncated")[2]
 
 
@@ -460,7 +462,7 @@ def an_unfinished_copy_from_before_a_restore_stays_until_retention() -> None:
             return [key for key in keys_of(s.store, 4, ".log") if b"o" * 100 in s.store.read(key)]
 
         wait_for("the decision", lambda: "keeping the unfinished remote segment" in s.node.said() or DELETE_FINISHED in s.states()[1])
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait_for_tiered_storage(s)
         assert old_logs() and s.states()[1] == [COPY_STARTED] and not t.status()["failing"]
         assert [value[:1] for _, value in t.read(5)] == [b"n"] * 8
         assert t.delete_records(8) == 0
@@ -472,7 +474,7 @@ def an_unfinished_copy_that_differs_only_in_an_earlier_batch_stays() -> None:
     """The new copy has the same offsets, size, timestamps and last batch."""
     with restored_during_an_upload(".rsm-manifest", b"onnn", now_ms()) as (s, _):
         wait_for("the decision", lambda: "keeping the unfinished remote segment" in s.node.said() or DELETE_FINISHED in s.states()[1])
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait(s, rounds.TIERING)
         assert any(b"o" * 100 in s.store.read(key) for key in keys_of(s.store, 4, ".log")) and s.states()[1] == [COPY_STARTED]
 
 

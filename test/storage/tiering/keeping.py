@@ -7,12 +7,12 @@ import socket
 import subprocess
 import tempfile
 import threading
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import batches
 import problems
+import rounds
 from disks import Disks
 from dohle import DOHLE
 from nodes import Cluster, wait_for
@@ -20,7 +20,6 @@ from quorum import snapshots
 from tier_stores import Folder, folder_store, new_store
 from tiering import EARLIEST, HIGHEST_REMOTE, LOCAL_START, METADATA, TIERED, Broker, Partition, now_ms, settings
 
-SEVERAL_REVIEWS = 0.4  # Seconds in which something must not happen.
 KAFKA_STORAGE_ERROR = 56
 FOREIGN = "dohle tier adopt"
 SWITCHED_OFF = {"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"}
@@ -65,7 +64,7 @@ def an_unmounted_store_is_not_used_until_it_is_adopted() -> None:
             assert cluster[1].stop() == 0
             cluster[1].start()
             t.await_problem(FOREIGN)
-            time.sleep(SEVERAL_REVIEWS)
+            rounds.wait_for_tiered_storage(t.broker)
             assert t.offset(LOCAL_START) == 0 and t.status()["failing"] and len(other.keys()) == 1
         t.await_offset(LOCAL_START, 8)
         t.verify(0, 9)
@@ -133,7 +132,7 @@ def a_broker_with_another_directory_copies_nothing() -> None:
         own.produce(5)
         for partition in (own, follower):
             partition.await_problem(FOREIGN)
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait_for_tiered_storage(own.broker)
         assert own.status()["localStartOffset"] == follower.status()["localStartOffset"] == 0 and not other.keys()
 
 
@@ -373,7 +372,7 @@ def a_later_leader_epoch_fences_deletions() -> None:
         metadata.send(batches.batch(values=[stamped(1, 5), stamped(2, 4)], first_ms=now_ms()))
         t.broker.configure("t", SWITCHED_OFF)
         t.await_problem("leader epoch 5 has used them", "deleteProblem")
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait(t.broker, rounds.TIERING)
         assert store.segments("t") == [0] and t.status()["remoteSegments"] == 1
         command = [DOHLE, "tier", "check", "--json", "--tier", f"file://{store.path}", "--timeout", "100", "-b", cluster.bootstrap]
         assert json.loads(subprocess.run(command, capture_output=True, timeout=120, check=True).stdout)["segments"] == 1

@@ -2,15 +2,15 @@
 import contextlib
 import re
 import tempfile
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import batches
+import rounds
 from dohle import Node, check_dohle, free_port
 from nodes import Cluster, wait_for
 from tier_stores import Store, new_store
-from tiered_node import SEVERAL_REVIEWS, Server
+from tiered_node import Server
 from tiering import EARLIEST, LOCAL_START, METADATA, Broker, Partition, now_ms
 from verifying import (
     HOUR_MS,
@@ -78,7 +78,7 @@ def a_stale_copy_that_spans_smaller_copies_does_not_count_for_retention() -> Non
 
     with server_with_stale_copies(write_one_old_segment, write_new, HOUR_MS) as (s, t):
         s.configure("t", {"retention.bytes": 1400})
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait(s, rounds.TIERING)
         assert t.offset(EARLIEST) == 0
         s.configure("t", {"retention.bytes": 1390})
         t.await_offset(EARLIEST, 4)
@@ -92,7 +92,7 @@ def delete_records_passes_a_stale_copy_with_a_future_timestamp() -> None:
     with server_with_stale_copies(write_old, lambda t: send_sized(t, b"n", *[180] * 12), -HOUR_MS) as (s, t):
         s.configure("t", {"retention.ms": 1})
         t.await_offset(EARLIEST, 4)
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait(s, rounds.TIERING)
         assert t.offset(EARLIEST) == 4
         check_dohle("topic", "delete-records", "t", "--partition", "0", "--before-offset", "8", "--yes", "-b", s.node.address)
         t.await_offset(EARLIEST, 17)

@@ -13,8 +13,6 @@ from tiering import (
     settings,
 )
 
-SEVERAL_REVIEWS = 0.4  # Seconds in which something must not happen.
-
 
 class Server(Broker):
     def __init__(self, node: Node, store: Store) -> None:

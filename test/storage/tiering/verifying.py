@@ -11,10 +11,11 @@ from typing import Any
 
 import batches
 import kmsg
+import rounds
 from dohle import check_dohle
 from nodes import Cluster, wait_for
 from tier_stores import Hold, MockBucket, Store, mock_store, new_store
-from tiered_node import SEVERAL_REVIEWS, Server, server
+from tiered_node import Server, server
 from tiering import (
     BATCH_BYTES,
     EARLIEST,
@@ -81,7 +82,7 @@ def send_sized(t: Partition, letter: bytes, *sizes: int) -> int:
 
 def await_kept(s: Server, t: Partition) -> None:
     wait_for("the warning", lambda: "keeping the local segments" in s.node.said() or t.offset(LOCAL_START) > 4)
-    time.sleep(SEVERAL_REVIEWS)
+    rounds.wait_for_tiered_storage(s)
     assert t.offset(LOCAL_START) == 4
 
 
@@ -110,7 +111,7 @@ def a_stale_copy_whose_records_are_written_again_is_compared() -> None:
         t.await_problem("no record of the offsets 0 to 3")
         Partition(s, METADATA).send(batches.batch(values=backup, first_ms=now_ms()))
         wait_for("the segments to be known again", lambda: t.status()["remoteSegments"] >= 3 and t.status()["copiedEndOffset"] > 4)
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait_for_tiered_storage(s)
         assert t.status()["copiedEndOffset"] == 5 and [value[:1] for _, value in t.read(5)] == [b"n"] * 8
 
 
@@ -174,11 +175,11 @@ def a_damaged_copy_whose_records_are_written_again_keeps_its_segment() -> None:
         backup = [value for _, value in Partition(s, METADATA).read(0)]
         s.delete(METADATA)
         wait_for("the empty metadata topic", lambda: t.status()["remoteSegments"] == 0 and Partition(s, METADATA).read(0) == [])
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait(s, rounds.TIERING)
         Partition(s, METADATA).send(batches.batch(values=backup, first_ms=now_ms()))
         wait_for("the segment to be known again", lambda: t.status()["remoteSegments"] == 1)
         s.configure("t", {"local.retention.bytes": 1, "remote.copy.lag.bytes": 0, "remote.copy.lag.ms": 0})
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait_for_tiered_storage(s)
         assert t.offset(LOCAL_START) == 0
         s.store.write(key, intact)
 
@@ -196,7 +197,7 @@ def start_and_await_kept(s: Server, t: Partition, reason: str) -> None:
     before = s.node.said().count(warning)
     s.node.start(120)
     wait_for("the warning", lambda: s.node.said().count(warning) > before or t.offset(LOCAL_START) > 4)
-    time.sleep(SEVERAL_REVIEWS)
+    rounds.wait_for_tiered_storage(s)
     assert [value[:1] for _, value in t.read(5)] == [b"n"] * 8
 
 
@@ -218,13 +219,20 @@ def an_invalid_verified_offset_is_replaced() -> None:
     """An offset beyond the log end offset must not come to cover new records."""
     with server() as s:
         t = s.topic(configs=KEEP_LOCAL, records=5)
-        for text in ("-1 0 0\n", "four", "", "4\n", "13 0 0\n"):
+        for text in ("-1 0 0\n", "four", "", "4\n"):
             await_verified(s, 4)
             assert s.node.stop(120) == 0
             verified_file(s).write_text(text)
             s.node.start(120)
             t.verify(0, 5)
-        assert not verified_file(s).exists() or verified_file(s).read_text().split()[0] == "4"  # It may be verified again already.
+        await_verified(s, 4)
+        assert s.node.stop(120) == 0
+        verified_file(s).write_text("13 0 0\n")
+        with s.store.down():  # Otherwise the node verifies the copy again, and writes a new file.
+            s.node.start(120)
+            t.verify(0, 5)
+            rounds.wait(s, rounds.TIERING)
+            assert not verified_file(s).exists()
         t.produce(4)
         await_verified(s, 8)
 
@@ -291,7 +299,7 @@ def a_late_copy_without_objects_does_not_stop_local_retention() -> None:
         for key in keys:
             s.store.delete(key)
         Partition(s, METADATA).send(batches.batch(values=records, first_ms=now_ms()))
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait(s, rounds.TIERING)
         s.configure("t", {"local.retention.bytes": 1})
         t.await_offset(LOCAL_START, 12)
         wait_for("the old copies to be deleted", lambda: t.status()["remoteSegments"] == 3)
@@ -321,7 +329,7 @@ def a_stale_copy_without_its_manifest_is_not_replaced() -> None:
             s.store.delete(key.removesuffix(".log") + ".rsm-manifest")
         s.node.start(120)
         wait_for("the check of the objects", lambda: "could not verify a segment" in s.node.said())
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait_for_tiered_storage(s)
         assert logs and logs <= set(s.store.objects("t")) and t.offset(LOCAL_START) == 4
         for key in logs:
             s.store.delete(key)
@@ -374,7 +382,7 @@ def a_stale_copy_does_not_make_new_records_expire() -> None:
         for configs in ({"retention.ms": now_ms() - old_ms}, {"retention.bytes": 1}):
             s.configure("t", configs)
             wait_for("the total retention", lambda: t.offset(EARLIEST) >= 4)
-            time.sleep(SEVERAL_REVIEWS)
+            rounds.wait_for_tiered_storage(s)
             assert t.offset(EARLIEST) == 4 and [value[:1] for _, value in t.read(5)] == [b"n"] * 4
 
 
@@ -384,7 +392,7 @@ def the_size_of_a_stale_copy_does_not_count_for_retention() -> None:
         send_sized(t, b"n", 1, 1, 1, 900)
         await_kept(s, t)
         s.configure("t", {"retention.bytes": 1700})
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait(s, rounds.TIERING)
         assert t.offset(EARLIEST) == 0
         s.configure("t", {"retention.bytes": 1400})
         t.await_offset(EARLIEST, 4)
@@ -441,7 +449,7 @@ def a_stale_copy_from_a_clock_that_was_ahead_does_not_make_new_records_expire() 
         s.node.start(120)
         s.configure("t", {"retention.ms": 1})
         wait_for("the total retention", lambda: t.offset(EARLIEST) >= 4)
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait(s, rounds.TIERING)
         assert t.offset(EARLIEST) == 4 and sum(b"n" * 100 in s.store.read(key) for key in s.store.objects("t")) == 2
         assert values == [b"n"] * 8
 
@@ -459,7 +467,7 @@ def a_larger_stale_copy_from_a_clock_that_was_ahead_does_not_count_for_retention
         s.node.start(120)
         s.configure("t", {"retention.bytes": 2200})
         wait_for("the total retention", lambda: t.offset(EARLIEST) >= 4)
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait(s, rounds.TIERING)
         assert t.offset(EARLIEST) == 4
 
 
@@ -492,11 +500,12 @@ def a_follower_compares_a_stale_copy_whose_records_are_written_again(clock_ahead
             node.wipe()
             shutil.copytree(Path(backup, str(node.id)), node.directory)
         start_and_send(b"n" * 9)
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait(leader.broker, rounds.TIERING)
+        rounds.wait(follower.broker, rounds.TIERING)
         Partition(leader.broker, METADATA).send(batches.batch(values=records, first_ms=now_ms()))
         leader.broker.configure("t", {"local.retention.bytes": 1, "remote.copy.lag.bytes": 0, "remote.copy.lag.ms": 0})
         wait_for("the warning", lambda: "keeping the local segments" in cluster[2].output(10**7) or follower.status()["localStartOffset"] > 0)
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait_for_tiered_storage(follower.broker)
         assert follower.status()["localStartOffset"] == 0
 
 
@@ -573,7 +582,7 @@ def a_partly_deleted_segment_is_compared_with_its_copy() -> None:
         warnings = s.node.said().count("keeping the local segments")
         s.node.start(120)
         wait_for("the warning", lambda: s.node.said().count("keeping the local segments") > warnings)
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait_for_tiered_storage(s)
         assert [value[:1] for _, value in t.read(6)] == [b"n"] * 7
 
 
@@ -598,7 +607,7 @@ def kept_with_last_batch(name: str, change: Callable[[bytes], bytes]) -> Callabl
             warnings = s.node.said().count("keeping the local segments from offset 4 on")
             s.node.start(120)
             wait_for("the warning", lambda: s.node.said().count("keeping the local segments from offset 4 on") > warnings or t.offset(LOCAL_START) > 4)
-            time.sleep(SEVERAL_REVIEWS)
+            rounds.wait_for_tiered_storage(s)
             assert t.offset(LOCAL_START) == 4
             assert next(values_of(t.fetch(5)["Records"][:BATCH_BYTES]))[1][:1] == b"n"
     test.__name__ = f"new_records_are_kept_if_the_last_batch_is_{name}"
@@ -741,7 +750,7 @@ def a_batch_that_changed_after_its_verification_keeps_its_segment() -> None:
         s.node.start(120)
         s.configure("t", {"local.retention.bytes": 1})
         wait_for("the warning", lambda: "keeping the local segments from offset 0 on" in s.node.said())
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait_for_tiered_storage(s)
         assert t.offset(LOCAL_START) == 0
 
 
@@ -785,7 +794,7 @@ def a_less_compacted_follower_keeps_its_records_until_it_fetches_again() -> None
         wait_for("the local retention", lambda: Partition(first, "more").status().get("localStartOffset") == 8)
         command = "dohle repair less 0 --refetch --broker 2"
         wait_for("the command", lambda: f"`{command}`" in cluster[2].output(10**7))
-        time.sleep(SEVERAL_REVIEWS)
+        rounds.wait_for_tiered_storage(second)
         assert Partition(second, "less").status()["localStartOffset"] == 0
         check_dohle(*command.split()[1:], "-b", cluster[1].address)
         wait_for("the new copy", lambda: Partition(second, "less").status().get("localStartOffset") == 8)
