@@ -52,7 +52,7 @@ struct logs;
 
 /* The same for all shards of a node. */
 struct rounds *logs_rounds(const struct logs *logs, enum background_task task);
-const char *background_task_name(enum background_task task);
+const char *rounds_task_name(enum background_task task);
 
 void rounds_init(struct rounds *rounds);
 struct rounds_status rounds_status(struct rounds *rounds);

@@ -277,11 +277,11 @@ static void put_rounds(const struct scrape *scrape, struct out *out)
 {
     const char *name = put_family(out, COLLECTED_BACKGROUND_ROUNDS);
     for (enum background_task task = 0; task < BACKGROUND_TASKS; task++)
-        out_format(out, "%s{task=\"%s\"} %" PRIu64 "\n", name, background_task_name(task),
+        out_format(out, "%s{task=\"%s\"} %" PRIu64 "\n", name, rounds_task_name(task),
                    scrape->rounds[task].finished);
     name = put_family(out, COLLECTED_BACKGROUND_TASK_ACTIVE);
     for (enum background_task task = 0; task < BACKGROUND_TASKS; task++)
-        out_format(out, "%s{task=\"%s\"} %d\n", name, background_task_name(task),
+        out_format(out, "%s{task=\"%s\"} %d\n", name, rounds_task_name(task),
                    scrape->rounds[task].active);
 }
 

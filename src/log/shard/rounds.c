@@ -8,7 +8,7 @@ struct rounds *logs_rounds(const struct logs *logs, enum background_task task)
     return &logs->limits->rounds[task];
 }
 
-const char *background_task_name(enum background_task task)
+const char *rounds_task_name(enum background_task task)
 {
     static const char *const names[BACKGROUND_TASKS] = {
         [BACKGROUND_RETENTION] = "retention",   [BACKGROUND_COMPACTION] = "compaction",
