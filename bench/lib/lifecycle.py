@@ -86,7 +86,7 @@ def partitions(server: Server) -> Iterator[Round]:
         with servers.new_cluster(server.name, 1, {**dict.fromkeys(servers.SETTINGS), **server.settings}) as cluster:
             node, started = cluster.start()[1], time.monotonic()
             for topic in topics:
-                cluster.create_topic(topic, count, 1)
+                cluster.create_topic(topic, count, 1, settle=False)
             before = write_all(node, topics, count)
             node.kill()
             killed = time.monotonic()

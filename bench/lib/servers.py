@@ -129,7 +129,7 @@ class Server:
         if self.name == "floor":
             yield name
             return
-        self.cluster.create_topic(name, partitions, 1, configs)
+        self.cluster.create_topic(name, partitions, 1, configs, settle=False)
         request = {"ReplicaId": -1, "Topics": [{"Name": name, "Partitions": [{"PartitionIndex": i, "Timestamp": -1} for i in range(partitions)]}]}
         wait_for("the leaders", lambda: not any(p["ErrorCode"] for p in self.cluster.request("ListOffsets", 7, request)["Topics"][0]["Partitions"]))
         yield name

@@ -8,7 +8,7 @@ import socket
 import subprocess
 
 import kmsg
-from dohle import DOHLE
+from dohle import DEADLINE_SECONDS, DOHLE
 
 
 def encode(api, version, body, client="test", correlation=1):
@@ -26,7 +26,7 @@ def decode(api, version, frame):
 class Caller:
     """One connection of one client id."""
 
-    def __init__(self, node, client="test", seconds=60, source="127.0.0.1"):
+    def __init__(self, node, client="test", seconds=DEADLINE_SECONDS, source="127.0.0.1"):
         self.client = client
         self.socket = socket.create_connection(("127.0.0.1", node.port), timeout=seconds, source_address=(source, 0))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

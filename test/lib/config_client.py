@@ -1,8 +1,8 @@
-"""Change and read configs with single requests. `server` is as in topic_client.py."""
+"""Change and read configs with single requests. `server` and `settle` are as in topic_client.py."""
 from collections.abc import Iterable
 from typing import Any
 
-from topic_client import ask
+from topic_client import ask, wait_until_applied
 
 TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP = 2, 4, 8, 16, 32
 SET, DELETE, APPEND, SUBTRACT = range(4)
@@ -17,9 +17,11 @@ def try_alter(server: Any, kind: int, name: str, configs: dict[str, Any], operat
     return result["ErrorCode"]
 
 
-def alter(server: Any, kind: int, name: str, configs: dict[str, Any], **options: int) -> None:
+def alter(server: Any, kind: int, name: str, configs: dict[str, Any], settle: bool = True, **options: int) -> None:
     error = try_alter(server, kind, name, configs, **options)
     assert error == 0, f"error {error} from changing {list(configs)} of {name!r}"
+    if settle:
+        wait_until_applied(server)
 
 
 def describe(server: Any, kind: int, name: str, keys: Iterable[str] | None = None, **fields: bool) -> dict[str, Any]:

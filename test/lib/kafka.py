@@ -9,9 +9,11 @@ import tempfile
 import time
 from pathlib import Path
 
+import barrier
 import class_archive
 import failures
 from dohle import DEADLINE_SECONDS, ROOT, build_lock, free_port, need_toolchain, until
+from kmsg import Connection
 from topic_client import list_offsets
 
 LIBS = ROOT / "build/kafka-libs"
@@ -150,6 +152,13 @@ class Kafka:
     def wait_until_leading(self, topic):
         """Waits until the broker serves partition 0, which is later than its response to CreateTopics."""
         until(lambda: list_offsets(self, topic)[0][0] == 0, f"Kafka to lead {topic}")
+
+    def settle(self):
+        """Returns when the broker has applied the metadata that is committed now."""
+        with Connection(self.port) as connection:
+            quorum = connection.ask(*barrier.DESCRIBE_QUORUM)["Topics"][0]["Partitions"][0]
+            assert quorum["ErrorCode"] == 0
+            barrier.wait_for_kafka([connection], quorum["HighWatermark"])
 
     def said(self):
         return Path(self.log.name).read_text(errors="replace")[-3000:]

@@ -12,7 +12,7 @@ import socket
 import struct
 from pathlib import Path
 
-from dohle import ROOT, until
+from dohle import DEADLINE_SECONDS, ROOT, until
 
 FIXED = {"int8": ">b", "int16": ">h", "int32": ">i", "int64": ">q", "uint16": ">H", "uint32": ">I", "float64": ">d"}
 ESTABLISHED, SEND_QUEUE, RECEIVE_QUEUE = "01", 0, 1  # In /proc/net/tcp.
@@ -228,7 +228,7 @@ def response_of(api, version, data):
 class Connection:
     """One connection that sends requests and reads their answers, in order."""
 
-    def __init__(self, port, seconds=60, host="127.0.0.1"):
+    def __init__(self, port, seconds=DEADLINE_SECONDS, host="127.0.0.1"):
         self.socket = socket.create_connection((host, port), timeout=seconds)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.client = "test"

@@ -20,6 +20,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import assertions
+import barrier
 import failures
 import kafka
 import kmsg
@@ -80,6 +81,10 @@ class Member:
     @property
     def running(self):
         return self.process is not None and self.process.poll() is None
+
+    @property
+    def paused(self):
+        return Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(") ")[2].startswith("T")
 
     @property
     def libs(self):
@@ -170,7 +175,7 @@ class Member:
         """Copies the directory without the ballast, whose megabytes would slow down the syncs of other tests. Pause or stop the node first."""
         return shutil.copytree(self.directory, target, ignore=shutil.ignore_patterns("*.sock", ".dohle-ballast*"))
 
-    def connect(self, controller=False, seconds=30):
+    def connect(self, controller=False, seconds=DEADLINE_SECONDS):
         port = self.controller_port if controller or not self.is_broker else self.port
         with contextlib.ExitStack() as cleanup:
             connection = cleanup.enter_context(kmsg.Connection(port, seconds, self.host))
@@ -182,6 +187,9 @@ class Member:
     def request(self, api, version, values, **options):
         with self.connect(**options) as connection:
             return connection.ask(api, version, values)
+
+    def settle(self):
+        self.cluster.settle()
 
     def output(self, characters=3000):
         return log_tail(self.log.read_text(errors="replace"), characters) if self.log.exists() else ""
@@ -268,6 +276,8 @@ class Cluster:
         """The DescribeQuorum entry of the active controller, or None."""
         request = {"Topics": [{"TopicName": "__cluster_metadata", "Partitions": [{"PartitionIndex": 0}]}]}
         for node in self.controllers:
+            if node.running and node.paused:
+                continue
             with contextlib.suppress(OSError, EOFError):
                 for topic in node.request("DescribeQuorum", 2, request, controller=True, seconds=3)["Topics"]:
                     if topic["Partitions"][0]["ErrorCode"] == 0:
@@ -277,9 +287,28 @@ class Cluster:
     def active_controller(self):
         return self[wait_for("an active controller", self.quorum)["LeaderId"]]
 
-    def create_topic(self, name, partitions=1, replicas=3, configs=None, assignment=()):
-        """`assignment` lists the replicas of each partition. Returns when every running broker has the topic and its leaders serve it."""
-        result = topic_client.create(self, name, partitions, configs, replicas=replicas, assignment=assignment, timeoutMs=30000)
+    def settle(self, nodes=None):
+        """Returns when `nodes`, by default all that run and are not paused, have applied the metadata that is committed now."""
+        offset = wait_for("the quorum's high watermark", lambda: max((self.quorum() or {}).get("HighWatermark", 0), 0))
+
+        def applied():
+            awake = [node for node in nodes or self.nodes if node.running and not node.paused]
+            with contextlib.ExitStack() as stack:
+                barrier.wait_for_kafka([stack.enter_context(node.connect()) for node in awake if node.kind != "dohle" and node.is_broker], offset)
+                for node in awake:
+                    if node.kind == "dohle":
+                        barrier.wait_for_offset(connection := stack.enter_context(node.connect()), offset)
+                        if node.is_broker:
+                            barrier.wait_for_shards(connection)
+            return True
+        wait_for(f"all nodes to apply the metadata log up to offset {offset}", applied)
+
+    def create_topic(self, name, partitions=1, replicas=3, configs=None, assignment=(), settle=True):
+        """`assignment` lists the replicas of each partition. Returns when every running broker has the topic and its leaders serve it.
+
+        With settle=False, it asks only the brokers, and only about this topic.
+        """
+        result = topic_client.create(self, name, partitions, configs, replicas=replicas, assignment=assignment, settle=settle)
         wait_for(f"topic {name}", lambda: all(self.partitions(name, node) for node in self.brokers if node.running))
         wait_for(f"the leaders of {name}", lambda: all(
             self.serves_as_leader(name, node) for node in self.brokers if node.running and node.kind != "dohle"))

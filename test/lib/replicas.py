@@ -24,12 +24,14 @@ def batches_of(data):
     return {struct.unpack_from(">q", raw)[0]: raw for raw in split(data, 12)}
 
 
-def configure(node, kind, name, settings):
+def configure(node, kind, name, settings, settle=True):
     """None deletes a setting."""
     configs = [{"Name": key, "ConfigOperation": int(value is None), "Value": value} for key, value in settings.items()]
     request = {"Resources": [{"ResourceType": kind, "ResourceName": name, "Configs": configs}]}
     (result,) = node.request("IncrementalAlterConfigs", 1, request)["Responses"]
     assert result["ErrorCode"] == 0, result
+    if settle:
+        node.settle()
 
 
 def produced(response):
@@ -94,6 +96,7 @@ class Partition:
         request = {"Topics": [{"Name": self.name, "Partitions": [{"PartitionIndex": 0, "Replicas": replicas}]}]}
         result = self.cluster[via].request("AlterPartitionReassignments", 0, request)
         assert result["Responses"][0]["Partitions"][0]["ErrorCode"] == 0, result
+        self.cluster.settle()
 
     def elect(self, via, unclean=False):
         request = {"ElectionType": int(unclean), "TopicPartitions": [{"Topic": self.name, "Partitions": [0]}]}
@@ -103,6 +106,7 @@ class Partition:
         before = self.state(via)  # If `via` is behind, this may name the same leader in an earlier epoch.
         self.reassign(via, sorted(before["ReplicaNodes"], key=lambda node: node != leader))
         wait_for(f"broker {leader} to be elected", lambda: self.elect(via) == 0, 60)
+        self.cluster.settle()
         wait_for(f"a new leader epoch on broker {via}", lambda: self.state(via)["LeaderEpoch"] > before["LeaderEpoch"], 60)
         self.wait_state(via, leader)
 

@@ -1,6 +1,7 @@
 """Create, delete, write and read topics with single requests. topic_calls.py builds the requests.
 
 `server` is an open Connection or Caller, or a Node, Member or Cluster, which gets a connection for each request.
+create() and delete() return when all nodes have the change, unless settle=False. They cannot do that for an open connection.
 """
 from collections.abc import Iterable
 from typing import Any
@@ -16,21 +17,31 @@ def ask(server: Any, api: str, version: int, request: dict[str, Any]) -> Any:
         return connection.ask(api, version, request)
 
 
+def wait_until_applied(server: Any) -> None:
+    """A Node needs no barrier: it responds after it has sent a change to all its shards, and a new connection reaches a shard behind that."""
+    if hasattr(server, "settle"):
+        server.settle()
+
+
 def try_create(server: Any, *arguments: Any, **options: Any) -> Any:
     """Takes the arguments of topic_calls.create(). Returns the topic's entry in the response."""
     (result,) = ask(server, *topic_calls.create(*arguments, **options))["Topics"]
     return result
 
 
-def create(server: Any, *arguments: Any, **options: Any) -> Any:
+def create(server: Any, *arguments: Any, settle: bool = True, **options: Any) -> Any:
     result = try_create(server, *arguments, **options)
     assert result["ErrorCode"] == 0, result
+    if settle:
+        wait_until_applied(server)
     return result
 
 
-def delete(server: Any, topic: str) -> None:
+def delete(server: Any, topic: str, settle: bool = True) -> None:
     (result,) = ask(server, *topic_calls.delete(topic))["Responses"]
     assert result["ErrorCode"] == 0, result
+    if settle:
+        wait_until_applied(server)
 
 
 def try_produce(server: Any, topic: str, records: bytes, partitions: Iterable[int] = (0,), acks: int = -1, version: int = 9, **fields: Any) -> Any:

@@ -1,0 +1,39 @@
+"""Wait until servers have applied the metadata log up to an offset. Tests call settle() on a Cluster, a Member or a Kafka.
+
+It uses Kafka requests, because a scrape of the metrics would open the partitions' logs. The requests need Describe on the cluster.
+"""
+from typing import Any
+
+from dohle import until
+
+DESCRIBE_QUORUM = "DescribeQuorum", 0, {"Topics": [{"TopicName": "__cluster_metadata", "Partitions": [{"PartitionIndex": 0}]}]}
+
+
+def applied_offset(connection: Any) -> int:
+    """The end of the metadata that the server has, in Dohle on the connection's shard. A Kafka controller does not report it."""
+    return connection.ask("ApiVersions", 3, {"ClientSoftwareName": "test", "ClientSoftwareVersion": "1"})["FinalizedFeaturesEpoch"] + 1
+
+
+def wait_for_offset(connection: Any, offset: int) -> None:
+    until(lambda: applied_offset(connection) >= offset, f"{connection.socket.getpeername()} to apply the metadata log up to offset {offset}")
+
+
+def wait_for_shards(connection: Any) -> None:
+    """Returns when every shard of a Dohle broker has applied what one of them had.
+
+    The first shard sends each change to the others, and a shard handles its messages in order. DescribeLogDirs visits every shard. So
+    after one such request the change has been sent to all of them, and a second one arrives behind it.
+    """
+    for _ in range(2):
+        connection.ask("DescribeLogDirs", 2, {"Topics": []})
+
+
+def wait_for_kafka(connections: list[Any], offset: int) -> None:
+    """A Kafka broker reports an offset before its replicas, configs and ACLs have the change, but finishes that before the next one.
+
+    An idle controller appends a record every metadata.max.idle.interval.ms.
+    """
+    for connection in connections:
+        wait_for_offset(connection, offset)
+    for connection, begun in [(connection, applied_offset(connection)) for connection in connections]:
+        wait_for_offset(connection, begun + 1)
