@@ -38,7 +38,7 @@ class Neighbour:
 
     def until(self, done, **more):
         """Beat until the answer is as wanted."""
-        until(lambda: done(self.beat(**more)), "the expected response from the controller", 60)
+        until(lambda: done(self.beat(**more)), "the expected response from the controller")
 
     def in_sync(self, directory, topic):
         """What broker 1, leader of the topic's only partition, would ask its controller for when the neighbour had all."""
@@ -50,4 +50,4 @@ class Neighbour:
                 {"PartitionIndex": 0, "LeaderEpoch": known()["Partitions"][0]["LeaderEpoch"], "PartitionEpoch": partition_epoch, "NewIsrWithEpochs": isr}]}]})
             if answer["ErrorCode"] == 0 and answer["Topics"][0]["Partitions"][0]["ErrorCode"] == 0:
                 break
-        until(lambda: sorted(known()["Partitions"][0]["IsrNodes"]) == [1, ID], lambda: (answer, known()), 60)
+        until(lambda: sorted(known()["Partitions"][0]["IsrNodes"]) == [1, ID], lambda: (answer, known()))

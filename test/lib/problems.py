@@ -12,7 +12,7 @@ import subprocess
 import sys
 from typing import Any
 
-from dohle import ROOT, check_dohle, run_dohle, until
+from dohle import DEADLINE_SECONDS, ROOT, check_dohle, run_dohle, until
 
 ROWS: dict[str, dict[str, str]] = {row["name"]: row for row in json.loads((ROOT / "schema/problems.json").read_text())["problems"]}
 
@@ -29,7 +29,7 @@ def findings(*options: object) -> list[dict[str, Any]] | None:
     return json.loads(output)["findings"] if output else None
 
 
-def await_present(name: str, *options: object, seconds: int = 60) -> dict[str, Any]:
+def await_present(name: str, *options: object, seconds: int = DEADLINE_SECONDS) -> dict[str, Any]:
     """Waits until `dohle repair` with these options lists the problem, and returns the finding."""
     assert name in ROWS, name
     found: dict[str, Any] = until(lambda: next((each for each in findings(*options) or [] if each.get("name") == name), None),
@@ -37,7 +37,7 @@ def await_present(name: str, *options: object, seconds: int = 60) -> dict[str, A
     return found
 
 
-def await_ended(name: str, *options: object, seconds: int = 60) -> None:
+def await_ended(name: str, *options: object, seconds: int = DEADLINE_SECONDS) -> None:
     assert name in ROWS, name
     until(lambda: (found := findings(*options)) is not None and all(each.get("name") != name for each in found),
           lambda: f"the end of {name} in {findings(*options)}", seconds)

@@ -55,7 +55,7 @@ class Partition:
             state = self.state(node)
             return state["LeaderId"] == leader and (isr is None or set(state["IsrNodes"]) == isr)
         try:
-            wait_for(f"{self.name} to have leader {leader} and ISR {isr} on broker {node}", reached, 60)
+            wait_for(f"{self.name} to have leader {leader} and ISR {isr} on broker {node}", reached)
         except AssertionError as error:
             logs = "".join(f"\n--- node {member.id}:\n{member.output(1000)}" for member in self.cluster.nodes)
             raise AssertionError(f"{error}{logs}") from None
@@ -68,7 +68,7 @@ class Partition:
 
     def produce(self, node, data, acks=-1):
         """Kafka's Metadata names a leader a moment before it leads."""
-        result = wait_for("a leader", lambda: (r := self.try_produce(node, data, acks))["ErrorCode"] != NOT_LEADER and r, 60)
+        result = wait_for("a leader", lambda: (r := self.try_produce(node, data, acks))["ErrorCode"] != NOT_LEADER and r)
         assert result["ErrorCode"] == 0, result
         return result["BaseOffset"]
 
@@ -105,9 +105,9 @@ class Partition:
     def lead(self, via, leader):
         before = self.state(via)  # If `via` is behind, this may name the same leader in an earlier epoch.
         self.reassign(via, sorted(before["ReplicaNodes"], key=lambda node: node != leader))
-        wait_for(f"broker {leader} to be elected", lambda: self.elect(via) == 0, 60)
+        wait_for(f"broker {leader} to be elected", lambda: self.elect(via) == 0)
         self.cluster.settle()
-        wait_for(f"a new leader epoch on broker {via}", lambda: self.state(via)["LeaderEpoch"] > before["LeaderEpoch"], 60)
+        wait_for(f"a new leader epoch on broker {via}", lambda: self.state(via)["LeaderEpoch"] > before["LeaderEpoch"])
         self.wait_state(via, leader)
 
     def directory(self, node):
@@ -117,7 +117,7 @@ class Partition:
         return segment_bytes(self.directory(node))
 
     def wait_identical(self, *nodes):
-        wait_for(f"{self.name} to be identical on {nodes}", lambda: len({self.stored(node) for node in nodes}) == 1, 60)
+        wait_for(f"{self.name} to be identical on {nodes}", lambda: len({self.stored(node) for node in nodes}) == 1)
         return self.stored(nodes[0])
 
 

@@ -66,7 +66,7 @@ def running(*arguments):
 def accepted(server, *request):
     """Repeats a request until it has no error."""
     responses = []
-    until(lambda: responses.append(ask(server, *request)) or errors_of(responses[-1]) <= {0}, lambda: f"{request[0]}: {responses[-1]}", 60)
+    until(lambda: responses.append(ask(server, *request)) or errors_of(responses[-1]) <= {0}, lambda: f"{request[0]}: {responses[-1]}")
     return responses[-1]
 
 

@@ -7,7 +7,7 @@ import time
 
 import kmsg
 from batches import batch
-from dohle import DOHLE
+from dohle import DEADLINE_SECONDS, DOHLE
 from nodes import wait_for
 
 BROKER = {"address": None}
@@ -40,16 +40,16 @@ def test_topics():
         return [p["partition"] for p in topic["partitions"]], topic["settings"]
 
     # A Kafka broker responds before its own metadata has the change.
-    wait_for("the topics", lambda: {"t-words", "t-lines"} <= set(listed()), 30)
+    wait_for("the topics", lambda: {"t-words", "t-lines"} <= set(listed()))
     assert listed()["t-words"] == {"topic": "t-words", "partitions": 3, "replicas": 1, "underReplicated": 0}, listed()
     assert "t-lines " in dohle("topic", "list")
     dohle("topic", "alter", "t-words", "--partitions", "5", "--config", "cleanup.policy=compact")
-    wait_for("the changes", lambda: described() == ([0, 1, 2, 3, 4], {"retention.ms": "3600000", "cleanup.policy": "compact"}), 30)
+    wait_for("the changes", lambda: described() == ([0, 1, 2, 3, 4], {"retention.ms": "3600000", "cleanup.policy": "compact"}))
     dohle("topic", "alter", "t-words", "--unset", "retention.ms")
-    wait_for("the removal", lambda: described()[1] == {"cleanup.policy": "compact"}, 30)
+    wait_for("the removal", lambda: described()[1] == {"cleanup.policy": "compact"})
     assert "  cleanup.policy=compact\n" in dohle("topic", "describe", "t-words")
     dohle("topic", "delete", "t-words", "t-lines")
-    wait_for("the deletion", lambda: not {"t-words", "t-lines"} & set(listed()), 30)
+    wait_for("the deletion", lambda: not {"t-words", "t-lines"} & set(listed()))
 
 
 def test_topic_errors():
@@ -248,7 +248,7 @@ def member(*topics):
     """A consumer of librdkafka in group g-read that has what it wants."""
     made = subprocess.Popen(["kcat", "-b", BROKER["address"], "-X", "auto.offset.reset=earliest", "-G", "g-read", *topics],
                             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
-    limit = time.monotonic() + 40
+    limit = time.monotonic() + DEADLINE_SECONDS
     while time.monotonic() < limit:
         groups = {g["group"]: g for g in lines(dohle("group", "list", "--json"))}
         if groups.get("g-read", {}).get("state") == "Stable":

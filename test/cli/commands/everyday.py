@@ -99,7 +99,7 @@ def run_table(address: str, tools: Callable[..., str] | None = None) -> None:
                 seen[:] = [dohle(line)]
                 return seen[0].returncode == 0 and re.search(pattern, seen[0].stdout) is not None
             try:
-                wait_for(pattern, matches, 30)
+                wait_for(pattern, matches)
             except AssertionError as error:
                 raise AssertionError(f"{error}: {seen[0]}") from None
 

@@ -91,5 +91,5 @@ def test_nodes_log_protected_topics_that_protect_nothing():
         assert f"{name}: has no effect on a node that is not a controller" in cluster[1].output(1 << 20)
         for resource, value in ("", "kept,audit-*"), ("", "a b"), ("1", "kept"):
             config_client.alter(cluster[1], config_client.BROKER, resource, {name: value})
-        wait_for("the warning", lambda: f"broker 1: {name}: has effect only while" in cluster[1].output(1 << 20), 30)
+        wait_for("the warning", lambda: f"broker 1: {name}: has effect only while" in cluster[1].output(1 << 20))
         assert cluster[1].output(1 << 20).count(f"broker default: {name}: an entry matches no topic") == 1

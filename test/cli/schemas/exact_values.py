@@ -207,14 +207,14 @@ class ExactValues:
     def test_the_console_shows_dates_and_uses_the_topic_schema(self):
         topic, request = self.dohle.topic(), {"replicaId": -1, "topics": [{"partitions": [{"partition": 0, "partitionMaxBytes": 100000}]}]}
         # On a busy machine, a call can run out of its time for the registry.
-        wait_for("no schemas", lambda: self.console.call("topic-schemas", topic=topic) == {}, 120)
+        wait_for("no schemas", lambda: self.console.call("topic-schemas", topic=topic) == {})
         text = json.dumps(record("D", at={"type": "long", "logicalType": "timestamp-micros"}, day={"type": "int", "connect.name": "io.debezium.time.Date"}))
         avro = self.registry.add(f"{topic}-value", text)
         proto = self.registry.add("priced", PROTO3 + 'import "confluent/type/decimal.proto"; message P { confluent.type.Decimal price = 1; }', "PROTOBUF")
         latest = {"value": {"subject": f"{topic}-value", "format": "avro", "schema": text}}
-        wait_for("the schema", lambda: self.console.call("topic-schemas", topic=topic) == latest, 120)
+        wait_for("the schema", lambda: self.console.call("topic-schemas", topic=topic) == latest)
         call = json.dumps({"topic": topic, "key": None, "value": '{"at": -1, "day": 1.0}', "valueSchema": {}, "headers": []})
-        status, body = wait_for("the batch", lambda: (response := self.console.send("/console/api/batch", call))[0] != 502 and response, 120)
+        status, body = wait_for("the batch", lambda: (response := self.console.send("/console/api/batch", call))[0] != 502 and response)
         assert status == 200 and framed(avro, b"\x01\x02") in base64.b64decode(json.loads(body)["records"]), body
         request["topics"][0]["topic"] = self.dohle.topic(framed(avro, b"\x01\x02"), framed(proto, b"\0\x0a\x05\x0a\x01\xfb\x18\x02"))
 
@@ -222,4 +222,4 @@ class ExactValues:
             records = self.console.call("fetch", limit=9, request=json.dumps(request))["partitions"][0]["records"]
             return all("decoded" in r["value"] for r in records) and [r["value"].get("readable") for r in records]
 
-        assert wait_for("decoded records", readable, 120) == ['{"at":"1969-12-31T23:59:59.999999Z","day":"1970-01-02"}', '{"price":-0.05}']
+        assert wait_for("decoded records", readable) == ['{"at":"1969-12-31T23:59:59.999999Z","day":"1970-01-02"}', '{"price":-0.05}']

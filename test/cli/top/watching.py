@@ -15,7 +15,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 import kmsg
 import topic_calls
 from batches import batch
-from dohle import DOHLE, check_dohle
+from dohle import DEADLINE_SECONDS, DOHLE, check_dohle
 
 TAG = 10006  # src/core/activity/activity.h has the format.
 COUNTERS = ("bytes in", "records in", "bytes out", "records out", "requests", "cpu", "throttle")
@@ -39,7 +39,7 @@ def watching(address, *options):
         reader.start()
 
         def until(condition):
-            deadline, sample = time.monotonic() + 120, None
+            deadline, sample = time.monotonic() + DEADLINE_SECONDS, None
             while time.monotonic() < deadline and process.poll() is None:
                 with contextlib.suppress(queue.Empty):
                     if condition(sample := json.loads(lines.get(timeout=1))):

@@ -120,10 +120,10 @@ def replica_moves_and_its_directory_fails(cluster):
 
     for path in (str(node.directory), second):
         node.request("AlterReplicaLogDirs", 2, {"Dirs": [{"Path": path, "Topics": [{"Name": "disk", "Partitions": [0]}]}]})
-        wait_for("the move", lambda path=path: places() == [path], 60)
+        wait_for("the move", lambda path=path: places() == [path])
     shutil.move(second, f"{second}-unmounted")
-    wait_for("the directory to fail", lambda: produce(node, "disk")["ErrorCode"] != 0, 60)
-    wait_for("a new leader", lambda: [(p["LeaderId"], p["OfflineReplicas"]) for p in cluster.partitions("disk")] == [(1, [2])], 60)
+    wait_for("the directory to fail", lambda: produce(node, "disk")["ErrorCode"] != 0)
+    wait_for("a new leader", lambda: [(p["LeaderId"], p["OfflineReplicas"]) for p in cluster.partitions("disk")] == [(1, [2])])
     node.stop()
     shutil.move(f"{second}-unmounted", second)
     node.start()

@@ -28,7 +28,7 @@ def started(**nodes: Any) -> Iterator[Cluster]:
         preloaded = preload.environment(Path(__file__).parents[1] / "health/clock_jump.c")
         for node in cluster.nodes:
             if node.kind == "dohle":
-                node.settings = {"broker.session.timeout.ms": 60000, "replica.lag.time.max.ms": 60000}  # A pause must not move a leader.
+                node.settings = {"broker.session.timeout.ms": 600000, "replica.lag.time.max.ms": 600000}  # A pause must not move a leader.
                 node.environment.update(preloaded, CLOCK_JUMP=f"{node.directory}.clock")
         yield cluster.start()
 
@@ -41,12 +41,12 @@ def set_clock(node: Member, seconds: int) -> None:
 
 def await_warning(node: Member, direction: str) -> None:
     pattern = rf"the clock is \d+ s {direction} that of node .*{problems.see('clock-differs')}"
-    wait_for("the warning", lambda: re.search(pattern, node.output(10**6)), 60)
+    wait_for("the warning", lambda: re.search(pattern, node.output(10**6)))
 
 
 def correct_clock(node: Member) -> None:
     set_clock(node, 0)
-    wait_for("agreement", lambda: "the clock no longer differs" in node.output(10**6), 60)
+    wait_for("agreement", lambda: "the clock no longer differs" in node.output(10**6))
 
 
 def write(partition: Partition, leader: int, days_ago: int, key: bytes = b"k", value: bytes | None = b"v" * 600) -> None:
@@ -59,7 +59,7 @@ def await_retention(cluster: Cluster, name: str, replicas: list[int]) -> None:
     write(partition, replicas[0], 8, b"expired")
     write(partition, replicas[0], 0, b"current")
     write(partition, replicas[0], 0)
-    wait_for("retention", lambda: all(b"expired" not in partition.stored(node) for node in replicas), 60)
+    wait_for("retention", lambda: all(b"expired" not in partition.stored(node) for node in replicas))
     assert all(b"current" in partition.stored(node) for node in replicas) and partition.offset(replicas[0], EARLIEST) == (0, 1)
 
 

@@ -102,4 +102,4 @@ def values(cluster, topic, *options):
 
 
 def await_bytes(partition, nodes, expected):
-    wait_for(f"{partition.name} to be whole on {nodes}", lambda: all(stored(partition, node) == expected for node in nodes), 60)
+    wait_for(f"{partition.name} to be whole on {nodes}", lambda: all(stored(partition, node) == expected for node in nodes))

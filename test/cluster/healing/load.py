@@ -23,7 +23,7 @@ class Writer(threading.Thread):
         while not self.stopping.is_set():
             for partition in self.partitions:
                 data = batch([record(value(self.count))], first_ms=now_ms(), pid=7, producer_epoch=0, sequence=self.count - self.first)
-                wait_for("a write", lambda p=partition, data=data: p.try_produce(p.cluster.leader(p.name).id, data)["ErrorCode"] == 0, 60)
+                wait_for("a write", lambda p=partition, data=data: p.try_produce(p.cluster.leader(p.name).id, data)["ErrorCode"] == 0)
             self.count += 1
 
 
@@ -71,7 +71,7 @@ def one_scrub_heals_random_damage(cluster, seed, count=200):
         paths = [path for directory in directories for path in sorted(directory.glob("*.log"))]
         closed = [path for path in paths if int(path.stem) < count - 40]
         others = [path.with_suffix(suffix) for path in closed[::3] for suffix in (".index", ".timeindex")]
-        wait_for("the indexes", lambda others=others: all(path.exists() and path.stat().st_size for path in others), 60)
+        wait_for("the indexes", lambda others=others: all(path.exists() and path.stat().st_size for path in others))
         files[node] = [(path, path.read_bytes()) for path in paths * 3 + others]
     writer, hit = Writer(partitions, count), {}
     writer.start()
@@ -85,7 +85,7 @@ def one_scrub_heals_random_damage(cluster, seed, count=200):
         writer.stopping.set()
         writer.join()
     for partition in partitions:
-        wait_for(f"{partition.name} to be identical", lambda p=partition: len({stored(p, node) for node in (1, 2, 3)}) == 1, 60)
+        wait_for(f"{partition.name} to be identical", lambda p=partition: len({stored(p, node) for node in (1, 2, 3)}) == 1)
         assert values(cluster, partition.name) == [value(offset) for offset in range(writer.count)]
         for node in cluster.brokers:
             check_dohle("log", "check", folder(partition, node.id))

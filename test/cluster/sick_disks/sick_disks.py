@@ -246,7 +246,7 @@ def empty_replica_may_lead_after_a_crash(rig):
     rig.bad.heal()
     rig.cluster[1].start()
     try:
-        wait_for("the replica to be online", lambda: empty.state(1)["OfflineReplicas"] == [2], 60)
+        wait_for("the replica to be online", lambda: empty.state(1)["OfflineReplicas"] == [2])
     finally:
         rig.cluster[2].start()
 
@@ -376,7 +376,7 @@ def all_disks_hang_at_once(shards):
 
         def write_all(value):
             for partition in partitions:
-                wait_for(f"a write to {partition.name}", lambda p=partition: acknowledges(p, value), 120)
+                wait_for(f"a write to {partition.name}", lambda p=partition: acknowledges(p, value))
 
         write_all(b"before the hang")
         before = [partition.state(1) for partition in partitions]

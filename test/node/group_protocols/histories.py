@@ -146,7 +146,7 @@ class History:
             (group,) = self.ask("DescribeShareGroupOffsets", 0, Groups=[{"GroupId": self.group("share"), "Topics": None}])["Groups"]
             counts = {topic["TopicName"]: len(topic["Partitions"]) for topic in group["Topics"]}
             return all(counts.get(topic) == self.partitions[topic] for topic in topics if topic in self.partitions)
-        until(initialized, "the share state", 60)
+        until(initialized, "the share state")
 
     def streams_heartbeat(self, name, epoch):
         fields = {}

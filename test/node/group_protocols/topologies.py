@@ -50,7 +50,7 @@ def outcome(server, seed, shuffled):
                               Topology={"Subtopologies": parts}, ActiveTasks=[], StandbyTasks=[], WarmupTasks=[])
         assert response["ErrorCode"] == 0, response
         return all(status["StatusCode"] != MISSING_INTERNAL_TOPICS for status in response["Status"]) and response
-    response = until(settled, f"the topics of {group}", 60)
+    response = until(settled, f"the topics of {group}")
     topics = {topic["Name"]: len(topic["Partitions"]) for topic in server.ask("Metadata", 12, Topics=None)["Topics"] if topic["Name"].startswith(f"{group}-")}
     server.ask("StreamsGroupHeartbeat", 1, GroupId=group, MemberId="m", MemberEpoch=-1)
     assert server.ask("DeleteGroups", 2, GroupsNames=[group])["Results"][0]["ErrorCode"] == 0

@@ -4,7 +4,7 @@ import socket
 import struct
 import time
 
-from dohle import SEED, Node, process_status
+from dohle import DEADLINE_SECONDS, SEED, Node, process_status
 from nodes import wait_for
 from wire import Raw, api_versions, fetch, frame, header, metadata
 
@@ -122,7 +122,7 @@ def test_pipelined():
         count = 10000
         raw.socket.setblocking(False)
         data, at, got, expected = b"".join(api_versions(0, i) for i in range(count)), 0, b"", 0
-        limit = time.monotonic() + 60
+        limit = time.monotonic() + DEADLINE_SECONDS
         while expected < count:
             assert time.monotonic() < limit
             try:
@@ -270,7 +270,7 @@ def test_connections_of_one_address():
                 raw.reply()
             with Raw(node.port) as three:
                 assert three.closed()
-        wait_for("the server to count the closed connections", lambda: alive(node) is None, 20)
+        wait_for("the server to count the closed connections", lambda: alive(node) is None)
 
 
 def test_connections_in_all():

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Any
 
 import kmsg
-from dohle import Node
+from dohle import DEADLINE_SECONDS, Node
 
 COORDINATOR_ERRORS = (14, 15, 16)
 INVALID_TOPIC_EXCEPTION = 17
@@ -38,7 +38,7 @@ def ask(connection: kmsg.Connection, api: str, version: int, values: dict[str, A
 
 def once_loaded(request: Callable[[], Any]) -> Any:
     """Repeats a request until the coordinator is ready."""
-    deadline = time.monotonic() + 120
+    deadline = time.monotonic() + DEADLINE_SECONDS
     while (response := request())["ErrorCode"] in COORDINATOR_ERRORS:
         assert time.monotonic() < deadline, response
         time.sleep(0.05)

@@ -9,7 +9,7 @@ import time
 import urllib.request
 
 from calls import Caller
-from dohle import Node, free_port, until
+from dohle import DEADLINE_SECONDS, Node, free_port, until
 from wire import Raw, fetch, frame, header, metadata
 
 
@@ -131,7 +131,7 @@ def test_regex_that_would_backtrack():
                         "rebalanceTimeoutMs": 60000, "subscribedTopicNames": None, "subscribedTopicRegex": pattern,
                         "serverAssignor": None, "topicPartitions": []}
                 caller.call("FindCoordinator", 4, {"keyType": 0, "coordinatorKeys": [group]})
-                limit, code = time.monotonic() + 60, 15
+                limit, code = time.monotonic() + DEADLINE_SECONDS, 15
                 while code in (14, 15, 16):  # The coordinator may be still loading.
                     assert time.monotonic() < limit
                     code = caller.call("ConsumerGroupHeartbeat", 1, beat)["errorCode"]

@@ -6,10 +6,9 @@ import tempfile
 import time
 from pathlib import Path
 
-from dohle import DOHLE, ROOT
+from dohle import DEADLINE_SECONDS, DOHLE, ROOT
 
 RUN = ROOT / "packaging/container/run"
-DEADLINE_SECONDS = 120
 
 
 class Container(contextlib.AbstractContextManager):

@@ -9,7 +9,7 @@ sys.path[:0] = [str(Path(__file__).resolve().parents[2] / folder) for folder in 
 import state  # noqa: E402
 from batches import batch  # noqa: E402
 from crash import dohle, entries, journals  # noqa: E402
-from dohle import Node, find_files, until  # noqa: E402
+from dohle import DEADLINE_SECONDS, Node, find_files, until  # noqa: E402
 from kmsg import Connection  # noqa: E402
 
 TOPICS = {"tiered": 1, "plain": 4}
@@ -26,7 +26,7 @@ def node_in(top: Path, shards: int) -> Node:
 
 def append(client: Connection, topic: str, partition: int, value: bytes) -> int:
     """Returns the record's offset."""
-    deadline = time.monotonic() + 120
+    deadline = time.monotonic() + DEADLINE_SECONDS
     while (result := state.produce(client, topic, batch(values=[value], first_ms=1700000000000), partition))[0] != 0:
         assert time.monotonic() < deadline, result
         time.sleep(0.05)
@@ -46,7 +46,7 @@ def observe(node: Node) -> dict[str, Any]:
         for topic in TOPICS}
     with Connection(node.port, 120) as client:
         request = {"GroupId": GROUP, "Topics": [{"Name": "plain", "PartitionIndexes": [0]}]}
-        until(lambda: client.ask("OffsetFetch", 5, request)["ErrorCode"] == 0, "the coordinator", 30)
+        until(lambda: client.ask("OffsetFetch", 5, request)["ErrorCode"] == 0, "the coordinator")
         seen["committed"] = client.ask("OffsetFetch", 5, request)["Topics"][0]["Partitions"][0]["CommittedOffset"]
     return seen
 
@@ -59,8 +59,8 @@ def fill(node: Node, client: Connection) -> None:
         assert created.returncode == 0, created.stdout
     for i in range(13):
         append(client, "tiered", 0, b"remote %d " % i * 40)
-    until(lambda: len(find_files(node.directory, "tiered-0/*.log")) == 1, "local retention", 30)
-    until(lambda: commit(client, 1), "the coordinator", 30)
+    until(lambda: len(find_files(node.directory, "tiered-0/*.log")) == 1, "local retention")
+    until(lambda: commit(client, 1), "the coordinator")
     for i in range(3):
         assert commit(client, 2 + i)
         for topic, count in TOPICS.items():

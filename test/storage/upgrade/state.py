@@ -125,7 +125,7 @@ def topic_state(node: Node, client: Connection, topic: dict[str, Any]) -> dict[s
 
 def committed(client: Connection, group: str) -> dict[str, str]:
     request = ("OffsetFetch", 7, {"GroupId": group, "Topics": None})
-    until(lambda: client.ask(*request)["ErrorCode"] == 0, "the group coordinator", 30)
+    until(lambda: client.ask(*request)["ErrorCode"] == 0, "the group coordinator")
     return {f"{topic['Name']}-{p['PartitionIndex']}": f"{p['CommittedOffset']} {p['Metadata']}"
             for topic in client.ask(*request)["Topics"] for p in topic["Partitions"]}
 
@@ -140,7 +140,7 @@ def acls(client: ClusterClient) -> list[str]:
 def observe(node: Node | Cluster) -> dict[str, Any]:
     with connect(node) as client:
         metadata = client.ask("Metadata", 12, {"Topics": None})
-        until(lambda: client.ask("ListGroups", 5, {})["ErrorCode"] == 0, "the group coordinator", 30)
+        until(lambda: client.ask("ListGroups", 5, {})["ErrorCode"] == 0, "the group coordinator")
         return {
             **({"acls": acls(client)} if isinstance(client, ClusterClient) else {}),
             "cluster_id": metadata["ClusterId"],
