@@ -1,13 +1,17 @@
 /* cmocka_hooks.c - linked into every unit test: selects cases by DOHLE_CASE, as Suite in dohle.py
- * does, and prints a stack trace when an assertion fails in a sanitized build. */
+ * does, limits each to DOHLE_CASE_SECONDS of CPU time, and prints a stack trace when an assertion
+ * fails in a sanitized build. */
 #include <dlfcn.h>
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/time.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -56,6 +60,29 @@ static bool is_selected(const char *patterns, const char *name)
     return false;
 }
 
+static void time_is_up(int number)
+{
+    static const char message[] = "FAIL the case used more CPU time than DOHLE_CASE_SECONDS\n";
+    (void)number;
+    if (write(STDERR_FILENO, message, sizeof(message) - 1) > 0 && print_stack_trace != NULL)
+        print_stack_trace();
+    _exit(1);
+}
+
+static CMFixtureFunction *next_setup; /* cmocka runs the cases in order. */
+
+/* Not wall time: most unit tests run at the lowest priority, and may wait long for a core. */
+static int start_case(void **state)
+{
+    const char *seconds = getenv("DOHLE_CASE_SECONDS");
+    struct itimerval limit = {.it_value.tv_sec = seconds == NULL ? 0 : strtol(seconds, NULL, 10)};
+    if (sigaction(SIGPROF, &(struct sigaction){.sa_handler = time_is_up}, NULL) != 0 ||
+        setitimer(ITIMER_PROF, &limit, NULL) != 0)
+        abort();
+    CMFixtureFunction setup = *next_setup++;
+    return setup == NULL ? 0 : setup(state);
+}
+
 int hook_run_group(const char *name,
                    const struct CMUnitTest *tests,
                    size_t count,
@@ -64,15 +91,20 @@ int hook_run_group(const char *name,
 {
     run_group *run = (run_group *)dlsym(RTLD_NEXT, "_cmocka_run_group_tests");
     const char *patterns = getenv("DOHLE_CASE");
-    if (patterns == NULL || *patterns == '\0') return run(name, tests, count, setup, teardown);
+    bool all = patterns == NULL || *patterns == '\0';
     struct CMUnitTest *selected = calloc(count, sizeof(*selected));
-    if (selected == NULL) abort();
+    CMFixtureFunction *setups = next_setup = calloc(count, sizeof(*setups));
+    if (selected == NULL || setups == NULL) abort();
     size_t kept = 0;
-    for (size_t i = 0; i < count; i++)
-        if (tests[i].name != NULL && is_selected(patterns, tests[i].name))
-            selected[kept++] = tests[i];
+    for (size_t i = 0; i < count; i++) {
+        if (tests[i].name == NULL || !(all || is_selected(patterns, tests[i].name))) continue;
+        setups[kept] = tests[i].setup_func;
+        selected[kept] = tests[i];
+        selected[kept++].setup_func = start_case;
+    }
     (void)fflush(stdout);
     int failed = kept == 0 ? 0 : run(name, selected, kept, setup, teardown);
+    free(setups);
     free(selected);
     return failed;
 }
