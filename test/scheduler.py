@@ -14,6 +14,7 @@ from pathlib import Path
 import failures
 
 BACKGROUND_NICENESS = 19  # Well below the priority of a node's worker threads.
+BACKGROUND_TIMEOUT_FACTOR = 3  # A background job gets almost no time while the others use all cores.
 TIMED_OUT = 124  # The exit code of a job that was stopped, as with timeout(1).
 CLEANUP_SECONDS = 10  # Between SIGINT and SIGKILL, so that a suite can stop its servers and unmount.
 MEMORY = "/dev/shm"
@@ -100,7 +101,7 @@ class Process:
         self.temporary = new_temporary_directory(job.on_disk)
         environment = dict(os.environ, TMPDIR=str(self.temporary), DOHLE_TEST_TEMPORARY=str(self.temporary), DOHLE_TEST_KEPT=str(self.kept.resolve()))
         self.started = time.monotonic()
-        self.deadline = self.started + timeout_seconds
+        self.deadline = self.started + timeout_seconds * (BACKGROUND_TIMEOUT_FACTOR if job.background else 1)
         self.interrupted = False
         command = ["nice", "-n", str(BACKGROUND_NICENESS if job.background else 0), *job.command]
         with self.log.open("wb") as log:

@@ -17,6 +17,7 @@ import shutil
 import subprocess
 import threading
 
+import failures
 import holds
 import preload
 from dohle import Skip
@@ -108,6 +109,7 @@ class Disks:
         return self
 
     def __exit__(self, *unused):
+        failures.keep_files()
         for disk in self.all:
             disk.heal()
             if disk.mounted:
