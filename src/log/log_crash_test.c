@@ -11,7 +11,7 @@
  *   - it can be appended to, stopped, and opened again with the same contents.
  * After the worst outcome, or after all with CRASH_RELOADS=1, it also passes
  * recovery/reload_check.h. The environment variable CRASH_SEEDS (1) says how many seeds;
- * CRASH_ONLY=script:nth shows one; CRASH_TEST=crash_x runs one script. By default the calls are
+ * CRASH_ONLY=script:nth shows one; DOHLE_CASE=crash_x runs one script. By default the calls are
  * sampled: test/storage/rig/stride.h. Each script also runs with a journal, as script+journal. */
 #include "test/storage/rig/script_heal.h"
 #include "test/storage/rig/stride.h"
@@ -163,6 +163,5 @@ int main(void)
         cmocka_unit_test(crash_move),
         cmocka_unit_test(crash_heal),
     };
-    if (getenv("CRASH_TEST") != NULL) cmocka_set_test_filter(getenv("CRASH_TEST"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -428,6 +428,5 @@ int main(void)
         cmocka_unit_test(every_bit_after_a_kill),
         cmocka_unit_test(every_bit_beside_a_place_to_resume_at),
     };
-    if (getenv("DAMAGE_TEST") != NULL) cmocka_set_test_filter(getenv("DAMAGE_TEST"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

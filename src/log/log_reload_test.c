@@ -739,7 +739,7 @@ static void test_scripts(void **state)
 #define TEST(name)           cmocka_unit_test_setup_teardown(name, setup, teardown)
 #define COMPACTED_TEST(name) cmocka_unit_test_setup_teardown(name, setup_compacted, teardown)
 
-int main(int count, char **arguments)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_epoch_begun_before_move),
@@ -781,6 +781,5 @@ int main(int count, char **arguments)
         TEST(test_changed_throttle),
         cmocka_unit_test(test_scripts),
     };
-    if (count > 1) cmocka_set_test_filter(arguments[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

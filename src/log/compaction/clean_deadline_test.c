@@ -374,7 +374,7 @@ static void a_checkpoint_above_the_log_is_lowered(void **state)
     bench_close(&bench);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(settings_keep_their_deadlines),
@@ -391,6 +391,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_checkpoint_above_the_log_is_lowered),
         cmocka_unit_test(records_after_a_truncation_are_dirty),
     };
-    if (argc > 1) cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -472,7 +472,7 @@ static void offsets_beyond_31_bits(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(batches_with_more_keys_than_the_map),
@@ -493,6 +493,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(aborted_transactions_go_in_steps),
         cmocka_unit_test(offsets_beyond_31_bits),
     };
-    if (argc > 1) cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
