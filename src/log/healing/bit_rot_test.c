@@ -50,7 +50,7 @@ static void a_new_segment_that_reads_back_wrong_does_not_replace_the_old_one(voi
     log_suspect(log, 0);
     await_checks(rig, log);
 
-    assert_int_equal(log_heal_begin(log, log_damaged_range(log, 0)), LOG_OK);
+    begin_healing(rig, log, log_damaged_range(log, 0));
     log_heal_put(rig->logs, &(struct log_patch){.start = 1, .end = 2});
     await_healing(rig);
     flip_in(rig, log_path(log, names_segment_file(0, ".log.tmp").text), BATCH_BYTES, 0x01);
@@ -278,7 +278,7 @@ static void a_producer_continues_after_its_healed_batch(void **state)
     roll(rig, log);
     assert_non_null(log_damaged_range(log, 0));
     assert_int_equal(log_unreplayed_end(log), 2);
-    assert_int_equal(log_heal_begin(log, log_damaged_range(log, 0)), LOG_OK);
+    begin_healing(rig, log, log_damaged_range(log, 0));
     struct buf *copy = rig_batch(rig, &batch);
     batch_stamp(copy->data, 1, log_epoch_latest(log));
     log_heal_put(rig->logs, &(struct log_patch){1, 2, copy, view_of(copy->data, copy->size_bytes)});

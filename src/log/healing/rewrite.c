@@ -9,9 +9,11 @@
 #include "log/healing/segment_check.h"
 #include "log/partition/failure.h"
 #include "log/partition/jobs.h"
+#include "log/partition/loss/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"
+#include "log/retention/epochs_flush.h"
 #include "log/segment/index_cache.h"
 
 #define RETRY_MS 100
@@ -138,6 +140,12 @@ int log_heal_begin(struct log *log, const struct log_loss *range)
     if (!segment->sealed || segment->sealing || logs->healing->rewrite != NULL ||
         !log_job_may_start(log, LOG_JOB_HEALING))
         return LOG_LATER;
+    /* The recovery point must be able to pass the segment: see replace_ranges(). */
+    if (!log_epochs_are_flushed(log, log_segment_end(log, at)) && log_epochs_may_be_stored(log)) {
+        log_missing_head_store(log); /* Before the epochs lose the former start. */
+        log_epochs_flush(log);
+        return LOG_LATER;
+    }
     struct rewrite *job = mem_get(logs->mem, sizeof(*job));
     if (job == NULL) return LOG_E_MEMORY;
     job->logs = logs;

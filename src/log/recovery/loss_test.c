@@ -203,9 +203,7 @@ static void a_crash_does_not_truncate_a_partly_healed_segment(void **state)
 {
     struct rig *rig = *state;
     uint32_t batch_bytes = fill(rig, 1);
-    rig_stop(rig); /* Stores the leader epoch, without which the recovery point cannot advance. */
-    rig_start(rig);
-    struct log *log = rig_log(rig);
+    struct log *log = logs_find(rig->logs, VIEW("t"), 0); /* Its leader epoch is not stored yet. */
     for (int i = 0; i < 4; i++)
         append(rig, log);
     roll(rig, log);

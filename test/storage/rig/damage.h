@@ -63,10 +63,19 @@ static inline void await_healing(struct rig *rig)
     assert_int_equal(log_heal_status(rig->logs), LOG_OK);
 }
 
-static inline void heal(struct rig *rig, struct log *log, const struct log_loss *range)
+static inline void begin_healing(struct rig *rig, struct log *log, const struct log_loss *range)
 {
     assert_non_null(range);
-    assert_int_equal(log_heal_begin(log, range), LOG_OK);
+    struct log_loss copy = *range;
+    int result = LOG_LATER;
+    for (int i = 0; i < 1000 && (result = log_heal_begin(log, &copy)) == LOG_LATER; i++)
+        rig_turn(rig);
+    assert_int_equal(result, LOG_OK);
+}
+
+static inline void heal(struct rig *rig, struct log *log, const struct log_loss *range)
+{
+    begin_healing(rig, log, range);
     log_heal_commit(rig->logs);
     await_healing(rig);
     log_heal_end(rig->logs);
