@@ -156,9 +156,7 @@ class Kafka:
     def settle(self):
         """Returns when the broker has applied the metadata that is committed now."""
         with Connection(self.port) as connection:
-            quorum = connection.ask(*barrier.DESCRIBE_QUORUM)["Topics"][0]["Partitions"][0]
-            assert quorum["ErrorCode"] == 0
-            barrier.wait_for_kafka([connection], quorum["HighWatermark"])
+            barrier.wait_for_kafka([connection], until(lambda: barrier.high_watermark([connection]), "the quorum's high watermark"))
 
     def said(self):
         return Path(self.log.name).read_text(errors="replace")[-3000:]

@@ -276,8 +276,6 @@ class Cluster:
         """The DescribeQuorum entry of the active controller, or None."""
         request = {"Topics": [{"TopicName": "__cluster_metadata", "Partitions": [{"PartitionIndex": 0}]}]}
         for node in self.controllers:
-            if node.running and node.paused:
-                continue
             with contextlib.suppress(OSError, EOFError):
                 for topic in node.request("DescribeQuorum", 2, request, controller=True, seconds=3)["Topics"]:
                     if topic["Partitions"][0]["ErrorCode"] == 0:
@@ -289,19 +287,19 @@ class Cluster:
 
     def settle(self, nodes=None):
         """Returns when `nodes`, by default all that run and are not paused, have applied the metadata that is committed now."""
-        offset = wait_for("the quorum's high watermark", lambda: max((self.quorum() or {}).get("HighWatermark", 0), 0))
-
         def applied():
-            awake = [node for node in nodes or self.nodes if node.running and not node.paused]
             with contextlib.ExitStack() as stack:
-                barrier.wait_for_kafka([stack.enter_context(node.connect()) for node in awake if node.kind != "dohle" and node.is_broker], offset)
-                for node in awake:
-                    if node.kind == "dohle":
-                        barrier.wait_for_offset(connection := stack.enter_context(node.connect()), offset)
-                        if node.is_broker:
-                            barrier.wait_for_shards(connection)
+                connections = {node: stack.enter_context(node.connect()) for node in nodes or self.nodes if node.running and not node.paused}
+                offset = barrier.high_watermark(list(connections.values()))
+                if offset == 0:
+                    return False
+                barrier.wait_for_kafka([connections[node] for node in connections if node.kind != "dohle" and node.is_broker], offset)
+                for node in (node for node in connections if node.kind == "dohle"):
+                    barrier.wait_for_offset(connections[node], offset)
+                    if node.is_broker:
+                        barrier.wait_for_shards(connections[node])
             return True
-        wait_for(f"all nodes to apply the metadata log up to offset {offset}", applied)
+        wait_for("all nodes to apply the committed metadata", applied)
 
     def create_topic(self, name, partitions=1, replicas=3, configs=None, assignment=(), settle=True):
         """`assignment` lists the replicas of each partition. Returns when every running broker has the topic and its leaders serve it.

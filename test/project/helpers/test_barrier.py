@@ -45,8 +45,8 @@ def test_the_barrier_waits_for_a_node_that_is_behind(cluster):
     config_client.alter(cluster, TOPIC, "t", {"retention.ms": 7})  # It does not wait for a paused node.
     with (mock.patch.object(Member, "paused", False), mock.patch.object(barrier, "applied_offset", wraps=barrier.applied_offset) as requests,
           concurrent.futures.ThreadPoolExecutor() as pool):
-        settled = pool.submit(cluster.settle, [cluster[3]])
-        until(lambda: requests.called or settled.done())
+        settled = pool.submit(cluster.settle)
+        until(lambda: settled.done() or (requests.called and requests.call_args.args[0].socket.getpeername()[1] == cluster[3].port))
         was_waiting = not settled.done()
         cluster[3].resume()
         settled.result()
