@@ -1,4 +1,6 @@
 """Record batches of magic 2 made by hand, right ones and wrong ones, and message sets of the formats before. Also reads batches."""
+import contextlib
+import ctypes
 import gzip
 import struct
 import zlib
@@ -15,6 +17,9 @@ for byte in range(256):
 
 
 def crc32c(data):
+    if len(data) > 4096:  # The loop below takes 0.1 s for a megabyte. Small batches keep it, as a check of the server's library.
+        with contextlib.suppress(OSError):
+            return ~ctypes.CDLL("libisal.so.2").crc32_iscsi(bytes(data), len(data), -1) & 0xFFFFFFFF
     crc = 0xFFFFFFFF
     for byte in data:
         crc = crc >> 8 ^ TABLE[(crc ^ byte) & 255]

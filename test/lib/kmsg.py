@@ -18,6 +18,7 @@ FIXED = {"int8": ">b", "int16": ">h", "int32": ">i", "int64": ">q", "uint16": ">
 ESTABLISHED, SEND_QUEUE, RECEIVE_QUEUE = "01", 0, 1  # In /proc/net/tcp.
 
 
+@functools.lru_cache(maxsize=None)
 def within(versions, version):
     if versions in (None, "none"):
         return False
