@@ -93,11 +93,6 @@ SANFLAGS = -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omi
 # Most test files take longer to optimize than to run. The log's crash and damage matrices are the exception.
 $(B)/%_test.o: private OPT = $(if $(filter log_%,$(@F)),-O1,-O0) -g1
 ifndef FUZZ
-# So do the layers that no test spends much time in.
-$(patsubst %,$(B)/src/%/%.o,admin broker check cli client console core http registry security serde): private OPT = -O0 -g1
-# -Og compiles about as fast as -O0.
-$(patsubst %,$(B)/%/%.o,gen src/net src/schemas src/text src/tier): private OPT = -Og -g1
-$(B)/src/core/balance/%.o: private OPT = -O1 -g1
 # Over a hundred test programs are linked, and mold takes a quarter of the time. glibc rejects the
 # packed relocations of mold 1.10, so sanitized builds have none.
 LDFLAGS += $(if $(shell command -v mold),-fuse-ld=mold -Xlinker --no-fork)
@@ -105,6 +100,13 @@ endif
 endif
 ifdef TSAN
 SANFLAGS = -fsanitize=thread -fno-omit-frame-pointer
+endif
+ifneq ($(if $(FUZZ),,$(SAN)$(TSAN)),)
+# No test spends much time in these layers, so optimizing them would take longer than it saves.
+$(patsubst %,$(B)/src/%/%.o,admin broker check cli client console core http registry security serde): private OPT = -O0 -g1
+# -Og compiles about as fast as -O0.
+$(patsubst %,$(B)/%/%.o,gen src/net src/schemas src/text src/tier): private OPT = -Og -g1
+$(B)/src/core/balance/%.o: private OPT = -O1 -g1
 endif
 # For tools/sim_coverage.py: gcov counters in the two folders that it reports on.
 ifdef COVERAGE
