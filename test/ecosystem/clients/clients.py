@@ -71,7 +71,7 @@ def make_java():
 
 
 def make_go():
-    run(["go", "build", "-o", BUILD / "go/agent", "."], 300, cwd=HERE / "go")
+    run(["go", "build", "-o", BUILD / "go/agent", "."], 900, cwd=HERE / "go")
 
 
 def make_node():
