@@ -8,6 +8,7 @@
 import ssl
 import subprocess
 import tempfile
+import time
 from pathlib import Path
 
 import kmsg
@@ -20,6 +21,14 @@ def openssl(*arguments: object, data: bytes | None = None) -> bytes:
     done = subprocess.run(["openssl", *map(str, arguments)], input=data, capture_output=True, timeout=60, check=False)
     assert done.returncode == 0, done.stderr.decode()
     return done.stdout
+
+
+def validity(days: int) -> list[object]:
+    """Options of `openssl x509`. Newer versions refuse negative days, and those before 3.4 have no options for dates."""
+    if days >= 0 or tuple(map(int, openssl("version").split()[1].split(b".")[:2])) < (3, 4):
+        return ["-days", days]
+    start, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + offset * 86400)) for offset in (days - 1, days))
+    return ["-not_before", start, "-not_after", end]
 
 
 class Identity:
@@ -35,7 +44,7 @@ class Identity:
         request = openssl("req", "-new", "-newkey", *algorithm, "-nodes", "-keyout", self.key, "-utf8", "-subj", subject)
         (self.directory / "extensions").write_text("\n".join(extensions))
         signer = ["-CA", issuer.certificate, "-CAkey", issuer.key] if issuer else ["-key", self.key]
-        openssl("x509", "-req", *signer, "-days", days, "-extfile", self.directory / "extensions", "-out", self.certificate, data=request)
+        openssl("x509", "-req", *signer, *validity(days), "-extfile", self.directory / "extensions", "-out", self.certificate, data=request)
         self.chain.write_text(self.certificate.read_text() + (issuer.chain.read_text() if issuer and issuer.parent else ""))
         self.pem.write_text(self.chain.read_text() + self.key.read_text())
 
