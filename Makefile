@@ -105,8 +105,9 @@ ifneq ($(if $(FUZZ),,$(SAN)$(TSAN)),)
 # No test spends much time in these layers, so optimizing them would take longer than it saves.
 $(patsubst %,$(B)/src/%/%.o,admin broker check cli client console core http registry security serde): private OPT = -O0 -g1
 # -Og compiles about as fast as -O0.
-$(patsubst %,$(B)/%/%.o,gen src/net src/schemas src/text src/tier): private OPT = -Og -g1
-$(B)/src/core/balance/%.o: private OPT = -O1 -g1
+$(patsubst %,$(B)/%/%.o,src/net src/schemas src/text src/tier): private OPT = -Og -g1
+# At -Og, gcc 14 fails to inline the generated functions that are passed by pointer.
+$(B)/gen/%.o $(B)/src/core/balance/%.o: private OPT = -O1 -g1
 endif
 # For tools/sim_coverage.py: gcov counters in the two folders that it reports on.
 ifdef COVERAGE

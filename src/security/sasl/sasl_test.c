@@ -73,9 +73,9 @@ static struct user_scram_credential_record example_user(void)
 static void add_scram_derives_keys_or_explains(void **state)
 {
     struct user_scram_credential_record user = example_user();
-    assert_string_equal(sasl_base64(&arena, user.stored_key).data,
+    assert_string_equal((const char *)sasl_base64(&arena, user.stored_key).data,
                         "WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=");
-    assert_string_equal(sasl_base64(&arena, user.server_key).data,
+    assert_string_equal((const char *)sasl_base64(&arena, user.server_key).data,
                         "wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU=");
     static const char *const invalid[] = {"",
                                           "name=a",
