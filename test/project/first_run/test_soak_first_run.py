@@ -35,7 +35,7 @@ def test_dev_test_passes():
     output = shell("./dev test")
     print(*(f"     {line}" for line in output.rpartition("\n\n")[2].splitlines()), sep="\n")
     assert re.search(r"\n[1-9]\d* passed, 0 failed, \d+ skipped\n$", output)
-    assert [line for line in re.findall(r"^skipped: .*", output, re.M) if not re.search(r"root|ipv6|git", line, re.I)] == []
+    assert [line for line in re.findall(r"^skipped: .*", output, re.M) if not re.search(r"needs root|ipv6", line, re.I)] == []
 
 
 def test_apt_can_install_every_list():
