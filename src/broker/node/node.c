@@ -399,7 +399,7 @@ struct node *node_new(const struct node_options *options, struct process *proces
     return NULL;
 }
 
-void node_address(const struct process *process, struct io_address *out)
+uint32_t node_address(const struct process *process, struct io_address *out)
 {
     const struct node *node = process->peers[0];
     *out = (struct io_address){0};
@@ -407,6 +407,7 @@ void node_address(const struct process *process, struct io_address *out)
         if (node->listeners[i] == NULL) continue;
         if (node->options.listeners[i].controller && !node->options.controller_only) continue;
         *out = node->listeners[i]->bound[0];
-        return;
+        return node->listeners[i]->socket_count;
     }
+    return 0;
 }

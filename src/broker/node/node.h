@@ -43,8 +43,9 @@ int node_finish(struct process *process);
 /* node_finish(), then free everything. Returns NULL. */
 struct process *node_close(struct process *process);
 
-/* Where the first broker listener (the first one, without a broker part) really listens. */
-void node_address(const struct process *process, struct io_address *out);
+/* Where the first broker listener (the first one, without a broker part) really listens.
+ * Returns its number of sockets. A second one is on the same port of ::1. */
+uint32_t node_address(const struct process *process, struct io_address *out);
 
 /* Is the broker part registered, unfenced and its logs recovered? What is missing otherwise, in
  * words, or NULL. */

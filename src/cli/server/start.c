@@ -313,21 +313,21 @@ static enum cli_exit await_ready(struct start *start)
 
 /* ---- the ready line -------------------------------------------------------------------------- */
 
-static void put_addresses(struct start *start, const struct io_address *address)
+static void put_addresses(struct start *start)
 {
     struct out *out = &start->cli->out;
-    bool six = strchr(address->host, ':') != NULL;
-    out_format(out, six ? "[%s]:%u" : "%s:%u", address->host, address->port);
-    if (start->settings.loopback) out_format(out, " and [::1]:%u", address->port);
+    struct io_address address;
+    uint32_t sockets = node_address(start->node, &address);
+    bool six = strchr(address.host, ':') != NULL;
+    out_format(out, six ? "[%s]:%u" : "%s:%u", address.host, address.port);
+    if (start->settings.loopback && sockets > 1) out_format(out, " and [::1]:%u", address.port);
 }
 
 static void put_ready(struct start *start)
 {
     struct out *out = &start->cli->out;
-    struct io_address address;
-    node_address(start->node, &address);
     out_text(out, "dohle is ready: ");
-    put_addresses(start, &address);
+    put_addresses(start);
     out_format(out, ", node %d, in %s", start->settings.node_id, start->settings.log_dirs[0]);
     out_format(out, ", %.1f ms\n", start_ready_ms(start->exec_us));
 }
