@@ -104,7 +104,7 @@ int32_t auth_operations(const struct request *request,
     if (!auth_applies(request)) return (int32_t)operations;
     if (resource == AUTH_CLUSTER && !auth_allows(request, AUTH_DESCRIBE, resource, name)) return 0;
     struct acl_query query = query_of(request, AUTH_READ, resource, name);
-    for (; query.operation < ACL_OPERATION_END; query.operation++) {
+    for (; query.operation < (int8_t)ACL_OPERATION_END; query.operation++) {
         uint32_t bit = 1u << query.operation;
         if (operations & bit && !authorizer_decide(node, &query).allowed) operations &= ~bit;
     }

@@ -106,7 +106,7 @@ static int parse(struct cli *cli, struct acls *out)
         if (!acl_parse_resource(view_of_string(cli->words[i]), &acl.resource_type,
                                 &acl.resource_name))
             return invalid(cli, cli->words[i], ACL_RESOURCE_SYNTAX);
-        for (acl.operation = ACL_ALL; acl.operation < ACL_OPERATION_END; acl.operation++)
+        for (acl.operation = ACL_ALL; acl.operation < (int8_t)ACL_OPERATION_END; acl.operation++)
             if (operations & 1u << acl.operation) out->items[out->count++] = acl;
     }
     return CLI_OK;

@@ -538,7 +538,7 @@ static void survey_segment(struct remote_survey *survey, int32_t number, enum re
                                    .segment.id = id_of(number),
                                    .segment.custom_metadata = VIEW("custom"),
                                    .broker_id = number % 2};
-    for (; record.segment.state <= last; record.segment.state++)
+    for (; record.segment.state <= (uint8_t)last; record.segment.state++)
         assert_true(remote_survey_apply(survey, &record));
 }
 
