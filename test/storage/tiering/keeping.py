@@ -93,7 +93,7 @@ def an_adopted_store_gets_the_local_segments_again() -> None:
         shutil.rmtree(store.path)
         shutil.copytree(new.path, store.path)
         cluster[1].resume()
-        wait_for("new copies", lambda: store.segments("t") == [0, 4], 30)
+        wait_for("new copies", lambda: store.segments("t") == [0, 4])
         t.broker.configure("t", {"local.retention.bytes": 1})
         t.await_offset(LOCAL_START, 8)
         t.verify(0, 9)
