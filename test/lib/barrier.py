@@ -34,7 +34,7 @@ def wait_for_shards(connection: Any) -> None:
     """Returns when every shard of a Dohle broker has applied what one of them had.
 
     The first shard sends each change to the others, and a shard handles its messages in order. DescribeLogDirs visits every shard,
-    even if it is denied. So after one such request the change has been sent to all of them, and a second one arrives behind it.
+    even if it is denied. So after one request the change has been sent to all of them, and a second one arrives behind it.
     """
     for _ in range(2):
         connection.ask("DescribeLogDirs", 2, {"Topics": []})

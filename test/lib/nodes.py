@@ -347,7 +347,7 @@ class Cluster:
         return self
 
     def __exit__(self, failure, *unused):
-        """After a failure, prints the end of each log. DOHLE_KEEP=1 then keeps the directory."""
+        """After a failure, prints the end of each log. Outside test/run, which keeps a copy, DOHLE_KEEP=1 keeps the directory."""
         for node in self.nodes:
             if failure:
                 print(f"--- node {node.id} ({node.kind}, exit status {node.process and node.process.poll()}):\n{node.output(1500)}")
@@ -357,7 +357,7 @@ class Cluster:
         for node in () if failure else self.nodes:
             node.check_not_crashed()
             failures.check_no_errors_logged(node.log)
-        if failure and os.environ.get("DOHLE_KEEP"):
+        if failure and os.environ.get("DOHLE_KEEP") and "DOHLE_TEST_KEPT" not in os.environ:
             print(f"kept {self.directory}")
         else:
             shutil.rmtree(self.directory, ignore_errors=True)
