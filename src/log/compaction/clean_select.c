@@ -87,8 +87,11 @@ static uint64_t clean_rank(const struct log *log, const struct clean_range *rang
 static bool clean_retain(struct log *log)
 {
     if (!log->configured || !log->config.cleanup_compact || !log->has_dir) return false;
-    if (log->kind == LOG_KIND_FUTURE || log_needs_recovery(log) || log->directory->error != 0)
+    if (log->kind == LOG_KIND_FUTURE || log->directory->error != 0) return false;
+    if (log_needs_recovery(log)) {
+        rounds_cancel_pass(&log->logs->cleaner->round);
         return false;
+    }
     log_retention_reseal(log);
     int result = log_is_readable(log) ? log_retention_run(log) : LOG_LATER;
     if (result == LOG_LATER) log_retention_schedule(log);

@@ -290,12 +290,19 @@ static bool is_clock_pending(const struct logs *logs)
     return expiry_clock_get(logs).source == EXPIRY_CLOCK_PENDING;
 }
 
+/* The next check tries again, and the round waits for that if records may have expired. */
+static int retention_postpone(struct log *log)
+{
+    if (log->config.cleanup_delete) rounds_cancel_pass(&log->logs->retention->round);
+    return LOG_OK;
+}
+
 int log_retention_run(struct log *log)
 {
     int usable = log_open(log);
     if (usable != LOG_OK) return usable;
     if (log->retention.failed) return LOG_OK;
-    if (!log_job_may_start(log, LOG_JOB_RETENTION)) return LOG_OK; /* The next check tries again. */
+    if (!log_job_may_start(log, LOG_JOB_RETENTION)) return retention_postpone(log);
     /* A future replica only follows its log's start offset. */
     bool has_policy = log->kind != LOG_KIND_FUTURE;
     bool ages = has_policy && (log->config.cleanup_delete || is_copying(log));
@@ -325,7 +332,7 @@ int log_retention_run(struct log *log)
         count = i;
     }
     if (count > 0 && !retention_delete(log, count, retention_reason(log, count)))
-        return LOG_OK; /* The next check tries again. */
+        return retention_postpone(log);
     return result;
 }
 
@@ -398,6 +405,7 @@ static void retention_visit(void *context, struct map_node *node)
     bool idle = (log->state == LOG_CLOSED && !log->has_dir) || log->kind == LOG_KIND_FUTURE ||
                 !log->configured;
     /* Recovery opens logs in groups, which is much faster. */
+    if (!idle && log_needs_recovery(log)) (void)retention_postpone(log);
     if (idle || log_needs_recovery(log)) return;
     log_retention_reseal(log);
     log_retention_schedule(log);

@@ -1,6 +1,7 @@
 """A round is not counted while its work is held, and rounds.wait() returns only when that work is done."""
 import contextlib
 
+import barrier
 import holds
 import pytest
 import rounds
@@ -70,6 +71,21 @@ def test_compaction_waits_for_its_new_segment(shards):
             assert b"first" in segment.read_bytes()
         rounds.wait(node, rounds.COMPACTION)
         assert b"first" not in segment.read_bytes()
+
+
+def test_retention_waits_for_a_log_that_is_being_compacted(shards):
+    with running(shards, {"metadata.max.idle.interval.ms": 20}) as (node, files):
+        segment = closed_segment(node)
+        with files.syncs("*.cleaned") as hold:
+            alter(node, TOPIC, "t", {"cleanup.policy": "compact,delete"})
+            hold.wait()
+            alter(node, TOPIC, "t", {"retention.bytes": 1})
+            before = rounds.status(node, rounds.RETENTION).finished
+            with node.connect() as connection:  # The other tasks wait for the held thread, so the idle controller is the clock.
+                barrier.wait_for_offset(connection, barrier.applied_offset(connection) + 20)
+            assert rounds.status(node, rounds.RETENTION).finished <= before + 1
+        rounds.wait(node, rounds.RETENTION)
+        assert not segment.exists()
 
 
 def test_a_checkpoint_waits_for_the_file_with_the_lines_of_all_shards(shards):
