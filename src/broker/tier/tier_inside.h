@@ -64,6 +64,7 @@ struct tier_failure {
     char *text;       /* TIER_FAILURE_BYTES; NULL after a success. */
     int64_t retry_ms;
     int32_t backoff_ms;
+    struct uuid broken_copy; /* That `text` is about; zero if it is about none. */
 };
 #define TIER_FAILURE_BYTES 640U
 

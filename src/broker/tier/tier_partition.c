@@ -114,6 +114,7 @@ void tier_partition_report(struct tier_partition *p, enum tier_task_kind kind, c
     failure->backoff_ms =
         (int32_t)MIN(MAX(2 * (int64_t)failure->backoff_ms, BACKOFF_MIN_MS), tier_interval_ms(tier));
     failure->retry_ms = tier_now_ms(tier) + failure->backoff_ms;
+    failure->broken_copy = (struct uuid){{0}};
     if (failure->text == NULL) failure->since_ms = tier_now_ms(tier);
     if (failure->text == NULL) failure->text = mem_take(tier->node->mem, TIER_FAILURE_BYTES);
     if (failure->text != NULL) (void)snprintf(failure->text, TIER_FAILURE_BYTES, "%s", problem);

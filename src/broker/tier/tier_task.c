@@ -187,6 +187,22 @@ static void start_deletion(struct tier_task *task, enum remote_reason reason)
 
 /* ---- verifying ------------------------------------------------------------------------------- */
 
+/* An intact copy does not end the problem of another one. */
+static void finish_check(struct tier_task *task, const char *problem)
+{
+    struct tier_partition *p = task->partition;
+    struct tier_failure *failure = &p->failures[TIER_VERIFY];
+    if (problem == NULL && !uuid_equal(failure->broken_copy, task->segment.id) &&
+        remote_index_get(&p->index, failure->broken_copy) != NULL)
+        failure->backoff_ms = 0;
+    else
+        report(task, problem);
+    if (problem != NULL && task->kind == TIER_VERIFY &&
+        task->presence.state != TIER_PRESENCE_FAILED)
+        failure->broken_copy = task->segment.id;
+    end(task);
+}
+
 static void record_presence(struct tier_task *task)
 {
     struct tier_partition *p = task->partition;
@@ -200,7 +216,7 @@ static void record_presence(struct tier_task *task)
     else if (replica != NULL && task->recheck_end > 0)
         log_recheck_failed(replica->log);
     char problem[TIER_PRESENCE_PROBLEM_BYTES];
-    finish(task, tier_presence_record(&task->presence, problem));
+    finish_check(task, tier_presence_record(&task->presence, problem));
     /* The store works, so the checks of other segments need not wait. */
     if (first_result) p->failures[TIER_VERIFY].retry_ms = 0;
 }

@@ -121,6 +121,8 @@ def a_follower_names_the_offsets_that_only_a_broken_copy_has() -> None:
         lose(store, 0, ".indexes")
         cluster[2].start()
         follower.await_problem("only this segment may have the offsets 0 to 3")
+        rounds.wait(cluster[2], rounds.TIERING)  # The other copies pass their checks.
+        assert "in remote storage again" not in cluster[2].output(100000).partition("only this segment")[2]
         assert "delete the segment's .log object" not in cluster[2].output(100000)
 
         command = re.search(r"`dohle (topic delete-records .*?)`", follower.status()["copyProblem"])
