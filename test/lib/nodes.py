@@ -77,6 +77,7 @@ class Member:
         self.directory_id = kafka.new_uuid()
         self.settings, self.environment = {}, {}
         self.process = None
+        self.reachable = self.is_broker  # A test that only launches a dedicated controller may have no login for its listener.
 
     @property
     def running(self):
@@ -145,6 +146,7 @@ class Member:
 
     def wait_ready(self):
         wait_for(f"node {self.id} to be ready", self.ready, READY_SECONDS)
+        self.reachable = True
 
     def start(self, kind=None):
         self.launch(kind)
@@ -289,7 +291,8 @@ class Cluster:
         """Returns when `nodes`, by default all that run and are not paused, have applied the metadata that is committed now."""
         def applied():
             with contextlib.ExitStack() as stack:
-                connections = {node: stack.enter_context(node.connect()) for node in nodes or self.nodes if node.running and not node.paused}
+                connections = {node: stack.enter_context(node.connect()) for node in nodes or self.nodes
+                               if node.reachable and node.running and not node.paused}
                 offset = barrier.high_watermark(list(connections.values()))
                 if offset == 0:
                     return False
