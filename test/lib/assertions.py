@@ -1,12 +1,13 @@
 """Make a failed `assert`, until() or wait_for() show the values that it compared.
 
-pytest does that only for assertions, and only in modules that it imports itself. instrument() recompiles the functions that are already
+pytest does that neither for waits nor inside all(), and only in modules that it imports. instrument() recompiles the functions that are already
 loaded, however their script was started. Each operand is still evaluated once, and in the same order.
 """
 import ast
 import builtins
 import functools
 import gc
+import os
 import threading
 import types
 from collections.abc import Iterator
@@ -18,13 +19,22 @@ VALUE_CHARACTERS = 600
 _thread = threading.local()
 
 
-def shown(value: object) -> str:
+def safe_repr(value: object) -> str:
     try:
-        text = repr(value)
+        return repr(value)
     except Exception as error:
         return f"<repr() raised {type(error).__name__}>"
-    half = VALUE_CHARACTERS // 2
-    return text if len(text) <= VALUE_CHARACTERS else f"{text[:half]} ... {text[-half:]} ({len(text)} characters)"
+
+
+def shown(values: dict[str, object]) -> Iterator[str]:
+    """Of a long value, it shows the end and the beginning. Several long values begin shortly before their first difference."""
+    texts = {source: safe_repr(value) for source, value in values.items() if not callable(value)}
+    long, half = [text for text in texts.values() if len(text) > VALUE_CHARACTERS], VALUE_CHARACTERS // 2
+    start = max(len(os.path.commonprefix(long)) - half // 2, 0) if len(set(long)) > 1 else 0
+    for source, text in texts.items():
+        if len(text) > VALUE_CHARACTERS:
+            text = f"{'... ' * bool(start)}{text[start:start + half]} ... {text[-half:]} ({len(text)} characters)"
+        yield f"    {source} = {text}"
 
 
 class Operands:
@@ -36,9 +46,8 @@ class Operands:
     def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
         values, _thread.values = _thread.values, self.outer
         if isinstance(error, Exception):
-            for source, value in values.items():
-                if not callable(value):
-                    error.add_note(f"    {source} = {shown(value)}")
+            for line in shown(values):
+                error.add_note(line)
 
 
 def record(source: str, value: Any) -> Any:
@@ -97,9 +106,9 @@ def nested_code(code: types.CodeType) -> Iterator[types.CodeType]:
 
 @functools.cache
 def rewritten(file: str, folder: Path) -> dict[tuple[str, int], types.CodeType]:
-    """The new code of a file's functions, by name and first line. Empty for a file outside `folder`, and for those that pytest rewrites."""
+    """The new code of a file's functions, by name and first line. Empty for a file outside `folder`."""
     path = Path(file).resolve()
-    if not path.is_relative_to(folder) or not path.is_file() or path.match("test_*.py"):
+    if not path.is_relative_to(folder) or not path.is_file():
         return {}
     tree = ast.parse(path.read_bytes())
     rewrite(tree.body)

@@ -8,18 +8,23 @@ TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP = 2, 4, 8, 16, 32
 SET, DELETE, APPEND, SUBTRACT = range(4)
 
 
-def try_alter(server: Any, kind: int, name: str, configs: dict[str, Any], operation: int = SET, version: int = 1) -> int:
-    """Returns the error code. A value of None deletes the config."""
+def _alter(server: Any, kind: int, name: str, configs: dict[str, Any], operation: int = SET, version: int = 1) -> Any:
+    """Returns the resource's entry in the response. A value of None deletes the config."""
     changes = [{"Name": key, "ConfigOperation": DELETE, "Value": None} if value is None else
                {"Name": key, "ConfigOperation": operation, "Value": str(value)} for key, value in configs.items()]
     request = {"Resources": [{"ResourceType": kind, "ResourceName": name, "Configs": changes}]}
     (result,) = ask(server, "IncrementalAlterConfigs", version, request)["Responses"]
-    return result["ErrorCode"]
+    return result
+
+
+def try_alter(*arguments: Any, **options: Any) -> int:
+    """Takes the arguments of _alter(). Returns the error code."""
+    return _alter(*arguments, **options)["ErrorCode"]
 
 
 def alter(server: Any, kind: int, name: str, configs: dict[str, Any], settle: bool = True, **options: int) -> None:
-    error = try_alter(server, kind, name, configs, **options)
-    assert error == 0, f"error {error} from changing {list(configs)} of {name!r}"
+    result = _alter(server, kind, name, configs, **options)
+    assert result["ErrorCode"] == 0, result
     if settle:
         wait_until_applied(server)
 

@@ -275,7 +275,7 @@ class Suite:
                 continue
             start = time.monotonic()
             try:
-                with failures.time_limit():
+                with failures.case(test.__name__):
                     test()
                 self.passed += 1
                 print(f"ok   {test.__name__}  {time.monotonic() - start:.1f} s", flush=True)

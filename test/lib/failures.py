@@ -17,6 +17,7 @@ COPY_SECONDS = 60  # A test may have frozen one of its file systems.
 CLEANUP_SECONDS = 30
 # Patterns of the error lines that nodes may log in the running case. None, as under Suite, allows all.
 expected_errors: list[str] | None = None
+case_name = "suite"  # The case that began last.
 
 
 class Skip(Exception):
@@ -28,8 +29,10 @@ class CaseTimeout(BaseException):
 
 
 @contextlib.contextmanager
-def time_limit() -> Iterator[None]:
+def case(name: str) -> Iterator[None]:
     """Raises CaseTimeout after DOHLE_CASE_SECONDS, which test/run sets, and again whenever the clean-up hangs too."""
+    global case_name
+    case_name = name
     seconds = float(os.environ.get("DOHLE_CASE_SECONDS") or 0)
     if not seconds or threading.current_thread() is not threading.main_thread():
         yield
@@ -60,7 +63,7 @@ def copy_files(source: Path, parent: Path) -> str | None:
     if not kept:
         return None
     parent.mkdir(parents=True, exist_ok=True)
-    target = tempfile.mkdtemp(prefix="", dir=parent.resolve())
+    target = tempfile.mkdtemp(prefix=re.sub(r"\W+", "_", case_name)[:100] + "-", dir=parent.resolve())
     os.chmod(target, 0o755)
     copy = ["timeout", str(COPY_SECONDS), "xargs", "-0", "cp", "--parents", "--sparse=always", "--preserve=timestamps", "-t", target, "--"]
     done = subprocess.run(copy, cwd=source, input=os.fsencode("\0".join(kept)), stderr=subprocess.DEVNULL, check=False)
@@ -100,4 +103,4 @@ def report(name: str, error: BaseException) -> None:
     keep_files(error)
     first, *rest = str(error).splitlines() or [""]  # The rest may be a long server log, so it comes last.
     frames = "".join(traceback.format_tb(error.__traceback__)).rstrip()
-    print(f"FAIL {name}: {type(error).__name__}: {first}", frames, *getattr(error, "__notes__", ()), machine_load(), *rest, sep="\n", flush=True)
+    print(f"FAIL {name}: {type(error).__name__}: {first}", frames, machine_load(), *getattr(error, "__notes__", ()), *rest, sep="\n", flush=True)

@@ -14,6 +14,7 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Callable
@@ -350,13 +351,17 @@ class Cluster:
         return self
 
     def __exit__(self, failure, *unused):
-        """After a failure, prints the end of each log. Outside test/run, which keeps a copy, DOHLE_KEEP=1 keeps the directory."""
+        """Adds the end of each log to a failure. Outside test/run, which keeps a copy, DOHLE_KEEP=1 keeps the directory."""
+        error, logs = failure and sys.exception(), []
+        for node in self.nodes if error else ():
+            state = "running" if node.running else f"exit status {node.process and node.process.poll()}"
+            logs.append(f"--- node {node.id} ({node.kind}, {state}):\n{node.output(1500)}")
         for node in self.nodes:
-            if failure:
-                print(f"--- node {node.id} ({node.kind}, exit status {node.process and node.process.poll()}):\n{node.output(1500)}")
             if node.running:
                 node.kill()
         failures.keep_files()
+        for log in logs:
+            error.add_note(log)
         for node in () if failure else self.nodes:
             node.check_not_crashed()
             failures.check_no_errors_logged(node.log)

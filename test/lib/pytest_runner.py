@@ -23,7 +23,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
     failures.expected_errors = [pattern for mark in item.iter_markers("logs_errors") for pattern in mark.args]
-    with failures.time_limit():
+    with failures.case(item.name):
         return (yield)
 
 

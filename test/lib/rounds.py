@@ -32,7 +32,7 @@ def wait(node: Any, task: str) -> None:
     def has_finished() -> bool:
         now = status(node, task)
         return now.finished >= wanted or (task == HEALING and not now.active)
-    wait_for(f"{task} round {wanted} to finish", has_finished)
+    wait_for(f"{task} round {wanted} to finish; the node needs a short interval for this task", has_finished)
 
 
 def wait_for_tiered_storage(node: Any) -> None:

@@ -4,6 +4,7 @@ import sys
 import textwrap
 from pathlib import Path
 
+import manual
 import pytest
 from dohle import ROOT
 
@@ -17,8 +18,8 @@ import assertions
 from dohle import Node, Skip, Suite, until
 from nodes import Cluster, wait_for
 """
-SUITE = """
-assertions.instrument(pathlib.Path(__file__).resolve().parent)
+INSTRUMENT = "assertions.instrument(pathlib.Path(__file__).resolve().parent)"  # The runners do that only below test/.
+SUITE = f"""{INSTRUMENT}
 suite = Suite()
 suite.run(*(test for name, test in list(globals().items()) if name.startswith("test_")))
 suite.end()
@@ -31,7 +32,7 @@ def run(tmp_path):
     def run_cases(kind, cases, *variables):
         script = tmp_path / "run-test"
         if kind == "pytest":
-            (tmp_path / "test_cases.py").write_text(HEADER + textwrap.dedent(cases))
+            (tmp_path / "test_cases.py").write_text(HEADER + textwrap.dedent(cases) + "\n" + INSTRUMENT)
             script.symlink_to(ROOT / "test/lib/run-pytest")
             command = [str(script)]
         else:
@@ -55,18 +56,20 @@ def test_cases_are_selected_and_counted(run, kind):
         assert re.search(f"^{line}", output, re.MULTILINE), output
 
 
-def test_operands_are_shown_and_evaluated_once(run):
-    _, output = run("Suite", """
+@both_kinds
+def test_operands_are_shown_and_evaluated_once(run, kind):
+    _, output = run(kind, """
         def test_once():
             queue = [1, 2, 3]
             assert queue.pop() == 3 or queue.pop()
             assert (last := queue.pop()) == 2 and queue == [1] and last == 2
         def test_all(): assert all(n * n < 50 for n in range(20)), "a message"
+        def test_long(): assert list(range(999)) == [*range(500), -7, *range(501, 999)]
         def test_until(): until(lambda: "ab" * 2 == "c", seconds=0)
         def test_wait_for(): wait_for("five", lambda: 2 + 2 == 5, 1)
         """)
-    assert output.endswith("\n1 passed, 3 failed, 0 skipped\n"), output
-    for text in ("AssertionError: a message", " n * n = 64\n", " 'ab' * 2 = 'abab'\n", " 2 + 2 = 4\n"):
+    assert output.endswith("\n1 passed, 4 failed, 0 skipped\n"), output
+    for text in ("499, 500, 501", "499, -7, 501", "AssertionError: a message", " n * n = 64\n", " 'ab' * 2 = 'abab'\n", " 2 + 2 = 4\n"):
         assert text in output
 
 
@@ -95,6 +98,8 @@ def test_logs_and_files_of_each_failed_case_are_kept(run, kind):
         """)
     folders = [Path(name) for name in re.findall(r"kept in (.*)", output)]
     assert len(folders) == 2 and set(folders) == set(result.kept.iterdir()), output
+    assert [folder.name.partition("-")[0] for folder in folders] == ["test_node", "test_cluster"]
+    assert "--- node 1 (dohle, running)" in output.partition("FAIL test_cluster")[2]
     for folder in folders:
         assert len(list(folder.rglob("meta.properties"))) == 1
         assert any(b" info " in log.read_bytes() for log in folder.rglob("*-*.log"))
@@ -126,3 +131,8 @@ def test_pytest_fails_on_error_lines_teardowns_and_threads(run):
 def test_pytest_fails_on_a_file_that_does_not_load(run):
     result, output = run("pytest", "import no_such_module")
     assert result.code != 0 and "no_such_module" in output and output.endswith("\n0 passed, 1 failed, 0 skipped\n")
+
+
+def test_the_example_of_a_new_suite_passes(run):
+    (example,) = manual.blocks("test/README.md", "python")
+    assert run("pytest", example)[1].endswith("\n1 passed, 0 failed, 0 skipped\n")
