@@ -40,12 +40,13 @@ def wait_for_shards(connection: Any) -> None:
         connection.ask("DescribeLogDirs", 2, {"Topics": []})
 
 
-def wait_for_kafka(connections: list[Any], offset: int) -> None:
-    """A Kafka broker reports an offset before its replicas, configs and ACLs have the change, but finishes that before the next one.
+def wait_for_kafka(connections: list[Any], offset: int, has_idle_records: bool) -> None:
+    """A Kafka broker reports an offset once Metadata and DescribeConfigs show the change. Its replicas and ACLs follow before the next offset.
 
-    An idle controller appends a record every metadata.max.idle.interval.ms.
+    So they can be waited for only if the controller appends records while it is idle. Kafka's does, and Dohle's by default does not.
     """
     for connection in connections:
         wait_for_offset(connection, offset)
-    for connection, begun in [(connection, applied_offset(connection)) for connection in connections]:
-        wait_for_offset(connection, begun + 1)
+    if has_idle_records:
+        for connection, begun in [(connection, applied_offset(connection)) for connection in connections]:
+            wait_for_offset(connection, begun + 1)

@@ -156,7 +156,8 @@ class Kafka:
     def settle(self):
         """Returns when the broker has applied the metadata that is committed now."""
         with Connection(self.port) as connection:
-            barrier.wait_for_kafka([connection], until(lambda: barrier.high_watermark([connection]), "the quorum's high watermark"))
+            offset = until(lambda: barrier.high_watermark([connection]), "the quorum's high watermark")
+            barrier.wait_for_kafka([connection], offset, has_idle_records=not isinstance(self, Broker))
 
     def said(self):
         return Path(self.log.name).read_text(errors="replace")[-3000:]

@@ -38,6 +38,7 @@ SMALL = {
 }
 # For tests that wait for a failure to be detected.
 FAST_FAILOVER = {"broker.heartbeat.interval.ms": 300, "broker.session.timeout.ms": 3000, "replica.lag.time.max.ms": 3000}
+IDLE_INTERVAL = "metadata.max.idle.interval.ms"
 NOT_LEADER_OR_FOLLOWER = 6
 READY_SECONDS = 240  # On a busy machine, a Kafka controller can take minutes to start.
 JVM = ("-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog4j2.level=WARN")
@@ -297,7 +298,9 @@ class Cluster:
                 offset = barrier.high_watermark(list(connections.values()))
                 if offset == 0:
                     return False
-                barrier.wait_for_kafka([connections[node] for node in connections if node.kind != "dohle" and node.is_broker], offset)
+                barrier.wait_for_kafka([connections[node] for node in connections if node.kind != "dohle" and node.is_broker], offset,
+                                       all(node.kind != "dohle" and str((self.settings | node.settings).get(IDLE_INTERVAL)) != "0"
+                                           for node in self.controllers))
                 for node in (node for node in connections if node.kind == "dohle"):
                     barrier.wait_for_offset(connections[node], offset)
                     if node.is_broker:
