@@ -116,7 +116,7 @@ static void a_commit_ends_with_one_flush(void **state)
 
 static void directories_share_the_flush(void **state)
 {
-    const struct io_sync here = {.folder = "."}, elsewhere = {.folder = "/dev"};
+    const struct io_sync here = {.folder = "."}, elsewhere = {.folder = "/proc"};
     const struct io_sync gone = {.folder = "/nonexistent/dohle", .gone_ok = true};
     const struct io_sync first = {.file = &files[0]}, second = {.file = &files[1]};
     reset(-1);
