@@ -17,10 +17,13 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import tidy_cache
+
 ROOT = Path(__file__).resolve().parent.parent
 VENV = ROOT / "build/tidy-venv"
 SUFFIXES = {".c": "c", ".h": "header", ".py": "python", ".sh": "shell", ".bash": "shell"}
-C_FILES_PER_PROCESS = 8
+# What clang-tidy's result depends on, apart from a source and its headers.
+CLANG_TIDY_RULES = (".clang-tidy", "tools/tidy-legacy", "tools/tidy-requirements.txt", "tools/tidy_linters.py")
 
 Check = tuple[list[str], list[str]]  # The command, and the files that it checks.
 
@@ -111,20 +114,31 @@ def checks(names: list[str], build: Path) -> Iterator[Check]:
     headers = "|".join(name for name in project_files() if name.endswith(".h") and name not in legacy)
     options = ["--quiet", "--config-file=.clang-tidy", *([f"--header-filter=(^|/)({headers})$"] if headers else [])]
     flags = ["-std=gnu17", "-D_GNU_SOURCE", "-Isrc", f"-I{build}", "-I.", f"-I{build}/include"]
-    sources = files.get("c", [])
-    for first in range(0, len(sources), C_FILES_PER_PROCESS):
-        batch = sources[first:first + C_FILES_PER_PROCESS]
-        yield [str(VENV / "bin/clang-tidy"), *options, *batch, "--", *flags], batch
+    for source in files.get("c", []):
+        yield [str(VENV / "bin/clang-tidy"), *options, source, "--", *flags], [source]
+
+
+def cache_entry(check: Check) -> Path | None:
+    command, names = check
+    if Path(command[0]).name != "clang-tidy":
+        return None
+    rules = b"".join((ROOT / name).read_bytes() for name in CLANG_TIDY_RULES)
+    return tidy_cache.entry(ROOT, names[0], command[command.index("--") + 1:], rules)
 
 
 def run_check(check: Check) -> tuple[str, int, list[str]]:
     command, names = check
     linter = Path(command[0]).name
+    passed = cache_entry(check)
+    if passed and passed.exists():
+        return linter, len(names), []
     try:
         done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     except FileNotFoundError:
         return linter, 0, [f"{command[0]} is not installed; run ./dev tidy"]
     if done.returncode == 0:
+        if passed and passed == cache_entry(check):  # Otherwise a file was edited meanwhile.
+            passed.touch()
         return linter, len(names), []
     findings = re.findall(r"^\S+:\d+:.*", (done.stdout + done.stderr).replace(f"{ROOT}/", ""), re.MULTILINE)
     findings = [finding.replace("[-Wclang-format-violations]", "(run ./dev format)") for finding in findings]
