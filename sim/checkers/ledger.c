@@ -145,6 +145,11 @@ static bool is_next(const struct ledger *ledger, int64_t offset)
     return offset == ledger->end;
 }
 
+bool ledger_has_all_below(const struct ledger *ledger, int64_t offset)
+{
+    return offset < ledger->end || is_next(ledger, offset);
+}
+
 void ledger_batch(struct ledger *ledger,
                   const char *witness,
                   const struct batch_header *header,

@@ -59,6 +59,9 @@ void ledger_batch(struct ledger *ledger,
 /* A leader has continued its log at `to` instead of `from`. That batch may or may not commit. */
 void ledger_allow_gap(struct ledger *ledger, int64_t from, int64_t to);
 
+/* Whether it has been shown every batch below `offset`. An allowed gap has none. */
+bool ledger_has_all_below(const struct ledger *ledger, int64_t offset);
+
 /* The node acts as the leader of this epoch. Returns whether the epoch is new. */
 bool ledger_leader(struct ledger *ledger, int32_t epoch, int32_t node_id);
 

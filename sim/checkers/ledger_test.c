@@ -169,6 +169,21 @@ static void a_fenced_transaction_commits_no_offset(void **state)
     expect(f, "after 0 was committed");
 }
 
+/* Retention can delete up to the end of a gap in the iteration that commits the batch after it. */
+static void a_gap_has_no_batch_that_must_be_shown(void **state)
+{
+    struct fixture *f = *state;
+    struct ledger *ledger = &f->logs[0];
+    ledger_allow_gap(ledger, 1, 100);
+    assert_false(ledger_has_all_below(ledger, 100));
+    record(f, 0, 0, 0);
+    assert_true(ledger_has_all_below(ledger, 100));
+    assert_false(ledger_has_all_below(ledger, 101));
+    record(f, 0, 100, 1);
+    assert_true(ledger_has_all_below(ledger, 101));
+    assert_false(ledger_has_all_below(ledger, 102));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -176,6 +191,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(replicas_must_agree),
         TEST(records_come_once_and_where_acknowledged),
+        TEST(a_gap_has_no_batch_that_must_be_shown),
         TEST(a_transaction_has_one_outcome),
         TEST(transactions_are_separate_and_commit_only_on_request),
         TEST(a_fenced_transaction_commits_no_offset),

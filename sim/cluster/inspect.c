@@ -112,7 +112,8 @@ static void verify_log(struct world *world,
     reload_inspect(world, server, log, &replica->reload);
     if (partition->keyed && partition->ledger.end < log->segments[0]->base)
         verify_deleted(world, server, partition, log);
-    int64_t start = partition->keyed ? MIN(log->start, partition->ledger.end) : log->start;
+    bool deleted_unseen = partition->keyed && !ledger_has_all_below(&partition->ledger, log->start);
+    int64_t start = deleted_unseen ? partition->ledger.end : log->start;
     replica->verified = MAX(MIN(replica->verified, log->written), start);
     tiered_verify(world, server, partition, log, end);
     for (uint32_t i = 0; i < log->segment_count && replica->verified < end; i++) {
