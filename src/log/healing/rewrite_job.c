@@ -238,14 +238,23 @@ static int write_restamped(struct rewrite *job, const struct log_loss *range)
     if (batch == NULL) return -ENOMEM;
     int error = disk_read_exactly(job->scan.io, job->file, batch, size, range->at_bytes);
     if (error < 0) return disk_is_unreadable(error) ? LOG_NOT_FOUND : error;
+    bool has_its_offset = load_be64(batch + BATCH_AT_BASE_OFFSET) == (uint64_t)range->start;
     stamp(batch, size, range->start, range->epoch);
     if (batch_header_load(view_of(batch, size), &header) != RECORD_OK ||
-        batch_last_offset(&header) != range->end - 1 ||
         !batch_crc_valid(&header, view_of(batch, size)))
         return LOG_NOT_FOUND;
+    int64_t end = batch_last_offset(&header) + 1;
+    if (end > range->end || (end < range->end && !has_its_offset)) return LOG_NOT_FOUND;
     sink_used(&job->buffer, size);
-    job->healed_count += range->end - range->start;
+    job->healed_count += end - range->start;
     return index_last(job, &header);
+}
+
+/* The last offset that the segment's indexes can express. A corrupt range ends at the next
+ * segment, which can be later, but its bytes cannot have had later offsets. */
+static int64_t reach_of(const struct rewrite *job)
+{
+    return job->base + INT32_MAX;
 }
 
 /* No batch has come for the range's offsets from `job->next` to below `end`. */
@@ -256,10 +265,11 @@ static int give_up(struct rewrite *job, const struct log_loss *range, int64_t en
         int result = write_restamped(job, range);
         if (result != LOG_NOT_FOUND) return result;
     }
+    if (range->place == LOG_LOSS_CORRUPT) end = MIN(end, reach_of(job));
     job->next = MAX(job->next, MIN(job->log_start, end)); /* Those records are deleted. */
     if (end <= job->next) return 0;
     job->range_is_short = true;
-    int64_t reach = MIN(end, job->base + INT32_MAX); /* Of the segment's relative offsets. */
+    int64_t reach = MIN(end, reach_of(job));
     if (range->state == LOG_LOSS_ACCEPTED && reach > job->next) {
         job->lost_count += reach - job->next;
         int error = write_lost(job, range, reach);
@@ -268,8 +278,7 @@ static int give_up(struct rewrite *job, const struct log_loss *range, int64_t en
     if (range->unreadable) return LOG_HEAL_E_UNREADABLE;
     struct log_loss left = {.start = job->next, .end = end, .place = range->place};
     if (!loss_list_add(job->scan.mem, &job->left, &left)) return -ENOMEM;
-    if (range->place == LOG_LOSS_CORRUPT)
-        return reach == end ? write_empty(job, end, range->epoch, false) : -EFBIG;
+    if (range->place == LOG_LOSS_CORRUPT) return write_empty(job, end, range->epoch, false);
     job->next = end;
     return 0;
 }
@@ -310,6 +319,7 @@ static int write_patch(struct rewrite *job, const struct log_loss *range)
     struct view batch;
     int error = give_up(job, range, job->patch.start);
     while (error == 0 && batch_next(&batches, &header, &batch)) {
+        if (range->place == LOG_LOSS_CORRUPT && batch_last_offset(&header) > reach_of(job)) break;
         job->patches.compressed |= batch_codec(&header) != 0;
         sink_put(&job->buffer, batch.data, batch.size);
         error = index_last(job, &header);
