@@ -4,9 +4,6 @@
 #include "base/bytes.h"
 #include "log/format/disk.h"
 
-/* The batch after a damaged one may be damaged too. */
-#define GAP_LOOKAHEAD_BATCHES 4U
-
 enum verdict { INTACT, INVALID, UNDECIDED };
 
 /* What follows a batch. */
@@ -50,26 +47,6 @@ static bool read_successor(struct batch_walk *walk, struct successor *out)
     return true;
 }
 
-bool batch_walk_refutes_gap(struct scan *scan, int64_t expected)
-{
-    if (__builtin_popcountll((uint64_t)(scan->header.base_offset ^ expected)) != 1) return false;
-    struct batch_header batch = scan->header;
-    uint64_t batch_end = scan->at;
-    uint64_t next = (uint64_t)expected;
-    bool crc = scan->crc;
-    bool refuted = false;
-    scan->crc = false;
-    for (uint32_t i = 0; i < GAP_LOOKAHEAD_BATCHES && !refuted; i++) {
-        next += (uint64_t)scan->header.last_offset_delta + 1;
-        if (scan_next(scan) != SCAN_BATCH || scan->header.magic < 2) break;
-        refuted = (uint64_t)scan->header.base_offset == next;
-    }
-    scan->crc = crc;
-    scan->header = batch;
-    scan->at = batch_end;
-    return refuted;
-}
-
 static bool fits(const struct batch_walk *walk, const struct batch_header *header)
 {
     int64_t first = batch_walk_first(header);
@@ -103,7 +80,7 @@ static enum verdict examine(struct batch_walk *walk, uint32_t at_bytes)
     }
     /* A successor beyond the segment's end confirms nothing. */
     if (!searching && !walk->sparse &&
-        (next.first > walk->end || batch_walk_refutes_gap(walk->scan, walk->next)))
+        (next.first > walk->end || scan_refutes_gap(walk->scan, walk->next, walk->end)))
         return INVALID;
     if (!searching || walk->sparse || next.first == end || walk->doubted) return INTACT;
     walk->doubted = true;

@@ -39,10 +39,6 @@ struct batch_walk {
 
 MUST_USE enum batch_walk_step batch_walk_next(struct batch_walk *walk);
 
-/* The batch just scanned begins above `expected`. Whether that is a flipped bit, because one of the
- * next few batches leaves no room for the gap. The scan's position and header are kept. */
-MUST_USE bool batch_walk_refutes_gap(struct scan *scan, int64_t expected);
-
 /* The first offset of a batch. Of a compressed message of magic 0 or 1, only the last is known. */
 static inline int64_t batch_walk_first(const struct batch_header *header)
 {

@@ -180,6 +180,33 @@ static void a_wrong_base_offset_does_not_confirm_another(void **state)
     io_disk_close(sample.io, sample.file);
 }
 
+static void flip_base_offset(struct sample *sample, uint32_t batch, uint32_t bit)
+{
+    uint8_t *field = sample->bytes + sample->at_bytes[batch] + BATCH_AT_BASE_OFFSET;
+    store_be64(field, load_be64(field) ^ (uint64_t)1 << bit);
+}
+
+static void no_pair_of_flipped_base_offsets_is_served(void **state)
+{
+    static struct sample sample;
+    const uint32_t bits = 12;
+    struct log_range range = {.offset_first = BASE, .offset_next = BASE + BATCHES * RECORDS};
+    sample_make(&sample, *state, 5);
+    struct view bytes = view_of(sample.bytes, sample.at_bytes[BATCHES]);
+    for (uint32_t one = 0; one < BATCHES * bits; one++) {
+        flip_base_offset(&sample, one / bits, one % bits);
+        for (uint32_t other = one + 1; other < BATCHES * bits; other++) {
+            flip_base_offset(&sample, other / bits, other % bits);
+            assert_int_equal(scan_intact_bytes(bytes, &range), sample.at_bytes[one / bits]);
+            uint32_t flipped = 1U << (one / bits) | 1U << (other / bits);
+            assert_int_equal(intact_batches(&sample, sample.bytes) & flipped, 0);
+            flip_base_offset(&sample, other / bits, other % bits);
+        }
+        flip_base_offset(&sample, one / bits, one % bits);
+    }
+    io_disk_close(sample.io, sample.file);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -193,6 +220,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_batch_between_two_damaged_ones_is_kept, rig_open,
                                         rig_close),
         cmocka_unit_test_setup_teardown(a_wrong_base_offset_does_not_confirm_another, rig_open,
+                                        rig_close),
+        cmocka_unit_test_setup_teardown(no_pair_of_flipped_base_offsets_is_served, rig_open,
                                         rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

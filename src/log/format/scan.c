@@ -162,6 +162,31 @@ static enum scan_result scan_verify_crc(struct scan *scan)
     return match ? SCAN_BATCH : SCAN_BAD;
 }
 
+/* The batch after a damaged one may be damaged too. */
+#define GAP_LOOKAHEAD_BATCHES 4U
+
+bool scan_refutes_gap(struct scan *scan, int64_t expected, int64_t end)
+{
+    if (__builtin_popcountll((uint64_t)(scan->header.base_offset ^ expected)) != 1) return false;
+    struct batch_header batch = scan->header;
+    uint64_t batch_end = scan->at;
+    uint64_t next = (uint64_t)expected;
+    bool crc = scan->crc;
+    bool refuted = false;
+    scan->crc = false;
+    for (uint32_t i = 0; i < GAP_LOOKAHEAD_BATCHES && !refuted; i++) {
+        next += (uint64_t)scan->header.last_offset_delta + 1;
+        enum scan_result result = scan_next(scan);
+        refuted = result == SCAN_END && next == (uint64_t)end;
+        if (result != SCAN_BATCH || scan->header.magic < 2) break;
+        refuted = (uint64_t)scan->header.base_offset == next;
+    }
+    scan->crc = crc;
+    scan->header = batch;
+    scan->at = batch_end;
+    return refuted;
+}
+
 enum scan_result scan_next_verified(struct scan *scan, struct scan_offsets *offsets)
 {
     enum scan_result result = scan_next(scan);
@@ -179,9 +204,13 @@ enum scan_result scan_next_verified(struct scan *scan, struct scan_offsets *offs
     /* One of two overlapping batches has a wrong base offset. */
     bool confirmed = batch.base_offset == offsets->least || last == offsets->indexed_last;
     if (following <= last && scan->header.magic >= 2 && !confirmed) return SCAN_BAD;
-    if (!framed && !confirmed && batch.magic >= 2) return SCAN_BAD; /* Nothing proves its offset. */
     scan->header = batch;
     scan->at = batch_end;
+    /* A successor that is damaged too does not prove its offset. */
+    if (!confirmed && batch.magic >= 2 &&
+        (!framed || following > offsets->end ||
+         scan_refutes_gap(scan, offsets->least, offsets->end)))
+        return SCAN_BAD;
     offsets->least = last + 1;
     if (framed && following == last + 1 && last < offsets->crc_from) return SCAN_BATCH;
     if (batch_size(&batch) <= SCAN_VERIFY_BYTES_MAX) return scan_verify_crc(scan);

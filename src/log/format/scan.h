@@ -70,6 +70,11 @@ struct scan_offsets {
  */
 MUST_USE enum scan_result scan_next_verified(struct scan *scan, struct scan_offsets *offsets);
 
+/* The batch just scanned begins above `expected`. Whether that is a flipped bit, because one of the
+ * next few batches, or `end`, leaves no room for the gap. All batches end below the offset `end`.
+ * The scan's position and header are kept. */
+MUST_USE bool scan_refutes_gap(struct scan *scan, int64_t expected, int64_t end);
+
 /* The size of the longest prefix of `bytes`, a copy of the whole range, that scan_next_verified()
  * accepts with every CRC. Uses only the range's offsets. Any thread; no I/O, no allocation. */
 MUST_USE uint32_t scan_intact_bytes(struct view bytes, const struct log_range *range);

@@ -94,7 +94,7 @@ static enum scan_result load_next(struct load *load, const struct segment *segme
         bool is_dense = load->log->kind == LOG_KIND_METADATA && scan->crc;
         if (is_dense || batch_last_offset(header) >= load_segment_end(load, segment) ||
             load_is_displaced(load, segment) ||
-            (scan->crc && batch_walk_refutes_gap(scan, load->end))) {
+            (scan->crc && scan_refutes_gap(scan, load->end, INT64_MAX))) {
             scan->at -= batch_size(header);
             return SCAN_BAD;
         }
