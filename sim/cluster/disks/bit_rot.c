@@ -8,7 +8,6 @@
 #include "io/sim/sim_files.h"
 #include "log/format/checkpoint.h"
 #include "log/format/names.h"
-#include "log/format/start_checksum.h"
 #include "log/journal/journal_format.h"
 #include "log/log_remote.h"
 #include "log/partition/partition_dir.h"
@@ -306,18 +305,9 @@ static bool changes_high_watermark(const struct choice *choice, const struct sim
 /* The checksum corrects one bit. */
 static bool is_second_flaw_of_starts(const struct choice *choice)
 {
-    static const char *const names[] = {CHECKPOINT_START, START_CHECKSUM_NAME};
     const char *path = choice->path.text;
-    const char *name = strrchr(path, '/') + 1;
-    bool is_one = false;
-    uint32_t flaw_count = 0;
-    for (uint32_t i = 0; i < ARRAY_SIZE(names); i++) {
-        char other[DISK_PATH_MAX];
-        (void)snprintf(other, sizeof(other), "%.*s%s", (int)(name - path), path, names[i]);
-        is_one |= strcmp(name, names[i]) == 0;
-        flaw_count += sim_flaws_of(choice->server->base.machine, other).count;
-    }
-    return is_one && flaw_count > 0;
+    return strcmp(strrchr(path, '/') + 1, CHECKPOINT_START) == 0 &&
+           sim_flaws_of(choice->server->base.machine, path).count > 0;
 }
 
 static void damage_any_file(struct world *world)

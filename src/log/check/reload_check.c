@@ -6,7 +6,6 @@
 
 #include "log/directory/checkpointer.h"
 #include "log/format/names.h"
-#include "log/format/start_checksum.h"
 #include "log/partition/jobs.h"
 #include "log/partition/loss/damage.h"
 #include "log/partition/partition_dir.h"
@@ -282,10 +281,8 @@ static bool write_checkpoints(struct reload_check *check, const struct log *log,
         struct sink text;
         sink_init(&text, io_mem(check->io), CHECKPOINT_BYTES_MAX);
         log_checkpoint_text(log->directory, (enum checkpoint_kind)kind, &text);
-        error = kind == CHECKPOINT_OF_STARTS
-                    ? start_checksum_replace(check->io, path, sink_view(&text))
-                    : disk_replace(check->io, path, log_checkpoint_name((enum checkpoint_kind)kind),
-                                   sink_view(&text));
+        error = disk_replace(check->io, path, log_checkpoint_name((enum checkpoint_kind)kind),
+                             sink_view(&text));
         sink_free(&text);
     }
     return error == 0 || differs(check, "the checkpoints cannot be written: error %d", error);

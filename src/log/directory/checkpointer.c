@@ -6,7 +6,6 @@
 
 #include "log/directory/commit.h"
 #include "log/directory/shards.h"
-#include "log/format/start_checksum.h"
 #include "log/partition/checkpoint_offsets.h"
 #include "log/partition/failure.h"
 
@@ -76,15 +75,6 @@ void log_checkpoint_text(struct log_directory *directory,
     shards_add_lines(directory, kind, out);
 }
 
-static int replace_file(struct io *io,
-                        const char *path,
-                        enum checkpoint_kind kind,
-                        struct view text)
-{
-    if (kind == CHECKPOINT_OF_STARTS) return start_checksum_replace(io, path, text);
-    return disk_replace(io, path, log_checkpoint_name(kind), text);
-}
-
 int log_checkpoint_write(struct log_directory *directory, enum checkpoint_kind kind)
 {
     struct logs *logs = directory->logs;
@@ -92,7 +82,8 @@ int log_checkpoint_write(struct log_directory *directory, enum checkpoint_kind k
     sink_init(&out, logs->mem, CHECKPOINT_BYTES_MAX);
     log_checkpoint_text(directory, kind, &out);
     int error = out.fault == SINK_OK ? 0 : -ENOMEM;
-    if (error == 0) error = replace_file(logs->io, directory->path, kind, sink_view(&out));
+    if (error == 0)
+        error = disk_replace(logs->io, directory->path, log_checkpoint_name(kind), sink_view(&out));
     sink_free(&out);
     return error;
 }
@@ -118,7 +109,7 @@ static int64_t write_run(struct io *io, void *argument)
     uint32_t size = (uint32_t)snprintf(header, sizeof(header), "0\n%u\n", file->count);
     uint32_t unused = HEADER_BYTES - size;
     memcpy(file->text.data + unused, header, size);
-    return replace_file(io, file->directory->path, file->kind,
+    return disk_replace(io, file->directory->path, log_checkpoint_name(file->kind),
                         view_of(file->text.data + unused, file->text.size_bytes - unused));
 }
 

@@ -13,7 +13,7 @@
 
 /* A CRC is linear: a flipped bit changes it by a value that depends only on the bit's distance from
  * the end. */
-bool bit_flip_undo(struct disk_bytes *bytes, uint32_t expected_crc)
+static bool undo_flip(struct disk_bytes *bytes, uint32_t expected_crc)
 {
     uint32_t difference = crc_32c(bytes->data, bytes->size_bytes) ^ expected_crc;
     uint32_t effect = 1;
@@ -27,11 +27,13 @@ bool bit_flip_undo(struct disk_bytes *bytes, uint32_t expected_crc)
 }
 
 /* Nothing else has the epochs of remote and compacted offsets, and elections compare them.
- * Compaction would never clean the offsets that its checkpoint skips. */
+ * Compaction would never clean the offsets that its checkpoint skips. A wrong log start offset
+ * deletes records on every replica. */
 void bit_flip_protect(struct io *io, struct io_file *file, const char *path, struct view bytes)
 {
     const char *name = strrchr(path, '/');
     if (name != NULL && (strcmp(name + 1, CHECKPOINT_EPOCHS ".tmp") == 0 ||
+                         strcmp(name + 1, CHECKPOINT_START ".tmp") == 0 ||
                          strcmp(name + 1, MISSING_SEGMENTS_NAME ".tmp") == 0 ||
                          strcmp(name + 1, CHECKPOINT_CLEANER ".tmp") == 0))
         io_disk_set_checksum(io, file, crc_32c(bytes.data, bytes.size));
@@ -43,7 +45,7 @@ int bit_flip_correct(struct io *io, const char *path, struct disk_bytes *bytes)
     uint32_t crc = 0;
     int error = io_disk_open(io, path, IO_OPEN_READ, &file);
     if (error < 0) return error;
-    bool corrected = io_disk_checksum(io, file, &crc) && bit_flip_undo(bytes, crc);
+    bool corrected = io_disk_checksum(io, file, &crc) && undo_flip(bytes, crc);
     io_disk_close(io, file);
     return corrected ? 1 : 0;
 }

@@ -14,7 +14,6 @@
 #include "log/format/names.h"
 #include "log/format/set_aside.h"
 #include "log/format/shutdown_checksum.h"
-#include "log/format/start_checksum.h"
 #include "log/format/sync_marker.h"
 #include "log/journal/journal_directory.h"
 #include "log/journal/journal_messages.h"
@@ -405,15 +404,11 @@ static int open_checkpoint(struct log_directory *directory, enum checkpoint_kind
         return LOGS_OK;
     }
     if (error < 0) return open_failed(directory, error, "read", name);
-    if (kind == CHECKPOINT_OF_STARTS && !directory->after_other_server &&
-        start_checksum_correct(logs->io, directory->path, &bytes) && logs_is_first_shard(logs)) {
+    if ((kind == CHECKPOINT_OF_STARTS || kind == CHECKPOINT_OF_CLEANER) &&
+        bit_flip_correct(logs->io, path.text, &bytes) > 0 && logs_is_first_shard(logs)) {
         logs_say(logs, "correcting a flipped bit in the checkpoint file \"%s\"", path.text);
-        logs->changed.start_offsets = true;
-    }
-    if (kind == CHECKPOINT_OF_CLEANER && bit_flip_correct(logs->io, path.text, &bytes) > 0 &&
-        logs_is_first_shard(logs)) {
-        logs_say(logs, "correcting a flipped bit in the checkpoint file \"%s\"", path.text);
-        logs->changed.cleaner_offsets = true;
+        logs->changed.start_offsets |= kind == CHECKPOINT_OF_STARTS;
+        logs->changed.cleaner_offsets |= kind == CHECKPOINT_OF_CLEANER;
     }
     struct view text = view_of(bytes.data, bytes.size_bytes);
     bool enough = true;
@@ -446,6 +441,8 @@ static int open_markers(struct log_directory *directory)
                  disk_join(directory->path, CHECKPOINT_RECOVERY).text);
         directory->previous_epoch = -1;
     }
+    /* After a rollback, release 0.4.0 would correct the log start offsets by this stale file. */
+    (void)io_disk_unlink(logs->io, disk_join(directory->path, ".dohle-start-checksum").text);
     bool was_sync = false;
     error =
         sync_marker_take(logs->io, directory->path, logs->options.ack == LOG_ACK_SYNC, &was_sync);
