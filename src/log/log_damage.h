@@ -14,7 +14,7 @@ struct logs;
 
 enum log_loss_place {
     /* Ranges inside the log. It serves the other offsets, and they can be healed one by one. */
-    LOG_LOSS_HOLE,    /* No batch has these offsets, and nothing explains the gap. */
+    LOG_LOSS_HOLE,    /* No batch has these offsets, and there is evidence of a loss. */
     LOG_LOSS_CORRUPT, /* Their bytes are invalid or unreadable. */
     LOG_LOSS_HEADER,  /* One intact batch has a wrong leader epoch, which no CRC covers. */
     /* A log has at most one of each of the others. Only a whole new copy heals them. */
@@ -32,6 +32,12 @@ enum log_loss_state {
     LOG_LOSS_ACCEPTED, /* The log may go on without it. */
 };
 
+/* What the header of a corrupt batch says. Any field may be wrong. */
+struct log_corrupt_batch {
+    int64_t start, end; /* Its offsets. Both are 0 unless the invalid bytes are one batch. */
+    uint32_t crc;
+};
+
 struct log_loss {
     int64_t start, end; /* The offsets, without `end`. */
     enum log_loss_place place;
@@ -44,6 +50,9 @@ struct log_loss {
     /* Of a range that has been checked. */
     int64_t segment;              /* The base offset. */
     uint32_t at_bytes, end_bytes; /* The invalid bytes. Equal if there are none. */
+    struct log_corrupt_batch batch;
+    /* No byte of it is missing, and the replica is not known to have held all its offsets. */
+    bool may_hide_gap;
 };
 
 static inline bool log_loss_is_range(const struct log_loss *loss)
@@ -87,8 +96,9 @@ void log_damage_sought(struct log *log, int64_t start, enum log_loss_state state
 /* Compaction may have left gaps below this offset, here or on a replica that was copied. */
 int64_t log_sparse_end(const struct log *log);
 
-/* Another replica has a hole of this log too, below its log_sparse_end(), which is `end`. */
-void log_explain_gaps(struct log *log, int64_t end);
+/* An append has skipped the offsets from `start` to below `end`, and the leader has reported that
+ * it has lost them. */
+void log_note_copied_hole(struct log *log, int64_t start, int64_t end);
 
 /* Accept the loss of the checked ranges, as far as no copy of them is found. */
 void log_accept_ranges(struct log *log);

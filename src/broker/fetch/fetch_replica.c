@@ -4,6 +4,7 @@
 #include "broker/replica/replica_request.h"
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
+#include "log/log_heal.h"
 #include "log/log_missing_head.h"
 
 #define FOLLOWER_READS_SINCE 11
@@ -81,6 +82,22 @@ static bool is_in_sync(const struct partition_member *member)
     return member->in_isr || member->proposed || member->joining;
 }
 
+/* A read skips a hole that no copy has. The follower must be able to tell it from another gap, so a
+ * response ends before a hole, and the next one reports it. */
+static void report_hole(struct fetch_item *item, struct log_read *read)
+{
+    const struct replica *replica = item->wait.replica;
+    const struct log_loss *range = log_damage_from(replica->log, read->offset);
+    item->peer.is_known = false;
+    if (range != NULL && range->place == LOG_LOSS_HOLE && range->start <= read->offset) {
+        item->peer = replica_damage_describe(replica, read->offset);
+        range = log_damage_from(replica->log, range->end);
+    }
+    if (range != NULL && range->place == LOG_LOSS_HOLE && range->state == LOG_LOSS_NO_COPY &&
+        range->at_bytes > 0 && !log_heal_inserts(replica->log, range))
+        read->offset_end = MIN(read->offset_end, range->start); /* No read leaves its segment. */
+}
+
 int16_t fetch_follower_read(struct fetch_item *item, struct log_read *read)
 {
     struct fetch_part *part = item->part;
@@ -104,6 +121,7 @@ int16_t fetch_follower_read(struct fetch_item *item, struct log_read *read)
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     item->high_watermark = log_high_watermark(replica->log);
     item->last_stable = log_last_stable(replica->log);
+    report_hole(item, read);
     if (fetch_follower_behind(item->cached, replica)) part->findings.urgent = true;
     if (is_in_sync(partition_replica(replica->state, part->reader.replica_id))) return KAFKA_NONE;
     read->max_bytes =

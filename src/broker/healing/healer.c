@@ -49,6 +49,10 @@ struct healer {
     bool is_whole;         /* No offset of it was passed over. */
     bool is_streak;        /* The source has sent the offsets before `offset`. */
     bool has_intact_peer;  /* A replica in the ISR has sent batches of it, and has no damage. */
+    enum {
+        WANTS_ORIGINAL, /* Only its one corrupt batch, from a replica. */
+        WANTS_OFFSETS,  /* Any batches that have its offsets. */
+    } wants;
     struct heal_search search;
     int64_t resume; /* The lowest offset above `offset` that a source may have. */
     struct {        /* The replica with the most bytes from `offset` on, while all have too few. */
@@ -173,6 +177,7 @@ static void begin_search(struct healer *healer, const struct replica *replica, i
     healer->offset = offset;
     healer->resume = healer->range.end;
     healer->is_streak = false;
+    healer->wants = WANTS_OFFSETS;
     healer->fullest.state = FULLEST_NONE;
     source_first(&healer->source, replica);
     healer->state = HEALER_SEEKING;
@@ -199,19 +204,26 @@ static int64_t choose(struct healer *healer, struct replica *replica)
     healer->search =
         (struct heal_search){.accepted = range->state == LOG_LOSS_ACCEPTED,
                              .attempts = replica->damage.attempts - replica->damage.waits};
+    bool compacts = log_config_of(log)->cleanup_compact;
+    bool is_inner_hole = range->place == LOG_LOSS_HOLE && !log_heal_inserts(log, range);
     healer->splice = (struct heal_splice){
-        .compacted = log_config_of(log)->cleanup_compact,
+        .compacted = compacts || range->sparse,
+        .may_hide_gap = range->may_hide_gap,
         .cleaned = range->end <= log_cleaned_end(log),
         .has_markers = log_has_transactions(log),
-        .never_held = range->place == LOG_LOSS_HOLE && !log_heal_inserts(log, range),
-        .unreplayed = range->start < log_unreplayed_end(log),
+        .unreplayed = is_inner_hole || range->start < log_unreplayed_end(log),
         .had_bytes = range->end_bytes - range->at_bytes,
         .age_ms = INT64_MAX,
-        .delete_retention_ms = log_config_of(log)->delete_retention_ms,
+        .delete_retention_ms = compacts ? MIN(log_config_of(log)->delete_retention_ms,
+                                              replica_history_lowest_retention_ms(replica))
+                                        : 0,
     };
     begin_search(healer, replica,
                  range->place == LOG_LOSS_HEADER ? range->end
                                                  : MAX(range->start, log_local_start(log)));
+    if (range->may_hide_gap && range->batch.end > healer->offset &&
+        range->batch.end - range->batch.start < range->end - range->start)
+        healer->wants = WANTS_ORIGINAL;
     return GO_ON;
 }
 
@@ -240,6 +252,20 @@ static void report_no_copy(const struct replica *replica, const struct log_loss 
         "partition %.*s-%d has no intact copy of offsets %lld to %lld" SEE_RECORDS_LOST,
         (int)topic.size, (const char *)topic.data, replica->partition, (long long)range->start,
         (long long)range->end - 1);
+}
+
+/* If compaction has removed the range's first batch from the source, the batch before the range
+ * limits its age. False: that one is being read. */
+static bool limit_age(struct healer *healer, struct replica *replica)
+{
+    struct batch_header before;
+    if (healer->splice.age_ms != INT64_MAX || heal_splice_is_safe(&healer->splice)) return true;
+    int result = log_read_header(replica->log, healer->range.start - 1, &before);
+    int64_t now_ms = io_wall_ms(replica->node->io);
+    if (result == LOG_OK && before.base_offset < healer->range.start && before.max_timestamp >= 0 &&
+        before.max_timestamp <= now_ms)
+        healer->splice.age_ms = now_ms - before.max_timestamp;
+    return result != LOG_LATER;
 }
 
 /* The search has reached the end of the range. */
@@ -328,19 +354,16 @@ static void take_response(struct healer *healer,
             healer->is_whole && healer->splice.fetched_bytes == 0 ? range->start : healer->offset,
         .in_sync = peer_in_isr && is_in_isr(replica, replica->node->options.node_id),
     };
-    healer->patch = patch_of(&request, source->batches);
+    healer->patch = healer->wants == WANTS_ORIGINAL ? patch_of_original(&request, source->batches)
+                                                    : patch_of(&request, source->batches);
     if (healer->patch.found.end > healer->offset && !defers_patch(healer, range)) {
         healer->has_intact_peer |= peer_in_isr && !source->has_damage;
         log_damage_sought(replica->log, range->start, LOG_LOSS_CERTAIN);
         healer->state = HEALER_WRITING;
         return;
     }
-    if (range->place == LOG_LOSS_HOLE && source->kind == SOURCE_REPLICA &&
-        healer->offset == range->start && healer->patch.next == range->end &&
-        source->reader.peer.sparse_end >= range->end) {
-        log_explain_gaps(replica->log, source->reader.peer.sparse_end);
-        log_heal_end(replica->node->logs);
-        healer->state = HEALER_CHOOSING;
+    if (healer->wants == WANTS_ORIGINAL) {
+        source_next(source, replica);
         return;
     }
     if (healer->is_streak) {
@@ -357,6 +380,8 @@ static int64_t seek(struct healer *healer, struct replica *replica, const struct
 {
     struct source *source = &healer->source;
     if (healer->offset >= range->end) return end_range(healer, replica, range);
+    if (source->kind != SOURCE_REPLICA && healer->wants == WANTS_ORIGINAL)
+        begin_search(healer, replica, healer->offset);
     if (source->kind != SOURCE_REPLICA && healer->fullest.state == FULLEST_SO_FAR) {
         healer->fullest.state = FULLEST_CHOSEN;
         source_return(source, healer->fullest.broker);
@@ -366,7 +391,9 @@ static int64_t seek(struct healer *healer, struct replica *replica, const struct
         begin_search(healer, replica, healer->resume);
         return GO_ON;
     }
-    if (source->state == SOURCE_UNASKED) source_ask(source, replica, healer->offset);
+    int64_t offset = healer->offset;
+    if (healer->wants == WANTS_ORIGINAL) offset = MAX(offset, range->batch.start);
+    if (source->state == SOURCE_UNASKED) source_ask(source, replica, offset);
     if (source->state == SOURCE_ASKING) return INT64_MAX;
     int64_t now_ms = io_now_ms(replica->node->io);
     if (source->state == SOURCE_UNASKED && now_ms < healer->progress_ms + WAIT_MAX_MS)
@@ -476,6 +503,9 @@ static int64_t step(struct node *node)
         return GO_ON;
     }
     if (healer->state == HEALER_CHOOSING) return choose(healer, replica);
+    /* A read can change the log's list, so it comes before current_range(). */
+    if (healer->offset >= healer->range.end && !limit_age(healer, replica))
+        return poll_or_end(replica);
     const struct log_loss *range = current_range(healer, replica->log);
     if (range == NULL) return end_round(node, replica);
     return healer->state == HEALER_SEEKING ? seek(healer, replica, range)

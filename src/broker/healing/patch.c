@@ -1,6 +1,7 @@
 /* patch.c - see patch.h. */
 #include "broker/healing/patch.h"
 
+#include "base/bytes.h"
 #include "log/format/batch_walk.h"
 
 /* Whether the source reaches the leader epoch that follows the range in this log. Its batches up to
@@ -80,5 +81,21 @@ struct patch patch_of(const struct patch_request *request, struct view batches)
         patch.compressed |= batch_codec(&header) != 0;
         patch.transactional |= header.magic >= 2 && (header.attributes & BATCH_TRANSACTIONAL) != 0;
     }
+    return patch;
+}
+
+struct patch patch_of_original(const struct patch_request *request, struct view batches)
+{
+    const struct log_loss *range = request->range;
+    struct log_loss batch = {.start = range->batch.start, .end = range->batch.end};
+    struct patch patch = patch_of(
+        &(struct patch_request){request->log, &batch, batch.start, batch.start, request->in_sync},
+        batches);
+    struct view found = patch.found.batches;
+    bool is_same = found.size > 0 && found.size == range->end_bytes - range->at_bytes &&
+                   batch.end <= range->end &&
+                   load_be32(found.data + BATCH_AT_CRC) == range->batch.crc;
+    patch.found.start = range->start;
+    patch.found.end = is_same ? range->end : range->start;
     return patch;
 }

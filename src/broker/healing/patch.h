@@ -23,3 +23,7 @@ struct patch {
 };
 
 struct patch patch_of(const struct patch_request *request, struct view batches);
+
+/* The same for a range whose invalid bytes are one batch. If the source has that very batch, it
+ * fills the whole range, whatever the source has around it. `offset` and `least` are ignored. */
+struct patch patch_of_original(const struct patch_request *request, struct view batches);

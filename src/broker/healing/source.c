@@ -82,7 +82,9 @@ static void fetched(struct partition_reader *reader, int16_t error, struct buf *
     struct source *source = container_of(reader, struct source, reader);
     bool lacks = reader->peer.damage_end >= 0 || error == KAFKA_OFFSET_OUT_OF_RANGE ||
                  error == KAFKA_CORRUPT_MESSAGE;
-    source->state = error == KAFKA_NONE || lacks ? SOURCE_RESPONDED : SOURCE_FAILED;
+    bool conclusive = error == KAFKA_NONE &&
+                      heal_response_is_conclusive(&reader->peer, buf == NULL ? 0 : buf->size_bytes);
+    source->state = conclusive || lacks ? SOURCE_RESPONDED : SOURCE_FAILED;
     if (error == KAFKA_NETWORK_EXCEPTION || error == KAFKA_REPLICA_NOT_AVAILABLE)
         source->state = SOURCE_UNREADY;
     source->buf = buf;

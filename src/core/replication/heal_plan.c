@@ -27,8 +27,9 @@ enum heal_outcome heal_outcome_of(const struct heal_search *search)
 bool heal_splice_is_safe(const struct heal_splice *splice)
 {
     if (splice->unreplayed && splice->transactional) return false;
-    if (splice->never_held) return !splice->transactional;
-    if (!splice->compacted || splice->fetched_bytes == splice->had_bytes) return true;
+    if (splice->fetched_bytes == splice->had_bytes) return true;
+    if (!splice->compacted)
+        return !splice->may_hide_gap || splice->fetched_bytes < splice->had_bytes;
     if (splice->cleaned && !splice->has_markers && !splice->compressed &&
         splice->fetched_bytes < splice->had_bytes)
         return true;
@@ -57,7 +58,14 @@ bool heal_peer_read(struct view tags, struct heal_peer *out)
     out->damage_end = (int64_t)reader_be64(&in);
     out->has_damage = reader_u8(&in) != 0;
     out->sparse_end = (int64_t)reader_be64(&in);
-    return in.fault == READER_OK;
+    out->is_known = in.fault == READER_OK;
+    return out->is_known;
+}
+
+/* A broker that ignores the tag reads only up to its high watermark, which may be stale. */
+bool heal_response_is_conclusive(const struct heal_peer *peer, uint32_t record_bytes)
+{
+    return peer->is_known || record_bytes > 0;
 }
 
 struct view heal_wanted_write(struct arena *arena, const struct heal_wanted *wanted)

@@ -8,6 +8,8 @@
  *                                             leader epoch, int64 offset
  *   DescribeLogDirs response, tag 10023       int64 next offset, then batches that are set aside
  *
+ * A follower gets struct heal_peer too, if the records begin after a hole of the leader.
+ *
  * Both requests need ClusterAction. Apache Kafka and earlier releases ignore the fields, and serve
  * the Fetch as a consumer's. Pure. */
 #pragma once
@@ -35,15 +37,15 @@ enum heal_outcome heal_outcome_of(const struct heal_search *search);
 
 /* The batches that were fetched for a whole range, compared with what it had. */
 struct heal_splice {
-    bool compacted;     /* The topic is. */
+    bool compacted;     /* The topic is, or the segment has been. */
+    bool may_hide_gap;  /* Otherwise more bytes only mean that a file was cut short. */
     bool cleaned;       /* This replica's cleaner has passed the range. */
     bool has_markers;   /* This log has transactions, so the range may have had a marker. */
-    bool never_held;    /* The replica has copied a log without these offsets. */
     bool unreplayed;    /* The log's producer state may lack the range. */
     bool transactional; /* One of the batches is. */
     bool compressed;    /* One of them is, so fewer bytes need not mean fewer records. */
     uint64_t had_bytes, fetched_bytes;
-    int64_t age_ms; /* Of the batch at the range's first offset; INT64_MAX: none has come. */
+    int64_t age_ms; /* No record of the range is older; INT64_MAX: unknown. */
     int64_t delete_retention_ms;
 };
 
@@ -60,8 +62,13 @@ bool heal_fetch_is_tagged(struct view tags);
 struct heal_peer {
     int64_t damage_end; /* Of the damaged range that has the fetch offset; -1: none has it. */
     bool has_damage;    /* Anywhere in its log. */
-    int64_t sparse_end; /* Compaction explains its gaps below this offset. */
+    int64_t
+        sparse_end; /* Compaction explains its gaps below this offset. Release 0.4.0 reads it. */
+    bool is_known;  /* Set by heal_peer_read(). */
 };
+
+/* Whether a Fetch response without an error shows what the replica has at the fetch offset. */
+bool heal_response_is_conclusive(const struct heal_peer *peer, uint32_t record_bytes);
 
 /* An offset that asks for no batch, but only that the partition's copies are kept. */
 #define HEAL_KEEP_ONLY INT64_MAX

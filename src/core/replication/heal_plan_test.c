@@ -95,12 +95,27 @@ static void a_cleaned_log_does_not_give_up_a_marker(void **state)
     assert_false(heal_splice_is_safe(&splice));
 }
 
-static void a_log_that_never_had_a_transaction_does_not_get_a_part_of_it(void **state)
+static void more_bytes_do_not_fill_a_gap_beside_the_damage(void **state)
 {
     (void)state;
-    assert_true(heal_splice_is_safe(&(struct heal_splice){.never_held = true}));
-    assert_false(
-        heal_splice_is_safe(&(struct heal_splice){.never_held = true, .transactional = true}));
+    struct heal_splice splice = {.had_bytes = 100, .fetched_bytes = 200};
+    assert_true(heal_splice_is_safe(&splice));
+    splice.may_hide_gap = true;
+    assert_false(heal_splice_is_safe(&splice));
+    splice.fetched_bytes = 100;
+    assert_true(heal_splice_is_safe(&splice));
+}
+
+static void an_empty_response_from_kafka_does_not_mean_no_copy(void **state)
+{
+    (void)state;
+    struct heal_peer peer = {.damage_end = -1};
+    assert_false(heal_peer_read(VIEW_EMPTY, &peer));
+    assert_false(heal_response_is_conclusive(&peer, 0));
+    assert_true(heal_response_is_conclusive(&peer, 61));
+    static const uint8_t tags[20] = {0xa6, 0x4e, 17};
+    assert_true(heal_peer_read(view_of(tags, sizeof(tags)), &peer));
+    assert_true(heal_response_is_conclusive(&peer, 0));
 }
 
 int main(void)
@@ -112,7 +127,8 @@ int main(void)
         cmocka_unit_test(fewer_compressed_bytes_may_hold_a_deleted_key),
         cmocka_unit_test(a_transaction_that_loading_has_skipped_does_not_fit),
         cmocka_unit_test(a_cleaned_log_does_not_give_up_a_marker),
-        cmocka_unit_test(a_log_that_never_had_a_transaction_does_not_get_a_part_of_it),
+        cmocka_unit_test(more_bytes_do_not_fill_a_gap_beside_the_damage),
+        cmocka_unit_test(an_empty_response_from_kafka_does_not_mean_no_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

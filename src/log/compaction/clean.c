@@ -264,7 +264,7 @@ static void clean_note_gaps(const struct clean *clean)
                                                           : clean->dirty_end;
     if (end <= log_sparse_end(log)) return;
     log->scrub.sparse_end = end;
-    if (log_losses_reserve(log, 1)) log_ranges_changed(log); /* Writes the state file. */
+    log_state_changed(log);
 }
 
 static void clean_end(struct clean *clean, int64_t result)
@@ -448,9 +448,10 @@ void logs_clean_abandon(struct logs *logs)
 }
 
 /* Recovery finds the leader epochs that their file lacks in the batches, and a pass may remove the
- * first batches of an epoch. So it waits for the file. */
+ * first batches of an epoch. So it waits for the file, and for that of log_forget_held(). */
 static bool clean_awaits_epochs(const struct clean *clean)
 {
+    if (log_job_is_running(clean->log, LOG_JOB_STORE_STATE)) return true;
     return !log_epochs_are_flushed(clean->log, clean->dirty_end) &&
            log_job_is_running(clean->log, LOG_JOB_STORE_EPOCHS);
 }
@@ -528,7 +529,7 @@ int64_t logs_clean_turn(struct logs *logs, int64_t now_ms)
     if (!clean_take_memory(logs)) return INT64_MAX;
     struct clean_range range;
     struct log *log = clean_select_result(logs, &range);
-    struct clean *clean = log == NULL ? NULL : clean_new(log, &range);
+    struct clean *clean = log == NULL || !log_forget_held(log) ? NULL : clean_new(log, &range);
     if (clean == NULL) {
         budget_set(&logs->cleaner->memory, 0);
         if (log != NULL) clean_select_failed(log);

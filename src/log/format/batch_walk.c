@@ -91,6 +91,7 @@ static enum batch_walk_step end_search(struct batch_walk *walk, uint32_t at_byte
 {
     walk->damage.end = MAX(offset, walk->damage.start);
     walk->damage.end_bytes = walk->at_bytes = at_bytes;
+    if (at_bytes != walk->batch_end_bytes) walk->damage.batch = (struct log_corrupt_batch){0};
     walk->next = walk->damage.end;
     walk->state = BATCH_WALK_READING;
     return BATCH_WALK_DAMAGE;
@@ -107,6 +108,12 @@ static enum batch_walk_step begin_search(struct batch_walk *walk)
     enum scan_result result = read_at(walk, walk->damage.at_bytes, false);
     if (!is_about_bytes(scan, result)) return BATCH_WALK_FAILED;
     uint32_t after = (uint32_t)scan->at;
+    walk->batch_end_bytes = 0;
+    if (result == SCAN_BATCH && scan->header.magic >= 2 && fits(walk, &scan->header)) {
+        walk->damage.batch = (struct log_corrupt_batch){
+            scan->header.base_offset, batch_last_offset(&scan->header) + 1, scan->header.crc};
+        walk->batch_end_bytes = after;
+    }
     if (result != SCAN_BATCH || after < walk->distrusted_bytes) return BATCH_WALK_SEARCH;
     bool any_offset = walk->sparse || scan->header.magic < 2;
     int64_t count = (int64_t)scan->header.last_offset_delta + 1;

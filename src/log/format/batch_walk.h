@@ -6,6 +6,7 @@
 #pragma once
 
 #include "log/format/scan.h"
+#include "log/log_damage.h"
 
 enum batch_walk_step {
     BATCH_WALK_BATCH,  /* scan->header is an intact batch, which ends at scan->at. */
@@ -29,11 +30,13 @@ struct batch_walk {
         int64_t start, end; /* The offsets between the intact neighbours. */
         uint32_t at_bytes, end_bytes;
         bool unreadable; /* A read has failed there, so the bytes may be intact. */
+        struct log_corrupt_batch batch;
     } damage;
 
     /* Private. */
     enum { BATCH_WALK_READING, BATCH_WALK_SEARCHING } state;
     uint32_t distrusted_bytes; /* No search ends below this position. */
+    uint32_t batch_end_bytes;  /* Where `damage.batch` ends by its header. */
     bool doubted;              /* The search has passed a batch only because a gap follows it. */
 };
 

@@ -1,18 +1,23 @@
 /* partition_state.c - see partition_state.h. */
 #include "log/format/partition_state.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define VERSION_LINE   "1\n"
-#define FILE_BYTES_MAX (1024U * 1024U)
-#define LINE_BYTES_MAX 64U
+#include "record/crc.h"
+
+#define CHECKSUM_LINE_BYTES 16U
+#define VERSION_LINE        "1\n"
+#define FILE_BYTES_MAX      (1024U * 1024U)
+#define LINE_BYTES_MAX      64U
 
 static const char *const words[] = {
     [PARTITION_STATE_SCRUBBED] = "scrubbed ", [PARTITION_STATE_HOLE] = "hole ",
     [PARTITION_STATE_CORRUPT] = "corrupt ",   [PARTITION_STATE_UNREADABLE] = "unreadable ",
     [PARTITION_STATE_SPARSE] = "sparse ",     [PARTITION_STATE_EMPTIED] = "emptied ",
+    [PARTITION_STATE_HELD] = "held ",
 };
 
 void partition_state_print(struct sink *text, struct partition_state_line line)
@@ -23,6 +28,28 @@ void partition_state_print(struct sink *text, struct partition_state_line line)
                  words[line.kind], (long long)line.first, (long long)line.second);
     assert(size > 0 && (size_t)size < sizeof(bytes));
     sink_put(text, bytes, (uint32_t)size);
+}
+
+static void print_checksum(struct view text, char line[CHECKSUM_LINE_BYTES + 1])
+{
+    (void)snprintf(line, CHECKSUM_LINE_BYTES + 1, "crc32c %08x\n", crc_32c(text.data, text.size));
+}
+
+void partition_state_finish(struct sink *text)
+{
+    char line[CHECKSUM_LINE_BYTES + 1];
+    if (text->size_bytes == 0 || text->fault != SINK_OK) return;
+    print_checksum(sink_view(text), line);
+    sink_put(text, line, CHECKSUM_LINE_BYTES);
+}
+
+static bool has_valid_checksum(const struct disk_bytes *bytes)
+{
+    char line[CHECKSUM_LINE_BYTES + 1];
+    if (bytes->size_bytes < CHECKSUM_LINE_BYTES) return false;
+    uint32_t size = bytes->size_bytes - CHECKSUM_LINE_BYTES;
+    print_checksum(view_of(bytes->data, size), line);
+    return memcmp(bytes->data + size, line, CHECKSUM_LINE_BYTES) == 0;
 }
 
 static bool parse_line(struct view text, struct partition_state_line *out)
@@ -54,12 +81,50 @@ int partition_state_read(struct io *io,
     if (result < 0) return io_is_shortage(result) ? result : 0;
     uint32_t from = strlen(VERSION_LINE);
     bool known = bytes.size_bytes >= from && memcmp(bytes.data, VERSION_LINE, from) == 0;
+    bool trusted = has_valid_checksum(&bytes);
     for (uint32_t at = from; known && result == 0 && at < bytes.size_bytes; at++) {
         struct partition_state_line line;
         if (bytes.data[at] != '\n') continue;
-        if (parse_line(view_of(bytes.data + from, at - from), &line)) result = each(context, line);
+        if (parse_line(view_of(bytes.data + from, at - from), &line) &&
+            (trusted || (line.kind != PARTITION_STATE_HELD && line.kind != PARTITION_STATE_HOLE)))
+            result = each(context, line);
         from = at + 1;
     }
     disk_free(mem, &bytes);
     return result;
+}
+
+int partition_state_remove(struct io *io, const char *folder)
+{
+    int error = disk_unlink_if_there(io, disk_join(folder, PARTITION_STATE_NAME).text);
+    return error < 0 ? error : io_disk_sync_dir(io, folder);
+}
+
+struct retraction {
+    struct sink text;
+    int64_t end;
+};
+
+static int copy_line(void *context, struct partition_state_line line)
+{
+    struct retraction *retraction = context;
+    if (line.kind == PARTITION_STATE_HELD) {
+        line.second = MIN(line.second, retraction->end);
+        if (line.first >= line.second) return 0;
+    }
+    partition_state_print(&retraction->text, line);
+    return 0;
+}
+
+int partition_state_retract(struct io *io, struct mem *mem, const char *folder, int64_t end)
+{
+    struct retraction retraction = {.end = end};
+    struct sink *text = &retraction.text;
+    sink_init(text, mem, UINT32_MAX);
+    int error = partition_state_read(io, mem, folder, copy_line, &retraction);
+    partition_state_finish(text);
+    if (error == 0 && text->fault != SINK_OK) error = -ENOMEM;
+    if (error == 0) error = disk_replace(io, folder, PARTITION_STATE_NAME, sink_view(text));
+    sink_free(text);
+    return disk_is_full(error) ? partition_state_remove(io, folder) : error;
 }

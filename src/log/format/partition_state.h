@@ -7,14 +7,19 @@
  * | -------------------- | ----------------------------------------------------------------- |
  * | scrubbed TIME OFFSET | When the last whole scrub ended, in milliseconds since 1970, and  |
  * |                      | the offset that the next one has reached; -1: it has not begun    |
- * | hole START END       | No batch had the offsets from START to below END                  |
+ * | held START END       | The replica has held every offset from START to below END         |
+ * | hole START END       | Those offsets are missing, and there was evidence of a loss       |
  * | corrupt START END    | The bytes of those offsets were invalid                           |
  * | unreadable START END | They could not be read                                            |
- * | sparse 0 END         | Compaction on another replica explains the gaps below END         |
+ * | sparse 0 END         | The log may have gaps below END that are no damage                |
  * | emptied 0 END        | Recovery has set all records aside, and the log restarted at END  |
  *
- * A reader skips the lines that it does not know. A range is checked again before it counts, and
- * its lost line only changes the time of a check. Calls block. */
+ * The last line is "crc32c" and eight hexadecimal digits: the CRC-32C of all bytes before it.
+ * `held` and `hole` lines are evidence (gap_evidence.h), and count only if it matches. Release
+ * 0.4.0 writes no such line, and lists gaps without evidence.
+ *
+ * A reader skips the lines that it does not know. A damaged range is checked again before it
+ * counts. Calls block. */
 #pragma once
 
 #include "log/format/disk.h"
@@ -29,6 +34,7 @@ enum partition_state_kind {
     PARTITION_STATE_UNREADABLE,
     PARTITION_STATE_SPARSE,
     PARTITION_STATE_EMPTIED,
+    PARTITION_STATE_HELD,
 };
 
 struct partition_state_line {
@@ -39,6 +45,9 @@ struct partition_state_line {
 /* Append a line to the text of a file. The first call also writes the version. */
 void partition_state_print(struct sink *text, struct partition_state_line line);
 
+/* Append the checksum, after the last line. */
+void partition_state_finish(struct sink *text);
+
 /* Call `each` for the lines of the file in the partition directory `folder`, until it returns other
  * than 0. That result, or -errno of a shortage. A file that cannot be read has no lines. */
 MUST_USE int partition_state_read(struct io *io,
@@ -46,3 +55,13 @@ MUST_USE int partition_state_read(struct io *io,
                                   const char *folder,
                                   int (*each)(void *context, struct partition_state_line line),
                                   void *context);
+
+/* Durably remove the offsets from `end` on from the file's `held` lines. On a full disk, that
+ * removes the file. 0 or -errno. */
+MUST_USE int partition_state_retract(struct io *io,
+                                     struct mem *mem,
+                                     const char *folder,
+                                     int64_t end);
+
+/* Durably remove the file. 0 or -errno. */
+MUST_USE int partition_state_remove(struct io *io, const char *folder);

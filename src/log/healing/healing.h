@@ -42,10 +42,6 @@ int64_t logs_healing_turn(struct logs *logs, int64_t now_ms);
 /* Free what is left. No job may be running. */
 void logs_healing_abandon(struct logs *logs);
 
-/* state_store.c: queue a job that writes the log's state file (format/partition_state.h). False: it
- * cannot start now. */
-bool log_state_store(struct log *log);
-
 /* rewrite.c: the part of logs_healing_turn() and logs_healing_abandon() for log/log_heal.h. */
 int64_t rewrite_turn(struct logs *logs, int64_t now_ms);
 void rewrite_abandon(struct logs *logs);

@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "gen/problems.h"
+#include "log/healing/gaps.h"
 #include "log/healing/healing.h"
 #include "log/log_remote.h"
 #include "log/partition/jobs.h"
@@ -65,7 +66,8 @@ static void describe(struct segment_check *check, const struct segment *segment)
         .scan = &check->scan,
         .base = segment->base,
         .end = complete ? log_segment_end(log, at) : segment->written_end,
-        .sparse = log->config.cleanup_compact || segment->base < log_sparse_end(log),
+        .sparse =
+            gaps_are_expected(log, (struct offset_span){segment->base, log_segment_end(log, at)}),
         .size_bytes = segment->written_bytes,
         .next = segment->base,
     };
@@ -125,14 +127,12 @@ struct segment_check *segment_check_free(struct segment_check *check)
 static void sift(struct segment_check *check)
 {
     const struct log *log = check->log;
+    gaps_apply_evidence(check->log, &check->walk, &check->found);
     for (uint32_t i = check->found.count; i-- > 0;) {
         struct log_loss *range = &check->found.items[i];
         int32_t epoch = log_epoch_at(log, range->end - 1);
-        bool explained =
-            range->place == LOG_LOSS_HOLE && (check->walk.sparse || range->end <= log->local_start);
-        if (range->place == LOG_LOSS_HEADER) explained = epoch < 0 || epoch == range->epoch;
+        bool explained = range->place == LOG_LOSS_HEADER && (epoch < 0 || epoch == range->epoch);
         range->epoch = epoch;
-        range->sparse = check->walk.sparse;
         if (explained) loss_list_remove(&check->found, range);
     }
 }
@@ -227,11 +227,6 @@ static bool adopt(struct segment_check *check, struct segment *segment)
     struct log *log = check->log;
     sift(check);
     bool intact = check->found.count == 0;
-    /* Its batches show that it was compacted once. Compaction has cleaned everything before such a
-     * segment too. */
-    if (check->walk.sparse && !log->config.cleanup_compact &&
-        check->walk.base >= log_sparse_end(log))
-        log->scrub.sparse_end = check->walk.end;
     if (!intact && !log_losses_reserve(log, check->found.count)) return false;
     note_epochs(check, segment);
     if (intact && check->index_bad && segment->sealed) {

@@ -9,8 +9,8 @@
 
 #define FILE_BYTES_MAX (512U * 1024U * 1024U)
 
-/* With more gaps than this, a segment was compacted once. */
-#define HOLES_MAX 4U
+/* A segment with more gaps than this is sparse, so they are not listed. */
+#define HOLES_MAX 64U
 
 /* The rest of a segment with so many ranges is examined once those are healed. */
 #define RANGES_MAX 1024U
@@ -79,8 +79,8 @@ static int add(struct segment_check *check, struct log_loss range)
 
 static int note_gap(struct segment_check *check, int64_t start, int64_t end, uint32_t at_bytes)
 {
-    if (end <= start || check->walk.sparse) return 0;
-    check->walk.sparse = ++check->gap_count > HOLES_MAX;
+    if (end <= start || (check->walk.sparse && at_bytes < check->walk.size_bytes)) return 0;
+    check->walk.sparse |= ++check->gap_count > HOLES_MAX;
     return add(check, (struct log_loss){.start = start,
                                         .end = end,
                                         .place = LOG_LOSS_HOLE,
@@ -207,7 +207,7 @@ static int finish(struct segment_check *check)
 {
     const struct index *times = &check->times;
     int error = note_gap(check, check->walk.next, check->walk.end, check->walk.size_bytes);
-    if (error == 0 && check->walk.sparse && has_lost_its_end(check))
+    if (error == 0 && has_lost_its_end(check))
         error = add(check, (struct log_loss){.start = check->walk.next,
                                              .end = check->walk.end,
                                              .place = LOG_LOSS_CORRUPT,
@@ -231,6 +231,7 @@ static int note_damage(struct segment_check *check)
                                         .end = check->walk.damage.end,
                                         .place = LOG_LOSS_CORRUPT,
                                         .unreadable = check->walk.damage.unreadable,
+                                        .batch = check->walk.damage.batch,
                                         .at_bytes = check->walk.damage.at_bytes,
                                         .end_bytes = check->walk.damage.end_bytes});
 }

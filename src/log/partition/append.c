@@ -6,8 +6,8 @@
  *    batches, and apply them to the log (update.h). */
 #include <errno.h>
 
-#include "log/log_damage.h"
 #include "log/partition/journaling.h"
+#include "log/partition/loss/damage.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/roll.h"
 #include "log/partition/segment_list.h"
@@ -275,6 +275,17 @@ static void append_stamp(struct append *append)
     batch_set_timestamp(batch, append->size_bytes, append->append_time, append->max_timestamp_ms);
 }
 
+/* A copied batch may follow a gap, or lack records that compaction has removed. The old formats do
+ * not show that. An empty batch without a producer only stands for offsets that were given up. */
+static void append_note_gaps(struct log *log, const struct batch_header *header)
+{
+    bool is_filler = header->record_count == 0 && header->producer_id == BATCH_NO_PRODUCER;
+    if (header->magic < 2 || (header->record_count <= header->last_offset_delta && !is_filler))
+        log_note_sparse(log, log_active(log)->base, batch_last_offset(header) + 1);
+    else if (header->base_offset > log->end)
+        log_note_sparse(log, log_active(log)->base, header->base_offset);
+}
+
 static void append_apply(struct append *append, struct log_write *write)
 {
     struct log *log = append->log;
@@ -290,10 +301,7 @@ static void append_apply(struct append *append, struct log_write *write)
     struct view batch;
     while (scan.at < bytes.size && batch_next(&scan, &header, &batch)) {
         uint32_t at_bytes = active->size_bytes + (uint32_t)(batch.data - bytes.data);
-        /* A follower has been sent a gap. */
-        if (UNLIKELY(header.base_offset > log->end) && header.magic >= 2 &&
-            !log->config.cleanup_compact)
-            log_suspect(log, log->end);
+        if (append->keeps_offsets) append_note_gaps(log, &header);
         segment_add_batch(active, log->config.index_interval_bytes, &header, at_bytes);
         log_apply_batch(log, &header, batch);
         struct log_hint hint = {active,

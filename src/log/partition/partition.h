@@ -10,6 +10,7 @@
  * load job owns the segments, offsets, epochs and producers of a LOG_LOADING log. */
 #pragma once
 
+#include "log/format/gap_evidence.h"
 #include "log/partition/epochs.h"
 #include "log/partition/producers.h"
 #include "log/segment/segment.h"
@@ -160,10 +161,11 @@ struct log {
     enum log_next_load next_load;
     struct { /* See healing/scrub.c. */
         struct list link;
-        int64_t done_wall_ms;   /* When its last scrub ended; 0: none has. */
-        int64_t offset;         /* That the next one has reached; -1: it has not begun. */
-        int64_t sparse_end;     /* See log_explain_gaps(). */
-        int64_t unreplayed_end; /* See log_unreplayed_end(). */
+        int64_t done_wall_ms;     /* When its last scrub ended; 0: none has. */
+        int64_t offset;           /* That the next one has reached; -1: it has not begun. */
+        int64_t sparse_end;       /* See log_sparse_end(). */
+        struct held_offsets held; /* Below the active segment. */
+        int64_t unreplayed_end;   /* See log_unreplayed_end(). */
     } scrub;
     int64_t
         reload_end; /* Until a load that this process has caused ends: no write below is torn. */

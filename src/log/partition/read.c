@@ -425,11 +425,14 @@ int log_read_header(struct log *log, int64_t offset, struct batch_header *out)
 /* The read has passed over offsets. Returns whether they are now suspected. */
 static bool suspect_gap(struct log *log, int64_t start, int64_t end)
 {
-    bool explained = !log->configured || log->config.cleanup_compact || start < log_sparse_end(log);
-    return start < end && log->kind == LOG_KIND_REPLICA && !explained &&
-           !log_has_damage(log, start, end) &&
-           log_loss_add(log,
-                        &(struct log_loss){.start = start, .end = end, .place = LOG_LOSS_HOLE});
+    if (start >= end || log->kind != LOG_KIND_REPLICA || !log->configured) return false;
+    /* The gap ends in the segment that was read. Only its part before that one can be a loss. */
+    int64_t base = log->segments[log_segment_floor(log, end)]->base;
+    struct gap_evidence evidence = log_gap_evidence(log);
+    struct offset_span lost = gap_lost_offsets(&evidence, (struct offset_span){start, base});
+    return lost.start < lost.end && !log_has_damage(log, lost.start, lost.end) &&
+           log_loss_add(log, &(struct log_loss){
+                                 .start = lost.start, .end = lost.end, .place = LOG_LOSS_HOLE});
 }
 
 int log_read_segments(struct log *log, const struct log_read *in, struct log_range *out)

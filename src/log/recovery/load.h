@@ -84,6 +84,7 @@ struct load {
     bool has_state_file; /* The directory lists PARTITION_STATE_NAME. */
     bool was_emptied;    /* By an earlier recovery, according to that file. */
     bool seeks_holes;
+    struct held_offsets held;
     struct loss_list found;  /* The suspected ranges, and at the end the log's other losses. */
     bool missing_is_current; /* See struct log_verdict. */
     int64_t scrubbed_wall_ms, scrub_offset; /* From the state file; 0 and -1 without it. */

@@ -4,11 +4,12 @@
  * not every segment is examined. The one before a hole seems to have too many offsets for its size.
  * Segments are therefore examined in that order, until a few have turned out to be complete.
  *
- * Compaction leaves the same trace. It usually leaves gaps inside a segment too, and otherwise the
- * segment's check decides once the topic's config is known. The scrubber finds the other holes.
- */
+ * format/gap_evidence.h decides whether the gap is a loss. The scrubber finds the other holes. */
 #include "base/bytes.h"
 #include "log/format/names.h"
+#include "log/format/partition_state.h"
+#include "log/partition/partition_dir.h"
+#include "log/partition/segment_list.h"
 #include "log/recovery/load.h"
 
 #define COMPLETE_MAX 4U
@@ -54,23 +55,22 @@ static int64_t segment_end(struct load *load, const struct segment *segment)
     return result == SCAN_END && last >= segment->base && last < INT64_MAX ? last + 1 : INT64_MAX;
 }
 
-/* Whether offsets are missing inside a segment, which only compaction does. 1, 0 or -errno. */
-static int was_compacted(struct load *load, const struct segment *segment)
+static int take_held(void *context, struct partition_state_line line)
 {
-    struct io_file *file = NULL;
-    int error = load_open_file(load, segment->base, IO_OPEN_READ, &file);
-    if (error < 0) return error;
-    int64_t next = segment->base;
-    bool has_gap = false;
-    enum scan_result result = SCAN_END;
-    scan_seek(&load->scan, file, 0, segment->size_bytes);
-    while (!has_gap && (result = scan_next(&load->scan)) == SCAN_BATCH) {
-        const struct batch_header *header = &load->scan.header;
-        has_gap = header->base_offset > next || header->record_count <= header->last_offset_delta;
-        next = MIN(batch_last_offset(header), INT64_MAX - 1) + 1;
-    }
-    load_close_file(load, file);
-    return result == SCAN_FAILED ? load->scan.error : has_gap;
+    if (line.kind == PARTITION_STATE_HELD)
+        (void)held_offsets_add(context, (struct offset_span){line.first, line.second});
+    return 0;
+}
+
+/* After a truncation or a crash, the log may get other batches from its active segment on. */
+static int read_held(struct load *load)
+{
+    if (!load->has_state_file) return 0;
+    struct disk_path folder = log_dir_path(load->log);
+    struct offset_span rest = {log_active(load->log)->base, INT64_MAX};
+    int error = partition_state_read(load->io, load->mem, folder.text, take_held, &load->held);
+    if (error < 0 || !held_offsets_remove(&load->held, rest)) return error;
+    return partition_state_retract(load->io, load->mem, folder.text, rest.start);
 }
 
 /* A sealed segment, ordered by its offsets per byte and then by its index. */
@@ -109,23 +109,21 @@ int load_find_holes(struct load *load)
     const struct log *log = load->log;
     struct suspect suspect = {UINT64_MAX, UINT32_MAX};
     uint32_t complete = 0;
-    bool found = false;
-    if (!load->seeks_holes) return 0;
+    int error = read_held(load);
+    if (error < 0 || !load->seeks_holes || load->held.spans[0].end == 0) return error;
+    struct gap_evidence evidence = {.held = load->held, .cleaned_end = log->checkpoint.cleaner};
     for (uint32_t i = 0; i < EXAMINED_MAX && complete < COMPLETE_MAX; i++) {
         if (!next_suspect(log, &suspect)) break;
         int64_t end = segment_end(load, log->segments[suspect.index]);
         int64_t next_base = log->segments[suspect.index + 1]->base;
         if (io_is_shortage(end)) return (int)end;
-        if (end < 0 || end >= next_base) {
+        struct offset_span lost = gap_lost_offsets(&evidence, (struct offset_span){end, next_base});
+        if (end < 0 || lost.start == lost.end) {
             complete++;
             continue;
         }
-        int compacted = found ? 0 : was_compacted(load, log->segments[suspect.index]);
-        if (io_is_shortage(compacted)) return compacted;
-        if (compacted > 0) return 0;
-        found = true;
-        int error = load_suspect(
-            load, (struct log_loss){.start = end, .end = next_base, .place = LOG_LOSS_HOLE});
+        error = load_suspect(
+            load, (struct log_loss){.start = lost.start, .end = lost.end, .place = LOG_LOSS_HOLE});
         if (error < 0) return error;
     }
     return 0;

@@ -88,6 +88,7 @@ int load_suspect(struct load *load, struct log_loss range)
 static int take_state_line(void *context, struct partition_state_line line)
 {
     struct load *load = context;
+    if (line.kind == PARTITION_STATE_HELD) return 0;
     if (line.kind == PARTITION_STATE_SCRUBBED) {
         load->scrubbed_wall_ms = line.first;
         load->scrub_offset = MAX(line.second, -1);
@@ -200,7 +201,8 @@ bool load_adopt_losses(const struct load *load)
         log->scrub.done_wall_ms = MAX(log->scrub.done_wall_ms, load->scrubbed_wall_ms);
         if (list_empty(&log->scrub.link)) log->scrub.offset = load->scrub_offset;
     }
-    log->scrub.sparse_end = MAX(log->scrub.sparse_end, load->sparse_end);
+    log->scrub.sparse_end = MIN(MAX(log->scrub.sparse_end, load->sparse_end), load->end);
+    log->scrub.held = load->held;
     log->scrub.unreplayed_end = MAX(log->scrub.unreplayed_end, load->unreplayed_end);
     if (log->losses == NULL) return true;
     log_loss_drop(log, LOG_LOSS_CORRUPT_TAIL);

@@ -269,8 +269,9 @@ static void swap_take(struct log_move *move)
     log_epochs_storing(log);
     log_epochs_stored(log, log->end);
     log_snapshot_stored(log, log->end);
-    if (log->scrub.sparse_end > 0 && log_losses_reserve(log, 1))
-        log_ranges_changed(log); /* Writes the state file in the new directory. */
+    log->scrub.held = future->scrub.held;
+    log->scrub.sparse_end = MAX(log->scrub.sparse_end, future->scrub.sparse_end);
+    if (log->scrub.sparse_end > 0) log_state_changed(log); /* For the new directory. */
     /* It may move back while the -delete directory exists. The UUID of a removed log tells why it
      * is set aside (strays.h). */
     if (log->state != LOG_DELETED) log->suffix_id = io_random_uuid(logs->io);

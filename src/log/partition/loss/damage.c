@@ -55,10 +55,16 @@ void log_losses_free(struct log *log)
     log->losses = mem_put(log->logs->mem, log->losses, sizeof(*log->losses));
 }
 
-void log_ranges_changed(struct log *log)
+void log_state_changed(struct log *log)
 {
+    if (log->losses == NULL && !log_losses_reserve(log, 1)) return;
     log->losses->unstored = true;
     request_turn(log);
+}
+
+void log_ranges_changed(struct log *log)
+{
+    log_state_changed(log);
     log_notify(log, LOG_EVENT_DAMAGE | LOG_EVENT_READY);
 }
 
@@ -123,14 +129,18 @@ int64_t log_sparse_end(const struct log *log)
     return MAX(log->checkpoint.cleaner, log->scrub.sparse_end);
 }
 
-void log_explain_gaps(struct log *log, int64_t end)
+struct gap_evidence log_gap_evidence(const struct log *log)
 {
-    struct loss_list *list = &log->losses->list;
-    log->scrub.sparse_end = MAX(log->scrub.sparse_end, MIN(end, log->end));
-    for (uint32_t i = list->count; i-- > 0;)
-        if (list->items[i].place == LOG_LOSS_HOLE && list->items[i].end <= end)
-            loss_list_remove(list, &list->items[i]);
-    log_ranges_changed(log);
+    return (struct gap_evidence){log->scrub.held, log->checkpoint.cleaner,
+                                 log->config.cleanup_compact};
+}
+
+void log_note_copied_hole(struct log *log, int64_t start, int64_t end)
+{
+    assert(end <= log->end);
+    if (start < end &&
+        log_loss_add(log, &(struct log_loss){.start = start, .end = end, .place = LOG_LOSS_HOLE}))
+        log_ranges_changed(log);
 }
 
 void log_accept_ranges(struct log *log)

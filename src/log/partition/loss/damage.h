@@ -42,6 +42,12 @@ void log_losses_free(struct log *log);
 /* The ranges have changed: tell the watchers, and have the state file written. */
 void log_ranges_changed(struct log *log);
 
+/* Have the state file written soon. Without memory, nothing happens. */
+void log_state_changed(struct log *log);
+
+/* What decides whether one of its gaps is a loss. */
+struct gap_evidence log_gap_evidence(const struct log *log);
+
 /* Whether the range belongs to the segment with this base offset. The log is loaded. */
 bool log_range_is_in(const struct log *log, const struct log_loss *range, int64_t base);
 
@@ -63,3 +69,18 @@ struct log_stretch log_stretch_of(const struct segment *segment, int64_t offset)
 
 /* Where the stretch that has this position ends. */
 uint32_t log_stretch_end(const struct segment *segment, uint32_t at_bytes);
+
+/* ---- state_store.c: the state file (format/partition_state.h) -------------------------------- */
+
+/* Queue a job that writes it. False: it cannot start now. */
+bool log_state_store(struct log *log);
+
+/* A roll has completed the segment at `base`, which ends at the log end offset. Record its offsets
+ * as held, unless it may have gaps. */
+void log_note_completed(struct log *log, int64_t base);
+
+/* An append to the segment at `base` has skipped offsets or records below `end`. */
+void log_note_sparse(struct log *log, int64_t base, int64_t end);
+
+/* Before a compaction, which must then wait for LOG_JOB_STORE_STATE. False: no memory. */
+MUST_USE bool log_forget_held(struct log *log);

@@ -1,0 +1,124 @@
+/* gaps.c - see gaps.h. */
+#include "log/healing/gaps.h"
+
+#include "log/partition/jobs.h"
+#include "log/partition/segment_list.h"
+
+static struct offset_span span_of(const struct log_loss *range)
+{
+    return (struct offset_span){range->start, range->end};
+}
+
+static bool has_held(const struct log *log, struct offset_span span)
+{
+    struct gap_evidence evidence = log_gap_evidence(log);
+    struct offset_span held = gap_lost_offsets(&evidence, span);
+    return held.start == span.start && held.end == span.end;
+}
+
+static bool has_held_segment(const struct log *log, int64_t base)
+{
+    return has_held(log, (struct offset_span){base, base + 1});
+}
+
+/* A hole enters the log's list only with evidence, so the entry stands for that. Add those that
+ * overlap `span`, and return whether `held` has changed. */
+static bool add_listed_holes(const struct log *log,
+                             struct offset_span span,
+                             struct held_offsets *held)
+{
+    bool changed = false;
+    for (uint32_t i = 0; log->losses != NULL && i < log->losses->list.count; i++) {
+        const struct log_loss *range = &log->losses->list.items[i];
+        if (range->place == LOG_LOSS_HOLE && range->start < span.end && span.start < range->end)
+            changed |= held_offsets_add(held, span_of(range));
+    }
+    return changed;
+}
+
+static bool has_listed_hole(const struct log *log, struct offset_span span)
+{
+    return add_listed_holes(log, span, &(struct held_offsets){0});
+}
+
+bool gaps_are_expected(const struct log *log, struct offset_span segment)
+{
+    if (log->config.cleanup_compact || segment.start < log->checkpoint.cleaner) return true;
+    return segment.start < log->scrub.sparse_end && !has_held_segment(log, segment.start) &&
+           !has_listed_hole(log, segment);
+}
+
+/* No damage removes whole batches from the middle of a file, but compaction does. Healing leaves
+ * such a gap where records are deleted. */
+static bool is_sparse(const struct log *log,
+                      const struct batch_walk *walk,
+                      const struct loss_list *found)
+{
+    for (uint32_t i = 0; i < found->count; i++) {
+        const struct log_loss *range = &found->items[i];
+        if (range->place == LOG_LOSS_HOLE && range->at_bytes < walk->size_bytes &&
+            range->end > log->local_start && !has_listed_hole(log, span_of(range)))
+            return true;
+    }
+    return walk->sparse;
+}
+
+/* Whether any offset of the gap is lost. It then has only those. */
+static bool narrow_to_loss(const struct log *log,
+                           const struct batch_walk *walk,
+                           bool sparse,
+                           struct log_loss *gap)
+{
+    struct gap_evidence evidence = log_gap_evidence(log);
+    if (gap->at_bytes < walk->size_bytes) evidence.held = (struct held_offsets){0};
+    if (!sparse) (void)add_listed_holes(log, span_of(gap), &evidence.held);
+    struct offset_span lost = gap_lost_offsets(&evidence, span_of(gap));
+    gap->start = lost.start;
+    gap->end = lost.end;
+    return lost.end > log->local_start;
+}
+
+/* If the indexes show that the file has lost its end, the gap there is found twice. */
+static void drop_duplicate_end(const struct batch_walk *walk, struct loss_list *found)
+{
+    const struct log_loss *hole = NULL;
+    const struct log_loss *shortened = NULL;
+    for (uint32_t i = 0; i < found->count; i++) {
+        const struct log_loss *range = &found->items[i];
+        if (range->at_bytes < walk->size_bytes) continue;
+        if (range->place == LOG_LOSS_HOLE) hole = range;
+        if (range->place == LOG_LOSS_CORRUPT) shortened = range;
+    }
+    if (hole != NULL && shortened != NULL)
+        loss_list_remove(found, hole->start == shortened->start ? shortened : hole);
+}
+
+void gaps_apply_evidence(struct log *log, const struct batch_walk *walk, struct loss_list *found)
+{
+    bool sparse = is_sparse(log, walk, found);
+    /* The record is wrong if another server has written or compacted the segment. */
+    bool changed =
+        sparse && has_held_segment(log, walk->base) &&
+        held_offsets_remove(&log->scrub.held, (struct offset_span){walk->base, walk->end});
+    if (sparse && !log->config.cleanup_compact && walk->base >= log_sparse_end(log)) {
+        log->scrub.sparse_end = walk->end;
+        changed = true;
+    }
+    for (uint32_t i = found->count; i-- > 0;) {
+        struct log_loss *range = &found->items[i];
+        if (range->place == LOG_LOSS_HOLE) {
+            if (!narrow_to_loss(log, walk, sparse, range)) loss_list_remove(found, range);
+            continue;
+        }
+        /* A bare header is what an earlier healing has left for any number of batches. */
+        bool has_all_bytes = (range->end_bytes < walk->size_bytes || range->batch.end > 0) &&
+                             range->end_bytes - range->at_bytes != BATCH_HEADER_BYTES;
+        range->sparse = sparse;
+        range->may_hide_gap = has_all_bytes && !has_held(log, span_of(range));
+    }
+    drop_duplicate_end(walk, found);
+    if (!sparse && found->count == 0 && walk->base < log_active(log)->base &&
+        !log_job_is_running(log, LOG_JOB_COMPACTION))
+        changed |= held_offsets_add(&log->scrub.held, (struct offset_span){walk->base, walk->next});
+    if (changed) log_state_changed(log);
+}

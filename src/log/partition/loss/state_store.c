@@ -1,0 +1,138 @@
+/* state_store.c - writes a log's state file. After a crash or a failure, the old one stays, which
+ * repeats or delays a check, or leaves a segment without evidence until it is scrubbed. */
+#include "log/format/partition_state.h"
+#include "log/partition/jobs.h"
+#include "log/partition/loss/damage.h"
+#include "log/partition/partition_dir.h"
+
+#define TEXT_BYTES_MAX (1024U * 1024U)
+#define RANGES_MAX     10000U
+
+enum store_mode {
+    STORE_UPDATE,
+    STORE_RETRACT, /* The old file must not stay. */
+    STORE_SKIP,
+};
+
+struct store_job {
+    struct log_work work;
+    enum store_mode mode;
+    struct disk_path folder;
+    struct sink text;
+};
+
+/* Until the log has created its directory, one of that name may belong to a deleted topic. */
+static void store_begin(struct log_work *work)
+{
+    if (!work->log->has_dir || work->log->directory->error != 0)
+        container_of(work, struct store_job, work)->mode = STORE_SKIP;
+}
+
+static int64_t store_run(struct io *io, void *argument)
+{
+    const struct store_job *job = argument;
+    if (job->mode == STORE_SKIP) return 0;
+    int error = disk_replace(io, job->folder.text, PARTITION_STATE_NAME, sink_view(&job->text));
+    return error < 0 && job->mode == STORE_RETRACT ? partition_state_remove(io, job->folder.text)
+                                                   : error;
+}
+
+static void store_free(struct mem *mem, struct store_job *job)
+{
+    sink_free(&job->text);
+    mem_put(mem, job, sizeof(*job));
+}
+
+static void store_finish(struct log_work *work, int64_t result)
+{
+    struct store_job *job = container_of(work, struct store_job, work);
+    struct logs *logs = work->log->logs;
+    if (result < 0 && !disk_is_temporary(result))
+        log_warn(logs, result, "write", disk_join(job->folder.text, PARTITION_STATE_NAME).text);
+    store_free(logs->mem, job);
+}
+
+static void print_line(struct sink *text,
+                       enum partition_state_kind kind,
+                       int64_t first,
+                       int64_t second)
+{
+    partition_state_print(text, (struct partition_state_line){kind, first, second});
+}
+
+static void print_state(const struct log *log, struct sink *text)
+{
+    print_line(text, PARTITION_STATE_SCRUBBED, log->scrub.done_wall_ms, log->scrub.offset);
+    if (log->scrub.sparse_end > 0)
+        print_line(text, PARTITION_STATE_SPARSE, 0, log->scrub.sparse_end);
+    if (log->recovery.set_aside && log->size_bytes == 0 && log_epoch_latest(log) < 0)
+        print_line(text, PARTITION_STATE_EMPTIED, 0, log->end);
+    for (uint32_t i = 0; i < HELD_SPANS_MAX; i++) {
+        struct offset_span span = log->scrub.held.spans[i];
+        if (span.start < span.end) print_line(text, PARTITION_STATE_HELD, span.start, span.end);
+    }
+    const struct log_loss *range = NULL;
+    for (uint32_t i = 0; i < RANGES_MAX && (range = log_damaged_range(log, i)) != NULL; i++) {
+        enum partition_state_kind kind =
+            range->place == LOG_LOSS_HOLE ? PARTITION_STATE_HOLE : PARTITION_STATE_CORRUPT;
+        if (range->unreadable) kind = PARTITION_STATE_UNREADABLE;
+        print_line(text, kind, range->start, range->end);
+    }
+    partition_state_finish(text);
+}
+
+/* False: no memory. */
+static bool queue_store(struct log *log, enum store_mode mode)
+{
+    struct mem *mem = log->logs->mem;
+    struct store_job *job = mem_get(mem, sizeof(*job));
+    if (job == NULL) return false;
+    sink_init(&job->text, mem, TEXT_BYTES_MAX);
+    print_state(log, &job->text);
+    if (job->text.fault != SINK_OK) {
+        store_free(mem, job);
+        return false;
+    }
+    job->mode = mode;
+    job->folder = log_dir_path(log);
+    job->work.kind = LOG_JOB_STORE_STATE;
+    job->work.retry_shortage = true;
+    job->work.begin = store_begin;
+    job->work.run = store_run;
+    job->work.finish = store_finish;
+    log_work_add(log, &job->work);
+    return true;
+}
+
+bool log_state_store(struct log *log)
+{
+    if (!log->has_dir || log->directory->error != 0) return true;
+    return log_job_may_start(log, LOG_JOB_STORE_STATE) && queue_store(log, STORE_UPDATE);
+}
+
+void log_note_completed(struct log *log, int64_t base)
+{
+    if (log->kind == LOG_KIND_METADATA || log->config.cleanup_compact || base < log_sparse_end(log))
+        return;
+    (void)held_offsets_remove(&log->scrub.held, (struct offset_span){0, log->segments[0]->base});
+    if (held_offsets_add(&log->scrub.held, (struct offset_span){base, log->end}))
+        (void)queue_store(log, STORE_UPDATE);
+}
+
+void log_note_sparse(struct log *log, int64_t base, int64_t end)
+{
+    bool is_first = log->scrub.sparse_end <= base;
+    if (log->kind == LOG_KIND_METADATA || end <= log->scrub.sparse_end) return;
+    log->scrub.sparse_end = end;
+    if (is_first) (void)queue_store(log, STORE_UPDATE);
+}
+
+bool log_forget_held(struct log *log)
+{
+    struct held_offsets held = log->scrub.held;
+    if (!held_offsets_remove(&log->scrub.held, (struct offset_span){0, INT64_MAX}) ||
+        queue_store(log, STORE_RETRACT))
+        return true;
+    log->scrub.held = held;
+    return false;
+}
