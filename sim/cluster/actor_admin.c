@@ -72,6 +72,8 @@ static void reassign(struct actor *actor)
     if (world->partition_count == 0) return;
     const struct world_partition *chosen =
         &world->partitions[chance_below(&actor->chance, world->partition_count)];
+    if (world->features[FEATURE_POLICY_CHANGES] && keyed_partition(world, 0) != NULL)
+        chosen = keyed_partition(world, 0);
     int32_t replicas[WORLD_SERVERS_MAX];
     int32_t wanted = chance_percent(&actor->chance, 35) ? 2 : world->replication_factor;
     uint32_t used = 0;

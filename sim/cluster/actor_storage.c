@@ -132,6 +132,14 @@ static void change_config(struct actor *actor)
                     VIEW(KEYED_NAME), keyed_draw_change(actor->world));
 }
 
+/* The gaps of a compaction stay when it is turned off, and replicas copy them. */
+static void change_policy(struct actor *actor)
+{
+    const char *policy = chance_percent(&actor->chance, 50) ? "delete" : "compact,delete";
+    send_config(actor, world_any_broker(actor->world, &actor->chance), IMAGE_RESOURCE_TOPIC,
+                VIEW(KEYED_NAME), (struct keyed_config){"cleanup.policy", policy});
+}
+
 /* `rate` is in bytes per second; NULL removes the throttle. */
 static void send_throttle(struct actor *actor, int32_t node_id, const char *rate)
 {
@@ -194,6 +202,10 @@ static void step(struct actor *actor)
     struct world *world = actor->world;
     if (world->keyed.exists && world->keyed.created_us == 0) {
         create_topic(actor);
+    } else if (world->storm && world->features[FEATURE_POLICY_CHANGES] && world->keyed.compacted &&
+               chance_percent(&actor->chance, 25)) {
+        change_policy(actor);
+        actor_pause(actor, self->pause_ms);
     } else if (world->storm && world->features[FEATURE_STALLED_MOVES]) {
         stall_move(self);
     } else if (world->storm) {

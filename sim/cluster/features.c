@@ -84,6 +84,7 @@ static const struct {
     [FEATURE_STALLED_MOVES] = {"stalled-moves",             3 },
     [FEATURE_EAGER_DELETION] = {"eager-deletion",            7 },
     [FEATURE_RETURNING_LEADER] = {"returning-leader",          7 },
+    [FEATURE_POLICY_CHANGES] = {"policy-changes",            4 },
 
     [FEATURE_REASSIGNMENTS] = {"reassignments",             70},
     [FEATURE_THROTTLES] = {"throttles",                 50},
@@ -127,6 +128,7 @@ static const bool needs_cluster[FEATURES] = {
     [FEATURE_LONG_ABSENCE] = true,
     [FEATURE_SLOW_SYNCS] = true,
     [FEATURE_RETURNING_LEADER] = true,
+    [FEATURE_POLICY_CHANGES] = true,
     [FEATURE_LASTING_SICK_DISK] = true,
     [FEATURE_SEVERAL_SICK_DISKS] = true,
     [FEATURE_LASTING_OUTAGES] = true,
@@ -168,6 +170,7 @@ static const struct {
     {FEATURE_BLOCKED_SHARD,             "shards"                                                      },
     {FEATURE_SLOW_SYNCS,                "eager-compaction,replicated-durability"                      },
     {FEATURE_STALLED_MOVES,             "eager-compaction,log-dirs,moves,move-throttles"              },
+    {FEATURE_POLICY_CHANGES,            "eager-compaction,reassignments,log-dirs,moves"               },
     {FEATURE_EAGER_COMPACTION,          "keyed-topic,compaction,time-rolls"                           },
     {FEATURE_EAGER_DELETION,            "keyed-topic,keyed-transactions,delete-records,reload-checks" },
     {FEATURE_RETURNING_LEADER,          "keyed-topic,compaction,time-rolls,large-offsets,long-absence"},
@@ -257,6 +260,7 @@ void features_draw(bool features[FEATURES], const struct run_options *options)
     if (with != NULL || !options->may_draw_mistakes) features[FEATURE_MISTAKES] = false;
     if (!options->may_draw_mistakes) features[FEATURE_REGISTRY] = false; /* A scripted scenario. */
     if (!options->may_draw_mistakes) features[FEATURE_BIT_ROT] = false;
+    if (!options->may_draw_mistakes) features[FEATURE_POLICY_CHANGES] = false;
     force(features, with, true);
     force(features, without, false);
     draw_mistakes(features, seed);

@@ -46,8 +46,8 @@ static void choose_configs(struct world *world)
     struct keyed *keyed = &world->keyed;
     const bool *features = world->features;
     keyed->compacted = features[FEATURE_COMPACTION];
-    keyed->deletes =
-        !keyed->compacted || features[FEATURE_EAGER_DELETION] || chance_percent(&keyed->chance, 40);
+    keyed->deletes = !keyed->compacted || features[FEATURE_EAGER_DELETION] ||
+                     features[FEATURE_POLICY_CHANGES] || chance_percent(&keyed->chance, 40);
     if (keyed->compacted)
         add_config(world, "cleanup.policy", keyed->deletes ? "compact,delete" : "compact");
     static const char *const tombstone_ms[] = {"100", "500", "86400000", "9223372036854775807"};

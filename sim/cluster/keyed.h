@@ -20,7 +20,7 @@ struct world_partition;
 
 struct keyed {
     bool exists;             /* In this seed. */
-    bool compacted, deletes; /* cleanup.policy */
+    bool compacted, deletes; /* cleanup.policy, when the topic is created. */
     bool keeps_tombstones;   /* For longer than the run. */
     struct keyed_config {
         const char *name, *value; /* Literals. */

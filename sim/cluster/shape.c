@@ -265,8 +265,11 @@ void shape_world(struct world *world, const struct run_options *options)
     if (world->features[FEATURE_MISTAKES]) mistakes_configure(world);
     tiered_configure(world);
     bit_rot_configure(world);
-    for (uint32_t i = 0; i < world->server_count; i++)
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        if (world->features[FEATURE_POLICY_CHANGES] && world->bit_rot == NULL)
+            cluster_set(&world->servers[i].base, "dohle.scrub.interval.ms", 2000);
         configure(world, &world->servers[i].base);
+    }
     world->client_io = sim_node_start(sim_node_new(world->sim, "clients"));
     if (options->no_clients) return;
     if (world->features[FEATURE_MISTAKES]) {

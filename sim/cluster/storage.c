@@ -105,6 +105,25 @@ static uint8_t offline_directories(const struct logs *logs)
     return mask;
 }
 
+/* Where nothing was damaged, nothing is healed or reported as lost. Both begin with an entry in the
+ * log's list. A failed read or sync can make intact bytes look corrupt, but leaves no hole. */
+static void check_no_false_damage(struct world *world,
+                                  const struct server *server,
+                                  const struct world_partition *partition,
+                                  const struct log *log)
+{
+    if (log->losses == NULL || world->bit_rot != NULL || world->features[FEATURE_MISTAKES] ||
+        world->counts[FAULT_DAMAGE] > 0)
+        return;
+    const struct log_loss *range = NULL;
+    for (uint32_t i = 0; (range = log_damaged_range(log, i)) != NULL; i++)
+        if (range->place != LOG_LOSS_CORRUPT || world->counts[FAULT_DISK_ERROR] == 0)
+            history_violation(
+                &world->history, "%s: nothing was damaged, but %s lists offsets %lld to %lld as %s",
+                partition->ledger.name, server->name, (long long)range->start,
+                (long long)range->end - 1, range->place == LOG_LOSS_HOLE ? "missing" : "corrupt");
+}
+
 void storage_inspect(struct world *world,
                      const struct server *server,
                      struct world_partition *partition,
@@ -112,6 +131,7 @@ void storage_inspect(struct world *world,
 {
     const struct log *log = replica->log;
     struct world_replica *known = &partition->replicas[server->id - 1];
+    check_no_false_damage(world, server, partition, log);
     if (partition->keyed) check_start(world, server, partition, log);
     if (replica_leads(replica) && view_is(log_topic(log), "__share_group_state"))
         partition->ledger.pruned = MAX(partition->ledger.pruned, log->start);
