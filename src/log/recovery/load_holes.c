@@ -110,7 +110,7 @@ int load_find_holes(struct load *load)
     struct suspect suspect = {UINT64_MAX, UINT32_MAX};
     uint32_t complete = 0;
     int error = read_held(load);
-    if (error < 0 || !load->seeks_holes || load->held.spans[0].end == 0) return error;
+    if (error < 0 || !load->seeks_holes) return error;
     struct gap_evidence evidence = {.held = load->held, .cleaned_end = log->checkpoint.cleaner};
     for (uint32_t i = 0; i < EXAMINED_MAX && complete < COMPLETE_MAX; i++) {
         if (!next_suspect(log, &suspect)) break;
@@ -118,6 +118,9 @@ int load_find_holes(struct load *load)
         int64_t next_base = log->segments[suspect.index + 1]->base;
         if (io_is_shortage(end)) return (int)end;
         struct offset_span lost = gap_lost_offsets(&evidence, (struct offset_span){end, next_base});
+        /* Compaction keeps a log's last batch, so a batch has reached the high watermark. */
+        if (next_base == load->end && end < MIN(log->checkpoint.watermark, next_base))
+            lost = (struct offset_span){end, next_base};
         if (end < 0 || lost.start == lost.end) {
             complete++;
             continue;

@@ -73,17 +73,25 @@ static void a_committed_gap_takes_a_compacted_log_offline(void **state)
     assert_int_equal(log_require_complete(rig_log(rig)), LOG_E_DAMAGED);
 }
 
-static void a_gap_takes_a_log_without_compaction_offline(void **state)
+static void an_uncommitted_gap_leaves_a_log_without_compaction_online(void **state)
 {
     struct rig *rig = *state;
     recover_with_gap(rig, 2);
+    assert_int_equal(log_require_complete(rig_log(rig)), LOG_OK);
+    assert_null(log_damaged_range(rig_log(rig), 0));
+}
+
+static void a_gap_takes_a_log_without_compaction_offline(void **state)
+{
+    struct rig *rig = *state;
+    recover_with_gap(rig, 3);
     assert_int_equal(log_require_complete(rig_log(rig)), LOG_E_DAMAGED);
 }
 
 static void enabling_compaction_does_not_explain_a_confirmed_gap(void **state)
 {
     struct rig *rig = *state;
-    recover_with_gap(rig, 2);
+    recover_with_gap(rig, 3);
     struct log *log = rig_log(rig);
     await_checks(rig, log);
     rig->config.cleanup_compact = true;
@@ -253,6 +261,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(an_uncommitted_gap_leaves_a_compacted_log_online),
+        TEST(an_uncommitted_gap_leaves_a_log_without_compaction_online),
         TEST(a_committed_gap_takes_a_compacted_log_offline),
         TEST(a_gap_takes_a_log_without_compaction_offline),
         TEST(enabling_compaction_does_not_explain_a_confirmed_gap),

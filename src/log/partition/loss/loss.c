@@ -49,16 +49,11 @@ void log_confirm_losses(struct log *log)
 }
 
 /* A hole that no record follows, or NULL. No follower could ever reach the log end offset.
- *
- * A load without the topic's config suspects the gaps of a compacted log too. A crash leaves one
- * above the high watermark if it keeps a new segment and loses that segment's first batch. */
+ */
 static const struct log_loss *hole_at_end(const struct log *log)
 {
     const struct log_loss *range = log_damage_from(log, log->end - 1);
-    if (range == NULL || range->place != LOG_LOSS_HOLE) return NULL;
-    bool explained = log->config.cleanup_compact && range->state == LOG_LOSS_SUSPECTED &&
-                     range->start >= log->watermark;
-    return explained ? NULL : range;
+    return range != NULL && range->place == LOG_LOSS_HOLE ? range : NULL;
 }
 
 struct log_survey log_survey(const struct log *log)

@@ -81,7 +81,18 @@ static void print_state(const struct log *log, struct sink *text)
     partition_state_finish(text);
 }
 
-/* False: no memory. */
+/* A store that is queued behind another job, or NULL. */
+static struct store_job *waiting_store(const struct log *log)
+{
+    list_foreach (node, &log->works) {
+        struct log_work *work = container_of(node, struct log_work, link);
+        if (node != log->works.next && work->kind == LOG_JOB_STORE_STATE)
+            return container_of(work, struct store_job, work);
+    }
+    return NULL;
+}
+
+/* Rolls in quick succession share one write. False: no memory. */
 static bool queue_store(struct log *log, enum store_mode mode)
 {
     struct mem *mem = log->logs->mem;
@@ -92,6 +103,15 @@ static bool queue_store(struct log *log, enum store_mode mode)
     if (job->text.fault != SINK_OK) {
         store_free(mem, job);
         return false;
+    }
+    struct store_job *waiting = waiting_store(log);
+    if (waiting != NULL) {
+        struct sink outdated = waiting->text;
+        waiting->text = job->text;
+        job->text = outdated;
+        if (mode == STORE_RETRACT) waiting->mode = mode;
+        store_free(mem, job);
+        return true;
     }
     job->mode = mode;
     job->folder = log_dir_path(log);
