@@ -11,6 +11,10 @@
  * keeps the device busy for only a few milliseconds beyond its latency. No task waits for another,
  * so a read that hangs on a bad sector stops nothing else.
  *
+ * A job with `io_op.background` is such a task in all its io_disk_*() reads, writes and syncs. The
+ * files that it reads get io_device_limit_reads(). A file that it writes is synced whenever it has
+ * a share of unsynced bytes, so a write can fail with the error of a sync.
+ *
  * Times are monotonic. Zeroed, nothing is known. Thread: any. */
 #pragma once
 

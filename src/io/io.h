@@ -116,6 +116,7 @@ struct io_op {
     int64_t result;                 /* Bytes, or 0, or -errno. Set before `done`. */
     int64_t took_us;                /* Of a sync or a job, without its wait for a thread. */
     uint8_t disk;                   /* The caller's for a job; else set by the submission. */
+    bool background;                /* The caller's: the job's I/O keeps to a budget (device.h). */
     uint8_t kind;                   /* enum io_kind; set by the submission. */
     bool in_flight;                 /* The op and its buffers belong to the seam. */
     union {

@@ -139,7 +139,7 @@ static void lane_run(struct lane *lane, struct io_op *op)
         op->result = posix_durable(op->durable.files, op->durable.file_count, op->durable.mode,
                                    &lane->sync_us);
         break;
-    case IO_JOB: op->result = op->job.run(&p->io, op->job.argument); break;
+    case IO_JOB: op->result = posix_run_job(&p->io, op); break;
     case IO_WRITE:
         op->result = posix_writev_all(op->rw.file->fd, op->rw.iov, op->rw.iov_count, op->rw.offset,
                                       &written);
@@ -511,10 +511,10 @@ const struct io_backend posix_backend = {
     .file_disk = posix_file_disk,
     .stat = posix_stat,
     .size = posix_size,
-    .read = posix_read,
+    .read = posix_read_charged,
     .read_cached = posix_read_cached,
     .cached = posix_cached,
-    .write = posix_write,
+    .write = posix_write_charged,
     .read_direct = posix_read_direct,
     .write_direct = posix_write_direct,
     .has_name = posix_has_name,
@@ -525,7 +525,7 @@ const struct io_backend posix_backend = {
     .set_checksum = posix_set_checksum,
     .checksum = posix_checksum,
     .reserve = posix_reserve,
-    .sync = posix_sync,
+    .sync = posix_sync_charged,
     .sync_dir = posix_sync_dir,
     .sync_all = posix_sync_all,
     .parallel = posix_parallel,

@@ -1,4 +1,4 @@
-/* posix_device.c - the devices of the process, and reads that keep to a share of one. */
+/* posix_device.c - the devices of the process, and I/O that keeps to a share of one. */
 #include "io/posix/posix_inside.h"
 
 #include <errno.h>
@@ -82,6 +82,66 @@ int64_t posix_read_blocks(const struct io_file *file, uint8_t *out, size_t size,
         if (got < 0) return -errno;
         done += (size_t)got;
         if ((size_t)got < part) break;
+    }
+    return (int64_t)done;
+}
+
+/* ---- background jobs ------------------------------------------------------------------------- */
+
+/* Jobs share the shard's `struct io`, so only the thread knows which job makes a call. */
+static _Thread_local bool in_background_job;
+
+int64_t posix_run_job(struct io *io, const struct io_op *op)
+{
+    in_background_job = op->background;
+    int64_t result = op->job.run(io, op->job.argument);
+    in_background_job = false;
+    return result;
+}
+
+int64_t posix_read_charged(struct io *io,
+                           struct io_file *file,
+                           void *out,
+                           size_t size,
+                           uint64_t offset)
+{
+    if (in_background_job) io_device_limit_reads(io, device_numbered(file->device), file);
+    return posix_read(io, file, out, size, offset);
+}
+
+int posix_sync_charged(struct io *io, struct io_file *file)
+{
+    if (!in_background_job || file->unsynced_bytes == 0) return posix_sync(io, file);
+    struct io_device *device = device_numbered(file->device);
+    int64_t began_us = io_now_us(io);
+    io_device_begin(device);
+    int error = posix_sync(io, file);
+    const struct io_device_sync sync = {1, file->unsynced_bytes, io_now_us(io) - began_us, true};
+    if (error == 0) io_device_observe(device, sync, 0);
+    io_device_end(device);
+    file->unsynced_bytes = 0;
+    return error;
+}
+
+/* A write only fills the page cache. A commit waits for the sync, so that must stay small. */
+int64_t posix_write_charged(struct io *io,
+                            struct io_file *file,
+                            const void *bytes,
+                            size_t size,
+                            uint64_t offset)
+{
+    if (!in_background_job) return posix_write(io, file, bytes, size, offset);
+    const struct io_device *device = device_numbered(file->device);
+    size_t done = 0;
+    while (done < size) {
+        size_t share = io_device_share_bytes(device);
+        int error = file->unsynced_bytes >= share ? posix_sync_charged(io, file) : 0;
+        if (error < 0) return error;
+        size_t part = MIN(size - done, share - file->unsynced_bytes);
+        int64_t put = posix_write(io, file, (const uint8_t *)bytes + done, part, offset + done);
+        if (put < 0) return put;
+        file->unsynced_bytes += part;
+        done += part;
     }
     return (int64_t)done;
 }

@@ -217,7 +217,7 @@ int64_t posix_read_direct(struct io *io,
 {
     if (file->direct == POSIX_DIRECT_OFF)
         file->direct = platform_set_direct(file->fd, true) ? POSIX_DIRECT_ON : POSIX_DIRECT_REFUSED;
-    if (file->direct != POSIX_DIRECT_ON) return posix_read(io, file, out, size, offset);
+    if (file->direct != POSIX_DIRECT_ON) return posix_read_charged(io, file, out, size, offset);
     size_t skip = offset % IO_DIRECT_BYTES;
     size_t span = (skip + size + IO_DIRECT_BYTES - 1) / IO_DIRECT_BYTES * IO_DIRECT_BYTES;
     if (span > file->blocks_bytes) { /* It is kept, because new pages would fault in every read. */
@@ -231,7 +231,7 @@ int64_t posix_read_direct(struct io *io,
     got = got < 0 ? got : MIN(MAX(got - (int64_t)skip, 0), (int64_t)size);
     if (got > 0) memcpy(out, blocks + skip, (size_t)got);
     if (got != -EINVAL && got != -EOPNOTSUPP) return got;
-    got = posix_read(io, file, out, size, offset);
+    got = posix_read_charged(io, file, out, size, offset);
     if (file->direct == POSIX_DIRECT_OFF) file->direct = POSIX_DIRECT_REFUSED;
     return got;
 }

@@ -109,7 +109,8 @@ struct io_file {
     enum posix_direct direct;
     uint8_t *blocks; /* The aligned buffer of its direct reads, or NULL. */
     size_t blocks_bytes;
-    _Atomic int method; /* Of a witness: its enum platform_sync_method + 1; 0: not known yet. */
+    size_t unsynced_bytes; /* What background jobs have written since their last sync. */
+    _Atomic int method;    /* Of a witness: its enum platform_sync_method + 1; 0: not known yet. */
     /* Shared by the shard and its jobs; see posix_cache.c. */
     _Atomic bool lacks_nowait;     /* The file system has no platform_read_cached(). */
     _Atomic bool lacks_cachestat;  /* Nor platform_range_is_cached(). */
@@ -211,6 +212,19 @@ void posix_limit_reads(struct io_file *file, struct io_device *device);
 /* As posix_readv(), as a background task: of a file with a `limit`, and of one in direct mode. */
 int64_t posix_read_limited(struct io_file *file, void *out, size_t size, uint64_t offset);
 int64_t posix_read_blocks(const struct io_file *file, uint8_t *out, size_t size, uint64_t offset);
+int64_t posix_run_job(struct io *io, const struct io_op *op);
+/* As posix_read(), posix_write() and posix_sync(). In a background job, they keep to its share. */
+int64_t posix_read_charged(struct io *io,
+                           struct io_file *file,
+                           void *out,
+                           size_t size,
+                           uint64_t offset);
+int64_t posix_write_charged(struct io *io,
+                            struct io_file *file,
+                            const void *bytes,
+                            size_t size,
+                            uint64_t offset);
+int posix_sync_charged(struct io *io, struct io_file *file);
 
 /* posix_cache.c */
 int64_t posix_read(struct io *io, struct io_file *file, void *out, size_t size, uint64_t offset);

@@ -139,7 +139,7 @@ static struct clean *clean_new(struct log *log, const struct clean_range *range)
     clean->memory.returns_pages = true; /* The next pass may run on another thread. */
     compress_work_init(&clean->compress, &clean->memory.mem);
     clean->config = log->config;
-    clean->device = log->directory->device;
+    clean->op.background = true;
     clean->wall_ms = io_wall_ms(logs->io);
     clean->expiry_wall_ms = expiry_clock_log_ms(log);
     clean->keep_deletions = io_now_ms(logs->io) < log->cleaner.keep_deletions_ms;

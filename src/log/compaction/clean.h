@@ -47,7 +47,6 @@ struct clean_output {
 };
 
 struct clean {
-    struct io_device *device; /* Of the log directory. */
     struct io_op op;
     struct log *log;
     struct memory_share memory;

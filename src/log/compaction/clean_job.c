@@ -41,7 +41,6 @@ static int clean_open_source(struct clean *clean, struct io *io)
     struct disk_path path = clean_path(clean, source->base, ".log");
     int error = io_disk_open(io, path.text, IO_OPEN_READ, &clean->file);
     if (error < 0) return error;
-    io_device_limit_reads(io, clean->device, clean->file);
     scan_seek(&clean->scan, clean->file, 0, source->bytes);
     clean->next_offset = source->base;
     return 0;
@@ -199,15 +198,7 @@ static int clean_flush(struct clean *clean, struct io *io)
     int64_t put = io_disk_write(io, out->file, out->buffer.data, out->buffer.size_bytes,
                                 out->bytes - out->buffer.size_bytes);
     sink_reset(&out->buffer);
-    if (put < 0) return (int)put;
-    /* Sync as it grows, so that one large sync at the end does not stall a commit. */
-    int64_t began_us = io_now_us(io);
-    io_device_begin(clean->device);
-    int error = io_disk_sync(io, out->file);
-    const struct io_device_sync sync = {1, (uint64_t)put, io_now_us(io) - began_us, true};
-    io_device_observe(clean->device, sync, 0);
-    io_device_end(clean->device);
-    return error;
+    return put < 0 ? (int)put : 0;
 }
 
 /* Index one output batch. */
@@ -238,7 +229,6 @@ static int clean_slice_copy(struct clean *clean, struct io *io)
         clean->begun = true;
     }
     uint64_t buffer_bytes = MIN(MAX(clean->map_bytes, CLEAN_BUFFER_BYTES_MIN), CLEAN_BUFFER_BYTES);
-    buffer_bytes = MIN(buffer_bytes, (uint64_t)io_device_share_bytes(clean->device));
     while (clean->slice_bytes < clean->slice_bytes_max) {
         enum scan_result result = clean_next(clean, io, clean->group_to);
         if (result == SCAN_FAILED) return (int)clean->scan.error;

@@ -205,6 +205,7 @@ static void submit(struct rewrite *job, enum rewrite_state state)
     };
     job->state = state;
     job->op.done = job_done;
+    job->op.background = true;
     job->logs->in_flight++;
     log_directory_job(job->log->directory, &job->op, runs[state], job);
 }

@@ -389,7 +389,7 @@ static int copy_step(struct rewrite *job)
     return error < 0 ? error : LOG_LATER;
 }
 
-/* It syncs as it goes, so that one large sync at the end does not stall a commit. */
+/* Each slice is synced, so that it can be read back from the device. */
 int64_t rewrite_copy(struct io *io, void *argument)
 {
     struct rewrite *job = argument;

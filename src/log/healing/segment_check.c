@@ -299,6 +299,7 @@ void segment_check_step(struct segment_check *check, uint32_t bytes)
     check->slice_ms = io_now_ms(log->logs->io);
     check->slice_bytes = bytes;
     check->op.done = slice_done;
+    check->op.background = true;
     check->op.disk = (uint8_t)log->directory->index;
     log->logs->in_flight++;
     io_compute(log->logs->io, &check->op, IO_COMPUTE_READ, segment_check_run, check);

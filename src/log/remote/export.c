@@ -359,7 +359,6 @@ static int export_prepare(struct export_job *job)
     if (result != LOG_OK) return result;
     job->file = segment->file;
     log_file_hold(job->file);
-    io_device_limit_reads(log->logs->io, log->directory->device, job->file->file);
     job->dir = log_dir_path(log);
     job->needs_snapshot = log_needs_first_snapshot(log);
     job->interval_bytes = log->config.index_interval_bytes;
@@ -379,6 +378,7 @@ static struct export_job *export_job_new(struct log_export *export)
     job->txns = job->local_txns = index_new(INDEX_TXN_BYTES);
     sink_init(&job->epochs, mem, UINT32_MAX);
     sink_init(&job->snapshot, mem, SNAPSHOT_BYTES_MAX);
+    job->work.op.background = job->slice.background = true;
     job->work.kind = LOG_JOB_EXPORT;
     job->work.run = snapshot_run;
     job->work.finish = snapshot_finish;
