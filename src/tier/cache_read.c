@@ -3,7 +3,7 @@
  * A batch's checksum covers neither its base offset nor its leader epoch. The epoch must be the one
  * in the segment's metadata. The base offset must continue the previous batch; after a gap, which
  * compaction leaves, the next batch must begin above it. An index only says where to start: the
- * walk begins at a batch below the wanted offset and verifies every batch that it skips. */
+ * walk begins below the wanted offset and verifies every batch that it skips. */
 #include <inttypes.h>
 
 #include "record/batch.h"
@@ -19,7 +19,7 @@ struct walk {
     const struct tier_read *in;
     uint32_t size_bytes, block_bytes;
     struct tier_cursor cursor; /* Where the walk is. */
-    int64_t indexed_last;      /* The index says that the next batch ends at or below this. */
+    int64_t indexed;           /* The index says that the next batch begins at or below this. */
     struct tier_bytes block;   /* The last one used; held. */
     uint32_t block_at;
     const char *fault; /* With TIER_E_DAMAGED from the checks: what is wrong, and where. */
@@ -161,7 +161,8 @@ static enum tier_result next_header(struct walk *walk, bool demand, struct batch
     if (out->base_offset < walk->cursor.expected || last < out->base_offset ||
         last >= segment->offset_end)
         return fault(walk, position, "its offsets are out of order");
-    if (last > walk->indexed_last) return fault(walk, position, "it contradicts the offset index");
+    if (out->base_offset > walk->indexed)
+        return fault(walk, position, "it contradicts the offset index");
     if (epoch_is_wrong(segment, out))
         return fault(walk, position, "its leader epoch differs from the segment's metadata");
     if (demand && batch_size(out) > LARGE_BYTES)
@@ -180,7 +181,7 @@ static void advance(struct walk *walk, const struct batch_header *batch)
 {
     walk->cursor.position += batch_size(batch);
     walk->cursor.expected = batch_last_offset(batch) + 1;
-    walk->indexed_last = INT64_MAX;
+    walk->indexed = INT64_MAX;
 }
 
 /* ---- finding the first batch ----------------------------------------------------------------- */
@@ -228,7 +229,7 @@ static enum tier_result seek_by_index(struct walk *walk)
     if (index_floor_offset(&index, (uint32_t)MIN(walk->in->offset - base - 1, INT32_MAX), &entry) &&
         entry.at_bytes > 0) {
         walk->cursor.position = entry.at_bytes;
-        walk->indexed_last = base + entry.relative;
+        walk->indexed = base + entry.relative;
     }
     return TIER_OK;
 }
@@ -310,7 +311,7 @@ static enum tier_result find_batches(struct walk *walk, struct tier_batches *out
     walk->cursor.done_first = walk->cursor.position / walk->block_bytes;
     if (result == TIER_OK) result = skip_batches(walk, &first);
     walk->cursor.done_end = walk->cursor.position / walk->block_bytes;
-    if (walk->indexed_last == INT64_MAX) remember(walk);
+    if (walk->indexed == INT64_MAX) remember(walk);
     if (result != TIER_OK) return result;
     if (walk->cursor.position == walk->size_bytes || first.base_offset >= in->offset_end) {
         out->offset_next = MAX(in->offset, MIN(in->offset_end, in->ref.segment->offset_end));
@@ -386,7 +387,7 @@ enum tier_result tier_cache_read(struct tier_cache *cache,
 {
     struct walk walk = {
         .call = {.cache = cache, .ref = in->ref},
-          .in = in, .indexed_last = INT64_MAX
+          .in = in, .indexed = INT64_MAX
     };
     walk.call.reader = tier_cache_reader(in->ref.partition, in->offset);
     *out = (struct tier_batches){.offset_first = in->offset, .offset_next = in->offset};
@@ -411,7 +412,7 @@ enum tier_result tier_cache_read(struct tier_cache *cache,
             &walk.call, TIER_OBJECT_LOG,
             "the batch at byte %u of the segment, read for offset %" PRId64 ": %s%s", walk.fault_at,
             in->offset, walk.fault,
-            walk.indexed_last == INT64_MAX ? "" : ", or the offset index is wrong");
+            walk.indexed == INT64_MAX ? "" : ", or the offset index is wrong");
     }
     return tier_call_end(&walk.call, result);
 }

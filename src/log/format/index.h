@@ -11,6 +11,12 @@
  * | .txnindex  | 34    | i16 version 0, i64 producer ID, i64 first offset, i64 offset of  |
  * |            |       | the abort marker (key), i64 last stable offset after it          |
  *
+ * That is what this program writes. Up to release 3.9.0, Kafka writes one offset entry for a whole
+ * append: the position of its first batch, with an offset in its last one (before 2.0, with its
+ * first offset). An append of a follower or of the log cleaner can have megabytes. So readers
+ * accept any offset of any batch from the entry's position up to the next entry's, and in a time
+ * entry any offset of its batch.
+ *
  * The offset and time index are sparse. A file is valid if its keys rise and no position lies
  * beyond the segment; a partial last entry is ignored, as in Kafka. A file that ends in zeros was
  * not closed cleanly. The active segment's new entries are only in memory until index_store().
@@ -42,7 +48,7 @@ struct index {
 };
 
 struct index_offset {
-    uint32_t relative; /* Last offset of the batch, from the segment's base. */
+    uint32_t relative; /* An offset in the batch at `at_bytes` or in a later one. */
     uint32_t at_bytes;
 };
 

@@ -187,6 +187,14 @@ bool scan_refutes_gap(struct scan *scan, int64_t expected, int64_t end)
     return refuted;
 }
 
+/* Whether an index entry for the offset `indexed` may have this batch's position (index.h).
+ * `following` is the next batch's base offset. A compressed message hides its first offset. */
+static bool fits_index_entry(const struct batch_header *batch, int64_t following, int64_t indexed)
+{
+    if (batch_last_offset(batch) < indexed) return following <= indexed;
+    return batch->base_offset <= indexed || scan_is_wrapper(batch);
+}
+
 enum scan_result scan_next_verified(struct scan *scan, struct scan_offsets *offsets)
 {
     enum scan_result result = scan_next(scan);
@@ -201,8 +209,13 @@ enum scan_result scan_next_verified(struct scan *scan, struct scan_offsets *offs
     if (next == SCAN_FAILED && !disk_is_unreadable(scan->error)) return next;
     bool framed = next == SCAN_BATCH || next == SCAN_END;
     int64_t following = next == SCAN_BATCH ? scan->header.base_offset : offsets->end;
+    int64_t indexed = offsets->indexed;
+    offsets->indexed = -1;
+    if (indexed >= 0 &&
+        !fits_index_entry(&batch, next == SCAN_BATCH ? following : INT64_MAX, indexed))
+        return SCAN_BAD;
     /* One of two overlapping batches has a wrong base offset. */
-    bool confirmed = batch.base_offset == offsets->least || last == offsets->indexed_last;
+    bool confirmed = batch.base_offset == offsets->least || last == indexed;
     if (following <= last && scan->header.magic >= 2 && !confirmed) return SCAN_BAD;
     scan->header = batch;
     scan->at = batch_end;

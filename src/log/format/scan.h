@@ -55,18 +55,26 @@ void scan_seek(struct scan *scan, struct io_file *file, uint64_t at, uint64_t en
 /* Read the next batch's header, and check its CRC if asked. */
 MUST_USE enum scan_result scan_next(struct scan *scan);
 
+/* Whether it is a compressed message of magic 0 or 1, whose `base_offset` is its last offset. */
+static inline bool scan_is_wrapper(const struct batch_header *header)
+{
+    return header->magic < 2 && header->record_count < 0;
+}
+
 /* The offsets that the remaining batches of a scan may have. */
 struct scan_offsets {
-    int64_t least;        /* Raised past each batch. */
-    int64_t end;          /* Exclusive; INT64_MAX: not known. */
-    int64_t indexed_last; /* The first batch's last offset according to an index, or -1. */
-    int64_t crc_from;     /* The CRC of each batch that reaches this offset is checked. */
+    int64_t least;    /* Raised past each batch. */
+    int64_t end;      /* Exclusive; INT64_MAX: not known. */
+    int64_t indexed;  /* The offset of the index entry at the scan's position, or -1. Used once. */
+    int64_t crc_from; /* The CRC of each batch that reaches this offset is checked. */
 };
 
 /* As scan_next(), but SCAN_BAD also if the length or base offset is damaged; the CRC covers
  * neither. Normally the next header proves both by continuing the offsets. If it does not, the
  * batch is read to check its CRC. No CRC is checked in a batch of over 4 MiB. After any result but
  * SCAN_BATCH, `at` and `header` are undefined.
+ *
+ * A batch that contradicts the index entry at its position is SCAN_BAD too.
  */
 MUST_USE enum scan_result scan_next_verified(struct scan *scan, struct scan_offsets *offsets);
 

@@ -67,8 +67,10 @@ static void skip_by_index(struct search *search, const char *folder, struct batc
         index_valid(&index, walk->base, walk->size_bytes) &&
         index_floor_offset(&index, relative, &entry)) {
         scan_seek(walk->scan, walk->scan->file, entry.at_bytes, walk->size_bytes);
-        if (scan_next(walk->scan) == SCAN_BATCH &&
-            batch_last_offset(&walk->scan->header) == walk->base + entry.relative)
+        int64_t indexed = walk->base + entry.relative;
+        struct scan_offsets offsets = {walk->base, INT64_MAX, indexed, INT64_MAX};
+        if (scan_next_verified(walk->scan, &offsets) == SCAN_BATCH &&
+            walk->scan->header.base_offset <= indexed)
             walk->at_bytes = entry.at_bytes;
     }
     index_unload(search->mem, &index);

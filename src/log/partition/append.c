@@ -6,6 +6,7 @@
  *    batches, and apply them to the log (update.h). */
 #include <errno.h>
 
+#include "log/format/scan.h"
 #include "log/partition/journaling.h"
 #include "log/partition/loss/damage.h"
 #include "log/partition/partition_dir.h"
@@ -159,7 +160,10 @@ static int append_check_follower(struct append *append, struct log_appended *out
             break;
         }
         if (header.base_offset < next) return LOG_E_ORDER;
-        if (append->batch_count == 0) append->offset_first = header.base_offset;
+        /* A new segment must not begin above the first offset inside a compressed message. */
+        bool hides_first = scan_is_wrapper(&header) && header.base_offset - next <= INT32_MAX;
+        if (append->batch_count == 0)
+            append->offset_first = hides_first ? next : header.base_offset;
         /* One append goes to one segment. The caller continues from the new log end. */
         if (batch_last_offset(&header) - append->offset_first > INT32_MAX) break;
         append->offset_last = batch_last_offset(&header);

@@ -137,30 +137,83 @@ static int read_walk_from(struct segment *segment,
     return lookup_start(log, segment, find);
 }
 
-/* As read_walk_from(). If an index entry and its batch disagree, a walk from the previous entry
- * shows which is damaged. A rebuilt index ends at a damaged batch, so a good one must be kept. */
+/* The start of a walk at a batch that has been found. */
+static struct log_hint read_start_at(const struct batch_search *found)
+{
+    return (struct log_hint){.at_bytes = found->at_bytes,
+                             .batch_bytes = found->batch_bytes,
+                             .base_offset = found->base_offset,
+                             .last_offset = -1};
+}
+
+/* As read_walk_from(), but from the hint or index entry before `from`. */
+static int read_walk_from_previous(struct segment *segment,
+                                   const struct log_hint *from,
+                                   struct batch_search *find)
+{
+    struct log_hint before = {.last_offset = -1};
+    int result = LOG_OK;
+    if (from->at_bytes > 0) {
+        struct batch_search previous = {.by_position = true, .position = from->at_bytes - 1};
+        before = read_floor_position(segment->log, segment, previous.position);
+        result = read_refine(segment, &previous, &before);
+    }
+    if (result == LOG_OK) result = read_walk_from(segment, &before, find);
+    if (result == LOG_NOT_FOUND) return LOG_E_DAMAGED; /* A damaged range lies in between. */
+    return result == BATCH_SEARCH_UNCONFIRMED ? BATCH_SEARCH_BAD_INDEX : result;
+}
+
+/* The index entry `from` and the batches disagree. A walk from the previous entry shows which is
+ * damaged. LOG_OK: the batches are intact, and `*batch` is the one at the entry's position.
+ * BATCH_SEARCH_BAD_INDEX: the walk has not reached it. Otherwise as read_walk_from(). */
+static int read_examine_entry(struct segment *segment,
+                              const struct log_hint *from,
+                              struct batch_search *batch)
+{
+    if (from->at_bytes == 0) return BATCH_SEARCH_BAD_INDEX;
+    struct log_hint before = read_floor_position(segment->log, segment, from->at_bytes - 1);
+    *batch = (struct batch_search){.by_position = true, .position = from->at_bytes};
+    int result = read_walk_from(segment, &before, batch);
+    /* LOG_NOT_FOUND: a damaged range lies between the two entries. */
+    if (result == LOG_NOT_FOUND || result == BATCH_SEARCH_UNCONFIRMED)
+        return BATCH_SEARCH_BAD_INDEX;
+    struct batch_search next = {.by_position = true,
+                                .position = batch->at_bytes + batch->batch_bytes};
+    if (result != LOG_OK || batch->at_bytes != from->at_bytes ||
+        batch->last_offset >= from->last_offset || next.position >= segment->written_bytes)
+        return result;
+    /* The entry may cover several batches, of which the second is damaged. */
+    before = read_start_at(batch);
+    result = read_walk_from(segment, &before, &next);
+    return result == LOG_NOT_FOUND ? LOG_E_DAMAGED : result;
+}
+
+/* As read_walk_from(), but it gets around a wrong index entry. A rebuilt index ends at a damaged
+ * batch, so a good one must be kept. */
 static int read_walk_cached(struct segment *segment,
                             const struct log_hint *from,
                             struct batch_search *find)
 {
     struct log *log = segment->log;
     int result = read_walk_from(segment, from, find);
+    if (result == BATCH_SEARCH_UNCONFIRMED) result = read_walk_from_previous(segment, from, find);
     if (result != BATCH_SEARCH_BAD_INDEX) return result;
-    if (from->at_bytes > 0) {
-        struct log_hint before = read_floor_position(log, segment, from->at_bytes - 1);
-        struct batch_search entry = {.by_position = true, .position = from->at_bytes};
-        result = read_walk_from(segment, &before, &entry);
-        /* LOG_NOT_FOUND: a damaged range lies between the two entries. */
-        if (result != LOG_OK && result != LOG_NOT_FOUND && result != BATCH_SEARCH_BAD_INDEX)
-            return result;
-    }
+    struct batch_search batch;
+    result = read_examine_entry(segment, from, &batch);
+    if (result != LOG_OK && result != BATCH_SEARCH_BAD_INDEX) return result;
     if (!segment->sealed) { /* The entries in memory are better than those of the file. */
         struct log_hint known = find->by_position
                                     ? read_floor_position(log, segment, find->position)
                                     : read_floor(log, segment, find->offset);
+        /* Between the gaps of a compacted log, a wrong base offset would not have been noticed. */
+        bool entry_is_wrong =
+            result == LOG_OK && (batch.at_bytes != from->at_bytes || !log->config.cleanup_compact);
+        if (entry_is_wrong && known.at_bytes >= from->at_bytes)
+            known = read_floor_position(log, segment, from->at_bytes - 1);
         if (known.at_bytes < from->at_bytes) {
             result = read_walk_from(segment, &known, find);
-            if (result != BATCH_SEARCH_BAD_INDEX) return result;
+            if (result != BATCH_SEARCH_BAD_INDEX && result != BATCH_SEARCH_UNCONFIRMED)
+                return result;
         }
         log_warn(log->logs, -EBADMSG, "read a record batch from", segment_path(segment).text);
         return LOG_E_DAMAGED;
@@ -214,15 +267,6 @@ static int read_find_offset(struct log *log, struct segment *segment, struct bat
     if (result == LOG_OK) result = read_walk_cached(segment, &from, find);
     if (result == LOG_OK) read_remember(log, segment, find);
     return result;
-}
-
-/* The start of a walk at a batch that has been found. */
-static struct log_hint read_start_at(const struct batch_search *found)
-{
-    return (struct log_hint){.at_bytes = found->at_bytes,
-                             .batch_bytes = found->batch_bytes,
-                             .base_offset = found->base_offset,
-                             .last_offset = -1};
 }
 
 /* The consumers of many groups read the same batch at about the same time. Two checks will do. */

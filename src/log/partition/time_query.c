@@ -3,7 +3,8 @@
  * A query opens the log, loads the segments' largest timestamps, picks a segment, loads its
  * indexes, and scans it in a job. As in Kafka, only the first segment whose largest timestamp is at
  * least the requested one is searched. The exception is a segment that has this timestamp in a
- * batch without records, as a restore writes for a gap. */
+ * batch without records, as a restore writes for a gap. A segment without timestamps, as in magic
+ * 0, is passed over: Kafka takes its file's time, and then finds nothing. */
 #include "log/partition/time_query.h"
 
 #include <errno.h>
@@ -20,7 +21,7 @@ struct query_work {
     struct memory_share memory;
     struct log_watch watch; /* While an index is being loaded. */
     uint32_t from_bytes;
-    int64_t from_offset; /* The last offset of that batch according to the index, or -1. */
+    int64_t from_offset; /* The offset of the index entry with that position, or -1. */
     uint32_t end_bytes;
     struct scan_offsets offsets; /* Of the segment. */
     bool trusts_epochs;          /* The segment has SEGMENT_EPOCHS_AGREE. */
@@ -119,13 +120,14 @@ static int64_t query_run(struct io *io, void *argument)
     int64_t expect_offset = work->expect_offset;
     scan_seek(&scan, work->file->file, work->from_bytes, work->end_bytes);
     struct scan_offsets offsets = work->offsets;
+    offsets.indexed = work->from_offset;
     bool at_entry = work->from_offset >= 0;
     int result = LOG_NOT_FOUND;
     for (; result == LOG_NOT_FOUND; at_entry = false) {
         enum scan_result next = scan_next_verified(&scan, &offsets);
         if (next == SCAN_END) break;
-        bool wrong_entry = at_entry && (next != SCAN_BATCH ||
-                                        batch_last_offset(&scan.header) != work->from_offset);
+        bool wrong_entry =
+            at_entry && (next != SCAN_BATCH || scan.header.base_offset > work->from_offset);
         if (next == SCAN_FAILED) {
             result = scan_failure(&scan);
         } else if (wrong_entry ||
@@ -194,7 +196,7 @@ static struct segment *query_segment(const struct log_query *query)
             if (best == NULL ||
                 segment->max_time.max_timestamp_ms > best->max_time.max_timestamp_ms)
                 best = segment;
-        } else if (segment_largest_ms(segment) >= query->timestamp_ms) {
+        } else if (segment->max_time.max_timestamp_ms >= query->timestamp_ms) {
             return segment;
         }
     }
@@ -257,7 +259,7 @@ static void query_step(struct log_query *query)
         if (segment == NULL) result = LOG_NOT_FOUND;
     }
     if (result == LOG_OK && !segment->offsets.loaded) {
-        struct batch_search find = {.offset = log->start};
+        struct batch_search find = {.offset = log->start, .expect_last = -1};
         result = lookup_start(log, segment, &find);
     }
     if (result == LOG_OK) result = query_from(query, segment);
@@ -274,8 +276,7 @@ static void query_step(struct log_query *query)
     log_file_hold(work->file);
     work->end_bytes = segment->written_bytes;
     /* Only its CRC shows that a batch which is passed over has no later timestamp. */
-    work->offsets =
-        (struct scan_offsets){segment->base, segment->written_end, work->from_offset, 0};
+    work->offsets = (struct scan_offsets){segment->base, segment->written_end, -1, 0};
     work->trusts_epochs = segment->epochs == SEGMENT_EPOCHS_AGREE;
     work->start = log->start;
     work->searched_end = segment->written_end;

@@ -16,10 +16,10 @@ int batch_search_run(struct scan *scan, struct batch_search *find)
         find->batch_bytes = size;
         find->base_offset = scan->header.base_offset;
         find->last_offset = batch_last_offset(&scan->header);
-        if (find->expect_last >= 0 && find->expect_last != find->last_offset)
-            return BATCH_SEARCH_BAD_INDEX;
+        bool confirmed = find->expect_last < 0 || (find->base_offset <= find->expect_last &&
+                                                   find->expect_last <= find->last_offset);
         find->expect_last = -1;
         if (find->by_position ? scan->at > find->position : find->last_offset >= find->offset)
-            return LOG_OK;
+            return confirmed ? LOG_OK : BATCH_SEARCH_UNCONFIRMED;
     }
 }

@@ -151,9 +151,11 @@ int index_loader_verify_times(struct index_loader *loader,
         if (result == SCAN_FAILED && !disk_is_unreadable(scan->error)) return (int)scan->error;
         if (result != SCAN_BATCH) break;
         int64_t relative = batch_last_offset(&scan->header) - loader->base;
-        if (entered && relative != from.relative) *valid = false;
+        bool begins_above = scan->header.base_offset > loader->base + last.relative;
+        if (entered && scan->header.base_offset > loader->base + from.relative) *valid = false;
         entered = false;
-        if (relative == last.relative && scan->header.max_timestamp == last.timestamp_ms)
+        if (!begins_above && relative >= last.relative &&
+            scan->header.max_timestamp == last.timestamp_ms)
             found = true;
         if (scan->header.max_timestamp > last.timestamp_ms && relative >= last.relative)
             *valid = false;

@@ -34,6 +34,7 @@
 #include "log/recovery/recovery.h"
 #include "log/replica/move.h"
 #include "log/segment/batch_search.h"
+#include "record/legacy.h"
 
 struct truncation {
     struct log_work work;
@@ -169,6 +170,24 @@ static int truncation_load_indexes(struct truncation *job, struct scan *scan)
     return enough ? 0 : -ENOMEM;
 }
 
+/* The first offset in the compressed message just scanned. LOG_OK or -errno. */
+static int truncation_wrapper_start(struct scan *scan, int64_t *offset)
+{
+    struct view message = scan_batch(scan);
+    if (message.null) return (int)scan->error;
+    struct compress_work work;
+    struct legacy_iter messages;
+    struct record first;
+    compress_work_init(&work, scan->mem);
+    legacy_iter_begin(&messages, &work, message);
+    bool found = legacy_next(&messages, &first);
+    if (found) *offset = first.offset;
+    enum record_fault fault = legacy_iter_end(&messages);
+    compress_work_free(&work);
+    if (found) return LOG_OK;
+    return fault == RECORD_MEMORY ? -ENOMEM : -EBADMSG;
+}
+
 /* Find the batch that holds the offset. This allocates all memory, and changes no segment. 0,
  * -errno or BATCH_SEARCH_BAD_INDEX. */
 static int truncation_search(struct truncation *job, struct scan *scan)
@@ -184,7 +203,10 @@ static int truncation_search(struct truncation *job, struct scan *scan)
                                 .expect_last = from_file ? loader->base + from.relative : -1};
     scan_seek(scan, loader->file->file, found ? from.at_bytes : 0, loader->bytes);
     int result = batch_search_run(scan, &find);
-    if (result == BATCH_SEARCH_BAD_INDEX) return result;
+    if (result == BATCH_SEARCH_BAD_INDEX || result == BATCH_SEARCH_UNCONFIRMED)
+        return BATCH_SEARCH_BAD_INDEX;
+    if (result == LOG_OK && scan_is_wrapper(&scan->header))
+        result = truncation_wrapper_start(scan, &find.base_offset);
     if (result < 0 || result == LOG_E_MEMORY) return result < 0 ? result : -ENOMEM;
     if (result != LOG_OK && result != LOG_NOT_FOUND) return -EBADMSG;
     bool whole = result == LOG_NOT_FOUND; /* It ends below the offset already. */
