@@ -109,7 +109,7 @@ void log_accept_ranges(struct log *log);
  * the whole node. Call it on every shard. */
 void logs_scrub_configure(struct logs *logs, int64_t interval_ms, int64_t bytes_per_second);
 
-/* Scrub this log soon, from its start. */
+/* Scrub this log from its start, ahead of the scheduled scrubs of all shards. */
 void log_scrub(struct log *log);
 
 /* What is left to read of a scrub that is due or under way: at least 1. Otherwise 0. O(segments).

@@ -15,8 +15,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "io/device.h"
 #include "io/io.h"
 #include "io/posix/posix.h"
+#include "io/posix/posix_inside.h"
 #include "sys/memory.h"
 #include "sys/say.h"
 
@@ -606,6 +608,44 @@ static void test_buffers_never_shrink_below_automatic_tuning(void **state)
     assert_in_range(posix_buffer_size(&huge, rig->dir, &(struct say){.fd = -1}), 0, INT32_MAX / 2);
 }
 
+#define JOB_BYTES (2U * 1024U * 1024U + 100U)
+
+static int64_t write_and_read(struct io *io, void *file)
+{
+    uint8_t *bytes = malloc(2 * (size_t)JOB_BYTES);
+    for (uint32_t i = 0; i < JOB_BYTES; i++)
+        bytes[i] = (uint8_t)(i / 1000);
+    bool same = io_disk_write(io, file, bytes, JOB_BYTES, 0) == JOB_BYTES &&
+                io_disk_read(io, file, bytes + JOB_BYTES, JOB_BYTES, 0) == JOB_BYTES &&
+                memcmp(bytes, bytes + JOB_BYTES, JOB_BYTES) == 0;
+    free(bytes);
+    return same;
+}
+
+static void test_only_a_background_job_keeps_to_its_share(void **state)
+{
+    struct rig *rig = *state;
+    struct io_device *device = io_device_of(rig->io, rig->dir);
+    /* It is slow, and no measurement can change that. */
+    *device = (struct io_device){.latency_us = 1000, .observing = true};
+    for (int background = 1; background >= 0; background--) {
+        struct io_file *file = create(rig, "job");
+        struct waited job = {
+            .op = {.done = mark_done, .background = background}
+        };
+        io_job(rig->io, &job.op, write_and_read, file);
+        wait_for(rig, &job);
+        assert_true(job.op.result);
+        assert_int_equal(file->unsynced_bytes,
+                         background ? JOB_BYTES % io_device_share_bytes(device) : 0);
+        assert_ptr_equal(file->limit, background ? device : NULL);
+        assert_int_equal(device->tasks, 0);
+        io_disk_close(rig->io, file);
+        assert_int_equal(unlink(path_of(rig, "job")), 0);
+    }
+    *device = (struct io_device){0};
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -618,6 +658,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_only_regular_files_open, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_disks_are_independent, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_compute_lanes_are_independent, rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(test_only_a_background_job_keeps_to_its_share, rig_open,
+                                        rig_close),
         cmocka_unit_test_setup_teardown(test_wake, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_no_wake_is_lost, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(test_free_waits, rig_open, rig_close),

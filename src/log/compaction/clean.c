@@ -249,6 +249,7 @@ static void clean_take_group(struct clean *clean)
     kept->first_timestamp_ms = out->first_timestamp_ms;
     kept->times_known = kept->first_known = true;
     kept->sealed = true;
+    kept->compactions++;
     kept->index_bad = false;
     log_set_size(log, log->size_bytes + out->bytes);
 }

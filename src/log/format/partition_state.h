@@ -5,6 +5,7 @@
  *
  * | Line                 | Meaning                                                           |
  * | -------------------- | ----------------------------------------------------------------- |
+ * | scrub-end 0 END      | The scrub that has begun reads the segments that begin below END  |
  * | scrubbed TIME OFFSET | When the last whole scrub ended, in milliseconds since 1970, and  |
  * |                      | the offset that the next one has reached; -1: it has not begun    |
  * | held START END       | The replica has held every offset from START to below END         |
@@ -29,6 +30,7 @@
 
 enum partition_state_kind {
     PARTITION_STATE_SCRUBBED,
+    PARTITION_STATE_SCRUB_END,
     PARTITION_STATE_HOLE,
     PARTITION_STATE_CORRUPT,
     PARTITION_STATE_UNREADABLE,

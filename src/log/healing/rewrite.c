@@ -296,7 +296,8 @@ static void replace_ranges(struct rewrite *job)
     log_suspect(log, job->base);
     log->losses->suspect_ms = 0;
     outdate_check(job->logs->healing->urgent, job);
-    outdate_check(job->logs->healing->scrub.check, job);
+    for (int kind = 0; kind < SCRUB_KINDS; kind++)
+        outdate_check(job->logs->healing->scrub.queues[kind].check, job);
     log_ranges_changed(log);
 }
 

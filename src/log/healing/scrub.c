@@ -1,9 +1,12 @@
 /* scrub.c - decides which segments are checked, and when.
  *
- * Two checks can run. One serves the logs with suspected or damaged ranges, at full speed. The
- * other is the scrubber's: it takes one log after the other, past the page cache and at a limited
- * rate. Each log has its own time and position in its state file, so a scrub resumes after a
- * restart, whatever the number of shards. */
+ * One check serves the logs with suspected or damaged ranges, at full speed. The scrubber takes one
+ * log after the other, past the page cache and at a limited rate. It has a check for requested
+ * scrubs and one for scheduled scrubs, which pauses while any shard reads for a request.
+ *
+ * A scrub ends with the segment that was active when it began, however fast the log grows. Each log
+ * has that end, its position and its time in its state file, so a scrub resumes after a restart,
+ * whatever the number of shards. */
 #include "log/healing/healing.h"
 
 #include "log/healing/segment_check.h"
@@ -20,6 +23,13 @@
 #define RETRY_MS     1000
 #define SWEEP_MS_MAX 60000
 #define STORE_MS     5000
+#define LOAD_POLL_MS 5
+
+/* Shards that wait for the rate wake at random within this time, so that none always loses. */
+#define JITTER_MS 10
+
+/* How long a requested scrub keeps the rate between two slices. One that is stuck gives it up. */
+#define RESERVE_MS 200
 
 /* A log's first scrub comes after this part of the interval. Otherwise none would ever come with a
  * retention as long as the interval. */
@@ -152,20 +162,31 @@ bool log_is_being_checked(const struct log *log)
 
 /* ---- the scrubber ---------------------------------------------------------------------------- */
 
-static void enqueue(struct log *log)
+static void enqueue(struct scrub_queue *queue, struct log *log)
 {
-    if (list_empty(&log->scrub.link))
-        list_append(&log->logs->healing->scrub.queue, &log->scrub.link);
+    list_remove(&log->scrub.link);
+    list_append(&queue->logs, &log->scrub.link);
+}
+
+/* The check that belongs to the log's present scrub, or NULL. */
+static struct segment_check *scrub_check_of(const struct log *log)
+{
+    for (int kind = 0; kind < SCRUB_KINDS; kind++) {
+        struct segment_check *check = log->logs->healing->scrub.queues[kind].check;
+        if (check != NULL && check->log == log && !check->outdated) return check;
+    }
+    return NULL;
 }
 
 void log_scrub(struct log *log)
 {
-    struct segment_check *running = log->logs->healing->scrub.check;
-    if (running != NULL && running->log == log) running->outdated = true;
+    struct segment_check *running = scrub_check_of(log);
+    if (running != NULL) running->outdated = true;
     if (!log->has_dir) return;
     if (log->losses != NULL) log->losses->healed = 0;
     log->scrub.offset = 0;
-    enqueue(log);
+    log->scrub.end = log_is_ready(log) ? log_active(log)->base + 1 : 0;
+    enqueue(&log->logs->healing->scrub.queues[SCRUB_REQUESTED], log);
     io_wake(log->logs->io);
 }
 
@@ -177,12 +198,12 @@ uint32_t log_healed_ranges(const struct log *log)
 uint64_t log_scrub_left_bytes(const struct log *log)
 {
     if (list_empty(&log->scrub.link)) return 0;
-    const struct segment_check *running = log->logs->healing->scrub.check;
+    const struct segment_check *running = scrub_check_of(log);
     uint64_t bytes = 0;
     for (uint32_t i = 0; log_is_loaded(log) && i < log->segment_count; i++) {
         const struct segment *segment = log->segments[i];
-        bool current =
-            running != NULL && running->log == log && running->walk.base == segment->base;
+        if (log->scrub.end > 0 && segment->base >= log->scrub.end) break;
+        bool current = running != NULL && running->walk.base == segment->base;
         if (log_segment_end(log, i) > log->scrub.offset)
             bytes += segment->size_bytes -
                      (current ? MIN(running->counted_bytes, segment->size_bytes) : 0);
@@ -195,101 +216,124 @@ static void enqueue_if_due(void *context, struct map_node *node)
     struct log *log = container_of(node, struct log, node);
     int64_t interval_ms = log->logs->healing->scrub.interval_ms;
     (void)context;
-    if (log->kind != LOG_KIND_REPLICA || log->state != LOG_READY || log->size_bytes == 0) return;
+    /* Retention loads each log, and closes it again if nobody uses it. */
+    if (log->kind != LOG_KIND_REPLICA || (log->state != LOG_READY && log->state != LOG_CLOSED) ||
+        log_oldest_file_ms(log) == 0 || !list_empty(&log->scrub.link))
+        return;
     int64_t since_ms = log->scrub.done_wall_ms;
     if (since_ms == 0) {
-        since_ms = log->segments[0]->created_wall_ms;
+        since_ms = log_oldest_file_ms(log);
         interval_ms /= FIRST_SCRUB_DIVISOR;
     }
     int64_t age_ms = io_wall_ms(log->logs->io) - since_ms;
     /* A time far ahead comes from a wrong clock. */
-    if (log->scrub.offset >= 0 || age_ms >= interval_ms || age_ms < -interval_ms) enqueue(log);
+    if (log->scrub.offset >= 0 || age_ms >= interval_ms || age_ms < -interval_ms)
+        enqueue(&log->logs->healing->scrub.queues[SCRUB_SCHEDULED], log);
 }
 
 static void end_scrub(struct log *log)
 {
     list_remove(&log->scrub.link);
     log->scrub.offset = -1;
+    log->scrub.end = 0;
     if (!log_is_ready(log)) return;
     log->scrub.done_wall_ms = io_wall_ms(log->logs->io);
     (void)log_state_store(log);
 }
 
 /* Compaction has read a segment that it has replaced, and may do so faster than the scrubber. */
-static void end_scrub_check(struct logs *logs, int64_t now_ms)
+static void advance_scrub(struct scrub_queue *queue, int64_t now_ms)
 {
-    struct log_healing *healing = logs->healing;
-    struct segment_check *check = healing->scrub.check;
+    const struct segment_check *check = queue->check;
     struct log *log = check->log;
-    bool compacted = log_is_ready(log) && log->config.cleanup_compact && check->sealed &&
-                     log->positions_epoch != check->positions_epoch;
-    bool failed = check->op.result < 0 && !io_is_shortage(check->op.result);
-    if (!check->outdated && !logs->stopping &&
-        (check->state == CHECK_DONE || compacted || failed)) {
-        log->scrub.offset = MAX(check->walk.end, check->walk.base + 1);
-        if (check->last) {
-            end_scrub(log);
-        } else if (now_ms - healing->scrub.stored_ms >= STORE_MS && log_state_store(log)) {
-            healing->scrub.stored_ms = now_ms;
-        }
-    }
-    healing->scrub.check = segment_check_free(check);
-}
-
-/* Returns whether the next log can be tried at once. */
-static bool start_scrub_check(struct log *log)
-{
     struct log_healing *healing = log->logs->healing;
-    int result = log_open(log);
-    if (result == LOG_OK) {
-        log->scrub.offset = MAX(log->scrub.offset, log->segments[0]->base);
-        struct segment *segment = log->segments[log_segment_floor(log, log->scrub.offset)];
-        result = segment_check_new(segment, true, &healing->scrub.check);
-        if (result < 0) log_warn(log->logs, result, "check", segment_path(segment).text);
-    }
-    if (result == LOG_OK) return true;
-    if (result != LOG_LATER && result != LOG_E_MEMORY && !io_is_shortage(result)) {
-        end_scrub(log);
-        return true;
-    }
-    list_remove(&log->scrub.link);
-    enqueue(log);
-    return false;
+    bool failed = check->op.result < 0 && !io_is_shortage(check->op.result);
+    if (check->state == CHECK_DONE || segment_check_was_superseded(check) || failed)
+        log->scrub.offset =
+            check->last ? log->scrub.end : MAX(check->walk.end, check->walk.base + 1);
+    else
+        enqueue(queue, log); /* A log whose checks are interrupted must not hold up the others. */
+    if (log->scrub.offset < log->scrub.end && now_ms - healing->scrub.stored_ms >= STORE_MS &&
+        log_state_store(log))
+        healing->scrub.stored_ms = now_ms;
 }
 
-static int64_t scrub_turn(struct logs *logs, int64_t now_ms)
+/* Start the check of the log's next segment. LOG_NOT_FOUND: none is left. */
+static int start_next_segment(struct scrub_queue *queue, struct log *log)
+{
+    bool background = log->state == LOG_CLOSED || log->background;
+    int result = log_open(log);
+    log->background = background;
+    if (result != LOG_OK) return result;
+    if (log->scrub.end == 0) log->scrub.end = log_active(log)->base + 1;
+    log->scrub.offset = MAX(log->scrub.offset, log->segments[0]->base);
+    if (log->scrub.offset >= log->scrub.end) return LOG_NOT_FOUND;
+    struct segment *segment = log->segments[log_segment_floor(log, log->scrub.offset)];
+    result = segment_check_new(segment, true, &queue->check);
+    if (result < 0) log_warn(log->logs, result, "check", segment_path(segment).text);
+    return result;
+}
+
+/* Start a check of the queue's first log, or end its scrub. Returns the pause before the next
+ * step, in milliseconds. */
+static int64_t serve_first_log(struct scrub_queue *queue)
+{
+    struct log *log = container_of(queue->logs.next, struct log, scrub.link);
+    int result = start_next_segment(queue, log);
+    if (result == LOG_OK) return 0;
+    if (log->state == LOG_LOADING) return LOAD_POLL_MS; /* Later, it may be closed again. */
+    if (result == LOG_LATER || result == LOG_E_MEMORY || io_is_shortage(result)) {
+        enqueue(queue, log);
+        return POLL_MS;
+    }
+    /* The end of a scrub cannot be stored while an earlier position is being written. */
+    if (log_job_is_running(log, LOG_JOB_STORE_STATE)) return POLL_MS;
+    end_scrub(log);
+    return 0;
+}
+
+/* Charge the next slice to the node's rate and return 0, or return the milliseconds to wait. */
+static int64_t take_rate(const struct segment_check *check, enum scrub_kind kind, int64_t now_ms)
+{
+    struct logs *logs = check->log->logs;
+    struct logs_limits *limits = logs->limits;
+    if (kind == SCRUB_SCHEDULED && now_ms < limits->scrub_reserved_ms) return POLL_MS;
+    struct rate_terms terms = {.bytes_per_second = logs->healing->scrub.bytes_per_second,
+                               .now_ms = now_ms,
+                               .credit_ms = JITTER_MS};
+    /* A batch can be larger than a slice, so the last slice is charged for what it has read. */
+    uint32_t left_bytes = check->walk.size_bytes - check->walk.at_bytes;
+    uint32_t bytes =
+        MAX(MIN(left_bytes, MAX(check->slice_bytes, SCRUB_SLICE_BYTES)), SLICE_BYTES_MIN);
+    int64_t wait_ms = budget_rate_take(&limits->scrub_rate, terms, bytes);
+    if (wait_ms > 0) wait_ms += (int64_t)(io_random(logs->io, IO_RANDOM_JITTER) % JITTER_MS);
+    if (kind == SCRUB_REQUESTED) limits->scrub_reserved_ms = now_ms + wait_ms + RESERVE_MS;
+    return wait_ms;
+}
+
+static int64_t scrub_turn(struct logs *logs, enum scrub_kind kind, int64_t now_ms)
 {
     struct log_healing *healing = logs->healing;
-    struct rate_limit *rate = &logs->limits->scrub_rate;
-    struct rate_terms terms = {.bytes_per_second = healing->scrub.bytes_per_second,
-                               .now_ms = now_ms};
-    struct segment_check *check = healing->scrub.check;
+    struct scrub_queue *queue = &healing->scrub.queues[kind];
+    struct segment_check *check = queue->check;
     if (check != NULL && check->state == CHECK_RUNNING) return INT64_MAX;
     if (check != NULL) {
         healing->totals.scrubbed_bytes += check->walk.at_bytes - check->counted_bytes;
         check->counted_bytes = check->walk.at_bytes;
-        /* The end of a scrub cannot be stored while an earlier position is being written. */
-        if (check->state >= CHECK_DONE && check->last && !logs->stopping &&
-            log_job_is_running(check->log, LOG_JOB_STORE_STATE))
-            return now_ms + POLL_MS;
-        if (check->state >= CHECK_DONE) end_scrub_check(logs, now_ms);
     }
-    if (healing->scrub.check == NULL) {
-        if (logs->stopping || list_empty(&healing->scrub.queue)) return INT64_MAX;
-        if (now_ms < healing->scrub.retry_ms) return healing->scrub.retry_ms;
-        bool more =
-            start_scrub_check(container_of(healing->scrub.queue.next, struct log, scrub.link));
-        healing->scrub.retry_ms = more ? now_ms : now_ms + POLL_MS;
-        if (healing->scrub.check == NULL) return healing->scrub.retry_ms;
+    if (check != NULL && check->state >= CHECK_DONE) {
+        if (!check->outdated && !logs->stopping) advance_scrub(queue, now_ms);
+        queue->check = segment_check_free(check);
     }
-    check = healing->scrub.check;
+    if (queue->check == NULL) {
+        if (logs->stopping || list_empty(&queue->logs)) return INT64_MAX;
+        if (now_ms >= queue->retry_ms) queue->retry_ms = now_ms + serve_first_log(queue);
+        if (queue->check == NULL) return queue->retry_ms;
+    }
+    check = queue->check;
     if (check->state == CHECK_READING && segment_check_applies(check)) {
-        /* A batch can be larger than a slice, so the last slice is charged for what it has read. */
-        uint32_t left_bytes = check->walk.size_bytes - check->walk.at_bytes;
-        uint32_t bytes =
-            MAX(MIN(left_bytes, MAX(check->slice_bytes, SCRUB_SLICE_BYTES)), SLICE_BYTES_MIN);
-        int64_t wait_ms = budget_rate_take(rate, terms, bytes);
-        if (wait_ms > 0) return now_ms + wait_ms;
+        if (now_ms >= queue->retry_ms) queue->retry_ms = now_ms + take_rate(check, kind, now_ms);
+        if (now_ms < queue->retry_ms) return queue->retry_ms;
     }
     return continue_check(check, SCRUB_SLICE_BYTES, now_ms);
 }
@@ -310,6 +354,8 @@ void logs_scrub_configure(struct logs *logs, int64_t interval_ms, int64_t bytes_
     struct log_healing *healing = logs->healing;
     assert(interval_ms >= 0 && bytes_per_second > 0);
     healing->scrub.bytes_per_second = bytes_per_second;
+    for (int kind = 0; kind < SCRUB_KINDS; kind++)
+        healing->scrub.queues[kind].retry_ms = 0; /* A higher rate applies at once. */
     if (interval_ms == healing->scrub.interval_ms) return;
     healing->scrub.interval_ms = interval_ms;
     healing->scrub.sweep_ms =
@@ -322,7 +368,8 @@ void logs_scrub_configure(struct logs *logs, int64_t interval_ms, int64_t bytes_
 
 void logs_healing_init(struct logs *logs)
 {
-    list_init(&logs->healing->scrub.queue);
+    for (int kind = 0; kind < SCRUB_KINDS; kind++)
+        list_init(&logs->healing->scrub.queues[kind].logs);
     logs->healing->scrub.sweep_ms = INT64_MAX;
     logs->healing->scrub.bytes_per_second = INT64_MAX;
 }
@@ -330,22 +377,25 @@ void logs_healing_init(struct logs *logs)
 int64_t logs_healing_turn(struct logs *logs, int64_t now_ms)
 {
     const struct log_healing *healing = logs->healing;
-    if (healing->rewrite == NULL && healing->urgent == NULL && healing->scrub.check == NULL &&
-        list_empty(&healing->scrub.queue) && logs->queues->damaged_ms == INT64_MAX &&
-        now_ms < healing->scrub.sweep_ms && !logs->stopping)
+    if (healing->rewrite == NULL && healing->urgent == NULL && !healing_is_scrubbing(healing) &&
+        logs->queues->damaged_ms == INT64_MAX && now_ms < healing->scrub.sweep_ms &&
+        !logs->stopping)
         return healing->scrub.sweep_ms;
     int64_t next_ms = logs->stopping ? INT64_MAX : sweep_turn(logs, now_ms);
     next_ms = sooner_ms(next_ms, rewrite_turn(logs, now_ms));
     next_ms = sooner_ms(next_ms, urgent_turn(logs, now_ms));
-    return sooner_ms(next_ms, scrub_turn(logs, now_ms));
+    next_ms = sooner_ms(next_ms, scrub_turn(logs, SCRUB_REQUESTED, now_ms));
+    return sooner_ms(next_ms, scrub_turn(logs, SCRUB_SCHEDULED, now_ms));
 }
 
 void logs_healing_abandon(struct logs *logs)
 {
     struct log_healing *healing = logs->healing;
     if (healing->urgent != NULL) healing->urgent = segment_check_free(healing->urgent);
-    if (healing->scrub.check != NULL)
-        healing->scrub.check = segment_check_free(healing->scrub.check);
+    for (int kind = 0; kind < SCRUB_KINDS; kind++) {
+        struct scrub_queue *queue = &healing->scrub.queues[kind];
+        if (queue->check != NULL) queue->check = segment_check_free(queue->check);
+    }
     rewrite_abandon(logs);
 }
 

@@ -34,8 +34,16 @@ static struct segment *segment_of(const struct segment_check *check)
     if (!log_is_ready(log) || log->positions_epoch != check->positions_epoch || check->outdated)
         return NULL;
     uint32_t at = log_segment_floor(log, check->walk.base);
-    return at != UINT32_MAX && log->segments[at]->base == check->walk.base ? log->segments[at]
-                                                                           : NULL;
+    if (at == UINT32_MAX) return NULL;
+    struct segment *segment = log->segments[at];
+    return segment->base == check->walk.base && segment->compactions == check->compactions ? segment
+                                                                                           : NULL;
+}
+
+bool segment_check_was_superseded(const struct segment_check *check)
+{
+    return log_is_ready(check->log) && check->log->positions_epoch == check->positions_epoch &&
+           !check->outdated && segment_of(check) == NULL;
 }
 
 bool segment_check_applies(const struct segment_check *check)
@@ -57,6 +65,7 @@ static void describe(struct segment_check *check, const struct segment *segment)
     const struct log *log = segment->log;
     uint32_t at = log_segment_floor(log, segment->base);
     check->positions_epoch = log->positions_epoch;
+    check->compactions = segment->compactions;
     check->folder = log_dir_path(log);
     check->sealed = segment->sealed && !segment->sealing;
     check->last = segment == log_active(log);

@@ -24,6 +24,7 @@ struct segment_check {
     enum segment_check_state state;
     bool outdated;            /* The segment was healed meanwhile. */
     uint32_t positions_epoch; /* The log's, at the start. */
+    uint32_t compactions;     /* The segment's, at the start. */
     int64_t slice_ms;         /* Monotonic: when the last slice began. */
     int64_t busy_ms;          /* What all slices have taken. */
     uint32_t counted_bytes;   /* Its position, as the scrubber last saw it. */
@@ -73,6 +74,9 @@ void segment_check_step(struct segment_check *check, uint32_t bytes);
 
 /* Whether the segment is still what the check has begun with, and the logs are not stopping. */
 bool segment_check_applies(const struct segment_check *check);
+
+/* Whether compaction has replaced the segment, or retention has deleted it. */
+bool segment_check_was_superseded(const struct segment_check *check);
 
 /* Not in CHECK_RUNNING. Returns NULL. */
 struct segment_check *segment_check_free(struct segment_check *check);

@@ -56,15 +56,23 @@ void log_init(struct log *log, struct log_directory *directory)
     log->suffix_id = io_random_uuid(log->logs->io);
 }
 
+int64_t log_oldest_file_ms(const struct log *log)
+{
+    if (!log_is_loaded(log)) return log->scrub.oldest_wall_ms;
+    return log->size_bytes == 0 ? 0 : MAX(log->segments[0]->created_wall_ms, 1);
+}
+
 void log_close(struct log *log)
 {
     struct mem *mem = log->logs->mem;
+    log->scrub.oldest_wall_ms = log_oldest_file_ms(log);
     for (uint32_t i = 0; i < log->segment_count; i++)
         log_segment_free(mem, log->segments[i]);
     log->segments = mem_put(mem, log->segments, log->segment_capacity * sizeof(log->segments[0]));
     log->segment_count = log->segment_capacity = 0;
     log_update_unload(log);
     log_forget_positions(log);
+    log->positions_epoch++;
     if (log->state == LOG_LOADING || log_is_loaded(log)) log_set_state(log, LOG_CLOSED);
 }
 

@@ -127,7 +127,7 @@ struct log {
     uint64_t size_bytes;
     struct log_hint *hints; /* LOG_HINTS entries, or NULL. */
     uint32_t hint_next;
-    uint32_t positions_epoch; /* Changes when a byte position in a segment may have changed. */
+    uint32_t positions_epoch; /* Changes when all its segments are unloaded or replaced. */
 
     /* Writes (write.c, file_slots.c). */
     bool write_queued;             /* `ready` is on the write queue. */
@@ -161,6 +161,8 @@ struct log {
     enum log_next_load next_load;
     struct { /* See healing/scrub.c. */
         struct list link;
+        int64_t end; /* A scrub that has begun reads the segments that begin below it; else 0. */
+        int64_t oldest_wall_ms;   /* Of a closed log: see log_oldest_file_ms(). */
         int64_t done_wall_ms;     /* When its last scrub ended; 0: none has. */
         int64_t offset;           /* That the next one has reached; -1: it has not begun. */
         int64_t sparse_end;       /* See log_sparse_end(). */
@@ -259,6 +261,10 @@ MUST_USE int log_open_for_change(struct log *log);
 /* Free its segments, epochs and producers, and make it LOG_CLOSED unless it is offline or deleted.
  */
 void log_close(struct log *log);
+
+/* The wall time at which its first segment was created, also once it is closed again. 0: it is
+ * empty, or has not been loaded yet. */
+int64_t log_oldest_file_ms(const struct log *log);
 
 /* After loading or configuring it: drop the remote offsets of a log that is not tiered, and take a
  * tiered one offline if their leader epochs are lost. */

@@ -88,6 +88,7 @@ struct load {
     struct loss_list found;  /* The suspected ranges, and at the end the log's other losses. */
     bool missing_is_current; /* See struct log_verdict. */
     int64_t scrubbed_wall_ms, scrub_offset; /* From the state file; 0 and -1 without it. */
+    int64_t scrub_end;                      /* The same, or 0. */
     int64_t sparse_end;                     /* The same; 0 without it. */
 
     int64_t deleted_max;    /* Highest base offset of a .deleted file, or -1. */

@@ -94,6 +94,10 @@ static int take_state_line(void *context, struct partition_state_line line)
         load->scrub_offset = MAX(line.second, -1);
         return 0;
     }
+    if (line.kind == PARTITION_STATE_SCRUB_END) {
+        load->scrub_end = MAX(line.second, 0);
+        return 0;
+    }
     if (line.kind == PARTITION_STATE_EMPTIED) {
         load->was_emptied = line.second == load->end && load->log->size_bytes == 0;
         return 0;
@@ -199,7 +203,10 @@ bool load_adopt_losses(const struct load *load)
     if (!load->head_is_known) adopt_head(load);
     if (load->scrubbed_wall_ms > 0 || load->scrub_offset >= 0) {
         log->scrub.done_wall_ms = MAX(log->scrub.done_wall_ms, load->scrubbed_wall_ms);
-        if (list_empty(&log->scrub.link)) log->scrub.offset = load->scrub_offset;
+        if (list_empty(&log->scrub.link)) {
+            log->scrub.offset = load->scrub_offset;
+            log->scrub.end = load->scrub_end;
+        }
     }
     log->scrub.sparse_end = MIN(MAX(log->scrub.sparse_end, load->sparse_end), load->end);
     log->scrub.held = load->held;

@@ -237,6 +237,7 @@ static void swap_segments(struct log *log, struct log *future)
     struct segment **segments = log->segments;
     uint32_t count = log->segment_count, capacity = log->segment_capacity;
     log_forget_positions(log);
+    log->positions_epoch++;
     log_hints_drop(future, NULL);
     log->segments = future->segments;
     log->segment_count = future->segment_count;

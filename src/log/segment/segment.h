@@ -71,6 +71,7 @@ struct segment {
     bool times_known; /* `max_time` is set. */
     bool first_known; /* `first_timestamp_ms` is set, or there is no batch. */
 
+    uint32_t compactions;  /* How often compaction has replaced its files since the load. */
     uint32_t missed_bytes; /* Where the end of a read last missed the page cache; 0: never. */
     uint32_t resume_bytes; /* The size at its last resume point (recovery/resume.c). */
     uint32_t resume_count; /* Producer snapshots above its base. */

@@ -126,6 +126,7 @@ struct log_space_report {
 struct logs_limits {
     struct budget compaction_bytes, index_bytes, disk_bytes, incoming_bytes;
     struct rate_limit compaction_rate, move_rate, scrub_rate;
+    _Atomic int64_t scrub_reserved_ms; /* Monotonic: until then, only requested scrubs read. */
     struct log_space_report space[NET_SHARDS_MAX];
     _Atomic uint32_t shards_at_disk_limit;
     struct log_move *_Atomic room_holder; /* The move between directories that may use the room. */

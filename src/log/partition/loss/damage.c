@@ -97,7 +97,6 @@ void log_forget_positions(struct log *log)
 {
     const struct loss_list *list = list_of(log);
     log_hints_drop(log, NULL);
-    log->positions_epoch++;
     for (uint32_t i = 0; i < list->count; i++) {
         if (!log_loss_is_range(&list->items[i])) continue;
         list->items[i].state = LOG_LOSS_SUSPECTED;

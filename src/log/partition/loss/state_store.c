@@ -63,6 +63,7 @@ static void print_line(struct sink *text,
 static void print_state(const struct log *log, struct sink *text)
 {
     print_line(text, PARTITION_STATE_SCRUBBED, log->scrub.done_wall_ms, log->scrub.offset);
+    if (log->scrub.end > 0) print_line(text, PARTITION_STATE_SCRUB_END, 0, log->scrub.end);
     if (log->scrub.sparse_end > 0)
         print_line(text, PARTITION_STATE_SPARSE, 0, log->scrub.sparse_end);
     if (log->recovery.set_aside && log->size_bytes == 0 && log_epoch_latest(log) < 0)
