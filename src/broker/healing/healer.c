@@ -46,6 +46,7 @@ struct healer {
 
     struct log_loss range; /* The current one, or the last one. */
     int64_t offset;        /* The next that is wanted of it. */
+    int64_t patched_end;   /* Of the last patch, or the start of the range. */
     bool is_whole;         /* No offset of it was passed over. */
     bool is_streak;        /* The source has sent the offsets before `offset`. */
     bool has_intact_peer;  /* A replica in the ISR has sent batches of it, and has no damage. */
@@ -200,6 +201,7 @@ static int64_t choose(struct healer *healer, struct replica *replica)
         return commit(replica->node);
     if (range == NULL) return end_round(replica->node, replica);
     healer->range = *range;
+    healer->patched_end = range->start;
     healer->is_whole = true;
     healer->search =
         (struct heal_search){.accepted = range->state == LOG_LOSS_ACCEPTED,
@@ -350,8 +352,7 @@ static void take_response(struct healer *healer,
         .log = replica->log,
         .range = range,
         .offset = healer->offset,
-        .least =
-            healer->is_whole && healer->splice.fetched_bytes == 0 ? range->start : healer->offset,
+        .least = healer->patched_end,
         .in_sync = peer_in_isr && is_in_isr(replica, replica->node->options.node_id),
     };
     healer->patch = healer->wants == WANTS_ORIGINAL ? patch_of_original(&request, source->batches)
@@ -422,7 +423,7 @@ static int64_t put_patch(struct healer *healer,
     healer->splice.compressed |= patch->compressed;
     if (patch->first_ms >= 0)
         healer->splice.age_ms = io_wall_ms(replica->node->io) - patch->first_ms;
-    healer->offset = patch->found.end;
+    healer->offset = healer->patched_end = patch->found.end;
     healer->state = HEALER_SEEKING;
     source_clear(&healer->source);
     /* The sources before it lacked an earlier offset, so they are asked again if it runs out. */

@@ -73,7 +73,9 @@ struct heal_peer replica_damage_describe(const struct replica *replica, int64_t 
 {
     const struct log_loss *range = log_damage_from(replica->log, offset);
     bool applies = range != NULL && range->start <= offset && range->state != LOG_LOSS_SUSPECTED;
-    return (struct heal_peer){applies ? range->end : -1, log_damaged_range(replica->log, 0) != NULL,
+    int64_t end = offset < log_start(replica->log) ? log_start(replica->log) : -1;
+    return (struct heal_peer){applies ? MAX(range->end, end) : end,
+                              log_damaged_range(replica->log, 0) != NULL,
                               log_sparse_end(replica->log), true};
 }
 

@@ -60,7 +60,7 @@ bool heal_fetch_is_tagged(struct view tags);
 
 /* What a replica says about itself in a Fetch response. */
 struct heal_peer {
-    int64_t damage_end; /* Of the damaged range that has the fetch offset; -1: none has it. */
+    int64_t damage_end; /* Of the damaged or deleted offsets around the fetch offset, or -1. */
     bool has_damage;    /* Anywhere in its log. */
     int64_t
         sparse_end; /* Compaction explains its gaps below this offset. Release 0.4.0 reads it. */
