@@ -79,7 +79,7 @@ static bool retention_explains_start(const struct world_partition *partition, co
     if (config->retention_bytes >= 0 && log->size_bytes >= (uint64_t)config->retention_bytes)
         return true;
     const struct contents_record *last = &contents->records[at - 1];
-    if (config->cleanup_compact && contents_removable(contents, last)) return true;
+    if (partition->ledger.compacted && contents_removable(contents, last)) return true;
     return config->retention_ms >= 0 &&
            io_wall_ms(log->logs->io) - last->timestamp_ms > config->retention_ms;
 }
@@ -116,8 +116,9 @@ static void check_no_false_damage(struct world *world,
         world->counts[FAULT_DAMAGE] > 0)
         return;
     const struct log_loss *range = NULL;
+    bool call_failed = server->impaired || world->counts[FAULT_DISK_ERROR] > 0;
     for (uint32_t i = 0; (range = log_damaged_range(log, i)) != NULL; i++)
-        if (range->place != LOG_LOSS_CORRUPT || world->counts[FAULT_DISK_ERROR] == 0)
+        if (range->place != LOG_LOSS_CORRUPT || !(call_failed || range->unreadable))
             history_violation(
                 &world->history, "%s: nothing was damaged, but %s lists offsets %lld to %lld as %s",
                 partition->ledger.name, server->name, (long long)range->start,
