@@ -5,6 +5,7 @@
  * (or was, when the server stopped hard) still being appended to: the zeros are no entries. */
 #include "base/bytes.h"
 #include "cli/log/log_dump.h"
+#include "log/format/batch_walk.h"
 #include "log/format/index.h"
 
 /* The index's file and the segment's beside it. */
@@ -13,6 +14,7 @@ struct index_pair {
     struct dump_file *file;
     struct dump_file segment;
     bool has_segment;
+    uint32_t indexed_bytes; /* The end of the batch that the previous offset entry names. */
 };
 
 static struct index_pair open_pair(struct dump *dump, struct dump_file *file)
@@ -53,6 +55,22 @@ static uint32_t count_entries(struct index_pair *pair, uint32_t width)
 /* ---- .index
  * -------------------------------------------------------------------------------------- */
 
+/* Whether the entry names a batch from `position` on. Damage in between has its own report. */
+static bool names_a_batch(struct index_pair *pair, int64_t offset, uint32_t position)
+{
+    struct batch_scan scan = batch_scan_of(pair->segment.bytes);
+    struct batch_header header;
+    struct view batch;
+    scan.at = position;
+    while (batch_next(&scan, &header, &batch)) {
+        if (batch_last_offset(&header) < offset) continue;
+        bool matches = batch_walk_matches_entry(&header, offset, scan.at - batch.size == position);
+        if (matches) pair->indexed_bytes = scan.at;
+        return matches;
+    }
+    return scan.at < scan.bytes.size;
+}
+
 static void check_offset(struct index_pair *pair, int64_t offset, uint32_t position, uint32_t at)
 {
     struct batch_header header;
@@ -67,7 +85,10 @@ static void check_offset(struct index_pair *pair, int64_t offset, uint32_t posit
     struct view rest = view_of(log.data + position, log.size - position);
     if (batch_check(rest, 0, &header) != RECORD_OK)
         dump_problem(pair->dump, pair->file, at, "no batch begins at position %u", position);
-    else if (batch_last_offset(&header) != offset)
+    else if (position < pair->indexed_bytes)
+        dump_problem(pair->dump, pair->file, at, "position %u belongs to the previous entry",
+                     position);
+    else if (!names_a_batch(pair, offset, position))
         dump_problem(pair->dump, pair->file, at,
                      "the batch at position %u ends at offset %lld, not %lld", position,
                      (long long)batch_last_offset(&header), (long long)offset);
@@ -134,7 +155,7 @@ static void check_time(struct index_pair *pair,
         return;
     }
     const struct batch_header *header = &walk->header;
-    if (batch_last_offset(header) != offset)
+    if (header->magic >= 2 && offset < header->base_offset)
         dump_problem(dump, pair->file, at, "the batch of offset %lld ends at %lld",
                      (long long)offset, (long long)batch_last_offset(header));
     else if (walk->max_timestamp > entry.timestamp_ms)
@@ -143,9 +164,10 @@ static void check_time(struct index_pair *pair,
                      (long long)offset, (long long)walk->max_timestamp,
                      (long long)entry.timestamp_ms);
     else if (header->max_timestamp != entry.timestamp_ms)
-        dump_problem(
-            dump, pair->file, at, "the batch that ends at %lld has timestamp %lld, the entry %lld",
-            (long long)offset, (long long)header->max_timestamp, (long long)entry.timestamp_ms);
+        dump_problem(dump, pair->file, at,
+                     "the batch that ends at %lld has timestamp %lld, the entry %lld",
+                     (long long)batch_last_offset(header), (long long)header->max_timestamp,
+                     (long long)entry.timestamp_ms);
 }
 
 void dump_time_index(struct dump *dump, struct dump_file *file)

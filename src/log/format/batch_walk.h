@@ -47,3 +47,16 @@ static inline int64_t batch_walk_first(const struct batch_header *header)
 {
     return header->magic < 2 ? batch_last_offset(header) : header->base_offset;
 }
+
+/* Whether an index entry can name this batch by `offset` (index.h). That is normally the last
+ * offset. Kafka's log cleaner names the last record that it has kept, and before release 2.0, Kafka
+ * names the first offset of the batch at the entry's position. */
+static inline bool batch_walk_matches_entry(const struct batch_header *header,
+                                            int64_t offset,
+                                            bool at_position)
+{
+    int64_t last = batch_last_offset(header);
+    if (offset >= last || header->magic < 2) return offset <= last;
+    if (at_position && offset == header->base_offset) return true;
+    return offset >= header->base_offset && header->record_count <= header->last_offset_delta;
+}

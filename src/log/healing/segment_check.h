@@ -48,6 +48,7 @@ struct segment_check {
     bool begun;
     struct index offsets, times; /* From their files. */
     uint32_t next_offset_entry, next_time_entry;
+    uint32_t reached_entries; /* Offset entries whose position was the start of a batch. */
     int64_t max_timestamp_ms;
     int32_t epoch_before;     /* Of the batch before `previous`. */
     struct log_loss previous; /* The offsets, position and epoch of the last intact batch. */

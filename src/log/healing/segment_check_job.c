@@ -136,7 +136,7 @@ static void note_lone_epoch(struct segment_check *check)
         check->lone_epoch = (struct epoch_finding){batch->start, batch->end, batch->epoch};
 }
 
-/* An entry that matches no batch stops its index, so that entries are left at the end. */
+/* A time entry that matches no batch stops its index, so that entries are left at the end. */
 static void compare_indexes(struct segment_check *check,
                             const struct batch_header *header,
                             uint32_t at_bytes)
@@ -145,7 +145,13 @@ static void compare_indexes(struct segment_check *check,
     check->max_timestamp_ms = MAX(check->max_timestamp_ms, header->max_timestamp);
     if (check->next_offset_entry < check->offsets.count) {
         struct index_offset entry = index_get_offset(&check->offsets, check->next_offset_entry);
-        check->next_offset_entry += entry.at_bytes == at_bytes && entry.relative == relative;
+        check->reached_entries += entry.at_bytes == at_bytes;
+        if (entry.relative <= relative) {
+            check->next_offset_entry++;
+            check->index_bad |= check->reached_entries != check->next_offset_entry ||
+                                !batch_walk_matches_entry(header, check->walk.base + entry.relative,
+                                                          entry.at_bytes == at_bytes);
+        }
     }
     if (check->next_time_entry < check->times.count) {
         struct index_time entry = index_get_time(&check->times, check->next_time_entry);

@@ -405,19 +405,17 @@ static int open_tail(struct load *load, struct segment *segment, struct io_file 
         from = last.at_bytes;
     }
     scan_seek(&load->scan, file, from, segment->size_bytes);
-    bool first = from > 0;
+    bool matched = from == 0;
     for (;;) {
         enum scan_result result = load_next(load, segment);
         if (result == SCAN_FAILED && !disk_is_unreadable(load->scan.error))
             return (int)load->scan.error;
-        if (result == SCAN_END) return LOG_OK;
+        if (result == SCAN_END) return matched ? LOG_OK : LOG_NOT_FOUND;
         if (result != SCAN_BATCH) return LOG_NOT_FOUND;
         int64_t last = batch_last_offset(&load->scan.header);
         struct index_offset entry;
-        if (first && (!index_floor_offset(&segment->offsets, INT32_MAX, &entry) ||
-                      last - segment->base != entry.relative))
-            return LOG_NOT_FOUND; /* The index is another segment's. */
-        first = false;
+        matched |= index_floor_offset(&segment->offsets, INT32_MAX, &entry) &&
+                   last - segment->base == entry.relative;
         load->end = last + 1;
     }
 }
