@@ -11,6 +11,7 @@ struct successor {
     enum { SUCCESSOR_KNOWN, SUCCESSOR_INVALID, SUCCESSOR_UNKNOWN } kind;
     int64_t first;      /* Its first offset, or that after the segment. */
     uint32_t end_bytes; /* 0: the segment ends. */
+    enum scan_result result;
 };
 
 static bool is_about_bytes(const struct scan *scan, enum scan_result result)
@@ -35,13 +36,14 @@ static bool read_successor(struct batch_walk *walk, struct successor *out)
     uint64_t batch_end = scan->at;
     enum scan_result result = read_at(walk, batch_end, false);
     if (!is_about_bytes(scan, result)) return false;
-    *out = (struct successor){result == SCAN_FAILED ? SUCCESSOR_UNKNOWN : SUCCESSOR_INVALID, 0, 0};
+    *out = (struct successor){result == SCAN_FAILED ? SUCCESSOR_UNKNOWN : SUCCESSOR_INVALID, 0, 0,
+                              result};
     if (result == SCAN_BATCH)
         *out = (struct successor){SUCCESSOR_KNOWN, batch_walk_first(&scan->header),
-                                  (uint32_t)scan->at};
+                                  (uint32_t)scan->at, result};
     if (result == SCAN_END)
         *out = (struct successor){walk->end == INT64_MAX ? SUCCESSOR_UNKNOWN : SUCCESSOR_KNOWN,
-                                  walk->end, 0};
+                                  walk->end, 0, result};
     scan->header = batch;
     scan->at = batch_end;
     return true;
@@ -55,17 +57,32 @@ static bool fits(const struct batch_walk *walk, const struct batch_header *heade
            last - walk->base <= INT32_MAX;
 }
 
+/* Nothing confirms the base offset of a log's last batch. Whether the gap before that batch is a
+ * flipped bit. `next` is what follows the batch. */
+static bool is_displaced(const struct batch_walk *walk, enum scan_result next)
+{
+    const struct batch_header *header = &walk->scan->header;
+    if (walk->end != INT64_MAX ||
+        __builtin_popcountll((uint64_t)(header->base_offset ^ walk->next)) != 1)
+        return false;
+    if (next == SCAN_END) return walk->flushed_end - walk->next - 1 == header->last_offset_delta;
+    if (walk->headers_only || batch_last_offset(header) < walk->flushed_end) return false;
+    /* A torn write may follow a real gap, but the flushed offset does not lie inside one. */
+    return next == SCAN_BAD || (next == SCAN_PART && walk->next < walk->flushed_end);
+}
+
 /* A batch that continues the offsets is confirmed by that. Any other needs its successor. */
 static enum verdict examine(struct batch_walk *walk, uint32_t at_bytes)
 {
     const struct batch_header *header = &walk->scan->header;
-    enum scan_result result = read_at(walk, at_bytes, true);
+    bool searching = walk->state == BATCH_WALK_SEARCHING;
+    enum scan_result result = read_at(walk, at_bytes, searching || !walk->headers_only);
     if (!is_about_bytes(walk->scan, result)) return UNDECIDED;
     if (result != SCAN_BATCH || !fits(walk, header)) return INVALID;
-    bool searching = walk->state == BATCH_WALK_SEARCHING;
     if (header->magic < 2 || (!searching && header->base_offset == walk->next)) return INTACT;
     struct successor next;
     if (!read_successor(walk, &next)) return UNDECIDED;
+    if (!searching && (walk->dense || is_displaced(walk, next.result))) return INVALID;
     /* Damage after it hides whether its base offset is right. */
     if (next.kind != SUCCESSOR_KNOWN && !walk->sparse && walk->end != INT64_MAX) return INVALID;
     /* A record's value may be a batch too, but other bytes follow that. */
@@ -79,8 +96,8 @@ static enum verdict examine(struct batch_walk *walk, uint32_t at_bytes)
         return INVALID;
     }
     /* A successor beyond the segment's end confirms nothing. */
-    if (!searching && !walk->sparse &&
-        (next.first > walk->end || scan_refutes_gap(walk->scan, walk->next, walk->end)))
+    if (!searching && !walk->sparse && next.first > walk->end) return INVALID;
+    if (!searching && !walk->headers_only && scan_refutes_gap(walk->scan, walk->next, walk->end))
         return INVALID;
     if (!searching || walk->sparse || next.first == end || walk->doubted) return INTACT;
     walk->doubted = true;

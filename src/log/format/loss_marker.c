@@ -66,7 +66,7 @@ static bool marker_parse(const struct disk_bytes *bytes, struct log_tail *out)
     return *end == '\n';
 }
 
-int loss_marker_applies(struct io *io, struct mem *mem, const char *folder)
+int loss_marker_applies(struct io *io, struct mem *mem, const char *folder, struct log_tail now)
 {
     struct disk_bytes bytes;
     struct disk_path path = disk_join(folder, LOSS_MARKER_NAME);
@@ -74,12 +74,10 @@ int loss_marker_applies(struct io *io, struct mem *mem, const char *folder)
     if (error == -ENOENT) return 0;
     if (error < 0)
         return disk_is_bad_path(error) || disk_is_unreadable(error) || error == -EFBIG ? 1 : error;
-    struct log_tail marked, now;
+    struct log_tail marked;
     bool valid = marker_parse(&bytes, &marked);
     disk_free(mem, &bytes);
     if (!valid) return 1;
-    error = log_tail_find(io, folder, &now);
-    if (error < 0) return error;
     return now.base < marked.base ||
            (now.base == marked.base && now.size_bytes <= marked.size_bytes);
 }

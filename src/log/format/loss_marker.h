@@ -21,5 +21,9 @@ MUST_USE int log_tail_find(struct io *io, const char *folder, struct log_tail *o
 MUST_USE int loss_marker_write(struct io *io, const char *folder, struct log_tail tail);
 MUST_USE int loss_marker_remove(struct io *io, const char *folder);
 
-/* Whether there is a marker that applies. One that cannot be parsed does. 1, 0 or -errno. */
-MUST_USE int loss_marker_applies(struct io *io, struct mem *mem, const char *folder);
+/* Whether there is a marker that applies to a log that ends at `now`. One that cannot be parsed
+ * does. 1, 0 or -errno. */
+MUST_USE int loss_marker_applies(struct io *io,
+                                 struct mem *mem,
+                                 const char *folder,
+                                 struct log_tail now);

@@ -292,8 +292,9 @@ static int mark_folder(struct replayer *replayer, struct disk_path folder, bool 
     int error = log_tail_find(replayer->io, folder.text, &tail);
     if (error == -ENOENT || error == -ENOTDIR || error == -ELOOP) return 0;
     if (error == 0 && unknown && tail.size_bytes == 0) return 0;
-    int marked =
-        error < 0 ? error : loss_marker_applies(replayer->io, io_mem(replayer->io), folder.text);
+    int marked = error < 0
+                     ? error
+                     : loss_marker_applies(replayer->io, io_mem(replayer->io), folder.text, tail);
     error = marked < 0 ? marked : loss_marker_write(replayer->io, folder.text, tail);
     if (error < 0) replayer->replay->path = disk_join(folder.text, LOSS_MARKER_NAME);
     replayer->replay->marked += error == 0 && marked == 0;

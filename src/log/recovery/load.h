@@ -1,13 +1,20 @@
 /* load.h - the state of the load job, shared by load*.c.
  *
- * The job owns the log's segments, offsets, epochs and producers while it runs. */
+ * The job has three steps. load_inspect() reads the files and builds the log in memory, plan.h
+ * decides, and load_apply() changes the files. Only load_apply.c writes, and no decision depends on
+ * what it has written, so a preview omits it.
+ *
+ * The job owns the log's segments, offsets, epochs and producers while it runs. Functions return 0
+ * or -errno unless they say otherwise. */
 #pragma once
 
-#include "log/format/missing_segments.h"
+#include "log/format/gap_evidence.h"
+#include "log/format/loss_marker.h"
 #include "log/format/scan.h"
 #include "log/partition/jobs.h"
 #include "log/partition/loss/loss_list.h"
 #include "log/partition/salvage.h"
+#include "log/recovery/plan.h"
 
 enum load_file_kind {
     LOAD_LOG = 1,
@@ -16,11 +23,69 @@ enum load_file_kind {
     LOAD_TXNS = 8,
     LOAD_SNAPSHOT = 16,
 };
+#define LOAD_INDEXES   (LOAD_OFFSETS | LOAD_TIMES | LOAD_TXNS)
+#define LOAD_ALL_KINDS (LOAD_LOG | LOAD_INDEXES | LOAD_SNAPSHOT)
 
-/* The files that exist for one base offset. */
+/* The files of one base offset, as sets of load_file_kind. */
 struct load_base {
     int64_t base;
-    int kinds; /* Set of load_file_kind. */
+    int kinds;    /* Those that belong to the log. */
+    int swapped;  /* Of these, the ones that still have the suffix .swap. */
+    int replaced; /* To be removed before that suffix is. */
+    int obsolete; /* To be removed afterwards. */
+    int dropped;  /* Those of a segment that the plan sets aside. */
+};
+
+/* The files that a partition directory may have besides. */
+enum load_extra_file {
+    LOAD_LOSS_MARKER = 1,
+    LOAD_MISSING_SEGMENTS = 2,
+    LOAD_VERIFIED_OFFSET = 4,
+    LOAD_PARTITION_STATE = 8,
+};
+
+/* Changes that lose no record, and are due whatever the plan is. */
+enum load_fix {
+    LOAD_FIX_TOPIC_ID = 1,  /* Write partition.metadata. */
+    LOAD_FIX_LEFTOVERS = 2, /* Remove the files of load_is_leftover(). */
+    LOAD_FIX_SWAPS = 4,     /* Complete a compaction. */
+    LOAD_FIX_EPOCHS = 8,    /* Write `corrected_epochs`. */
+    LOAD_FIX_SNAPSHOT = 16, /* Record that the first producer snapshot is lost. */
+    LOAD_FIX_VERIFIED = 32, /* Remove VERIFIED_OFFSET_NAME. */
+};
+
+enum load_directory {
+    LOAD_DIR_ABSENT,
+    LOAD_DIR_UNREAD, /* It may still have the suffix -future or -stray. */
+    LOAD_DIR_OWN,
+    LOAD_DIR_FOREIGN,   /* It belongs to another topic of the same name, */
+    LOAD_DIR_SET_ASIDE, /* and has been renamed. */
+};
+
+/* What PARTITION_STATE_NAME says. */
+struct load_stored {
+    struct loss_list ranges;
+    struct held_offsets held;
+    int64_t scrubbed_wall_ms, scrub_end, sparse_end; /* 0 without their lines. */
+    int64_t scrub_offset, emptied_end;               /* -1 without their lines. */
+};
+
+/* The progress of replaying batches. */
+struct load_replay {
+    struct producers *fresh; /* During a replay without a snapshot. */
+    int64_t epochs_from;  /* While the epochs are extended: where the file's first entry starts. */
+    int64_t skipped_end;  /* See log_unreplayed_end(). */
+    int64_t unstable_end; /* For the log's field of that name. */
+    int32_t previous_epoch;  /* Of the batch that was replayed last; 0: none. */
+    uint32_t resume_bytes;   /* Where recovery begins in its first segment. */
+    bool gap_in_transaction; /* It has passed removed batches with a transaction open. */
+};
+
+/* The segment that recovery has read last. The bytes between the two positions may not be synced.
+ */
+struct load_unsynced {
+    int64_t base, modified_wall_ms;
+    uint32_t at_bytes, end_bytes;
 };
 
 struct load {
@@ -30,81 +95,43 @@ struct load {
     struct mem *mem;          /* The job's memory. */
     struct sync_group *syncs; /* Flushed before the log is served; NULL: sync at once. */
     struct scan scan;
-    int64_t epochs_from;  /* While the epochs are extended: where the file's first entry starts. */
-    int64_t epochs_start; /* Of the first entry in leader-epoch-checkpoint; -1: none. */
-    struct producers *fresh; /* During a replay without a snapshot. */
-    struct load_base *bases; /* By base, rising. */
-    uint32_t base_count;
-    uint32_t base_capacity;
-    int64_t wall_ms;
-    int64_t recovery_point; /* From the checkpoint: all below was durable. */
-    int64_t reload_end;     /* As in struct log. */
-    int32_t previous_epoch; /* Of the batch that was replayed last; 0: none. */
-    int64_t unreplayed_end; /* See log_unreplayed_end(). */
-    int64_t recover_from;   /* Segments from this base on are scanned; INT64_MAX: none. */
-    int64_t unstable_end;   /* For the log's field of that name. */
-    int64_t end;            /* One past the last offset found so far. */
-    uint32_t
-        resume_bytes;    /* Where reading the first segment to be recovered begins; 0: its base. */
-    bool has_dir;        /* The partition directory exists. */
-    bool epochs_rebuild; /* leader-epoch-checkpoint is missing or invalid. */
-    bool epochs_flipped; /* It had a flipped bit, which was corrected. */
-    bool configured;     /* `config` is the topic's. */
-    bool has_copies;     /* See log_set_has_copies(). Assumed until the metadata is known. */
-    bool tiered;         /* log_may_be_tiered(). */
-    bool lost_snapshot;  /* See log_lost_snapshot(). */
-    bool found_at_start; /* Its directory is older than this process. */
-    bool unclean;        /* After an unclean shutdown. */
-    bool after_clean_shutdown; /* See log_evidence.clean, */
-    bool head_is_known;        /* and the field of this name. */
-    bool damaged;    /* It cannot go on at `end`: a flushed batch is corrupt, or unreadable. */
-    bool unreadable; /* The reason is the latter. */
-    bool renamed;    /* The directory has its final name; see LOG_KIND_PROMOTED. */
-    bool gap_in_transaction;  /* The replay has passed removed batches with a transaction open. */
-    bool stray;               /* The directory was another topic's and has been renamed. */
-    struct uuid asked;        /* The expected topic ID; zero: any. */
-    struct uuid topic_id;     /* As found; zero: none. */
-    struct disk_path path;    /* The file or directory last used, for error messages. */
+    struct disk_path path; /* The file or directory last used, for error messages. */
+
+    /* Input. */
+    const char *folder; /* The partition directory; NULL: log_dir_path(). */
+    struct log_policy policy;
     struct log_config config; /* A copy: the shard may reconfigure the log meanwhile. */
+    enum log_next_load request;
+    struct uuid asked; /* The expected topic ID; zero: any. */
+    int64_t wall_ms;
+    int64_t empty_base; /* An empty last segment that follows an accepted hole, or 0. */
 
-    bool puts_back;         /* See LOG_LOAD_PUT_BACK. */
-    bool accepts_damage;    /* See log_accept_damage(). */
-    int64_t empty_base;     /* With that: an empty last segment that follows a hole, or 0. */
-    bool has_loss_marker;   /* The directory lists one. */
-    bool marked_lost;       /* It applies, or this load has written it. */
-    int64_t lost_watermark; /* The checkpointed high watermark if the log ends below it, or 0. */
+    /* What the inspection has found. */
+    struct log_evidence seen;
+    enum load_directory directory;
+    struct uuid topic_id;    /* Zero: none. */
+    struct load_base *bases; /* By base, rising. */
+    uint32_t base_count, base_capacity;
+    int extra_files;     /* Set of load_extra_file. */
+    int64_t cleaned_min; /* The lowest base offset of a .cleaned file, or INT64_MAX. */
+    enum { LOAD_MISSING_VALID, LOAD_MISSING_RECOVERED, LOAD_MISSING_INVALID } missing_file;
+    struct { /* Lost segments of which only indexes remain, and their base offsets. */
+        uint32_t count;
+        int64_t first, last;
+    } orphans;
+    struct load_stored stored;
+    int64_t recover_from; /* Segments from this base on are scanned; INT64_MAX: none. */
+    struct load_replay replay;
+    struct loss_list found; /* The suspected ranges, and at the end the plan's losses. */
 
-    bool has_missing_file;                    /* The directory lists MISSING_SEGMENTS_NAME, */
-    struct missing_segments missing_segments; /* which says this. */
-    bool missing_damaged;                     /* That file must be written again. */
-    bool missing_unknown;                     /* That file is invalid, or may not be read. */
-
-    bool has_verified_file; /* The directory lists VERIFIED_OFFSET_NAME. */
-
-    bool has_state_file; /* The directory lists PARTITION_STATE_NAME. */
-    bool was_emptied;    /* By an earlier recovery, according to that file. */
-    bool seeks_holes;
-    struct held_offsets held;
-    struct loss_list found;  /* The suspected ranges, and at the end the log's other losses. */
-    bool missing_is_current; /* See struct log_verdict. */
-    int64_t scrubbed_wall_ms, scrub_offset; /* From the state file; 0 and -1 without it. */
-    int64_t scrub_end;                      /* The same, or 0. */
-    int64_t sparse_end;                     /* The same; 0 without it. */
-
-    int64_t deleted_max;    /* Highest base offset of a .deleted file, or -1. */
-    uint32_t missing_count; /* Segments of which only indexes remain. */
-    int64_t missing_first;  /* Base offset of the first of them. */
-    int64_t missing_last;   /* Base offset of the last of them. */
-    bool lacks_segments;    /* One of them is no hole between two other segments. */
-
-    struct log_salvage salvage; /* What the job has cut off and kept, */
-    enum log_removal_reason salvage_reason;
-    int64_t salvage_first; /* from this offset on. */
+    /* What is to be applied. */
+    struct log_plan plan;
+    int fixes;                          /* Set of load_fix. */
+    struct disk_bytes corrected_epochs; /* leader-epoch-checkpoint, if it has a flipped bit. */
+    struct load_unsynced unsynced;
+    uint64_t dropped_bytes; /* Of the segments that the plan sets aside. */
+    struct log_salvage salvage;
 };
-
-/* The path of `name` in the partition directory, or of the directory for NULL. Valid until the next
- * call, and named in the message if loading fails. */
-const char *load_path(struct load *load, const char *name);
 
 /* Whether a file that reading has failed on with `error` counts as missing, if it can be derived.
  */
@@ -113,13 +140,57 @@ static inline bool load_may_rebuild(int error)
     return disk_is_bad_path(error) || disk_is_unreadable(error) || error == -EFBIG;
 }
 
-/* load_files.c. Each returns 0 or -errno. */
-MUST_USE int load_list(struct load *load);
-MUST_USE int load_settle_swaps(struct load *load);
-MUST_USE int load_metadata(struct load *load, bool *stray);
-MUST_USE int load_delete_segment(struct load *load, int64_t base);
+/* ---- load_inspect.c -------------------------------------------------------------------------- */
 
-/* load_scan.c. Each returns 0 or -errno. */
+/* Recovery has reached the segment at `base`. `previous` is the one that it has completed, or NULL.
+ * Its rebuilt indexes are freed afterwards, so that memory does not grow with the log. */
+typedef int load_boundary(struct load *load, struct segment *previous, int64_t base);
+
+/* Set `seen` and `plan`, and give the log the state that the plan describes. `at_boundary` may be
+ * NULL. */
+MUST_USE int load_inspect(struct load *load, load_boundary *at_boundary);
+
+/* ---- load_apply.c ---------------------------------------------------------------------------- */
+
+/* Before the inspection: give a -future or -stray directory the name of the replica. */
+MUST_USE int load_promote(struct load *load);
+
+/* A load_boundary: store the indexes and the producer snapshot. It removes no record. */
+MUST_USE int load_apply_boundary(struct load *load, struct segment *previous, int64_t base);
+
+MUST_USE int load_apply(struct load *load);
+
+/* ---- load_files.c ---------------------------------------------------------------------------- */
+
+/* The path of `name` in the partition directory, or of the directory for NULL. Valid until the next
+ * call, and named in the message if loading fails. */
+const char *load_path(struct load *load, const char *name);
+
+/* The same for a segment's file, under its present name. */
+const char *load_file_path(struct load *load, int64_t base, enum load_file_kind kind);
+
+/* NULL: no file has this base offset. */
+struct load_base *load_base_at(const struct load *load, int64_t base);
+
+/* Take these kinds of files out of the log, to be removed. */
+static inline void load_discard(struct load_base *at, int kinds)
+{
+    at->obsolete |= at->kinds & kinds;
+    at->kinds &= ~kinds;
+}
+
+/* Set `directory` and `topic_id`. */
+MUST_USE int load_identify(struct load *load);
+
+/* Set `bases` to the files as they will be once an interrupted compaction is completed. */
+MUST_USE int load_list(struct load *load);
+
+/* After load_list(): whether an interrupted operation has left this file, and nothing needs it. */
+bool load_is_leftover(struct load *load, const char *name);
+
+/* ---- load_scan.c ----------------------------------------------------------------------------- */
+
+/* LOG_NOT_FOUND: the segment needs recovery. */
 MUST_USE int load_segment_open(struct load *load,
                                struct segment *segment,
                                const struct load_base *at);
@@ -135,7 +206,9 @@ MUST_USE int load_times(struct load *load,
                         uint32_t end);
 MUST_USE int load_open_file(struct load *load, int64_t base, int flags, struct io_file **file);
 void load_close_file(struct load *load, struct io_file *file);
-MUST_USE int load_segment_recover(struct load *load, struct segment *segment, bool *cut);
+/* Index and replay its batches. Sets `unsynced`, and `seen.stop` at damage that cannot be skipped.
+ */
+MUST_USE int load_segment_recover(struct load *load, struct segment *segment);
 MUST_USE int load_epochs_rebuild(struct load *load);
 /* Add the epochs from the log start offset to the first entry: the file is cut when that offset
  * rises. A crash can set it back, and the metadata log does not store it at all. */
@@ -149,47 +222,44 @@ MUST_USE int load_producers_snapshot(struct load *load, int64_t at_most);
  * That result, or -errno. */
 MUST_USE int load_each(struct load *load, int64_t from, int64_t to, int (*feed)(struct load *load));
 
-/* load.c: the log start offset, given the checkpointed one or 0. */
-int64_t load_start(const struct load *load, int64_t checkpointed);
+/* ---- load_loss.c ----------------------------------------------------------------------------- */
 
-/* load_loss.c: once the log's end is known, set `marked_lost` and `lost_watermark`. 0 or -errno.
- * The second call is on the shard. */
-MUST_USE int load_check_loss(struct load *load);
+/* After load_list(): read PARTITION_STATE_NAME and MISSING_SEGMENTS_NAME, and judge the orphans. */
+MUST_USE int load_read_losses(struct load *load);
 
-/* Recovery has cut the log below its start offset. Store that: after another restart, the empty log
- * would look as if all its records were deleted, and could win an election. */
-MUST_USE int load_store_emptied(struct load *load, int64_t start);
-void load_report_loss(const struct load *load);
+/* Once the log has its final segments: where they end, and whether a loss marker applies to that.
+ */
+struct log_tail load_tail(const struct load *load);
+MUST_USE int load_read_loss_marker(struct load *load);
 
-/* load_remote.c, once the log end offset is known: set log->verified. 0 or -errno. */
-MUST_USE int load_verified_end(struct load *load);
-
-/* Read MISSING_SEGMENTS_NAME, if the directory lists it. 0 or -errno. */
-MUST_USE int load_read_missing_head(struct load *load);
-
-/* load_loss.c, the job's last step: judge the evidence, and complete `found`. 0 or -errno. */
-MUST_USE int load_judge(struct load *load);
-
-/* load_loss.c, on the shard, before the log is ready or closed: give it the losses that were found.
- * False: no memory, and nothing has changed. */
-MUST_USE bool load_adopt_losses(const struct load *load);
-
-/* load_loss.c: add a suspected range to `found`, unless it is there. 0 or -ENOMEM. */
+/* Add a suspected range to `found`, unless it is there. */
 MUST_USE int load_suspect(struct load *load, struct log_loss range);
 
-/* load_holes.c: once the log has its segments and offsets, add its holes to `found`. 0 or -errno.
- */
+/* Add the stored ranges and the losses of the plan to `found`. */
+MUST_USE int load_collect_losses(struct load *load);
+
+/* On the shard, before the log is ready or closed: give it the losses that were found.
+ * False: no memory, and nothing has changed. */
+MUST_USE bool load_adopt_losses(const struct load *load);
+void load_report_loss(const struct load *load);
+
+/* ---- other steps of the inspection ----------------------------------------------------------- */
+
+/* load_holes.c: once the log has its segments and offsets, add its holes to `found`. */
 MUST_USE int load_find_holes(struct load *load);
 
-/* load_remote.c: these set `lost_snapshot`. Call the first after opening the segments, and the
- * second before a replay without a producer snapshot. 0 or -errno. */
+/* load_remote.c, once the log end offset is known: set log->verified. */
+MUST_USE int load_verified_end(struct load *load);
+
+/* load_remote.c: these set `lacks_snapshot`. Call the first after opening the segments, and the
+ * second before a replay without a producer snapshot. */
 MUST_USE int load_check_first_snapshot(struct load *load);
 MUST_USE int load_check_replay(struct load *load);
 
 /* load_resume.c: prepare to recover `segment`, the first one. Sets `resume_bytes` and `end`, and
- * loads its indexes below that position and the producer snapshot. 0 or -errno. */
+ * loads its indexes below that position and the producer snapshot. */
 MUST_USE int load_resume(struct load *load, struct segment *segment);
 
 /* load_unstable.c: after the producers are loaded, add the transactions that ended between the high
- * watermark and the producer snapshot, or set `unstable_end`. 0 or -errno. */
+ * watermark and the producer snapshot, or set `unstable_end`. */
 MUST_USE int load_unstable_transactions(struct load *load);

@@ -1,4 +1,4 @@
-/* load_files.c - lists a partition directory, and cleans up after an interrupted operation.
+/* load_files.c - lists a partition directory, and finds what an interrupted operation has left.
  *
  * | Suffix   | What it is                         | What happens                              |
  * | -------- | ---------------------------------- | ----------------------------------------- |
@@ -14,7 +14,6 @@
 #include <string.h>
 
 #include "base/uuid.h"
-#include "log/format/loss_marker.h"
 #include "log/format/names.h"
 #include "log/format/partition_metadata.h"
 #include "log/format/partition_state.h"
@@ -22,10 +21,44 @@
 #include "log/partition/partition_dir.h"
 #include "log/recovery/load.h"
 
+/* In the order of the bits of enum load_file_kind. */
+static const char *const suffixes[] = {".log", ".index", ".timeindex", ".txnindex", ".snapshot"};
+
 const char *load_path(struct load *load, const char *name)
 {
-    load->path = name == NULL ? log_dir_path(load->log) : log_path(load->log, name);
+    struct disk_path folder =
+        load->folder != NULL ? disk_path_of(load->folder) : log_dir_path(load->log);
+    load->path = name == NULL ? folder : disk_join(folder.text, name);
     return load->path.text;
+}
+
+/* The index of the first entry of `bases` that is not below `base`. */
+static uint32_t base_rank(const struct load *load, int64_t base)
+{
+    uint32_t low = 0;
+    for (uint32_t high = load->base_count; low < high;) {
+        uint32_t middle = low + (high - low) / 2;
+        if (load->bases[middle].base < base)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+struct load_base *load_base_at(const struct load *load, int64_t base)
+{
+    uint32_t at = base_rank(load, base);
+    return at < load->base_count && load->bases[at].base == base ? &load->bases[at] : NULL;
+}
+
+const char *load_file_path(struct load *load, int64_t base, enum load_file_kind kind)
+{
+    const struct load_base *at = load_base_at(load, base);
+    char suffix[sizeof(".timeindex.swap")];
+    (void)snprintf(suffix, sizeof(suffix), "%s%s", suffixes[__builtin_ctz(kind)],
+                   at != NULL && (at->swapped & (int)kind) != 0 ? ".swap" : "");
+    return load_path(load, names_segment_file(base, suffix).text);
 }
 
 /* A parsed file name: "%020d.KIND", with an optional suffix. */
@@ -52,19 +85,8 @@ static bool name_ends(const char *name, const char *suffix)
 
 static int name_kind(const char *rest, size_t size)
 {
-    static const struct {
-        const char *text;
-        int kind;
-    } kinds[] = {
-        {".log",       LOAD_LOG     },
-        {".index",     LOAD_OFFSETS },
-        {".timeindex", LOAD_TIMES   },
-        {".txnindex",  LOAD_TXNS    },
-        {".snapshot",  LOAD_SNAPSHOT},
-    };
-    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
-        if (strlen(kinds[i].text) == size && memcmp(rest, kinds[i].text, size) == 0)
-            return kinds[i].kind;
+    for (size_t i = 0; i < ARRAY_SIZE(suffixes); i++)
+        if (strlen(suffixes[i]) == size && memcmp(rest, suffixes[i], size) == 0) return 1 << i;
     return 0;
 }
 
@@ -121,9 +143,8 @@ static struct load_name name_examine(struct load *load, const char *name)
 
 static struct load_base *base_get(struct load *load, int64_t base)
 {
-    /* Names arrive sorted, so search from the end. */
-    for (uint32_t i = load->base_count; i > 0; i--)
-        if (load->bases[i - 1].base == base) return &load->bases[i - 1];
+    struct load_base *known = load_base_at(load, base);
+    if (known != NULL) return known;
     if (load->base_count == load->base_capacity) {
         uint32_t capacity = MAX(load->base_capacity * 2, 8u);
         struct load_base *bases = mem_get(load->mem, capacity * sizeof(bases[0]));
@@ -148,192 +169,121 @@ struct load_listing {
 static bool list_name(void *context, const char *name)
 {
     struct load_listing *listing = context;
-    struct load_name parsed = name_examine(listing->load, name);
-    listing->load->has_loss_marker |= strcmp(name, LOSS_MARKER_NAME) == 0;
-    listing->load->has_missing_file |= strcmp(name, MISSING_SEGMENTS_NAME) == 0;
-    listing->load->has_verified_file |= strcmp(name, VERIFIED_OFFSET_NAME) == 0;
-    listing->load->has_state_file |= strcmp(name, PARTITION_STATE_NAME) == 0;
-    if (parsed.state != NAME_PLAIN) return true;
-    struct load_base *base = base_get(listing->load, parsed.base);
-    if (base == NULL) {
+    struct load *load = listing->load;
+    if (strcmp(name, LOSS_MARKER_NAME) == 0) load->extra_files |= LOAD_LOSS_MARKER;
+    if (strcmp(name, MISSING_SEGMENTS_NAME) == 0) load->extra_files |= LOAD_MISSING_SEGMENTS;
+    if (strcmp(name, VERIFIED_OFFSET_NAME) == 0) load->extra_files |= LOAD_VERIFIED_OFFSET;
+    if (strcmp(name, PARTITION_STATE_NAME) == 0) load->extra_files |= LOAD_PARTITION_STATE;
+    if (name_parse(name).state > NAME_PLAIN) load->fixes |= LOAD_FIX_LEFTOVERS;
+    struct load_name parsed = name_examine(load, name);
+    if (parsed.state == NAME_DELETED)
+        load->seen.deleted_max = MAX(load->seen.deleted_max, parsed.base);
+    if (parsed.state == NAME_CLEANED) load->cleaned_min = MIN(load->cleaned_min, parsed.base);
+    if (parsed.state != NAME_PLAIN && parsed.state != NAME_SWAP) return true;
+    struct load_base *at = base_get(load, parsed.base);
+    if (at == NULL)
         listing->error = -ENOMEM;
-        return false;
+    else if (parsed.state == NAME_SWAP)
+        at->swapped |= parsed.kind;
+    else
+        at->kinds |= parsed.kind;
+    return at != NULL;
+}
+
+/* Extend `span` by the offsets of a .swap segment. */
+static int measure_swap(struct load *load, int64_t base, struct offset_span *span)
+{
+    struct io_file *file = NULL;
+    int error = load_open_file(load, base, IO_OPEN_READ, &file);
+    if (error < 0) return error;
+    int64_t size = io_disk_size(load->io, file);
+    *span = (struct offset_span){MIN(span->start, base), MAX(span->end, base)};
+    scan_seek(&load->scan, file, 0, (uint64_t)MAX(size, 0));
+    while (scan_next(&load->scan) == SCAN_BATCH)
+        span->end = MAX(span->end, batch_last_offset(&load->scan.header) + 1);
+    load_close_file(load, file);
+    return (int)(size < 0 ? size : load->scan.error);
+}
+
+static int resolve_swaps(struct load *load)
+{
+    struct offset_span span = {INT64_MAX, -1};
+    for (uint32_t i = 0; i < load->base_count; i++) {
+        struct load_base *at = &load->bases[i];
+        if ((at->swapped & LOAD_LOG) != 0) load->fixes |= LOAD_FIX_SWAPS;
+        if (at->base >= load->cleaned_min) at->swapped = 0;
+        int error = (at->swapped & LOAD_LOG) != 0 ? measure_swap(load, at->base, &span) : 0;
+        if (error < 0) return error;
     }
-    base->kinds |= parsed.kind;
-    return true;
+    for (uint32_t i = 0; i < load->base_count; i++) {
+        struct load_base *at = &load->bases[i];
+        if ((load->fixes & LOAD_FIX_SWAPS) == 0) at->swapped = 0;
+        if (span.start <= at->base && at->base < span.end)
+            at->replaced = at->kinds & ~LOAD_SNAPSHOT;
+        at->kinds = (at->kinds & ~at->replaced) | at->swapped;
+    }
+    return 0;
 }
 
 int load_list(struct load *load)
 {
     struct load_listing listing = {.load = load};
-    load->base_count = 0;
-    struct disk_path dir = disk_path_of(load_path(load, NULL));
-    int error = io_disk_list(load->io, dir.text, list_name, &listing);
-    return error < 0 ? error : listing.error;
-}
-
-/* ---- leftovers ------------------------------------------------------------------------------- */
-
-struct settle {
-    struct load *load;
-    int error;
-    int64_t cleaned_min; /* Smallest base of a .cleaned file. */
-    int64_t swap_min;    /* Smallest base of a .log.swap file. */
-    int64_t swap_end;    /* The end offset of the last such file. */
-    int64_t base_max;    /* Of the segments. */
-};
-
-static bool settle_survey(void *context, const char *name)
-{
-    struct settle *settle = context;
-    struct load_name parsed = name_parse(name);
-    if (parsed.state != NAME_PLAIN) parsed = name_examine(settle->load, name);
-    if (parsed.kind == LOAD_LOG) settle->base_max = MAX(settle->base_max, parsed.base);
-    if (parsed.state == NAME_DELETED)
-        settle->load->deleted_max = MAX(settle->load->deleted_max, parsed.base);
-    if (parsed.state == NAME_CLEANED) settle->cleaned_min = MIN(settle->cleaned_min, parsed.base);
-    if (parsed.state == NAME_SWAP && parsed.kind == LOAD_LOG)
-        settle->swap_min = MIN(settle->swap_min, parsed.base);
-    return true;
+    struct disk_path folder = disk_path_of(load_path(load, NULL));
+    load->cleaned_min = INT64_MAX;
+    int error = io_disk_list(load->io, folder.text, list_name, &listing);
+    if (error == 0) error = listing.error;
+    if (error == 0) error = resolve_swaps(load);
+    for (uint32_t i = load->base_count; i-- > 0;) {
+        struct load_base *at = &load->bases[i];
+        if (at->base == load->empty_base && at->base > 0) load_discard(at, LOAD_ALL_KINDS);
+        if ((at->kinds & LOAD_LOG) != 0) load->seen.first_base = at->base;
+    }
+    return error;
 }
 
 /* An interrupted restore can be resumed as long as the log has never had a record. */
-static bool has_had_records(const struct settle *settle)
+static bool has_had_records(struct load *load)
 {
     struct io_stat stat;
-    const char *first = load_path(settle->load, names_segment_file(0, ".log").text);
-    return settle->base_max > 0 ||
-           (io_disk_stat(settle->load->io, first, &stat) == 0 && stat.size_bytes > 0);
+    for (uint32_t i = 0; i < load->base_count; i++)
+        if (load->bases[i].base > 0 && (load->bases[i].kinds & LOAD_LOG) != 0) return true;
+    return io_disk_stat(load->io, load_file_path(load, 0, LOAD_LOG), &stat) == 0 &&
+           stat.size_bytes > 0;
 }
 
-/* Remove the leftovers. */
-static bool settle_unlink(void *context, const char *name)
+bool load_is_leftover(struct load *load, const char *name)
 {
-    struct settle *settle = context;
     struct load_name parsed = name_parse(name);
-    bool split = parsed.state == NAME_SWAP && parsed.base >= settle->cleaned_min;
-    bool gone = parsed.state == NAME_DELETED || parsed.state == NAME_CLEANED ||
-                parsed.state == NAME_TMP || split ||
-                (parsed.state == NAME_DOWNLOAD && has_had_records(settle));
-    if (!gone) return true;
-    settle->error = disk_unlink_if_there(settle->load->io, load_path(settle->load, name));
-    return settle->error == 0;
-}
-
-/* Find the offset range of the .swap files. */
-static bool settle_measure(void *context, const char *name)
-{
-    struct settle *settle = context;
-    struct load *load = settle->load;
-    struct load_name parsed = name_examine(load, name);
-    if (parsed.state != NAME_SWAP || parsed.kind != LOAD_LOG) return true;
-    struct io_file *file;
-    settle->error = io_disk_open(load->io, load_path(load, name), IO_OPEN_READ, &file);
-    if (settle->error < 0) return false;
-    int64_t size = io_disk_size(load->io, file);
-    settle->swap_end = MAX(settle->swap_end, parsed.base);
-    if (size > 0) {
-        scan_seek(&load->scan, file, 0, (uint64_t)size);
-        while (scan_next(&load->scan) == SCAN_BATCH)
-            settle->swap_end = MAX(settle->swap_end, batch_last_offset(&load->scan.header) + 1);
-        settle->error = (int)MIN(load->scan.error, 0);
-    }
-    load->scan.file = NULL;
-    io_disk_close(load->io, file);
-    return settle->error == 0;
-}
-
-/* Remove the files that they replace. */
-static bool settle_replace(void *context, const char *name)
-{
-    struct settle *settle = context;
-    struct load_name parsed = name_parse(name);
-    if (parsed.state != NAME_PLAIN || parsed.kind == LOAD_SNAPSHOT) return true;
-    if (parsed.base < settle->swap_min || parsed.base >= settle->swap_end) return true;
-    settle->error = disk_unlink_if_there(settle->load->io, load_path(settle->load, name));
-    return settle->error == 0;
-}
-
-/* Remove the .swap suffix. */
-static bool settle_rename(void *context, const char *name)
-{
-    struct settle *settle = context;
-    struct load *load = settle->load;
-    if (name_examine(load, name).state != NAME_SWAP) return true;
-    struct disk_path from = log_path(load->log, name);
-    struct disk_path to = from;
-    to.text[strlen(to.text) - strlen(".swap")] = '\0';
-    settle->error = io_disk_rename(load->io, from.text, to.text);
-    return settle->error == 0;
-}
-
-int load_settle_swaps(struct load *load)
-{
-    struct settle settle = {
-        .load = load, .cleaned_min = INT64_MAX, .swap_min = INT64_MAX, .swap_end = -1};
-    struct disk_path dir = disk_path_of(load_path(load, NULL));
-    bool (*const passes[])(void *, const char *) = {settle_survey, settle_unlink, settle_measure,
-                                                    settle_replace, settle_rename};
-    for (size_t i = 0; i < ARRAY_SIZE(passes); i++) {
-        if (i == 2 && settle.swap_min == INT64_MAX) return 0;
-        /* The replaced segments must be gone for good before the .swap files lose their suffix. */
-        int error = passes[i] == settle_rename ? io_disk_sync_dir(load->io, dir.text) : 0;
-        if (error == 0) error = io_disk_list(load->io, dir.text, passes[i], &settle);
-        if (error == 0) error = settle.error;
-        if (error < 0) return error;
-    }
-    return io_disk_sync_dir(load->io, dir.text);
-}
-
-int load_delete_segment(struct load *load, int64_t base)
-{
-    static const char *const suffixes[] = {".log", ".index", ".timeindex", ".txnindex",
-                                           ".snapshot"};
-    for (size_t i = 0; i < ARRAY_SIZE(suffixes); i++) {
-        struct segment_name name = names_segment_file(base, suffixes[i]);
-        int error = disk_unlink_if_there(load->io, load_path(load, name.text));
-        if (error < 0) return error;
-    }
-    return 0;
+    if (parsed.state == NAME_SWAP) return parsed.base >= load->cleaned_min;
+    if (parsed.state == NAME_DOWNLOAD) return has_had_records(load);
+    return parsed.state > NAME_PLAIN;
 }
 
 /* ---- partition.metadata ---------------------------------------------------------------------- */
 
-/* The file is missing or torn: write it if the topic ID is known. */
-static int metadata_rewrite(struct load *load)
+int load_identify(struct load *load)
 {
-    struct log *log = load->log;
-    load->topic_id = load->asked;
-    if (uuid_is_zero(load->asked) || log->kind == LOG_KIND_METADATA) return 0;
-    char text[PARTITION_METADATA_BYTES];
-    uint32_t size = partition_metadata_print(load->asked, text);
-    return disk_replace(load->io, log_dir_path(log).text, PARTITION_METADATA_NAME,
-                        view_of(text, size));
-}
-
-int load_metadata(struct load *load, bool *stray)
-{
-    struct log *log = load->log;
     struct disk_bytes bytes;
-    *stray = false;
+    struct uuid found = {{0}};
+    bool valid = false;
+    load->directory = LOAD_DIR_OWN;
     int error = disk_read_whole(load->io, load->mem, load_path(load, PARTITION_METADATA_NAME), 4096,
                                 &bytes);
-    if (error == -ENOENT || error == -EFBIG || error == -EISDIR || error == -ENXIO ||
-        disk_is_unreadable(error))
-        return metadata_rewrite(load);
-    if (error < 0) return error;
-    bool valid = partition_metadata_parse(view_of(bytes.data, bytes.size_bytes), &load->topic_id);
-    if (!valid) load->topic_id = partition_metadata_guess(view_of(bytes.data, bytes.size_bytes));
-    disk_free(load->mem, &bytes);
-    if (uuid_is_zero(load->topic_id)) return metadata_rewrite(load);
-    if (uuid_is_zero(load->asked) || (valid && uuid_equal(load->asked, load->topic_id))) return 0;
-    if (partition_metadata_ids_similar(load->asked, load->topic_id)) return metadata_rewrite(load);
-    *stray = true; /* It belongs to another topic of the same name. */
-    struct log_dir_rename rename;
-    log_dir_rename_init(&rename, log, true);
-    error = log_dir_rename_run(load->io, &rename);
-    struct io_stat stat;
-    /* If only the sync is missing, the checkpoint that precedes the new directory makes up for it.
-     */
-    return io_is_shortage(error) && io_disk_stat(load->io, rename.to.text, &stat) == 0 ? 0 : error;
+    if (error == 0) {
+        valid = partition_metadata_parse(view_of(bytes.data, bytes.size_bytes), &found);
+        if (!valid) found = partition_metadata_guess(view_of(bytes.data, bytes.size_bytes));
+        disk_free(load->mem, &bytes);
+    } else if (error != -ENOENT && error != -EFBIG && error != -EISDIR && error != -ENXIO &&
+               !disk_is_unreadable(error)) {
+        return error;
+    }
+    if (uuid_is_zero(load->asked) || (valid && uuid_equal(load->asked, found))) {
+        load->topic_id = found;
+    } else if (uuid_is_zero(found) || partition_metadata_ids_similar(load->asked, found)) {
+        load->topic_id = load->asked;
+        if (load->policy.kind != LOG_KIND_METADATA) load->fixes |= LOAD_FIX_TOPIC_ID;
+    } else {
+        load->directory = LOAD_DIR_FOREIGN;
+    }
+    return 0;
 }

@@ -6,10 +6,6 @@
  *
  * format/gap_evidence.h decides whether the gap is a loss. The scrubber finds the other holes. */
 #include "base/bytes.h"
-#include "log/format/names.h"
-#include "log/format/partition_state.h"
-#include "log/partition/partition_dir.h"
-#include "log/partition/segment_list.h"
 #include "log/recovery/load.h"
 
 #define COMPLETE_MAX 4U
@@ -20,7 +16,7 @@ static int64_t last_indexed_position(struct load *load, const struct segment *se
 {
     struct io_file *file = NULL;
     uint8_t entry[INDEX_OFFSET_BYTES] = {0};
-    const char *path = load_path(load, names_segment_file(segment->base, ".index").text);
+    const char *path = load_file_path(load, segment->base, LOAD_OFFSETS);
     int64_t result = io_disk_open(load->io, path, IO_OPEN_READ, &file);
     if (result < 0) return result;
     result = io_disk_size(load->io, file);
@@ -53,24 +49,6 @@ static int64_t segment_end(struct load *load, const struct segment *segment)
     if (result == SCAN_PART && last < INT64_MAX) /* The file was cut short. */
         return MAX(last + 1, segment->base);
     return result == SCAN_END && last >= segment->base && last < INT64_MAX ? last + 1 : INT64_MAX;
-}
-
-static int take_held(void *context, struct partition_state_line line)
-{
-    if (line.kind == PARTITION_STATE_HELD)
-        (void)held_offsets_add(context, (struct offset_span){line.first, line.second});
-    return 0;
-}
-
-/* After a truncation or a crash, the log may get other batches from its active segment on. */
-static int read_held(struct load *load)
-{
-    if (!load->has_state_file) return 0;
-    struct disk_path folder = log_dir_path(load->log);
-    struct offset_span rest = {log_active(load->log)->base, INT64_MAX};
-    int error = partition_state_read(load->io, load->mem, folder.text, take_held, &load->held);
-    if (error < 0 || !held_offsets_remove(&load->held, rest)) return error;
-    return partition_state_retract(load->io, load->mem, folder.text, rest.start);
 }
 
 /* A sealed segment, ordered by its offsets per byte and then by its index. */
@@ -109,9 +87,9 @@ int load_find_holes(struct load *load)
     const struct log *log = load->log;
     struct suspect suspect = {UINT64_MAX, UINT32_MAX};
     uint32_t complete = 0;
-    int error = read_held(load);
-    if (error < 0 || !load->seeks_holes) return error;
-    struct gap_evidence evidence = {.held = load->held, .cleaned_end = log->checkpoint.cleaner};
+    if (!log_plan_seeks_holes(&load->seen, load->policy)) return 0;
+    struct gap_evidence evidence = {.held = load->stored.held,
+                                    .cleaned_end = log->checkpoint.cleaner};
     for (uint32_t i = 0; i < EXAMINED_MAX && complete < COMPLETE_MAX; i++) {
         if (!next_suspect(log, &suspect)) break;
         int64_t end = segment_end(load, log->segments[suspect.index]);
@@ -119,13 +97,13 @@ int load_find_holes(struct load *load)
         if (io_is_shortage(end)) return (int)end;
         struct offset_span lost = gap_lost_offsets(&evidence, (struct offset_span){end, next_base});
         /* Compaction keeps a log's last batch, so a batch has reached the high watermark. */
-        if (next_base == load->end && end < MIN(log->checkpoint.watermark, next_base))
+        if (next_base == log->end && end < MIN(log->checkpoint.watermark, next_base))
             lost = (struct offset_span){end, next_base};
         if (end < 0 || lost.start == lost.end) {
             complete++;
             continue;
         }
-        error = load_suspect(
+        int error = load_suspect(
             load, (struct log_loss){.start = lost.start, .end = lost.end, .place = LOG_LOSS_HOLE});
         if (error < 0) return error;
     }

@@ -5,9 +5,7 @@
  * without it writes transaction indexes and later snapshots that look valid but omit the abort. So
  * the loss is recorded first, as an empty file in the snapshot's place. That file stays until the
  * snapshot is restored or its segment is deleted. */
-#include "log/format/names.h"
 #include "log/format/verified_offset.h"
-#include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/recovery/load.h"
 
@@ -17,28 +15,26 @@ static bool has_remote_offsets(const struct load *load)
 {
     const struct log *log = load->log;
     return log->segment_count > 0 &&
-           load_start(load, MAX(log->checkpoint.start, 0)) < log->segments[0]->base;
+           log_plan_of(&load->seen, load->policy).start < log->segments[0]->base;
 }
 
 static const char *snapshot_path(struct load *load)
 {
-    return load_path(load, names_segment_file(load->log->segments[0]->base, ".snapshot").text);
+    return load_file_path(load, load->seen.first_base, LOAD_SNAPSHOT);
 }
 
 /* The rest of the load neither reads nor removes the file. */
 static void note_loss(struct load *load)
 {
-    load->lost_snapshot = true;
-    for (uint32_t i = 0; i < load->base_count; i++)
-        if (load->bases[i].base == load->log->segments[0]->base)
-            load->bases[i].kinds &= ~LOAD_SNAPSHOT;
+    load->seen.lacks_snapshot = true;
+    load_base_at(load, load->seen.first_base)->kinds &= ~LOAD_SNAPSHOT;
 }
 
 static int record_loss(struct load *load)
 {
     note_loss(load);
-    int error = disk_write_synced(load->io, snapshot_path(load), VIEW_EMPTY);
-    return error < 0 ? error : io_disk_sync_dir(load->io, load_path(load, NULL));
+    load->fixes |= LOAD_FIX_SNAPSHOT;
+    return 0;
 }
 
 /* Even with later snapshots, an export or a move would replay from the first one. */
@@ -49,7 +45,7 @@ int load_check_first_snapshot(struct load *load)
     int error = io_disk_stat(load->io, snapshot_path(load), &stat);
     if (error < 0 && !disk_is_bad_path(error)) return error;
     if (error == 0 && stat.size_bytes == 0) note_loss(load);
-    if (load->lost_snapshot || !log_aborts_below_segments(load->log)) return 0;
+    if (load->seen.lacks_snapshot || !log_aborts_below_segments(load->log)) return 0;
     if (error < 0 || stat.size_bytes > SNAPSHOT_BYTES_MAX) return record_loss(load);
     struct disk_bytes bytes;
     error = disk_read_whole(load->io, load->mem, snapshot_path(load), SNAPSHOT_BYTES_MAX, &bytes);
@@ -66,7 +62,7 @@ static int stop_at_transaction(struct load *load)
 
 int load_check_replay(struct load *load)
 {
-    if (load->lost_snapshot || !has_remote_offsets(load)) return 0;
+    if (load->seen.lacks_snapshot || !has_remote_offsets(load)) return 0;
     int result = load_each(load, 0, INT64_MAX, stop_at_transaction);
     return result == LOG_NOT_FOUND ? record_loss(load) : result;
 }
@@ -76,9 +72,9 @@ int load_check_replay(struct load *load)
 int load_verified_end(struct load *load)
 {
     struct log *log = load->log;
-    if (!load->has_verified_file) return 0;
+    if ((load->extra_files & LOAD_VERIFIED_OFFSET) == 0) return 0;
     struct verified_offset file;
-    int error = verified_offset_read(load->io, load->mem, log_dir_path(log).text, &file);
+    int error = verified_offset_read(load->io, load->mem, load_path(load, NULL), &file);
     if (error != -EIO && (error < 0 || file.offset == 0)) return error;
     uint32_t next = log_segment_floor(log, file.offset);
     if (next != UINT32_MAX && next > 0 && log->segments[next]->base == file.offset &&
@@ -87,6 +83,6 @@ int load_verified_end(struct load *load)
         log->verified.copies = file.copies;
         return 0;
     }
-    error = disk_unlink_if_there(load->io, load_path(load, VERIFIED_OFFSET_NAME));
-    return error < 0 ? error : io_disk_sync_dir(load->io, log_dir_path(log).text);
+    load->fixes |= LOAD_FIX_VERIFIED;
+    return 0;
 }

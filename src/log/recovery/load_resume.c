@@ -17,11 +17,11 @@ static int64_t resume_at_most(const struct load *load, const struct segment *seg
     uint32_t above = 0;
     for (uint32_t i = 0; i < load->base_count; i++) {
         if ((load->bases[i].kinds & LOAD_SNAPSHOT) == 0) continue;
-        if (newest >= 0 && newest <= load->recovery_point) best = newest;
+        if (newest >= 0 && newest <= load->seen.recovery_point) best = newest;
         newest = load->bases[i].base;
         above += newest > segment->base;
     }
-    if (above == 1 && newest == load->recovery_point) return newest;
+    if (above == 1 && newest == load->seen.recovery_point) return newest;
     return best > segment->base ? best : -1;
 }
 
@@ -104,8 +104,8 @@ static int resume_segment(struct load *load, struct segment *segment, int64_t sn
     segment->txns_unverified = MIN(segment->txns_unverified, segment->txns.count);
     struct index_offset last = index_get_offset(&segment->offsets, segment->offsets.count - 1);
     segment->sealed = false;
-    load->resume_bytes = end;
-    load->end = segment->base + last.relative + 1;
+    load->replay.resume_bytes = end;
+    load->seen.end = segment->base + last.relative + 1;
     return LOG_OK;
 }
 
@@ -113,7 +113,7 @@ int load_resume(struct load *load, struct segment *segment)
 {
     const struct producers *producers = &load->log->producers;
     int64_t at_most = -1;
-    if (load->recover_from == load->recovery_point) at_most = resume_at_most(load, segment);
+    if (load->recover_from == load->seen.recovery_point) at_most = resume_at_most(load, segment);
     if (at_most >= 0) {
         int error = load_producers_snapshot(load, at_most);
         int result = LOG_NOT_FOUND;
@@ -124,6 +124,6 @@ int load_resume(struct load *load, struct segment *segment)
         resume_forget(load, segment);
         log_clear_producers(load->log, 0);
     }
-    load->end = segment->base;
+    load->seen.end = segment->base;
     return load_producers_snapshot(load, segment->base);
 }

@@ -115,6 +115,6 @@ int load_unstable_transactions(struct load *load)
         producers_free(&found);
         if (result != LOG_NOT_FOUND) return result;
     }
-    load->unstable_end = producers->snapshot_end;
+    load->replay.unstable_end = producers->snapshot_end;
     return 0;
 }

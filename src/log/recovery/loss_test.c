@@ -255,6 +255,65 @@ static void a_wrong_leader_epoch_is_still_healed_after_a_truncation(void **state
     disk_free(io_mem(rig->io), &segment);
 }
 
+/* ---- damage above the recovery point --------------------------------------------------------- */
+
+/* The second of five batches is corrupt. */
+static void crash_with_corruption(struct rig *rig, int high_watermark)
+{
+    uint32_t batch_bytes = fill(rig, 5);
+    rig_crash(rig);
+    flip(rig, 0, batch_bytes + BATCH_HEADER_BYTES, 1);
+    forget_recovery_point(rig);
+    write_checkpoint(rig, HIGH_WATERMARKS, high_watermark);
+}
+
+static void expect_only_that_batch_lost(struct rig *rig)
+{
+    (void)recover(rig);
+    struct log *log = rig_log(rig);
+    await_checks(rig, log);
+    assert_int_equal(log_end_assigned(log), 5);
+    assert_true(log_has_damage(log, 1, 2));
+    assert_int_equal(rig_read_all(rig, log, 2), 3);
+}
+
+static void corruption_below_a_durable_high_watermark_is_no_torn_write(void **state)
+{
+    crash_with_corruption(*state, 2);
+    expect_only_that_batch_lost(*state);
+}
+
+static void corruption_that_was_recorded_before_the_crash_is_no_torn_write(void **state)
+{
+    struct rig *rig = *state;
+    crash_with_corruption(rig, 0);
+    assert_int_equal(disk_replace(rig->io, disk_join(rig->dir, "t-0").text, "dohle-partition-state",
+                                  VIEW("1\ncorrupt 1 2\n")),
+                     0);
+    expect_only_that_batch_lost(rig);
+}
+
+/* The corrupt batch may be the transaction's marker, so the log cannot go on after it. */
+static void truncating_a_rolled_segment_is_remembered_as_a_loss(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    (void)rig_append(rig, log,
+                     &(struct rig_batch){.count = 1, .producer_id = 7, .transactional = true});
+    uint32_t second_bytes = (uint32_t)log_size_bytes(log);
+    append(rig, log);
+    roll(rig, log);
+    append(rig, log);
+    rig_crash(rig);
+    flip(rig, 0, second_bytes + BATCH_HEADER_BYTES, 1);
+    forget_recovery_point(rig);
+    write_checkpoint(rig, HIGH_WATERMARKS, 0);
+    assert_int_equal(log_end_assigned(recover(rig)), 1);
+    assert_non_null(strstr(rig->said, "has lost offsets 1 to 1 or more"));
+    rig_crash(rig);
+    assert_int_equal(log_require_complete(recover(rig)), LOG_E_DAMAGED);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_open, rig_close)
 
 int main(void)
@@ -271,6 +330,9 @@ int main(void)
         TEST(a_flipped_base_offset_before_a_torn_batch_is_found),
         TEST(a_flipped_base_offset_before_an_invalid_batch_is_found),
         TEST(a_gap_above_the_recovery_point_may_precede_a_torn_batch),
+        TEST(corruption_below_a_durable_high_watermark_is_no_torn_write),
+        TEST(corruption_that_was_recorded_before_the_crash_is_no_torn_write),
+        TEST(truncating_a_rolled_segment_is_remembered_as_a_loss),
         TEST(a_crash_does_not_truncate_a_partly_healed_segment),
         TEST(a_wrong_leader_epoch_is_still_healed_after_a_truncation),
     };

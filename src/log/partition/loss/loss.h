@@ -1,7 +1,7 @@
 /* loss.h - what a replica does about records that it knows it has lost.
  *
  * Loading finds the loss: the log ends below its recovery point, lacks a segment, or has a loss
- * marker (recovery/evidence.h). log_require_complete() then takes a replica that has others
+ * marker (recovery/plan.h). log_require_complete() then takes a replica that has others
  * offline. One that has none leads with what it has. Thread: the shard's. */
 #pragma once
 
