@@ -14,11 +14,17 @@ static void load(struct stored_isr *isr)
         stored_metadata_load(&stored, options->log_dirs[options->metadata_dir], true, options->say);
 }
 
+const struct image *stored_isr_image(struct stored_isr *isr)
+{
+    if (!isr->tried) load(isr);
+    return isr->loaded ? isr->image : NULL;
+}
+
 bool stored_isr_has_other(void *context, struct view topic, int32_t partition)
 {
     struct stored_isr *isr = context;
-    if (!isr->tried) load(isr);
-    const struct image_topic *known = isr->loaded ? image_topic(isr->image, topic) : NULL;
+    const struct image *image = stored_isr_image(isr);
+    const struct image_topic *known = image != NULL ? image_topic(image, topic) : NULL;
     const struct image_partition *state = known == NULL ? NULL : image_partition(known, partition);
     int32_t id = isr->options->node_id;
     return state != NULL && image_ids_have(image_list(state, IMAGE_REPLICAS), id) &&

@@ -18,4 +18,7 @@ struct stored_isr {
  * the log cannot be read. `context` is a struct stored_isr. */
 bool stored_isr_has_other(void *context, struct view topic, int32_t partition);
 
+/* The whole image, which `isr` owns. NULL: the log cannot be read. */
+const struct image *stored_isr_image(struct stored_isr *isr);
+
 void stored_isr_free(struct stored_isr *isr);

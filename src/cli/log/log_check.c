@@ -1,14 +1,13 @@
 /* log_check.c - `dohle log check`: read everything in a log directory or a partition's folder, say
  * what does not hold, and what a start of the server would do about it. Changes nothing. */
 #include "cli/log/log_check.h"
-#include "cli/log/log_journals.h"
+#include "io/posix/posix.h"
 #include "log/format/checkpoint.h"
-#include "log/format/clean_shutdown.h"
-#include "log/format/meta_properties.h"
-#include "log/format/sync_marker.h"
+#include "log/format/names.h"
 
 #include <dirent.h>
 #include <errno.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -118,67 +117,6 @@ static int64_t checkpoint_of(const struct dump_file *file,
     return otherwise;
 }
 
-/* The base of the segment that holds `offset`: recovery begins with it. */
-static int64_t segment_of(const struct check_partition *part, int64_t offset)
-{
-    int64_t base = part->segment_count > 0 ? part->segments[0] : 0;
-    for (uint32_t i = 0; i < part->segment_count; i++)
-        if (part->segments[i] <= offset) base = part->segments[i];
-    return base;
-}
-
-/* What a start would do about this partition, in words. */
-static const char *recovery_of(const struct check_partition *part,
-                               const struct check_directory *directory,
-                               int64_t point,
-                               int64_t from)
-{
-    if (directory->clean)
-        return "nothing: the last stop was clean, so the damage would be served as it is";
-    if (!part->damaged) return "read, nothing to cut";
-    if (part->damage_base < from)
-        return "nothing: the damage lies below what is read, it would be served as it is";
-    if (part->end < point && !part->damage_is_cut)
-        return "fence the log: the damage lies below the recovery point, where all was durable";
-    return "cut";
-}
-
-static void say_recovery(const struct check_partition *part,
-                         const struct check_directory *directory)
-{
-    struct dump *dump = part->dump;
-    int64_t point = checkpoint_of(&directory->recovery, part, 0);
-    int64_t from = segment_of(part, point);
-    dump->problem_line = true;
-    dump_line(dump, "recovery", "  at the next start:");
-    if (dump->json) dump_text(dump, "path", part->path);
-    dump_text(dump, "recovery", recovery_of(part, directory, point, from));
-    dump_number(dump, "recoveryPoint", point);
-    if (!directory->clean) dump_number(dump, "from", from);
-    dump_number(dump, "end", part->end);
-    if (part->damaged) {
-        dump_number(dump, "segment", part->damage_base);
-        dump_number(dump, "position", part->damage_at);
-        dump_number(dump, "bytes", part->damage_bytes);
-    }
-    dump_end(dump);
-    dump->problem_line = false;
-}
-
-/* Recovery removes what lies above the recovery point by itself. */
-static void hint_at_repairs(const struct check_partition *part,
-                            const struct check_directory *directory)
-{
-    struct cli *cli = part->dump->cli;
-    if (!part->damaged || part->end < part->start ||
-        part->end >= checkpoint_of(&directory->recovery, part, 0))
-        return;
-    cli_hint(
-        cli,
-        "on the running cluster, `dohle repair %s %d --scrub` heals it from another copy, or shows which records can be kept",
-        part->topic, part->partition);
-}
-
 static void say_partition(const struct check_partition *part,
                           const struct check_directory *directory,
                           uint32_t problems)
@@ -193,15 +131,41 @@ static void say_partition(const struct check_partition *part,
         out_format(dump->out, "%s: ", part->path);
     dump_number(dump, "segments", part->segment_count);
     dump_number(dump, "bytes", (int64_t)part->bytes);
-    if (part->remote_start >= 0) dump_number(dump, "remoteStart", part->remote_start);
-    dump_number(dump, "start", part->start);
-    dump_number(dump, "end", part->end);
+    const struct log_plan *plan = &part->preview.plan;
+    if (plan->start < plan->local_start) dump_number(dump, "remoteStart", plan->start);
+    dump_number(dump, "start", plan->local_start);
+    dump_number(dump, "end", plan->end);
     if (part->leftovers > 0) dump_number(dump, "leftovers", part->leftovers);
     dump_number(dump, "problems", problems);
     dump_end(dump);
     dump->problem_line = false;
-    if (directory->known && (!directory->clean || part->damaged)) say_recovery(part, directory);
-    if (directory->known && !dump->json) hint_at_repairs(part, directory);
+    if (directory->known) check_plan_print(part, directory);
+}
+
+/* The name of a partition directory, also for a path such as ".". A link keeps its own name. */
+static const char *name_of(const char *path, char resolved[PATH_MAX])
+{
+    const char *name = strrchr(path, '/') == NULL ? path : strrchr(path, '/') + 1;
+    if (names_parse(name).kind != NAMES_BAD || realpath(path, resolved) == NULL) return name;
+    return strrchr(resolved, '/') + 1;
+}
+
+/* `before` is the number of problems before those of the partition. */
+static void check_log(struct check_partition *part,
+                      struct check_directory *directory,
+                      uint32_t before)
+{
+    char resolved[PATH_MAX];
+    check_plan_prepare(part, directory, name_of(part->path, resolved));
+    int error = check_state(part, directory->logs);
+    if (error < 0) {
+        check_problem(part, "could not load \"%s\": %s", part->preview.path.text, say_errno(error));
+    } else {
+        check_plan_problems(part, directory, part->dump->problems > before);
+        say_partition(part, directory, part->dump->problems - before);
+    }
+    loss_list_free(io_mem(directory->io), &part->preview.losses);
+    part->preview.name = NULL;
 }
 
 /* ---- folders
@@ -219,6 +183,7 @@ static void check_files(struct check_partition *part, struct dirent **entries, i
         if (!dump_is_known(name) || !dump_file_open(dump, path, &file)) continue;
         memcpy(part->topic, file.topic, sizeof(part->topic));
         part->partition = file.partition;
+        if (ends_with(name, ".log")) part->bytes += file.bytes.size;
         dump_one(dump, &file);
         dump_file_close(&file);
     }
@@ -239,19 +204,7 @@ static void check_no_segments(struct check_partition *part, const struct check_d
                       (long long)end);
 }
 
-static void check_loss(struct check_partition *part, const struct check_directory *directory)
-{
-    int64_t watermark = checkpoint_of(&directory->watermarks, part, 0);
-    if (part->segment_count > 0 && !part->damaged && part->end < watermark)
-        check_problem(part,
-                      "the log ends at offset %lld, below its high watermark %lld: acknowledged "
-                      "records are lost; if this is a copy, include the hidden journal files",
-                      (long long)part->end, (long long)watermark);
-}
-
-static void check_partition(struct dump *dump,
-                            const char *path,
-                            const struct check_directory *directory)
+static void check_partition(struct dump *dump, const char *path, struct check_directory *directory)
 {
     struct check_partition part = {.dump = dump, .partition = -1};
     struct dirent **entries = NULL;
@@ -266,18 +219,9 @@ static void check_partition(struct dump *dump,
     for (int i = 0; i < count; i++)
         free(entries[i]);
     free(entries);
-    part.start = part.segment_count > 0 ? part.segments[0] : 0;
-    part.start = MAX(part.start, checkpoint_of(&directory->starts, &part, 0));
-    /* After a crash, the checkpoint of any log may lag behind its retention. */
-    part.remote_start = directory->clean ? checkpoint_of(&directory->starts, &part, -1) : -1;
-    if (part.remote_start >= part.start) part.remote_start = -1;
-    bool unclean = directory->known && !directory->clean;
-    part.recovery = unclean ? checkpoint_of(&directory->recovery, &part, 0) : INT64_MAX;
-    check_companions(&part, !unclean);
+    check_companions(&part, !directory->known || directory->clean);
     if (part.segment_count == 0) check_no_segments(&part, directory);
-    check_state(&part);
-    check_loss(&part, directory);
-    say_partition(&part, directory, dump->problems - before);
+    if (directory->logs != NULL) check_log(&part, directory, before);
     mem_put(dump->cli->mem, part.segments, part.segment_room * sizeof(*part.segments));
     mem_put(dump->cli->mem, part.snapshots, part.snapshot_room * sizeof(*part.snapshots));
 }
@@ -326,25 +270,40 @@ static void check_journals(struct dump *dump, const char *path)
     journals_check(dump->cli->mem, path, given, report_journal, &root);
 }
 
-static struct check_directory open_directory(struct dump *dump, const char *path)
+/* `path` must outlive the directory, which must not be moved. */
+static void open_directory(struct dump *dump, const char *path, struct check_directory *directory)
 {
-    struct check_directory directory = {.known = has_file(path, "meta.properties"),
-                                        .clean = has_file(path, LOG_MARK_NAME)};
+    *directory = (struct check_directory){.known = has_file(path, "meta.properties")};
     uint32_t before = dump->problems;
-    if (directory.known) check_journals(dump, path);
-    /* A journal that needs a replay may have the records below a high watermark. */
-    if (!directory.clean && dump->problems == before && has_file(path, SYNC_MARKER_NAME))
-        open_checkpoint(dump, path, CHECKPOINT_WATERMARK, &directory.watermarks);
-    open_checkpoint(dump, path, CHECKPOINT_RECOVERY, &directory.recovery);
-    open_checkpoint(dump, path, CHECKPOINT_START, &directory.starts);
-    return directory;
+    if (directory->known) check_journals(dump, path);
+    directory->needs_replay = dump->problems > before;
+    directory->io = posix_new(dump->cli->mem);
+    int error =
+        directory->io == NULL ? -errno : log_preview_open(directory->io, path, &directory->logs);
+    if (directory->logs == NULL) {
+        dump_problem(dump, &(struct dump_file){.path = path}, -1,
+                     "could not read the log directory: %s", say_errno(error));
+        return;
+    }
+    directory->clean = directory->logs->directories[0].clean;
+    journals_node_open(&directory->node, directory->io, path,
+                       (struct journals_paths){dump->cli->words, (uint32_t)dump->cli->word_count});
+    if (directory->logs->directories[0].durable_watermarks) {
+        struct dump_file watermarks;
+        open_checkpoint(dump, path, CHECKPOINT_WATERMARK, &watermarks);
+        dump_file_close(&watermarks);
+    }
+    open_checkpoint(dump, path, CHECKPOINT_RECOVERY, &directory->recovery);
+    open_checkpoint(dump, path, CHECKPOINT_START, &directory->starts);
 }
 
 static void close_directory(struct check_directory *directory)
 {
     dump_file_close(&directory->recovery);
     dump_file_close(&directory->starts);
-    dump_file_close(&directory->watermarks);
+    journals_node_close(&directory->node);
+    logs_abandon(directory->logs);
+    if (directory->io != NULL) io_free(directory->io);
 }
 
 /* Is this folder a partition's? It has a segment. */
@@ -402,7 +361,8 @@ static bool check_all(struct dump *dump, const char *path)
         (void)cli_fail(dump->cli, CLI_FAILED, "could not list \"%s\": %s", path, strerror(errno));
         return false;
     }
-    struct check_directory directory = open_directory(dump, path);
+    struct check_directory directory;
+    open_directory(dump, path, &directory);
     struct dump_file root = {.path = path};
     uint32_t before = dump->partitions;
     for (int i = 0; i < count; i++) {
@@ -445,7 +405,8 @@ static void check_one(struct dump *dump, const char *path)
 {
     char parent[CHECK_PATH_BYTES + sizeof("/..")];
     (void)snprintf(parent, sizeof(parent), "%s/..", path);
-    struct check_directory directory = open_directory(dump, parent);
+    struct check_directory directory;
+    open_directory(dump, parent, &directory);
     check_partition(dump, path, &directory);
     dump->partitions++;
     close_directory(&directory);
@@ -480,9 +441,9 @@ const struct cli_command command_log_check = {
              "nothing. Validates the checksums, structure and order of batches and records, "
              "indexes, leader epochs, producer snapshots, aborted transactions and checkpoints. "
              "Bytes that the disk cannot read are reported, and the check goes on.\n\n"
-             "After an unclean shutdown it shows for each partition where log recovery would start "
-             "and what it would truncate. It also finds corruption below the recovery point, which "
-             "recovery does not read. A journal that needs `dohle log replay` is a problem.\n\n"
+             "For each partition with a problem, it shows what the next start would keep or "
+             "truncate, and which offsets are damaged or missing. That includes damage that only "
+             "a scrub would find. A journal that needs `dohle log replay` is a problem.\n\n"
              "The server may be running, but its newest batches can then appear incomplete.",
     .options = options,
     .words_min = 1,

@@ -2,6 +2,8 @@
 #pragma once
 
 #include "cli/log/log_dump.h"
+#include "cli/log/log_journals.h"
+#include "log/manager/preview.h"
 
 #define CHECK_PATH_BYTES 4096
 
@@ -11,7 +13,10 @@ struct check_directory {
     bool clean;                /* It has the clean-shutdown mark. */
     struct dump_file recovery; /* recovery-point-offset-checkpoint; empty bytes if there is none. */
     struct dump_file starts;   /* log-start-offset-checkpoint, the same. */
-    struct dump_file watermarks; /* replication-offset-checkpoint, if it covers durable records. */
+    bool needs_replay;         /* A journal may have records that the segments lack. */
+    struct io *io;
+    struct logs *logs; /* From log_preview_open(). NULL: that has failed, and was reported. */
+    struct journals_node node;
 };
 
 /* One partition. */
@@ -24,23 +29,29 @@ struct check_partition {
     uint32_t segment_count, segment_room;
     int64_t *snapshots; /* Numbers of the producer snapshots, rising. */
     uint32_t snapshot_count, snapshot_room;
-    uint32_t leftovers;    /* .cleaned, .swap and .deleted files. */
-    uint64_t bytes;        /* Of the segments. */
-    int64_t recovery;      /* From here on a start reads all again; INT64_MAX: a clean stop. */
-    int64_t start;         /* Lowest offset that may be read from this directory. */
-    int64_t remote_start;  /* The log start offset if tiered storage has older records; else -1. */
-    int64_t end;           /* One past the last sound batch. */
-    bool damaged;          /* A segment holds bytes that are no batch; the walk ended there. */
-    int64_t damage_base;   /* Which segment, */
-    uint32_t damage_at;    /* where in it, */
-    uint32_t damage_bytes; /* and how many bytes there are up to its end. */
-    bool damage_is_cut;    /* They are the beginning of a batch, not something else. */
+    uint32_t leftovers; /* .cleaned, .swap and .deleted files. */
+    uint64_t bytes;     /* Of the segments. */
+    struct log_preview preview;
+    struct check_replay *replay; /* Private to log_check_state.c. */
     uint32_t problems;
 };
 
 /* Say a problem of the partition as a whole. */
 void check_problem(struct check_partition *part, const char *format, ...) PRINTF(2, 3);
 
-/* log_check_state.c: walk over all batches; hold leader epochs, producer snapshots and aborted
- * transactions against what they say. Sets end, bytes, damage. */
-void check_state(struct check_partition *part);
+/* log_check_state.c: run `preview`, and compare the leader epochs, producer snapshots and aborted
+ * transactions with the batches before the first damage. 0 or -errno. */
+MUST_USE int check_state(struct check_partition *part, struct logs *logs);
+
+/* log_check_plan.c: set the input of `preview`. `name` must outlive it. */
+void check_plan_prepare(struct check_partition *part,
+                        struct check_directory *directory,
+                        const char *name);
+
+/* Count its losses as problems. `reported`: a problem of one of its files was printed. */
+void check_plan_problems(struct check_partition *part,
+                         const struct check_directory *directory,
+                         bool reported);
+
+/* Print what a start would do, unless the stop was clean and nothing is damaged. */
+void check_plan_print(const struct check_partition *part, const struct check_directory *directory);

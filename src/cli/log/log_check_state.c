@@ -15,7 +15,7 @@
 #define SNAPSHOT_HEAD_BYTES  10u
 #define SNAPSHOT_ENTRY_BYTES 46u
 
-struct replay {
+struct check_replay {
     struct check_partition *part;
     struct producers producers;
     struct epochs epochs; /* As the file has them. */
@@ -25,9 +25,20 @@ struct replay {
     struct dump_file txns;  /* The segment's .txnindex; empty if there is none. */
     uint32_t txn_at;
     int64_t removed_end; /* Below it, retention or compaction has removed batches; 0: none. */
+    int64_t end;         /* After the last batch that was replayed. */
+    enum { REPLAY_NOT_BEGUN, REPLAY_RUNNING, REPLAY_STOPPED } state;
 };
 
-static bool open_named(struct replay *replay, struct dump_file *file, char *path, const char *name)
+static bool is_recovered(const struct check_replay *replay, int64_t offset)
+{
+    const struct log_evidence *seen = &replay->part->preview.seen;
+    return log_plan_recovers(seen) && offset >= seen->recovery_point;
+}
+
+static bool open_named(struct check_replay *replay,
+                       struct dump_file *file,
+                       char *path,
+                       const char *name)
 {
     *file = (struct dump_file){0};
     int used = snprintf(path, CHECK_PATH_BYTES, "%s/%s", replay->part->path, name);
@@ -41,7 +52,7 @@ static bool is_readable(const struct dump_file *file)
     return dump_file_is_readable(file, 0, file->bytes.size);
 }
 
-static bool open_numbered(struct replay *replay,
+static bool open_numbered(struct check_replay *replay,
                           struct dump_file *file,
                           char *path,
                           int64_t number,
@@ -56,7 +67,7 @@ static bool open_numbered(struct replay *replay,
  */
 
 /* One entry of a snapshot against what the batches below it say. */
-static void compare_producer(struct replay *replay, const uint8_t *entry, int64_t number)
+static void compare_producer(struct check_replay *replay, const uint8_t *entry, int64_t number)
 {
     struct check_partition *part = replay->part;
     int64_t id = (int64_t)load_be64(entry);
@@ -84,7 +95,8 @@ static void compare_producer(struct replay *replay, const uint8_t *entry, int64_
     }
     bool first_removed = txn >= 0 && txn < replay->removed_end &&
                          (known->txn_offset_first < 0 || known->txn_offset_first > txn);
-    if (known->txn_offset_first != txn && !first_removed && (txn >= part->start || txn == -1))
+    if (known->txn_offset_first != txn && !first_removed &&
+        (txn >= part->preview.plan.local_start || txn == -1))
         check_problem(part,
                       "snapshot %lld: producer %lld has a transaction from %lld, but from %lld "
                       "in the log (-1: none)",
@@ -92,7 +104,7 @@ static void compare_producer(struct replay *replay, const uint8_t *entry, int64_
                       (long long)known->txn_offset_first);
 }
 
-static void compare_snapshot(struct replay *replay, int64_t number)
+static void compare_snapshot(struct check_replay *replay, int64_t number)
 {
     char path[CHECK_PATH_BYTES];
     struct dump_file file;
@@ -108,7 +120,7 @@ static void compare_snapshot(struct replay *replay, int64_t number)
 }
 
 /* All snapshots that are to hold what lies below `offset`. */
-static void compare_snapshots_up_to(struct replay *replay, int64_t offset)
+static void compare_snapshots_up_to(struct check_replay *replay, int64_t offset)
 {
     struct check_partition *part = replay->part;
     while (replay->next_snapshot < part->snapshot_count &&
@@ -120,7 +132,7 @@ static void compare_snapshots_up_to(struct replay *replay, int64_t offset)
  * ----------------------------------------------------------------------------------- */
 
 /* An index entry outlives the records of its transaction. Pass over such entries below `offset`. */
-static void skip_removed_transactions(struct replay *replay, int64_t offset)
+static void skip_removed_transactions(struct check_replay *replay, int64_t offset)
 {
     struct view bytes = replay->txns.bytes;
     for (; replay->txn_at + INDEX_TXN_BYTES <= bytes.size; replay->txn_at += INDEX_TXN_BYTES) {
@@ -132,7 +144,7 @@ static void skip_removed_transactions(struct replay *replay, int64_t offset)
 }
 
 /* The next entry of the transaction index must be this transaction. */
-static void compare_aborted(struct replay *replay,
+static void compare_aborted(struct check_replay *replay,
                             int64_t producer_id,
                             const struct producer_ended *txn)
 {
@@ -141,7 +153,7 @@ static void compare_aborted(struct replay *replay,
     skip_removed_transactions(replay, txn->offset_last);
     if (bytes.size < replay->txn_at + INDEX_TXN_BYTES) {
         /* Above the recovery point the index need not be on disk yet; recovery rebuilds it. */
-        if (txn->offset_last >= replay->part->recovery) return;
+        if (is_recovered(replay, txn->offset_last)) return;
         check_problem(replay->part,
                       "the transaction of producer %lld aborted at offset %lld is not in the "
                       "transaction index",
@@ -162,7 +174,7 @@ static void compare_aborted(struct replay *replay,
                       (long long)txn->offset_first, (long long)txn->offset_last);
 }
 
-static void replay_producer(struct replay *replay,
+static void replay_producer(struct check_replay *replay,
                             const struct batch_header *header,
                             struct view batch)
 {
@@ -180,11 +192,13 @@ static void replay_producer(struct replay *replay,
     if (ended.ended && ended.aborted) compare_aborted(replay, header->producer_id, &ended);
 }
 
-static void replay_epoch(struct replay *replay, const struct batch_header *header)
+static void replay_epoch(struct check_replay *replay, const struct batch_header *header)
 {
     if (!replay->has_epochs || header->magic < 2 || header->leader_epoch < 0) return;
-    if (batch_last_offset(header) < replay->part->start) return; /* No epoch is kept of these. */
-    int32_t epoch = epochs_at(&replay->epochs, MAX(header->base_offset, replay->part->start));
+    if (batch_last_offset(header) < replay->part->preview.plan.local_start)
+        return; /* No epoch is kept of these. */
+    int32_t epoch = epochs_at(&replay->epochs,
+                              MAX(header->base_offset, replay->part->preview.plan.local_start));
     if (epoch == header->leader_epoch || header->leader_epoch == replay->epoch_said) return;
     /* The metadata log starts at a snapshot, and no checkpoint says so. */
     if (epoch < 0 && epochs_latest(&replay->epochs) >= header->leader_epoch &&
@@ -192,7 +206,7 @@ static void replay_epoch(struct replay *replay, const struct batch_header *heade
         return;
     /* What the file lacks is found in the batches when they are recovered. */
     bool newer = header->leader_epoch > epochs_latest(&replay->epochs);
-    if (newer && header->base_offset >= replay->part->recovery) return;
+    if (newer && is_recovered(replay, header->base_offset)) return;
     replay->epoch_said = header->leader_epoch;
     check_problem(replay->part,
                   "the batch at offset %lld has leader epoch %d, but the checkpoint has %d",
@@ -202,64 +216,7 @@ static void replay_epoch(struct replay *replay, const struct batch_header *heade
 /* ---- all segments
  * -------------------------------------------------------------------------------- */
 
-static void note_damage(struct check_partition *part,
-                        int64_t base,
-                        const struct batch_scan *scan,
-                        uint32_t at)
-{
-    part->damaged = true;
-    part->damage_base = base;
-    part->damage_at = at;
-    part->damage_bytes = scan->bytes.size - at;
-    part->damage_is_cut = at == scan->at && scan->fault == RECORD_OK;
-}
-
-/* Is the batch whole, and in order behind the end? Loading asks the same. */
-static bool batch_holds(const struct check_partition *part,
-                        const struct batch_header *header,
-                        struct view batch)
-{
-    if (!batch_crc_valid(header, batch)) return false;
-    if (batch_last_offset(header) < part->end) return false;
-    return header->magic < 2 ||
-           (header->base_offset >= part->end && header->last_offset_delta >= 0);
-}
-
-/* Walk over one segment. False: there is damage in it. */
-static bool replay_segment(struct replay *replay, const struct dump_file *file, int64_t base)
-{
-    struct check_partition *part = replay->part;
-    struct batch_scan scan = batch_scan_of(file->bytes);
-    struct batch_header header;
-    struct view batch;
-    if (base < part->end)
-        check_problem(part, "segment %lld overlaps the previous segment, which ends at %lld",
-                      (long long)base, (long long)part->end);
-    if (base > part->end) replay->removed_end = base;
-    part->end = MAX(part->end, base);
-    while (batch_next(&scan, &header, &batch)) {
-        if (!batch_holds(part, &header, batch)) {
-            struct batch_scan at_damage = scan;
-            uint32_t damage_at = scan.at - batch.size;
-            bool resumes = batch_next(&scan, &header, &batch) && batch_holds(part, &header, batch);
-            if (!resumes || header.base_offset > part->start) { /* Else recovery skips it too. */
-                note_damage(part, base, &at_damage, damage_at);
-                return false;
-            }
-        }
-        if (header.magic == 2 && header.base_offset > part->end)
-            replay->removed_end = header.base_offset;
-        compare_snapshots_up_to(replay, header.base_offset);
-        replay_epoch(replay, &header);
-        replay_producer(replay, &header, batch);
-        part->end = MAX(part->end, batch_last_offset(&header) + 1);
-    }
-    if (scan.at == file->bytes.size) return true;
-    note_damage(part, base, &scan, scan.at);
-    return false;
-}
-
-static void load_epochs(struct replay *replay)
+static void load_epochs(struct check_replay *replay)
 {
     char path[CHECK_PATH_BYTES];
     struct dump_file file;
@@ -270,55 +227,90 @@ static void load_epochs(struct replay *replay)
 }
 
 /* Entries behind the end are what an election left that wrote nothing: one at the end is usual. */
-static void check_epochs_end(struct replay *replay)
+static void check_epochs_end(struct check_replay *replay)
 {
     for (uint32_t i = 0; replay->has_epochs && i < replay->epochs.count; i++) {
         const struct epoch_entry *entry = &replay->epochs.entries[i];
-        if (entry->start > replay->part->end)
+        if (entry->start > replay->end)
             check_problem(replay->part,
                           "leader epoch %d begins at %lld, beyond the log end offset %lld",
-                          entry->epoch, (long long)entry->start, (long long)replay->part->end);
+                          entry->epoch, (long long)entry->start, (long long)replay->end);
     }
 }
 
-void check_state(struct check_partition *part)
+static void replay_batches(struct check_replay *replay, struct view batches)
+{
+    struct batch_scan scan = batch_scan_of(batches);
+    struct batch_header header;
+    struct view batch;
+    while (batch_next(&scan, &header, &batch)) {
+        if (header.magic == 2 && header.base_offset > replay->end)
+            replay->removed_end = header.base_offset;
+        compare_snapshots_up_to(replay, header.base_offset);
+        replay_epoch(replay, &header);
+        replay_producer(replay, &header, batch);
+        replay->end = batch_last_offset(&header) + 1;
+    }
+}
+
+static void note_gap(const struct check_partition *part, struct offset_span gap)
+{
+    struct dump *dump = part->dump;
+    dump->problem_line = true;
+    dump_line(dump, "note", "NOTE");
+    dump_text(dump, "path", part->path);
+    dump_number(dump, "firstOffset", gap.start);
+    dump_number(dump, "lastOffset", gap.end - 1);
+    dump_text(
+        dump, "text",
+        "no segment has these offsets; unless the topic was once compacted, a segment is missing");
+    dump_end(dump);
+    dump->problem_line = false;
+}
+
+static void replay_segment(struct log_preview *preview, const struct log_preview_segment *segment)
+{
+    struct check_partition *part = container_of(preview, struct check_partition, preview);
+    struct check_replay *replay = part->replay;
+    char path[CHECK_PATH_BYTES];
+    char txn_path[CHECK_PATH_BYTES];
+    struct dump_file file;
+    if (segment->gap.start < segment->gap.end) note_gap(part, segment->gap);
+    if (replay->state == REPLAY_STOPPED) return;
+    replay->state = REPLAY_STOPPED;
+    if (!open_numbered(replay, &file, path, segment->base, "log")) return;
+    if (segment->whole) replay->state = REPLAY_RUNNING;
+    if (segment->base > replay->end) replay->removed_end = replay->end = segment->base;
+    replay->txn_at = 0;
+    bool indexed = open_numbered(replay, &replay->txns, txn_path, segment->base, "txnindex");
+    replay_batches(replay, view_of(file.bytes.data, MIN(file.bytes.size, segment->intact_bytes)));
+    skip_removed_transactions(replay, replay->end);
+    if (segment->whole && is_readable(&replay->txns) && replay->txn_at < replay->txns.bytes.size)
+        check_problem(
+            part, "the transaction index of segment %lld has transactions that are not in the log",
+            (long long)segment->base);
+    if (indexed) dump_file_close(&replay->txns);
+    dump_file_close(&file);
+}
+
+int check_state(struct check_partition *part, struct logs *logs)
 {
     struct mem *mem = part->dump->cli->mem;
-    struct replay replay = {.part = part, .epoch_said = -1};
+    struct check_replay replay = {.part = part, .epoch_said = -1};
     producers_init(&replay.producers, mem, 1);
     load_epochs(&replay);
-    if (part->remote_start >= 0 && epochs_at(&replay.epochs, part->remote_start) < 0)
-        check_problem(
-            part,
-            "leader-epoch-checkpoint is missing or incomplete: offsets %lld to %lld cannot "
-            "be found in tiered storage, and the partition will go offline",
-            (long long)part->remote_start, (long long)part->start - 1);
-    bool sound = true;
-    for (uint32_t i = 0; i < part->segment_count && sound; i++) {
-        char path[CHECK_PATH_BYTES], txn_path[CHECK_PATH_BYTES];
-        struct dump_file file;
-        int64_t base = part->segments[i];
-        if (!open_numbered(&replay, &file, path, base, "log")) break;
-        replay.txn_at = 0;
-        bool indexed = open_numbered(&replay, &replay.txns, txn_path, base, "txnindex");
-        part->bytes += file.bytes.size;
-        sound = replay_segment(&replay, &file, base);
-        skip_removed_transactions(&replay, part->end);
-        if (sound && is_readable(&replay.txns) && replay.txn_at < replay.txns.bytes.size)
-            check_problem(
-                part,
-                "the transaction index of segment %lld has transactions that are not in the log",
-                (long long)base);
-        if (indexed) dump_file_close(&replay.txns);
-        dump_file_close(&file);
-    }
-    if (sound) {
-        compare_snapshots_up_to(&replay, part->end);
+    part->replay = &replay;
+    part->preview.segment_checked = replay_segment;
+    int error = log_preview_run(logs, &part->preview);
+    part->replay = NULL;
+    if (error == 0 && replay.state == REPLAY_RUNNING) {
+        compare_snapshots_up_to(&replay, replay.end);
         check_epochs_end(&replay);
         for (uint32_t i = replay.next_snapshot; i < part->snapshot_count; i++)
             check_problem(part, "snapshot %lld is beyond the log end offset %lld",
-                          (long long)part->snapshots[i], (long long)part->end);
+                          (long long)part->snapshots[i], (long long)replay.end);
     }
     producers_free(&replay.producers);
     epochs_free(mem, &replay.epochs);
+    return error;
 }

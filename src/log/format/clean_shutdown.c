@@ -34,7 +34,7 @@ static int64_t mark_epoch(struct view text)
     return -1;
 }
 
-int log_mark_take(struct io *io, const char *path, bool *there, int64_t *broker_epoch)
+int log_mark_read(struct io *io, const char *path, bool *there, int64_t *broker_epoch)
 {
     struct mem *mem = io_mem(io);
     struct disk_path mark = disk_join(path, LOG_MARK_NAME);
@@ -50,7 +50,14 @@ int log_mark_take(struct io *io, const char *path, bool *there, int64_t *broker_
         return error;
     }
     *there = !disk_is_unreadable(error); /* Recovery needs nothing from it. */
-    error = disk_unlink_if_there(io, mark.text);
+    return 1;
+}
+
+int log_mark_take(struct io *io, const char *path, bool *there, int64_t *broker_epoch)
+{
+    int error = log_mark_read(io, path, there, broker_epoch);
+    if (error <= 0) return error;
+    error = disk_unlink_if_there(io, disk_join(path, LOG_MARK_NAME).text);
     return error < 0 ? error : io_disk_sync_dir(io, path);
 }
 

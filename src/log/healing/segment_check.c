@@ -88,11 +88,13 @@ static void describe(struct segment_check *check, const struct segment *segment)
     check->txns = index_new(INDEX_TXN_BYTES);
 }
 
-int segment_check_new(struct segment *segment, bool direct, struct segment_check **out)
+static int check_new(struct segment *segment,
+                     const char *path,
+                     bool direct,
+                     struct segment_check **out)
 {
     struct log *log = segment->log;
     struct logs *logs = log->logs;
-    if (log->state != LOG_READY || !log->configured || segment->swapping) return LOG_LATER;
     struct segment_check *check = mem_get(logs->mem, sizeof(*check));
     if (check == NULL) return LOG_E_MEMORY;
     check->log = log;
@@ -105,13 +107,19 @@ int segment_check_new(struct segment *segment, bool direct, struct segment_check
     bool copied = index_copy(&check->memory.mem, &check->txns, &segment->txns) &&
                   epochs_copy(&check->memory.mem, &check->epochs, &log->epochs);
     int result = copied ? LOG_OK : LOG_E_MEMORY;
-    if (result == LOG_OK)
-        result = io_disk_open(logs->io, segment_path(segment).text, IO_OPEN_READ, &check->file);
+    if (result == LOG_OK) result = io_disk_open(logs->io, path, IO_OPEN_READ, &check->file);
     if (result < 0) check->file = NULL;
     check->scan.file = check->file;
     if (result == -ENOENT) result = LOG_OK;
     *out = result == LOG_OK ? check : segment_check_free(check);
     return result;
+}
+
+int segment_check_new(struct segment *segment, bool direct, struct segment_check **out)
+{
+    const struct log *log = segment->log;
+    if (log->state != LOG_READY || !log->configured || segment->swapping) return LOG_LATER;
+    return check_new(segment, segment_path(segment).text, direct, out);
 }
 
 struct segment_check *segment_check_free(struct segment_check *check)
@@ -312,4 +320,23 @@ void segment_check_step(struct segment_check *check, uint32_t bytes)
     check->op.disk = (uint8_t)log->directory->index;
     log->logs->in_flight++;
     io_compute(log->logs->io, &check->op, IO_COMPUTE_READ, segment_check_run, check);
+}
+
+int segment_check_now(struct segment *segment, const char *folder, struct batch_walk *walked)
+{
+    struct segment_name name =
+        names_segment_file(segment->base, segment->swapping ? ".log.swap" : ".log");
+    struct segment_check *check = NULL;
+    int64_t result = check_new(segment, disk_join(folder, name.text).text, false, &check);
+    if (result != LOG_OK) return result < 0 ? (int)result : -ENOMEM;
+    check->folder = disk_path_of(folder);
+    check->checks_snapshot = false; /* That removes an invalid one. */
+    check->slice_bytes = UINT32_MAX;
+    result = segment_check_run(segment->log->logs->io, check);
+    assert(result <= 0);
+    if (result == 0 && !adopt(check, segment)) result = -ENOMEM;
+    *walked = check->walk;
+    walked->scan = NULL;
+    (void)segment_check_free(check);
+    return (int)result;
 }

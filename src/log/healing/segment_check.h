@@ -82,5 +82,11 @@ bool segment_check_was_superseded(const struct segment_check *check);
 /* Not in CHECK_RUNNING. Returns NULL. */
 struct segment_check *segment_check_free(struct segment_check *check);
 
+/* For a preview: check the whole segment in `folder` at once, and list its damaged ranges in the
+ * log. No file changes. `*walked` is the completed walk, without a scan. 0 or -errno. Blocks. */
+MUST_USE int segment_check_now(struct segment *segment,
+                               const char *folder,
+                               struct batch_walk *walked);
+
 /* segment_check_job.c: one slice, on a worker thread. LOG_OK at the end, LOG_LATER or -errno. */
 int64_t segment_check_run(struct io *io, void *argument);

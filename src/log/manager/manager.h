@@ -63,3 +63,7 @@ static inline struct log_manager *log_manager_of(struct logs *logs)
 
 /* A manager without logs, or NULL. It touches no file. logs_abandon() frees it. */
 MUST_USE struct logs *logs_new(struct io *io, const struct logs_options *options);
+
+/* Read how the last run ended and the checkpoint files as a start does, but change no file. Each
+ * partition that they name gets a closed log. 0 or -errno. Blocks. */
+MUST_USE int log_directory_inspect(struct log_directory *directory);

@@ -391,7 +391,14 @@ static bool checkpoint_take(struct log_directory *directory,
     return log_missing_take(directory, kind, entry);
 }
 
-static int open_checkpoint(struct log_directory *directory, enum checkpoint_kind kind)
+/* False: no memory. */
+typedef bool checkpoint_taker(struct log_directory *directory,
+                              enum checkpoint_kind kind,
+                              const struct checkpoint_entry *entry);
+
+static int open_checkpoint(struct log_directory *directory,
+                           enum checkpoint_kind kind,
+                           checkpoint_taker *take)
 {
     const char *name = log_checkpoint_name(kind);
     struct logs *logs = directory->logs;
@@ -418,10 +425,20 @@ static int open_checkpoint(struct log_directory *directory, enum checkpoint_kind
         struct checkpoint_reader reader = checkpoint_read(text, true);
         struct checkpoint_entry entry;
         while (enough && checkpoint_next(&reader, &entry))
-            enough = checkpoint_take(directory, kind, &entry);
+            enough = take(directory, kind, &entry);
     }
     disk_free(logs->mem, &bytes);
     return enough ? LOGS_OK : LOGS_E_MEMORY;
+}
+
+static void note_sync_marker(struct log_directory *directory, bool was_sync)
+{
+    if (was_sync) { /* A snapshot may have been restored beside the hidden file of a later stop. */
+        directory->clean = false;
+        directory->previous_epoch = -1;
+    }
+    directory->durable_watermarks =
+        !directory->clean && (was_sync || directory->durable_watermarks);
 }
 
 /* The files that tell how the last run ended. */
@@ -446,12 +463,7 @@ static int open_markers(struct log_directory *directory)
     bool was_sync = false;
     error =
         sync_marker_take(logs->io, directory->path, logs->options.ack == LOG_ACK_SYNC, &was_sync);
-    if (was_sync) { /* A snapshot may have been restored beside the hidden file of a later stop. */
-        directory->clean = false;
-        directory->previous_epoch = -1;
-    }
-    directory->durable_watermarks =
-        !directory->clean && (was_sync || directory->durable_watermarks);
+    note_sync_marker(directory, was_sync);
     return error < 0 ? open_failed(directory, error, "update", SYNC_MARKER_NAME) : LOGS_OK;
 }
 
@@ -470,7 +482,7 @@ static int open_contents(struct log_directory *directory)
 static int open_offsets(struct log_directory *directory)
 {
     for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++) {
-        int result = open_checkpoint(directory, (enum checkpoint_kind)kind);
+        int result = open_checkpoint(directory, (enum checkpoint_kind)kind, checkpoint_take);
         if (result != LOGS_OK || directory->error != 0) return result;
     }
     int error = log_ballast_take(directory);
@@ -547,4 +559,34 @@ int logs_open(struct io *io, const struct logs_options *options, struct logs **o
     }
     *out = logs;
     return LOGS_OK;
+}
+
+/* ---- without changing a file ----------------------------------------------------------------- */
+
+/* The directory is not listed, so each entry gets a log. */
+static bool checkpoint_take_any(struct log_directory *directory,
+                                enum checkpoint_kind kind,
+                                const struct checkpoint_entry *entry)
+{
+    if (entry->number < 0 || entry->topic.size > TOPIC_NAME_MAX) return true;
+    bool has_log = logs_find(directory->logs, entry->topic, entry->number) != NULL ||
+                   log_new(directory, entry->topic, entry->number) != NULL;
+    return has_log && checkpoint_take(directory, kind, entry);
+}
+
+int log_directory_inspect(struct log_directory *directory)
+{
+    struct io *io = directory->logs->io;
+    struct io_stat stat;
+    int result = log_mark_read(io, directory->path, &directory->clean, &directory->previous_epoch);
+    if (result >= 0)
+        result = shutdown_checksum_verify(io, directory->path, directory->previous_epoch);
+    if (result < 0) return result;
+    directory->after_other_server = result == SHUTDOWN_OTHER_SERVER;
+    note_sync_marker(
+        directory, io_disk_stat(io, disk_join(directory->path, SYNC_MARKER_NAME).text, &stat) == 0);
+    for (uint32_t kind = 0; kind < CHECKPOINT_KINDS && directory->error == 0; kind++)
+        if (open_checkpoint(directory, (enum checkpoint_kind)kind, checkpoint_take_any) != LOGS_OK)
+            return -ENOMEM;
+    return directory->error;
 }

@@ -346,3 +346,33 @@ int log_load_start(struct log *log)
     log->load_error = 0;
     return LOG_LATER;
 }
+
+int log_load_preview(struct log *log,
+                     const char *folder,
+                     struct log_evidence *seen,
+                     struct log_plan *plan,
+                     struct disk_path *path)
+{
+    struct load load = {.io = log->logs->io, .mem = log->logs->mem, .folder = folder};
+    load_init(&load, log);
+    scan_begin(&load.scan, load.io, load.mem, SCAN_WINDOW_LARGE);
+    int error = load_inspect(&load, NULL);
+    *log_space_total(log) += log->size_bytes;
+    if (error == 0 && !load_adopt_losses(&load)) error = -ENOMEM;
+    if (error == 0 && load.plan.action == LOG_ACTION_OFFLINE) {
+        log_fail(log, LOG_E_DAMAGED);
+    } else if (error == 0) {
+        log_update_end_load(log, load.replay.unstable_end);
+        log_set_state(log, LOG_READY);
+    }
+    for (uint32_t i = 0; i < log->segment_count; i++) {
+        const struct load_base *at = load_base_at(&load, log->segments[i]->base);
+        log->segments[i]->swapping = at != NULL && (at->swapped & LOAD_LOG) != 0;
+    }
+    *seen = load.seen;
+    *plan = load.plan;
+    *path = load.path;
+    load_end_job(&load);
+    load_destroy(&load);
+    return error;
+}

@@ -18,6 +18,17 @@ struct log_recoveries {
 /* Load a closed log. LOG_OK if it has no directory, LOG_E_MEMORY, or LOG_LATER. */
 MUST_USE int log_load_start(struct log *log);
 
+/* Load a closed log from `folder` at once, but do not apply the plan. The log becomes ready or
+ * offline, and must start no job afterwards. A segment whose file still has the suffix .swap is
+ * `swapping`. 0, or -errno about `*path`. Blocks. */
+struct log_evidence;
+struct log_plan;
+MUST_USE int log_load_preview(struct log *log,
+                              const char *folder,
+                              struct log_evidence *seen,
+                              struct log_plan *plan,
+                              struct disk_path *path);
+
 /* Whether its next load would join a recovery group. */
 bool log_load_is_grouped(const struct log *log);
 
