@@ -7,18 +7,21 @@
  *   - no crash;
  *   - a batch whose CRC holds and that continues the offsets before it is the one that was written;
  *   - after a clean stop all records are there, or it is said: by an error, by a CRC, by a hole;
- *   - offsets by time, aborted transactions, duplicates are answered as before or with an error.
+ *   - offsets by time, aborted transactions, duplicates are answered as before or with an error;
+ *   - the preview of `dohle log check` equals what a start and a scrub find.
  * What Kafka's formats cannot tell is listed in `blind`.
  *
  * DAMAGE_EVERY=N: only each Nth bit (with sanitizers 97, else 1); DAMAGE_ONLY=file:bit shows one.
  */
-#include "test/storage/rig/script.h"
+#include "test/storage/rig/preview.h"
 
 #if defined(__SANITIZE_ADDRESS__)
 #define EVERY_USUAL 97u
 #else
 #define EVERY_USUAL 1u
 #endif
+
+#define PREVIEW_EVERY 5U /* Of the flipped bits. */
 
 #define TIMES   5
 #define ABORTED 16
@@ -285,7 +288,12 @@ static const char *judge_flip(struct original *of, const char *name, uint64_t bi
     struct rig *rig = rig_on(node);
     struct crash_run run = {.rig = rig, .node = node, .model = &of->model, .trouble = true};
     set_up(&run, of->kind);
-    if (start(&run) && open_log(&run, false)) {
+    enum log_action action = LOG_ACTION_KEEP;
+    const char *difference = bit % PREVIEW_EVERY == 0
+                                 ? preview_difference(node, &rig->config, bit % 3 == 0, &action)
+                                 : NULL;
+    if (difference != NULL) verdict = difference;
+    if (difference == NULL && start(&run) && open_log(&run, false)) {
         struct answers answers;
         bool wrong = false, asked = ask(of, &run, &answers);
         bool all = read_as_consumer(&run, answers.start, answers.end, &wrong);

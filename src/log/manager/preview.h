@@ -1,7 +1,8 @@
 /* preview.h - what a start would do with a log, and what a scrub would find afterwards.
  *
  * It runs the server's own inspection, plan and segment check, and changes no file. It does not
- * replay a journal. Memory: from io_mem(). Calls block. */
+ * replay a journal, and assumes the default of producer.id.expiration.ms. Memory: from io_mem().
+ * Calls block. */
 #pragma once
 
 #include "log/format/gap_evidence.h"
