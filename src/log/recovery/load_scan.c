@@ -107,10 +107,13 @@ static int next_batch(struct load *load, struct batch_walk *walk, struct log_obs
         if (end < 0) return LOG_E_DAMAGED;
         walk->next = end;
         if (!walk->headers_only && end > damage->producers_end) load->replay.skipped_end = end;
-        int error = load_suspect(load, (struct log_loss){.start = damage->start,
-                                                         .end = end,
-                                                         .place = LOG_LOSS_CORRUPT,
-                                                         .unreadable = walk->damage.unreadable});
+        struct log_loss range = {.start = damage->start,
+                                 .end = end,
+                                 .place = LOG_LOSS_CORRUPT,
+                                 .unreadable = walk->damage.unreadable};
+        /* The start decides which segment is checked. */
+        if (range.start == walk->end) range.start = range.end = walk->base;
+        int error = load_suspect(load, range);
         if (error < 0) return error;
     }
 }

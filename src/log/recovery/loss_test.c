@@ -293,6 +293,24 @@ static void corruption_that_was_recorded_before_the_crash_is_no_torn_write(void 
     expect_only_that_batch_lost(rig);
 }
 
+static void bytes_after_a_complete_segment_do_not_cost_the_later_segments(void **state)
+{
+    struct rig *rig = *state;
+    uint32_t batch_bytes = fill(rig, 1);
+    roll(rig, rig_log(rig));
+    append(rig, rig_log(rig));
+    rig_crash(rig);
+    tear_batch(rig, batch_bytes);
+    forget_recovery_point(rig);
+    write_checkpoint(rig, HIGH_WATERMARKS, 0);
+    assert_int_equal(log_end_assigned(recover(rig)), 2);
+    struct log *log = rig_log(rig);
+    await_checks(rig, log);
+    heal(rig, log, log_damaged_range(log, 0));
+    assert_null(log_damaged_range(log, 0));
+    assert_int_equal(rig_read_all(rig, log, 0), 2);
+}
+
 /* The corrupt batch may be the transaction's marker, so the log cannot go on after it. */
 static void truncating_a_rolled_segment_is_remembered_as_a_loss(void **state)
 {
@@ -332,6 +350,7 @@ int main(void)
         TEST(a_gap_above_the_recovery_point_may_precede_a_torn_batch),
         TEST(corruption_below_a_durable_high_watermark_is_no_torn_write),
         TEST(corruption_that_was_recorded_before_the_crash_is_no_torn_write),
+        TEST(bytes_after_a_complete_segment_do_not_cost_the_later_segments),
         TEST(truncating_a_rolled_segment_is_remembered_as_a_loss),
         TEST(a_crash_does_not_truncate_a_partly_healed_segment),
         TEST(a_wrong_leader_epoch_is_still_healed_after_a_truncation),

@@ -18,6 +18,8 @@ int64_t log_plan_skip_limit(const struct log_evidence *seen,
                             const struct log_obstacle *damage)
 {
     if (policy.kind != LOG_KIND_REPLICA || damage->epoch < 0) return seen->recovery_point;
+    /* Bytes after a complete segment stand for no offset. */
+    if (damage->rolled_end > 0 && damage->start == damage->rolled_end) return INT64_MAX;
     /* The operator was told that the records up to the high watermark stay. */
     int64_t accepted_end = policy.accepts_loss ? seen->watermark : 0;
     return MAX(seen->recovery_point, MAX(durable_end(seen, damage), accepted_end));
