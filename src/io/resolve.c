@@ -3,6 +3,13 @@
 
 #include "io/backend.h"
 
+int io_addresses_find(const struct io_addresses *addresses, const char *host)
+{
+    for (uint32_t i = 0; i < addresses->count; i++)
+        if (strcmp(addresses->items[i].host, host) == 0) return (int)i;
+    return -1;
+}
+
 int io_resolve(struct io *io, const char *host, struct io_lookup **out)
 {
     assert(strlen(host) < IO_HOST_BYTES);

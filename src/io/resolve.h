@@ -1,7 +1,7 @@
 /* resolve.h - DNS lookups that block neither the event loop, nor disk work, nor shutdown.
  *
  * The system's resolver cannot be interrupted, so each lookup has a detached thread that shares
- * nothing with the handle. That is why the result is polled. */
+ * nothing with the handle. That is why the result is polled. Any shard of the node may do so. */
 #pragma once
 
 #include "io/io.h"
@@ -15,6 +15,9 @@ struct io_addresses {
     struct io_address items[IO_ADDRESSES_MAX]; /* In the resolver's order; the ports are 0. */
     uint32_t count;
 };
+
+/* The index of the numeric address `host`, or -1. */
+int io_addresses_find(const struct io_addresses *addresses, const char *host);
 
 /* Starts a lookup of `host` (copied). 0, or -ENOMEM if memory or threads have run out. */
 int io_resolve(struct io *io, const char *host, struct io_lookup **out);

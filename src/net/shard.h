@@ -132,6 +132,7 @@ struct shard {
     struct buffer_pool *buffers;
     struct transport_state *transports;
     struct net_authenticator *authenticator;
+    struct peer_table *peer_table;
     struct receive_budget *budget;
     struct connection_counts *counts;
     struct input_watermark *watermark;

@@ -21,6 +21,7 @@
 #include "broker/node/lifecycle.h"
 #include "broker/node/listening.h"
 #include "broker/node/node_inside.h"
+#include "broker/node/peer_refresh.h"
 #include "broker/produce/produce.h"
 #include "broker/quota/admission.h"
 #include "broker/quota/quotas.h"
@@ -141,6 +142,8 @@ static void node_image_changed(struct image_watch *watch, const struct image_cha
     if (!node->options.broker_only) controller_follow(node, change);
     lifecycle_follow(node, change);
     clock_check_follow(node, change);
+    if (change->kind == IMAGE_BROKER || change->kind == IMAGE_CONTROLLER)
+        private_of(node)->peer_refresh_ms = 0;
     if (node->coordinator != NULL) coordinator_follow(node, change);
     tier_follow(node, change);
     if (change->kind != IMAGE_CONFIGS) return;
@@ -215,6 +218,13 @@ static void node_metadata_turn(struct node *first)
     process->metadata_due_ms = sooner_ms(process->metadata_due_ms, next_ms);
 }
 
+static int64_t node_refresh_peers(struct node *first)
+{
+    int64_t *due_ms = &private_of(first)->peer_refresh_ms;
+    if (io_now_ms(first->io) >= *due_ms) *due_ms = peer_refresh(first);
+    return *due_ms;
+}
+
 /* Each step may give a later one work. Returns the earliest of their deadlines. */
 static int64_t node_run_due(struct node *node)
 {
@@ -230,6 +240,7 @@ static int64_t node_run_due(struct node *node)
     if (node->index == 0 && !added->settled)
         next = sooner_ms(next, added_directories_turn(node, added));
     if (node->index == 0) next = sooner_ms(next, clock_check_turn(node));
+    if (node->index == 0) next = sooner_ms(next, node_refresh_peers(node));
     if (!list_empty(&replicas->assignments.queue)) next = sooner_ms(next, assignments_turn(node));
     return next;
 }

@@ -16,6 +16,7 @@ struct node_private {
     struct logs_part logs_part;
     struct shards_watch logs_watch;
     struct image_watch image_watch;
+    int64_t peer_refresh_ms;        /* First shard: when peer_refresh() is due. */
     struct added_directories added; /* First shard. */
     struct arena host_limits;       /* Of max.connections.per.ip.overrides. */
     bool started;                   /* The replicas are loaded and clients are accepted. */

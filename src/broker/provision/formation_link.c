@@ -9,8 +9,13 @@
 
 static void note_ready(void *context, struct io_stream *stream, int ready)
 {
-    (void)stream;
-    ((struct formation_link *)context)->ready |= ready;
+    struct formation_link *link = context;
+    if (link->state != FORMATION_LINK_CONNECTING ||
+        io_connector_event(&link->connector, stream, ready) != 0)
+        return;
+    link->stream = stream;
+    link->state = FORMATION_LINK_OPEN;
+    link->connected = true;
 }
 
 static const struct io_stream_events events = {.ready = note_ready};
@@ -34,17 +39,26 @@ void formation_link_accept(struct formation_link *link, struct io *io, struct io
 
 void formation_link_connect(struct formation_link *link,
                             struct io *io,
-                            const struct io_address *address)
+                            const struct io_addresses *addresses,
+                            uint16_t port)
 {
     begin(link, io);
-    if (io_connect(io, address, &link->stream) != 0) return;
-    link->state = FORMATION_LINK_CONNECTING;
-    io_stream_watch(io, link->stream, IO_WRITABLE, &events, link);
+    link->connector = (struct io_connector){
+        .io = io, .addresses = addresses, .port = port, .events = &events, .context = link};
+    if (io_connector_step(&link->connector) == -EINPROGRESS)
+        link->state = FORMATION_LINK_CONNECTING;
+}
+
+uint32_t formation_link_address(const struct formation_link *link)
+{
+    assert(link->connected);
+    return link->connector.winner;
 }
 
 static void close_stream(struct formation_link *link)
 {
-    if (link->state != FORMATION_LINK_CLOSED) io_stream_close(link->io, link->stream);
+    io_connector_cancel(&link->connector);
+    if (link->state == FORMATION_LINK_OPEN) io_stream_close(link->io, link->stream);
     link->state = FORMATION_LINK_CLOSED;
 }
 
@@ -162,13 +176,9 @@ static bool receive(struct formation_link *link)
 
 void formation_link_pump(struct formation_link *link)
 {
-    if (link->state == FORMATION_LINK_CONNECTING && link->ready != 0) {
-        link->connected = (link->ready & IO_HANGUP) == 0;
-        if (link->connected)
-            link->state = FORMATION_LINK_OPEN;
-        else
-            close_stream(link);
-    }
+    if (link->state == FORMATION_LINK_CONNECTING &&
+        io_connector_step(&link->connector) != -EINPROGRESS)
+        close_stream(link);
     if (link->state == FORMATION_LINK_OPEN) {
         bool alive = receive(link) && flush(link) && link->in.fault == SINK_OK &&
                      link->out.fault == SINK_OK && link->ciphertext.fault == SINK_OK;

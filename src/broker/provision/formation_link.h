@@ -3,7 +3,7 @@
  * The owner calls io_turn(), and then formation_link_pump() on each link. Nothing blocks. */
 #pragma once
 
-#include "io/io.h"
+#include "io/connector.h"
 #include "record/sink.h"
 #include "security/tls/tls.h"
 
@@ -28,7 +28,7 @@ struct formation_link {
     struct sink in; /* Received plaintext that the owner has not consumed. */
 
     /* Private: */
-    int ready;
+    struct io_connector connector;
     struct sink out; /* Not sent yet. */
     struct sink ciphertext;
     struct tls_session *tls;
@@ -36,11 +36,15 @@ struct formation_link {
 };
 
 /* The first takes `stream`. After the second, the link is closed if the attempt failed at once.
- * Call formation_link_free() after either. */
+ * It borrows `addresses` until it has connected. Call formation_link_free() after either. */
 void formation_link_accept(struct formation_link *link, struct io *io, struct io_stream *stream);
 void formation_link_connect(struct formation_link *link,
                             struct io *io,
-                            const struct io_address *address);
+                            const struct io_addresses *addresses,
+                            uint16_t port);
+
+/* After a link has connected: the index of the address that accepted. */
+uint32_t formation_link_address(const struct formation_link *link);
 
 /* Closes the link and frees its buffers. Accepts a zeroed link. */
 void formation_link_free(struct formation_link *link);

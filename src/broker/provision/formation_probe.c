@@ -63,18 +63,12 @@ static void finish(struct formation_probe *probe, enum formation_voter answer)
     probe->state = FORMATION_PROBE_DONE;
 }
 
-/* Sends the probe that belongs to `state` to the current address. */
+/* Sends the probe that belongs to `state` to the first address that accepts. */
 static void connect_and_send(struct formation_probe *probe, enum formation_probe_state state)
 {
     uint8_t request[FORMATION_PROBE_BYTES];
-    if (probe->address_index == probe->addresses.count) {
-        finish(probe, FORMATION_SILENT);
-        return;
-    }
-    struct io_address address = probe->addresses.items[probe->address_index];
-    address.port = probe->voter->port;
     formation_link_free(&probe->link);
-    formation_link_connect(&probe->link, probe->options->io, &address);
+    formation_link_connect(&probe->link, probe->options->io, &probe->addresses, probe->voter->port);
     formation_link_send(&probe->link, state == FORMATION_PROBE_ASKING
                                           ? write_request(probe->options->node_id, request)
                                           : view_of(hello, sizeof(hello)));
@@ -83,7 +77,12 @@ static void connect_and_send(struct formation_probe *probe, enum formation_probe
 
 static void try_next_address(struct formation_probe *probe)
 {
-    probe->address_index++;
+    struct io_addresses *left = &probe->addresses;
+    if (!probe->link.connected || --left->count == 0) {
+        finish(probe, FORMATION_SILENT);
+        return;
+    }
+    left->items[formation_link_address(&probe->link)] = left->items[left->count];
     connect_and_send(probe, FORMATION_PROBE_ASKING);
 }
 

@@ -47,8 +47,7 @@ struct formation_probe {
     const struct node_options *options;
     const struct settings_voter *voter;
     struct io_lookup *lookup;
-    struct io_addresses addresses;
-    uint32_t address_index;
+    struct io_addresses addresses; /* Those that may still answer. */
     struct formation_link link;
 };
 

@@ -178,7 +178,7 @@ static void stream_ready(void *context, struct io_stream *stream, int ready)
     struct net_client *client = context;
     client->running = true;
     if (client->state == CLIENT_CONNECTING) {
-        client_connect_event(client, ready);
+        client_connect_event(client, stream, ready);
     } else if (ready & (IO_READABLE | IO_HANGUP)) {
         client_read(client);
         if ((ready & IO_HANGUP) && client->transport.stream != NULL)
@@ -253,7 +253,6 @@ struct net_client *net_client_close(struct net_client *client)
     while (!list_empty(&client->failed))
         detach(container_of(client->failed.next, struct net_call, link));
     assert(client->call_count == 0);
-    client->lookup = io_resolve_free(client->shard->io, client->lookup);
     shard_timer_cancel(&client->timer);
     client->closed = true;
     if (!client->running) mem_put(client->shard->mem, client, sizeof(*client));
@@ -273,8 +272,7 @@ void net_client_retarget(struct net_client *client, const struct net_endpoint *e
         return;
     if (client->in_flight_count > 0) client_set_error(client, "switched to another node");
     client_drop(client);
-    client->lookup = io_resolve_free(client->shard->io, client->lookup);
-    client->address_index = 0;
+    client->rotation = 0;
     store_endpoint(client, endpoint);
     client->retry_ms =
         sooner_ms(client->retry_ms, io_now_ms(client->shard->io) + client->options.backoff_ms);

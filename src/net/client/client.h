@@ -1,6 +1,6 @@
 /* client.h - the outbound Kafka client: one connection from a shard to another node.
  *
- * A client connects when it has a call to send: it resolves the host (again at every reconnect),
+ * A client connects when it has a call to send: it finds the host's addresses (peer_table.h),
  * connects, runs TLS and SASL as its listener name requires, and negotiates versions. Calls are
  * sent and completed in order. A peer handles one request of a connection at a time, so give long
  * polls a client of their own.

@@ -2,7 +2,6 @@
  */
 #include "net/client/client_private.h"
 
-#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -11,7 +10,6 @@
 #include "gen/errors.h"
 
 #define CLIENT_LOG_INTERVAL_MS 30000
-#define CLIENT_DNS_POLL_MAX_MS 50
 
 /* ---- failure --------------------------------------------------------------------------------- */
 
@@ -31,6 +29,7 @@ void client_set_error(struct net_client *client, const char *format, ...)
 
 void client_drop(struct net_client *client)
 {
+    io_connector_cancel(&client->connector);
     transport_close(client->shard->io, &client->transport);
     client->state = CLIENT_DISCONNECTED;
     client->in = buf_release(client->in);
@@ -64,8 +63,8 @@ void client_abort(struct net_client *client, enum net_call_status status, const 
     client_fail_calls(&client->in_flight, status);
     client_fail_calls(&client->queued, status);
     client->setup_failures += client->state != CLIENT_READY;
+    client_address_failed(client);
     client_drop(client);
-    client->address_index++;
     client->retry_ms = now_ms + backoff_ms(client);
     client->status.failures++;
     bool due = now_ms >= client->next_log_ms;
@@ -93,8 +92,12 @@ void net_client_authenticated(struct net_client *client,
     bool expires = reauthenticate_after_ms > 0 && reauthenticate_after_ms < INT64_MAX - now_ms;
     client->reauthenticate_ms = expires ? now_ms + reauthenticate_after_ms : INT64_MAX;
     client->state = error == NULL ? CLIENT_READY : CLIENT_REJECTED;
-    if (error == NULL) client->setup_failures = 0;
-    if (error != NULL) client_set_error(client, "%s", error);
+    if (error == NULL) {
+        client->setup_failures = 0;
+        client_address_worked(client);
+    } else {
+        client_set_error(client, "%s", error);
+    }
     client_wake(client);
 }
 
@@ -204,59 +207,16 @@ static void secure(struct net_client *client)
         client_abort(client, NET_CALL_NO_MEMORY, "not enough memory for TLS");
 }
 
-/* `error` is that of the previous address. */
-static void connect_next_address(struct net_client *client, int error)
+void client_connect_event(struct net_client *client, struct io_stream *stream, int ready)
 {
-    struct io *io = client->shard->io;
-    for (; client->addresses_left > 0; client->address_index++) {
-        client->addresses_left--;
-        struct io_address address =
-            client->addresses.items[client->address_index % client->addresses.count];
-        address.port = client->options.endpoint.port;
-        error = io_connect(io, &address, &client->transport.stream);
-        if (error != 0) continue;
-        client->state = CLIENT_CONNECTING;
-        io_stream_watch(io, client->transport.stream, IO_WRITABLE, &client_stream_events, client);
+    assert(client->state == CLIENT_CONNECTING);
+    if (io_connector_event(&client->connector, stream, ready) != 0) {
+        client_address_step(client);
         return;
     }
-    client_abort(client, NET_CALL_DISCONNECTED, say_errno(error));
-}
-
-void client_connect_event(struct net_client *client, int ready)
-{
-    if (!(ready & IO_HANGUP)) {
-        client->status.connects++;
-        secure(client);
-        return;
-    }
-    uint8_t byte;
-    int64_t error = transport_recv(client->shard->io, &client->transport, &byte, 1);
-    transport_close(client->shard->io, &client->transport);
-    client->address_index++;
-    connect_next_address(client, error < 0 && error != -EAGAIN ? (int)error : -ECONNRESET);
-}
-
-static void resolve(struct net_client *client)
-{
-    struct io *io = client->shard->io;
-    if (client->host[0] == '\0') {
-        client_abort(client, NET_CALL_DISCONNECTED, "the node's address is not known");
-        return;
-    }
-    if (client->lookup == NULL && io_resolve(io, client->host, &client->lookup) != 0) {
-        client_abort(client, NET_CALL_NO_MEMORY, "not enough memory for a DNS lookup");
-        return;
-    }
-    int result = io_resolve_result(io, client->lookup, &client->addresses);
-    if (result == -EINPROGRESS) return;
-    client->lookup = io_resolve_free(io, client->lookup);
-    if (result != 0) {
-        client_abort(client, NET_CALL_DISCONNECTED,
-                     result == -ENOENT ? "unknown host name" : "the DNS lookup failed");
-        return;
-    }
-    client->addresses_left = client->addresses.count;
-    connect_next_address(client, -EHOSTUNREACH);
+    client->transport.stream = stream;
+    client->status.connects++;
+    secure(client);
 }
 
 static int64_t setup_deadline_ms(const struct net_client *client)
@@ -286,9 +246,11 @@ void client_connect_step(struct net_client *client)
 {
     int64_t now_ms = io_now_ms(client->shard->io);
     bool wanted = !list_empty(&client->queued) && now_ms >= client->retry_ms;
+    if (wanted && client->state == CLIENT_READY && client->in_flight_count == 0)
+        client_address_verify(client);
     if (wanted && client->state == CLIENT_DISCONNECTED) {
         client->setup_start_ms = now_ms;
-        client->state = CLIENT_RESOLVING;
+        client_address_begin(client);
     } else if (wanted && client->state == CLIENT_READY && client->in_flight_count == 0 &&
                now_ms >= client->reauthenticate_ms) {
         client->setup_start_ms = now_ms;
@@ -298,14 +260,17 @@ void client_connect_step(struct net_client *client)
         client_abort(client, NET_CALL_AUTHENTICATION_FAILED, NULL);
     if (in_setup(client) && now_ms >= setup_deadline_ms(client))
         client_abort(client, NET_CALL_DISCONNECTED, timeout_reason(client->state));
-    if (client->state == CLIENT_RESOLVING) resolve(client);
+    if (client->state == CLIENT_RESOLVING || client->state == CLIENT_CONNECTING)
+        client_address_step(client);
 }
 
 int64_t client_connect_next_ms(const struct net_client *client)
 {
     int64_t now_ms = io_now_ms(client->shard->io);
-    if (client->state == CLIENT_RESOLVING)
-        return now_ms + MIN(1 + (now_ms - client->setup_start_ms) / 4, CLIENT_DNS_POLL_MAX_MS);
+    if (client->state == CLIENT_RESOLVING) return client->poll_ms;
+    if (client->state == CLIENT_CONNECTING)
+        return sooner_ms(sooner_ms(client->poll_ms, client->connector.next_ms),
+                         setup_deadline_ms(client));
     if (in_setup(client)) return setup_deadline_ms(client);
     if (list_empty(&client->queued)) return INT64_MAX;
     if (client->retry_ms > now_ms) return client->retry_ms;

@@ -1,8 +1,9 @@
 /* client_private.h - shared by the files of the outbound client: client.c (calls and deadlines),
- * client_connect.c (connection setup and failure) and client_exchange.c (frames). */
+ * client_address.c (from a name to a stream), client_connect.c (connection setup and failure) and
+ * client_exchange.c (frames). */
 #pragma once
 
-#include "io/resolve.h"
+#include "io/connector.h"
 #include "net/client/client.h"
 #include "net/runtime/runtime.h"
 #include "net/transport/transport.h"
@@ -49,10 +50,13 @@ struct net_client {
     uint32_t setup_failures;   /* Since the connection was last ready. */
     int64_t retry_ms;          /* Neither connect nor send before. */
     int64_t reauthenticate_ms; /* INT64_MAX: never. */
-    struct io_lookup *lookup;  /* Outlives a timeout, so that slow lookups do not pile up. */
-    struct io_addresses addresses;
-    uint32_t address_index; /* Modulo the count. Advances at each failure. */
-    uint32_t addresses_left;
+    /* The addresses of this attempt are current if this lookup of the peer table, or a later one,
+     * has succeeded. 0: the connection's address is known to be current. */
+    uint64_t lookup;
+    int64_t poll_ms;               /* When to read the peer's record again. */
+    struct io_addresses addresses; /* In the order in which they are tried. */
+    uint32_t rotation;             /* So many go last, because attempts with them have failed. */
+    struct io_connector connector;
     struct transport transport;
     void *session; /* The authenticator's. */
     struct client_versions versions[NET_API_KEYS_MAX];
@@ -79,6 +83,14 @@ void client_fail_call(struct net_call *call, enum net_call_status status);
 void client_fail_calls(struct list *calls, enum net_call_status status);
 void client_complete(struct net_call *call, struct net_response *response);
 
+/* client_address.c */
+void client_address_begin(struct net_client *client); /* Enters CLIENT_RESOLVING. */
+void client_address_step(struct net_client *client);  /* In that state and CLIENT_CONNECTING. */
+void client_address_worked(struct net_client *client);
+void client_address_failed(struct net_client *client); /* Before the state changes. */
+/* In CLIENT_READY, between calls. Reconnects if DNS shows that the address was out of date. */
+void client_address_verify(struct net_client *client);
+
 /* client_connect.c */
 void client_set_error(struct net_client *client, const char *format, ...) PRINTF(2, 3);
 /* Closes the connection. Calls in flight fail; queued calls stay. */
@@ -86,7 +98,7 @@ void client_drop(struct net_client *client);
 /* Closes the connection, fails all calls and starts the backoff. `reason` NULL: already set. */
 void client_abort(struct net_client *client, enum net_call_status status, const char *reason);
 void client_connect_step(struct net_client *client);
-void client_connect_event(struct net_client *client, int ready); /* In CLIENT_CONNECTING. */
+void client_connect_event(struct net_client *client, struct io_stream *stream, int ready);
 int64_t client_connect_next_ms(const struct net_client *client); /* When a step is due. */
 
 /* client_exchange.c */

@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <stdatomic.h>
 
-#include "net/client/client.h"
+#include "net/client/peer_table.h"
 #include "net/limits/receive_budget.h"
 #include "net/listener/listeners.h"
 #include "net/loop/event_loop.h"
@@ -21,6 +21,7 @@ struct shard_memory {
     struct buffer_pool buffers;
     struct transport_state transports;
     struct net_authenticator authenticator;
+    struct peer_table peer_table;
     struct receive_budget budget;
     struct connection_counts counts;
     struct input_watermark watermark;
@@ -40,6 +41,7 @@ static void link_layers(struct shard_memory *memory)
     shard->buffers = &memory->buffers;
     shard->transports = &memory->transports;
     shard->authenticator = &memory->authenticator;
+    shard->peer_table = &memory->peer_table;
     shard->budget = &memory->budget;
     shard->counts = &memory->counts;
     shard->watermark = &memory->watermark;
@@ -57,6 +59,7 @@ static void init_layers(struct shard *shard, const struct shard_options *options
     watchdog_init(shard->watchdog);
     buffer_pool_init(shard->buffers, shard);
     transport_state_init(shard->transports);
+    peer_table_init(shard);
     receive_budget_init(shard, &options->settings, connections_budget_available);
     connection_counts_init(shard);
     watermark_init(shard);
@@ -74,6 +77,7 @@ static void free_layers(struct shard *shard)
     connections_free(shard);
     watermark_free(shard);
     connection_counts_free(shard);
+    peer_table_free(shard);
     transport_state_free(shard->transports);
     buffer_pool_free(shard->buffers);
 }
