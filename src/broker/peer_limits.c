@@ -5,7 +5,7 @@
 #include "net/client/client.h"
 
 /* PEER_LIMIT_HIGH takes at most so many times the connections of PEER_LIMIT_LOW: there are two
- * kinds of fetchers, and Kafka counts a closed connection until its long poll ends. */
+ * kinds of fetchers, and each fetcher may have a spare connection. */
 #define HIGH_LIMIT_FACTOR 4
 
 #define OVERRIDES "max.connections.per.ip.overrides"

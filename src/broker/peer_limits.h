@@ -27,7 +27,7 @@ enum peer_limit {
     PEER_LIMIT_NONE, /* No limit is set, or the peer runs Dohle. */
     PEER_LIMIT_HIGH, /* The first shard sends the calls of all shards. */
     /* Also, each group of calls has one connection, replicas outside the ISR have no fetchers of
-     * their own, and a fetcher does not reconnect to end a long poll. */
+     * their own, and a fetcher has no spare connection. */
     PEER_LIMIT_LOW,
 };
 

@@ -2,12 +2,17 @@
  * for partitions that are out of range or in tiered storage.
  *
  * The next fetch waits until the previous response is written, which bounds memory. A request costs
- * O(partitions that changed); only a new session lists them all. */
+ * O(partitions that changed); only a new session lists them all.
+ *
+ * No request can end a long poll, but a new partition must not wait for that. So the fetcher goes
+ * on with a new session on a spare connection, once that has responded. The first connection stays
+ * open and becomes the spare, and its response is discarded. */
 #include <stdio.h>
 
 #include "broker/follower/follower_inside.h"
 #include "broker/outbound.h"
 #include "core/replication/fetch_ahead.h"
+#include "gen/api_versions_request.h"
 #include "gen/fetch_request.h"
 #include "gen/list_offsets_request.h"
 #include "gen/list_offsets_response.h"
@@ -27,9 +32,29 @@
 #define SYNC_WAIT_MS       500
 #define FAILURE_BACKOFF_MS 50
 
+/* The longest wait of a fetch that cannot be interrupted because the spare connection is busy. */
+#define SHORT_POLL_MS 25
+
 /* The leader visits every partition that is behind, however small the response is. */
 #define CATCH_UP_PARTITION_BYTES (INT64_C(16) * 1024)
 #define CATCH_UP_FIRST_BYTES     (INT64_C(256) * 1024)
+
+/* False: no memory. */
+static bool open_client(struct node *node,
+                        enum fetcher_kind kind,
+                        uint32_t slot,
+                        struct net_client **out)
+{
+    char client_id[sizeof("broker--2147483648-fetcher-4294967295-catch-up")];
+    (void)snprintf(client_id, sizeof(client_id), "broker-%d-fetcher-%u%s", node->options.node_id,
+                   slot * node->count + node->index, kind == FETCHER_CATCH_UP ? "-catch-up" : "");
+    /* The first batch is sent whole, however large it is. */
+    int64_t max_bytes = MAX(broker_setting_number(node, "replica.fetch.response.max.bytes"), 1) +
+                        broker_setting_number(node, "socket.request.max.bytes");
+    struct net_client_options options = {.client_id = client_id,
+                                         .response_max_bytes = (uint32_t)MIN(max_bytes, INT32_MAX)};
+    return outbound_open(node, options, out) == 0;
+}
 
 struct fetcher *fetcher_new(struct node *node,
                             struct followers *all,
@@ -39,16 +64,10 @@ struct fetcher *fetcher_new(struct node *node,
 {
     struct fetcher *fetcher = mem_get(node->mem, sizeof(*fetcher));
     if (fetcher == NULL) return NULL;
-    char client_id[sizeof("broker--2147483648-fetcher-4294967295-catch-up")];
-    (void)snprintf(client_id, sizeof(client_id), "broker-%d-fetcher-%u%s", node->options.node_id,
-                   slot * node->count + node->index, kind == FETCHER_CATCH_UP ? "-catch-up" : "");
-    /* The first batch is sent whole, however large it is. */
-    int64_t max_bytes = MAX(broker_setting_number(node, "replica.fetch.response.max.bytes"), 1) +
-                        broker_setting_number(node, "socket.request.max.bytes");
-    struct net_client_options options = {.client_id = client_id,
-                                         .response_max_bytes = (uint32_t)MIN(max_bytes, INT32_MAX)};
-    if (outbound_open(node, options, &fetcher->client) != 0)
+    if (!open_client(node, kind, slot, &fetcher->client))
         return mem_put(node->mem, fetcher, sizeof(*fetcher));
+    fetcher->call = &fetcher->calls[0];
+    fetcher->spare_call = &fetcher->calls[1];
     fetcher->node = node;
     fetcher->all = all;
     fetcher->leader = leader;
@@ -80,6 +99,7 @@ void fetcher_free(struct fetcher *fetcher)
         follower_stop(follower, follower->wait.replica);
     }
     net_client_close(fetcher->client);
+    net_client_close(fetcher->spare);
     list_remove(&fetcher->feed.link);
     list_remove(&fetcher->link);
     mem_put(fetcher->node->mem, fetcher, sizeof(*fetcher));
@@ -166,11 +186,10 @@ static void add_partition(struct fetch_request *request,
 
 static int32_t max_wait_ms(const struct fetcher *fetcher)
 {
-    /* Two cancellations in a row could keep a distant leader from ever responding. */
-    if (fetcher->interrupted) return 0;
     if (!list_empty(&fetcher->syncing)) return 0; /* The next request reports their sync. */
-    int64_t until_retry_ms = MAX(fetcher->retry_ms - io_now_ms(fetcher->node->io), 0);
-    return (int32_t)MIN(until_retry_ms, fetcher->all->wait_ms);
+    int64_t wait_ms = MAX(fetcher->retry_ms - io_now_ms(fetcher->node->io), 0);
+    if (net_call_pending(fetcher->spare_call)) wait_ms = MIN(wait_ms, SHORT_POLL_MS);
+    return (int32_t)MIN(wait_ms, fetcher->all->wait_ms);
 }
 
 /* A copy keeps to its share of the device, with two exceptions. The disk is idle during a round
@@ -203,7 +222,7 @@ static bool may_fetch_ahead(const struct fetcher *fetcher)
 
 static const void *build_fetch(struct net_call *call, int16_t version, struct arena *scratch)
 {
-    struct fetcher *fetcher = container_of(call, struct fetcher, call);
+    struct fetcher *fetcher = call->context;
     const struct node *node = fetcher->node;
     if (!may_fetch_ahead(fetcher))
         list_foreach (link, &fetcher->syncing)
@@ -252,9 +271,8 @@ static const void *build_fetch(struct net_call *call, int16_t version, struct ar
     list_foreach (link, &fetcher->syncing)
         list_append(&fetcher->changed, &container_of(link, struct follower, queue)->changed);
     fetcher->has_unsent = false;
-    fetcher->long_poll = request->max_wait_ms > 0;
+    fetcher->poll = request->max_wait_ms > SHORT_POLL_MS ? FETCHER_POLL_LONG : FETCHER_POLL_NONE;
     fetcher->sent_ms = io_now_ms(node->io);
-    fetcher->interrupted = false;
     fetcher->interrupt_ms = INT64_MAX;
     fetcher->received_bytes = net_client_status(fetcher->client).received_bytes;
     return scratch->failed ? NULL : request;
@@ -295,9 +313,9 @@ static bool accepts(const struct follower *follower,
 
 static void fetched(struct net_call *call, struct net_response *response)
 {
-    struct fetcher *fetcher = container_of(call, struct fetcher, call);
+    struct fetcher *fetcher = call->context;
     const struct fetch_response *body = response->body;
-    fetcher->long_poll = false;
+    fetcher->poll = FETCHER_POLL_NONE;
     if (body == NULL || body->error_code != KAFKA_NONE) {
         fail(fetcher, body == NULL ? call_problem(response) : kafka_error_name(body->error_code));
         return;
@@ -343,7 +361,7 @@ static int64_t timestamp_of(const struct follower *follower)
 /* One topic at a time, as a request must not name a topic twice. */
 static const void *build_list_offsets(struct net_call *call, int16_t version, struct arena *scratch)
 {
-    struct fetcher *fetcher = container_of(call, struct fetcher, call);
+    struct fetcher *fetcher = call->context;
     struct list_offsets_request *request = arena_get(scratch, sizeof(*request));
     struct list_offsets_request_list_offsets_topic *topic = arena_get(scratch, sizeof(*topic));
     struct list_offsets_request_list_offsets_partition *part =
@@ -390,7 +408,7 @@ static void topic_listed(struct fetcher *fetcher,
 
 static void listed(struct net_call *call, struct net_response *response)
 {
-    struct fetcher *fetcher = container_of(call, struct fetcher, call);
+    struct fetcher *fetcher = call->context;
     const struct list_offsets_response *body = response->body;
     if (body == NULL) fail(fetcher, call_problem(response));
     for (int32_t t = 0; body != NULL && t < body->topics.count; t++)
@@ -444,9 +462,10 @@ static int64_t send_next(struct fetcher *fetcher, int64_t now_ms)
         fail(fetcher, "the leader has no listener with this broker's inter.broker.listener.name");
         return fetcher->send_ms;
     }
-    fetcher->call = lists ? list_offsets : fetch;
-    fetcher->call.timeout_ms = fetcher->all->timeout_ms;
-    int result = net_client_send(fetcher->client, &fetcher->call);
+    *fetcher->call = lists ? list_offsets : fetch;
+    fetcher->call->context = fetcher;
+    fetcher->call->timeout_ms = fetcher->all->timeout_ms;
+    int result = net_client_send(fetcher->client, fetcher->call);
     assert(result == 0);
     return INT64_MAX;
 }
@@ -463,15 +482,51 @@ static void resume_delayed(struct fetcher *fetcher, int64_t now_ms)
     }
 }
 
-/* A new partition's producers would wait for the end of the long poll. Only closing the connection
- * ends it early. */
+static bool is_receiving(const struct fetcher *fetcher)
+{
+    return net_client_status(fetcher->client).received_bytes != fetcher->received_bytes;
+}
+
+static void discard(struct net_call *call, struct net_response *response)
+{
+}
+
+static void spare_responded(struct net_call *call, struct net_response *response)
+{
+    struct fetcher *fetcher = call->context;
+    if (fetcher->poll != FETCHER_POLL_SWITCHING) return;
+    assert(call == fetcher->spare_call && net_call_pending(fetcher->call));
+    fetcher->poll = FETCHER_POLL_NONE;
+    if (response->status != NET_CALL_OK || is_receiving(fetcher)) return;
+    struct net_client *idle = fetcher->spare;
+    fetcher->spare = fetcher->client;
+    fetcher->spare_call = fetcher->call;
+    fetcher->spare_call->done = discard;
+    fetcher->client = idle;
+    fetcher->call = call;
+    fetcher->session_stale = true;
+}
+
+/* If the spare connection does not work, the long poll ends as usual. */
 static void interrupt(struct fetcher *fetcher)
 {
-    fetcher->long_poll = false;
-    if (fetcher->limit == PEER_LIMIT_LOW) return; /* Kafka would count both connections. */
-    if (net_client_status(fetcher->client).received_bytes != fetcher->received_bytes) return;
-    net_call_cancel(&fetcher->call);
-    fetcher->interrupted = fetcher->session_stale = true;
+    static const struct api_versions_request request = {0};
+    assert(!net_call_pending(fetcher->spare_call));
+    fetcher->poll = FETCHER_POLL_NONE;
+    if (fetcher->limit == PEER_LIMIT_LOW || is_receiving(fetcher)) return;
+    if (fetcher->spare == NULL &&
+        !open_client(fetcher->node, fetcher->kind, fetcher->slot, &fetcher->spare))
+        return;
+    struct net_endpoint leader = net_client_status(fetcher->client).endpoint;
+    net_client_retarget(fetcher->spare, &leader);
+    *fetcher->spare_call = (struct net_call){.api_key = wire_api_versions_request.api_key,
+                                             .timeout_ms = fetcher->all->timeout_ms,
+                                             .request = &request,
+                                             .done = spare_responded,
+                                             .context = fetcher};
+    int result = net_client_send(fetcher->spare, fetcher->spare_call);
+    assert(result == 0);
+    fetcher->poll = FETCHER_POLL_SWITCHING;
 }
 
 int64_t fetcher_turn(struct fetcher *fetcher)
@@ -479,8 +534,9 @@ int64_t fetcher_turn(struct fetcher *fetcher)
     int64_t now_ms = io_now_ms(fetcher->node->io);
     if (list_empty(&fetcher->syncing)) end_task(fetcher);
     if (now_ms >= fetcher->retry_ms) resume_delayed(fetcher, now_ms);
-    if (fetcher->long_poll && now_ms >= fetcher->interrupt_ms) interrupt(fetcher);
-    int64_t next_ms = fetcher->long_poll ? fetcher->interrupt_ms : INT64_MAX;
-    if (!net_call_pending(&fetcher->call)) next_ms = send_next(fetcher, now_ms);
+    if (fetcher->limit == PEER_LIMIT_LOW) fetcher->spare = net_client_close(fetcher->spare);
+    if (fetcher->poll == FETCHER_POLL_LONG && now_ms >= fetcher->interrupt_ms) interrupt(fetcher);
+    int64_t next_ms = fetcher->poll == FETCHER_POLL_LONG ? fetcher->interrupt_ms : INT64_MAX;
+    if (!net_call_pending(fetcher->call)) next_ms = send_next(fetcher, now_ms);
     return MIN(next_ms, fetcher->retry_ms);
 }

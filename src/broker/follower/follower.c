@@ -17,7 +17,7 @@
 #define BACKOFF_MIN_MS 5
 #define WARN_AFTER_MS  5000
 
-#define INTERRUPT_AFTER_MS 20   /* A busy leader responds sooner, which saves a reconnect. */
+#define INTERRUPT_AFTER_MS 20   /* A busy leader responds sooner, which saves a full fetch. */
 #define THROTTLE_CHECK_MS  1000 /* The rate or the ISR may change meanwhile. */
 #define REBUILD_WAIT_MS    5000 /* Then it asks the leader again; downloads continue. */
 

@@ -77,6 +77,13 @@ struct follower {
     const char *problem; /* Constant text; NULL after a success. */
 };
 
+/* Whether the leader may hold the request in flight for long. */
+enum fetcher_poll {
+    FETCHER_POLL_NONE,      /* It will not, or the fetcher waits for the response anyway. */
+    FETCHER_POLL_LONG,      /* It may. The spare connection has no call. */
+    FETCHER_POLL_SWITCHING, /* The spare connection takes over when its ApiVersions succeeds. */
+};
+
 struct fetcher {
     struct list link;
     struct node *node;
@@ -87,7 +94,10 @@ struct fetcher {
     uint32_t slot; /* Among the fetchers of this leader and kind on this shard. */
     uint32_t member_count;
     struct net_client *client;
-    struct net_call call;
+    struct net_client *spare;           /* NULL until the first long poll is interrupted. */
+    struct net_call *call, *spare_call; /* Of these two clients; they point into `calls`. */
+    struct net_call calls[2];
+    enum fetcher_poll poll;
     struct list members; /* Least recently served first. */
     struct list changed; /* To be updated in, or removed from, the session. */
     struct list syncing; /* SYNCING and in the session: the next fetch waits for these. */
@@ -98,8 +108,6 @@ struct fetcher {
     int32_t session_id, session_epoch; /* Of the next fetch; epoch 0 is a full fetch. */
     bool session_stale;                /* It has a partition that is no member any more. */
     bool copying;                      /* A member may be copying its log from the start. */
-    bool long_poll;                    /* The leader may hold the request in flight. */
-    bool interrupted;                  /* The last long poll was cancelled. */
     uint64_t received_bytes;           /* The client's total when the request was sent. */
     int64_t sent_ms;                   /* When the last Fetch was built. */
     int64_t send_ms;                   /* No request is sent earlier. */
@@ -116,7 +124,7 @@ struct fetcher {
         int64_t copied, produced; /* How far the logs and their high watermarks have advanced. */
     } last;
     int64_t retry_ms;     /* The earliest of `delayed`; INT64_MAX: none. */
-    int64_t interrupt_ms; /* When to cancel the long poll; INT64_MAX: never. */
+    int64_t interrupt_ms; /* When to interrupt the long poll; INT64_MAX: never. */
     const char *problem;  /* Constant text, for the whole fetcher; NULL after a success. */
 };
 
