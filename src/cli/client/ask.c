@@ -48,6 +48,7 @@ static int talk(const struct ask_target *target, const char *path, struct out *r
     assert(size < (int)sizeof(piece));
     int fd = platform_socket(target->address.ss_family, SOCK_STREAM, PLATFORM_BLOCKING);
     if (fd < 0) return -errno;
+    platform_keep_alive(fd);
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
     ssize_t got = -1;
     /* A server may answer and close before the request has arrived. */

@@ -162,6 +162,7 @@ static struct io_stream *stream_new(int fd)
     }
     int one = 1;
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
+    platform_keep_alive(fd);
     stream->watched = POSIX_STREAM;
     stream->fd = fd;
     list_init(&stream->grave);

@@ -10,6 +10,7 @@
 #include "security/tls/tls.h"
 #include "sys/file.h"
 #include "sys/library.h"
+#include "sys/platform/platform.h"
 #include "text/out.h"
 
 #define TIMEOUT_MS    5000 /* To connect, and again for the response. */
@@ -200,6 +201,12 @@ static bool set_route(const struct endpoint *endpoint, CURL *curl)
              set(curl, CURLOPT_REDIR_PROTOCOLS, scheme));
 }
 
+static int on_socket(void *context, curl_socket_t fd, curlsocktype purpose)
+{
+    platform_keep_alive(fd);
+    return CURL_SOCKOPT_OK;
+}
+
 /* libcurl verifies the certificate and host name. */
 static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct response *body)
 {
@@ -213,6 +220,7 @@ static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct resp
         set(curl, CURLOPT_TIMEOUT_MS, endpoint->timeout_ms) ||
         set(curl, CURLOPT_USERAGENT, "dohle") || set(curl, CURLOPT_WRITEFUNCTION, received) ||
         set(curl, CURLOPT_WRITEDATA, body) || set(curl, CURLOPT_NOPROGRESS, 0L) ||
+        set(curl, CURLOPT_SOCKOPTFUNCTION, on_socket) ||
         set(curl, CURLOPT_XFERINFOFUNCTION, progress) ||
         set(curl, CURLOPT_XFERINFODATA, endpoint) || !set_route(endpoint, curl))
         return CURLE_FAILED_INIT;

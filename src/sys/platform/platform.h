@@ -125,6 +125,10 @@ MUST_USE int platform_bind(int fd, const struct sockaddr *address, socklen_t siz
 /* As accept(). `peer` may be NULL. */
 int platform_accept(int listener, struct sockaddr *peer, socklen_t *size, enum platform_mode mode);
 
+/* Turns on TCP keepalive. The first probe follows the system's idle time, or at most 120 s.
+ * Accepted sockets inherit it from their listener. No effect on a Unix socket. */
+void platform_keep_alive(int fd);
+
 /* Raises no SIGPIPE. With `more`, the system may hold the bytes back until the next call. */
 ssize_t platform_send(int fd, const struct iovec *iov, uint32_t count, bool more);
 

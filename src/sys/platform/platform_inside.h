@@ -5,6 +5,9 @@
 
 #include "sys/platform/platform.h"
 
+/* Firewalls, NAT gateways and load balancers often forget an idle connection after 240 s. */
+#define PLATFORM_KEEPALIVE_MAX_S 120
+
 /* linux_process.c and posix_process.c. These two are called between fork() and exec(). */
 
 /* Asks the system for a signal when the parent's thread exits. False: it has no such service. */

@@ -324,6 +324,16 @@ static void an_attribute_is_read_back_if_it_was_set(void **state)
     assert_int_equal(fclose(file), 0);
 }
 
+static void keepalive_can_be_turned_on(void **state)
+{
+    int fd = platform_socket(AF_INET, SOCK_STREAM, PLATFORM_BLOCKING), on = 0;
+    socklen_t size = sizeof(on);
+    platform_keep_alive(fd);
+    assert_int_equal(getsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, &size), 0);
+    assert_int_not_equal(on, 0);
+    close(fd);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -333,6 +343,7 @@ int main(void)
         cmocka_unit_test(a_device_can_be_polled),
         cmocka_unit_test(a_listener_gets_an_offered_port),
         cmocka_unit_test(a_port_is_refused_until_its_listener_closes),
+        cmocka_unit_test(keepalive_can_be_turned_on),
         cmocka_unit_test(the_end_of_a_named_pipe_is_reported),
         cmocka_unit_test(a_semaphore_counts_and_times_out),
         cmocka_unit_test(a_lock_excludes_other_descriptors),

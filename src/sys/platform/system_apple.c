@@ -6,10 +6,25 @@
 #include <fcntl.h>
 #include <libproc.h>
 #include <mach-o/dyld.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/sysctl.h>
 #include <unistd.h>
+
+/* The socket option reads as 0 while the system's time applies. */
+void platform_keep_alive(int fd)
+{
+    int idle_ms = 0;
+    size_t size = sizeof(idle_ms);
+    if (sysctlbyname("net.inet.tcp.keepidle", &idle_ms, &size, NULL, 0) != 0 ||
+        idle_ms > PLATFORM_KEEPALIVE_MAX_S * 1000)
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPALIVE, &(int){PLATFORM_KEEPALIVE_MAX_S},
+                         sizeof(int));
+    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int));
+}
 
 /* fsync() leaves the data in the device's cache. Network file systems have nothing stronger. */
 int platform_sync_file(int fd)

@@ -3,6 +3,8 @@
 
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <sys/auxv.h>
 #include <sys/syscall.h>
@@ -131,4 +133,15 @@ struct platform_usage platform_usage(void)
     }
     (void)fclose(file);
     return usage;
+}
+
+void platform_keep_alive(int fd)
+{
+    int idle_s = 0;
+    socklen_t size = sizeof(idle_s);
+    if (getsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, &size) != 0 ||
+        idle_s > PLATFORM_KEEPALIVE_MAX_S)
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){PLATFORM_KEEPALIVE_MAX_S},
+                         sizeof(int));
+    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int));
 }

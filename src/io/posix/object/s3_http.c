@@ -9,6 +9,7 @@
 #include "io/posix/object/s3_library.h"
 #include "io/posix/object/s3_text.h"
 #include "sys/memory.h"
+#include "sys/platform/platform.h"
 
 #define BODY_BYTES_MAX     (8u * 1024 * 1024) /* A page of 1,000 encoded keys takes up to 4 MiB. */
 #define BUFFER_BYTES       (128L * 1024)
@@ -181,6 +182,12 @@ static bool configure_tls(CURL *easy, const struct s3_http_request *request)
            !(set(easy, CURLOPT_SSL_VERIFYPEER, 0L) || set(easy, CURLOPT_SSL_VERIFYHOST, 0L));
 }
 
+static int on_socket(void *context, curl_socket_t fd, curlsocktype purpose)
+{
+    platform_keep_alive(fd);
+    return CURL_SOCKOPT_OK;
+}
+
 static bool configure(struct exchange *x,
                       const struct s3_http_request *request,
                       struct curl_slist *headers)
@@ -202,7 +209,7 @@ static bool configure(struct exchange *x,
                  set(easy, CURLOPT_HTTPHEADER, headers) | set(easy, CURLOPT_USERAGENT, "dohle") |
                  set(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) |
                  set(easy, CURLOPT_NOSIGNAL, 1L) | set(easy, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L) |
-                 set(easy, CURLOPT_TCP_KEEPALIVE, 1L) |
+                 set(easy, CURLOPT_SOCKOPTFUNCTION, on_socket) |
                  set(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS) |
                  set(easy, CURLOPT_TIMEOUT_MS, timeout_ms) |
                  set(easy, CURLOPT_LOW_SPEED_LIMIT, request->slow ? 0L : 1L) |
