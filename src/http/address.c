@@ -18,6 +18,21 @@ bool http_is_loopback(const char *host)
            (inet_pton(AF_INET, host, &four) == 1 && ntohl(four.s_addr) >> 24 == 127);
 }
 
+/* [::] includes IPv4. On a kernel without IPv6, it is replaced with 0.0.0.0. */
+static int open_socket(struct sockaddr_storage *address, socklen_t *size)
+{
+    struct sockaddr_in6 six;
+    memcpy(&six, address, sizeof(six));
+    int fd = platform_socket(address->ss_family, SOCK_STREAM, PLATFORM_NONBLOCKING);
+    if (address->ss_family != AF_INET6 || !IN6_IS_ADDR_UNSPECIFIED(&six.sin6_addr)) return fd;
+    if (fd >= 0) (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int));
+    if (fd >= 0 || errno != EAFNOSUPPORT) return fd;
+    struct sockaddr_in four = {.sin_family = AF_INET, .sin_port = six.sin6_port};
+    *size = sizeof(four);
+    memcpy(address, &four, sizeof(four));
+    return platform_socket(AF_INET, SOCK_STREAM, PLATFORM_NONBLOCKING);
+}
+
 int http_bind(const char *text, struct http_address *out)
 {
     struct sockaddr_storage address;
@@ -25,8 +40,9 @@ int http_bind(const char *text, struct http_address *out)
     char host[INET6_ADDRSTRLEN] = "?";
     char port[8] = "?";
     if (host_port_address(text, &address, &size) < 0) return -EINVAL;
-    int fd = platform_socket(address.ss_family, SOCK_STREAM, PLATFORM_NONBLOCKING);
+    int fd = open_socket(&address, &size);
     if (fd < 0) return -errno;
+    platform_keep_alive(fd);
     if (platform_bind(fd, (struct sockaddr *)&address, size) != 0 ||
         getsockname(fd, (struct sockaddr *)&address, &size) != 0) {
         int error = errno;

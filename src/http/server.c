@@ -174,6 +174,9 @@ static bool accept_one(struct http_server *server)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
     (void)getnameinfo((struct sockaddr *)&peer->address, peer->address_size, peer->host,
                       sizeof(peer->host), NULL, 0, NI_NUMERICHOST);
+    /* An IPv4 client has the same name in the logs, whichever wildcard the listener has. */
+    if (strncmp(peer->host, "::ffff:", 7) == 0 && strchr(peer->host, '.') != NULL)
+        memmove(peer->host, peer->host + 7, sizeof(peer->host) - 7);
     pthread_mutex_lock(&server->lock);
     list_append(&server->peers, &peer->link);
     server->peer_count++;

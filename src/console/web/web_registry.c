@@ -115,6 +115,14 @@ static bool resolves_to(const struct dial_host *name, const struct dial_host *bo
     return false;
 }
 
+/* [::] includes IPv4, and can be bound where IPv6 is turned off. */
+static const char *loopback_of(const struct dial_host *wildcard)
+{
+    bool six = strchr(wildcard->name, ':') != NULL &&
+               resolves_to(&(struct dial_host){.name = "::1"}, wildcard);
+    return six && (!is_proxied("::1") || is_proxied("127.0.0.1")) ? "::1" : "127.0.0.1";
+}
+
 /* With TLS the advertised name comes first, because the certificate may lack the address. */
 static const char *set_urls(struct web_call *call,
                             const struct built_in *found,
@@ -128,8 +136,7 @@ static const char *set_urls(struct web_call *call,
         return "the schema registry is starting; try again";
     struct dial_host host = bound;
     if (is_wildcard(&bound))
-        (void)snprintf(host.name, sizeof(host.name), "%s",
-                       strchr(bound.name, ':') != NULL ? "::1" : "127.0.0.1");
+        (void)snprintf(host.name, sizeof(host.name), "%s", loopback_of(&bound));
     dial_host_text(&host, address);
     if (!listener_uses_tls(found->listener.security.protocol)) {
         registry->urls = sasl_format(&call->arena, "http://%s", address);

@@ -25,7 +25,7 @@ start: | {{- include "dohle.start" . | nindent 2 }}
     "transaction.state.log.min.isr" $inSync
     "share.coordinator.state.topic.replication.factor" $copies
     "share.coordinator.state.topic.min.isr" $inSync
-    "dohle.http.listener" "0.0.0.0:9644"
+    "dohle.http.listener" "[::]:9644"
     "dohle.console.enable" "false" }}
 {{- if .Values.tls.secretName }}
 {{- $all = merge $all (dict
@@ -95,7 +95,7 @@ else
         KAFKA_LISTENERS=$KAFKA_LISTENERS,CONTROLLER://:9093 KAFKA_ADVERTISED_LISTENERS=$KAFKA_ADVERTISED_LISTENERS,CONTROLLER://$host:9093
     esac
     {{- if (.Values.registry).enabled }}
-    export KAFKA_DOHLE_REGISTRY_LISTENER=0.0.0.0:8081
+    export KAFKA_DOHLE_REGISTRY_LISTENER='[::]:8081'
     {{- end }}
     {{- with .Values.external.hosts }}
     external=$(echo {{ join "," . }} | cut -d, -f$((ordinal + 1)))
