@@ -2,8 +2,14 @@
 #include "gen/api/keys.h"
 #include "net/connection/connection_inside.h"
 #include "net/runtime/slice_queue.h"
+#include "net/transport/proxy_header.h"
 
 #define CONNECTION_PIPELINE_US 2000 /* For its pipelined requests, before others are served. */
+
+static const char *proxy_problem(const struct connection_input *in)
+{
+    return proxy_header_problem(view_of(in->buf->data + in->at, in->end - in->at));
+}
 
 enum frame_status frames_next(const struct connection *connection,
                               const struct connection_input *in,
@@ -14,7 +20,8 @@ enum frame_status frames_next(const struct connection *connection,
     uint32_t size = load_be32(in->buf->data + in->at);
     if (size > connection->shard->runtime->settings.request_max_bytes) return FRAME_BAD;
     if (connection->auth != NULL && size > connection->auth->frame_max_bytes) return FRAME_BAD;
-    if (size > left - 4) return FRAME_PARTIAL;
+    /* A PROXY header may begin with a permitted size, but no valid API key and version follow. */
+    if (size > left - 4) return left >= 8 && proxy_problem(in) != NULL ? FRAME_BAD : FRAME_PARTIAL;
     *frame = view_of(in->buf->data + in->at + 4, size);
     return FRAME_WHOLE;
 }
@@ -174,9 +181,12 @@ void frames_handle(struct connection *connection, struct connection_input *in)
     if (connection->state == CONNECTION_CLOSED) return;
     if (next == FRAME_BAD && connection->state != CONNECTION_DRAINING) {
         metric_add(&connection->shard->metrics, METRIC_MALFORMED_FRAME, 1);
+        const char *problem = proxy_problem(in);
         connection_drain(connection,
-                         "the request size is negative or too large; check the client's "
-                         "security.protocol, socket.request.max.bytes and dohle.memory.max");
+                         problem != NULL
+                             ? problem
+                             : "the request size is negative or too large; check the client's "
+                               "security.protocol, socket.request.max.bytes and dohle.memory.max");
         if (connection->state == CONNECTION_CLOSED) return;
     }
     if (connection->state == CONNECTION_DRAINING) in->at = in->end; /* Discarded. */

@@ -11,6 +11,7 @@
 
 #include "io/resolve.h"
 #include "net/runtime/auth_lanes.h"
+#include "net/transport/proxy_header.h"
 
 #define HANDSHAKE_TIMEOUT_MS  30000
 #define HANDSHAKE_INPUT_BYTES (128u * 1024u)
@@ -139,9 +140,14 @@ static bool receive(struct handshake *handshake)
     int64_t got =
         io_stream_recv(tls->shard->io, tls->stream, transport_scratch(tls), TLS_RECORD_BYTES);
     if (got == -EAGAIN) return true;
+    const char *problem = got > 0 && handshake->input_bytes == 0
+                              ? proxy_header_problem(view_of(transport_scratch(tls), (uint32_t)got))
+                              : NULL;
     if (got > 0) handshake->input_bytes += (uint32_t)got;
     if (got <= 0)
         finish(handshake, got == 0 ? "the peer closed the connection" : say_errno((int)got), false);
+    else if (problem != NULL)
+        finish(handshake, problem, true);
     else if (handshake->input_bytes > HANDSHAKE_INPUT_BYTES)
         finish(handshake, "the handshake is larger than 128 KiB", true);
     else if (!transport_backlog_add(tls->shard->mem, &tls->in, transport_scratch(tls), (size_t)got))
