@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "client/dial.h"
+#include "client/dial_peers.h"
 #include "sys/clock.h"
 
 /* A connection that is not there after this is not there. */
@@ -46,10 +47,9 @@ const char *peer_connect(const struct check_target *target, struct dial *out)
     *out = (struct dial){.fd = -1, .mem = target->mem, .security = security};
     if (*end != '\0' || port > UINT16_MAX) return "invalid port";
     if (security != NULL) return dial_reach(out, &host, PEER_CONNECT_MS);
-    if (dial_resolve(&host, &addresses) != 0) return "unknown host";
-    for (uint32_t i = 0; i < addresses.count; i++)
-        if (dial_open(out, &addresses.items[i], PEER_CONNECT_MS) == 0) return NULL;
-    return peer_words(PEER_UNREACHABLE);
+    if (dial_peers_resolve(&host, &addresses) != 0) return "unknown host";
+    return dial_open_host(out, &host, PEER_CONNECT_MS) == NULL ? NULL
+                                                               : peer_words(PEER_UNREACHABLE);
 }
 
 enum peer_result peer_open(struct check_peer *peer, const struct check_target *target)

@@ -7,7 +7,6 @@
 #include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/uio.h>
@@ -15,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "client/dial_peers.h"
 #include "gen/api_versions_request.h"
 #include "gen/api_versions_response.h"
 #include "gen/errors.h"
@@ -23,7 +23,6 @@
 #include "text/frame.h"
 
 #define API_VERSIONS_KEY 18
-#define FIRST_CONNECT_MS 2500
 
 /* ---- where to -------------------------------------------------------------------------------- */
 
@@ -115,58 +114,69 @@ bool dial_is_loopback(const struct dial_address *address)
 
 /* ---- the socket ------------------------------------------------------------------------------ */
 
-static int connect_until(const struct dial_address *address, int64_t limit_ms)
-{
-    int error = 0;
-    socklen_t size = sizeof(error);
-    int fd = platform_socket(address->at.ss_family, SOCK_STREAM, PLATFORM_NONBLOCKING);
-
-    if (fd < 0) return -errno;
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
-    if (connect(fd, (const struct sockaddr *)&address->at, address->size) != 0) {
-        error = errno;
-        if (error == EINPROGRESS && !dial_wait(fd, POLLOUT, limit_ms)) {
-            error = ETIMEDOUT;
-        } else if (error == EINPROGRESS) {
-            (void)getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size);
-        }
-    }
-    if (error == 0) return fd;
-    close(fd);
-    return -error;
-}
-
-/* A load balancer sends each retransmission to the same server, even if that one is gone. A new
- * socket may reach another. */
-int dial_connect(const struct dial_address *address, int timeout_ms)
-{
-    int64_t limit_ms = clock_now_ms() + timeout_ms;
-    for (int64_t wait_ms = FIRST_CONNECT_MS;; wait_ms = MIN(2 * wait_ms, timeout_ms)) {
-        int64_t until_ms = clock_now_ms() + wait_ms;
-        int fd = connect_until(address, MIN(until_ms, limit_ms));
-        if (fd != -ETIMEDOUT || clock_now_ms() >= limit_ms) return fd;
-    }
-}
-
 int64_t dial_limit_ms(const struct dial *dial)
 {
     int64_t limit_ms = clock_now_ms() + dial->timeout_ms;
     return dial->deadline_ms == 0 ? limit_ms : MIN(limit_ms, dial->deadline_ms);
 }
 
-int dial_open(struct dial *dial, const struct dial_address *address, int timeout_ms)
+static int open_any(struct dial *dial,
+                    const struct dial_address *addresses,
+                    uint32_t count,
+                    int timeout_ms,
+                    uint32_t *index)
 {
     assert(dial->fd < 0);
     dial->timeout_ms = timeout_ms;
-    int fd = dial_connect(address, (int)clock_left_ms(dial_limit_ms(dial)));
+    int fd = dial_connect_any(addresses, count, (int)clock_left_ms(dial_limit_ms(dial)), index);
     if (fd < 0) return fd;
     dial->fd = fd;
     dial->first_size = 0;
     dial->authenticate_ms = 0;
-    memcpy(dial->host, address->host, sizeof(dial->host));
+    memcpy(dial->host, addresses[*index].host, sizeof(dial->host));
     for (uint32_t i = 0; i < DIAL_APIS_MAX; i++)
         dial->apis[i] = (struct dial_range){0, -1};
     return 0;
+}
+
+int dial_open(struct dial *dial, const struct dial_address *address, int timeout_ms)
+{
+    uint32_t index;
+    return open_any(dial, address, 1, timeout_ms, &index);
+}
+
+static const char *open_failed(struct dial *dial, int code)
+{
+    dial->failure = code == -ETIMEDOUT ? DIAL_SILENT : DIAL_FAILED;
+    return strerror(-code);
+}
+
+/* Connects to one of the host's addresses in `left`, and removes it from them. An address that
+ * refuses is preferred too, because its server may be restarting. */
+static int open_next(struct dial *dial,
+                     const struct dial_host *host,
+                     struct dial_addresses *left,
+                     int timeout_ms)
+{
+    uint32_t index;
+    int code = open_any(dial, left->items, left->count, timeout_ms, &index);
+    if (code == 0 || code == -ECONNREFUSED) dial_peers_prefer(host, &left->items[index]);
+    left->count--;
+    memmove(left->items + index, left->items + index + 1,
+            (left->count - index) * sizeof(*left->items));
+    return code;
+}
+
+const char *dial_open_host(struct dial *dial, const struct dial_host *host, int timeout_ms)
+{
+    struct dial_addresses addresses;
+    int code = dial_peers_resolve(host, &addresses);
+    if (code != 0) {
+        dial->failure = DIAL_FAILED;
+        return gai_strerror(code);
+    }
+    code = open_next(dial, host, &addresses, timeout_ms);
+    return code == 0 ? NULL : open_failed(dial, code);
 }
 
 /* ---- frames ---------------------------------------------------------------------------------- */
@@ -361,28 +371,26 @@ const char *dial_reach_address(struct dial *dial,
                                int timeout_ms)
 {
     int code = dial_open(dial, address, timeout_ms);
-    if (code == 0) return set_up(dial);
-    dial->failure = code == -ETIMEDOUT ? DIAL_SILENT : DIAL_FAILED;
-    return strerror(-code);
+    return code == 0 ? set_up(dial) : open_failed(dial, code);
 }
 
 const char *dial_reach(struct dial *dial, const struct dial_host *host, int timeout_ms)
 {
     struct dial_addresses addresses;
-    int code = dial_resolve(host, &addresses);
+    int code = dial_peers_resolve(host, &addresses);
     dial->failure = DIAL_FAILED;
     if (code != 0) return gai_strerror(code);
     const char *error = NULL;
-    enum dial_result failure = DIAL_FAILED;
-    for (uint32_t i = 0; i < addresses.count; i++) {
-        const char *next = dial_reach_address(dial, &addresses.items[i], timeout_ms);
-        if (next == NULL) return NULL;
+    while (addresses.count > 0) {
+        code = open_next(dial, host, &addresses, timeout_ms);
         /* The error of a server that was reached says more than a refusal. */
-        if (next != dial->reason && error == dial->reason) continue;
-        error = next;
-        failure = dial->failure;
+        if (code != 0) return error != NULL ? error : open_failed(dial, code);
+        error = set_up(dial);
+        if (error == NULL) break;
+        /* That server may have used up the deadline, so the next call begins with another. */
+        if (addresses.count > 0) dial_peers_prefer(host, &addresses.items[0]);
+        if (clock_now_ms() >= dial_limit_ms(dial)) break;
     }
-    dial->failure = failure;
     return error;
 }
 

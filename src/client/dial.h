@@ -56,6 +56,14 @@ MUST_USE bool dial_is_loopback(const struct dial_address *address);
 /* A connected socket, or -errno (-ETIMEDOUT after `timeout_ms`). The caller closes it. */
 MUST_USE int dial_connect(const struct dial_address *address, int timeout_ms);
 
+/* The same for the first of `count` addresses that accepts. The next one is tried after a failure
+ * or DIAL_NEXT_ADDRESS_MS. `*index` is that of the address that has accepted or refused. */
+#define DIAL_NEXT_ADDRESS_MS 250
+MUST_USE int dial_connect_any(const struct dial_address *addresses,
+                              uint32_t count,
+                              int timeout_ms,
+                              uint32_t *index);
+
 /* ---- asking --------------------------------------------------------------------------------- */
 
 /* Zeroed: plaintext. Threads may share it. */
@@ -116,6 +124,12 @@ int64_t dial_limit_ms(const struct dial *dial);
 /* Connect `dial` (its fd is -1). 0 or -errno. */
 MUST_USE int dial_open(struct dial *dial, const struct dial_address *address, int timeout_ms);
 void dial_close(struct dial *dial);
+
+/* As dial_open(), to any address of `host` (dial_peers.h). Returns NULL, or the error as constant
+ * text, and then sets `failure`. */
+MUST_USE const char *dial_open_host(struct dial *dial,
+                                    const struct dial_host *host,
+                                    int timeout_ms);
 
 /* Connects to the first address of `host` that works, learns its versions and authenticates.
  * Returns NULL, or the error, which may point into `dial`. */

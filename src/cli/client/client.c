@@ -2,6 +2,7 @@
 #include "cli/client/client.h"
 #include "cli/stop.h"
 
+#include <errno.h>
 #include <netdb.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -9,10 +10,14 @@
 #include <unistd.h>
 
 #include "cli/load.h"
+#include "client/dial_peers.h"
 #include "gen/errors.h"
+#include "sys/clock.h"
 #include "sys/host_port.h"
 #include "sys/library.h"
+#include "sys/platform/platform.h"
 
+#define CHOOSE_ADDRESS_MS       1500 /* For the last address of a name. */
 #define SHUTDOWN_LIMIT_S        3
 #define FAILED_SHUTDOWN_LIMIT_S 1
 
@@ -64,7 +69,12 @@ static int on_connect(int fd,
                       void *opaque)
 {
     struct client *client = opaque;
-    return tunnels_connect(&client->tunnels, fd, address, (socklen_t)size, name);
+    const struct talk *talk = &client->talk;
+    if (talk->security.tls != NULL || talk->security.login != NULL)
+        return tunnels_connect(&client->tunnels, fd, address, (socklen_t)size, name);
+    if (!client_config_is(&talk->config, "socket.keepalive.enable", "false"))
+        platform_keep_alive(fd);
+    return connect(fd, address, (socklen_t)size) == 0 || errno == EINPROGRESS ? 0 : errno;
 }
 
 /* ---- settings -------------------------------------------------------------------------------- */
@@ -189,6 +199,24 @@ static enum cli_exit connect_admin(struct client *client, rd_kafka_conf_t *conf)
     return code == CLI_OK ? client_set(client, conf, "bootstrap.servers", address) : code;
 }
 
+/* The library would try the addresses in a random order, each until its timeout. So a connection of
+ * our own finds one that works. 0 with that address first, or a getaddrinfo() code. */
+static int order_addresses(const struct talk *talk,
+                           const struct dial_host *host,
+                           struct dial_addresses *out)
+{
+    int code = dial_peers_resolve(host, out);
+    if (code != 0 || out->count == 1) return code;
+    int timeout_ms = CHOOSE_ADDRESS_MS + (int)(out->count - 1) * DIAL_NEXT_ADDRESS_MS;
+    struct dial dial = {.fd = -1,
+                        .mem = talk->mem,
+                        .security = &talk->security,
+                        .client_id = client_config_get(&talk->config, "client.id"),
+                        .deadline_ms = clock_now_ms() + timeout_ms};
+    if (dial_reach(&dial, host, timeout_ms) == NULL) dial_close(&dial);
+    return dial_peers_resolve(host, out);
+}
+
 /* The signature is the library's. Without hints, it frees an earlier result. */
 static int on_resolve(const char *host,
                       const char *port,
@@ -196,10 +224,25 @@ static int on_resolve(const char *host,
                       struct addrinfo **found,
                       void *opaque)
 {
-    if (hints != NULL)
-        return getaddrinfo(host != NULL ? host_port_lookup_name(host) : NULL, port, hints, found);
-    freeaddrinfo(*found);
-    return 0;
+    if (hints == NULL) {
+        freeaddrinfo(*found);
+        return 0;
+    }
+    const struct client *client = opaque;
+    struct dial_addresses all;
+    struct dial_host broker = {.port = (uint16_t)host_port_number(view_of_string(port))};
+    (void)snprintf(broker.name, sizeof(broker.name), "%s", host != NULL ? host : "localhost");
+    int code = order_addresses(&client->talk, &broker, &all);
+    struct addrinfo numeric = *hints; /* It keeps broker.address.family. */
+    numeric.ai_flags = AI_NUMERICHOST;
+    for (uint32_t i = 0; i < all.count; i++) {
+        char text[DIAL_TEXT_BYTES];
+        code = getnameinfo((const struct sockaddr *)&all.items[i].at, all.items[i].size, text,
+                           sizeof(text), NULL, 0, NI_NUMERICHOST);
+        if (code == 0) code = getaddrinfo(text, port, &numeric, found);
+        if (code == 0) break;
+    }
+    return code;
 }
 
 /* Versions of the library that lack the callback resolve names by themselves. */
@@ -236,8 +279,7 @@ enum cli_exit client_open(struct cli *cli,
     out->rd.conf_set_opaque(conf, out);
     out->rd.conf_set_log_cb(conf, on_log);
     out->rd.conf_set_error_cb(conf, on_error);
-    if (out->talk.security.tls != NULL || out->talk.security.login != NULL)
-        out->rd.conf_set_connect_cb(conf, on_connect);
+    out->rd.conf_set_connect_cb(conf, on_connect);
     if (out->on_delivery != NULL) {
         out->rd.conf_set_dr_msg_cb(conf, out->on_delivery);
         /* The command prints only errors in any case, but it counts the other reports. */

@@ -132,7 +132,7 @@ int tunnels_connect(struct tunnels *tunnels,
     struct tunnel *tunnel = mem_get(talk->cli->mem, sizeof(*tunnel));
     if (tunnel == NULL) return ENOMEM;
     tunnel->all = tunnels;
-    tunnel->keepalive = client_config_is(&talk->config, "socket.keepalive.enable", "true");
+    tunnel->keepalive = !client_config_is(&talk->config, "socket.keepalive.enable", "false");
     tunnel->address = (struct dial_address){.size = address_size};
     memcpy(&tunnel->address.at, address, address_size);
     (void)snprintf(tunnel->address.host, sizeof(tunnel->address.host), "%.*s", (int)parts.host.size,

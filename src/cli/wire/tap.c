@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "client/dial_peers.h"
 #include "sys/descriptors.h"
 #include "sys/platform/platform.h"
 
@@ -91,7 +92,7 @@ static int add_listener(struct tap *tap, const struct dial_host *upstream, uint1
     listener->fd = fd;
     listener->upstream = *upstream;
     listener->addresses.count = 0;
-    (void)!dial_resolve(upstream, &listener->addresses); /* Tried again by each connection. */
+    (void)!dial_peers_resolve(upstream, &listener->addresses); /* Each connection tries again. */
     tap->listener_count++;
     say_listener(tap, listener);
     return 0;
@@ -134,12 +135,11 @@ struct tap_listener *tap_listener_for(struct tap *tap, struct view name, int32_t
 
 static int connect_upstream(struct tap_listener *listener)
 {
-    int fd = -EHOSTUNREACH;
-    if (listener->addresses.count == 0 &&
-        dial_resolve(&listener->upstream, &listener->addresses) != 0)
-        return fd;
-    for (uint32_t i = 0; i < listener->addresses.count && fd < 0; i++)
-        fd = dial_connect(&listener->addresses.items[i], TAP_CONNECT_MS);
+    struct dial_addresses *all = &listener->addresses;
+    uint32_t index;
+    if (dial_peers_resolve(&listener->upstream, all) != 0) return -EHOSTUNREACH;
+    int fd = dial_connect_any(all->items, all->count, TAP_CONNECT_MS, &index);
+    if (fd >= 0) dial_peers_prefer(&listener->upstream, &all->items[index]);
     return fd;
 }
 
@@ -158,7 +158,7 @@ static void accept_one(struct tap *tap, struct tap_listener *listener)
         return;
     }
     setsockopt(client, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-    setsockopt(broker, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    platform_keep_alive(client);
     struct tap_connection *connection = tap_connection_new(tap, listener, client, broker);
     if (connection == NULL) return;
     list_append(&tap->connections, &connection->link);

@@ -71,19 +71,14 @@ bool web_connect(struct web_call *call)
 
 bool web_dial(struct web_call *call, struct dial *dial)
 {
-    struct dial_addresses addresses;
     struct api_versions_response versions;
     dial->security = &call->security;
     if (call->route.tls && call->security.tls == NULL && !open_tls(call)) return false;
     if (call->route.sasl) call->security.login = &call->login;
-    int resolved = dial_resolve(&call->route.address, &addresses), opened = 0;
-    for (uint32_t i = 0; i < addresses.count && dial->fd < 0; i++)
-        opened = dial_open(dial, &addresses.items[i], CONNECT_TIMEOUT_MS);
-    if (opened == -ETIMEDOUT) dial->failure = DIAL_SILENT;
-    if (dial->fd < 0)
+    const char *error = dial_open_host(dial, &call->route.address, CONNECT_TIMEOUT_MS);
+    if (error != NULL)
         return console_fail(call->http, 502, "could not connect to broker %d: %s",
-                            call->route.broker_id,
-                            resolved != 0 ? gai_strerror(resolved) : strerror(-opened));
+                            call->route.broker_id, error);
     console_watch(call->http, dial->fd);
     dial->timeout_ms = REQUEST_TIMEOUT_MS;
     memcpy(dial->host, call->route.name, sizeof(dial->host));
