@@ -47,11 +47,6 @@ static bool run_until(struct phase *phase, bool (*holds)(struct phase *phase), i
     return false;
 }
 
-static const struct world_partition *data_partition(struct world *world, uint32_t index)
-{
-    return container_of(inspect_ledger(world, index), struct world_partition, ledger);
-}
-
 /* The first shard of the active controller, or NULL. */
 static struct node *active_controller(const struct world *world)
 {
@@ -74,9 +69,12 @@ static bool is_settled(struct phase *phase)
             raft_log(process->raft)->durable < end)
             return false;
     }
-    for (uint32_t i = 0; i < world_data_partitions(world); i++)
-        if (__builtin_popcount(data_partition(world, i)->isr) < world->replication_factor)
+    for (uint32_t i = 0; i < world->partition_count; i++) {
+        const struct world_partition *partition = &world->partitions[i];
+        if (partition->ledger.log >= 0 &&
+            __builtin_popcount(partition->isr) < world->replication_factor)
             return false;
+    }
     return true;
 }
 
