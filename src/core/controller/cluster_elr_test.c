@@ -1,6 +1,10 @@
 /* cluster_elr_test.c - changes of configs and features keep the knowledge of who may lead. */
 #include "test/rig/controller.h"
 
+#include "core/replication/directory_choice.h"
+#include "core/replication/repair_report.h"
+#include "gen/assign_replicas_to_dirs_request.h"
+#include "gen/assign_replicas_to_dirs_response.h"
 #include "gen/incremental_alter_configs_request.h"
 #include "gen/incremental_alter_configs_response.h"
 #include "gen/update_features_request.h"
@@ -70,6 +74,58 @@ static int setup(void **state)
     assert_string_equal(rig_state(rig, "led", 0), "L=1/0 isr=[1] elr=[2] pe=1");
     assert_string_equal(rig_state(rig, "offline", 0), "L=-1/1 isr=[] elr=[2,3] pe=2");
     return 0;
+}
+
+static int16_t assign(struct cluster_rig *rig,
+                      const char *name,
+                      int32_t broker,
+                      struct uuid directory,
+                      bool conditional)
+{
+    const struct image *image = cluster_image(rig->cluster);
+    uint8_t tags[REPAIR_BYTE_TAGS_BYTES];
+    struct assign_replicas_to_dirs_request_partition_data partition = {0};
+    if (conditional) partition.tags = repair_byte_write(1, tags);
+    struct assign_replicas_to_dirs_request_topic_data topic = {
+        .topic_id = image_topic(image, view_of_string(name))->id, .partitions = {&partition, 1}
+    };
+    struct assign_replicas_to_dirs_request_directory_data item = {
+        .id = directory, .topics = {&topic, 1}
+    };
+    struct assign_replicas_to_dirs_request in = {
+        .broker_id = broker,
+        .broker_epoch = image_broker(image, broker)->epoch,
+        .directories = {&item, 1}
+    };
+    struct assign_replicas_to_dirs_response out;
+    assert_int_equal(cluster_assign_directories(rig->cluster, rig_step(rig), &in, &out), STEP_DONE);
+    int16_t error = out.directories.items[0].topics.items[0].partitions.items[0].error_code;
+    rig_append(rig);
+    return error;
+}
+
+static void test_lost_replica_leaves_the_elr(void **state)
+{
+    struct cluster_rig *rig = *state;
+    assert_int_equal(assign(rig, "led", 2, directory_choice_resigned, false), KAFKA_NONE);
+    assert_int_equal(assign(rig, "led", 2, image_directory_lost, true), KAFKA_NOT_ENOUGH_REPLICAS);
+    assert_int_equal(partition_of(rig, "led")->counts[IMAGE_ELR], 1);
+    assert_int_equal(assign(rig, "led", 2, image_directory_lost, false), KAFKA_NONE);
+    assert_int_equal(partition_of(rig, "led")->counts[IMAGE_ELR], 0);
+}
+
+static void test_replicas_resign_only_while_the_isr_can_spare_them(void **state)
+{
+    struct cluster_rig *rig = *state;
+    BEAT(rig, 2, INT64_MAX);
+    BEAT(rig, 3, INT64_MAX);
+    TOPIC(rig, "t", 1, 2, 3);
+    for (int repeat = 0; repeat < 2; repeat++)
+        for (int32_t id = 1; id <= 3; id++)
+            assert_int_equal(assign(rig, "t", id, directory_choice_resigned, true),
+                             id == 1 ? KAFKA_NONE : KAFKA_NOT_ENOUGH_REPLICAS);
+    assert_int_equal(partition_of(rig, "t")->counts[IMAGE_ISR], 2);
+    assert_int_equal(partition_of(rig, "t")->leader, 2);
 }
 
 static void test_same_or_higher_value_keeps_all(void **state)
@@ -190,6 +246,8 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
     const struct CMUnitTest tests[] = {
+        TEST(test_lost_replica_leaves_the_elr),
+        TEST(test_replicas_resign_only_while_the_isr_can_spare_them),
         TEST(test_same_or_higher_value_keeps_all),
         TEST(test_lower_value_clears_only_under_a_leader),
         TEST(test_topic_override_decides),

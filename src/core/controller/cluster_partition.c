@@ -2,8 +2,11 @@
  * replicas. The checks stand in Kafka's order. */
 #include "core/controller/change.h"
 
+#include "core/replication/isr_history.h"
 #include "core/replication/least_epoch.h"
 #include "core/replication/log_comparison.h"
+#include "core/replication/repair_report.h"
+#include "core/replication/replacement_plan.h"
 #include "gen/alter_partition_request.h"
 #include "gen/alter_partition_response.h"
 #include "gen/assign_replicas_to_dirs_request.h"
@@ -243,12 +246,18 @@ static uint32_t assigning_replica(const struct assigning *assigning,
 
 static int16_t assigning_check(const struct assigning *assigning,
                                const struct image_topic *topic,
-                               int32_t index)
+                               int32_t index,
+                               struct view tags)
 {
+    const struct cluster *cluster = assigning->cluster;
     if (topic == NULL) return KAFKA_UNKNOWN_TOPIC_ID;
     const struct image_partition *partition = image_partition(topic, index);
     if (partition == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     if (assigning_replica(assigning, partition) == UINT32_MAX) return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    if (repair_byte_read(tags) > 0 && isr_history_is_candidate(partition, assigning->broker) &&
+        !replacement_plan_can_spare(cluster->image, partition, assigning->broker,
+                                    cluster_topic_min_insync(cluster, topic->name)))
+        return KAFKA_NOT_ENOUGH_REPLICAS;
     return step_room(assigning->step) < 2 ? KAFKA_REQUEST_TIMED_OUT : KAFKA_NONE;
 }
 
@@ -275,6 +284,8 @@ static bool assigning_drop(const struct assigning *assigning, struct change_plac
     struct change change;
     change_begin(&change, assigning->cluster, assigning->step, place);
     change.dead = assigning->broker;
+    /* It is about to empty its log, so it leaves the ELR too. */
+    if (uuid_equal(assigning->directory, image_directory_lost)) change.unclean = assigning->broker;
     change.isr = change_without(assigning->step->arena, change.isr, change_one(&assigning->broker));
     return change_end(&change) != CHANGE_E_MEMORY;
 }
@@ -294,7 +305,8 @@ static bool assigning_topic(const struct assigning *assigning,
         int32_t index = in->partitions.items[i].partition_index;
         struct change_place place = {topic, index};
         out->partitions.items[i].partition_index = index;
-        out->partitions.items[i].error_code = assigning_check(assigning, topic, index);
+        out->partitions.items[i].error_code =
+            assigning_check(assigning, topic, index, in->partitions.items[i].tags);
         if (out->partitions.items[i].error_code != KAFKA_NONE) continue;
         if (!assigning_set(assigning, place) || !assigning_drop(assigning, place)) return false;
     }

@@ -91,6 +91,9 @@ static bool members_take(struct partition *p,
         /* A replica empties its log once it is recorded as lost, whatever it has fetched. */
         bool lost = uuid_equal(image_directory(state, i), image_directory_lost);
         member->joining = member->joining && !in_isr && !member->aside && !lost;
+        /* A fetch for the old log may still arrive, so the replica first takes its directory back.
+         * A member of the ELR does that only after it has joined. */
+        member->lost = lost && !image_ids_have(image_list(state, IMAGE_ELR), member->id);
         member->proposed = false;
     }
     mem_put(p->mem, p->members, p->member_count * sizeof(members[0]));
@@ -246,7 +249,7 @@ bool partition_local_end(struct partition *partition,
 /* KIP-841 and KIP-903. */
 static bool is_eligible(const struct partition_member *member, const struct image *image)
 {
-    return !member->aside && image_broker_active(image, member->id) &&
+    return !member->aside && !member->lost && image_broker_active(image, member->id) &&
            (member->epoch < 0 || member->epoch == image_broker(image, member->id)->epoch);
 }
 

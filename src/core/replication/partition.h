@@ -163,6 +163,7 @@ struct partition_member {
     bool in_isr;
     bool proposed;
     bool aside;             /* It has stepped aside (core/disk/step_aside.h) and must not join. */
+    bool lost;              /* Its log is being replaced, so it must not join. */
     bool joining;           /* Outside the ISR but keeping up: the high watermark waits for it. */
     bool copying;           /* Outside the ISR, and has fetched with an empty log. */
     int64_t end;            /* Its fetch offset. -1: it has not fetched in this leader epoch. */

@@ -143,7 +143,7 @@ static void test_followers_count(void **unused)
     rig_close(&rig);
 }
 
-static void test_lost_replica_joins_only_after_another_fetch(void **unused)
+static void test_lost_replica_joins_only_with_its_directory(void **unused)
 {
     struct rig rig;
     rig_open(&rig, 3, 1, false);
@@ -155,7 +155,14 @@ static void test_lost_replica_joins_only_after_another_fetch(void **unused)
                      PARTITION_NEW_MEMBERS);
     assert_false(partition_propose(rig.partition, rig.image, 1200));
     assert_int_equal(fetch(&rig, 2, 0, 1300), PARTITION_FETCHED);
-    assert_true(partition_propose(rig.partition, rig.image, 1300));
+    assert_false(partition_propose(rig.partition, rig.image, 1300));
+    state->partition_epoch++;
+    ((struct uuid *)&state->ids[4])[1] = image_directory_unassigned;
+    assert_int_equal(partition_follow(rig.partition, state, &rig.ends, 0, 1400),
+                     PARTITION_NEW_MEMBERS);
+    assert_false(partition_propose(rig.partition, rig.image, 1400));
+    assert_int_equal(fetch(&rig, 2, 0, 1500), PARTITION_FETCHED);
+    assert_true(partition_propose(rig.partition, rig.image, 1500));
     free(state);
     rig_close(&rig);
 }
@@ -391,7 +398,7 @@ int main(void)
         cmocka_unit_test(test_proposed_member_counts_unless_refused),
         cmocka_unit_test(test_low_watermark_ignores_fenced_brokers),
         cmocka_unit_test(test_read_replica_is_the_longest_in_the_rack),
-        cmocka_unit_test(test_lost_replica_joins_only_after_another_fetch),
+        cmocka_unit_test(test_lost_replica_joins_only_with_its_directory),
         cmocka_unit_test(test_epoch_checks),
         cmocka_unit_test(test_two_waiting_fetches_of_a_follower_do_not_wake_each_other),
     };

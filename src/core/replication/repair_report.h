@@ -10,6 +10,7 @@
  *                                                    healed ranges
  *   DescribeLogDirs response, partition, tag 10021   set-aside records: int64 first offset
  *   AlterReplicaLogDirs request, tag 10020           int8 action
+ *   AssignReplicasToDirs, partition, tag 10020       int8 1: only if the ISR can spare the replica
  *   OffsetForLeaderEpoch, partition, tag 10020       request: int8 0; response: the leader's
  * replica
  *
@@ -37,7 +38,7 @@ enum repair_action {
 
 #define REPAIR_BYTE_TAGS_BYTES 4U
 
-/* The three fields of one byte. The writer returns a view of `out`, for a struct's `tags`. The
+/* The fields of one byte. The writer returns a view of `out`, for a struct's `tags`. The
  * reader returns -1 if the field is missing. */
 struct view repair_byte_write(uint8_t value, uint8_t out[REPAIR_BYTE_TAGS_BYTES]);
 int repair_byte_read(struct view tags);
