@@ -249,7 +249,7 @@ static void a_previous_copy_stays_if_its_topic_is_unknown(void **state)
     struct rig *rig = *state;
     struct log *log = three_segments(rig);
     struct uuid topic_id = log->topic_id, judged = {{0}};
-    logs_outdate(rig->logs, log);
+    logs_replace(rig->logs, log, LOG_REMOVAL_OUTDATED);
     rig_stop(rig);
     rig_start(rig);
     assert_false(logs_outdated_review(rig->logs, unclaimed, &judged));
@@ -261,7 +261,7 @@ static void a_previous_copy_stays_if_its_topic_is_unknown(void **state)
 static void a_previous_copy_is_deleted_with_its_topic(void **state)
 {
     struct rig *rig = *state;
-    logs_outdate(rig->logs, three_segments(rig));
+    logs_replace(rig->logs, three_segments(rig), LOG_REMOVAL_OUTDATED);
     rig_settle(rig);
     assert_string_not_equal(find(rig, "t-0.*-stray").text, "");
     logs_remove(rig->logs, rig_log(rig), LOG_REMOVAL_TOPIC_DELETED, NULL);

@@ -12,6 +12,7 @@
 #include "gen/alter_replica_log_dirs_request.h"
 #include "gen/delete_records_request.h"
 #include "gen/elect_leaders_request.h"
+#include "gen/incremental_alter_configs_request.h"
 #include "io/sim/sim_files.h"
 #include "log/log_damage.h"
 #include "sim/clients/actor.h"
@@ -353,14 +354,53 @@ static bool accept_if_advised(struct world *world, const struct image_topic *top
     return false;
 }
 
-bool repairs_damaged_range(struct world *world)
+/* Run the `dohle topic alter` that a waiting replacement names. */
+static bool lower_min_insync_if_advised(struct world *world,
+                                        const struct image_topic *topic,
+                                        int32_t index)
+{
+    static const char option[] = "--config min.insync.replicas=";
+    for (uint32_t i = world->first_broker; i < world->server_count; i++) {
+        struct replica *replica = operator_replica(&world->servers[i], topic->id, index);
+        if (replica == NULL || !replacement_is_blocked(replica)) continue;
+        struct replacement_text advice = replacement_describe(replica);
+        const char *found = strstr(advice.text, option);
+        if (found == NULL) continue;
+        world_trace(world, "operator: lowers min.insync.replicas for %s",
+                    directory_name(topic, index).text);
+        struct incremental_alter_configs_request_alterable_config config = {
+            .name = VIEW("min.insync.replicas"), .value = view_of(found + strlen(option), 1)};
+        struct incremental_alter_configs_request_alter_configs_resource resource = {
+            .resource_type = IMAGE_RESOURCE_TOPIC,
+            .resource_name = topic->name,
+            .configs.items = &config,
+            .configs.count = 1};
+        struct incremental_alter_configs_request request = {.resources.items = &resource,
+                                                            .resources.count = 1};
+        operator_request(world, &world->servers[i], API_INCREMENTAL_ALTER_CONFIGS, 1, &request);
+        return true;
+    }
+    return false;
+}
+
+/* Stops at the first partition for which `act` has done something. */
+static bool act_on_any_partition(struct world *world,
+                                 bool (*act)(struct world *world,
+                                             const struct image_topic *topic,
+                                             int32_t index))
 {
     const struct image *image = operator_image(world);
     for (const struct image_topic *at = NULL;
          image != NULL && (at = next_topic(image, at)) != NULL;)
         for (int32_t i = 0; i < at->partition_count; i++)
-            if (accept_if_advised(world, at, i)) return true;
+            if (act(world, at, i)) return true;
     return false;
+}
+
+bool repairs_damaged_range(struct world *world)
+{
+    return act_on_any_partition(world, accept_if_advised) ||
+           act_on_any_partition(world, lower_min_insync_if_advised);
 }
 
 /* Do what a leader logs if a copy from before a restore has other records than its log. Until then,
@@ -433,6 +473,7 @@ static bool refetch_follower(struct world *world, const struct server *server, c
 
 static bool follow_advice(struct world *world)
 {
+    if (act_on_any_partition(world, lower_min_insync_if_advised)) return true;
     for (uint32_t i = world->first_broker; i < world->server_count; i++) {
         struct cluster *base = &world->servers[i].base;
         if (give_up_differing_offsets(world, &world->servers[i])) return true;

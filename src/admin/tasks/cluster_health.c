@@ -68,7 +68,9 @@ static void report_brokers(struct health *health)
     for (const struct cluster_problem *at = health->reported.first; at != NULL; at = at->next) {
         if (is_checked_here(problem_find(at->report.name))) continue;
         add_name(health, at->report);
-        if (at->report.severity == SEVERITY_ERROR)
+        /* A replica that is about to be fetched again will leave the ISR. */
+        if (at->report.severity == SEVERITY_ERROR ||
+            problem_find(at->report.name) == PROBLEM_REPLICA_DAMAGED)
             cluster_health_problem(health, "%s", cluster_problems_describe(at).bytes);
         else if (health->note_count < CLUSTER_HEALTH_NOTES_MAX)
             (void)snprintf(health->notes[health->note_count++], sizeof(*health->notes), "%.699s",

@@ -161,7 +161,7 @@ static void update_verified_end(struct follower *follower)
 void follower_resume(struct follower *follower)
 {
     struct replica *replica = follower->wait.replica;
-    if (!log_is_ready(replica->log) || replica->status == REPLICA_RECOPYING) {
+    if (!log_is_ready(replica->log) || replacement_pauses_fetching(replica)) {
         enter(follower, FOLLOWER_LOADING);
         return;
     }
@@ -186,8 +186,7 @@ void follower_resume(struct follower *follower)
     }
     int64_t wait_ms = is_in_sync(follower) ? 0 : throttle_wait_ms(replica, THROTTLE_FOLLOWER);
     if (room == INCOMING_REMOVE) wait_ms = 0;
-    /* A fetch could put a log into the ISR that is about to be replaced by an empty one. */
-    if (replica->fetch_paused || replica->repair.refetch) wait_ms = THROTTLE_CHECK_MS;
+    if (replica->fetch_paused) wait_ms = THROTTLE_CHECK_MS;
     if (wait_ms > 0)
         wait_ms = MIN(wait_ms, catch_up_fetch_by_ms(&replica->catch_up, recopy_limits(replica)) -
                                    io_now_ms(replica->node->io));
@@ -201,7 +200,7 @@ bool follower_may_fetch_ahead(const struct follower *follower)
 {
     const struct replica *replica = follower->wait.replica;
     if (!log_is_ready(replica->log) || !replica->caught_up || replica->fetch_paused ||
-        replica->repair.refetch || follower->verified_end != FOLLOWER_VERIFIED)
+        replacement_pauses_fetching(replica) || follower->verified_end != FOLLOWER_VERIFIED)
         return false;
     int64_t stored = replica_stored_end(replica);
     int64_t end = log_end_assigned(replica->log);
@@ -219,7 +218,8 @@ static void replica_changed(struct replica_wait *wait, struct replica *replica, 
         follower_stop(follower, replica);
     else if (follower->state < FOLLOWER_READY || (events & LOG_EVENT_FAILED) ||
              (follower->state == FOLLOWER_READY &&
-              ((events & (LOG_EVENT_START | LOG_EVENT_READY)) || replica->fetch_paused)))
+              ((events & (LOG_EVENT_START | LOG_EVENT_READY)) || replica->fetch_paused ||
+               replacement_pauses_fetching(replica))))
         follower_resume(follower);
     else if (follower->state == FOLLOWER_REBUILDING)
         rebuild_continue(follower);
@@ -374,7 +374,7 @@ static void change_log(struct follower *follower,
     change(replica->log, offset, &truncation->task);
 }
 
-static void recopy(struct follower *follower, enum log_removal_reason reason, const char *why)
+static void recopy(struct follower *follower, enum replacement_cause cause, const char *why)
 {
     struct replica *replica = follower->wait.replica;
     struct view topic = log_topic(replica->log);
@@ -382,7 +382,7 @@ static void recopy(struct follower *follower, enum log_removal_reason reason, co
         "partition %.*s-%d: fetching the whole log again from broker %d: %s", (int)topic.size,
         (const char *)topic.data, replica->partition, follower->fetcher->leader, why);
     enter(follower, FOLLOWER_LOADING);
-    replica_recopy(replica, reason);
+    replacement_request(replica, cause);
 }
 
 static void truncate_to(struct follower *follower, int64_t offset, bool hole)
@@ -390,7 +390,7 @@ static void truncate_to(struct follower *follower, int64_t offset, bool hole)
     struct replica *replica = follower->wait.replica;
     if (offset < log_high_watermark(replica->log) && log_config_of(replica->log)->cleanup_compact &&
         !replica_is_candidate(replica))
-        recopy(follower, LOG_REMOVAL_DIVERGED,
+        recopy(follower, CAUSE_DIVERGED,
                "an unclean leader election has removed committed records, and compaction "
                "may have removed the older values of their keys");
     else
@@ -496,14 +496,13 @@ static void rebuild_from(struct follower *follower, const struct remote_segment 
     follower->rebuild.waiting = copied == LOG_LATER;
     if (copied == LOG_LATER) return;
     if (copied == LOG_NOT_FOUND && !candidate)
-        recopy(follower, LOG_REMOVAL_DIVERGED,
-               "remote storage lacks some of this replica's offsets");
+        recopy(follower, CAUSE_DIVERGED, "remote storage lacks some of this replica's offsets");
     else if (copied != LOG_OK)
         rebuild_fail(follower, "remote segments cannot be read; see `dohle tier check`");
     else if (segment->offset_end >= log_end_assigned(replica->log) || candidate)
         rebuild_download(follower, segment);
     else
-        recopy(follower, LOG_REMOVAL_OUTDATED,
+        recopy(follower, CAUSE_OUTDATED,
                "the leader has moved records that this replica has yet to verify to "
                "tiered storage");
 }
@@ -550,7 +549,7 @@ static void check_start(struct follower *follower, int64_t leader_start)
     follower->checks_start = false;
     if (log_may_lack_head(log) && leader_start >= 0 && leader_start < log_start(log)) {
         /* Whoever removed these segments may have removed others from the leader. */
-        recopy(follower, log_lacks_head(log) ? LOG_REMOVAL_DAMAGED : LOG_REMOVAL_OUTDATED,
+        recopy(follower, log_lacks_head(log) ? CAUSE_INCOMPLETE : CAUSE_OUTDATED,
                "the oldest segments of this replica are missing");
         return;
     }
@@ -575,12 +574,12 @@ void follower_listed(struct follower *follower, int64_t offset, int32_t epoch)
     } else if (follower->leader_known_start >= 0 &&
                log_size_bytes(follower->wait.replica->log) > 0 &&
                !replica_is_candidate(follower->wait.replica)) {
-        recopy(follower, LOG_REMOVAL_DIVERGED, "the leader is missing its oldest segments");
+        recopy(follower, CAUSE_DIVERGED, "the leader is missing its oldest segments");
     } else if (offset >= end || replica_is_candidate(follower->wait.replica)) {
         change_log(follower, log_restart, offset, false);
     } else {
         /* A fetch beyond those records could put this replica into the ISR while it has them. */
-        recopy(follower, LOG_REMOVAL_OUTDATED,
+        recopy(follower, CAUSE_OUTDATED,
                "the leader has deleted records that this replica has yet to verify");
     }
 }
@@ -689,7 +688,7 @@ static bool has_all_deletions(struct follower *follower,
         follower_fail(follower,
                       "it is behind the leader, but its metadata has it in the ISR or ELR");
     else
-        recopy(follower, LOG_REMOVAL_OUTDATED,
+        recopy(follower, CAUSE_OUTDATED,
                "tombstones and transaction markers may have expired while this replica "
                "was behind (delete.retention.ms)");
     return false;
@@ -702,7 +701,7 @@ static bool has_room(struct follower *follower, const struct fetch_response_part
     struct replica *replica = follower->wait.replica;
     if (data->high_watermark <= log_end_assigned(replica->log)) return true;
     enum incoming_step step = incoming_before_append(replica, data->records.size);
-    if (step == INCOMING_REMOVE) recopy(follower, LOG_REMOVAL_OUTDATED, NO_ROOM);
+    if (step == INCOMING_REMOVE) recopy(follower, CAUSE_OUTDATED, NO_ROOM);
     if (step == INCOMING_WAIT) follower_fail(follower, NO_ROOM);
     return step == INCOMING_PROCEED;
 }

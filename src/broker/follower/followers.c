@@ -179,6 +179,8 @@ bool follower_status(const struct replica *replica, struct follower_status *out)
         out->activity = "comparing its log with the leader's";
     if (out->problem != NULL) out->activity = "retrying";
     if (replica->fetch_paused) out->activity = "paused until its log directory recovers";
+    if (replacement_pauses_fetching(replica))
+        out->activity = "waiting to fetch the whole log again; see `dohle repair`";
     return true;
 }
 

@@ -41,8 +41,9 @@ enum healer_state {
 struct healer {
     enum healer_state state;
     struct replica_key key;
-    int64_t progress_ms;  /* Monotonic: when the round last advanced. */
-    const char *obstacle; /* See struct replica_damage. */
+    int64_t progress_ms;    /* Monotonic: when the round last advanced. */
+    const char *obstacle;   /* See struct replica_damage. */
+    bool needs_replacement; /* A range of this round can be healed only with the whole log. */
 
     struct log_loss range; /* The current one, or the last one. */
     int64_t offset;        /* The next that is wanted of it. */
@@ -78,6 +79,8 @@ static bool is_in_isr(const struct replica *replica, int32_t broker)
 
 static int64_t pause_ms(const struct replica *replica)
 {
+    if (replacement_is_blocked(replica) && !replica_damage_is_busy(replica))
+        return RETRY_NO_COPY_MS;
     const struct log_loss *range = NULL;
     for (uint32_t i = 0; (range = log_damaged_range(replica->log, i)) != NULL; i++)
         if (range->state != LOG_LOSS_NO_COPY)
@@ -199,6 +202,7 @@ static int64_t choose(struct healer *healer, struct replica *replica)
     if (log_heal_status(replica->node->logs) == LOG_OK &&
         (range == NULL || !log_heal_covers(replica->node->logs, range, range->start)))
         return commit(replica->node);
+    if (range == NULL && !healer->needs_replacement) replacement_cancel(replica, CAUSE_HEALING);
     if (range == NULL) return end_round(replica->node, replica);
     healer->range = *range;
     healer->patched_end = range->start;
@@ -231,12 +235,17 @@ static int64_t choose(struct healer *healer, struct replica *replica)
 
 /* ---- seeking its batches --------------------------------------------------------------------- */
 
+static bool awaits_replacement(const struct replica *replica)
+{
+    return (replica->replacement.causes & CAUSE_HEALING) != 0;
+}
+
 static bool replace_whole_log(const struct healer *healer, struct replica *replica)
 {
-    if (!healer->is_whole || !healer->has_intact_peer ||
-        repair_act(replica, REPAIR_ACTION_REFETCH) != KAFKA_NONE)
-        return false;
-    if (!replica->repair.refetch) return true; /* It must finish an earlier fetch first. */
+    if (!healer->is_whole || !healer->has_intact_peer) return false;
+    if (awaits_replacement(replica)) return true;
+    if (repair_refetch(replica, CAUSE_HEALING) != KAFKA_NONE) return false;
+    if (!awaits_replacement(replica)) return true; /* It must finish an earlier fetch first. */
     struct view topic = log_topic(replica->log);
     say(replica->node->say, SAY_WARN, SAY_IN_BROKER,
         "partition %.*s-%d is fetched again whole, because offsets %lld to %lld of the other "
@@ -279,10 +288,13 @@ static int64_t end_range(struct healer *healer,
     bool fits = range->place == LOG_LOSS_HEADER || range->end <= log_local_start(replica->log) ||
                 heal_splice_is_safe(&healer->splice) ||
                 (!healer->is_whole && healer->splice.fetched_bytes <= healer->splice.had_bytes);
-    if (!fits && replace_whole_log(healer, replica)) return end_round(replica->node, replica);
-    if (!fits && !healer->search.accepted) {
-        healer->obstacle = "their only copy could bring a deleted key back or split a transaction; "
-                           "`dohle repair TOPIC PARTITION --accept-loss` takes it all the same";
+    bool replaces = !fits && replace_whole_log(healer, replica);
+    healer->needs_replacement |= replaces;
+    if (replaces || (!fits && !healer->search.accepted)) {
+        healer->obstacle =
+            replaces ? "the whole log must be fetched again"
+                     : "their only copy could bring a deleted key back or split a transaction; "
+                       "`dohle repair TOPIC PARTITION --accept-loss` takes it all the same";
         log_heal_end(replica->node->logs);
         healer->state = HEALER_CHOOSING;
         return GO_ON;
@@ -488,7 +500,7 @@ static int64_t step(struct node *node)
     if (healer->source.state == SOURCE_ASKING) return INT64_MAX;
     struct replica *replica = replica_find(node, healer->key.topic_id, healer->key.partition);
     if (replica == NULL || replica->log == NULL || !log_is_ready(replica->log) ||
-        replica_metadata(replica) == NULL || replica->repair.refetch ||
+        replica_metadata(replica) == NULL || replacement_has_begun(replica) ||
         process_closing(node->process))
         return end_round(node, replica);
     hand_over_if_due(replica);

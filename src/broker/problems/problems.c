@@ -146,6 +146,13 @@ static void check_log(struct subject subject, struct replica *replica)
         check_ranges(subject, replica);
 }
 
+static void check_replacement(struct subject subject, struct replica *replica)
+{
+    if (replica->replacement.wait == AWAITS_NOTHING) return;
+    subject.may_pass = !replacement_is_blocked(replica);
+    report(subject, PROBLEM_REPLICA_DAMAGED, "%s", replacement_describe(replica).text);
+}
+
 static void check_isr(struct subject subject, const struct image_partition *state)
 {
     int assigned = state->counts[IMAGE_REPLICAS] - state->counts[IMAGE_ADDING];
@@ -189,6 +196,8 @@ void problems_of_replica(struct replica *replica, struct problem_sink *sink)
                               .partition = replica->partition};
     if (state->leader == IMAGE_NO_LEADER)
         report(subject, PROBLEM_PARTITION_OFFLINE, "it has no leader");
+    else
+        check_replacement(subject, replica);
     check_log(subject, replica);
     check_tier(subject, replica);
     if (state->leader != replica->node->options.node_id) return;

@@ -19,6 +19,7 @@ struct assign_call {
     struct arena arena;
     struct assign_replicas_to_dirs_request in;
     struct assign_replicas_to_dirs_response out;
+    uint8_t condition_tags[REPAIR_BYTE_TAGS_BYTES];
 };
 
 void assignments_init(struct assignments *assignments)
@@ -80,13 +81,15 @@ void assignments_update(struct replica *replica)
         list_append(&assignments->queue, &replica->assignment.link);
 }
 
-static bool is_accepted(const struct assign_call *call, int32_t at)
+static int16_t error_at(const struct assign_call *call, int32_t at)
 {
-    if (call->relay.error != KAFKA_NONE || at >= call->out.directories.count) return false;
+    if (call->relay.error != KAFKA_NONE || at >= call->out.directories.count)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
     const struct assign_replicas_to_dirs_response_directory_data *out =
         &call->out.directories.items[at];
-    return out->topics.count == 1 && out->topics.items->partitions.count == 1 &&
-           out->topics.items->partitions.items->error_code == KAFKA_NONE;
+    if (out->topics.count != 1 || out->topics.items->partitions.count != 1)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    return out->topics.items->partitions.items->error_code;
 }
 
 static void call_done(struct relay *relay)
@@ -110,7 +113,8 @@ static void call_done(struct relay *relay)
         if (replica == NULL) continue;
         /* A move that was cancelled meanwhile needs another request, but this one has not failed.
          */
-        bool recorded = is_accepted(call, d);
+        bool recorded = error_at(call, d) == KAFKA_NONE;
+        if (error_at(call, d) == KAFKA_NOT_ENOUGH_REPLICAS) replacement_refused(replica);
         all = all && recorded;
         replica->assignment.repeat |= !recorded;
         if (!recorded && replica->assignment.move_ready) { /* Appends do not wait for the retry. */
@@ -172,6 +176,8 @@ static bool call_add(struct assign_call *call, const struct replica *replica, st
     topic->partitions.items = part;
     topic->partitions.count = 1;
     part->partition_index = replica->partition;
+    if (replacement_is_conditional(replica))
+        part->tags = repair_byte_write(1, call->condition_tags);
     call->in.directories.count++;
     return true;
 }

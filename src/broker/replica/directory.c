@@ -53,7 +53,8 @@ static enum directory_log classify_log(const struct replica *replica)
 {
     if (replica->log == NULL)
         return replica->status == REPLICA_DAMAGED ? LOCAL_LOG_DAMAGED : LOCAL_LOG_ABSENT;
-    int failure = replica->repair.refetch ? LOG_E_DAMAGED : log_failure(replica->log);
+    int failure = replica->replacement.causes & CAUSE_INCOMPLETE_LEADER ? LOG_E_DAMAGED
+                                                                        : log_failure(replica->log);
     if (failure != LOG_OK) return failure == LOG_E_DAMAGED ? LOCAL_LOG_DAMAGED : LOCAL_LOG_FAILED;
     return replica_is_opened(replica) ? LOCAL_LOG_OPENED : LOCAL_LOG_UNOPENED;
 }
@@ -69,7 +70,8 @@ static struct directory_facts facts_of(const struct replica *replica,
         .recorded = classify_recorded(node, directory_recorded(node, topic, replica->partition)),
         .replicated = state->counts[IMAGE_REPLICAS] > 1,
         .has_other_leader = state->leader != IMAGE_NO_LEADER && state->leader != id,
-        .leader_serves = repair_leader_serves(replica),
+        .replacement = replica->replacement.state,
+        .was_intact = replica->replacement.was_intact,
         .accepted = replica->repair.accepted,
         .needs_new_epoch = repair_needs_new_epoch(replica) || replica->repair.hands_over,
         .in_isr = image_ids_have(image_list(state, IMAGE_ISR), id),
@@ -135,10 +137,13 @@ enum copy_condition directory_condition(const struct replica *replica)
     return directory_choice_condition(&facts);
 }
 
-bool directory_allows_repair(const struct replica *replica)
+enum replacement_mark directory_mark(const struct replica *replica)
 {
-    struct directory_facts facts = facts_of(replica, topic_of(replica));
-    if (!facts.has_other_leader || !facts.leader_serves) return false;
-    if (!directory_is_supported(replica->node)) return !facts.in_isr && !facts.in_elr;
-    return facts.recorded == RECORDED_LOST && !facts.leaves_lost;
+    const struct node *node = replica->node;
+    if (!directory_is_supported(node)) return MARK_UNSUPPORTED;
+    enum directory_recorded recorded =
+        classify_recorded(node, directory_recorded(node, topic_of(replica), replica->partition));
+    if (recorded == RECORDED_ONLINE) return MARK_NONE;
+    return recorded == RECORDED_LOST && !replica->assignment.leaves_lost ? MARK_LOST
+                                                                         : MARK_RESIGNED;
 }

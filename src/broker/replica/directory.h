@@ -21,9 +21,8 @@ bool directory_wanted(const struct replica *replica, struct uuid *out);
 /* See directory_choice_is_in_doubt(). The partition must be in the image. */
 bool directory_is_in_doubt(const struct replica *replica);
 
-/* Whether a damaged log may be replaced by an empty one: it cannot be elected, and another broker
- * leads. The partition must be in the image. */
-bool directory_allows_repair(const struct replica *replica);
+/* The partition must be in the image. */
+enum replacement_mark directory_mark(const struct replica *replica);
 
 /* See directory_choice_condition(). The partition is in the image. */
 enum copy_condition directory_condition(const struct replica *replica);

@@ -21,7 +21,7 @@ static bool is_redundant(const struct replica *replica)
 
 enum incoming_step incoming_before_fetch(struct replica *replica)
 {
-    if (!log_is_incoming(replica->log) || replica->repair.refetch) return INCOMING_PROCEED;
+    if (!log_is_incoming(replica->log) || replica->replacement.causes != 0) return INCOMING_PROCEED;
     if (logs_have_room(replica->node->logs, replica->awaited_room_bytes)) {
         replica->awaited_room_bytes = 0;
         replica->repair.answered = false; /* It would be outdated when room is next short. */

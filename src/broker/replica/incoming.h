@@ -25,5 +25,5 @@ enum incoming_step {
 MUST_USE enum incoming_step incoming_before_fetch(struct replica *replica);
 
 /* For a response with `bytes` of records, whose high watermark is above the log end offset.
- * INCOMING_REMOVE: call replica_recopy(). */
+ * INCOMING_REMOVE: request a replacement. */
 MUST_USE enum incoming_step incoming_before_append(struct replica *replica, uint32_t bytes);

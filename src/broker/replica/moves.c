@@ -148,7 +148,8 @@ static void wish_add(struct node *node, struct view topic, int32_t partition, ui
 void moves_remember_target(struct node *node, const struct log *log)
 {
     uint32_t target = log_move_target(log);
-    if (target != LOG_DIRECTORY_ANY) wish_add(node, log_topic(log), log_partition(log), target);
+    if (target == LOG_DIRECTORY_ANY) target = log_directory(log);
+    wish_add(node, log_topic(log), log_partition(log), target);
 }
 
 uint32_t moves_wish(struct node *node, struct view topic, int32_t partition)

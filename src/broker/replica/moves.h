@@ -12,6 +12,6 @@ void moves_close(struct node *node);         /* NULL-safe. */
  * LOG_DIRECTORY_ANY: nowhere. */
 uint32_t moves_wish(struct node *node, struct view topic, int32_t partition);
 
-/* The log is about to be replaced by an empty one. If it is being moved, moves_wish() returns the
- * destination, so the new log is created there. */
+/* The log is about to be replaced by an empty one. moves_wish() then returns its log directory,
+ * or the destination if it is being moved, so the new log is created there. */
 void moves_remember_target(struct node *node, const struct log *log);

@@ -67,7 +67,6 @@ void repair_follow(struct replica *replica, const struct image_partition *state)
 {
     struct repair *repair = &replica->repair;
     if (state->leader != replica->node->options.node_id) repair->hands_over = false;
-    if (state->leader == IMAGE_NO_LEADER) repair->refetch = false; /* It may be the last copy. */
     if (has_other_leader(replica, state) ||
         (state->leader != IMAGE_NO_LEADER && state->leader_epoch > repair->leader_epoch))
         repair->accepted = false;
@@ -110,11 +109,9 @@ bool repair_leader_serves(const struct replica *replica)
     return state != NULL && state->leader_epoch == replica->repair.leader_epoch;
 }
 
-/* An operator who asks to fetch a replica again knows of damage that no broker has found. */
 bool repair_leader_has_records(const struct replica *replica)
 {
-    if (replica->log == NULL || replica->repair.refetch || !repair_leader_serves(replica))
-        return false;
+    if (replica->log == NULL || !repair_leader_serves(replica)) return false;
     struct log_survey survey = log_survey(replica->log);
     return replica->in_sync_epoch >= replica_metadata(replica)->unclean_epoch_max &&
            replica->repair.leader_end >= MAX(survey.end, survey.known_end);
@@ -225,15 +222,22 @@ void repair_reopen(struct replica *replica)
     (void)replica_recreate(replica, NULL);
 }
 
-static int16_t refetch(struct replica *replica, const struct image_partition *state)
+static bool is_incomplete_leader(const struct replica *replica)
 {
+    return (replica->replacement.causes & CAUSE_INCOMPLETE_LEADER) != 0;
+}
+
+int16_t repair_refetch(struct replica *replica, enum replacement_cause cause)
+{
+    const struct image_partition *state = replica_metadata(replica);
+    if (directory_is_in_doubt(replica) && has_other_leader(replica, state))
+        return KAFKA_NONE; /* It is being fetched again already. */
     int32_t id = replica->node->options.node_id;
     if (!directory_is_supported(replica->node)) return KAFKA_UNSUPPORTED_VERSION;
     if (state->leader == IMAGE_NO_LEADER ||
         state->counts[IMAGE_ISR] <= image_ids_have(image_list(state, IMAGE_ISR), id))
         return KAFKA_NOT_ENOUGH_REPLICAS;
-    replica->repair.refetch |= replica->status != REPLICA_DAMAGED;
-    replica_review_soon(replica);
+    if (replica->status != REPLICA_DAMAGED) replacement_request(replica, cause);
     return KAFKA_NONE;
 }
 
@@ -255,12 +259,9 @@ int16_t repair_act(struct replica *replica, enum repair_action action)
         log_accept_ranges(replica->log);
         return KAFKA_NONE;
     }
-    if (action == REPAIR_ACTION_REFETCH) {
-        bool under_way = copy.condition != COPY_INTACT && has_other_leader(replica, state);
-        return under_way ? KAFKA_NONE : refetch(replica, state);
-    }
+    if (action == REPAIR_ACTION_REFETCH) return repair_refetch(replica, CAUSE_OPERATOR);
     if (has_other_leader(replica, state)) return KAFKA_ELECTION_NOT_NEEDED;
-    if (copy.condition == COPY_INTACT || replica->repair.refetch) return KAFKA_NONE;
+    if (copy.condition == COPY_INTACT || is_incomplete_leader(replica)) return KAFKA_NONE;
     if (action == REPAIR_ACTION_PUT_BACK && copy.condition != COPY_SET_ASIDE)
         return KAFKA_LOG_DIR_NOT_FOUND;
     return accept_loss(&replica, &copy);
@@ -279,7 +280,7 @@ static int64_t patience_ms(const struct replica *replica, const struct replica_c
 
 /* A leader that has crashed cannot tell missing segments from those that retention had just
  * deleted. Its followers' log start offsets show whether it has less than they do. */
-static void compare_head(struct replica *replica, const struct image_partition *state)
+static void compare_head(struct replica *replica)
 {
     struct node *node = replica->node;
     int64_t start = log_start(replica->log);
@@ -289,7 +290,8 @@ static void compare_head(struct replica *replica, const struct image_partition *
         if (member->id == node->options.node_id) continue;
         all_agree &= member->in_isr && member->log_start >= start;
         if (!member->in_isr || member->log_start < 0 || member->log_start >= start ||
-            replica->repair.refetch || refetch(replica, state) != KAFKA_NONE)
+            is_incomplete_leader(replica) ||
+            repair_refetch(replica, CAUSE_INCOMPLETE_LEADER) != KAFKA_NONE)
             continue;
         struct view name = topic_of(replica)->name;
         say(node->say, SAY_WARN, SAY_IN_BROKER,
@@ -338,15 +340,10 @@ enum repair_review repair_review(struct replica *replica)
     replica->repair.offline_ms = 0;
     if (state == NULL) return REPAIR_REVIEW_DONE;
     if (replica_leads(replica) && log_is_ready(replica->log) && log_may_lack_head(replica->log))
-        compare_head(replica, state);
+        compare_head(replica);
     enum copy_condition condition = directory_condition(replica);
     if (condition != COPY_DAMAGED && condition != COPY_PARTIAL) return REPAIR_REVIEW_DONE;
-    if (has_other_leader(replica, state)) {
-        if (condition == COPY_PARTIAL || repair_leader_serves(replica)) return REPAIR_REVIEW_DONE;
-        repair_ask_leader(replica, state);
-        return REPAIR_REVIEW_AGAIN;
-    }
-    if (replica->repair.refetch || (replica->replicated && state->leader != IMAGE_NO_LEADER))
-        return REPAIR_REVIEW_DONE; /* It resigns first. */
+    if (replica->replicated && state->leader != IMAGE_NO_LEADER)
+        return REPAIR_REVIEW_DONE; /* It resigns, or is replaced. */
     return review_unclean_election(replica, offline_ms);
 }

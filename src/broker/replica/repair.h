@@ -1,6 +1,6 @@
 /* repair.h - the ways out for a replica that may lack committed records.
  *
- * A damaged replica is fetched again, once its leader has shown that it serves. Without a leader,
+ * A damaged replica is fetched again from its leader (replacement.h). Without a leader,
  * an operator or unclean.leader.election.enable accepts the loss, and the replica becomes electable
  * with what it has. core/replication/repair_plan.h chooses the replica for an operator.
  *
@@ -8,6 +8,7 @@
 #pragma once
 
 #include "core/replication/repair_report.h"
+#include "core/replication/replacement_plan.h"
 
 struct describe_log_dirs_response;
 struct replica;
@@ -27,7 +28,6 @@ struct repair {
     bool fetched_gap; /* While it caught up, its leader lacked offsets of a log that is not
                          compacted. */
     bool hands_over;  /* It leads, and wants another replica to. */
-    bool refetch;     /* An operator has asked to fetch it again, so it counts as damaged. */
 };
 
 /* The partition has changed in the image. */
@@ -35,11 +35,11 @@ void repair_follow(struct replica *replica, const struct image_partition *state)
 
 enum repair_review {
     REPAIR_REVIEW_DONE,
-    REPAIR_REVIEW_AGAIN,    /* It waits for the leader or for some time. */
+    REPAIR_REVIEW_AGAIN,    /* It waits for some time. */
     REPAIR_REVIEW_REPLACED, /* Another review is due, and the replica may have been freed. */
 };
 
-/* Ask the leader of a damaged replica, or accept the loss if the topic allows unclean elections. */
+/* Compare a leader's log start offset, or accept a loss if the topic allows unclean elections. */
 MUST_USE enum repair_review repair_review(struct replica *replica);
 
 /* Whether the current leader has answered for its log. */
@@ -55,6 +55,10 @@ bool repair_needs_new_epoch(const struct replica *replica);
 /* Let the controller elect another member of the ISR. The replica leaves the ISR for that, and then
  * rejoins it. False: it is under way, or needs metadata.version 3.7-IV2. */
 bool repair_hand_over(struct replica *replica);
+
+/* Request a replacement, if another replica is in sync. Returns NONE, NOT_ENOUGH_REPLICAS or
+ * UNSUPPORTED_VERSION, as repair_act(). The partition is in the image. */
+MUST_USE int16_t repair_refetch(struct replica *replica, enum replacement_cause cause);
 
 /* Its damaged log has been repaired in place and closed. Free the replica, and create it again. */
 void repair_reopen(struct replica *replica);

@@ -46,6 +46,9 @@ static void add_replica(struct request *request, directory_result *first, struct
     bool offline = state->leader == IMAGE_NO_LEADER;
     if (offline) (void)!replica_open(replica);
     struct replica_copy copy = repair_copy_of(replica);
+    bool follows = !offline && state->leader != copy.broker;
+    if (copy.condition == COPY_INTACT && follows && replacement_has_begun(replica))
+        copy.condition = COPY_PARTIAL;
     bool usable = copy.condition == COPY_INTACT || copy.condition == COPY_OPENING;
     if (replica->log != NULL) {
         copy.healed_ranges = log_healed_ranges(replica->log);

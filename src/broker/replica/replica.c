@@ -14,8 +14,7 @@ void replica_set_status(struct replica *replica, enum replica_status status)
     assert(replica->log != NULL || !replica_status_is_opened(status));
     assert(replica->log == NULL || (status != REPLICA_OFFLINE && status != REPLICA_DELETED));
     assert(role == PARTITION_LEADER || status != REPLICA_LEADING);
-    assert(role == PARTITION_FOLLOWER ||
-           (status != REPLICA_FOLLOWING && status != REPLICA_RECOPYING));
+    assert(role == PARTITION_FOLLOWER || status != REPLICA_FOLLOWING);
     replica->status = status;
 }
 
@@ -180,10 +179,11 @@ void replica_update(struct replica *replica, const struct image_partition *state
             ? state->leader_epoch
             : MAX(replica->in_sync_epoch, replica_history_of(replica)->in_sync_epoch);
     repair_follow(replica, state);
+    replacement_follow(replica, state);
     incoming_follow(replica, state);
     if (state->leader_epoch > partition_leader_epoch(replica->state)) {
         partition_resign(replica->state);
-        replica_drop_role(replica); /* The next leader decides again whether to recopy. */
+        replica_drop_role(replica);
     }
     if (replica_leads(replica)) isr_report(replica, state);
     replica_review_soon(replica);

@@ -17,6 +17,7 @@
 #include "broker/replica/damage.h"
 #include "broker/replica/isr.h"
 #include "broker/replica/repair.h"
+#include "broker/replica/replacement.h"
 #include "broker/replica/replica_history.h"
 #include "broker/replica/throttle.h"
 #include "broker/replica/traffic.h"
@@ -94,9 +95,9 @@ struct replica {
     uint32_t config_epoch;          /* replicas.config_epoch when the log was last configured. */
     int32_t in_sync_epoch;          /* See isr_history_removal_is_verified(); 0: unknown. */
     int64_t acked_end;              /* End offset of acknowledged records, including acks=0. */
-    enum log_removal_reason recopy_reason; /* While it is REPLICA_RECOPYING. */
-    uint64_t awaited_room_bytes;           /* What its copy needs below the disk limit, or 0. */
+    uint64_t awaited_room_bytes;    /* What its copy needs below the disk limit, or 0. */
     struct repair repair;
+    struct replacement replacement;
     struct replica_damage damage;
     struct comparison comparison;
     struct catch_up catch_up; /* Owned by follower/. */
@@ -115,6 +116,8 @@ struct replicas {
     struct list to_retry;  /* To be reviewed again at `retry_ms`. */
     struct list reviewed;  /* For follower/, which starts and stops their fetching. */
     int64_t retry_ms;
+    struct list replacing;  /* Those that are being replaced, */
+    int64_t replacing_ms;   /* and when the first of them is due. */
     uint64_t repair_count;  /* Damaged replicas replaced since startup. */
     uint32_t leader_checks; /* In flight, for damaged replicas (repair.c). */
     int64_t outdated_ms;    /* When recopy_turn() looks at the previous copies again, */
@@ -230,12 +233,6 @@ struct log_position replica_position(const struct replica *replica);
 
 /* Whether the metadata has this replica in the ISR or ELR, so that it may be elected. */
 bool replica_is_candidate(const struct replica *replica);
-
-/* Replace a follower's log by an empty one in the next replicas_turn(), unless it has become a
- * candidate or the leader has changed by then. It must not fetch while it is REPLICA_RECOPYING. The
- * reason is LOG_REMOVAL_DIVERGED if the leader lacks committed records, LOG_REMOVAL_DAMAGED if
- * this log has lost some, else LOG_REMOVAL_OUTDATED. */
-void replica_recopy(struct replica *replica, enum log_removal_reason reason);
 
 #define REPLICA_NO_TIER                                                                            \
     "this broker has no tiered storage, so it neither copies nor deletes segments of the topic, and will not start again; set dohle.tier.url, or move the replica"

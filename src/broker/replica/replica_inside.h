@@ -48,10 +48,10 @@ void repair_ask_leader(struct replica *replica, const struct image_partition *st
 /* Does nothing for the only replica of a partition, unless it is damaged or being repaired. */
 void replica_review_soon(struct replica *replica);
 
-/* Delete the replica, and create it again from the metadata. `with_log` gets its log first, if it
- * has one. Returns the new replica, or NULL without memory. */
-struct replica *replica_recreate(struct replica *replica,
-                                 void (*with_log)(struct logs *logs, struct log *log));
+/* Delete the replica, and create it again from the metadata. Only replacement.c passes a `removal`,
+ * which is for logs_replace(); with NULL the log stays. Returns the new replica, or NULL without
+ * memory. */
+struct replica *replica_recreate(struct replica *replica, const enum log_removal_reason *removal);
 
 /* Review one slice of those. Returns when to be called next, on the monotonic clock. */
 int64_t replicas_review_some(struct node *node);

@@ -31,6 +31,7 @@ void replicas_init(struct node *node)
     list_init(&node->replicas->to_retry);
     list_init(&node->replicas->reviewed);
     list_init(&node->replicas->damaged);
+    list_init(&node->replicas->replacing);
     isr_init(&node->replicas->isr);
     assignments_init(&node->replicas->assignments);
     peer_disks_init(&node->replicas->aside.peers);
@@ -71,6 +72,7 @@ static void replica_free(struct replica *replica)
     list_remove(&replica->damage.link);
     rounds_leave(logs_rounds(replica->node->logs, BACKGROUND_HEALING), &replica->damage.round);
     list_remove(&replica->assignment.link);
+    replacement_end(replica);
     if (replica->log != NULL) log_watch_remove(&replica->watch);
     partition_free(replica->state);
     mem_put(node->mem, replica, sizeof(*replica));
@@ -145,6 +147,7 @@ static struct replica *replica_create(struct node *node,
     list_init(&replica->review);
     list_init(&replica->damage.link);
     list_init(&replica->assignment.link);
+    list_init(&replica->replacement.link);
     list_init(&replica->watch.link);
     replica->state = partition_new(node->mem, &options);
     if (replica->state == NULL || !map_insert(&node->replicas->by_id, &replica->by_id)) {
@@ -370,6 +373,7 @@ int64_t replicas_turn(struct node *node)
     if (node->index == 0) next_ms = sooner_ms(next_ms, logs_set_aside_turn(node->logs));
     if (!list_empty(&replicas->to_review) || !list_empty(&replicas->to_retry))
         next_ms = sooner_ms(next_ms, replicas_review_some(node));
+    if (!list_empty(&replicas->replacing)) next_ms = sooner_ms(next_ms, replacement_turn(node));
     next_ms = sooner_ms(next_ms, recopy_turn(node));
     if (replicas->aside.active || replicas->aside.changes_seen != disks_changes(node))
         next_ms = sooner_ms(next_ms, aside_turn(node));

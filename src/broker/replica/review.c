@@ -1,8 +1,7 @@
 /* review.c - what a replicated partition needs after its metadata or its log has changed: opening,
- * repair, stepping aside and its directory assignment. follower/ then starts or stops fetching. */
+ * repair, replacement, stepping aside and its directory assignment. follower/ then starts or stops
+ * fetching. */
 #include "broker/broker.h"
-#include "broker/replica/directory.h"
-#include "broker/replica/moves.h"
 #include "broker/replica/replica_inside.h"
 #include "log/replica/strays.h"
 
@@ -11,23 +10,14 @@
 
 void replica_review_soon(struct replica *replica)
 {
-    if (!replica->replicated && replica->status != REPLICA_DAMAGED && !replica->repair.accepted)
+    if (!replica->replicated && replica->status != REPLICA_DAMAGED && !replica->repair.accepted &&
+        replica->replacement.state == REPLACEMENT_NONE)
         return;
     list_remove(&replica->review);
     list_append(&replica->node->replicas->to_review, &replica->review);
 }
 
-void replica_recopy(struct replica *replica, enum log_removal_reason reason)
-{
-    assert(reason == LOG_REMOVAL_OUTDATED || reason == LOG_REMOVAL_DIVERGED ||
-           reason == LOG_REMOVAL_DAMAGED);
-    replica->recopy_reason = reason;
-    if (replica->status != REPLICA_RECOPYING) replica_set_status(replica, REPLICA_RECOPYING);
-    replica_review_soon(replica);
-}
-
-struct replica *replica_recreate(struct replica *replica,
-                                 void (*with_log)(struct logs *logs, struct log *log))
+struct replica *replica_recreate(struct replica *replica, const enum log_removal_reason *removal)
 {
     struct node *node = replica->node;
     struct image_change change = {
@@ -37,44 +27,10 @@ struct replica *replica_recreate(struct replica *replica,
         .now = (const struct image_object *)replica_metadata(replica),
     };
     struct log *log = replica_remove(replica, KAFKA_NOT_LEADER_OR_FOLLOWER);
-    if (log != NULL && with_log != NULL) with_log(node->logs, log);
+    if (log != NULL && removal != NULL) logs_replace(node->logs, log, *removal);
     logs_forget_missing(node->logs, change.topic->name, change.partition);
     replica_apply(node, &change);
     return replica_find(node, change.topic->id, change.partition);
-}
-
-static void remove_diverged(struct logs *logs, struct log *log)
-{
-    logs_remove(logs, log, LOG_REMOVAL_DIVERGED, NULL);
-}
-
-static void remove_damaged(struct logs *logs, struct log *log)
-{
-    logs_remove(logs, log, LOG_REMOVAL_DAMAGED, NULL);
-}
-
-static void replace_outdated(struct replica *replica)
-{
-    uint64_t awaited_room_bytes = replica->awaited_room_bytes;
-    moves_remember_target(replica->node, replica->log);
-    if (replica->recopy_reason == LOG_REMOVAL_OUTDATED)
-        replica = replica_recreate(replica, logs_outdate);
-    else if (replica->recopy_reason == LOG_REMOVAL_DAMAGED)
-        replica = replica_recreate(replica, remove_damaged);
-    else
-        replica = replica_recreate(replica, remove_diverged);
-    if (replica != NULL) replica->awaited_room_bytes = awaited_room_bytes;
-}
-
-static void replace_damaged(struct replica *replica)
-{
-    struct node *node = replica->node;
-    struct view topic = image_topic_by_id(node->image, replica->topic_id)->name;
-    say(node->say, SAY_WARN, SAY_IN_BROKER, "partition %.*s-%d is fetched again from its leader",
-        (int)topic.size, (const char *)topic.data, replica->partition);
-    node->replicas->repair_count++;
-    (void)replica_recreate(replica, repair_leader_has_records(replica) ? logs_remove_verified
-                                                                       : remove_damaged);
 }
 
 /* Followers and lag timers cannot wait for a client to open the log. */
@@ -82,20 +38,8 @@ static void replica_review(struct replica *replica)
 {
     struct replicas *replicas = replica->node->replicas;
     int result = replica_open(replica);
-    if (replica->status == REPLICA_RECOPYING && replica_is_candidate(replica)) {
-        replica_set_status(replica, REPLICA_FOLLOWING);
-        log_nudge(replica->log); /* Its follower resumes. */
-    }
     enum repair_review review = repair_review(replica);
-    if (review == REPAIR_REVIEW_REPLACED) return;
-    if ((result == LOG_E_DAMAGED || replica->repair.refetch) && directory_allows_repair(replica)) {
-        replace_damaged(replica);
-        return;
-    }
-    if (result == LOG_OK && replica->status == REPLICA_RECOPYING) {
-        replace_outdated(replica);
-        return;
-    }
+    if (review == REPAIR_REVIEW_REPLACED || replacement_review(replica)) return;
     aside_review(replica);
     assignments_update(replica);
     bool retry = result == LOG_E_MEMORY || result == LOG_E_FULL || io_is_shortage(result);

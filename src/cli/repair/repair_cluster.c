@@ -425,8 +425,10 @@ static void visit_partition(struct cluster_run *cluster, const struct survey_par
         cluster->offline[cluster->offline_count++] = *partition;
     if (run->choice == CHOICE_REFETCH &&
         act(cluster, partition, REPAIR_ACTION_REFETCH, run->broker))
-        findings_done(run, "%s: broker %d sets its replica aside, and fetches it again",
-                      name_of(partition).bytes, run->broker);
+        findings_done(
+            run,
+            "%s: broker %d sets its replica aside, and fetches it again, as soon as it has room and the ISR can spare it; `dohle repair` shows what it waits for",
+            name_of(partition).bytes, run->broker);
     if (run->choice == CHOICE_PUT_BACK && offline && !has_set_aside(partition))
         list_offline(run, partition);
     for (uint32_t i = 0; run->choice == CHOICE_PUT_BACK && offline && i < partition->count; i++) {

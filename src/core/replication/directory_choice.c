@@ -10,6 +10,7 @@ static bool is_trusted(const struct directory_facts *facts)
 {
     /* Only a trusted replica steps aside, so it is intact even if it has no files. */
     if (facts->recorded == RECORDED_ONLINE || facts->recorded == RECORDED_ASIDE) return true;
+    if (facts->was_intact) return true;
     /* A new leader's high watermark can be stale. An ELR member must first rejoin the ISR. */
     if (facts->caught_up && !facts->in_elr) return true;
     if (facts->log == LOCAL_LOG_UNOPENED) return false;
@@ -34,10 +35,6 @@ bool directory_choice_is_in_doubt(const struct directory_facts *facts)
 static enum directory_choice choose_in_doubt(const struct directory_facts *facts)
 {
     if (!facts->registered) return DIRECTORY_RECORDED;
-    /* Only a change in the metadata shows that the earlier request can have no further effect. */
-    if (facts->log == LOCAL_LOG_DAMAGED && facts->leaves_lost) return DIRECTORY_RESIGNED;
-    if (facts->log == LOCAL_LOG_DAMAGED && facts->has_other_leader && facts->leader_serves)
-        return DIRECTORY_LOST;
     if (facts->recorded == RECORDED_LOST) return DIRECTORY_RECORDED;
     /* A leader that serves nothing would keep an unclean election from choosing a better copy. */
     if (facts->log == LOCAL_LOG_DAMAGED) return DIRECTORY_RESIGNED;
@@ -50,8 +47,20 @@ static enum directory_choice choose_in_doubt(const struct directory_facts *facts
     return DIRECTORY_RECORDED;
 }
 
+static enum directory_choice choose_for_replacement(const struct directory_facts *facts)
+{
+    /* Only a change in the metadata shows that the earlier request can have no further effect. */
+    if (facts->leaves_lost) return DIRECTORY_RESIGNED;
+    if (facts->replacement == REPLACEMENT_MARKING_LOST && facts->has_other_leader)
+        return DIRECTORY_LOST;
+    return facts->recorded == RECORDED_LOST ? DIRECTORY_RECORDED : DIRECTORY_RESIGNED;
+}
+
 enum directory_choice directory_choice_of(const struct directory_facts *facts)
 {
+    if (facts->replacement == REPLACEMENT_RESIGNING ||
+        facts->replacement == REPLACEMENT_MARKING_LOST)
+        return choose_for_replacement(facts);
     if (facts->needs_new_epoch && facts->recorded != RECORDED_LOST) return DIRECTORY_RESIGNED;
     if (directory_choice_is_in_doubt(facts)) return choose_in_doubt(facts);
     if (facts->log == LOCAL_LOG_ABSENT) return DIRECTORY_NONE;

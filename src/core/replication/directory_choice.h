@@ -5,7 +5,7 @@
  * Kafka's controller honours it too. A broker uses it for replicas that step aside
  * (core/disk/step_aside.h), and to keep a damaged or wiped replica from leading:
  *
- *   real --log fails--> RESIGNED --another broker serves--> LOST --fetched again--> real
+ *   real --log fails--> RESIGNED --replacement_plan.h--> LOST --fetched again--> real
  *
  * Under RESIGNED the files are untouched, so a log that opens again returns at once. Under LOST
  * they may be a partial copy. A wiped disk has a new id, and the old one acts as RESIGNED. From
@@ -15,6 +15,7 @@
 #pragma once
 
 #include "core/replication/repair_plan.h"
+#include "core/replication/replacement_plan.h"
 
 enum directory_choice {
     DIRECTORY_NONE,     /* The replica has no directory to name. */
@@ -50,10 +51,11 @@ enum directory_log {
 struct directory_facts {
     enum directory_log log;
     enum directory_recorded recorded;
+    enum replacement_state replacement;
     bool replicated;       /* The partition has other replicas. */
     bool registered;       /* The metadata has this process's registration. */
     bool has_other_leader; /* Another broker leads. */
-    bool leader_serves;    /* That broker has shown that its log is open. */
+    bool was_intact;       /* It was intact when a replacement began, and still has that log. */
     bool accepted;         /* Its loss is accepted: it may lead with what it has. */
     bool needs_new_epoch;  /* It was the leader then, and must not go on in that leader epoch. */
     bool has_successor;    /* Another replica is in the ISR or ELR, or elections may be unclean. */

@@ -20,7 +20,7 @@ enum {
     ASIDE = 1 << 8,
     MOVED = 1 << 9,
     SWAPPING = 1 << 10,
-    SERVES = 1 << 11,
+    MARKS = 1 << 11,
     ACCEPTED = 1 << 12,
     OLD_EPOCH = 1 << 13,
     FLAGS_END = 1 << 14,
@@ -36,7 +36,7 @@ static struct directory_facts facts_of(enum directory_log log,
         .replicated = !(flags & ALONE),
         .registered = !(flags & UNREGISTERED),
         .has_other_leader = flags & OTHER_LEADER,
-        .leader_serves = flags & SERVES,
+        .replacement = flags & MARKS ? REPLACEMENT_MARKING_LOST : REPLACEMENT_NONE,
         .accepted = flags & ACCEPTED,
         .needs_new_epoch = flags & OLD_EPOCH,
         .has_successor = flags & SUCCESSOR,
@@ -69,7 +69,7 @@ static const struct row {
     {LOCAL_LOG_DAMAGED,  RECORDED_ONLINE,      ISR | SUCCESSOR,         DIRECTORY_RESIGNED},
     {LOCAL_LOG_DAMAGED,  RECORDED_ONLINE,      ISR,                     DIRECTORY_RESIGNED},
     {LOCAL_LOG_DAMAGED,  RECORDED_OFFLINE,     OTHER_LEADER,            DIRECTORY_RESIGNED},
-    {LOCAL_LOG_DAMAGED,  RECORDED_OFFLINE,     OTHER_LEADER | SERVES,   DIRECTORY_LOST    },
+    {LOCAL_LOG_DAMAGED,  RECORDED_OFFLINE,     OTHER_LEADER | MARKS,    DIRECTORY_LOST    },
     {LOCAL_LOG_OPENED,   RECORDED_LOST,        ACCEPTED,                DIRECTORY_REAL    },
     {LOCAL_LOG_OPENED,   RECORDED_LOST,        ACCEPTED | OTHER_LEADER, DIRECTORY_RECORDED},
     {LOCAL_LOG_OPENED,   RECORDED_ONLINE,      ACCEPTED | OLD_EPOCH,    DIRECTORY_RESIGNED},
@@ -99,10 +99,24 @@ static void each_case_names_its_directory(void **state)
 static void a_log_that_is_damaged_while_it_leaves_lost_resigns_first(void **state)
 {
     struct directory_facts facts =
-        facts_of(LOCAL_LOG_DAMAGED, RECORDED_LOST, OTHER_LEADER | SERVES | CAUGHT_UP);
+        facts_of(LOCAL_LOG_DAMAGED, RECORDED_LOST, OTHER_LEADER | MARKS | CAUGHT_UP);
     assert_int_equal(directory_choice_of(&facts), DIRECTORY_LOST);
     facts.leaves_lost = true;
     assert_int_equal(directory_choice_of(&facts), DIRECTORY_RESIGNED);
+}
+
+static void a_replacement_that_is_taken_back_restores_the_directory(void **state)
+{
+    struct directory_facts facts = facts_of(LOCAL_LOG_OPENED, RECORDED_ONLINE, ISR);
+    facts.replacement = REPLACEMENT_RESIGNING;
+    assert_int_equal(directory_choice_of(&facts), DIRECTORY_RESIGNED);
+    facts = facts_of(LOCAL_LOG_OPENED, RECORDED_LOST, ELR);
+    facts.replacement = REPLACEMENT_WAITING;
+    assert_int_equal(directory_choice_of(&facts), DIRECTORY_RECORDED);
+    facts.was_intact = true;
+    assert_int_equal(directory_choice_of(&facts), DIRECTORY_REAL);
+    facts.log = LOCAL_LOG_DAMAGED;
+    assert_int_equal(directory_choice_of(&facts), DIRECTORY_RECORDED);
 }
 
 static void check_rules(const struct directory_facts *facts)
@@ -114,8 +128,7 @@ static void check_rules(const struct directory_facts *facts)
                  (facts->recorded == RECORDED_OFFLINE || facts->recorded == RECORDED_ASIDE_WIPED);
     /* LOST lets the broker replace the files, so another replica must have the records. */
     if (choice == DIRECTORY_LOST)
-        assert_true(facts->log == LOCAL_LOG_DAMAGED && facts->has_other_leader &&
-                    facts->leader_serves);
+        assert_true(facts->has_other_leader && facts->replacement == REPLACEMENT_MARKING_LOST);
     /* Under RESIGNED a partial copy would be trusted after a restart. */
     if (choice == DIRECTORY_RESIGNED) assert_int_not_equal(facts->recorded, RECORDED_LOST);
     if (!facts->replicated || !claims_records) return;
@@ -140,6 +153,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_case_names_its_directory),
         cmocka_unit_test(a_log_that_is_damaged_while_it_leaves_lost_resigns_first),
+        cmocka_unit_test(a_replacement_that_is_taken_back_restores_the_directory),
         cmocka_unit_test(a_replica_that_may_lack_records_is_never_made_electable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

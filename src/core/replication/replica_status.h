@@ -10,7 +10,6 @@ enum replica_status {
     REPLICA_WAITING,   /* It has no role in the current leader epoch yet. */
     REPLICA_LEADING,   /* It is the leader, and its log has begun the leader epoch. */
     REPLICA_FOLLOWING, /* Another broker leads, or none does. */
-    REPLICA_RECOPYING, /* A follower whose log is about to be replaced by an empty one. */
     REPLICA_DAMAGED,   /* Its files were missing or corrupt when it was opened. */
     REPLICA_OFFLINE,   /* It has no log, because its log directory is offline. */
     REPLICA_DELETED,   /* Seen only by the waits that are told of its deletion. */
@@ -23,5 +22,5 @@ bool replica_status_may_change(enum replica_status from, enum replica_status to)
 /* Whether a replica in this state has opened its log. The log may be reloading or have failed. */
 static inline bool replica_status_is_opened(enum replica_status status)
 {
-    return status >= REPLICA_WAITING && status <= REPLICA_RECOPYING;
+    return status >= REPLICA_WAITING && status <= REPLICA_FOLLOWING;
 }

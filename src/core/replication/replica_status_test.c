@@ -13,13 +13,6 @@ static void only_a_waiting_replica_begins_to_lead(void **state)
         assert_int_equal(replica_status_may_change(from, REPLICA_LEADING), from == REPLICA_WAITING);
 }
 
-static void only_a_follower_gives_up_its_log(void **state)
-{
-    for (enum replica_status from = 0; from < REPLICA_STATUSES; from++)
-        assert_int_equal(replica_status_may_change(from, REPLICA_RECOPYING),
-                         from == REPLICA_FOLLOWING);
-}
-
 static void a_damaged_or_offline_replica_can_only_be_deleted(void **state)
 {
     for (enum replica_status to = 0; to < REPLICA_STATUSES; to++) {
@@ -41,7 +34,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_waiting_replica_begins_to_lead),
-        cmocka_unit_test(only_a_follower_gives_up_its_log),
         cmocka_unit_test(a_damaged_or_offline_replica_can_only_be_deleted),
         cmocka_unit_test(an_opened_replica_stays_opened_until_it_is_deleted),
     };

@@ -32,8 +32,6 @@ struct rename_job {
 static bool is_not_worth_keeping(struct io *io, const struct rename_job *job)
 {
     enum log_removal_reason reason = log_replica_of(job->work.log)->deletion.reason;
-    if (reason == LOG_REMOVAL_OUTDATED || log_replica_of(job->work.log)->deletion.verified)
-        return log_strays_lack_room(io, job->work.log);
     struct log_tail tail; /* A future replica that was not loaded may have no records. */
     return reason == LOG_REMOVAL_UNVERIFIED &&
            log_tail_find(io, job->paths.from.text, &tail) == 0 && tail.size_bytes == 0;
@@ -92,8 +90,6 @@ static void deletion_renamed(struct log *log, const struct log_dir_rename *paths
     bool replaced = reason == LOG_REMOVAL_DAMAGED || reason == LOG_REMOVAL_DIVERGED;
     if ((reason == LOG_REMOVAL_OUTDATED || replaced) && stray)
         (void)!log_strays_add(log->directory, strrchr(paths->to.text, '/') + 1, log->topic_id);
-    else if (reason == LOG_REMOVAL_OUTDATED || replica->deletion.verified)
-        reason = LOG_REMOVAL_FETCHED_AGAIN;
     else if (reason == LOG_REMOVAL_UNVERIFIED && !stray)
         reason = LOG_REMOVAL_MOVE_ENDED;
     log_report_removal(log, reason, replica->deletion.offset_first, replica->deletion.offset_end,

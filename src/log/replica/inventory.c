@@ -81,6 +81,14 @@ static int64_t listing_run(struct io *io, void *argument)
     return set_aside_each(io, one->directory->path, add_entry, &one->next);
 }
 
+static uint64_t entries_bytes(const struct entries *entries)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < entries->count; i++)
+        bytes += entries->items[i].size_bytes;
+    return bytes;
+}
+
 static void listing_done(struct io_op *op)
 {
     struct directory_inventory *one = container_of(op, struct directory_inventory, op);
@@ -93,6 +101,8 @@ static void listing_done(struct io_op *op)
         entries_free(logs, &one->next);
         return;
     }
+    logs->limits->set_aside_bytes += entries_bytes(&one->next);
+    logs->limits->set_aside_bytes -= entries_bytes(&one->listed);
     entries_free(logs, &one->listed);
     if (one->next.count == 0) entries_free(logs, &one->next);
     one->listed = one->next;

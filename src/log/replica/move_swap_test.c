@@ -92,7 +92,7 @@ static void test_set_aside_during_swap(void **state)
     struct logs *logs = jobs->rig->logs;
     sim_node_slow_disk(jobs->node, 1, SIM_DISK_HANGS);
     jobs_await(jobs, jobs->log->move->busy);
-    logs_outdate(logs, jobs->log);
+    logs_replace(logs, jobs->log, LOG_REMOVAL_OUTDATED);
     sim_node_heal(jobs->node);
     jobs_await(jobs, logs_removal_count(logs, LOG_REMOVAL_OUTDATED) == 1);
     assert_true(logs_outdated_review(logs, keep_copy, NULL));

@@ -20,7 +20,6 @@ struct log_replica {
         uint32_t ballast_round; /* When the rename failed. */
         enum log_removal_reason reason;
         int64_t offset_first, offset_end; /* For the report. An end of -1 is unknown. */
-        bool verified;                    /* See logs_remove_verified(). */
         bool mapped;                      /* The log is in logs->deleted. */
     } deletion;
     uint8_t key[];

@@ -213,25 +213,19 @@ void log_strays_prepare(struct log *log, enum log_removal_reason reason)
     }
 }
 
-void logs_outdate(struct logs *logs, struct log *log)
+void logs_replace(struct logs *logs, struct log *log, enum log_removal_reason reason)
 {
     struct log_directory *directory;
     log->config.file_delete_delay_ms = 0; /* The new copy needs the space. */
-    bool keep =
-        log->size_bytes > 0 && !logs_counts_space(logs) && outdated_find(log, &directory) == NULL;
-    logs_remove(logs, log, keep ? LOG_REMOVAL_OUTDATED : LOG_REMOVAL_FETCHED_AGAIN, NULL);
-}
-
-void logs_remove_verified(struct logs *logs, struct log *log)
-{
-    log->config.file_delete_delay_ms = 0; /* The new copy needs the space. */
-    log_replica_of(log)->deletion.verified = true;
-    logs_remove(logs, log, LOG_REMOVAL_DAMAGED, NULL);
+    if (reason == LOG_REMOVAL_OUTDATED &&
+        (log->size_bytes == 0 || logs_counts_space(logs) || outdated_find(log, &directory) != NULL))
+        reason = LOG_REMOVAL_FETCHED_AGAIN;
+    logs_remove(logs, log, reason, NULL);
 }
 
 struct size_sum {
     struct io *io;
-    const struct log *log;
+    const char *path;
     uint64_t size_bytes;
 };
 
@@ -242,19 +236,59 @@ static bool add_segment_size(void *context, const char *name)
     int64_t base = 0;
     const char *suffix = names_parse_segment_file(name, &base);
     if (suffix != NULL && strcmp(suffix, ".log") == 0 &&
-        io_disk_stat(sum->io, log_path(sum->log, name).text, &stat) == 0)
+        io_disk_stat(sum->io, disk_join(sum->path, name).text, &stat) == 0)
         sum->size_bytes += stat.size_bytes;
     return true;
 }
 
-bool log_strays_lack_room(struct io *io, const struct log *log)
+static uint64_t segment_bytes_in(struct io *io, const char *path)
 {
-    struct io_space space;
-    struct size_sum sum = {io, log, log->size_bytes};
-    if (sum.size_bytes == 0) /* It could not be loaded. */
-        (void)io_disk_list(io, log_dir_path(log).text, add_segment_size, &sum);
-    return io_disk_space(io, log->directory->path, &space) == 0 &&
-           space.free_bytes / 2 < sum.size_bytes;
+    struct size_sum sum = {io, path, 0};
+    (void)io_disk_list(io, path, add_segment_size, &sum);
+    return sum.size_bytes;
+}
+
+uint64_t log_measure_bytes(const struct log *log)
+{
+    if (log->size_bytes > 0) return log->size_bytes;
+    return segment_bytes_in(log->logs->io, log_dir_path(log).text);
+}
+
+static bool is_replaced_copy(const struct stray *stray, const struct log *log)
+{
+    return stray->kind == STRAY_REPLACED && stray_is_of(stray, log->topic_id, log->partition);
+}
+
+bool log_has_replaced_copy(const struct log *log)
+{
+    struct map_node *removed = map_find(&log->logs->deleted, log->node.key);
+    if (removed != NULL) {
+        enum log_removal_reason reason =
+            log_replica_of(container_of(removed, struct log, node))->deletion.reason;
+        if (reason == LOG_REMOVAL_DAMAGED || reason == LOG_REMOVAL_DIVERGED) return true;
+    }
+    list_foreach (link, &log->directory->strays) {
+        const struct stray *stray = container_of(link, struct stray, link);
+        struct io_stat stat;
+        if (is_replaced_copy(stray, log) &&
+            io_disk_stat(log->logs->io, disk_join(log->directory->path, stray->name).text, &stat) ==
+                0)
+            return true;
+    }
+    return false;
+}
+
+uint64_t log_replaced_copy_bytes(const struct log *log)
+{
+    uint64_t largest = 0;
+    list_foreach (link, &log->directory->strays) {
+        const struct stray *stray = container_of(link, struct stray, link);
+        if (!is_replaced_copy(stray, log)) continue;
+        uint64_t bytes =
+            segment_bytes_in(log->logs->io, disk_join(log->directory->path, stray->name).text);
+        largest = MAX(largest, bytes);
+    }
+    return largest;
 }
 
 struct keep_job {

@@ -30,13 +30,19 @@ enum log_stray_verdict {
     LOG_STRAY_UNCLAIMED, /* No replica of this broker will replace it: leave it to the operator. */
 };
 
-/* As logs_remove(), but keeps the files only until the new copy is complete, and not at all if an
- * earlier copy is kept already or the disk lacks room for both. The log must be open. */
-void logs_outdate(struct logs *logs, struct log *log);
+/* logs_remove() for a log that is fetched again. An outdated one must be open. It is kept only
+ * until the new copy is complete, and not at all under dohle.disk.max.bytes or beside an earlier
+ * copy. */
+void logs_replace(struct logs *logs, struct log *log, enum log_removal_reason reason);
 
-/* As logs_remove() for a damaged log whose records the leader is known to have. Its files are kept
- * only if the disk has room for a second copy. */
-void logs_remove_verified(struct logs *logs, struct log *log);
+/* The size of the log's segments. Blocks if the log is empty, or could not be loaded. */
+uint64_t log_measure_bytes(const struct log *log);
+
+/* Whether a "replcd" directory of the partition lies beside the log, or is about to. Blocks. */
+bool log_has_replaced_copy(const struct log *log);
+
+/* The size of the segments in the largest of those directories, or 0. Blocks if there is one. */
+uint64_t log_replaced_copy_bytes(const struct log *log);
 
 /* Ask `judge` about each such copy. Returns whether any are still needed. O(copies). */
 bool logs_outdated_review(struct logs *logs,
@@ -63,8 +69,5 @@ void log_strays_prepare(struct log *log, enum log_removal_reason reason);
 
 /* Whether the partition's directory was set aside as unassigned. Tells the operator if so. */
 bool log_strays_report_unassigned(struct logs *logs, const struct logs_replica *replica);
-
-/* In a job: whether the log's directory has no room for a second copy of it. */
-bool log_strays_lack_room(struct io *io, const struct log *log);
 
 void log_strays_free(struct log_directory *directory);

@@ -130,6 +130,8 @@ struct logs_limits {
     struct log_space_report space[NET_SHARDS_MAX];
     _Atomic uint32_t shards_at_disk_limit;
     struct log_move *_Atomic room_holder; /* The move between directories that may use the room. */
+    _Atomic uint64_t copy_bytes;          /* Reserved by replica/copy_room.c. */
+    _Atomic uint64_t set_aside_bytes;     /* As last listed by replica/inventory.c. */
     _Atomic bool awaits_disk;      /* Partitions are offline until a disk is mounted or given up. */
     _Atomic uint32_t clock_source; /* Private to retention/expiry_clock.c. */
     _Atomic int64_t clock_offset_ms;

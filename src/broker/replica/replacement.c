@@ -1,0 +1,462 @@
+/* replacement.c - see replacement.h. */
+#include "broker/replica/replacement.h"
+
+#include <stdio.h>
+
+#include "broker/broker.h"
+#include "broker/disks.h"
+#include "broker/replica/directory.h"
+#include "broker/replica/moves.h"
+#include "broker/replica/replica_inside.h"
+#include "gen/problems.h"
+#include "log/log_damage.h"
+#include "log/replica/copy_room.h"
+#include "log/replica/strays.h"
+
+#define REVIEW_SOON_MS 100
+#define REVIEW_MS      1000
+#define BACKOFF_MS     1000
+#define LOG_AFTER_MS   5000
+#define MIB            (UINT64_C(1) << 20)
+
+static struct view topic_of(const struct replica *replica)
+{
+    return image_topic_by_id(replica->node->image, replica->topic_id)->name;
+}
+
+/* ---- causes ---------------------------------------------------------------------------------- */
+
+void replacement_request(struct replica *replica, enum replacement_cause cause)
+{
+    replica->replacement.causes |= cause;
+    replica->replacement.can_be_in_sync |= cause == CAUSE_HEALING;
+    replica_review_soon(replica);
+    io_wake(replica->node->io);
+}
+
+void replacement_cancel(struct replica *replica, uint32_t causes)
+{
+    if ((replica->replacement.causes & causes) == 0) return;
+    replica->replacement.causes &= ~causes;
+    if (replica->log != NULL) log_nudge(replica->log);
+    replica_review_soon(replica);
+}
+
+void replacement_follow(struct replica *replica, const struct image_partition *state)
+{
+    if (!replica->replicated) replacement_cancel(replica, UINT32_MAX);
+    if (state->leader == IMAGE_NO_LEADER) /* It may be the last copy. */
+        replacement_cancel(replica, CAUSE_INCOMPLETE_LEADER);
+    if (state->leader_epoch > partition_leader_epoch(replica->state))
+        replacement_cancel(replica, CAUSES_OF_FOLLOWER);
+}
+
+static void update_causes(struct replica *replica)
+{
+    struct replacement *replacement = &replica->replacement;
+    int failure = replica->log == NULL ? replica->log_error : log_failure(replica->log);
+    if (failure == LOG_E_DAMAGED && replica->replicated)
+        replacement->causes |= CAUSE_LOG_OFFLINE;
+    else if (failure != LOG_OK)
+        replacement_cancel(replica, UINT32_MAX);
+    else if (log_is_ready(replica->log) && log_damaged_range(replica->log, 0) == NULL)
+        replacement_cancel(replica, CAUSE_HEALING);
+    if (replacement->causes != 0 && replica_is_candidate(replica)) {
+        replacement->can_be_in_sync = true;
+        replacement_cancel(replica, CAUSES_OF_FOLLOWER);
+    }
+    if (replacement->causes == 0) replacement->can_be_in_sync = false;
+}
+
+/* ---- room ------------------------------------------------------------------------------------ */
+
+static bool is_disk_hung(const struct replica *replica)
+{
+    return replica->log != NULL &&
+           disks_report(replica->node, log_directory(replica->log)).symptom == DISK_HUNG;
+}
+
+static void reserve(struct replica *replica, uint64_t bytes)
+{
+    copy_room_reserve(replica->node->logs, &replica->replacement.reserved_bytes, bytes);
+}
+
+/* For indexes, for what the leader has not compacted yet, and for the other logs. */
+static uint64_t margin_bytes(uint64_t bytes)
+{
+    return bytes / 8 + MIN(bytes, MIB);
+}
+
+static uint64_t uncopied_bytes(const struct replica *replica)
+{
+    uint64_t bytes = replica->replacement.copy_bytes;
+    return bytes - MIN(bytes, log_size_bytes(replica->log));
+}
+
+/* For a second copy of a log that is still in place. */
+static enum replacement_wait reserve_copy(struct replica *replica, uint64_t bytes, uint64_t spare)
+{
+    if (is_disk_hung(replica)) return AWAITS_LOG;
+    reserve(replica, bytes);
+    if (!copy_room_on_disk(replica->log, spare)) return AWAITS_DISK_SPACE;
+    return copy_room_below_limit(replica->node->logs, bytes) ? AWAITS_NOTHING : AWAITS_DISK_LIMIT;
+}
+
+/* Without its old files, a copy takes only the room that the replica had before. */
+static enum replacement_wait reserve_rest(struct replica *replica)
+{
+    uint64_t bytes = uncopied_bytes(replica);
+    reserve(replica, bytes);
+    bool fits = bytes == 0 || is_disk_hung(replica) || copy_room_on_disk(replica->log, 0) ||
+                !log_has_replaced_copy(replica->log);
+    return fits ? AWAITS_NOTHING : AWAITS_DISK_SPACE;
+}
+
+/* A log that cannot replicate is set aside first, and its copy waits instead. That takes no room,
+ * and lets the other replicas heal from its files. */
+static enum replacement_wait reserve_room(struct replica *replica, bool is_partial)
+{
+    uint32_t causes = replica->replacement.causes;
+    if (causes == 0) return is_partial ? reserve_rest(replica) : AWAITS_NOTHING;
+    if (causes & ~(uint32_t)CAUSES_DEFERRABLE) return AWAITS_NOTHING;
+    if (!log_is_ready(replica->log))
+        return replacement_has_begun(replica) ? AWAITS_NOTHING : AWAITS_LOG;
+    uint64_t bytes = log_size_bytes(replica->log);
+    return reserve_copy(replica, bytes, margin_bytes(bytes));
+}
+
+/* After a restart, only the old files show how large the copy will be. */
+static bool is_partial_copy(struct replica *replica)
+{
+    struct replacement *replacement = &replica->replacement;
+    if (replacement->measured && replacement->copy_bytes == 0) return false;
+    enum copy_condition condition = directory_condition(replica);
+    if (condition == COPY_INTACT) {
+        replacement->copy_bytes = 0;
+        replacement->measured = true;
+    } else if (condition == COPY_PARTIAL && !replacement->measured && !is_disk_hung(replica)) {
+        replacement->copy_bytes = log_replaced_copy_bytes(replica->log);
+        replacement->measured = true;
+    }
+    return replacement->copy_bytes > 0 && (condition == COPY_PARTIAL || condition == COPY_OPENING);
+}
+
+/* ---- queries --------------------------------------------------------------------------------- */
+
+bool replacement_has_begun(const struct replica *replica)
+{
+    enum replacement_state state = replica->replacement.state;
+    return state == REPLACEMENT_RESIGNING || state == REPLACEMENT_MARKING_LOST;
+}
+
+bool replacement_is_conditional(const struct replica *replica)
+{
+    return replacement_has_begun(replica) && !(replica->replacement.causes & CAUSES_OF_DAMAGE);
+}
+
+bool replacement_is_blocked(const struct replica *replica)
+{
+    enum replacement_wait wait = replica->replacement.wait;
+    return wait == AWAITS_ISR || wait == AWAITS_DISK_SPACE || wait == AWAITS_DISK_LIMIT;
+}
+
+/* Until the controller has recorded a resignation, acknowledgements wait for this follower.
+ * Afterwards, a fetch could put it into the ISR again. */
+bool replacement_pauses_fetching(const struct replica *replica)
+{
+    const struct replacement *replacement = &replica->replacement;
+    if (replacement->causes & (CAUSES_OF_FOLLOWER | CAUSES_OF_DAMAGE)) return true;
+    if (replacement->state == REPLACEMENT_COPYING) return replacement_is_blocked(replica);
+    return replacement_has_begun(replica) && replica_metadata(replica) != NULL &&
+           directory_mark(replica) != MARK_NONE;
+}
+
+/* ---- messages -------------------------------------------------------------------------------- */
+
+#define WAITS "the replica waits to be fetched again, because "
+
+static void describe_isr(struct replica *replica, const char *topic, struct replacement_text *out)
+{
+    int others = replica_metadata(replica)->counts[IMAGE_REPLICAS] - 1;
+    int needed = replica_min_insync(replica);
+    if (others >= needed)
+        (void)snprintf(
+            out->text, sizeof(out->text),
+            WAITS "too few other replicas are in sync for min.insync.replicas=%d; start or repair "
+                  "them, and run `dohle cluster health --wait 300`",
+            needed);
+    else
+        (void)snprintf(
+            out->text, sizeof(out->text),
+            WAITS "min.insync.replicas=%d needs every replica; add a replica, or lower that config "
+                  "until the copy is complete with `dohle topic alter %s --config "
+                  "min.insync.replicas=%d`",
+            needed, topic, others);
+}
+
+static void describe_room(struct replica *replica, const char *topic, struct replacement_text *out)
+{
+    bool is_copying = replica->replacement.state == REPLACEMENT_COPYING;
+    bool is_limit = replica->replacement.wait == AWAITS_DISK_LIMIT;
+    uint64_t bytes = is_copying ? uncopied_bytes(replica) : log_size_bytes(replica->log);
+    if (!is_copying && !is_limit) bytes += margin_bytes(bytes);
+    (void)snprintf(
+        out->text, sizeof(out->text),
+        WAITS "%s has no room for %llu MiB besides the other copies under way; %s, or free space "
+              "with `dohle topic delete TOPIC` or `dohle repair %s --delete-set-aside`",
+        is_limit ? "dohle.disk.max.bytes" : "its log directory",
+        (unsigned long long)((bytes + MIB - 1) / MIB),
+        is_limit ? "raise that limit" : "enlarge the disk", is_copying ? topic : "TOPIC");
+}
+
+struct replacement_text replacement_describe(struct replica *replica)
+{
+    static const char *const reasons[] = {
+        [AWAITS_LEADER] = "no other broker has responded as its leader",
+        [AWAITS_BACKOFF] = "another replica may be leaving the ISR",
+        [AWAITS_PEERS] = "too few other in-sync replicas have responded with a working disk",
+        [AWAITS_CONTROLLER] = "the controller has not confirmed that it cannot be elected",
+        [AWAITS_LOG] = "its log or its disk is busy",
+    };
+    enum replacement_wait wait = replica->replacement.wait;
+    struct replacement_text out;
+    char name[TOPIC_NAME_MAX + 8];
+    const char *topic = say_bytes(topic_of(replica), name, sizeof(name));
+    assert(wait != AWAITS_NOTHING);
+    if (wait == AWAITS_ISR)
+        describe_isr(replica, topic, &out);
+    else if (replacement_is_blocked(replica))
+        describe_room(replica, topic, &out);
+    else
+        (void)snprintf(out.text, sizeof(out.text),
+                       WAITS "%s; if that lasts, run `dohle cluster health`", reasons[wait]);
+    return out;
+}
+
+static void log_wait(struct replica *replica)
+{
+    struct replacement *replacement = &replica->replacement;
+    if (replacement->state == REPLACEMENT_NONE) replacement->logged_wait = AWAITS_NOTHING;
+    if (replacement->wait == AWAITS_NOTHING || replacement->wait == replacement->logged_wait)
+        return;
+    /* A partition without a leader has its own message. */
+    bool lasts = io_now_ms(replica->node->io) >= replacement->wait_since_ms + LOG_AFTER_MS &&
+                 replica_metadata(replica)->leader != IMAGE_NO_LEADER;
+    if (!lasts && !replacement_is_blocked(replica)) return;
+    replacement->logged_wait = replacement->wait;
+    struct view topic = topic_of(replica);
+    say(replica->node->say, SAY_WARN, SAY_IN_BROKER, "partition %.*s-%d: %s" SEE_REPLICA_DAMAGED,
+        (int)topic.size, (const char *)topic.data, replica->partition,
+        replacement_describe(replica).text);
+}
+
+/* ---- emptying -------------------------------------------------------------------------------- */
+
+/* The old files are deleted only if the leader has their records, and room is short. */
+static enum log_removal_reason removal_reason(struct replica *replica, uint64_t bytes)
+{
+    uint32_t causes = replica->replacement.causes;
+    bool is_redundant = causes == CAUSE_OUTDATED ||
+                        (causes == CAUSE_LOG_OFFLINE && repair_leader_has_records(replica));
+    if (is_redundant && reserve_copy(replica, bytes, bytes) != AWAITS_NOTHING)
+        return LOG_REMOVAL_FETCHED_AGAIN;
+    if (causes == CAUSE_OUTDATED) return LOG_REMOVAL_OUTDATED;
+    return causes & CAUSE_DIVERGED ? LOG_REMOVAL_DIVERGED : LOG_REMOVAL_DAMAGED;
+}
+
+static void empty_log(struct replica *replica)
+{
+    struct node *node = replica->node;
+    assert(!replica_leads(replica));
+    if (replica->replacement.causes & ~(uint32_t)CAUSES_OF_FOLLOWER) {
+        struct view topic = topic_of(replica);
+        say(node->say, SAY_WARN, SAY_IN_BROKER,
+            "partition %.*s-%d is fetched again from its leader", (int)topic.size,
+            (const char *)topic.data, replica->partition);
+        node->replicas->repair_count++;
+    }
+    uint64_t bytes = replica->log == NULL ? 0 : log_measure_bytes(replica->log);
+    enum log_removal_reason reason = removal_reason(replica, bytes);
+    if (replica->log != NULL) moves_remember_target(node, replica->log);
+    uint64_t awaited_room_bytes = replica->awaited_room_bytes;
+    /* A copy that was removed to make room is not about to be made again. */
+    bytes = awaited_room_bytes > 0 ? 0 : MAX(bytes, replica->replacement.copy_bytes);
+    uint64_t handed_bytes = 0; /* No other shard may take the room in between. */
+    copy_room_reserve(node->logs, &handed_bytes, replica->replacement.reserved_bytes);
+    replica = replica_recreate(replica, &reason);
+    if (replica == NULL) {
+        copy_room_reserve(node->logs, &handed_bytes, 0);
+        return;
+    }
+    replica->awaited_room_bytes = awaited_room_bytes;
+    replica->replacement.reserved_bytes = handed_bytes;
+    replica->replacement.copy_bytes = bytes;
+    replica->replacement.measured = true;
+    replica->replacement.state = REPLACEMENT_COPYING;
+}
+
+/* ---- reviews --------------------------------------------------------------------------------- */
+
+static enum replacement_leader classify_leader(const struct replica *replica,
+                                               const struct image_partition *state)
+{
+    if (state->leader == IMAGE_NO_LEADER) return LEADER_IS_MISSING;
+    if (state->leader == replica->node->options.node_id) return LEADER_IS_SELF;
+    return repair_leader_serves(replica) ? LEADER_IS_SERVING : LEADER_IS_UNCONFIRMED;
+}
+
+/* This asks the other brokers, so the result is false at first. */
+static bool have_peers_responded(struct replica *replica, const struct image_partition *state)
+{
+    struct node *node = replica->node;
+    struct image_ids replicas = image_list(state, IMAGE_REPLICAS);
+    int32_t count = 0;
+    for (uint32_t i = 0; i < replicas.count; i++) {
+        int32_t id = replicas.items[i];
+        if (id == node->options.node_id || !image_ids_have(image_list(state, IMAGE_ISR), id))
+            continue;
+        struct step_aside_peer peer =
+            peer_disks_get(node, &node->replicas->aside.peers, id, image_directory(state, i));
+        count += peer.fresh && peer.report.symptom < DISK_FULL;
+    }
+    return count >= MAX(replica_min_insync(replica), 1);
+}
+
+static struct replacement_facts facts_of(struct replica *replica,
+                                         const struct image_partition *state)
+{
+    const struct replacement *replacement = &replica->replacement;
+    const struct node *node = replica->node;
+    int32_t id = node->options.node_id;
+    bool is_usable = replica->log != NULL && log_failure(replica->log) == LOG_OK;
+    struct replacement_facts facts = {
+        .state = replacement->state,
+        .causes = replacement->causes,
+        .mark = directory_mark(replica),
+        .leader = classify_leader(replica, state),
+        .in_isr = image_ids_have(image_list(state, IMAGE_ISR), id),
+        .in_elr = image_ids_have(image_list(state, IMAGE_ELR), id),
+        .isr_needs_it =
+            is_usable && replacement->can_be_in_sync &&
+            !replacement_plan_can_spare(node->image, state, id, replica_min_insync(replica)),
+        .backs_off = io_now_ms(node->io) < replacement->backoff_ms,
+        .log_busy = (is_usable && !log_is_ready(replica->log)) || is_disk_hung(replica),
+        .is_partial = is_partial_copy(replica),
+    };
+    facts.room = reserve_room(replica, facts.is_partial);
+    if (is_usable && facts.causes != 0 && facts.in_isr && !facts.isr_needs_it &&
+        facts.room == AWAITS_NOTHING)
+        facts.peers_unconfirmed = !have_peers_responded(replica, state);
+    return facts;
+}
+
+/* An older controller lets several replicas resign together. They all return, and then try again in
+ * the order of the assignment. */
+static void back_off(struct replica *replica, const struct image_partition *state)
+{
+    struct image_ids replicas = image_list(state, IMAGE_REPLICAS);
+    int64_t position = 0;
+    while (position < replicas.count && replicas.items[position] != replica->node->options.node_id)
+        position++;
+    replica->replacement.backoff_ms = io_now_ms(replica->node->io) + position * BACKOFF_MS;
+}
+
+void replacement_refused(struct replica *replica)
+{
+    replica->replacement.backoff_ms = io_now_ms(replica->node->io) + BACKOFF_MS;
+    replica_review_soon(replica);
+}
+
+static void enter(struct replica *replica, struct replacement_plan plan)
+{
+    struct replacement *replacement = &replica->replacement;
+    if (plan.state == REPLACEMENT_RESIGNING && !replacement_has_begun(replica))
+        replacement->was_intact = directory_condition(replica) == COPY_INTACT;
+    if (replica->log != NULL &&
+        (plan.state != replacement->state || plan.wait != replacement->wait))
+        log_nudge(replica->log);
+    if (plan.wait != replacement->wait) replacement->wait_since_ms = io_now_ms(replica->node->io);
+    replacement->state = plan.state;
+    replacement->wait = plan.wait;
+    /* The leader's response counts only if it follows all other waits. */
+    if (plan.state == REPLACEMENT_WAITING || plan.state == REPLACEMENT_RESIGNING)
+        replica->repair.answered = false;
+}
+
+/* A fetch that was under way has put it into the ISR again. */
+static void resign_again(struct replica *replica, const struct image_partition *state)
+{
+    if (replica->replacement.repeated_epoch == state->partition_epoch) return;
+    replica->replacement.repeated_epoch = state->partition_epoch;
+    replica->assignment.repeat = true;
+}
+
+static void schedule(struct replica *replica, int64_t delay_ms)
+{
+    struct replicas *replicas = replica->node->replicas;
+    struct replacement *replacement = &replica->replacement;
+    replacement->review_ms = io_now_ms(replica->node->io) + delay_ms;
+    replicas->replacing_ms = MIN(replicas->replacing_ms, replacement->review_ms);
+    if (list_empty(&replacement->link)) list_append(&replicas->replacing, &replacement->link);
+}
+
+bool replacement_review(struct replica *replica)
+{
+    struct replacement *replacement = &replica->replacement;
+    const struct image_partition *state = replica_metadata(replica);
+    if (state == NULL) return false;
+    update_causes(replica);
+    if (replacement->state == REPLACEMENT_NONE && replacement->causes == 0 &&
+        !is_partial_copy(replica))
+        return false;
+    if (replacement->wait == AWAITS_ISR) back_off(replica, state);
+    struct replacement_facts facts = facts_of(replica, state);
+    do {
+        facts.state = replacement->state;
+        facts.leader = classify_leader(replica, state);
+        enter(replica, replacement_plan_of(&facts));
+    } while (replacement->state != facts.state && replacement->state != REPLACEMENT_EMPTYING);
+    if (replacement->state == REPLACEMENT_EMPTYING) {
+        empty_log(replica);
+        return true;
+    }
+    log_wait(replica);
+    if (replacement->state == REPLACEMENT_NONE) {
+        replacement_end(replica);
+        return false;
+    }
+    if (replacement->state == REPLACEMENT_WAITING || replacement_is_blocked(replica))
+        reserve(replica, 0);
+    if (replacement->state != REPLACEMENT_WAITING && facts.in_isr && facts.mark != MARK_NONE &&
+        facts.leader >= LEADER_IS_UNCONFIRMED)
+        resign_again(replica, state);
+    bool asks = replacement->wait == AWAITS_LEADER && facts.leader == LEADER_IS_UNCONFIRMED;
+    if (asks) repair_ask_leader(replica, state);
+    bool is_brief =
+        asks || replacement->wait == AWAITS_BACKOFF || replacement->wait == AWAITS_PEERS;
+    schedule(replica, is_brief ? REVIEW_SOON_MS : REVIEW_MS);
+    return false;
+}
+
+int64_t replacement_turn(struct node *node)
+{
+    struct replicas *replicas = node->replicas;
+    int64_t now_ms = io_now_ms(node->io);
+    if (now_ms < replicas->replacing_ms) return replicas->replacing_ms;
+    int64_t next_ms = INT64_MAX;
+    list_foreach (link, &replicas->replacing) {
+        struct replica *replica = container_of(link, struct replica, replacement.link);
+        if (replica->replacement.review_ms <= now_ms)
+            replica_review_soon(replica);
+        else
+            next_ms = MIN(next_ms, replica->replacement.review_ms);
+    }
+    replicas->replacing_ms = MAX(next_ms, now_ms + REVIEW_SOON_MS);
+    return 0;
+}
+
+void replacement_end(struct replica *replica)
+{
+    reserve(replica, 0);
+    list_remove(&replica->replacement.link);
+}

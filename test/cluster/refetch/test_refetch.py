@@ -1,0 +1,209 @@
+"""A replica is fetched again only with room, an ISR that can spare it, and the controller's agreement."""
+import os
+import re
+import shlex
+import shutil
+
+import pytest
+from batches import batch, record
+from disks import Disks
+from dohle import check_dohle, run_dohle
+from nodes import Cluster, wait_for
+from replicas import BROKER, STEADY, TOPIC, Partition, configure, records
+
+MIB = 1 << 20
+FIRST_SEGMENT = f"{0:020}.log"
+SETTINGS = {**STEADY, "dohle.shards": 2, "log.segment.delete.delay.ms": 0}
+
+
+@pytest.fixture(scope="module", name="cluster")
+def three_brokers():
+    with Cluster(controllers=["dohle"], brokers=["dohle"] * 3, settings=SETTINGS) as cluster:
+        yield cluster.start()
+
+
+def old_copies(partition, node):
+    return list(partition.cluster[node].directory.glob(f"{partition.name}-0.*-stray"))
+
+
+def refetch(partition, node):
+    check_dohle("repair", partition.name, 0, "--refetch", "--broker", node, "-b", partition.cluster.bootstrap)
+
+
+def listing(partition):
+    return " ".join(run_dohle("repair", partition.name, "-b", partition.cluster.bootstrap).stdout.split())
+
+
+def await_wait(partition, node, reason):
+    """Both the log and `dohle repair` give the reason. Returns the commands in the log's line."""
+    line = wait_for(reason, lambda: re.search(f"{partition.name}-0: the replica waits.*{reason}.*", partition.cluster[node].output(10**6)))[0]
+    wait_for("the report", lambda: reason in listing(partition))
+    return [shlex.split(command) for command in re.findall("`dohle ([^`]*)`", line)]
+
+
+def await_replaced(partition, *nodes):
+    wait_for("the old copies", lambda: all(old_copies(partition, node) for node in nodes))
+    wait_for("the ISR", lambda: not any(partition.state(node)["OfflineReplicas"] for node in nodes) and not partition.cluster.out_of_sync(partition.name))
+
+
+def overwrite(partition, node, text, new, shift=0):
+    with open(partition.directory(node) / FIRST_SEGMENT, "r+b") as segment:
+        os.pwrite(segment.fileno(), new, segment.read().index(text) + shift)
+
+
+def fill(partition, megabytes):
+    partition.cluster.kcat("-P", "-t", partition.name, "-K:", data=b"".join(b"%d:%s\n" % (i, b"x" * (MIB // 8)) for i in range(8 * megabytes)))
+
+
+def throttle(partition, leader, rate):
+    configure(partition.cluster[leader], TOPIC, partition.name, {"leader.replication.throttled.replicas": "*"})
+    configure(partition.cluster[leader], BROKER, str(leader), {"leader.replication.throttled.rate": rate})
+
+
+def leave_free(disk, megabytes):
+    disk.take(shutil.disk_usage(disk.path).free - megabytes * MIB)
+
+
+@pytest.mark.parametrize("replicas", [[1, 2], [1, 2, 3]], ids=["two", "three"])
+def test_all_replicas_at_once_take_turns(cluster, replicas):
+    least = len(replicas) - 1
+    partition = Partition(cluster, f"all-{least}", replicas, {"min.insync.replicas": least})
+    partition.produce(1, records(b"before"))
+    cluster[101].pause()
+    try:
+        for node in replicas:
+            refetch(partition, node)
+        wait_for("the report", lambda: listing(partition).count("the controller has not confirmed") == len(replicas))
+        partition.produce(1, records(b"meanwhile"))
+        assert not any(old_copies(partition, node) for node in replicas)
+    finally:
+        cluster[101].resume()
+    states = []
+
+    def all_replaced():
+        states.append(partition.state(3))
+        return all(old_copies(partition, node) for node in replicas)
+    wait_for("every replica", all_replaced)
+    await_replaced(partition, *replicas)
+    assert all(state["LeaderId"] >= 0 and len(state["IsrNodes"]) >= least for state in states)
+    assert re.findall(b"before|meanwhile", partition.wait_identical(*replicas)) == [b"before", b"meanwhile"]
+
+
+def test_a_replica_that_the_isr_needs_stays_until_the_printed_command(cluster):
+    partition = Partition(cluster, "needed", [1, 2], {"min.insync.replicas": 2})
+    partition.produce(1, records(b"before"))
+    refetch(partition, 2)
+    command = await_wait(partition, 2, "min.insync.replicas=2 needs every replica")[0]
+    partition.produce(1, records(b"meanwhile"))
+    assert not old_copies(partition, 2)
+    check_dohle(*command, "-b", cluster.bootstrap)
+    await_replaced(partition, 2)
+
+
+def test_the_wait_ends_when_another_replica_returns(cluster):
+    partition = Partition(cluster, "returns", [1, 2, 3], {"min.insync.replicas": 2})
+    assert cluster[3].stop() == 0
+    try:
+        partition.wait_state(1, 1, {1, 2})
+        refetch(partition, 1)
+        command = await_wait(partition, 1, "too few other replicas are in sync")[0]
+        partition.produce(1, records(b"meanwhile"))
+    finally:
+        cluster[3].start()
+    check_dohle(*command, "-b", cluster.bootstrap)
+    await_replaced(partition, 1)
+
+
+def test_a_leader_does_not_resign_for_a_follower_that_is_dead_but_not_fenced():
+    with Cluster(combined=["dohle"], brokers=["dohle"], settings=SETTINGS) as cluster:
+        partition = Partition(cluster.start(), "t", [1, 2])
+        partition.produce(1, records(b"served"))
+        cluster[2].kill()
+        refetch(partition, 1)
+        await_wait(partition, 1, "too few other in-sync replicas have responded")
+        assert partition.state(1)["LeaderId"] == 1 and b"served" in partition.fetch(1)["Records"]
+
+
+def test_a_log_that_cannot_be_truncated_leaves_the_elr_before_it_is_emptied(cluster):
+    partition = Partition(cluster, "truncated", [1, 2], {"min.insync.replicas": 2})
+    fill(partition, 4)
+    throttle(partition, 2, "1")
+    filler, uncommitted = records(b"may answer a waiting fetch" * 40000), records(b"uncommitted" * 2000)
+    cluster[2].pause()
+    try:
+        for data in (filler, uncommitted):
+            partition.produce(1, data, acks=1)
+        wait_for("the append", lambda: partition.stored(1).endswith(uncommitted[16:]))
+        for data in (filler, uncommitted):
+            overwrite(partition, 1, data[16:100], b"\xff" * 4, -8)  # The batch's length.
+        partition.lead(1, 2)
+    finally:
+        cluster[2].resume()
+    wait_for("the old copy", lambda: old_copies(partition, 1))
+    assert "truncated-0 cannot be truncated" in cluster[1].output(10**6)
+    cluster.settle()
+    (state,) = cluster[1].request("DescribeTopicPartitions", 0, {"Topics": [{"Name": "truncated"}], "Cursor": None})["Topics"][0]["Partitions"]
+    throttle(partition, 2, None)
+    assert (state["IsrNodes"], state["EligibleLeaderReplicas"] or []) == ([2], [])
+    await_replaced(partition, 1)
+    assert b"uncommitted" not in partition.wait_identical(1, 2)
+
+
+def test_healing_a_compacted_log_waits_for_room():
+    with Cluster(combined=["dohle"], brokers=["dohle"], settings=SETTINGS) as cluster, Disks(cluster, 128, [cluster[2]]) as disks:
+        cluster[2].settings["log.cleaner.backoff.ms"] = 3600000
+        table = Partition(cluster.start(), "table", [1, 2], {"cleanup.policy": "compact", "segment.bytes": MIB})
+        for value in (b"old value", b"new value"):
+            table.produce(1, batch([record(value, b"key")], first_ms=1))
+        fill(table, 12)
+        wait_for("the leader's compaction", lambda: b"old value" not in (table.directory(1) / FIRST_SEGMENT).read_bytes())
+        leave_free(disks[cluster[2]], 8)
+        overwrite(table, 2, b"old value", b"?")
+        assert table.fetch(2, 0)["ErrorCode"] != 0
+        await_wait(table, 2, "its log directory has no room")
+        assert b"new value" in table.fetch(2, 1)["Records"] and not old_copies(table, 2) and not cluster.out_of_sync("table")
+        disks[cluster[2]].heal()
+        await_replaced(table, 2)
+
+
+@pytest.mark.parametrize("limit", ["its log directory", "dohle.disk.max.bytes"], ids=["disk", "limit"])
+def test_two_copies_do_not_count_on_the_same_room(limit):
+    with Cluster(combined=["dohle"], brokers=["dohle"], settings=SETTINGS) as cluster, Disks(cluster, 128, [cluster[2]]) as disks:
+        if limit == "dohle.disk.max.bytes":
+            cluster[2].settings[limit] = 44 * MIB
+        cluster.start()
+        first, second = (Partition(cluster, name, [1, 2], {"segment.bytes": MIB}) for name in ("first", "second"))
+        fill(first, 10)
+        fill(second, 10)
+        if limit == "its log directory":
+            leave_free(disks[cluster[2]], 17)
+        throttle(first, 1, "1")
+        refetch(first, 2)
+        wait_for("the first old copy", lambda: old_copies(first, 2))
+        refetch(second, 2)
+        command = await_wait(second, 2, f"{limit} has no room")[1]
+        throttle(first, 1, None)
+        await_replaced(first, 2)
+        assert "has no room" in listing(second) and not old_copies(second, 2)
+        wait_for("the deletion", lambda: run_dohle(*(word.replace("TOPIC", "first") for word in command), "-b", cluster.bootstrap).returncode == 0)
+        await_replaced(second, 2)
+
+
+def test_a_copy_still_waits_for_room_after_a_crash():
+    settings = {**SETTINGS, "broker.session.timeout.ms": 3000}
+    with Cluster(combined=["dohle"], brokers=["dohle"], settings=settings) as cluster, Disks(cluster, 128, [cluster[2]]) as disks:
+        partition = Partition(cluster.start(), "t", [1, 2], {"segment.bytes": MIB})
+        fill(partition, 16)
+        throttle(partition, 1, "1")
+        refetch(partition, 2)
+        wait_for("the old copy", lambda: old_copies(partition, 2))
+        cluster[2].kill()
+        leave_free(disks[cluster[2]], 4)
+        throttle(partition, 1, None)
+        cluster[2].start()
+        command = await_wait(partition, 2, "its log directory has no room")[1]
+        assert partition.state(1)["OfflineReplicas"] == [2] and "is full" not in cluster[2].output(10**6)
+        refusal = check_dohle(*command, "-b", cluster.bootstrap, status=1).stdout
+        check_dohle(*shlex.split(re.findall("dohle (.*--name.*)", refusal)[0]))
+        partition.wait_state(1, 1, {1, 2})
+        partition.wait_identical(1, 2)
