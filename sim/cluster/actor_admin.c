@@ -1,9 +1,12 @@
 /* actor_admin.c - creates the topics, then reassigns partitions, cancels and throttles
- * reassignments, elects preferred leaders, sets min.insync.replicas, deletes records, and deletes
- * and recreates the scratch topic. */
+ * reassignments, elects preferred leaders, refetches replicas, sets min.insync.replicas, deletes
+ * records, and deletes and recreates the scratch topic. */
 #include "core/metadata/image.h"
+#include "core/replication/repair_report.h"
 #include "gen/alter_partition_reassignments_request.h"
 #include "gen/alter_partition_reassignments_response.h"
+#include "gen/alter_replica_log_dirs_request.h"
+#include "gen/alter_replica_log_dirs_response.h"
 #include "gen/create_topics_request.h"
 #include "gen/create_topics_response.h"
 #include "gen/delete_records_request.h"
@@ -22,6 +25,8 @@ struct admin {
     struct actor actor;
     uint32_t created;       /* Topics that exist. */
     uint32_t log, restarts; /* Of the DeleteRecords in flight; of the history when it was sent. */
+    uint32_t refetched;     /* An index of world.partitions, */
+    uint32_t refetchers;    /* and a bit for each broker that is yet to be asked to refetch it. */
 };
 
 static void send_to_any(struct actor *actor, int16_t api, int16_t version, const void *request)
@@ -150,6 +155,32 @@ static void delete_records(struct actor *actor)
     actor_send(actor, leader, API_DELETE_RECORDS, actor_version(actor, 1, 2), &request);
 }
 
+/* `dohle repair --refetch` for every in-sync replica of a partition, without a pause. */
+static void refetch(struct admin *admin)
+{
+    struct actor *actor = &admin->actor;
+    if (admin->refetchers == 0 && actor->world->partition_count > 0) {
+        admin->refetched = chance_below(&actor->chance, actor->world->partition_count);
+        admin->refetchers = actor->world->partitions[admin->refetched].isr;
+    }
+    if (admin->refetchers == 0) return;
+    const struct world_partition *chosen = &actor->world->partitions[admin->refetched];
+    int32_t id = __builtin_ctz(admin->refetchers), index = chosen->index;
+    admin->refetchers &= ~(1U << id);
+    uint8_t tags[REPAIR_BYTE_TAGS_BYTES];
+    struct alter_replica_log_dirs_request_alter_replica_log_dir_topic topic = {
+        .name = view_of(chosen->ledger.name, (uint32_t)strcspn(chosen->ledger.name, "-")),
+        .partitions.items = &index,
+        .partitions.count = 1};
+    struct alter_replica_log_dirs_request_alter_replica_log_dir directory = {
+        .path = VIEW_EMPTY, .topics.items = &topic, .topics.count = 1};
+    struct alter_replica_log_dirs_request request = {
+        .dirs.items = &directory,
+        .dirs.count = 1,
+        .tags = repair_byte_write(REPAIR_ACTION_REFETCH, tags)};
+    actor_send(actor, id, API_ALTER_REPLICA_LOG_DIRS, 2, &request);
+}
+
 static void step(struct actor *actor)
 {
     static const struct {
@@ -166,6 +197,12 @@ static void step(struct actor *actor)
     struct admin *admin = container_of(actor, struct admin, actor);
     if (admin->created < actor->world->history.topic_count) {
         create_topic(actor, admin->created);
+        return;
+    }
+    if (actor->world->storm && actor->world->features[FEATURE_REFETCHES] &&
+        (admin->refetchers != 0 || chance_percent(&actor->chance, 15))) {
+        refetch(admin);
+        if (admin->refetchers == 0) actor_pause(actor, 300);
         return;
     }
     uint32_t pick = chance_below(&actor->chance, ARRAY_SIZE(operations));
@@ -233,6 +270,12 @@ static void on_delete_topic(struct admin *admin, const struct delete_topics_resp
         actor_succeeded(&admin->actor, in->responses.items[0].error_code);
 }
 
+static void on_refetch(struct actor *actor, const struct alter_replica_log_dirs_response *in)
+{
+    actor->world->counts[COUNT_REFETCHES] +=
+        in->results.count == 1 && in->results.items[0].partitions.items[0].error_code == KAFKA_NONE;
+}
+
 static void on_response(struct actor *actor, int16_t api, const void *response)
 {
     struct admin *admin = container_of(actor, struct admin, actor);
@@ -241,6 +284,7 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
     case API_ALTER_PARTITION_REASSIGNMENTS: on_reassign(actor, response); break;
     case API_INCREMENTAL_ALTER_CONFIGS: on_config(actor, response); break;
     case API_ELECT_LEADERS: on_elect(actor, response); break;
+    case API_ALTER_REPLICA_LOG_DIRS: on_refetch(actor, response); break;
     case API_DELETE_RECORDS: on_delete_records(admin, response); break;
     default: on_delete_topic(admin, response); break;
     }

@@ -39,6 +39,7 @@ static const char *const names[COUNTS] = {
     [COUNT_ELECTIONS] = "preferred elections",
     [COUNT_UNCLEAN_ELECTIONS] = "unclean elections",
     [COUNT_OPERATOR_ELECTIONS] = "elections by an operator",
+    [COUNT_REFETCHES] = "refetches requested",
     [COUNT_RECORD_DELETIONS] = "DeleteRecords",
     [COUNT_TOPIC_DELETIONS] = "topics deleted",
     [COUNT_KEYED_ACKNOWLEDGED] = "keyed records acknowledged",

@@ -90,6 +90,7 @@ static const struct {
     [FEATURE_THROTTLES] = {"throttles",                 50},
     [FEATURE_MIN_ISR_CHANGES] = {"min-isr-changes",           10},
     [FEATURE_PREFERRED_ELECTIONS] = {"preferred-elections",       50},
+    [FEATURE_REFETCHES] = {"refetches",                 15},
     [FEATURE_DELETE_RECORDS] = {"delete-records",            50},
     [FEATURE_TOPIC_DELETION] = {"topic-deletion",            50},
 
@@ -141,6 +142,7 @@ static const bool needs_cluster[FEATURES] = {
     [FEATURE_REASSIGNMENTS] = true,
     [FEATURE_THROTTLES] = true,
     [FEATURE_MISTAKES] = true,
+    [FEATURE_REFETCHES] = true,
     [FEATURE_PREFERRED_ELECTIONS] = true,
 };
 
@@ -261,6 +263,7 @@ void features_draw(bool features[FEATURES], const struct run_options *options)
     if (!options->may_draw_mistakes) features[FEATURE_REGISTRY] = false; /* A scripted scenario. */
     if (!options->may_draw_mistakes) features[FEATURE_BIT_ROT] = false;
     if (!options->may_draw_mistakes) features[FEATURE_POLICY_CHANGES] = false;
+    if (!options->may_draw_mistakes) features[FEATURE_REFETCHES] = false;
     force(features, with, true);
     force(features, without, false);
     draw_mistakes(features, seed);

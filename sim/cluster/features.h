@@ -95,6 +95,7 @@ enum feature {
     FEATURE_THROTTLES,
     FEATURE_MIN_ISR_CHANGES,
     FEATURE_PREFERRED_ELECTIONS,
+    FEATURE_REFETCHES, /* Of several replicas of a partition at once. */
     FEATURE_DELETE_RECORDS,
     FEATURE_TOPIC_DELETION,
 
