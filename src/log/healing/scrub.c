@@ -286,8 +286,6 @@ static int64_t serve_first_log(struct scrub_queue *queue)
         enqueue(queue, log);
         return POLL_MS;
     }
-    /* The end of a scrub cannot be stored while an earlier position is being written. */
-    if (log_job_is_running(log, LOG_JOB_STORE_STATE)) return POLL_MS;
     end_scrub(log);
     return 0;
 }
