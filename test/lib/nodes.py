@@ -62,6 +62,19 @@ def write_properties(path, settings):
     Path(path).write_text("".join(f"{name}={value}\n" for name, value in settings.items() if value is not None))
 
 
+@contextlib.contextmanager
+def zookeeper(directory, version):
+    """Runs the ZooKeeper that comes with this release of Kafka, and yields its address."""
+    port, config = free_port(), directory / "zoo.cfg"
+    write_properties(config, {"dataDir": directory / "zookeeper", "clientPort": port, "clientPortAddress": "127.0.0.1", "admin.enableServer": "false"})
+    command = ["java", *JVM, "-cp", f"{kafka.libs_of(version)}/*", "org.apache.zookeeper.server.ZooKeeperServerMain", config]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        try:
+            yield f"127.0.0.1:{port}"
+        finally:
+            process.kill()
+
+
 class Member:
     """One node. `kind` is "dohle", "kafka" or "kafka-VERSION". `settings` override the cluster's; None removes one."""
 
