@@ -545,6 +545,22 @@ static void a_wrong_index_skips_no_record(void **state)
     }
 }
 
+/* Kafka uploads its own index. An entry may name an offset inside its batch, or in a later one. */
+static void indexes_of_old_kafka_releases_lead_to_every_record(void **state)
+{
+    struct rig *rig = *state;
+    struct made *made = &rig->made;
+    use_format(rig, 4);
+    make(rig, 12, 30000, 0);
+    store_be32(made->offsets.data, (uint32_t)(made->base[3] - BASE));
+    store_be32(made->offsets.data + INDEX_OFFSET_BYTES + 4, made->at[5]);
+    upload(rig);
+    for (int64_t offset = made->segment.offset_end - 1; offset >= BASE; offset--)
+        assert_int_equal(read_from(rig, offset, 1, 1), TIER_OK);
+    for (uint32_t batch = 0; batch < made->count; batch++)
+        assert_int_equal(find_record(rig, batch), TIER_OK);
+}
+
 static void a_corrupt_length_causes_no_large_download(void **state)
 {
     struct rig *rig = *state;
@@ -694,6 +710,7 @@ int main(void)
         CASE(writes_the_manifest_that_the_plugin_wrote),
         CASE(damage_gives_an_error_never_wrong_data),
         CASE(a_wrong_index_skips_no_record),
+        CASE(indexes_of_old_kafka_releases_lead_to_every_record),
         CASE(a_corrupt_length_causes_no_large_download),
         CASE(an_unknown_key_pair_is_named),
         CASE(many_readers_progress_in_bounded_memory),
