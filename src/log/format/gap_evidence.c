@@ -31,7 +31,7 @@ static bool assign(struct held_offsets *held, struct offset_span span, bool is_h
     for (uint32_t i = 1; i + 1 < count; i++)
         if (parts[i].end - parts[i].start < parts[shortest].end - parts[shortest].start)
             shortest = i;
-    struct held_offsets result = {0};
+    struct held_offsets result = {.assumed = held->assumed};
     for (uint32_t i = 0, kept = 0; i < count; i++)
         if (count <= HELD_SPANS_MAX || i != shortest) result.spans[kept++] = parts[i];
     bool changed = memcmp(held, &result, sizeof(result)) != 0;
@@ -58,4 +58,12 @@ struct offset_span gap_lost_offsets(const struct gap_evidence *evidence, struct 
         if (lost.start < lost.end) return lost;
     }
     return (struct offset_span){0};
+}
+
+bool gap_was_filled(const struct gap_evidence *evidence, struct offset_span gap)
+{
+    struct offset_span held = gap_lost_offsets(evidence, gap);
+    struct offset_span assumed = evidence->held.assumed;
+    return held.start == gap.start && held.end == gap.end &&
+           MAX(gap.start, assumed.start) >= MIN(gap.end, assumed.end);
 }

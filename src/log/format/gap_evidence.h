@@ -19,9 +19,12 @@ struct offset_span {
  * ones at the end are zero. If more are needed, the shortest is forgotten. */
 struct held_offsets {
     struct offset_span spans[HELD_SPANS_MAX];
+    /* Covers the segments that were begun before a restart, and have not been checked since. Their
+     * ends are known, but they may have gaps inside. */
+    struct offset_span assumed;
 };
 
-/* Both return whether `held` has changed. Offsets are not negative. */
+/* Both return whether the spans have changed. Offsets are not negative. */
 bool held_offsets_add(struct held_offsets *held, struct offset_span span);
 bool held_offsets_remove(struct held_offsets *held, struct offset_span span);
 
@@ -35,3 +38,7 @@ struct gap_evidence {
 /* The first run of lost offsets in `gap`, which reaches from the last batch of a segment to the
  * next segment. Empty: the gap is no damage. */
 struct offset_span gap_lost_offsets(const struct gap_evidence *evidence, struct offset_span gap);
+
+/* Whether the replica has seen a batch for each of these offsets. Only then is a gap inside a
+ * segment a loss. */
+bool gap_was_filled(const struct gap_evidence *evidence, struct offset_span gap);

@@ -14,10 +14,11 @@
 #define LINE_BYTES_MAX      64U
 
 static const char *const words[] = {
-    [PARTITION_STATE_SCRUBBED] = "scrubbed ", [PARTITION_STATE_HOLE] = "hole ",
-    [PARTITION_STATE_CORRUPT] = "corrupt ",   [PARTITION_STATE_UNREADABLE] = "unreadable ",
-    [PARTITION_STATE_SPARSE] = "sparse ",     [PARTITION_STATE_EMPTIED] = "emptied ",
-    [PARTITION_STATE_HELD] = "held ",         [PARTITION_STATE_SCRUB_END] = "scrub-end ",
+    [PARTITION_STATE_SCRUBBED] = "scrubbed ",   [PARTITION_STATE_HOLE] = "hole ",
+    [PARTITION_STATE_CORRUPT] = "corrupt ",     [PARTITION_STATE_UNREADABLE] = "unreadable ",
+    [PARTITION_STATE_SPARSE] = "sparse ",       [PARTITION_STATE_EMPTIED] = "emptied ",
+    [PARTITION_STATE_HELD] = "held ",           [PARTITION_STATE_ASSUMED] = "assumed ",
+    [PARTITION_STATE_SCRUB_END] = "scrub-end ",
 };
 
 void partition_state_print(struct sink *text, struct partition_state_line line)

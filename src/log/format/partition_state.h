@@ -9,6 +9,7 @@
  * | scrubbed TIME OFFSET | When the last whole scrub ended, in milliseconds since 1970, and  |
  * |                      | the offset that the next one has reached; -1: it has not begun    |
  * | held START END       | The replica has held every offset from START to below END         |
+ * | assumed START END    | The `held` segments among those offsets may have gaps inside      |
  * | hole START END       | Those offsets are missing, and there was evidence of a loss       |
  * | corrupt START END    | The bytes of those offsets were invalid                           |
  * | unreadable START END | They could not be read                                            |
@@ -37,6 +38,7 @@ enum partition_state_kind {
     PARTITION_STATE_SPARSE,
     PARTITION_STATE_EMPTIED,
     PARTITION_STATE_HELD,
+    PARTITION_STATE_ASSUMED,
 };
 
 struct partition_state_line {

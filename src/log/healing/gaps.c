@@ -9,16 +9,16 @@ static struct offset_span span_of(const struct log_loss *range)
     return (struct offset_span){range->start, range->end};
 }
 
-static bool has_held(const struct log *log, struct offset_span span)
+static bool was_filled(const struct log *log, const struct log_loss *range)
 {
     struct gap_evidence evidence = log_gap_evidence(log);
-    struct offset_span held = gap_lost_offsets(&evidence, span);
-    return held.start == span.start && held.end == span.end;
+    return gap_was_filled(&evidence, span_of(range));
 }
 
 static bool has_held_segment(const struct log *log, int64_t base)
 {
-    return has_held(log, (struct offset_span){base, base + 1});
+    struct gap_evidence evidence = log_gap_evidence(log);
+    return gap_lost_offsets(&evidence, (struct offset_span){base, base + 1}).end > base;
 }
 
 /* A hole enters the log's list only with evidence, so the entry stands for that. Add those that
@@ -48,17 +48,20 @@ bool gaps_are_expected(const struct log *log, struct offset_span segment)
            !has_listed_hole(log, segment);
 }
 
-/* No damage removes whole batches from the middle of a file, but compaction does. Healing leaves
- * such a gap where records are deleted. */
+/* Whether the segment has a gap inside that is no loss. Another server may have compacted it
+ * without updating the record, so that counts only for a single gap between two batches. Healing
+ * leaves a gap where records are deleted. */
 static bool is_sparse(const struct log *log,
                       const struct batch_walk *walk,
                       const struct loss_list *found)
 {
+    uint32_t count = 0;
     for (uint32_t i = 0; i < found->count; i++) {
         const struct log_loss *range = &found->items[i];
-        if (range->place == LOG_LOSS_HOLE && range->at_bytes < walk->size_bytes &&
-            range->end > log->local_start && !has_listed_hole(log, span_of(range)))
-            return true;
+        if (range->place != LOG_LOSS_HOLE || range->at_bytes == walk->size_bytes ||
+            range->end <= log->local_start || has_listed_hole(log, span_of(range)))
+            continue;
+        if (++count > 1 || range->at_bytes == 0 || !was_filled(log, range)) return true;
     }
     return walk->sparse;
 }
@@ -70,7 +73,8 @@ static bool narrow_to_loss(const struct log *log,
                            struct log_loss *gap)
 {
     struct gap_evidence evidence = log_gap_evidence(log);
-    if (gap->at_bytes < walk->size_bytes) evidence.held = (struct held_offsets){0};
+    if (gap->at_bytes < walk->size_bytes && (sparse || !was_filled(log, gap)))
+        evidence.held = (struct held_offsets){0};
     if (!sparse) (void)add_listed_holes(log, span_of(gap), &evidence.held);
     struct offset_span lost = gap_lost_offsets(&evidence, span_of(gap));
     gap->start = lost.start;
@@ -100,7 +104,10 @@ void gaps_apply_evidence(struct log *log, const struct batch_walk *walk, struct 
     bool changed =
         sparse && has_held_segment(log, walk->base) &&
         held_offsets_remove(&log->scrub.held, (struct offset_span){walk->base, walk->end});
-    if (sparse && !log->config.cleanup_compact && walk->base >= log_sparse_end(log)) {
+    bool is_active =
+        walk->base == log_active(log)->base; /* The policy may change before its roll. */
+    if (sparse && (is_active || !log->config.cleanup_compact) &&
+        walk->base >= log_sparse_end(log)) {
         log->scrub.sparse_end = walk->end;
         changed = true;
     }
@@ -114,11 +121,13 @@ void gaps_apply_evidence(struct log *log, const struct batch_walk *walk, struct 
         bool has_all_bytes = (range->end_bytes < walk->size_bytes || range->batch.end > 0) &&
                              range->end_bytes - range->at_bytes != BATCH_HEADER_BYTES;
         range->sparse = sparse;
-        range->may_hide_gap = has_all_bytes && !has_held(log, span_of(range));
+        range->may_hide_gap = has_all_bytes && !was_filled(log, range);
     }
     drop_duplicate_end(walk, found);
-    if (!sparse && found->count == 0 && walk->base < log_active(log)->base &&
-        !log_job_is_running(log, LOG_JOB_COMPACTION))
+    if (!sparse && found->count == 0 && !is_active && !log_job_is_running(log, LOG_JOB_COMPACTION))
         changed |= held_offsets_add(&log->scrub.held, (struct offset_span){walk->base, walk->next});
+    struct offset_span *assumed = &log->scrub.held.assumed;
+    if (found->count == 0 && walk->base <= MAX(assumed->start, log->segments[0]->base))
+        assumed->start = MIN(MAX(assumed->start, walk->end), assumed->end);
     if (changed) log_state_changed(log);
 }

@@ -15,7 +15,7 @@ static void held_spans_merge_and_split(void **state)
     for (int64_t start = 30; start < 50; start += 5)
         assert_true(held_offsets_remove(&evidence.held, (struct offset_span){start, start + 1}));
     struct held_offsets expected = {
-        {{0, 30}, {36, 40}, {41, 45}, {46, 100}}
+        .spans = {{0, 30}, {36, 40}, {41, 45}, {46, 100}}
     };
     assert_memory_equal(&evidence.held, &expected, sizeof(expected));
 
@@ -27,7 +27,7 @@ static void held_spans_merge_and_split(void **state)
     assert_int_equal(gap_lost_offsets(&evidence, gap).end, 0);
 }
 
-/* As a follower. Each batch gets a segment of its own. */
+/* As a follower. */
 static void copy(struct rig *rig, struct log *log, int64_t offset)
 {
     struct buf *buf = rig_batch(rig, &(struct rig_batch){.count = 1, .value_bytes = BATCH_BYTES});
@@ -40,6 +40,7 @@ static void copy(struct rig *rig, struct log *log, int64_t offset)
     log_set_high_watermark(log, offset + 1);
 }
 
+/* Copy a batch for each digit, into a segment of its own. */
 static struct log *log_of(struct rig *rig, const char *offsets)
 {
     rig->config.segment_bytes = 2 * BATCH_BYTES;
@@ -104,6 +105,19 @@ static void a_hole_that_an_older_release_has_listed_is_no_evidence(void **state)
     rig_stop(rig); /* The scrub has recorded what the log has. */
     remove_segment(rig, 4);
     start_and_expect(rig, 4, 5);
+}
+
+static void a_gap_in_the_active_segment_of_another_server_is_no_loss(void **state)
+{
+    struct rig *rig = *state;
+    copy(rig, rig_log(rig), 0);
+    copy(rig, rig_log(rig), 2);
+    rig_stop(rig);
+    assert_int_equal(io_disk_unlink(rig->io, file_of(rig, PARTITION_STATE_NAME).text), 0);
+    rig_start(rig);
+    assert_int_equal(log_of(rig, "3")->segment_count, 2);
+    rig_stop(rig);
+    start_and_expect(rig, 0, 0);
 }
 
 static void a_flipped_state_file_is_no_evidence(void **state)
@@ -194,6 +208,7 @@ int main(void)
         cmocka_unit_test(held_spans_merge_and_split),
         RIG_TEST(of_a_gap_only_the_held_offsets_are_lost),
         RIG_TEST(a_hole_that_an_older_release_has_listed_is_no_evidence),
+        RIG_TEST(a_gap_in_the_active_segment_of_another_server_is_no_loss),
         RIG_TEST(a_flipped_state_file_is_no_evidence),
         RIG_TEST(a_hole_that_the_leader_has_reported_survives_a_restart),
         RIG_TEST(truncated_offsets_may_return_as_a_gap),

@@ -470,9 +470,12 @@ int log_read_header(struct log *log, int64_t offset, struct batch_header *out)
 static bool suspect_gap(struct log *log, int64_t start, int64_t end)
 {
     if (start >= end || log->kind != LOG_KIND_REPLICA || !log->configured) return false;
-    /* The gap ends in the segment that was read. Only its part before that one can be a loss. */
+    /* The gap ends in the segment that was read. A check decides about its part in that one. */
     int64_t base = log->segments[log_segment_floor(log, end)]->base;
     struct gap_evidence evidence = log_gap_evidence(log);
+    if (start > base && gap_was_filled(&evidence, (struct offset_span){start, end}) &&
+        !log_has_damage(log, start, end))
+        log_suspect(log, start);
     struct offset_span lost = gap_lost_offsets(&evidence, (struct offset_span){start, base});
     return lost.start < lost.end && !log_has_damage(log, lost.start, lost.end) &&
            log_loss_add(log, &(struct log_loss){

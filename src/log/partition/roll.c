@@ -154,7 +154,7 @@ bool log_roll_into(struct log *log, struct segment *segment)
     segment_finish_times(old);
     /* Without timestamps, retention counts from the last append. */
     if (old->max_time.max_timestamp_ms >= 0) old->modified_wall_ms = segment->created_wall_ms;
-    log_note_completed(log, old->base);
+    log_note_completed(log, old);
     old->sealing = true;
     log_work_add(log, &seal->work);
     log_debug(log, "rolled a new segment at offset %lld", (long long)base);

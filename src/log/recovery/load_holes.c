@@ -90,14 +90,17 @@ int load_find_holes(struct load *load)
     if (!log_plan_seeks_holes(&load->seen, load->policy)) return 0;
     struct gap_evidence evidence = {.held = load->stored.held,
                                     .cleaned_end = log->checkpoint.cleaner};
+    int64_t known_end = load->seen.watermark;
+    if (load->seen.history == LOG_AFTER_CLEAN_SHUTDOWN && load->policy.compacted == LOG_FACT_NO)
+        known_end = MAX(known_end, load->seen.recovery_point);
     for (uint32_t i = 0; i < EXAMINED_MAX && complete < COMPLETE_MAX; i++) {
         if (!next_suspect(log, &suspect)) break;
         int64_t end = segment_end(load, log->segments[suspect.index]);
         int64_t next_base = log->segments[suspect.index + 1]->base;
         if (io_is_shortage(end)) return (int)end;
         struct offset_span lost = gap_lost_offsets(&evidence, (struct offset_span){end, next_base});
-        /* Compaction keeps a log's last batch, so a batch has reached the high watermark. */
-        if (next_base == log->end && end < MIN(log->checkpoint.watermark, next_base))
+        /* Compaction keeps a log's last batch, so a batch has reached `known_end`. */
+        if (next_base == log->end && end < MIN(known_end, next_base))
             lost = (struct offset_span){end, next_base};
         if (end < 0 || lost.start == lost.end) {
             complete++;

@@ -75,6 +75,9 @@ static int take_state_line(void *context, struct partition_state_line line)
     case PARTITION_STATE_HELD:
         (void)held_offsets_add(&stored->held, (struct offset_span){line.first, line.second});
         return 0;
+    case PARTITION_STATE_ASSUMED:
+        stored->held.assumed = (struct offset_span){line.first, line.second};
+        return 0;
     case PARTITION_STATE_HOLE: range.place = LOG_LOSS_HOLE; break;
     case PARTITION_STATE_UNREADABLE: range.unreadable = true; break;
     case PARTITION_STATE_CORRUPT: break;

@@ -75,9 +75,9 @@ uint32_t log_stretch_end(const struct segment *segment, uint32_t at_bytes);
 /* Queue a job that writes it. False: it cannot start now. */
 bool log_state_store(struct log *log);
 
-/* A roll has completed the segment at `base`, which ends at the log end offset. Record its offsets
+/* A roll has completed the segment, which ends at the log end offset. Record its offsets
  * as held, unless it may have gaps. */
-void log_note_completed(struct log *log, int64_t base);
+void log_note_completed(struct log *log, const struct segment *segment);
 
 /* An append to the segment at `base` has skipped offsets or records below `end`. */
 void log_note_sparse(struct log *log, int64_t base, int64_t end);

@@ -72,6 +72,9 @@ static void print_state(const struct log *log, struct sink *text)
         struct offset_span span = log->scrub.held.spans[i];
         if (span.start < span.end) print_line(text, PARTITION_STATE_HELD, span.start, span.end);
     }
+    struct offset_span assumed = log->scrub.held.assumed;
+    if (assumed.start < assumed.end)
+        print_line(text, PARTITION_STATE_ASSUMED, assumed.start, assumed.end);
     const struct log_loss *range = NULL;
     for (uint32_t i = 0; i < RANGES_MAX && (range = log_damaged_range(log, i)) != NULL; i++) {
         enum partition_state_kind kind =
@@ -131,11 +134,18 @@ bool log_state_store(struct log *log)
     return log_job_may_start(log, LOG_JOB_STORE_STATE) && queue_store(log, STORE_UPDATE);
 }
 
-void log_note_completed(struct log *log, int64_t base)
+void log_note_completed(struct log *log, const struct segment *segment)
 {
+    struct offset_span *assumed = &log->scrub.held.assumed;
+    int64_t base = segment->base;
     if (log->kind == LOG_KIND_METADATA || log->config.cleanup_compact || base < log_sparse_end(log))
         return;
     (void)held_offsets_remove(&log->scrub.held, (struct offset_span){0, log->segments[0]->base});
+    /* Its epochs agree only if this process has appended or checked all its batches. */
+    if (segment->epochs != SEGMENT_EPOCHS_AGREE) {
+        assumed->start = assumed->start < assumed->end ? MIN(assumed->start, base) : base;
+        assumed->end = log->end;
+    }
     if (held_offsets_add(&log->scrub.held, (struct offset_span){base, log->end}))
         (void)queue_store(log, STORE_UPDATE);
 }
