@@ -19,9 +19,10 @@ static bool is_about_bytes(const struct scan *scan, enum scan_result result)
     return result != SCAN_FAILED || disk_is_unreadable(scan->error);
 }
 
-static enum scan_result read_at(struct batch_walk *walk, uint64_t at_bytes, bool crc)
+static inline enum scan_result read_at(struct batch_walk *walk, uint64_t at_bytes, bool crc)
 {
-    scan_seek(walk->scan, walk->scan->file, at_bytes, walk->size_bytes);
+    if (walk->scan->at != at_bytes || walk->scan->end != walk->size_bytes)
+        scan_seek(walk->scan, walk->scan->file, at_bytes, walk->size_bytes);
     walk->scan->crc = crc;
     enum scan_result result = scan_next(walk->scan);
     walk->damage.unreadable |= result == SCAN_FAILED;
@@ -71,15 +72,11 @@ static bool is_displaced(const struct batch_walk *walk, enum scan_result next)
     return next == SCAN_BAD || (next == SCAN_PART && walk->next < walk->flushed_end);
 }
 
-/* A batch that continues the offsets is confirmed by that. Any other needs its successor. */
-static enum verdict examine(struct batch_walk *walk, uint32_t at_bytes)
+/* Judge the base offset of the batch just read by what follows it. */
+static enum verdict confirm_offset(struct batch_walk *walk)
 {
     const struct batch_header *header = &walk->scan->header;
     bool searching = walk->state == BATCH_WALK_SEARCHING;
-    enum scan_result result = read_at(walk, at_bytes, searching || !walk->headers_only);
-    if (!is_about_bytes(walk->scan, result)) return UNDECIDED;
-    if (result != SCAN_BATCH || !fits(walk, header)) return INVALID;
-    if (header->magic < 2 || (!searching && header->base_offset == walk->next)) return INTACT;
     struct successor next;
     if (!read_successor(walk, &next)) return UNDECIDED;
     if (!searching && (walk->dense || is_displaced(walk, next.result))) return INVALID;
@@ -102,6 +99,18 @@ static enum verdict examine(struct batch_walk *walk, uint32_t at_bytes)
     if (!searching || walk->sparse || next.first == end || walk->doubted) return INTACT;
     walk->doubted = true;
     return INVALID;
+}
+
+/* A batch that continues the offsets is confirmed by that. Any other needs its successor. */
+static inline enum verdict examine(struct batch_walk *walk, uint32_t at_bytes)
+{
+    const struct batch_header *header = &walk->scan->header;
+    bool searching = walk->state == BATCH_WALK_SEARCHING;
+    enum scan_result result = read_at(walk, at_bytes, searching || !walk->headers_only);
+    if (!is_about_bytes(walk->scan, result)) return UNDECIDED;
+    if (result != SCAN_BATCH || !fits(walk, header)) return INVALID;
+    if (header->magic < 2 || (!searching && header->base_offset == walk->next)) return INTACT;
+    return confirm_offset(walk);
 }
 
 static enum batch_walk_step end_search(struct batch_walk *walk, uint32_t at_bytes, int64_t offset)
