@@ -465,6 +465,40 @@ static void a_batch_that_was_set_aside_for_its_offset_heals_nothing(void **state
     assert_false(has_set_aside(rig, log->topic_id, epoch, 4));
 }
 
+/* With one entry. */
+static void write_offset_index(struct rig *rig, int64_t base, uint32_t relative, uint32_t at_bytes)
+{
+    uint8_t entry[INDEX_OFFSET_BYTES];
+    store_be32(entry, relative);
+    store_be32(entry + sizeof(relative), at_bytes);
+    assert_int_equal(disk_replace(rig->io, disk_join(rig->dir, "t-0").text,
+                                  names_segment_file(base, ".index").text,
+                                  view_of(entry, sizeof(entry))),
+                     0);
+}
+
+static void an_index_entry_for_several_batches_is_no_damage(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    for (int i = 0; i < 8; i++) {
+        if (i == 4) roll(rig, log);
+        append(rig, log);
+    }
+    uint32_t batch_bytes = log_active(log)->size_bytes / 4;
+    for (uint32_t wrong = 0; wrong < 2; wrong++) {
+        rig_stop(rig);
+        write_offset_index(rig, 0, 3, batch_bytes + wrong);
+        write_offset_index(rig, 4, 3 + wrong, batch_bytes);
+        rig_start(rig);
+        log = rig_log(rig);
+        assert_int_equal(log_recovered(log)->index_errors, wrong);
+        log_suspect(log, 0);
+        await_checks(rig, log);
+        assert_int_equal(strstr(rig->said, "rebuilds the damaged indexes") != NULL, wrong);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -506,6 +540,8 @@ int main(void)
             a_new_segment_that_reads_back_wrong_does_not_replace_the_old_one, rig_open, rig_close),
         cmocka_unit_test_setup_teardown(recovery_prefers_a_copy_if_a_transaction_follows_corruption,
                                         rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(an_index_entry_for_several_batches_is_no_damage, rig_open,
+                                        rig_close),
         cmocka_unit_test(epochs_are_checked_in_a_range_that_begins_below_the_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
