@@ -65,9 +65,14 @@ static void report_loss(struct check_partition *part, const struct log_loss *los
                       "the log ends at offset %lld, below its high watermark %lld: acknowledged "
                       "records are lost; if this is a copy, include the hidden journal files",
                       (long long)preview->plan.end, (long long)preview->seen.watermark);
-    else if (loss->start == loss->end)
-        check_problem(part, "the log is damaged or incomplete at offset %lld",
+    else if (loss->start == loss->end && loss->place == LOG_LOSS_TAIL &&
+             preview->seen.lacks_segments)
+        check_problem(part, "records are lost: only the indexes of a segment are left");
+    else if (loss->start == loss->end && loss->place == LOG_LOSS_TAIL)
+        check_problem(part, "acknowledged records from offset %lld on may be lost",
                       (long long)loss->start);
+    else if (loss->start == loss->end)
+        check_problem(part, "the log is damaged at offset %lld", (long long)loss->start);
     else
         check_problem(part, "%soffsets %lld to %lld %s",
                       loss->place == LOG_LOSS_EPOCHS

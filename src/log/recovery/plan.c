@@ -163,9 +163,12 @@ static void add_tail(const struct log_evidence *seen,
     bool certain = plan->end < seen->recovery_point || (seen->lacks_segments && plan->end > 0);
     if (!certain && !seen->has_loss_marker && !plan->marks_loss) return;
     enum log_loss_state state = certain ? LOG_LOSS_CERTAIN : LOG_LOSS_SUSPECTED;
+    /* The log keeps its checkpointed high watermark, but no other evidence of its former end. */
+    int64_t known_end =
+        plan->former_end > seen->watermark ? plan->former_end : seen->recovery_point;
     add(plan, (struct log_loss){
                   .start = plan->end,
-                  .end = MAX(plan->end, seen->recovery_point),
+                  .end = MAX(plan->end, known_end),
                   .place = LOG_LOSS_TAIL,
                   .state = policy.accepts_loss ? LOG_LOSS_ACCEPTED : state,
               });

@@ -140,6 +140,7 @@ static void damage_of_durable_records_is_skipped_or_marked_as_a_loss(void **stat
         seen.stop.transactions = LOG_TRANSACTIONS_OPEN;
         assert_int_equal(log_plan_skip(&seen, plain, &seen.stop), -1);
         assert_true(log_plan_of(&seen, plain).marks_loss);
+        expect_first(&seen, LOSS(TAIL, SUSPECTED, 15, proofs[i] == &seen.watermark ? 15 : 16));
     }
 }
 
