@@ -4,17 +4,16 @@
 #include "core/metadata/image.h"
 #include "log/format/names.h"
 
-#include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 /* Whether the topic's own value of the config has this word, in any case. */
 static bool config_has(const struct image_configs *configs, struct view name, const char *word)
 {
-    char text[64];
     struct view value = configs == NULL ? VIEW_NULL : image_config(configs, name);
-    if (value.size == 0) return false;
-    (void)snprintf(text, sizeof(text), "%.*s", (int)value.size, (const char *)value.data);
-    return strcasestr(text, word) != NULL;
+    for (size_t at = 0; at + strlen(word) <= value.size; at++)
+        if (strncasecmp((const char *)value.data + at, word, strlen(word)) == 0) return true;
+    return false;
 }
 
 void check_plan_prepare(struct check_partition *part,
