@@ -41,7 +41,7 @@ static int clean_gather_sources(struct clean *clean)
                            MAX(clean->config.index_interval_bytes, 64u) * INDEX_TIME_BYTES,
             .modified_wall_ms = segment->modified_wall_ms,
         };
-        if (segment->epochs == SEGMENT_EPOCHS_AGREE)
+        if (segment->epochs != SEGMENT_EPOCHS_DIFFER)
             clean->sources[i].epochs =
                 epochs_of_range(&log->epochs, MAX(segment->base, log->start), segment->written_end);
     }

@@ -174,6 +174,26 @@ static void a_damaged_batch_costs_only_its_log(void **state)
     }
 }
 
+static void a_wrong_epoch_is_not_copied_from_a_segment_that_was_just_loaded(void **state)
+{
+    struct bench bench;
+    bench_open(&bench, NEVER_MS);
+    struct log *other = add_bystander(&bench);
+    bench_key(&bench, bench.log, 1);
+    bench_key(&bench, bench.log, 2);
+    bench_key(&bench, bench.log, 1);
+    bench_roll(&bench, bench.log);
+    bench.log->config.cleanup_compact = false;
+    bench_run(&bench, 100);
+    struct segment *segment = bench.log->segments[0];
+    uint64_t epoch_bytes = segment->size_bytes / 3 + BATCH_AT_MAGIC - 1;
+    assert_true(sim_node_rot(bench.node, segment_path(segment).text, epoch_bytes * 8 + 4));
+    segment->epochs = SEGMENT_EPOCHS_UNCHECKED;
+    bench_configure(&bench);
+    expect_uncleanable(&bench, other, 3);
+    bench_close(&bench);
+}
+
 /* A follower checks only the CRC. The second record's offset delta is changed. */
 static void record_offsets_out_of_order(void **state)
 {
@@ -481,6 +501,7 @@ int main(void)
         cmocka_unit_test(a_failing_log_is_retried_ever_less_often),
         cmocka_unit_test(compaction_makes_do_with_little_memory),
         cmocka_unit_test(a_damaged_batch_costs_only_its_log),
+        cmocka_unit_test(a_wrong_epoch_is_not_copied_from_a_segment_that_was_just_loaded),
         cmocka_unit_test(record_offsets_out_of_order),
         cmocka_unit_test(the_throttle_limits_the_rate),
         cmocka_unit_test(a_throttled_pass_gives_way),
