@@ -14,7 +14,7 @@ struct clean_source {
     uint32_t bytes;
     uint64_t index_bytes;
     int64_t modified_wall_ms;
-    struct log_range_epochs epochs; /* Zero unless its batches are known to have had them. */
+    struct log_range_epochs epochs; /* Zero if its batches are known to differ from them. */
     bool has_txns;
 };
 

@@ -2,6 +2,7 @@
 #include "log/healing/healing.h"
 #include "log/healing/segment_check.h"
 #include "log/partition/segment_list.h"
+#include "test/storage/rig/damage.h"
 #include "test/storage/rig/simulated.h"
 
 /* A small segment takes half a second at this rate. */
@@ -149,6 +150,38 @@ static void compaction_ends_only_the_checks_of_the_segments_that_it_replaces(voi
     }
 }
 
+/* After a restart, nothing has compared the segment with the leader epochs yet. */
+static void compact_after_a_flipped_epoch(struct fixture *f, int64_t base, uint32_t at_bytes)
+{
+    rig_stop(f->rig);
+    flip(f->rig, base, at_bytes + BATCH_AT_MAGIC - 1, 2);
+    f->rig->config.cleanup_compact = true;
+    start(f);
+    logs_scrub_configure(f->rig->logs, 0, RATE);
+    log_set_high_watermark(f->log, f->log->end);
+}
+
+static void compaction_does_not_copy_a_flipped_epoch_before_the_first_scrub(void **state)
+{
+    struct fixture *f = *state;
+    roll(f->rig, f->log);
+    rig_fill(f->rig, f->log, 3, BATCH_BYTES);
+    roll(f->rig, f->log);
+    compact_after_a_flipped_epoch(f, 20, BATCH_BYTES);
+    RUN_UNTIL(f, log_damaged_range(f->log, 0) != NULL || f->log->checkpoint.cleaner == 23);
+    assert_int_not_equal(f->log->checkpoint.cleaner, 23);
+    heal(f->rig, f->log, log_damaged_range(f->log, 0));
+    RUN_UNTIL(f, f->log->checkpoint.cleaner == 23);
+}
+
+/* A segment's only batch has no neighbour that could show which side is wrong. */
+static void compaction_goes_on_if_the_check_cannot_blame_the_batch(void **state)
+{
+    struct fixture *f = *state;
+    compact_after_a_flipped_epoch(f, 5, 0);
+    RUN_UNTIL(f, f->log->checkpoint.cleaner == 19);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -160,6 +193,8 @@ int main(void)
         TEST(a_request_starts_the_same_log_again),
         TEST(a_log_that_retention_has_closed_is_scrubbed),
         TEST(compaction_ends_only_the_checks_of_the_segments_that_it_replaces),
+        TEST(compaction_does_not_copy_a_flipped_epoch_before_the_first_scrub),
+        TEST(compaction_goes_on_if_the_check_cannot_blame_the_batch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -232,6 +232,9 @@ static void correct_epochs(const struct segment_check *check)
 static void note_epochs(const struct segment_check *check, struct segment *segment)
 {
     if (check->trusts_epochs || loss_list_find(&check->found, LOG_LOSS_HEADER) != NULL) return;
+    /* Compaction may have stopped at an epoch that turns out to be no damage of a batch. */
+    if (segment->epochs == SEGMENT_EPOCHS_UNCHECKED && check->found.count == 0)
+        check->log->cleaner.uncleanable = false;
     if (check->epochs_differ)
         segment->epochs = SEGMENT_EPOCHS_DIFFER;
     else if (check->found.count == 0)
