@@ -53,6 +53,7 @@ struct logs_options {
     enum log_ack ack;
     uint32_t open_files_max;     /* Size of the file cache. 0: from io_disk_files_max(). */
     uint32_t unsynced_max_bytes; /* This shard's, per directory. 0: from LOG_UNSYNCED_MAX. */
+    bool start_reserve;          /* Keep space for a start on a full disk. */
     uint64_t journal_bytes; /* Per directory, of all shards. 0: no journal. Needs LOG_ACK_SYNC. */
     /* 0: the journal is created at startup. Otherwise only on XFS, ext4 and APFS, once segments are
      * synced this often for small appends. */
@@ -174,6 +175,13 @@ void logs_dir_fail(struct logs *logs, uint32_t index, int error);
 
 /* True: appends to this directory would still get LOG_E_BUSY. False: they are worth repeating. */
 bool logs_dir_busy(const struct logs *logs, uint32_t index);
+
+/* On the first shard: the startup has failed to write to this full directory, so release some of
+ * the space that is kept for it. True: try again soon. False: none is left. Blocks. */
+bool logs_dir_release_start_reserve(struct logs *logs, uint32_t index);
+
+/* On the first shard: the node has started, so keep that space for the next start. Blocks. */
+void logs_started(struct logs *logs);
 
 /* As log_dir_info.full. */
 bool logs_dir_full(const struct logs *logs, uint32_t index);

@@ -94,6 +94,7 @@ static int node_logs(struct node *node)
         .ack = node->options.ack_replicated ? LOG_ACK_REPLICATED : LOG_ACK_SYNC,
         .config = LOG_CONFIG_DEFAULT,
         .unsynced_max_bytes = node_unsynced_max(node) / node->count,
+        .start_reserve = node->options.start_reserve,
         .disk_max_bytes = (uint64_t)broker_setting_number(node, "dohle.disk.max.bytes"),
         .retention_interval_ms = broker_setting_number(node, "log.retention.check.interval.ms"),
         .initial_delay_ms = MAX(broker_setting_number(node, "log.initial.task.delay.ms"), 1),

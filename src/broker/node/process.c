@@ -341,6 +341,7 @@ static int advance_registering(struct process *process)
         replicas_settle(process->peers[i]);
     process->deadline_ms = INT64_MAX;
     ignored_configs_open(first);
+    logs_started(first->logs);
     enter(process, PROCESS_SERVING);
     return 0;
 }

@@ -109,11 +109,26 @@ bool raft_error_is_temporary(int result)
            result == -EMFILE || result == -ENFILE;
 }
 
+/* A starting node retries only on a full disk: while it has reserved space to release, or if other
+ * voters can commit the metadata without its copy. */
+static bool startup_may_retry(struct raft *raft, int result)
+{
+    struct node *node = raft->node;
+    if (result != LOG_E_FULL && !disk_is_full(result)) return false;
+    /* A follower that cannot append applies the metadata from memory, and needs no space. */
+    if (result == LOG_E_FULL && !quorum_leads(raft->quorum)) return true;
+    if (!logs_dir_release_start_reserve(node->logs, node->options.metadata_dir))
+        return !quorum_sole_voter(raft->quorum);
+    log_preallocation_forget(&raft->preallocation); /* It may succeed now. */
+    return true;
+}
+
 void raft_retry_or_fail(struct raft *raft, const char *action, int result)
 {
     struct node *node = raft->node;
     if (result == LOG_LATER || result == LOG_E_BUSY) return;
-    if (!raft_error_is_temporary(result) || node->process->state < PROCESS_SERVING)
+    if (!raft_error_is_temporary(result) ||
+        (node->process->state < PROCESS_SERVING && !startup_may_retry(raft, result)))
         raft_fail(raft, raft_error_text(result));
     else if (raft_may_warn(raft))
         say(node->say, SAY_WARN, SAY_IN_CONTROLLER, "could not %s in \"%s\", retrying: %s", action,
@@ -214,7 +229,7 @@ int raft_batches_append(struct raft *raft, struct view bytes, struct log_append 
     int result = control ? raft_read_control(raft, bytes, -1) : LOG_OK;
     if (result == LOG_OK) result = log_append(raft->log, &in, &appended);
     if (result == LOG_E_FULL && raft->node->process->state < PROCESS_SERVING) {
-        /* A full disk ends the startup, so first find out which blocks the segment has. */
+        /* A full disk can end the startup, so first find out which blocks the segment has. */
         log_preallocate(raft->log, &raft->preallocation);
         if (raft->preallocation.op.in_flight) result = LOG_E_BUSY;
     }

@@ -230,6 +230,7 @@ static enum cli_exit open_node(struct start *start)
     }
     for (uint32_t i = 0; i < start->shard_count; i++)
         start_tap_add(&start->tap, start->ios[i]);
+    options.start_reserve = !start->test.on;
     options.faults = start->test.faults;
     options.fault_index = (uint32_t)start->cluster.index;
     options.ios = start->ios;

@@ -19,6 +19,9 @@
 #define BALLAST_RETRY_MS   1000
 #define BALLAST_LAST_TRIES 3 /* Attempts during shutdown. */
 
+#define START_RESERVE_BYTES       (UINT64_C(8) << 20U)
+#define START_RESERVE_LIMIT_SHARE 128U /* Its largest fraction of dohle.disk.max.bytes. */
+
 static struct disk_path ballast_path(const struct log_directory *directory)
 {
     const struct logs_part *part = directory->logs->options.part;
@@ -30,7 +33,9 @@ static struct disk_path ballast_path(const struct log_directory *directory)
 
 bool log_ballast_remove_leftover(struct log_directory *directory, const char *name)
 {
-    if (strncmp(name, LOG_BALLAST_NAME "-", sizeof(LOG_BALLAST_NAME)) != 0) return true;
+    if (strncmp(name, LOG_BALLAST_NAME "-", sizeof(LOG_BALLAST_NAME)) != 0 ||
+        strcmp(name, LOG_START_RESERVE_NAME) == 0)
+        return true;
     int error = disk_unlink_if_there(directory->logs->io, disk_join(directory->path, name).text);
     if (error < 0 && !disk_is_bad_path(error))
         log_directory_error(directory, error, "remove", disk_join(directory->path, name).text);
@@ -96,11 +101,30 @@ static uint64_t ballast_last_room(const struct log_directory *directory)
     return MIN((uint64_t)BALLAST_LAST_ROOM, ballast_min(directory) / 4);
 }
 
-/* Reserve the full ballast, or else a small one for the internal logs. As ballast_reserve(). */
+/* Free its blocks at once, which removing the file would not do on XFS. */
+static void ballast_empty(struct io *io, const struct log_directory *directory)
+{
+    struct io_file *file = NULL;
+    if (io_disk_open(io, ballast_path(directory).text, IO_OPEN_WRITE | IO_OPEN_TRUNCATE, &file) ==
+        0)
+        io_disk_close(io, file);
+}
+
+/* Reserve the full ballast, or else a small one for the internal logs. The start reserve goes
+ * first. As ballast_reserve(). */
 static int64_t ballast_take_run(struct io *io, void *argument)
 {
     const struct log_directory *directory = argument;
-    int64_t got = ballast_reserve(io, directory, directory->unsynced_max, ballast_min(directory));
+    struct log_ballast *first = log_directory_shared(directory)->ballast;
+    struct start_reserve *reserve = &first->start_reserve;
+    if (reserve->size_bytes < reserve->wanted_bytes) ballast_empty(io, directory);
+    if (directory->ballast == first)
+        start_reserve_refill(reserve, io, first->node_started ? reserve->wanted_bytes / 2 : 0);
+    if (reserve->size_bytes < reserve->wanted_bytes / 2) return -ENOSPC;
+    int64_t got =
+        reserve->size_bytes < reserve->wanted_bytes
+            ? -ENOSPC
+            : ballast_reserve(io, directory, directory->unsynced_max, ballast_min(directory));
     uint64_t last = ballast_last_room(directory);
     return disk_is_full(got) ? ballast_reserve(io, directory, last, LOG_METADATA_RESERVE_BYTES)
                              : got;
@@ -263,4 +287,47 @@ int64_t log_ballast_turn(struct log_directory *directory, int64_t now_ms)
     logs->in_flight++;
     log_directory_job(directory, &directory->ballast->op, ballast_take_run, directory);
     return INT64_MAX;
+}
+
+/* ---- the start reserve ----------------------------------------------------------------------- */
+
+void log_ballast_open_start_reserve(struct log_directory *directory)
+{
+    const struct logs *logs = directory->logs;
+    uint64_t wanted_bytes = logs->options.start_reserve ? START_RESERVE_BYTES : 0;
+    if (logs->options.disk_max_bytes > 0)
+        wanted_bytes = MIN(wanted_bytes, logs->options.disk_max_bytes / START_RESERVE_LIMIT_SHARE);
+    start_reserve_open(&directory->ballast->start_reserve, logs->io, directory->path, wanted_bytes);
+}
+
+void log_ballast_close_start_reserve(struct log_directory *directory)
+{
+    struct start_reserve *reserve = &directory->ballast->start_reserve;
+    if (!directory->ballast_busy && (directory->error == 0 || disk_is_full(directory->error)))
+        start_reserve_refill(reserve, directory->logs->io, reserve->wanted_bytes);
+}
+
+bool logs_dir_release_start_reserve(struct logs *logs, uint32_t index)
+{
+    struct log_directory *directory = &logs->directories[index];
+    struct log_ballast *ballast = directory->ballast;
+    assert(logs_is_first_shard(logs));
+    assert(!ballast->node_started);
+    if (ballast->start_reserve.wanted_bytes == 0) return false;
+    if (directory->ballast_busy || io_now_ms(logs->io) < ballast->release_ms) return true;
+    if (!start_reserve_release(&ballast->start_reserve, logs->io)) return false;
+    ballast_set_full(directory, true);
+    ballast->next_ms = ballast->release_ms = io_now_ms(logs->io) + BALLAST_RETRY_MS;
+    return true;
+}
+
+void logs_started(struct logs *logs)
+{
+    for (uint32_t i = 0; i < logs->directory_count; i++) {
+        struct log_directory *directory = &logs->directories[i];
+        struct start_reserve *reserve = &directory->ballast->start_reserve;
+        directory->ballast->node_started = true;
+        if (!directory->ballast_busy && directory->error == 0)
+            start_reserve_refill(reserve, logs->io, reserve->wanted_bytes / 2);
+    }
 }

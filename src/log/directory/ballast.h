@@ -11,6 +11,7 @@
  * reserve blocks has none. Thread: the shard's. */
 #pragma once
 
+#include "log/directory/start_reserve.h"
 #include "log/shard/shard.h"
 
 struct log_ballast {
@@ -21,7 +22,17 @@ struct log_ballast {
     int64_t next_ms;              /* Monotonic: the next attempt to reserve it. */
     uint32_t stop_attempts;       /* Attempts during shutdown. */
     _Atomic uint32_t full_shards; /* On the first shard: how many shards found the disk full. */
+
+    /* On the first shard. */
+    struct start_reserve start_reserve;
+    int64_t release_ms;        /* Monotonic: no slice of it is released earlier. */
+    _Atomic bool node_started; /* See logs_started(). */
 };
+
+/* On the first shard, before the startup's first write and after the shutdown's last: open the
+ * start reserve, and refill it. Both block. */
+void log_ballast_open_start_reserve(struct log_directory *directory);
+void log_ballast_close_start_reserve(struct log_directory *directory);
 
 /* At startup: reserve it. 0 or -errno. Blocks. */
 MUST_USE int log_ballast_take(struct log_directory *directory);

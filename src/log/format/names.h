@@ -17,6 +17,9 @@
 /* The names of the ballast files of a log directory begin with this (directory/ballast.h). */
 #define LOG_BALLAST_NAME ".dohle-ballast"
 
+/* See directory/start_reserve.h. */
+#define LOG_START_RESERVE_NAME LOG_BALLAST_NAME "-start"
+
 enum dir_name_kind {
     NAMES_PARTITION,
     NAMES_DELETE,

@@ -274,6 +274,8 @@ void logs_close(struct logs *logs, int64_t broker_epoch)
     if (logs_idle(logs))
         for (uint32_t i = 0; i < logs->directory_count; i++)
             close_directory(&logs->directories[i], broker_epoch);
+    for (uint32_t i = 0; i < logs->directory_count; i++)
+        log_ballast_close_start_reserve(&logs->directories[i]);
     logs_abandon(logs);
 }
 

@@ -60,7 +60,9 @@ static int open_lock(struct log_directory *directory)
         logs_say(logs, "log directory \"%s\" is in use by another process", directory->path);
         return LOGS_E_LOCKED;
     }
-    return error < 0 ? open_failed(directory, error, "lock", ".lock") : LOGS_OK;
+    if (error < 0) return open_failed(directory, error, "lock", ".lock");
+    log_ballast_open_start_reserve(directory);
+    return LOGS_OK;
 }
 
 /* Kafka before 3.7 wrote no directory ID. Add one, as Kafka 4 does. */
