@@ -43,6 +43,32 @@ bool problem_report_is_tagged(struct view tags)
     return reader_find_tag(tags, TAG, &unused);
 }
 
+struct view problem_controllers_encode(struct arena *arena, const int32_t *ids, uint32_t count)
+{
+    uint32_t size = (count + 1) * (uint32_t)sizeof(*ids);
+    uint8_t *value = arena_get(arena, size);
+    if (value == NULL) return VIEW_NULL;
+    store_be32(value, count);
+    for (uint32_t i = 0; i < count; i++)
+        store_be32(value + (i + 1) * sizeof(*ids), (uint32_t)ids[i]);
+    return tagged_field_encode(arena, TAG, view_of(value, size));
+}
+
+bool problem_controllers_are_listed(struct view tags)
+{
+    struct reader in;
+    return reader_find_tag(tags, TAG, &in) && reader_left(&in) > 0;
+}
+
+bool problem_controllers_include(struct view tags, int32_t id)
+{
+    struct reader in;
+    if (!reader_find_tag(tags, TAG, &in)) return false;
+    for (uint32_t left = reader_be32(&in); left > 0 && in.fault == READER_OK; left--)
+        if ((int32_t)reader_be32(&in) == id) return in.fault == READER_OK;
+    return false;
+}
+
 struct view problem_report_encode(struct arena *arena, const struct problem_report *report)
 {
     uint8_t head[3] = {(uint8_t)report->severity}, length[2];

@@ -11,6 +11,11 @@
  *
  *   int8 severity, int16 length and the name, int16 length and the detail
  *
+ * If that field is empty, the partition's log is not open yet, so its problems are unknown.
+ *
+ * The response's own field has an int32 count, and the int32 id of each node that the broker knows
+ * to have the controller role. Release 0.4.0 leaves it empty.
+ *
  * Apache Kafka and earlier releases ignore the request's field. Pure. */
 #pragma once
 
@@ -58,9 +63,18 @@ struct problem_sink {
     void (*add)(struct problem_sink *sink, const struct problem_report *report);
 };
 
-/* The `tags` of a request that asks for the reports, and of the response that has them. */
+/* The `tags` of a request that asks for the reports, and of a partition that is not open. */
 #define PROBLEM_REPORT_TAGS VIEW("\xae\x4e\x00")
 bool problem_report_is_tagged(struct view tags);
+
+/* The `tags` of a response, in `arena`. Null: out of memory. */
+MUST_USE struct view problem_controllers_encode(struct arena *arena,
+                                                const int32_t *ids,
+                                                uint32_t count);
+
+/* Whether the `tags` of a response have the list of controllers, and whether it has this node. */
+bool problem_controllers_are_listed(struct view tags);
+bool problem_controllers_include(struct view tags, int32_t id);
 
 /* The `tags` of a partition, in `arena`. Null: out of memory. */
 MUST_USE struct view problem_report_encode(struct arena *arena,

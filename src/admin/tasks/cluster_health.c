@@ -23,6 +23,7 @@ struct quorum_samples {
     const struct describe_quorum_response_partition_data *first, *last;
     struct cluster_problems *list; /* For cluster_health_check_quorum(); otherwise NULL. */
     int16_t error;                 /* With `list`: of the last sample. */
+    const struct cluster_problems *reported; /* By the brokers. */
 };
 
 void cluster_health_problem(struct health *health, const char *format, ...)
@@ -60,7 +61,14 @@ static bool is_checked_here(enum problem problem)
     return problem == PROBLEM_DISK_FULL || problem == PROBLEM_DISK_HUNG ||
            problem == PROBLEM_DISK_SLOW || problem == PROBLEM_LOG_DIRECTORY_OFFLINE ||
            problem == PROBLEM_PARTITION_OFFLINE || problem == PROBLEM_PARTITION_UNDER_REPLICATED ||
-           problem == PROBLEM_QUORUM_NO_LEADER || problem == PROBLEM_RECORDS_SET_ASIDE;
+           problem == PROBLEM_QUORUM_NO_LEADER || problem == PROBLEM_RECORDS_SET_ASIDE ||
+           problem == PROBLEM_CONTROLLER_NOT_VOTER;
+}
+
+static void add_note(struct health *health, const char *text)
+{
+    if (health->note_count < CLUSTER_HEALTH_NOTES_MAX)
+        (void)snprintf(health->notes[health->note_count++], sizeof(*health->notes), "%.699s", text);
 }
 
 static void report_brokers(struct health *health)
@@ -72,10 +80,13 @@ static void report_brokers(struct health *health)
         if (at->report.severity == SEVERITY_ERROR ||
             problem_find(at->report.name) == PROBLEM_REPLICA_DAMAGED)
             cluster_health_problem(health, "%s", cluster_problems_describe(at).bytes);
-        else if (health->note_count < CLUSTER_HEALTH_NOTES_MAX)
-            (void)snprintf(health->notes[health->note_count++], sizeof(*health->notes), "%.699s",
-                           cluster_problems_describe(at).bytes);
+        else
+            add_note(health, cluster_problems_describe(at).bytes);
     }
+    if (health->reported.hidden_errors > 0)
+        cluster_health_problem(
+            health,
+            "the brokers report problems in topics that this user may not describe; run the command as a user who may");
 }
 
 /* ---- the quorum ------------------------------------------------------------------------------ */
@@ -96,8 +107,41 @@ static bool voter_follows(const struct quorum_samples *quorum,
     return false;
 }
 
+enum observer_kind {
+    OBSERVER_OTHER,      /* A broker, a stopped controller, or a voter with a new disk. */
+    OBSERVER_IN_DOUBT,   /* A controller that has fetched lately. */
+    OBSERVER_CONTROLLER, /* A controller that has fetched during the check. */
+};
+
+/* The leader lists an observer for minutes after it has stopped. Its timestamps only serve to avoid
+ * waiting for such an observer. */
+static enum observer_kind classify_observer(const struct quorum_samples *quorum, int32_t index)
+{
+    const struct describe_quorum_response_replica_state *now =
+        &quorum->last->observers.items[index];
+    if (!cluster_problems_is_controller(quorum->reported, now->replica_id)) return OBSERVER_OTHER;
+    int64_t leader_wall_ms = 0;
+    for (int32_t i = 0; i < quorum->last->current_voters.count; i++) {
+        const struct describe_quorum_response_replica_state *voter =
+            &quorum->last->current_voters.items[i];
+        if (voter->replica_id == now->replica_id) return OBSERVER_OTHER;
+        leader_wall_ms = MAX(leader_wall_ms, voter->last_fetch_timestamp);
+    }
+    for (int32_t i = 0; i < quorum->first->observers.count; i++) {
+        const struct describe_quorum_response_replica_state *before =
+            &quorum->first->observers.items[i];
+        if (before->replica_id == now->replica_id &&
+            before->last_fetch_timestamp == now->last_fetch_timestamp)
+            return now->last_fetch_timestamp > leader_wall_ms - OBSERVE_MS ? OBSERVER_IN_DOUBT
+                                                                           : OBSERVER_OTHER;
+    }
+    return OBSERVER_CONTROLLER;
+}
+
 static bool quorum_in_doubt(const struct quorum_samples *quorum)
 {
+    for (int32_t i = 0; quorum->last != NULL && i < quorum->last->observers.count; i++)
+        if (classify_observer(quorum, i) == OBSERVER_IN_DOUBT) return true;
     for (int32_t i = 0; quorum->last != NULL && i < quorum->last->current_voters.count; i++)
         if (!voter_follows(quorum, &quorum->last->current_voters.items[i])) return true;
     return false;
@@ -179,6 +223,30 @@ static void report_absent_voter(struct health *health,
     report_quorum_problem(health, quorum, PROBLEM_VOTER_OUT_OF_SYNC, text);
 }
 
+/* A spare controller, whose vote would not let the quorum tolerate more failures, is only a note.
+ */
+static void report_observers(struct health *health, const struct quorum_samples *quorum)
+{
+    int32_t voters = quorum->last->current_voters.count;
+    int32_t controllers = voters;
+    for (int32_t i = 0; i < quorum->last->observers.count; i++)
+        controllers += classify_observer(quorum, i) == OBSERVER_CONTROLLER;
+    for (int32_t i = 0; i < quorum->last->observers.count; i++) {
+        if (classify_observer(quorum, i) != OBSERVER_CONTROLLER) continue;
+        int32_t id = quorum->last->observers.items[i].replica_id;
+        char text[200];
+        (void)snprintf(
+            text, sizeof(text),
+            "controller %d is only an observer; make it a voter with `dohle cluster add-controller %d HOST:PORT`, or stop it",
+            id, id);
+        cluster_health_name(health, PROBLEM_CONTROLLER_NOT_VOTER);
+        if (quorum->list != NULL || (controllers - 1) / 2 > (voters - 1) / 2)
+            report_quorum_problem(health, quorum, PROBLEM_CONTROLLER_NOT_VOTER, text);
+        else
+            add_note(health, text);
+    }
+}
+
 static void report_quorum(struct health *health, const struct quorum_samples *quorum)
 {
     if (quorum->last == NULL) {
@@ -191,6 +259,7 @@ static void report_quorum(struct health *health, const struct quorum_samples *qu
         return;
     }
     report_leader_problems(health, quorum);
+    report_observers(health, quorum);
     for (int32_t i = 0; i < quorum->last->current_voters.count; i++)
         if (!voter_follows(quorum, &quorum->last->current_voters.items[i]))
             report_absent_voter(health, quorum, quorum->last->current_voters.items[i].replica_id);
@@ -302,7 +371,7 @@ static int64_t observe(struct health *health, struct quorum_samples *quorum)
 
 static void examine(struct health *health)
 {
-    struct quorum_samples quorum = {0};
+    struct quorum_samples quorum = {.reported = &health->reported};
     cluster_health_brokers_sample(health);
     const struct describe_configs_response *configs = ask_min_isr(health->talk);
     sample_quorum(health, &quorum);
@@ -325,6 +394,7 @@ static void examine_disks(struct health *health)
 bool cluster_health_check(struct talk *talk, int32_t only_broker, struct health *out)
 {
     *out = (struct health){.talk = talk, .only_broker = only_broker, .replication.talk = talk};
+    out->reported.coverage = &out->coverage;
     (only_broker < 0 ? examine : examine_disks)(out);
     cluster_health_brokers_close(out);
     return out->problems == 0;
@@ -338,13 +408,17 @@ static bool says_nothing_of_the_leader(int16_t error)
 bool cluster_health_check_quorum(struct talk *talk, struct cluster_problems *list)
 {
     struct health *health = talk_get(talk, sizeof(*health));
-    struct quorum_samples quorum = {.list = list};
+    struct quorum_samples quorum = {.list = list, .reported = list};
     if (health == NULL) return false;
     *health = (struct health){.talk = talk, .only_broker = -1};
     talk->budget_ms = MIN(talk->budget_ms, 2 * ELECTION_MS); /* A request gets half of it. */
     int64_t until_ms = clock_now_ms() + ELECTION_MS;
     for (sample_quorum(health, &quorum); quorum.last == NULL; sample_quorum(health, &quorum)) {
-        if (says_nothing_of_the_leader(quorum.error)) return true;
+        if (says_nothing_of_the_leader(quorum.error)) {
+            coverage_add_gap(list->coverage, "the quorum, because DescribeQuorum returns %s",
+                             kafka_error_name(quorum.error));
+            return true;
+        }
         if (clock_now_ms() >= until_ms) break;
         (void)usleep(POLL_MAX_MS * 1000);
     }
@@ -353,7 +427,11 @@ bool cluster_health_check_quorum(struct talk *talk, struct cluster_problems *lis
             talk, list, -1,
             problem_report_of(PROBLEM_QUORUM_NO_LEADER, "no leader answers DescribeQuorum"));
     (void)observe(health, &quorum);
-    if (quorum.last != NULL) report_quorum(health, &quorum);
+    if (quorum.last != NULL)
+        report_quorum(health, &quorum);
+    else
+        coverage_add_gap(list->coverage,
+                         "the voters, because the quorum leader stopped responding");
     return true;
 }
 
@@ -381,5 +459,6 @@ void cluster_health_put_json(struct out *out, const struct health *health)
              JSON_INT("offline", health->offline), JSON_INT("underMinIsr", health->under_min_isr),
              JSON_UINT("setAsideBytes", health->set_aside_bytes));
     put_names_and_notes(&w, health);
+    coverage_put_json(&health->coverage, &w);
     json_writer_end_line(&w);
 }

@@ -24,6 +24,7 @@ struct health {
     struct cluster_problems reported; /* By the brokers. */
     char notes[CLUSTER_HEALTH_NOTES_MAX][700]; /* Of the first reports that do not fail it. */
     int note_count;
+    struct coverage coverage;
     struct replication replication;
     int problems, partitions, offline, under_replicated, under_min_isr;
     int unavailable, set_aside_count; /* Leaders that return errors; -stray entries. */
@@ -37,8 +38,8 @@ struct health {
 bool cluster_health_check(struct talk *talk, int32_t only_broker, struct health *out);
 
 /* Checks only the quorum, and adds its problems to `list`, which has the brokers' reports. It waits
- * a few seconds at most, and reports no error. A user who may not describe the quorum gets none.
- * False: no memory. */
+ * a few seconds at most, and reports no error. If it may not check the quorum, it adds a gap to
+ * `list->coverage`. False: no memory. */
 MUST_USE bool cluster_health_check_quorum(struct talk *talk, struct cluster_problems *list);
 
 /* Appends the result as a line of JSON, while the talk is still open. */

@@ -94,10 +94,12 @@ static void sample_problems(struct health *health, struct health_broker *broker)
     struct reader unused;
     struct describe_log_dirs_request request = {.tags = PROBLEM_REPORT_TAGS};
     struct dial_question question = {wire_api(wire_describe_log_dirs_request.api_key), &request, 4};
+    /* A response without the reports of the disks shows why there are no others either. */
     const struct describe_log_dirs_response *response =
-        find_reports(broker, &unused) ? ask(health, broker, &question) : NULL;
-    if (response != NULL &&
-        !cluster_problems_add_response(health->talk, &health->reported, broker->id, response))
+        find_reports(broker, &unused) ? ask(health, broker, &question) : broker->directories;
+    if (response == NULL)
+        coverage_add_down_broker(&health->coverage, broker->id);
+    else if (!cluster_problems_add_response(health->talk, &health->reported, broker->id, response))
         cluster_health_problem(health, "the problems of broker %d were not checked", broker->id);
 }
 
@@ -362,6 +364,11 @@ void cluster_health_brokers_sample(struct health *health)
         cluster_health_problem(health, "the brokers could not be listed");
         return;
     }
+    bool restricted = health->only_broker < 0 && coverage_may_be_restricted(talk);
+    if (restricted && coverage_lacks_cluster_action(talk))
+        coverage_add_gap(
+            &health->coverage,
+            "stalled partitions, because this user lacks the ClusterAction permission");
     for (int32_t i = 0; i < count; i++) {
         if (health->only_broker >= 0 && health->only_broker != cluster->brokers.items[i].broker_id)
             continue;
@@ -375,6 +382,8 @@ void cluster_health_brokers_sample(struct health *health)
                                    broker->id);
         sample_offsets(health, broker, broker->id);
         sample_problems(health, broker); /* After the logs that it leads were opened. */
+        if (restricted && broker->dial.fd >= 0 && !broker->fenced)
+            coverage_find_hidden_topics(&health->coverage, talk, broker->id);
     }
 }
 

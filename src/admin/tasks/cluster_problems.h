@@ -4,6 +4,7 @@
 #pragma once
 
 #include "admin/talk.h"
+#include "admin/tasks/coverage.h"
 #include "core/problem.h"
 #include "gen/describe_log_dirs_response.h"
 
@@ -13,9 +14,20 @@ struct cluster_problem {
     struct problem_report report;
 };
 
+struct cluster_selection {
+    struct view topic;
+    int32_t partition; /* -1: all. */
+};
+
 /* In the order in which they were added. Zero is the empty list. */
 struct cluster_problems {
     struct cluster_problem *first, *last;
+
+    /* For cluster_problems_add_response(). The caller sets the first two. */
+    struct coverage *coverage;
+    const struct cluster_selection *only; /* NULL: all topics are of interest. */
+    int hidden_errors;                    /* In topics that the user may not describe. */
+    struct cluster_roles *roles;          /* Private. */
 };
 
 /* The report's views must live as long as the talk. False: no memory. */
@@ -25,11 +37,15 @@ MUST_USE bool cluster_problems_add(struct talk *talk,
                                    struct problem_report report);
 
 /* Add the reports in a broker's response to PROBLEM_REPORT_TAGS, except those about topics that the
- * user may not describe. Apache Kafka and earlier releases send none. False: no memory. */
+ * user may not describe. What the response does not cover goes to `list->coverage`. False: no
+ * memory. */
 MUST_USE bool cluster_problems_add_response(struct talk *talk,
                                             struct cluster_problems *list,
                                             int32_t broker,
                                             const struct describe_log_dirs_response *response);
+
+/* Whether one of those responses has said that this node has the controller role. */
+bool cluster_problems_is_controller(const struct cluster_problems *list, int32_t id);
 
 /* One line, such as "orders-0 on broker 2: it has no leader". */
 struct cluster_problem_text {

@@ -9,6 +9,7 @@
 #include "broker/disks.h"
 #include "broker/raft/raft.h"
 #include "broker/tier/tier.h"
+#include "broker/tier_options.h"
 #include "log/log_damage.h"
 #include "log/log_set_aside.h"
 #include "log/partition/producers_query.h"
@@ -84,6 +85,10 @@ static void check_quorum(struct subject subject, const struct node *node)
     } else if (!quorum_has_leader(quorum, now_ms)) {
         subject.may_pass = true; /* An election. The commands ask the quorum itself too. */
         report(subject, PROBLEM_QUORUM_NO_LEADER, "it cannot reach a leader of the quorum");
+    } else if (node->process->state == PROCESS_SERVING && !node->options.broker_only &&
+               !quorum_is_voter(quorum)) {
+        report(subject, PROBLEM_CONTROLLER_NOT_VOTER,
+               "it has the controller role, but is only an observer of the quorum");
     }
 }
 
@@ -161,6 +166,31 @@ static void check_isr(struct subject subject, const struct image_partition *stat
                state->counts[IMAGE_ISR], assigned);
 }
 
+/* Whether the settings would give this internal topic more than min.insync.replicas=1 now. */
+static bool wants_higher_min_isr(const struct node *node, struct view topic)
+{
+    if (view_is(topic, "__transaction_state"))
+        return broker_setting_number(node, "transaction.state.log.min.isr") > 1;
+    if (view_is(topic, "__share_group_state"))
+        return broker_setting_number(node, "share.coordinator.state.topic.min.isr") > 1;
+    return view_is(topic, "__remote_log_metadata") && node->options.tier != NULL &&
+           node->options.tier->metadata_min_isr != 1;
+}
+
+/* The leader of the first partition reports for the topic. */
+static void check_min_isr(struct subject subject,
+                          const struct node *node,
+                          const struct image_partition *state)
+{
+    int replicas = state->counts[IMAGE_REPLICAS] - state->counts[IMAGE_ADDING];
+    if (subject.partition == 0 && replicas >= 3 && wants_higher_min_isr(node, subject.topic) &&
+        topic_setting_number(node, subject.topic, "min.insync.replicas") == 1)
+        report(
+            subject, PROBLEM_INTERNAL_TOPIC_MIN_ISR,
+            "the topic has %d replicas, but min.insync.replicas=1; run `dohle topic alter %.*s --config min.insync.replicas=2`",
+            replicas, (int)subject.topic.size, (const char *)subject.topic.data);
+}
+
 static void check_transactions(struct subject subject, const struct replica *replica)
 {
     if (replica->log == NULL || !log_is_ready(replica->log)) return;
@@ -202,5 +232,6 @@ void problems_of_replica(struct replica *replica, struct problem_sink *sink)
     check_tier(subject, replica);
     if (state->leader != replica->node->options.node_id) return;
     check_isr(subject, state);
+    check_min_isr(subject, replica->node, state);
     check_transactions(subject, replica);
 }

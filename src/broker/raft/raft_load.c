@@ -8,8 +8,7 @@
 #include "gen/problems.h"
 
 #define QUORUM_STATE_BYTES 4096u
-#define OTHER_VOTERS                                                                               \
-    "it belongs to a quorum with other voters; start with that cluster's settings (process.roles, listeners, controller.listener.names, and controller.quorum.voters or controller.quorum.bootstrap.servers)" SEE_START_REFUSED
+#define OTHER_VOTERS       RAFT_FORMAT_OTHER_VOTERS SEE_START_REFUSED
 
 #define INVALID_SERVERS                                                                            \
     "controller.quorum.voters must list at most 32 id@host:port, and controller.quorum.bootstrap.servers at most 32 host:port"

@@ -21,6 +21,7 @@ static void put_text(struct out *out, const struct health *health)
         out_escaped(out, view_of_string(health->notes[i]));
         out_char(out, '\n');
     }
+    coverage_put_text(&health->coverage, out);
     char size[CLIENT_NUMBER_BYTES];
     if (health->set_aside_count > 0)
         out_format(out, "note: %s of records are set aside; `dohle repair` lists them\n",
@@ -92,7 +93,7 @@ const struct cli_command command_cluster_health = {
     .arguments = "[-b HOST:PORT] [--wait SECONDS] [--json]",
     .about =
         "The exit code is 0 if every registered broker is unfenced and reachable, no disk is offline, full, hung or slow, every voter follows the quorum leader, "
-        "every partition has a full ISR and a leader that commits its records, and no broker reports a problem such as a damaged replica or a failing tiered store. One check ends within --timeout. With ACLs, it checks the topics that the user may describe.",
+        "every partition has a full ISR and a leader that commits its records, and no broker reports a problem such as a damaged replica or a failing tiered store. One check ends within --timeout. It says what it could not check, such as the topics that the user may not describe.",
     .options = options,
     .run = run,
     .examples = "# After restarting a node, wait up to five minutes for it to catch up.\n"

@@ -204,14 +204,19 @@ int findings_end(struct repair_run *run)
     struct out *out = &run->cli->out;
     bool ok = !run->failed && run->problem_count == 0;
     end_finding(run);
+    if (run->choice == CHOICE_LIST && !run->is_json) coverage_put_text(&run->coverage, out);
     if (run->is_json) {
         JSON_PUT(&run->json, JSON_END, JSON_BOOL("ok", ok));
+        if (run->choice == CHOICE_LIST) coverage_put_json(&run->coverage, &run->json);
         json_writer_end_line(&run->json);
     } else if (run->choice == CHOICE_LIST && run->problem_count > 0) {
         out_format(out, "%d problem%s%s\n", run->problem_count, run->problem_count == 1 ? "" : "s",
                    run->done_count == 0 ? "; nothing was changed" : "");
     } else if (ok && run->done_count == 0 && (run->choice != CHOICE_LIST || run->note_count == 0)) {
-        out_text(out, run->choice == CHOICE_LIST ? "nothing needs a repair\n" : "nothing to do\n");
+        const char *all_clear = run->coverage.count == 0
+                                    ? "nothing needs a repair\n"
+                                    : "nothing needs a repair in what was checked\n";
+        out_text(out, run->choice == CHOICE_LIST ? all_clear : "nothing to do\n");
     }
     if (run->any_named && run->choice == CHOICE_LIST && !run->is_json)
         cli_hint(run->cli, "for more about a name in brackets, run `dohle help NAME`");

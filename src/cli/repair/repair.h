@@ -1,6 +1,7 @@
 /* repair.h - what the two halves of `dohle repair` share. */
 #pragma once
 
+#include "admin/tasks/coverage.h"
 #include "admin/tasks/replica_survey.h"
 #include "cli/client/talk_open.h"
 #include "core/problem.h"
@@ -39,6 +40,7 @@ struct repair_run {
     struct view next_name;      /* Of the next finding; empty: it has none. */
     bool listed[PROBLEM_COUNT]; /* A finding has had this name. */
     bool any_named;
+    struct coverage coverage; /* Printed after the findings of a listing. */
 };
 
 /* ---- findings.c: the output, as text or JSON. The texts may hold any bytes. ------------------ */

@@ -401,21 +401,25 @@ static bool has_set_aside(const struct survey_partition *partition)
     return false;
 }
 
-static bool has_down_replica(const struct repair_run *run, const struct survey_partition *partition)
+/* Returns whether there are any. */
+static bool note_down_replicas(struct repair_run *run, const struct survey_partition *partition)
 {
+    bool found = false;
     for (uint32_t i = 0; i < partition->count; i++) {
         const struct replica_copy *copy = &partition->copies[i];
-        if (copy->condition == COPY_DOWN && (run->broker < 0 || copy->broker == run->broker))
-            return true;
+        if (copy->condition != COPY_DOWN || (run->broker >= 0 && copy->broker != run->broker))
+            continue;
+        coverage_add_down_broker(&run->coverage, copy->broker);
+        found = true;
     }
-    return false;
+    return found;
 }
 
 static void visit_partition(struct cluster_run *cluster, const struct survey_partition *partition)
 {
     struct repair_run *run = cluster->run;
     bool offline = is_offline(partition);
-    cluster->has_down_replica |= !offline && has_down_replica(run, partition);
+    cluster->has_down_replica |= note_down_replicas(run, partition) && !offline;
     if (run->choice == CHOICE_LIST) (offline ? list_offline : list_online)(run, partition);
     if (run->choice == CHOICE_ACCEPT_LOSS && offline) accept_loss(cluster, partition);
     /* Another replica may have those offsets, so the topic must be named. */

@@ -23,6 +23,8 @@
 #include "log/journal/journal_messages.h"
 #include "log/log_manager.h"
 
+#define NO_SPACE_BYTES (256U * 1024U) /* With less, XFS may be unable to create a file. */
+
 #define START_THE_NODE                                                                                \
     "Start the node. It fetches what another replica has, and `dohle repair` on the running cluster " \
     "lists the rest, with the offsets."
@@ -248,6 +250,10 @@ static void list_metadata(struct node_run *node)
         run,
         "The metadata log in %s is missing, incomplete or corrupt, so the node does not start.",
         path);
+    if (!cli_has(run->cli, "node-config"))
+        findings_fact(
+            run,
+            "This assumes a single node with one log directory. For any other node, give --node-config FILE.");
     if (state == DIRECTORIES_METADATA_ELSEWHERE) {
         findings_fact(run, "The cluster id is %s.", meta.cluster_id);
         findings_repair(run, PROBLEM_METADATA_LOG_DAMAGED);
@@ -258,6 +264,31 @@ static void list_metadata(struct node_run *node)
     findings_choice(
         run, "repair --set-metadata-aside",
         "Otherwise begin again without any topic, config, ACL or user. The next start sets all partition directories aside, where `dohle log dump` reads their records:");
+}
+
+/* The trial start runs on a disk that has room. */
+static void list_full_disk(struct node_run *node)
+{
+    struct io_space space;
+    struct io_stat reserve = {0};
+    if (io_disk_space(node->io, node->directory, &space) != 0 || space.total_bytes == 0 ||
+        space.free_bytes >= NO_SPACE_BYTES)
+        return;
+    (void)io_disk_stat(node->io, disk_join(node->directory, LOG_START_RESERVE_NAME).text, &reserve);
+    findings_name(node->run, PROBLEM_DISK_FULL);
+    if (reserve.size_bytes > 0)
+        findings_note(
+            node->run,
+            "%s is full. The node has reserved space for its start, but will reject new records.",
+            node->directory);
+    else
+        findings_problem(
+            node->run,
+            "%s is full and has no space reserved for a start, so the node may not start.",
+            node->directory);
+    findings_choice(
+        node->run, NULL,
+        "Enlarge the file system, or remove other programs' files. Then start the node.");
 }
 
 /* The only voter cannot fetch a metadata log. */
@@ -493,6 +524,7 @@ static void visit_directory(struct node_run *node, uint32_t which)
     node->directory = node->directories[which];
     if (choice == CHOICE_LIST || choice == CHOICE_ACCEPT_LOSS || choice == CHOICE_FORCE_REPLAY)
         visit_journals(node, which);
+    if (choice == CHOICE_LIST) list_full_disk(node);
     if (choice == CHOICE_LIST) list_missing_partitions(node);
     if (choice != CHOICE_LIST && choice != CHOICE_PUT_BACK && choice != CHOICE_DELETE) return;
     int error = set_aside_each(node->io, node->directory, visit_set_aside, node);

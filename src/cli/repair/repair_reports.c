@@ -19,23 +19,34 @@ static bool ask_brokers(struct repair_run *run,
 {
     struct describe_log_dirs_request request = {.tags = PROBLEM_REPORT_TAGS};
     struct talk_question question = {&wire_describe_log_dirs_request, &request, VERSION_MAX, NULL};
+    bool restricted = run->topic.null && coverage_may_be_restricted(survey->talk);
     for (int32_t i = 0; i < survey->broker_count; i++) {
         int32_t id = survey->brokers[i].id;
-        if (survey->brokers[i].report == NULL || (run->broker >= 0 && run->broker != id)) continue;
+        if (run->broker >= 0 && run->broker != id) continue;
+        if (!survey->brokers[i].reached) {
+            coverage_add_down_broker(&run->coverage, id);
+            continue;
+        }
+        if (restricted) coverage_find_hidden_topics(&run->coverage, survey->talk, id);
+        if (survey->brokers[i].report == NULL) {
+            coverage_add_other_server(&run->coverage, id);
+            continue;
+        }
         struct dial *dial = talk_try_broker(survey->talk, id);
         const struct describe_log_dirs_response *response =
             dial == NULL ? NULL : talk_try(survey->talk, dial, &question);
         if (response == NULL) {
             findings_name(run, PROBLEM_BROKER_DOWN);
             findings_problem(run, "Broker %d does not respond: %s", id, survey->talk->problem);
-        } else if (!problem_report_is_tagged(response->tags)) {
+            coverage_add_down_broker(&run->coverage, id);
+            continue;
+        }
+        if (!problem_report_is_tagged(response->tags))
             findings_note(
                 run,
                 "Broker %d runs an earlier release, so its disks and its tiered storage are not covered.",
                 id);
-        } else if (!cluster_problems_add_response(survey->talk, list, id, response)) {
-            return false;
-        }
+        if (!cluster_problems_add_response(survey->talk, list, id, response)) return false;
     }
     return true;
 }
@@ -44,11 +55,15 @@ static bool ask_brokers(struct repair_run *run,
 static bool add_fenced_brokers(struct talk *talk, struct cluster_problems *list)
 {
     const struct describe_cluster_response *cluster = cluster_state_brokers(talk);
-    for (int32_t i = 0; cluster != NULL && i < cluster->brokers.count; i++)
-        if (cluster->brokers.items[i].is_fenced &&
-            !cluster_problems_add(talk, list, cluster->brokers.items[i].broker_id,
+    for (int32_t i = 0; cluster != NULL && i < cluster->brokers.count; i++) {
+        if (!cluster->brokers.items[i].is_fenced) continue;
+        coverage_add_down_broker(list->coverage, cluster->brokers.items[i].broker_id);
+        if (!cluster_problems_add(talk, list, cluster->brokers.items[i].broker_id,
                                   problem_report_of(PROBLEM_BROKER_DOWN, "the broker is fenced")))
             return false;
+    }
+    if (cluster == NULL)
+        coverage_add_gap(list->coverage, "fenced brokers, because DescribeCluster has failed");
     return true;
 }
 
@@ -96,8 +111,15 @@ static bool is_first_of_its_name(const struct repair_run *run,
 
 bool repair_reports(struct repair_run *run, const struct survey *survey)
 {
-    struct cluster_problems list = {0};
+    struct cluster_selection only = {run->topic, run->partition};
+    struct cluster_problems list = {.coverage = &run->coverage,
+                                    .only = run->topic.null ? NULL : &only};
     if (!ask_brokers(run, survey, &list)) return false;
+    if (list.hidden_errors > 0) {
+        findings_problem(run,
+                         "The brokers report problems in topics that this user may not describe.");
+        findings_choice(run, NULL, "Run this command as a user who may describe all topics.");
+    }
     /* The quorum comes last, because a request that it does not answer ends the connection. */
     if (run->topic.null && run->broker < 0 &&
         !(add_fenced_brokers(survey->talk, &list) &&

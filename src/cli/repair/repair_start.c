@@ -1,5 +1,6 @@
 /* repair_start.c - why a stopped node does not start, from the log of a trial start. */
 #include "broker/provision/trial_start.h"
+#include "broker/raft/raft_format.h"
 #include "cli/repair/repair.h"
 
 #define LINES_MAX 8
@@ -56,6 +57,24 @@ static void list_offline_directories(struct repair_run *run, const struct trial_
     }
 }
 
+/* Whether the trial was refused only because the default settings are not those of the node. */
+static bool needs_settings(const struct trial_log *log)
+{
+    for (int i = 0; i < log->count; i++)
+        if (strstr(log->lines[i], RAFT_FORMAT_OTHER_VOTERS) != NULL ||
+            strstr(log->lines[i], RAFT_FORMAT_UNLISTED_VOTERS) != NULL ||
+            strstr(log->lines[i], "dohle.tier.url") != NULL)
+            return true;
+    return false;
+}
+
+static void note_missing_settings(struct repair_run *run)
+{
+    coverage_add_gap(
+        &run->coverage,
+        "whether the node starts, which depends on its settings; give them with --node-config FILE");
+}
+
 void repair_try_start(struct repair_run *run, const struct node_options *options)
 {
     struct trial_log log = {0};
@@ -65,7 +84,12 @@ void repair_try_start(struct repair_run *run, const struct node_options *options
     say_levels_init(&levels, SAY_WARN);
     trial.say = &say;
     enum trial_start_result result = trial_start(&trial);
-    if (result == TRIAL_START_REFUSED)
+    if (result == TRIAL_START_TOO_LARGE)
+        coverage_add_gap(&run->coverage,
+                         "whether the node starts, because its metadata log is too large");
+    if (result == TRIAL_START_REFUSED && !cli_has(run->cli, "node-config") && needs_settings(&log))
+        note_missing_settings(run);
+    else if (result == TRIAL_START_REFUSED)
         list_refusal(run, &log);
     else if (result == TRIAL_START_PASSES)
         list_offline_directories(run, &log);
