@@ -45,8 +45,8 @@ void audit_alter_replica_log_dirs(struct audit_writer *w, const void *request, c
 {
     const struct alter_replica_log_dirs_request *in = request;
     const struct alter_replica_log_dirs_response *out = response;
-    static const char *const repairs[] = {"accept-loss", "put-back", "refetch",
-                                          "delete",      "scrub",    "invalid"};
+    static const char *const repairs[] = {"accept-loss", "put-back",    "refetch", "delete",
+                                          "scrub",       "accept-loss", "invalid"};
     _Static_assert(ARRAY_SIZE(repairs) == REPAIR_ACTIONS + 1, "each repair has its name");
     int action = repair_byte_read(in->tags);
     audit_foreach (topic, out->results)

@@ -12,6 +12,7 @@
 #include "broker/tier_options.h"
 #include "log/log_damage.h"
 #include "log/log_set_aside.h"
+#include "log/log_unaccepted.h"
 #include "log/partition/producers_query.h"
 
 #define TIER_RETRIES_MS 5000 /* A shorter failure of the store is only a note. */
@@ -142,6 +143,25 @@ static void check_ranges(struct subject subject, const struct replica *replica)
     }
 }
 
+static void check_unaccepted(struct subject subject, const struct log *log)
+{
+    static const char *const texts[UNACCEPTED_KINDS] = {
+        [UNACCEPTED_HEAD] = "were lost from the start of the log",
+        [UNACCEPTED_TAIL] = "were lost from the end of the log, and new records reuse them",
+        [UNACCEPTED_SEGMENTS] = "segments were lost; the broker's log names them",
+        [UNACCEPTED_DIRECTORY] =
+            "the log directory of its only replica was lost, so it has started empty",
+    };
+    for (enum unaccepted_kind kind = 0; kind < UNACCEPTED_KINDS; kind++) {
+        struct unaccepted_loss loss = log_unaccepted_loss(log, kind);
+        if (loss.start < loss.end)
+            report(subject, PROBLEM_RECORDS_LOST, "offsets %lld to %lld %s", (long long)loss.start,
+                   (long long)loss.end - 1, texts[kind]);
+        else if (loss.present)
+            report(subject, PROBLEM_RECORDS_LOST, "%s", texts[kind]);
+    }
+}
+
 static void check_log(struct subject subject, struct replica *replica)
 {
     struct replica_copy copy = repair_copy_of(replica);
@@ -229,6 +249,7 @@ void problems_of_replica(struct replica *replica, struct problem_sink *sink)
     else
         check_replacement(subject, replica);
     check_log(subject, replica);
+    if (replica->log != NULL) check_unaccepted(subject, replica->log);
     check_tier(subject, replica);
     if (state->leader != replica->node->options.node_id) return;
     check_isr(subject, state);

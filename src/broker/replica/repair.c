@@ -10,6 +10,7 @@
 #include "log/log_missing_head.h"
 #include "log/log_remote.h"
 #include "log/log_repair.h"
+#include "log/log_unaccepted.h"
 
 #define LEADER_CHECKS_MAX    64U /* In flight, of one shard. */
 #define CHECK_VERSION        4
@@ -246,6 +247,10 @@ int16_t repair_act(struct replica *replica, enum repair_action action)
     const struct image_partition *state = replica_metadata(replica);
     assert(action != REPAIR_ACTION_DELETE);
     if (state == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    if (action == REPAIR_ACTION_ACKNOWLEDGE) {
+        if (replica->log != NULL) log_unaccepted_clear(replica->log);
+        return KAFKA_NONE;
+    }
     if (action == REPAIR_ACTION_SCRUB) {
         if (replica->log != NULL) log_scrub(replica->log);
         return KAFKA_NONE;

@@ -6,6 +6,7 @@
 #include "gen/describe_log_dirs_response.h"
 #include "log/log_damage.h"
 #include "log/log_set_aside.h"
+#include "log/log_unaccepted.h"
 
 #define REPLICAS_MAX 64U /* The bits of the set of eligible replicas. */
 
@@ -51,12 +52,13 @@ static void add_replica(struct request *request, directory_result *first, struct
         copy.condition = COPY_PARTIAL;
     bool usable = copy.condition == COPY_INTACT || copy.condition == COPY_OPENING;
     if (replica->log != NULL) {
+        copy.has_unaccepted_loss = log_unaccepted_exists(replica->log);
         copy.healed_ranges = log_healed_ranges(replica->log);
         copy.scrub_left_bytes =
             MAX(log_scrub_left_bytes(replica->log), replica_damage_is_busy(replica));
     }
     bool has_news = copy.hole_end > 0 || copy.scrub_left_bytes > 0 || copy.healed_ranges > 0;
-    if (usable && !offline && !has_news) return;
+    if (usable && !offline && !has_news && !copy.has_unaccepted_loss) return;
     add_entry(
         request, first, image_topic_by_id(replica->node->image, replica->topic_id)->name,
         (partition_result){.partition_index = replica->partition,

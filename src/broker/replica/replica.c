@@ -6,6 +6,7 @@
 #include "broker/replica/recopy.h"
 #include "broker/replica/replica_inside.h"
 #include "log/log_missing_head.h"
+#include "log/log_unaccepted.h"
 
 void replica_set_status(struct replica *replica, enum replica_status status)
 {
@@ -194,6 +195,7 @@ void replica_update(struct replica *replica, const struct image_partition *state
         replica_wake(replica, 0);
     } else if (replica->log != NULL && !log_has_files(replica->log)) {
         isr_note_recovered(replica); /* There is nothing to recover. */
+        if (log_unaccepted_exists(replica->log)) (void)!replica_open(replica); /* To store it. */
     } else if (replica->log != NULL && !replica->replicated && log_is_ready(replica->log)) {
         /* Recovery ended before the replica watched its log. Retention and compaction need the
          * high watermark even if no client comes. */
@@ -221,7 +223,10 @@ static int replica_take(struct replica *replica, bool *moved)
     int result = log_open(replica->log);
     if (replica->status == REPLICA_OPENING) {
         if (result == LOG_OK && replica->replicated) result = replica_require_complete(replica);
-        if (result == LOG_OK && !replica->replicated) log_report_missing_head(replica->log);
+        if (result == LOG_OK && !replica->replicated) {
+            log_report_missing_head(replica->log);
+            log_unaccepted_record(replica->log);
+        }
         if (result == LOG_OK) replica_set_status(replica, REPLICA_WAITING);
         if (result == LOG_E_DAMAGED) replica_set_status(replica, REPLICA_DAMAGED);
     }

@@ -172,7 +172,7 @@ static const struct cli_option options[] = {
     CLI_FLAG(
         "accept-loss",
         0,
-        "Let the best copy of an offline partition lead, or go on without the damaged ranges of TOPIC that no copy has. On a stopped node, give up what its journals cannot replay, and the lost end of the only voter's metadata log."),
+        "Let the best copy of an offline partition lead, or go on without the damaged ranges of TOPIC that no copy has. This also ends the report of lost records. On a stopped node, give up what its journals cannot replay, and the lost end of the only voter's metadata log."),
     CLI_FLAG(
         "put-back",
         0,

@@ -365,6 +365,20 @@ static void accept_ranges(struct cluster_run *cluster, const struct survey_parti
     }
 }
 
+/* This gives up no record that still exists, so the topic need not be named. */
+static void acknowledge_losses(struct cluster_run *cluster,
+                               const struct survey_partition *partition)
+{
+    for (uint32_t i = 0; i < partition->count; i++) {
+        const struct replica_copy *copy = &partition->copies[i];
+        if (copy->has_unaccepted_loss &&
+            act(cluster, partition, REPAIR_ACTION_ACKNOWLEDGE, copy->broker))
+            findings_done(cluster->run,
+                          "%s: broker %d no longer reports the records that it has lost",
+                          name_of(partition).bytes, copy->broker);
+    }
+}
+
 static void ask_for_topic(struct cluster_run *cluster, const struct survey_partition *partition)
 {
     struct repair_run *run = cluster->run;
@@ -421,6 +435,7 @@ static void visit_partition(struct cluster_run *cluster, const struct survey_par
     bool offline = is_offline(partition);
     cluster->has_down_replica |= note_down_replicas(run, partition) && !offline;
     if (run->choice == CHOICE_LIST) (offline ? list_offline : list_online)(run, partition);
+    if (run->choice == CHOICE_ACCEPT_LOSS) acknowledge_losses(cluster, partition);
     if (run->choice == CHOICE_ACCEPT_LOSS && offline) accept_loss(cluster, partition);
     /* Another replica may have those offsets, so the topic must be named. */
     if (run->choice == CHOICE_ACCEPT_LOSS && !offline)

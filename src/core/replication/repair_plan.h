@@ -32,6 +32,7 @@ struct replica_copy {
     int64_t local_start; /* If above `start`, it relies on remote storage for those in between. */
     uint64_t scrub_left_bytes; /* At least 1 while it checks or heals segments. */
     uint32_t healed_ranges;    /* Since an operator last started a scrub of it. */
+    bool has_unaccepted_loss;  /* See log/log_unaccepted.h. */
     bool heals;                /* Its release heals damaged ranges. Set by repair_copy_read(). */
 };
 

@@ -34,7 +34,7 @@ struct view repair_copy_write(struct arena *arena,
                                       copy->hole_end,   copy->known_start, copy->known_end,
                                       copy->local_start};
     enum { SCRUB_AT = OFFSETS_AT + sizeof(offsets) + sizeof(eligible) };
-    uint8_t value[SCRUB_AT + sizeof(copy->scrub_left_bytes) + sizeof(copy->healed_ranges)];
+    uint8_t value[SCRUB_AT + sizeof(copy->scrub_left_bytes) + sizeof(copy->healed_ranges) + 1];
     value[0] = (uint8_t)copy->condition;
     store_be32(value + 1, (uint32_t)copy->last_epoch);
     for (size_t i = 0; i < OFFSETS; i++)
@@ -42,6 +42,7 @@ struct view repair_copy_write(struct arena *arena,
     store_be64(value + OFFSETS_AT + sizeof(offsets), eligible);
     store_be64(value + SCRUB_AT, copy->scrub_left_bytes);
     store_be32(value + SCRUB_AT + sizeof(copy->scrub_left_bytes), copy->healed_ranges);
+    value[sizeof(value) - 1] = copy->has_unaccepted_loss;
     return tagged_field_encode(arena, TAG, view_of(value, sizeof(value)));
 }
 
@@ -64,6 +65,7 @@ bool repair_copy_read(struct view tags, struct replica_copy *copy, uint64_t *eli
     copy->heals = reader_left(&in) > 0;
     copy->scrub_left_bytes = copy->heals ? reader_be64(&in) : 0;
     copy->healed_ranges = copy->heals ? reader_be32(&in) : 0;
+    copy->has_unaccepted_loss = reader_left(&in) > 0 && reader_u8(&in) != 0;
     return in.fault == READER_OK;
 }
 

@@ -7,7 +7,8 @@
  *                                                    seven int64 as in struct replica_copy,
  *                                                    int64 bit set of the eligible replicas, and
  *                                                    since 0.4 int64 bytes left to scrub and int32
- *                                                    healed ranges
+ *                                                    healed ranges, and after 0.4 int8 1 for an
+ *                                                    unaccepted loss
  *   DescribeLogDirs response, partition, tag 10021   set-aside records: int64 first offset
  *   AlterReplicaLogDirs request, tag 10020           int8 action
  *   AssignReplicasToDirs, partition, tag 10020       int8 1: only if the ISR can spare the replica
@@ -15,9 +16,9 @@
  * replica
  *
  * Such a DescribeLogDirs response lists only the replicas that are not intact, have damaged or
- * healed ranges, are being scrubbed or have no leader, all under the first log directory. For
- * set-aside records, the topic is the name of the entry in its log directory, and the partition is
- * -1.
+ * healed ranges or an unaccepted loss, are being scrubbed or have no leader, all under the first
+ * log directory. For set-aside records, the topic is the name of the entry in its log directory,
+ * and the partition is -1.
  *
  * Apache Kafka and earlier releases ignore the fields, and leave out that of the response. Pure. */
 #pragma once
@@ -33,6 +34,7 @@ enum repair_action {
     REPAIR_ACTION_REFETCH,     /* It is replaced by a copy of another replica. */
     REPAIR_ACTION_DELETE,      /* The topic names set-aside records in that log directory. */
     REPAIR_ACTION_SCRUB,       /* Its segments are checked now. */
+    REPAIR_ACTION_ACKNOWLEDGE, /* It stops reporting the losses that it has gone on without. */
     REPAIR_ACTIONS,
 };
 

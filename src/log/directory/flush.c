@@ -3,6 +3,7 @@
 
 #include "log/format/creation_marker.h"
 #include "log/partition/jobs.h"
+#include "log/partition/loss/damage.h"
 #include "log/partition/loss/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/roll.h"
@@ -23,6 +24,7 @@ static void flush_log(struct log *log)
     int32_t latest = epochs_latest(&log->epochs);
     bool used = latest >= 0 && log->epochs.entries[log->epochs.count - 1].start < log->end;
     log_missing_head_store(log); /* Before the epochs lose the former start. */
+    if (log_unaccepted_is_unstored(log)) (void)log_state_store(log);
     if (log->epochs.dirty && used) log_epochs_flush(log);
     log_seal_remaining(log);
 }

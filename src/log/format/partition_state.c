@@ -14,10 +14,19 @@
 #define LINE_BYTES_MAX      64U
 
 static const char *const words[] = {
-    [PARTITION_STATE_SCRUBBED] = "scrubbed ",   [PARTITION_STATE_HOLE] = "hole ",
-    [PARTITION_STATE_CORRUPT] = "corrupt ",     [PARTITION_STATE_UNREADABLE] = "unreadable ",
-    [PARTITION_STATE_SPARSE] = "sparse ",       [PARTITION_STATE_EMPTIED] = "emptied ",
-    [PARTITION_STATE_HELD] = "held ",           [PARTITION_STATE_ASSUMED] = "assumed ",
+    [PARTITION_STATE_SCRUBBED] = "scrubbed ",
+    [PARTITION_STATE_HOLE] = "hole ",
+    [PARTITION_STATE_CORRUPT] = "corrupt ",
+    [PARTITION_STATE_UNREADABLE] = "unreadable ",
+    [PARTITION_STATE_SPARSE] = "sparse ",
+    [PARTITION_STATE_EMPTIED] = "emptied ",
+    [PARTITION_STATE_HELD] = "held ",
+    [PARTITION_STATE_LOST_HEAD] = "lost-head ",
+    [PARTITION_STATE_LOST_TAIL] = "lost-tail ",
+    [PARTITION_STATE_LOST_SEGMENTS] = "lost-segments ",
+    [PARTITION_STATE_LOST_DIRECTORY] = "lost-directory ",
+    [PARTITION_STATE_REUSE_EPOCH] = "reuse-epoch ",
+    [PARTITION_STATE_ASSUMED] = "assumed ",
     [PARTITION_STATE_SCRUB_END] = "scrub-end ",
 };
 

@@ -15,6 +15,11 @@
  * | unreadable START END | They could not be read                                            |
  * | sparse 0 END         | The log may have gaps below END that are no damage                |
  * | emptied 0 END        | Recovery has set all records aside, and the log restarted at END  |
+ * | lost-head START END  | These four are the losses that no operator has accepted yet.      |
+ * | lost-tail START END  | See log/log_unaccepted.h.                                         |
+ * | lost-segments 0 0    |                                                                   |
+ * | lost-directory 0 0   |                                                                   |
+ * | reuse-epoch 0 EPOCH  | New records in the lost tail have at least this leader epoch      |
  *
  * The last line is "crc32c" and eight hexadecimal digits: the CRC-32C of all bytes before it.
  * `held` and `hole` lines are evidence (gap_evidence.h), and count only if it matches. Release
@@ -39,6 +44,11 @@ enum partition_state_kind {
     PARTITION_STATE_EMPTIED,
     PARTITION_STATE_HELD,
     PARTITION_STATE_ASSUMED,
+    PARTITION_STATE_LOST_HEAD,
+    PARTITION_STATE_LOST_TAIL,
+    PARTITION_STATE_LOST_SEGMENTS,
+    PARTITION_STATE_LOST_DIRECTORY,
+    PARTITION_STATE_REUSE_EPOCH,
 };
 
 struct partition_state_line {

@@ -18,6 +18,7 @@
 #include "log/format/names.h"
 #include "log/format/shutdown_checksum.h"
 #include "log/format/sync_marker.h"
+#include "log/partition/loss/damage.h"
 #include "log/partition/loss/missing_head.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/update.h"
@@ -195,6 +196,7 @@ static bool close_log(void *context, struct log *log)
     if (log->directory != closing->directory || !log->has_dir) return true;
     bool closable = log_is_readable(log) && log->state != LOG_SWAPPING;
     if (!closable && log->state != LOG_CLOSED) closing->broken = true;
+    if (closable && log_state_store_now(log) != 0) closing->broken = true;
     if (!closable || !log->modified) return true;
     if (log->flushed < log->end || !list_empty(&log->writes)) {
         closing->broken = true;

@@ -3,6 +3,7 @@
 
 #include "log/log_remote.h"
 #include "log/partition/jobs.h"
+#include "log/partition/loss/unaccepted.h"
 
 int64_t log_recovery_point(const struct log *log)
 {
@@ -34,7 +35,8 @@ int64_t log_checkpoint_value(const struct log *log, enum checkpoint_kind kind)
 {
     if (!log->has_dir || log->kind == LOG_KIND_METADATA) return -1;
     switch (kind) {
-    case CHECKPOINT_OF_RECOVERY: return log_recovery_point(log);
+    case CHECKPOINT_OF_RECOVERY:
+        return MAX(log_recovery_point(log), log_unaccepted_recovery_point(log));
     case CHECKPOINT_OF_WATERMARKS: return stored_watermark(log);
     case CHECKPOINT_OF_CLEANER: return log->checkpoint.cleaner;
     case CHECKPOINT_OF_STARTS: break;

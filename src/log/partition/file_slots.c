@@ -1,6 +1,7 @@
 /* file_slots.c - see file_slots.h. */
 #include "log/partition/file_slots.h"
 
+#include "log/partition/loss/unaccepted.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/write.h"
 #include "log/segment/file_cache.h"
@@ -65,7 +66,9 @@ void log_files_turn(struct logs *logs)
         logs->queues->write_granted = log;
         log_writes_submit(log);
         /* These need their directory before any write. */
-        if (log->kind == LOG_KIND_FUTURE || log->truncation.task != NULL) log_dir_create(log);
+        if (log->kind == LOG_KIND_FUTURE || log->truncation.task != NULL ||
+            log_unaccepted_exists(log))
+            log_dir_create(log);
         logs->queues->write_granted = NULL;
     }
     bool room = log_files_trim(logs, logs->files->max - !list_empty(&logs->queues->read_queue));

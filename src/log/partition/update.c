@@ -6,6 +6,7 @@
 #include "log/log_remote.h"
 #include "log/partition/loss/loss.h"
 #include "log/partition/loss/missing_head.h"
+#include "log/partition/loss/unaccepted.h"
 #include "log/partition/replay.h"
 #include "log/partition/segment_list.h"
 
@@ -184,6 +185,7 @@ int log_epoch_begin(struct log *log, int32_t epoch)
     if (!epochs_reserve(log->logs->mem, &log->epochs, 1) || !log_accept_loss(log))
         return LOG_E_MEMORY;
     epochs_assign(&log->epochs, epoch, log->end);
+    log_unaccepted_begin_epoch(log, epoch);
     return LOG_OK;
 }
 

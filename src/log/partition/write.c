@@ -5,7 +5,9 @@
 
 #include "log/partition/failure.h"
 #include "log/partition/file_slots.h"
+#include "log/partition/jobs.h"
 #include "log/partition/journaling.h"
+#include "log/partition/loss/unaccepted.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/roll.h"
 #include "log/partition/segment_list.h"
@@ -255,6 +257,8 @@ void log_writes_submit(struct log *log)
     }
     struct log_write *write = container_of(log->writes.next, struct log_write, link);
     if (write->in_flight) return;
+    if (log_job_is_running(log, LOG_JOB_STORE_STATE) && log_unaccepted_is_unstored(log))
+        return; /* The end of that job submits. */
     struct segment *previous = unflushed_predecessor(write);
     if (previous != NULL)
         log_segment_flush(previous); /* Its completion submits the write. */

@@ -13,6 +13,7 @@
 #include "log/format/scan.h"
 #include "log/partition/jobs.h"
 #include "log/partition/loss/loss_list.h"
+#include "log/partition/loss/unaccepted.h"
 #include "log/partition/salvage.h"
 #include "log/recovery/plan.h"
 
@@ -65,6 +66,7 @@ enum load_directory {
 /* What PARTITION_STATE_NAME says. */
 struct load_stored {
     struct loss_list ranges;
+    struct unaccepted_losses unaccepted;
     struct held_offsets held;
     int64_t scrubbed_wall_ms, scrub_end, sparse_end; /* 0 without their lines. */
     int64_t scrub_offset, emptied_end;               /* -1 without their lines. */

@@ -205,6 +205,8 @@ static int store_indexes(struct load *load, struct segment *segment)
         else
             error =
                 index_store_grouped(load->io, path.text, indexes[i], optional ? load->syncs : NULL);
+        if (optional && disk_is_full(error) && disk_unlink_if_there(load->io, path.text) == 0)
+            continue;
         if (error == 0 && i == 0 && segment->txns.count > 0 &&
             load->recover_from != load->seen.recovery_point)
             error = io_disk_sync_dir(load->io, log_dir_path(log).text);

@@ -69,6 +69,11 @@ static int take_state_line(void *context, struct partition_state_line line)
         stored->scrubbed_wall_ms = line.first;
         stored->scrub_offset = MAX(line.second, -1);
         return 0;
+    case PARTITION_STATE_LOST_HEAD:
+    case PARTITION_STATE_LOST_TAIL:
+    case PARTITION_STATE_LOST_SEGMENTS:
+    case PARTITION_STATE_LOST_DIRECTORY:
+    case PARTITION_STATE_REUSE_EPOCH: unaccepted_losses_read(&stored->unaccepted, line); return 0;
     case PARTITION_STATE_SCRUB_END: stored->scrub_end = MAX(line.second, 0); return 0;
     case PARTITION_STATE_EMPTIED: stored->emptied_end = line.second; return 0;
     case PARTITION_STATE_SPARSE: stored->sparse_end = line.second; return 0;
@@ -180,6 +185,7 @@ bool load_adopt_losses(const struct load *load)
 {
     struct log *log = load->log;
     if (load->found.count > 0 && !log_losses_reserve(log, load->found.count)) return false;
+    if (!log_unaccepted_adopt(log, &load->stored.unaccepted)) return false;
     if (!load->seen.head_is_known) {
         adopt_head(load);
         adopt_scrub(load);

@@ -273,6 +273,7 @@ static void swap_take(struct log_move *move)
     log->scrub.held = future->scrub.held;
     log->scrub.sparse_end = MAX(log->scrub.sparse_end, future->scrub.sparse_end);
     if (log->scrub.sparse_end > 0) log_state_changed(log); /* For the new directory. */
+    log_unaccepted_store_again(log);
     /* It may move back while the -delete directory exists. The UUID of a removed log tells why it
      * is set aside (strays.h). */
     if (log->state != LOG_DELETED) log->suffix_id = io_random_uuid(logs->io);

@@ -10,6 +10,7 @@
 #include "log/format/partition_metadata.h"
 #include "log/log_room.h"
 #include "log/partition/jobs.h"
+#include "log/partition/loss/unaccepted.h"
 #include "log/partition/partition_dir.h"
 #include "log/recovery/recovery.h"
 #include "log/replica/duplicates.h"
@@ -212,10 +213,11 @@ static int replica_report_dropped(struct logs *logs, const struct logs_replica *
 }
 
 /* The disk may have been replaced, or may be an empty mount point. */
-static void replica_report_restarted(struct logs *logs, const struct logs_replica *in)
+static void replica_report_restarted(struct log *log, const struct logs_replica *in)
 {
     if (load_be64(in->assigned.bytes) == 0) return;
-    logs_say(logs,
+    log_unaccepted_record_directory(log);
+    logs_say(log->logs,
              "partition %.*s-%d starts empty at offset 0: the log directory of its only replica is "
              "not here. Unless that disk is lost, stop the node before producers write, and mount "
              "the disk or put it back into log.dirs",
@@ -262,7 +264,7 @@ static int replica_new(struct logs *logs, const struct logs_replica *in, struct 
     directory = replica_place(logs, &error);
     if (directory != NULL) error = replica_new_in(directory, in, out);
     (void)pthread_mutex_unlock(&logs->limits->placement_lock);
-    if (error == LOG_OK && absent && in->sole) replica_report_restarted(logs, in);
+    if (error == LOG_OK && absent && in->sole) replica_report_restarted(*out, in);
     return error;
 }
 

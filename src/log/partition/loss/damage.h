@@ -5,6 +5,7 @@
 #pragma once
 
 #include "log/partition/loss/loss_list.h"
+#include "log/partition/loss/unaccepted.h"
 #include "log/partition/partition.h"
 
 struct log_losses {
@@ -20,6 +21,7 @@ struct log_losses {
     struct round_member round; /* Joined until its ranges are located and stored. */
     /* With LOG_LOSS_CORRUPT_TAIL, the log is not loaded. Its readable records begin here. */
     int64_t intact_start;
+    struct unaccepted_losses unaccepted;
 };
 
 /* The entry of a place that is no range, or NULL. */
@@ -74,6 +76,9 @@ uint32_t log_stretch_end(const struct segment *segment, uint32_t at_bytes);
 
 /* Queue a job that writes it. False: it cannot start now. */
 bool log_state_store(struct log *log);
+
+/* At shutdown: write it if it lacks a change of the unaccepted losses. 0 or -errno. Blocks. */
+MUST_USE int log_state_store_now(struct log *log);
 
 /* A roll has completed the segment, which ends at the log end offset. Record its offsets
  * as held, unless it may have gaps. */

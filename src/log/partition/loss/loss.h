@@ -2,7 +2,8 @@
  *
  * Loading finds the loss: the log ends below its recovery point, lacks a segment, or has a loss
  * marker (recovery/plan.h). log_require_complete() then takes a replica that has others
- * offline. One that has none leads with what it has. Thread: the shard's. */
+ * offline. One that has none leads with what it has, and reports the loss (unaccepted.h).
+ * Thread: the shard's. */
 #pragma once
 
 #include "log/partition/loss/damage.h"
@@ -25,5 +26,5 @@ int log_await_copy(struct log *log);
 bool log_may_reopen(const struct log *log);
 void log_close_damaged(struct log *log);
 
-/* The log begins to lead: accept a lost tail, and remove its marker. False: no memory. */
+/* The log begins to lead: go on without a lost tail, and remove its marker. False: no memory. */
 MUST_USE bool log_accept_loss(struct log *log);

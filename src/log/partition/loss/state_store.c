@@ -4,6 +4,7 @@
 #include "log/partition/jobs.h"
 #include "log/partition/loss/damage.h"
 #include "log/partition/partition_dir.h"
+#include "log/partition/write.h"
 
 #define TEXT_BYTES_MAX (1024U * 1024U)
 #define RANGES_MAX     10000U
@@ -17,6 +18,7 @@ enum store_mode {
 struct store_job {
     struct log_work work;
     enum store_mode mode;
+    uint32_t unaccepted_changes; /* That `text` includes. */
     struct disk_path folder;
     struct sink text;
 };
@@ -43,12 +45,25 @@ static void store_free(struct mem *mem, struct store_job *job)
     mem_put(mem, job, sizeof(*job));
 }
 
+/* After a failure, the next checkpoint interval or the shutdown stores them. */
+static void settle_unaccepted(const struct store_job *job, int64_t result)
+{
+    struct log *log = job->work.log;
+    if (log->state == LOG_DELETED) return;
+    if (job->mode == STORE_RETRACT) log_unaccepted_store_again(log);
+    if (!log_unaccepted_is_unstored(log)) return;
+    if (result == 0 && job->mode == STORE_UPDATE)
+        log->losses->unaccepted.stored_changes = job->unaccepted_changes;
+    if (!list_empty(&log->writes)) log_writes_retry(log);
+}
+
 static void store_finish(struct log_work *work, int64_t result)
 {
     struct store_job *job = container_of(work, struct store_job, work);
     struct logs *logs = work->log->logs;
     if (result < 0 && !disk_is_temporary(result))
         log_warn(logs, result, "write", disk_join(job->folder.text, PARTITION_STATE_NAME).text);
+    settle_unaccepted(job, result);
     store_free(logs->mem, job);
 }
 
@@ -82,6 +97,7 @@ static void print_state(const struct log *log, struct sink *text)
         if (range->unreadable) kind = PARTITION_STATE_UNREADABLE;
         print_line(text, kind, range->start, range->end);
     }
+    if (log->losses != NULL) unaccepted_losses_print(&log->losses->unaccepted, text);
     partition_state_finish(text);
 }
 
@@ -118,6 +134,7 @@ static bool queue_store(struct log *log, enum store_mode mode)
         return true;
     }
     job->mode = mode;
+    job->unaccepted_changes = log->losses == NULL ? 0 : log->losses->unaccepted.changes;
     job->folder = log_dir_path(log);
     job->work.kind = LOG_JOB_STORE_STATE;
     job->work.retry_shortage = true;
@@ -128,8 +145,26 @@ static bool queue_store(struct log *log, enum store_mode mode)
     return true;
 }
 
+int log_state_store_now(struct log *log)
+{
+    if (!log_unaccepted_is_unstored(log)) return 0;
+    struct sink text;
+    sink_init(&text, log->logs->mem, TEXT_BYTES_MAX);
+    print_state(log, &text);
+    int error = text.fault != SINK_OK ? -ENOMEM
+                                      : disk_replace(log->logs->io, log_dir_path(log).text,
+                                                     PARTITION_STATE_NAME, sink_view(&text));
+    sink_free(&text);
+    if (error == 0) log->losses->unaccepted.stored_changes = log->losses->unaccepted.changes;
+    return error;
+}
+
 bool log_state_store(struct log *log)
 {
+    if (!log->has_dir && log->directory->error == 0 && log_unaccepted_exists(log)) {
+        if (log->state == LOG_READY && !log->directory->full) log_dir_create(log);
+        return false;
+    }
     if (!log->has_dir || log->directory->error != 0) return true;
     return log_job_may_start(log, LOG_JOB_STORE_STATE) && queue_store(log, STORE_UPDATE);
 }
