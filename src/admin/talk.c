@@ -23,6 +23,7 @@ struct talk_peer {
     int32_t id;
     struct dial_host host;
     struct dial dial;
+    uint32_t connections;
     char problem[900]; /* Empty: the last attempt succeeded. */
 };
 
@@ -309,11 +310,19 @@ struct dial *talk_try_broker(struct talk *talk, int32_t id)
         *peer = (struct talk_peer){.next = talk->peers, .id = id, .dial.fd = -1};
         talk->peers = peer;
     }
-    if (peer->dial.fd < 0 && peer->dial.failure != DIAL_SILENT && !dial_was_rejected(&peer->dial))
+    if (peer->dial.fd < 0 && peer->dial.failure != DIAL_SILENT && !dial_was_rejected(&peer->dial)) {
+        peer->connections++;
         connect_peer(talk, peer);
+    }
     if (peer->dial.fd >= 0) return &peer->dial;
     memcpy(talk->problem, peer->problem, sizeof(talk->problem));
     return NULL;
+}
+
+uint32_t talk_broker_connections(const struct talk *talk, int32_t id)
+{
+    const struct talk_peer *peer = find_peer(talk, id);
+    return peer == NULL ? 0 : peer->connections;
 }
 
 struct dial *talk_broker(struct talk *talk, int32_t id)

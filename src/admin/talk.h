@@ -90,6 +90,9 @@ MUST_USE const char *talk_reach(struct talk *talk,
 MUST_USE struct dial *talk_broker(struct talk *talk, int32_t id);
 MUST_USE struct dial *talk_try_broker(struct talk *talk, int32_t id);
 
+/* How often those two have tried to connect to it. A restart of the broker raises the number. */
+uint32_t talk_broker_connections(const struct talk *talk, int32_t id);
+
 /* Why the broker could not be used, with its id and address; NULL if it has not failed. */
 const char *talk_broker_problem(const struct talk *talk, int32_t id);
 

@@ -42,6 +42,7 @@ static bool ask_broker(struct talk *talk, struct survey_broker *broker)
         if (response->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) return false;
         int listing = repair_byte_read(response->tags);
         broker->reached = true;
+        broker->connections = talk_broker_connections(talk, broker->id);
         broker->report = listing < 0 || response->results.count <= 0 ? NULL : response;
         if (listing <= 0) break;
         (void)usleep(POLL_US);

@@ -12,6 +12,7 @@
 struct survey_broker {
     int32_t id;
     bool reached;
+    uint32_t connections; /* talk_broker_connections() at its response. */
     const struct describe_log_dirs_response *report; /* NULL: it gives none, as Apache Kafka. */
 };
 

@@ -73,15 +73,35 @@ static void show_progress(uint64_t left_bytes, uint64_t total_bytes)
                   client_bytes_text(left_bytes, size));
 }
 
+/* A broker that restarts forgets the scrubs that it has not begun, and has nothing left to read. */
+static void check_connection(struct repair_run *run,
+                             const struct survey_broker *before,
+                             const struct survey *now)
+{
+    if (before->report == NULL || (run->broker >= 0 && run->broker != before->id)) return;
+    for (int32_t i = 0; i < now->broker_count; i++)
+        if (now->brokers[i].id == before->id && now->brokers[i].connections == before->connections)
+            return;
+    coverage_add_gap(
+        &run->coverage,
+        "some records on broker %d, whose connection was lost during the scrub; run the command again",
+        before->id);
+    run->failed = true;
+}
+
 bool repair_await_brokers(struct repair_run *run, struct survey *survey)
 {
     struct talk *talk = survey->talk;
     bool shows = run->choice == CHOICE_SCRUB && isatty(STDERR_FILENO) == 1;
     uint64_t total_bytes = 0;
     for (useconds_t pause_us = POLL_MIN_US;; pause_us = MIN(pause_us + pause_us / 4, POLL_MAX_US)) {
+        struct survey before = *survey;
         if (!talk_renew(talk)) return false;
         if (!survey_take(talk, survey))
             return cli_fail(run->cli, CLI_FAILED, "%s", talk->problem) == CLI_OK;
+        for (int32_t i = 0; run->choice == CHOICE_SCRUB && i < before.broker_count; i++)
+            if (total_bytes == 0 || backlog_of(run, &before.brokers[i]).bytes > 0)
+                check_connection(run, &before.brokers[i], survey);
         uint64_t left_bytes = 0;
         for (int32_t i = 0; i < survey->broker_count; i++)
             left_bytes += backlog_of(run, &survey->brokers[i]).bytes;

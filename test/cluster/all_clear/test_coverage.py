@@ -1,11 +1,13 @@
 """`dohle repair` and `dohle cluster health` say what they could not check."""
 import json
+import signal
+import subprocess
 
 import holds
 import pytest
 import sasl
 from batches import batch
-from dohle import Node, check_dohle, run_dohle, until
+from dohle import DEADLINE_SECONDS, DOHLE, Node, check_dohle, run_dohle, until
 from nodes import Cluster
 from tier_stores import mock_store, new_store
 from tiering import TIERED, settings
@@ -77,6 +79,28 @@ def test_a_broker_that_is_down_or_still_opens_a_log():
             for command in COMMANDS:
                 until(lambda command=command: not_checked(*command, *at) == f"1 log that broker {follower.id} is still opening")
         assert "not checked" not in check_dohle("cluster", "health", "--wait", 60, *at).stdout
+
+
+def test_a_restart_interrupts_a_scrub():
+    with Cluster(combined=["dohle"], settings={"dohle.scrub.max.bytes.per.second": 65536}) as cluster:
+        node = cluster[1]
+        cluster.start().create_topic("t", replicas=1)
+        data = batch(values=[b"x" * 500000])
+        for _ in range(40):  # At that rate, the scrub outlasts the test.
+            assert produce_errors(node, "t", data) == [0]
+        with subprocess.Popen([DOHLE, "repair", "--scrub", "--timeout", str(DEADLINE_SECONDS), "-b", node.address],
+                              stdout=subprocess.PIPE, text=True) as scrub:
+            try:
+                until(lambda: "is scrubbing" in check_dohle("repair", "-b", node.address).stdout)
+                scrub.send_signal(signal.SIGSTOP)
+                node.kill()
+                node.settings = {"dohle.scrub.max.bytes.per.second": 1 << 30}
+                node.start()
+                scrub.send_signal(signal.SIGCONT)
+                assert "was lost during the scrub" in scrub.communicate(timeout=DEADLINE_SECONDS)[0] and scrub.returncode == 1
+            finally:
+                scrub.kill()
+        check_dohle("repair", "--scrub", "-b", node.address)
 
 
 @pytest.mark.parametrize("dynamic", [False, True], ids=["static", "dynamic"])

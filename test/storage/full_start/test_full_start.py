@@ -47,6 +47,10 @@ def fill(disk):
         disk.take(math.inf)
 
 
+def await_records(node):
+    wait_for("the records", lambda: all(b"kept" in (fetch(node, "t", partition)["Records"] or b"") for partition in PARTITIONS))
+
+
 def restart_repeatedly(cluster, node, disk):
     cluster.start().create_topic("t", assignment=[[node.id] for _ in PARTITIONS])
     data = records(b"kept" * 2000)
@@ -59,7 +63,7 @@ def restart_repeatedly(cluster, node, disk):
         (node.kill if restart == RESTARTS - 3 else node.stop)()
         fill(disk)
         node.start()
-        wait_for("the records", lambda: all(b"kept" in (fetch(node, "t", partition)["Records"] or b"") for partition in PARTITIONS))
+        await_records(node)
     disk.heal()
     wait_for("a write", lambda: produce_errors(node, "t", data) == [0])
 
@@ -75,6 +79,24 @@ def test_a_standalone_node(file_system):
 def test_a_cluster_member(file_system, roles):
     with Cluster(**roles) as cluster, mounted(cluster, cluster.brokers[0], file_system) as disk:
         restart_repeatedly(cluster, cluster.brokers[0], disk)
+
+
+def test_the_other_program_keeps_writing_during_a_recovery():
+    settings = {"dohle.shards": 1, "dohle.journal.enable": "true"}
+    with Cluster(combined=["dohle"], settings=settings) as cluster, mounted(cluster, cluster[1], "xfs") as disk:
+        node = cluster.start()[1]
+        cluster.create_topic("t", len(PARTITIONS), 1)
+        for _ in range(3):
+            assert set(produce_errors(node, "t", records(b"kept"), PARTITIONS)) == {0}
+        fill(disk)
+        disk.fill()
+        try:
+            wait_for("a refused write", lambda: set(produce_errors(node, "t", records(b"x" * 20000), PARTITIONS, acks=1)) != {0})
+            node.kill()
+            node.start()
+            await_records(node)
+        finally:
+            disk.heal()
 
 
 def test_repair_tells_whether_a_stopped_node_has_its_reserve():

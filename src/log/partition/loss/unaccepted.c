@@ -110,7 +110,8 @@ bool log_unaccepted_adopt(struct log *log, const struct unaccepted_losses *store
     for (enum unaccepted_kind kind = UNACCEPTED_HEAD; kind <= UNACCEPTED_TAIL; kind++) {
         if (!is_restored(log, kind)) continue;
         log->losses->unaccepted.of[kind] = (struct unaccepted_loss){0};
-        store(log);
+        log->losses->unaccepted.changes++;
+        log_state_changed(log);
     }
     return true;
 }
