@@ -6,6 +6,7 @@
 #include "log/format/names.h"
 
 #define SLICE_MAX_BYTES (UINT64_C(1) << 20U)
+#define USEFUL_BYTES    (UINT64_C(32) << 10U) /* A smaller reserve would not cover a start. */
 #define BLOCK_BYTES     UINT64_C(4096)
 #define DISK_SHARE      32U /* The reserve is at most this fraction of its file system. */
 
@@ -38,6 +39,7 @@ void start_reserve_open(struct start_reserve *reserve,
     if (wanted_bytes == 0) return;
     struct io_space space = space_of(reserve, io);
     reserve->wanted_bytes = MIN(wanted_bytes, space.total_bytes / DISK_SHARE);
+    if (reserve->wanted_bytes < USEFUL_BYTES) reserve->wanted_bytes = 0;
     if (io_disk_stat(io, path_of(reserve).text, &stat) == 0) reserve->size_bytes = stat.size_bytes;
     if (space.free_bytes < slice_bytes(reserve)) (void)start_reserve_release(reserve, io);
 }
