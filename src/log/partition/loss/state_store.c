@@ -124,17 +124,18 @@ static bool queue_store(struct log *log, enum store_mode mode)
         store_free(mem, job);
         return false;
     }
+    job->unaccepted_changes = log->losses == NULL ? 0 : log->losses->unaccepted.changes;
     struct store_job *waiting = waiting_store(log);
     if (waiting != NULL) {
         struct sink outdated = waiting->text;
         waiting->text = job->text;
+        waiting->unaccepted_changes = job->unaccepted_changes;
         job->text = outdated;
         if (mode == STORE_RETRACT) waiting->mode = mode;
         store_free(mem, job);
         return true;
     }
     job->mode = mode;
-    job->unaccepted_changes = log->losses == NULL ? 0 : log->losses->unaccepted.changes;
     job->folder = log_dir_path(log);
     job->work.kind = LOG_JOB_STORE_STATE;
     job->work.retry_shortage = true;
