@@ -5,6 +5,7 @@
  * product needs an operator to give records up, so such damage is undone before the start. */
 #include "io/sim/sim_files.h"
 #include "sim/cluster/disks/bit_rot_inside.h"
+#include "sim/cluster/inspect.h"
 #include "sim/cluster/operator/operator_tools.h"
 #include "sim/cluster/operator/provisioning.h"
 #include "sim/cluster/operator/repairs.h"
@@ -160,6 +161,17 @@ static void restore_meta_properties(struct world *world, struct server *server)
     provisioning_restore_meta(world, server);
 }
 
+/* Otherwise the formatted voter could elect one that lacks committed records. */
+static bool other_voters_have_no_lag(const struct world *world, const struct server *server)
+{
+    if (inspect_quorum(world) == NULL) return false;
+    int64_t end = world->metadata.replicas[world->metadata.leader - 1].end;
+    for (uint32_t i = 0; i < world->controller_count; i++)
+        if (&world->servers[i] != server && !inspect_has_applied(world, world->servers[i].id, end))
+            return false;
+    return true;
+}
+
 /* False: the manual says to wait. */
 static bool repair_node(struct world *world, struct server *server)
 {
@@ -167,7 +179,7 @@ static bool repair_node(struct world *world, struct server *server)
     if (has_flaw(world, server, FEATURE_ROT_META_PROPERTIES)) {
         restore_meta_properties(world, server);
     } else if (server == rot->metadata_victim) { /* "metadata-log-damaged". */
-        if (operator_image(world) == NULL) return false;
+        if (!other_voters_have_no_lag(world, server)) return false;
         provisioning_format(world, server);
         if (rot->formats++ > 0) { /* That has not helped, as with an unreadable quorum-state. */
             provisioning_replace_metadata(world, server, NULL);

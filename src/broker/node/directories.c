@@ -272,14 +272,14 @@ static int directories_check_voter(struct node *node, bool missing)
     bool new_cluster = options->format != NULL && options->format->new_cluster;
     if (missing && is_static && !new_cluster && directories_joins_quorum(options))
         say(node->say, SAY_ERROR, SAY_IN_NODE,
-            "\"%s\" is not formatted, and this node is one of several voters. Mount its disk. If that is lost, wait until the other voters have a leader, then run `dohle format --config FILE --cluster-id ID --ignore-formatted` (in the container: `/etc/kafka/docker/run format --ignore-formatted`). Only for a cluster that has never run, run it on every voter at once" SEE_LOG_DIRECTORY_UNFORMATTED,
+            "\"%s\" is not formatted, and this node is one of several voters. Mount its disk. If that is lost, wait until the other voters have a leader and no lag, then run `dohle format --config FILE --cluster-id ID --ignore-formatted` (in the container: `/etc/kafka/docker/run format --ignore-formatted`). Only for a cluster that has never run, run it on every voter at once" SEE_LOG_DIRECTORY_UNFORMATTED,
             path);
     else if (!missing && directories_lost_metadata_log(node))
         say(node->say, SAY_ERROR, SAY_IN_NODE,
             "the metadata log \"%s/" QUORUM_TOPIC
             "-0\" is missing or empty, and voting without it can lose metadata. Restore it, or %s, then run `dohle format --config FILE --cluster-id %s --ignore-formatted%s` (in the container: `/etc/kafka/docker/run format --ignore-formatted%s`)%s" SEE_METADATA_LOG_DAMAGED,
             path,
-            is_static ? "wait until the other voters have a leader"
+            is_static ? "wait until the other voters have a leader and no lag"
                       : "remove this voter with `dohle cluster remove-controller`",
             node->process->cluster_id, join, join,
             is_static

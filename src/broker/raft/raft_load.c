@@ -28,7 +28,7 @@
 #define CORRUPT_VOTE "quorum-state is corrupt, so this node could vote twice; restore the file"
 
 #define FETCH_AGAIN                                                                                \
-    ", or wait until the other voters have a leader and run `dohle format --config FILE --cluster-id ID --ignore-formatted`, so that the node fetches the log again. For a voter of a dynamic quorum, run `dohle cluster remove-controller` first, add --no-initial-controllers, and run `dohle cluster add-controller` once the node has started" SEE_METADATA_LOG_DAMAGED
+    ", or wait until the other voters have a leader and no lag, and run `dohle format --config FILE --cluster-id ID --ignore-formatted`, so that the node fetches the log again. For a voter of a dynamic quorum, run `dohle cluster remove-controller` first, add --no-initial-controllers, and run `dohle cluster add-controller` once the node has started" SEE_METADATA_LOG_DAMAGED
 
 #define NO_METADATA                                                                                \
     "it is missing or empty; the directory with the cluster's metadata must be the first of log.dirs, or metadata.log.dir; if it is lost, see `dohle repair --node-config FILE`" SEE_METADATA_LOG_LOST
