@@ -214,7 +214,7 @@ struct replacement_text replacement_describe(struct replica *replica)
     static const char *const reasons[] = {
         [AWAITS_LEADER] = "no other broker has responded as its leader",
         [AWAITS_BACKOFF] = "another replica may be leaving the ISR",
-        [AWAITS_PEERS] = "too few other in-sync replicas have responded with a working disk",
+        [AWAITS_PEERS] = "another in-sync replica has not responded with a working disk",
         [AWAITS_CONTROLLER] = "the controller has not confirmed that it cannot be elected",
         [AWAITS_LOG] = "its log or its disk is busy",
     };
@@ -305,21 +305,25 @@ static enum replacement_leader classify_leader(const struct replica *replica,
     return repair_leader_serves(replica) ? LEADER_IS_SERVING : LEADER_IS_UNCONFIRMED;
 }
 
-/* This asks the other brokers, so the result is false at first. */
+/* This asks the other brokers, so the result is false at first. Earlier responses do not count.
+ * All must respond: any of them may be elected, or be left alone if the others resign too. */
 static bool have_peers_responded(struct replica *replica, const struct image_partition *state)
 {
     struct node *node = replica->node;
     struct image_ids replicas = image_list(state, IMAGE_REPLICAS);
-    int32_t count = 0;
+    bool all = true;
+    enum replacement_wait wait = replica->replacement.wait;
+    if (wait != AWAITS_PEERS && wait != AWAITS_LEADER)
+        peer_disks_forget(&node->replicas->aside.peers);
     for (uint32_t i = 0; i < replicas.count; i++) {
         int32_t id = replicas.items[i];
         if (id == node->options.node_id || !image_ids_have(image_list(state, IMAGE_ISR), id))
             continue;
         struct step_aside_peer peer =
             peer_disks_get(node, &node->replicas->aside.peers, id, image_directory(state, i));
-        count += peer.fresh && peer.report.symptom < DISK_FULL;
+        all &= peer.fresh && peer.report.symptom < DISK_FULL;
     }
-    return count >= MAX(replica_min_insync(replica), 1);
+    return all;
 }
 
 static struct replacement_facts facts_of(struct replica *replica,
@@ -344,8 +348,9 @@ static struct replacement_facts facts_of(struct replica *replica,
         .is_partial = is_partial_copy(replica),
     };
     facts.room = reserve_room(replica, facts.is_partial);
-    if (is_usable && facts.causes != 0 && facts.in_isr && !facts.isr_needs_it &&
-        facts.room == AWAITS_NOTHING)
+    bool is_ready =
+        is_usable && !facts.isr_needs_it && facts.room == AWAITS_NOTHING && !facts.backs_off;
+    if (is_ready && facts.causes != 0 && facts.in_isr && !replacement_has_begun(replica))
         facts.peers_unconfirmed = !have_peers_responded(replica, state);
     return facts;
 }

@@ -31,7 +31,7 @@ static enum replacement_wait reason_to_stay(const struct replacement_facts *fact
     if (facts->room != AWAITS_NOTHING) return facts->room;
     if (facts->backs_off) return AWAITS_BACKOFF;
     if (has_begun(facts)) return AWAITS_NOTHING;
-    /* The others may be dead and not fenced yet. */
+    /* Another broker may be dead and not fenced yet. */
     if (facts->peers_unconfirmed) return AWAITS_PEERS;
     return facts->leader == LEADER_IS_UNCONFIRMED ? AWAITS_LEADER : AWAITS_NOTHING;
 }

@@ -76,10 +76,9 @@ struct replacement_facts {
     enum replacement_leader leader;
     enum replacement_wait room; /* AWAITS_NOTHING if the new copy fits. */
     bool in_isr;
-    bool in_elr;       /* The last-known ELR has a member only while the leader is missing. */
-    bool isr_needs_it; /* It can be in sync, and replacement_plan_can_spare() is false. */
-    bool
-        peers_unconfirmed; /* Too few other members of the ISR have just reported a working disk. */
+    bool in_elr;            /* The last-known ELR has a member only while the leader is missing. */
+    bool isr_needs_it;      /* It can be in sync, and replacement_plan_can_spare() is false. */
+    bool peers_unconfirmed; /* A member of the ISR has yet to report a working disk. */
     bool backs_off;
     bool log_busy;
     bool is_partial; /* The log is an unfinished new copy. */

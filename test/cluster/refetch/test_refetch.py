@@ -115,12 +115,12 @@ def test_the_wait_ends_when_another_replica_returns(cluster):
 
 
 def test_a_leader_does_not_resign_for_a_follower_that_is_dead_but_not_fenced():
-    with Cluster(combined=["dohle"], brokers=["dohle"], settings=SETTINGS) as cluster:
-        partition = Partition(cluster.start(), "t", [1, 2])
+    with Cluster(combined=["dohle"], brokers=["dohle"] * 2, settings=SETTINGS) as cluster:
+        partition = Partition(cluster.start(), "t", [1, 2, 3], {"min.insync.replicas": 1})
         partition.produce(1, records(b"served"))
         cluster[2].kill()
         refetch(partition, 1)
-        await_wait(partition, 1, "too few other in-sync replicas have responded")
+        await_wait(partition, 1, "another in-sync replica has not responded")
         assert partition.state(1)["LeaderId"] == 1 and b"served" in partition.fetch(1)["Records"]
 
 
