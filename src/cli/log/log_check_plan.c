@@ -137,7 +137,8 @@ static void print_loss(const struct check_partition *part, const struct log_loss
     dump_number(dump, "firstOffset", loss->start);
     if (loss->end > loss->start) dump_number(dump, "lastOffset", loss->end - 1);
     dump_bool(dump, "certain", loss->state != LOG_LOSS_SUSPECTED);
-    if (log_loss_is_range(loss)) print_bytes(dump, loss->segment, loss->at_bytes, loss->end_bytes);
+    if (log_loss_is_range(loss) && loss->state != LOG_LOSS_SUSPECTED)
+        print_bytes(dump, loss->segment, loss->at_bytes, loss->end_bytes);
     dump_end(dump);
 }
 

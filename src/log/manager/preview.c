@@ -77,7 +77,8 @@ static bool is_open_loss(const struct log *log, const struct log_loss *loss)
 {
     if (loss->place == LOG_LOSS_HEAD) return log_may_lack_head(log);
     if (loss->place == LOG_LOSS_TAIL) return log_lacks_tail(log);
-    return loss->state == LOG_LOSS_CERTAIN;
+    /* The ranges of an offline log are not checked. */
+    return loss->state == LOG_LOSS_CERTAIN || (log_loss_is_range(loss) && loss->start < loss->end);
 }
 
 static int inspect(struct log *log, struct log_preview *preview)

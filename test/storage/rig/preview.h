@@ -43,7 +43,8 @@ static inline bool has_same_ranges(const struct log *log, const struct loss_list
     for (uint32_t i = 0; i < expected->count; i++) {
         const struct log_loss *loss = &expected->items[i];
         if (!log_loss_is_range(loss) ||
-            (loss->place != LOG_LOSS_CORRUPT && loss->end <= log->local_start))
+            ((loss->place != LOG_LOSS_CORRUPT || loss->state == LOG_LOSS_SUSPECTED) &&
+             loss->end <= log->local_start))
             continue;
         const struct log_loss *found = log_damaged_range(log, count++);
         if (found == NULL || found->place != loss->place || found->start != loss->start ||
@@ -66,6 +67,8 @@ static inline const char *compare_with_start(struct crash_run *run,
     while (log_open(log) == LOG_LATER)
         rig_turn(run->rig);
     if (log_survey(log).end != plan->end) return "the preview has another end";
+    if (log_open(log) != LOG_OK && !has_same_ranges(log, &preview->losses))
+        return "the offline log has other ranges";
     if (log_open(log) != LOG_OK) return preview->offline ? NULL : "the preview is online";
     if (log->start != plan->start || log->local_start != plan->local_start)
         return "the preview has another start";
