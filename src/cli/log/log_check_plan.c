@@ -94,6 +94,11 @@ void check_plan_problems(struct check_partition *part,
                          (loss->place == LOG_LOSS_HEAD || directory->needs_replay);
         if (!explained && !(has_bytes && reported)) report_loss(part, loss);
     }
+    if (preview->lost_earlier)
+        check_problem(
+            part,
+            "the partition has gone on without lost records; on the running cluster, `dohle repair %s %d` shows them, and how to accept the loss",
+            part->topic, part->partition);
     if (!reported && preview->plan.action != LOG_ACTION_OFFLINE &&
         preview->seen.stop.kind != LOG_OBSTACLE_NONE)
         check_problem(part, "the batch after offset %lld is invalid",

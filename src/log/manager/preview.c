@@ -100,6 +100,7 @@ static int inspect(struct log *log, struct log_preview *preview)
         if (is_open_loss(log, loss) && !loss_list_add(log->logs->mem, &preview->losses, loss))
             error = -ENOMEM;
     }
+    preview->lost_earlier = log_unaccepted_exists(log);
     preview->offline = !log_is_ready(log) ||
                        (preview->replicated == LOG_FACT_YES && log_require_complete(log) != LOG_OK);
     return error;

@@ -27,6 +27,7 @@ struct log_preview {
     struct log_evidence seen;
     struct log_plan plan;    /* `start` is what remains once the topic's config is known. */
     struct loss_list losses; /* Those that nobody has accepted. The caller frees the list. */
+    bool lost_earlier;       /* See log_unaccepted_exists(). */
     bool offline;          /* By the plan, or because the replica may not lead with those losses. */
     struct disk_path path; /* What an error is about. */
 };

@@ -74,3 +74,9 @@ def test_the_plan_is_what_a_start_does(clean):
         assert fetch(node, "corrupt", 0, 2)["ErrorCode"] != 0
         for topic in "corrupt", "middle":
             assert "records-lost" in check_dohle("repair", topic, "--scrub", "-b", node.address, "--timeout", 60, status=1).stdout
+
+        for status, options in (1, []), (0, ["--accept-loss"]):  # The start has erased the evidence of the lost tail.
+            check_dohle("repair", "newest", 0, *options, "-b", node.address, status=status)
+            assert node.stop() == 0
+            assert ("`dohle repair newest 0`" in check_dohle("log", "check", directory / "newest-0", status=status).stdout) == (status == 1)
+            node.start()
