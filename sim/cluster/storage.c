@@ -6,6 +6,7 @@
 #include "log/format/names.h"
 #include "log/log_damage.h"
 #include "log/log_heal.h"
+#include "log/log_unaccepted.h"
 #include "log/partition/partition_dir.h"
 #include "log/partition/segment_list.h"
 #include "log/replica/move.h"
@@ -115,6 +116,9 @@ static void check_no_false_damage(struct world *world,
     if (log->losses == NULL || world->bit_rot != NULL || world->features[FEATURE_MISTAKES] ||
         world->counts[FAULT_DAMAGE] > 0)
         return;
+    if (log_unaccepted_exists(log) && server->wipes == 0)
+        history_violation(&world->history, "%s: nothing was damaged, but %s reports lost records",
+                          partition->ledger.name, server->name);
     const struct log_loss *range = NULL;
     bool call_failed = server->impaired || world->counts[FAULT_DISK_ERROR] > 0;
     for (uint32_t i = 0; (range = log_damaged_range(log, i)) != NULL; i++)
