@@ -9,7 +9,6 @@
 #include "core/replication/fetch_ahead.h"
 #include "core/tier/remote_record.h"
 #include "log/compaction/deletions.h"
-#include "log/log_damage.h"
 #include "log/log_missing_head.h"
 #include "log/log_remote.h"
 
@@ -747,18 +746,6 @@ static bool append(struct follower *follower, struct view records, struct buf *b
     return false;
 }
 
-/* The records have been appended. If the leader has lost the offsets before them, so has this
- * replica. */
-static void note_leader_hole(struct follower *follower,
-                             const struct fetch_response_partition_data *data)
-{
-    struct heal_peer leader;
-    if (data->records.size == 0 || !heal_peer_read(data->tags, &leader)) return;
-    int64_t first = (int64_t)load_be64(data->records.data);
-    log_note_copied_hole(follower->wait.replica->log, follower->fetch_offset,
-                         MIN(leader.damage_end, first));
-}
-
 bool follower_note_contact(struct follower *follower)
 {
     struct replica *replica = follower->wait.replica;
@@ -802,7 +789,7 @@ void follower_fetched(struct follower *follower,
     if (data->records.size > 0 &&
         !(has_all_deletions(follower, data) && append(follower, data->records, buf)))
         return;
-    note_leader_hole(follower, data);
+    replica_damage_copied(follower->wait.replica, follower->fetch_offset, data);
     note_offsets(follower, data);
     if (data->records.size > 0 || !follower->wait.replica->caught_up)
         follower_resume(follower);

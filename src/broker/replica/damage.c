@@ -6,6 +6,7 @@
 #include "broker/security/auth.h"
 #include "gen/describe_log_dirs_request.h"
 #include "gen/describe_log_dirs_response.h"
+#include "gen/fetch_response.h"
 #include "log/compaction/deletions.h"
 #include "log/log_heal.h"
 
@@ -77,6 +78,16 @@ struct heal_peer replica_damage_describe(const struct replica *replica, int64_t 
     return (struct heal_peer){applies ? MAX(range->end, end) : end,
                               log_damaged_range(replica->log, 0) != NULL,
                               log_sparse_end(replica->log), true};
+}
+
+void replica_damage_copied(struct replica *replica,
+                           int64_t fetch_offset,
+                           const struct fetch_response_partition_data *data)
+{
+    struct heal_peer leader;
+    if (data->records.size == 0 || !heal_peer_read(data->tags, &leader)) return;
+    int64_t first = (int64_t)load_be64(data->records.data);
+    log_note_copied_hole(replica->log, fetch_offset, MIN(leader.damage_end, first));
 }
 
 /* ---- batches that are set aside -------------------------------------------------------------- */

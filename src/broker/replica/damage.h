@@ -9,6 +9,7 @@
 #include "log/log_rounds.h"
 
 struct describe_log_dirs_response;
+struct fetch_response_partition_data;
 struct replica;
 struct request;
 
@@ -48,6 +49,12 @@ bool replica_damage_is_lending(const struct replica *replica);
 
 /* For the response to a Fetch that heals. The log is open. */
 struct heal_peer replica_damage_describe(const struct replica *replica, int64_t offset);
+
+/* The follower has appended the records of this response. If the leader has lost the offsets
+ * between `fetch_offset` and them, so has this replica. */
+void replica_damage_copied(struct replica *replica,
+                           int64_t fetch_offset,
+                           const struct fetch_response_partition_data *data);
 
 /* If the DescribeLogDirs request asks for batches that are set aside, add them to `out`, which has
  * its log directories, and send it. False: it does not ask. */

@@ -39,12 +39,12 @@ static bool assign(struct held_offsets *held, struct offset_span span, bool is_h
     return changed;
 }
 
-bool held_offsets_add(struct held_offsets *held, struct offset_span span)
+bool gap_held_add(struct held_offsets *held, struct offset_span span)
 {
     return assign(held, span, true);
 }
 
-bool held_offsets_remove(struct held_offsets *held, struct offset_span span)
+bool gap_held_remove(struct held_offsets *held, struct offset_span span)
 {
     return assign(held, span, false);
 }

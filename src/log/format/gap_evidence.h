@@ -25,8 +25,8 @@ struct held_offsets {
 };
 
 /* Both return whether the spans have changed. Offsets are not negative. */
-bool held_offsets_add(struct held_offsets *held, struct offset_span span);
-bool held_offsets_remove(struct held_offsets *held, struct offset_span span);
+bool gap_held_add(struct held_offsets *held, struct offset_span span);
+bool gap_held_remove(struct held_offsets *held, struct offset_span span);
 
 struct gap_evidence {
     struct held_offsets held;

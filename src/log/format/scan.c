@@ -195,6 +195,13 @@ static bool fits_index_entry(const struct batch_header *batch, int64_t following
     return batch->base_offset <= indexed || scan_is_wrapper(batch);
 }
 
+static bool fits_offsets(const struct batch_header *batch, const struct scan_offsets *offsets)
+{
+    int64_t last = batch_last_offset(batch);
+    return last >= batch->base_offset && last < offsets->end &&
+           (batch->magic < 2 || batch->base_offset >= offsets->least);
+}
+
 enum scan_result scan_next_verified(struct scan *scan, struct scan_offsets *offsets)
 {
     enum scan_result result = scan_next(scan);
@@ -202,8 +209,7 @@ enum scan_result scan_next_verified(struct scan *scan, struct scan_offsets *offs
     struct batch_header batch = scan->header;
     uint64_t batch_end = scan->at;
     int64_t last = batch_last_offset(&batch);
-    if (last < batch.base_offset || last >= offsets->end) return SCAN_BAD;
-    if (batch.magic >= 2 && batch.base_offset < offsets->least) return SCAN_BAD;
+    if (!fits_offsets(&batch, offsets)) return SCAN_BAD;
 
     enum scan_result next = scan_next(scan);
     if (next == SCAN_FAILED && !disk_is_unreadable(scan->error)) return next;

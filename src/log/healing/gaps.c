@@ -31,7 +31,7 @@ static bool add_listed_holes(const struct log *log,
     for (uint32_t i = 0; log->losses != NULL && i < log->losses->list.count; i++) {
         const struct log_loss *range = &log->losses->list.items[i];
         if (range->place == LOG_LOSS_HOLE && range->start < span.end && span.start < range->end)
-            changed |= held_offsets_add(held, span_of(range));
+            changed |= gap_held_add(held, span_of(range));
     }
     return changed;
 }
@@ -101,9 +101,8 @@ void gaps_apply_evidence(struct log *log, const struct batch_walk *walk, struct 
 {
     bool sparse = is_sparse(log, walk, found);
     /* The record is wrong if another server has written or compacted the segment. */
-    bool changed =
-        sparse && has_held_segment(log, walk->base) &&
-        held_offsets_remove(&log->scrub.held, (struct offset_span){walk->base, walk->end});
+    bool changed = sparse && has_held_segment(log, walk->base) &&
+                   gap_held_remove(&log->scrub.held, (struct offset_span){walk->base, walk->end});
     bool is_active =
         walk->base == log_active(log)->base; /* The policy may change before its roll. */
     if (sparse && (is_active || !log->config.cleanup_compact) &&
@@ -125,7 +124,7 @@ void gaps_apply_evidence(struct log *log, const struct batch_walk *walk, struct 
     }
     drop_duplicate_end(walk, found);
     if (!sparse && found->count == 0 && !is_active && !log_job_is_running(log, LOG_JOB_COMPACTION))
-        changed |= held_offsets_add(&log->scrub.held, (struct offset_span){walk->base, walk->next});
+        changed |= gap_held_add(&log->scrub.held, (struct offset_span){walk->base, walk->next});
     struct offset_span *assumed = &log->scrub.held.assumed;
     if (found->count == 0 && walk->base <= MAX(assumed->start, log->segments[0]->base))
         assumed->start = MIN(MAX(assumed->start, walk->end), assumed->end);

@@ -10,10 +10,10 @@ static void held_spans_merge_and_split(void **state)
     (void)state;
     struct gap_evidence evidence = {.cleaned_end = -1};
     for (int64_t start = 0; start < 100; start += 10)
-        assert_true(held_offsets_add(&evidence.held, (struct offset_span){start, start + 10}));
-    assert_false(held_offsets_add(&evidence.held, (struct offset_span){5, 95}));
+        assert_true(gap_held_add(&evidence.held, (struct offset_span){start, start + 10}));
+    assert_false(gap_held_add(&evidence.held, (struct offset_span){5, 95}));
     for (int64_t start = 30; start < 50; start += 5)
-        assert_true(held_offsets_remove(&evidence.held, (struct offset_span){start, start + 1}));
+        assert_true(gap_held_remove(&evidence.held, (struct offset_span){start, start + 1}));
     struct held_offsets expected = {
         .spans = {{0, 30}, {36, 40}, {41, 45}, {46, 100}}
     };

@@ -92,7 +92,7 @@ static int inspect(struct log *log, struct log_preview *preview)
     configure(log, preview);
     if (!log->config.remote_storage) preview->plan.start = preview->plan.local_start;
     if (log->kind == LOG_KIND_METADATA) /* It never has a gap. */
-        (void)held_offsets_add(&log->scrub.held, (struct offset_span){0, log->end});
+        (void)gap_held_add(&log->scrub.held, (struct offset_span){0, log->end});
     for (uint32_t i = 0; i < log->segment_count && log_is_ready(log) && error == 0; i++)
         if (log->segments[i]->has_file) error = check_segment(preview, log->segments[i]);
     for (uint32_t i = 0; log->losses != NULL && i < log->losses->list.count && error == 0; i++) {

@@ -281,7 +281,7 @@ static int record_losses(struct load *load)
 static int retract_held(struct load *load)
 {
     struct offset_span rest = {log_active(load->log)->base, INT64_MAX};
-    if (!held_offsets_remove(&load->stored.held, rest)) return 0;
+    if (!gap_held_remove(&load->stored.held, rest)) return 0;
     return partition_state_retract(load->io, load->mem, load_path(load, NULL), rest.start);
 }
 

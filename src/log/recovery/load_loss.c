@@ -78,7 +78,7 @@ static int take_state_line(void *context, struct partition_state_line line)
     case PARTITION_STATE_EMPTIED: stored->emptied_end = line.second; return 0;
     case PARTITION_STATE_SPARSE: stored->sparse_end = line.second; return 0;
     case PARTITION_STATE_HELD:
-        (void)held_offsets_add(&stored->held, (struct offset_span){line.first, line.second});
+        (void)gap_held_add(&stored->held, (struct offset_span){line.first, line.second});
         return 0;
     case PARTITION_STATE_ASSUMED:
         stored->held.assumed = (struct offset_span){line.first, line.second};

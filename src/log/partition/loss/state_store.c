@@ -176,13 +176,13 @@ void log_note_completed(struct log *log, const struct segment *segment)
     int64_t base = segment->base;
     if (log->kind == LOG_KIND_METADATA || log->config.cleanup_compact || base < log_sparse_end(log))
         return;
-    (void)held_offsets_remove(&log->scrub.held, (struct offset_span){0, log->segments[0]->base});
+    (void)gap_held_remove(&log->scrub.held, (struct offset_span){0, log->segments[0]->base});
     /* Its epochs agree only if this process has appended or checked all its batches. */
     if (segment->epochs != SEGMENT_EPOCHS_AGREE) {
         assumed->start = assumed->start < assumed->end ? MIN(assumed->start, base) : base;
         assumed->end = log->end;
     }
-    if (held_offsets_add(&log->scrub.held, (struct offset_span){base, log->end}))
+    if (gap_held_add(&log->scrub.held, (struct offset_span){base, log->end}))
         (void)queue_store(log, STORE_UPDATE);
 }
 
@@ -197,7 +197,7 @@ void log_note_sparse(struct log *log, int64_t base, int64_t end)
 bool log_forget_held(struct log *log)
 {
     struct held_offsets held = log->scrub.held;
-    if (!held_offsets_remove(&log->scrub.held, (struct offset_span){0, INT64_MAX}) ||
+    if (!gap_held_remove(&log->scrub.held, (struct offset_span){0, INT64_MAX}) ||
         queue_store(log, STORE_RETRACT))
         return true;
     log->scrub.held = held;
