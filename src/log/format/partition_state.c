@@ -33,6 +33,7 @@ static const char *const words[] = {
 void partition_state_print(struct sink *text, struct partition_state_line line)
 {
     char bytes[LINE_BYTES_MAX];
+    assert(line.kind < ARRAY_SIZE(words));
     int size =
         snprintf(bytes, sizeof(bytes), "%s%s%lld %lld\n", text->size_bytes == 0 ? VERSION_LINE : "",
                  words[line.kind], (long long)line.first, (long long)line.second);
@@ -95,9 +96,10 @@ int partition_state_read(struct io *io,
     for (uint32_t at = from; known && result == 0 && at < bytes.size_bytes; at++) {
         struct partition_state_line line;
         if (bytes.data[at] != '\n') continue;
-        if (parse_line(view_of(bytes.data + from, at - from), &line) &&
-            (trusted || (line.kind != PARTITION_STATE_HELD && line.kind != PARTITION_STATE_HOLE)))
-            result = each(context, line);
+        bool valid = parse_line(view_of(bytes.data + from, at - from), &line);
+        if (valid && !trusted && line.kind == PARTITION_STATE_HOLE)
+            line.kind = PARTITION_STATE_UNPROVEN_HOLE;
+        if (valid && (trusted || line.kind != PARTITION_STATE_HELD)) result = each(context, line);
         from = at + 1;
     }
     disk_free(mem, &bytes);
@@ -118,6 +120,7 @@ struct retraction {
 static int copy_line(void *context, struct partition_state_line line)
 {
     struct retraction *retraction = context;
+    if (line.kind == PARTITION_STATE_UNPROVEN_HOLE) return 0;
     if (line.kind == PARTITION_STATE_HELD) {
         line.second = MIN(line.second, retraction->end);
         if (line.first >= line.second) return 0;

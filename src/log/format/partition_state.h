@@ -49,6 +49,7 @@ enum partition_state_kind {
     PARTITION_STATE_LOST_SEGMENTS,
     PARTITION_STATE_LOST_DIRECTORY,
     PARTITION_STATE_REUSE_EPOCH,
+    PARTITION_STATE_UNPROVEN_HOLE, /* A `hole` line that is no evidence. It is never written. */
 };
 
 struct partition_state_line {

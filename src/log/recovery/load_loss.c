@@ -83,6 +83,10 @@ static int take_state_line(void *context, struct partition_state_line line)
     case PARTITION_STATE_ASSUMED:
         stored->held.assumed = (struct offset_span){line.first, line.second};
         return 0;
+    case PARTITION_STATE_UNPROVEN_HOLE:
+        if (stored->unproven_holes.end == 0) stored->unproven_holes.start = line.first;
+        stored->unproven_holes.end = MAX(stored->unproven_holes.end, line.second);
+        return 0;
     case PARTITION_STATE_HOLE: range.place = LOG_LOSS_HOLE; break;
     case PARTITION_STATE_UNREADABLE: range.unreadable = true; break;
     case PARTITION_STATE_CORRUPT: break;
@@ -255,10 +259,25 @@ static void report_holes(const struct load *load)
         (long long)start, (long long)end - 1, log_dir_path(load->log).text);
 }
 
+static void report_unproven_holes(const struct load *load)
+{
+    const struct log *log = load->log;
+    struct offset_span holes = load->stored.unproven_holes;
+    if (holes.end <= MAX(holes.start, log->local_start)) return;
+    log_report(log,
+               "has gaps between offsets %lld and %lld that an earlier release reported as missing "
+               "records. They are not healed, because compaction can leave such gaps. If the topic "
+               "was never compacted and another replica has the records, run "
+               "`dohle repair %.*s %d --refetch --broker ID` for this broker",
+               (long long)holes.start, (long long)holes.end - 1, (int)log->topic.size,
+               (const char *)log->topic.data, log->partition);
+}
+
 void load_report_loss(const struct load *load)
 {
     const struct log *log = load->log;
     report_holes(load);
+    report_unproven_holes(load);
     if (load->corrected_epochs.size_bytes > 0)
         log_report(log, "has corrected a flipped bit in \"%s\"",
                    log_path(log, CHECKPOINT_EPOCHS).text);
