@@ -26,6 +26,11 @@
 /* Whether a checked range is a hole after the last batch of a segment, as a missing file leaves. */
 bool log_heal_inserts(const struct log *log, const struct log_loss *range);
 
+/* Look for a gap of compaction above `offset` in a ready log with a damaged range. LOG_OK: there is
+ * one, or there may be. LOG_NOT_FOUND: there is none. LOG_LATER: a segment that this process has
+ * neither written nor checked is checked first, which changes the log's list. O(segments). */
+MUST_USE int log_find_later_gap(struct log *log, int64_t offset);
+
 /* The offset below which compaction has cleaned the log, or -1. */
 int64_t log_cleaned_end(const struct log *log);
 

@@ -417,6 +417,30 @@ static int64_t seek(struct healer *healer, struct replica *replica, const struct
     return GO_ON;
 }
 
+/* A patch with more bytes than the range had may have a value whose tombstone this log lacks, or
+ * lack a tombstone itself. That is decided before it is put, because a long hole is committed in
+ * parts. LOG_OK: there is a sign of compaction. Otherwise as log_find_later_gap(). */
+static int find_compaction(const struct healer *healer, struct log *log)
+{
+    const struct heal_splice *splice = &healer->splice;
+    if (splice->compacted || splice->may_hide_gap || healer->search.accepted ||
+        splice->fetched_bytes + healer->patch.found.batches.size <= splice->had_bytes)
+        return LOG_NOT_FOUND;
+    return healer->patch.compacted ? LOG_OK : log_find_later_gap(log, healer->range.end);
+}
+
+/* end_range() then finds that the batches do not fit. */
+static int64_t reject_patch(struct healer *healer)
+{
+    healer->splice.compacted = true;
+    healer->splice.fetched_bytes += healer->patch.found.batches.size;
+    assert(!heal_splice_is_safe(&healer->splice));
+    healer->offset = healer->range.end;
+    healer->state = HEALER_SEEKING;
+    source_clear(&healer->source);
+    return GO_ON;
+}
+
 /* The next request goes to the same source. */
 static int64_t put_patch(struct healer *healer,
                          struct replica *replica,
@@ -424,7 +448,10 @@ static int64_t put_patch(struct healer *healer,
 {
     struct logs *logs = replica->node->logs;
     struct patch *patch = &healer->patch;
-    int result = log_heal_status(logs) == LOG_OK ? LOG_OK : log_heal_begin(replica->log, range);
+    int result = find_compaction(healer, replica->log);
+    if (result != LOG_NOT_FOUND)
+        return result == LOG_LATER ? poll_or_end(replica) : reject_patch(healer);
+    result = log_heal_status(logs) == LOG_OK ? LOG_OK : log_heal_begin(replica->log, range);
     if (result != LOG_OK)
         return result == LOG_LATER ? poll_or_end(replica) : end_round_after(replica, result);
     if (!log_heal_covers(logs, range, patch->found.start)) return commit(replica->node);
@@ -432,9 +459,10 @@ static int64_t put_patch(struct healer *healer,
     log_heal_put(logs, &patch->found);
     healer->splice.fetched_bytes += patch->found.batches.size;
     healer->splice.transactional |= patch->transactional;
+    healer->splice.compacted |= patch->compacted;
     healer->splice.compressed |= patch->compressed;
-    if (patch->first_ms >= 0)
-        healer->splice.age_ms = io_wall_ms(replica->node->io) - patch->first_ms;
+    int64_t now_ms = io_wall_ms(replica->node->io);
+    if (patch->first_ms >= 0) healer->splice.age_ms = MAX(now_ms - patch->first_ms, 0);
     healer->offset = healer->patched_end = patch->found.end;
     healer->state = HEALER_SEEKING;
     source_clear(&healer->source);

@@ -78,6 +78,7 @@ struct patch patch_of(const struct patch_request *request, struct view batches)
         patch.found.batches.size += batch.size;
         patch.found.start = MIN(patch.found.start, batch_walk_first(&header));
         patch.found.end = batch_last_offset(&header) + 1;
+        patch.compacted |= header.magic >= 2 && header.record_count <= header.last_offset_delta;
         patch.compressed |= batch_codec(&header) != 0;
         patch.transactional |= header.magic >= 2 && (header.attributes & BATCH_TRANSACTIONAL) != 0;
     }

@@ -19,6 +19,7 @@ struct patch {
     int64_t next;           /* Then: the source lacks the offsets up to this one. */
     bool corrupt;           /* Or its first batch is corrupt, so that it may still find out more. */
     bool transactional, compressed;
+    bool compacted;   /* Compaction has removed records from one of the batches. */
     int64_t first_ms; /* The max timestamp of the batch at the range's first offset; -1: none. */
 };
 

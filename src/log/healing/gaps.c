@@ -1,6 +1,7 @@
 /* gaps.c - see gaps.h. */
 #include "log/healing/gaps.h"
 
+#include "log/log_heal.h"
 #include "log/partition/jobs.h"
 #include "log/partition/segment_list.h"
 
@@ -113,7 +114,12 @@ void gaps_apply_evidence(struct log *log, const struct batch_walk *walk, struct 
     for (uint32_t i = found->count; i-- > 0;) {
         struct log_loss *range = &found->items[i];
         if (range->place == LOG_LOSS_HOLE) {
-            if (!narrow_to_loss(log, walk, sparse, range)) loss_list_remove(found, range);
+            struct offset_span gap = span_of(range);
+            bool is_lost = narrow_to_loss(log, walk, sparse, range);
+            if (range->end == gap.end) gap.end = range->start; /* The rest is no loss. */
+            if (!sparse && gap.start < gap.end && log_losses_reserve(log, 1))
+                log->losses->gap_end = MAX(log->losses->gap_end, gap.end);
+            if (!is_lost) loss_list_remove(found, range);
             continue;
         }
         /* A bare header is what an earlier healing has left for any number of batches. */
@@ -129,4 +135,29 @@ void gaps_apply_evidence(struct log *log, const struct batch_walk *walk, struct 
     if (found->count == 0 && walk->base <= MAX(assumed->start, log->segments[0]->base))
         assumed->start = MIN(MAX(assumed->start, walk->end), assumed->end);
     if (changed) log_state_changed(log);
+}
+
+static bool has_known_batches(const struct log *log, const struct segment *segment)
+{
+    if (segment->epochs != SEGMENT_EPOCHS_UNCHECKED) return true;
+    for (uint32_t i = 0; i < log->losses->list.count; i++) {
+        const struct log_loss *range = &log->losses->list.items[i];
+        if (range->state != LOG_LOSS_SUSPECTED && log_range_is_in(log, range, segment->base))
+            return true;
+    }
+    return segment == log_active(log) && segment->size_bytes == 0;
+}
+
+/* The held offsets do not count here, because another server may have compacted them since. */
+int log_find_later_gap(struct log *log, int64_t offset)
+{
+    assert(log_is_ready(log) && log->losses != NULL);
+    if (MAX(log_sparse_end(log), log->losses->gap_end) > offset) return LOG_OK;
+    for (uint32_t i = 0; i < log->segment_count; i++) {
+        if (log_segment_end(log, i) <= offset || has_known_batches(log, log->segments[i])) continue;
+        log_suspect(log, log->segments[i]->base);
+        if (!log->losses->check_fails) log->losses->suspect_ms = 0;
+        return LOG_LATER;
+    }
+    return LOG_NOT_FOUND;
 }

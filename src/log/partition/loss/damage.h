@@ -15,6 +15,7 @@ struct log_losses {
     int64_t suspect_ms; /* Monotonic: no suspected range is checked earlier. */
     int64_t recheck_ms; /* Monotonic: when the other ranges are checked again. */
     int64_t rechecked;  /* The base offset of the segment that was checked last. */
+    int64_t gap_end;    /* Of the highest gap that a check has found to be no loss, or 0. */
     uint32_t healed;    /* See log_healed_ranges(). */
     bool check_fails; /* The last one could not read the segment for another reason than damage. */
     bool unstored;    /* The ranges differ from those in the partition's state file. */
