@@ -51,6 +51,7 @@ struct healer {
     bool is_whole;         /* No offset of it was passed over. */
     bool is_streak;        /* The source has sent the offsets before `offset`. */
     bool has_intact_peer;  /* A replica in the ISR has sent batches of it, and has no damage. */
+    bool peer_compacted;   /* Such a replica lacks offsets of it because of compaction. */
     enum {
         WANTS_ORIGINAL, /* Only its one corrupt batch, from a replica. */
         WANTS_OFFSETS,  /* Any batches that have its offsets. */
@@ -207,6 +208,7 @@ static int64_t choose(struct healer *healer, struct replica *replica)
     healer->range = *range;
     healer->patched_end = range->start;
     healer->is_whole = true;
+    healer->peer_compacted = false;
     healer->search =
         (struct heal_search){.accepted = range->state == LOG_LOSS_ACCEPTED,
                              .attempts = replica->damage.attempts - replica->damage.waits};
@@ -240,9 +242,16 @@ static bool awaits_replacement(const struct replica *replica)
     return (replica->replacement.causes & CAUSE_HEALING) != 0;
 }
 
+/* Whether the offsets that no source has are no loss, though a gap here could lack a tombstone. */
+static bool was_compacted_away(const struct healer *healer)
+{
+    return !healer->is_whole && healer->peer_compacted &&
+           heal_outcome_of(&healer->search) == HEAL_NO_COPY;
+}
+
 static bool replace_whole_log(const struct healer *healer, struct replica *replica)
 {
-    if (!healer->is_whole || !healer->has_intact_peer) return false;
+    if (!(healer->is_whole && healer->has_intact_peer) && !was_compacted_away(healer)) return false;
     if (awaits_replacement(replica)) return true;
     if (repair_refetch(replica, CAUSE_HEALING) != KAFKA_NONE) return false;
     if (!awaits_replacement(replica)) return true; /* It must finish an earlier fetch first. */
@@ -288,7 +297,7 @@ static int64_t end_range(struct healer *healer,
     bool fits = range->place == LOG_LOSS_HEADER || range->end <= log_local_start(replica->log) ||
                 heal_splice_is_safe(&healer->splice) ||
                 (!healer->is_whole && healer->splice.fetched_bytes <= healer->splice.had_bytes);
-    bool replaces = !fits && replace_whole_log(healer, replica);
+    bool replaces = (!fits || was_compacted_away(healer)) && replace_whole_log(healer, replica);
     healer->needs_replacement |= replaces;
     if (replaces || (!fits && !healer->search.accepted)) {
         healer->obstacle =
@@ -385,6 +394,9 @@ static void take_response(struct healer *healer,
     }
     int64_t next = MIN(source->next, healer->patch.next);
     if (next > healer->offset) healer->resume = MIN(healer->resume, next);
+    healer->peer_compacted |= peer_in_isr && source->state == SOURCE_RESPONDED &&
+                              !source->has_damage && !range->sparse &&
+                              healer->patch.next <= source->reader.peer.sparse_end;
     note_failure(healer, replica, range);
     source_next(source, replica);
 }
