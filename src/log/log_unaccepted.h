@@ -12,6 +12,7 @@ enum unaccepted_kind {
     UNACCEPTED_TAIL,
     UNACCEPTED_SEGMENTS,  /* Only their indexes were left. The offsets are unknown. */
     UNACCEPTED_DIRECTORY, /* The replica has started empty. The offsets are unknown. */
+    UNACCEPTED_COPIED,    /* It is a copy of a replica with such a loss. */
     UNACCEPTED_KINDS,
 };
 
@@ -23,6 +24,9 @@ struct unaccepted_loss {
 
 /* The open log has no other replica: remember what loading has found to be lost. */
 void log_unaccepted_record(struct log *log);
+
+/* The log copies a leader that has such a loss. Without memory, nothing happens. */
+void log_unaccepted_inherit(struct log *log);
 
 /* A loss from before this process is known only once the log has been opened. */
 struct unaccepted_loss log_unaccepted_loss(const struct log *log, enum unaccepted_kind kind);

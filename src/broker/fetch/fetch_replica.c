@@ -6,6 +6,7 @@
 #include "gen/fetch_response.h"
 #include "log/log_heal.h"
 #include "log/log_missing_head.h"
+#include "log/log_unaccepted.h"
 
 #define FOLLOWER_READS_SINCE 11
 #define LEADER_HINTS_SINCE   16
@@ -122,6 +123,11 @@ int16_t fetch_follower_read(struct fetch_item *item, struct log_read *read)
     item->high_watermark = log_high_watermark(replica->log);
     item->last_stable = log_last_stable(replica->log);
     report_hole(item, read);
+    /* A reassignment may then remove this replica, and the report of its loss must remain. */
+    if (log_unaccepted_exists(replica->log) && !item->peer.is_known &&
+        !partition_replica(replica->state, part->reader.replica_id)->in_isr)
+        item->peer =
+            (struct heal_peer){.damage_end = -1, .is_known = true, .has_unaccepted_loss = true};
     if (fetch_follower_behind(item->cached, replica)) part->findings.urgent = true;
     if (is_in_sync(partition_replica(replica->state, part->reader.replica_id))) return KAFKA_NONE;
     read->max_bytes =

@@ -93,7 +93,7 @@ static void fill(struct fetch *fetch, uint32_t index, struct fetch_response_part
     fill_aborted(fetch, item, out);
     if (fetch->reader.replica_id >= 0 && has_unsent(item, out->records))
         out->tags = fetch_unsent_tags();
-    if (fetch->reader.heals || (item->peer.is_known && out->records.size > 0))
+    if (fetch->reader.heals || (item->peer.is_known && item->error == KAFKA_NONE))
         out->tags = heal_peer_write(&fetch->request->arena, item->peer);
     if (item->error == KAFKA_NONE) return;
     request_error(fetch->request, item->error);

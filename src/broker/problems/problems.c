@@ -151,6 +151,7 @@ static void check_unaccepted(struct subject subject, const struct log *log)
         [UNACCEPTED_SEGMENTS] = "segments were lost; the broker's log names them",
         [UNACCEPTED_DIRECTORY] =
             "the log directory of its only replica was lost, so it has started empty",
+        [UNACCEPTED_COPIED] = "it is a copy of a replica that had lost records",
     };
     for (enum unaccepted_kind kind = 0; kind < UNACCEPTED_KINDS; kind++) {
         struct unaccepted_loss loss = log_unaccepted_loss(log, kind);

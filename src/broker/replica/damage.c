@@ -9,6 +9,7 @@
 #include "gen/fetch_response.h"
 #include "log/compaction/deletions.h"
 #include "log/log_heal.h"
+#include "log/log_unaccepted.h"
 
 /* Longer than the pause between two searches of a replica that cannot heal yet. */
 #define LENDING_MS 60000
@@ -75,9 +76,9 @@ struct heal_peer replica_damage_describe(const struct replica *replica, int64_t 
     const struct log_loss *range = log_damage_from(replica->log, offset);
     bool applies = range != NULL && range->start <= offset && range->state != LOG_LOSS_SUSPECTED;
     int64_t end = offset < log_start(replica->log) ? log_start(replica->log) : -1;
-    return (struct heal_peer){applies ? MAX(range->end, end) : end,
-                              log_damaged_range(replica->log, 0) != NULL,
-                              log_sparse_end(replica->log), true};
+    return (struct heal_peer){
+        applies ? MAX(range->end, end) : end, log_damaged_range(replica->log, 0) != NULL,
+        log_sparse_end(replica->log), true, log_unaccepted_exists(replica->log)};
 }
 
 void replica_damage_copied(struct replica *replica,
@@ -85,7 +86,9 @@ void replica_damage_copied(struct replica *replica,
                            const struct fetch_response_partition_data *data)
 {
     struct heal_peer leader;
-    if (data->records.size == 0 || !heal_peer_read(data->tags, &leader)) return;
+    if (!heal_peer_read(data->tags, &leader)) return;
+    if (leader.has_unaccepted_loss) log_unaccepted_inherit(replica->log);
+    if (data->records.size == 0) return;
     int64_t first = (int64_t)load_be64(data->records.data);
     log_note_copied_hole(replica->log, fetch_offset, MIN(leader.damage_end, first));
 }

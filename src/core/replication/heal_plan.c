@@ -44,10 +44,11 @@ bool heal_fetch_is_tagged(struct view tags)
 
 struct view heal_peer_write(struct arena *arena, struct heal_peer peer)
 {
-    uint8_t value[sizeof(peer.damage_end) + 1 + sizeof(peer.sparse_end)];
+    uint8_t value[sizeof(peer.damage_end) + 1 + sizeof(peer.sparse_end) + 1];
     store_be64(value, (uint64_t)peer.damage_end);
     value[sizeof(peer.damage_end)] = peer.has_damage;
     store_be64(value + sizeof(peer.damage_end) + 1, (uint64_t)peer.sparse_end);
+    value[sizeof(value) - 1] = peer.has_unaccepted_loss;
     return tagged_field_encode(arena, FETCH_TAG, view_of(value, sizeof(value)));
 }
 
@@ -58,6 +59,7 @@ bool heal_peer_read(struct view tags, struct heal_peer *out)
     out->damage_end = (int64_t)reader_be64(&in);
     out->has_damage = reader_u8(&in) != 0;
     out->sparse_end = (int64_t)reader_be64(&in);
+    out->has_unaccepted_loss = reader_left(&in) > 0 && reader_u8(&in) != 0;
     out->is_known = in.fault == READER_OK;
     return out->is_known;
 }

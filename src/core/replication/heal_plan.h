@@ -8,7 +8,8 @@
  *                                             leader epoch, int64 offset
  *   DescribeLogDirs response, tag 10023       int64 next offset, then batches that are set aside
  *
- * A follower gets struct heal_peer too, if the records begin after a hole of the leader.
+ * A follower gets struct heal_peer too, if the records begin after a hole of the leader, or if it
+ * is outside the ISR and the leader has an unaccepted loss.
  *
  * Both requests need ClusterAction. Apache Kafka and earlier releases ignore the fields, and serve
  * the Fetch as a consumer's. Pure. */
@@ -62,9 +63,9 @@ bool heal_fetch_is_tagged(struct view tags);
 struct heal_peer {
     int64_t damage_end; /* Of the damaged or deleted offsets around the fetch offset, or -1. */
     bool has_damage;    /* Anywhere in its log. */
-    int64_t
-        sparse_end; /* Compaction explains its gaps below this offset. Release 0.4.0 reads it. */
-    bool is_known;  /* Set by heal_peer_read(). */
+    int64_t sparse_end; /* Compaction explains its gaps below this offset. */
+    bool is_known;      /* Set by heal_peer_read(). */
+    bool has_unaccepted_loss; /* A last int8, which release 0.4.0 omits. */
 };
 
 /* Whether a Fetch response without an error shows what the replica has at the fetch offset. */

@@ -25,6 +25,7 @@ static const char *const words[] = {
     [PARTITION_STATE_LOST_TAIL] = "lost-tail ",
     [PARTITION_STATE_LOST_SEGMENTS] = "lost-segments ",
     [PARTITION_STATE_LOST_DIRECTORY] = "lost-directory ",
+    [PARTITION_STATE_LOST_ON_LEADER] = "lost-on-leader ",
     [PARTITION_STATE_REUSE_EPOCH] = "reuse-epoch ",
     [PARTITION_STATE_ASSUMED] = "assumed ",
     [PARTITION_STATE_SCRUB_END] = "scrub-end ",

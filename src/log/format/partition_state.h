@@ -15,10 +15,11 @@
  * | unreadable START END | They could not be read                                            |
  * | sparse 0 END         | The log may have gaps below END that are no damage                |
  * | emptied 0 END        | Recovery has set all records aside, and the log restarted at END  |
- * | lost-head START END  | These four are the losses that no operator has accepted yet.      |
+ * | lost-head START END  | These five are the losses that no operator has accepted yet.      |
  * | lost-tail START END  | See log/log_unaccepted.h.                                         |
  * | lost-segments 0 0    |                                                                   |
  * | lost-directory 0 0   |                                                                   |
+ * | lost-on-leader 0 0   |                                                                   |
  * | reuse-epoch 0 EPOCH  | New records in the lost tail have at least this leader epoch      |
  *
  * The last line is "crc32c" and eight hexadecimal digits: the CRC-32C of all bytes before it.
@@ -48,6 +49,7 @@ enum partition_state_kind {
     PARTITION_STATE_LOST_TAIL,
     PARTITION_STATE_LOST_SEGMENTS,
     PARTITION_STATE_LOST_DIRECTORY,
+    PARTITION_STATE_LOST_ON_LEADER,
     PARTITION_STATE_REUSE_EPOCH,
     PARTITION_STATE_UNPROVEN_HOLE, /* A `hole` line that is no evidence. It is never written. */
 };

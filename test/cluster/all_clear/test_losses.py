@@ -10,6 +10,7 @@ from batches import batch
 from dohle import Node, check_dohle, until
 from node_http import metrics
 from nodes import Cluster
+from replicas import Partition
 from topic_client import ask, create, list_offsets, produce_errors
 
 CONFIGS = {"segment.bytes": 1 << 20, "retention.ms": -1}
@@ -102,6 +103,29 @@ def test_the_report_moves_to_another_log_directory():
         rounds.wait(node, "retention")
         assert metrics(node)[GAUGE] == 1  # No client has used the partition.
         assert_reported(node, TAIL)
+
+
+@pytest.mark.parametrize("pattern", [f"{2:020}.*", f"{0:020}.*", "*.log"], ids=["tail", "head", "all"])
+def test_the_report_moves_to_another_broker(pattern):
+    with Cluster(controllers=["dohle"], brokers=["dohle"] * 2) as cluster:
+        source, target = cluster.start().brokers
+        at = ("-b", target.address)
+        partition = Partition(cluster, "t", [1], CONFIGS)
+        for _ in range(3):
+            partition.produce(1, batch(values=[b"x" * 600000]))
+        source.stop()
+        for path in Path(source.directory, "t-0").glob(pattern):
+            path.unlink()
+        source.start()
+        partition.reassign(2, [2])
+        partition.wait_state(2, 2, {2})
+        until(Path(target.directory, "t-0", STATE).exists)
+        target.stop()
+        target.start()
+        cluster.settle()
+        assert "t-0 on broker 2: it is a copy of a replica that had lost records" in check_dohle("repair", *at, status=1).stdout
+        problems.end("records-lost", *at, TOPIC="t", PARTITION=0)
+        check_dohle("cluster", "health", "--wait", 60, *at)
 
 
 def test_a_replaced_disk_loses_only_what_no_leader_has():

@@ -10,6 +10,7 @@ static const enum partition_state_kind line_kinds[UNACCEPTED_KINDS] = {
     [UNACCEPTED_TAIL] = PARTITION_STATE_LOST_TAIL,
     [UNACCEPTED_SEGMENTS] = PARTITION_STATE_LOST_SEGMENTS,
     [UNACCEPTED_DIRECTORY] = PARTITION_STATE_LOST_DIRECTORY,
+    [UNACCEPTED_COPIED] = PARTITION_STATE_LOST_ON_LEADER,
 };
 
 static const struct unaccepted_losses *losses_of(const struct log *log)
@@ -168,6 +169,13 @@ void log_unaccepted_record_directory(struct log *log)
     assert(!log->has_dir);
     if (!log_losses_reserve(log, 1)) return;
     log->losses->unaccepted.of[UNACCEPTED_DIRECTORY].present = true;
+    log_unaccepted_store_again(log);
+}
+
+void log_unaccepted_inherit(struct log *log)
+{
+    if (log_unaccepted_exists(log) || !log_losses_reserve(log, 1)) return;
+    log->losses->unaccepted.of[UNACCEPTED_COPIED].present = true;
     log_unaccepted_store_again(log);
 }
 
