@@ -51,8 +51,8 @@ bool log_plan_seeks_holes(const struct log_evidence *seen, struct log_policy pol
            (!seen->head_is_known || policy.accepts_loss);
 }
 
-/* Retention and compaction leave .deleted files if they are interrupted, and a segment from the
- * recovery point on may not have been synced. A hole must be one that a later check finds again. */
+/* Retention and compaction leave .deleted files if they are interrupted, and a crash can lose a
+ * segment that was not durable. A hole must be one that a later check finds again. */
 enum log_orphan log_plan_orphan(const struct log_evidence *seen,
                                 struct log_policy policy,
                                 int64_t base,
@@ -61,7 +61,10 @@ enum log_orphan log_plan_orphan(const struct log_evidence *seen,
     bool interrupted =
         log_plan_recovers(seen) || base < seen->checkpoint_start || policy.tiered == LOG_FACT_YES;
     if (interrupted && base <= seen->deleted_max) return LOG_ORPHAN_HARMLESS;
-    if (log_plan_recovers(seen) && base >= seen->recovery_point) return LOG_ORPHAN_HARMLESS;
+    bool was_durable =
+        base < seen->recovery_point ||
+        (is_inner && seen->history == LOG_AFTER_SYNCED_CRASH && base < seen->watermark);
+    if (log_plan_recovers(seen) && !was_durable) return LOG_ORPHAN_HARMLESS;
     bool is_hole = is_inner && log_plan_seeks_holes(seen, policy) &&
                    policy.compacted == LOG_FACT_NO && base >= seen->cleaner;
     return is_hole ? LOG_ORPHAN_HOLE : LOG_ORPHAN_LOST;

@@ -6,7 +6,7 @@ from pathlib import Path
 import problems
 import pytest
 import rounds
-from batches import batch
+from batches import batch, record
 from dohle import Node, check_dohle, until
 from node_http import metrics
 from nodes import Cluster
@@ -89,6 +89,21 @@ def test_restored_records_end_the_report(base, text):
         node.start()
         assert_clear(node)
         assert list_offsets(node, "t", timestamp=-2) + list_offsets(node, "t") == [(0, 0), (0, 3)]
+
+
+def test_a_compacted_topic_reports_a_segment_that_is_missing_after_a_crash():
+    with Node({"replica.high.watermark.checkpoint.interval.ms": 100, "log.cleaner.enable": "false"}, dirs=1, http=True) as node:
+        create(node, "t", 1, {**CONFIGS, "cleanup.policy": "compact"})
+        for key in (b"a", b"b", b"c"):
+            assert produce_errors(node, "t", batch([record(b"x" * 600000, key)])) == [0]
+        watermarks = node.dirs[0] / "replication-offset-checkpoint"
+        until(lambda: watermarks.exists() and "t 0 3" in watermarks.read_text())
+        until((directory_of(node) / f"{1:020}.index").exists)
+        node.kill()
+        (node.dirs[0] / "recovery-point-offset-checkpoint").write_text("0\n1\nt 0 0\n")
+        (directory_of(node) / f"{1:020}.log").unlink()
+        node.start()
+        assert_reported(node, "segments were lost")
 
 
 def test_the_report_moves_to_another_log_directory():
