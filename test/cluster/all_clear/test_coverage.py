@@ -112,7 +112,8 @@ def test_data_alone_finds_no_problem_on_a_member(dynamic):
             node.kill()
         for node in cluster.nodes:
             assert "not checked: whether the node starts" in check_dohle("repair", "--data", node.directory).stdout
-            assert check_dohle("repair", "--node-config", node.config).stdout == "nothing needs a repair\n"
+            done = check_dohle("repair", "--node-config", node.config)
+            assert done.stdout == "nothing needs a repair\n" and "the records were not checked" in done.stderr
 
 
 def test_data_alone_finds_no_problem_on_a_tiered_node():
