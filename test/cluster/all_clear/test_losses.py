@@ -132,6 +132,7 @@ def test_the_report_moves_to_another_broker(pattern):
         for path in Path(source.directory, "t-0").glob(pattern):
             path.unlink()
         source.start()
+        problems.await_present("records-lost", *at)
         partition.reassign(2, [2])
         partition.wait_state(2, 2, {2})
         until(Path(target.directory, "t-0", STATE).exists)
