@@ -27,7 +27,7 @@
 #define RETRY_NO_COPY_MS   30000
 #define WAIT_MAX_MS        10000 /* For the log or the remote storage, while other replicas wait. */
 #define HAND_OVER_WAIT_MS  1000  /* Most ranges are healed sooner. */
-#define HAND_OVER_PAUSE_MS 30000
+#define HAND_OVER_PAUSE_MS 10000
 #define STEPS_PER_TURN     8U
 
 enum healer_state {
@@ -80,7 +80,9 @@ static bool is_in_isr(const struct replica *replica, int32_t broker)
 
 static int64_t pause_ms(const struct replica *replica)
 {
-    if (replacement_is_blocked(replica) && !replica_damage_is_busy(replica))
+    /* A leader's rounds hand its leadership over. */
+    if (replacement_is_blocked(replica) && !replica_damage_is_busy(replica) &&
+        !replica_leads(replica))
         return RETRY_NO_COPY_MS;
     const struct log_loss *range = NULL;
     for (uint32_t i = 0; (range = log_damaged_range(replica->log, i)) != NULL; i++)
