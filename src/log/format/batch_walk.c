@@ -80,6 +80,8 @@ static enum verdict confirm_offset(struct batch_walk *walk)
     struct successor next;
     if (!read_successor(walk, &next)) return UNDECIDED;
     if (!searching && (walk->dense || is_displaced(walk, next.result))) return INVALID;
+    if (!searching && !walk->headers_only && scan_refutes_gap(walk->scan, walk->next, walk->end))
+        return INVALID;
     /* Damage after it hides whether its base offset is right. */
     if (next.kind != SUCCESSOR_KNOWN && !walk->sparse && walk->end != INT64_MAX) return INVALID;
     /* A record's value may be a batch too, but other bytes follow that. */
@@ -94,8 +96,6 @@ static enum verdict confirm_offset(struct batch_walk *walk)
     }
     /* A successor beyond the segment's end confirms nothing. */
     if (!searching && !walk->sparse && next.first > walk->end) return INVALID;
-    if (!searching && !walk->headers_only && scan_refutes_gap(walk->scan, walk->next, walk->end))
-        return INVALID;
     if (!searching || walk->sparse || next.first == end || walk->doubted) return INTACT;
     walk->doubted = true;
     return INVALID;

@@ -178,6 +178,10 @@ bool scan_refutes_gap(struct scan *scan, int64_t expected, int64_t end)
         next += (uint64_t)scan->header.last_offset_delta + 1;
         enum scan_result result = scan_next(scan);
         refuted = result == SCAN_END && next == (uint64_t)end;
+        if ((result == SCAN_BAD || result == SCAN_PART) && scan->end - scan->at >= sizeof(next)) {
+            struct view offset = scan_peek(scan, sizeof(next)); /* It may still be right. */
+            refuted = !offset.null && load_be64(offset.data) == next;
+        }
         if (result != SCAN_BATCH || scan->header.magic < 2) break;
         refuted = (uint64_t)scan->header.base_offset == next;
     }

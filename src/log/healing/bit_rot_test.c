@@ -499,6 +499,22 @@ static void an_index_entry_for_several_batches_is_no_damage(void **state)
     }
 }
 
+static void recovery_refuses_a_wrong_base_offset_before_a_wrong_length(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    uint32_t second_bytes = log_active(log)->size_bytes;
+    append(rig, log);
+    rig_crash(rig);
+    flip(rig, 0, BATCH_AT_LENGTH - 1, 0x40);
+    flip(rig, 0, second_bytes + BATCH_AT_LENGTH + 1, 0x20);
+    forget_recovery_point(rig);
+
+    rig_start(rig);
+    assert_int_equal(log_end_assigned(rig_log(rig)), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -543,6 +559,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_index_entry_for_several_batches_is_no_damage, rig_open,
                                         rig_close),
         cmocka_unit_test(epochs_are_checked_in_a_range_that_begins_below_the_first),
+        cmocka_unit_test_setup_teardown(recovery_refuses_a_wrong_base_offset_before_a_wrong_length,
+                                        rig_open, rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
