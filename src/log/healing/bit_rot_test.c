@@ -515,6 +515,28 @@ static void recovery_refuses_a_wrong_base_offset_before_a_wrong_length(void **st
     assert_int_equal(log_end_assigned(rig_log(rig)), 0);
 }
 
+static void damage_does_not_hide_a_transaction_whose_marker_is_not_committed(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    uint32_t second_bytes = log_active(log)->size_bytes;
+    (void)rig_append(rig, log,
+                     &(struct rig_batch){.count = 1, .producer_id = 7, .transactional = true});
+    rig_marker(rig, log, 7, 0, true);
+    roll(rig, log);
+    log_set_high_watermark(log, 2);
+    assert_int_equal(log_last_stable(log), 1);
+    rig_stop(rig);
+    flip(rig, 0, second_bytes + BATCH_AT_ATTRIBUTES + 1, BATCH_TRANSACTIONAL);
+
+    rig_start(rig);
+    log = rig_log(rig);
+    assert_in_range(log_last_stable(log), 0, 1);
+    log_set_high_watermark(log, 3);
+    assert_int_equal(log_last_stable(log), 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -561,6 +583,8 @@ int main(void)
         cmocka_unit_test(epochs_are_checked_in_a_range_that_begins_below_the_first),
         cmocka_unit_test_setup_teardown(recovery_refuses_a_wrong_base_offset_before_a_wrong_length,
                                         rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(
+            damage_does_not_hide_a_transaction_whose_marker_is_not_committed, rig_open, rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

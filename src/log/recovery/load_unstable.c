@@ -78,8 +78,10 @@ static int window_replay(struct load *load,
         error = load_open_file(load, segment->base, IO_OPEN_READ, &file);
         if (error < 0) break;
         scan_seek(scan, file, i == window->segment ? window->at_bytes : 0, segment->size_bytes);
+        struct scan_offsets offsets = {
+            .least = segment->base, .end = segment->written_end, .indexed = -1};
         enum scan_result result = SCAN_END;
-        while (error == 0 && (result = scan_next(scan)) == SCAN_BATCH &&
+        while (error == 0 && (result = scan_next_verified(scan, &offsets)) == SCAN_BATCH &&
                scan->header.base_offset < log->producers.snapshot_end) {
             error = whole_log ? 0 : assume_open(found, &scan->header);
             if (error == 0) error = replay_batch(scan, found, NULL);
