@@ -209,20 +209,28 @@ static bool remove_known(struct segment_check *check)
     return changed;
 }
 
-/* The wrong entry may reach into the neighbouring segments, so they are checked next. */
-static void correct_epochs(const struct segment_check *check)
+/* Correct the log's epochs in memory. Returns whether they were wrong. */
+static bool replace_epochs(const struct segment_check *check)
 {
     struct log *log = check->log;
     struct log_epoch epoch = {check->epochs_bad.epoch, MAX(check->epochs_bad.start, log->start)};
     int64_t end = check->epochs_bad.end;
     if (epoch.start >= end || log_open_for_change(log) != LOG_OK ||
         !log_replace_epochs(log, &epoch, 1, end))
-        return;
+        return false;
     log_report(log, "corrects \"%s\": the batches at offsets %lld to %lld have leader epoch %d",
                log_path(log, CHECKPOINT_EPOCHS).text, (long long)epoch.start, (long long)end - 1,
                epoch.epoch);
     for (uint32_t i = 0; i < log->segment_count; i++) /* They agreed with the wrong entry. */
         log->segments[i]->epochs = SEGMENT_EPOCHS_UNCHECKED;
+    return true;
+}
+
+/* The wrong entry may reach into the neighbouring segments, so they are checked next. */
+static void correct_epochs(const struct segment_check *check)
+{
+    struct log *log = check->log;
+    if (!replace_epochs(check)) return;
     log_epochs_flush(log);
     log_suspect(log, check->walk.base - 1);
     log_suspect(log, check->walk.base);
@@ -338,6 +346,7 @@ int segment_check_now(struct segment *segment, const char *folder, struct batch_
     result = segment_check_run(segment->log->logs->io, check);
     assert(result <= 0);
     if (result == 0 && !adopt(check, segment)) result = -ENOMEM;
+    if (result == 0 && replace_epochs(check)) result = LOG_LATER;
     *walked = check->walk;
     walked->scan = NULL;
     (void)segment_check_free(check);

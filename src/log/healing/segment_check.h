@@ -83,7 +83,8 @@ bool segment_check_was_superseded(const struct segment_check *check);
 struct segment_check *segment_check_free(struct segment_check *check);
 
 /* For a preview: check the whole segment in `folder` at once, and list its damaged ranges in the
- * log. No file changes. `*walked` is the completed walk, without a scan. 0 or -errno. Blocks. */
+ * log. No file changes. `*walked` is the completed walk, without a scan. 0 or -errno; LOG_LATER: it
+ * has corrected the log's epochs, so check it again. Blocks. */
 MUST_USE int segment_check_now(struct segment *segment,
                                const char *folder,
                                struct batch_walk *walked);

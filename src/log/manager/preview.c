@@ -11,6 +11,8 @@
 #include "log/partition/loss/loss.h"
 #include "log/partition/segment_list.h"
 
+#define CHECKS_MAX 16U /* Of one segment. Each corrects one leader epoch. */
+
 int log_preview_open(struct io *io, const char *directory, struct logs **out)
 {
     struct logs_options options = {
@@ -59,8 +61,10 @@ static int check_segment(struct log_preview *preview, struct segment *segment)
     if (segment->swapping || (seen->recovered_base >= 0 && segment->base >= seen->recovered_base))
         segment->sealed = false;
     preview->path = disk_join(preview->folder, names_segment_file(segment->base, ".log").text);
-    int error = segment_check_now(segment, preview->folder, &walk);
-    if (error < 0 || preview->segment_checked == NULL) return error;
+    int result = LOG_LATER;
+    for (uint32_t i = 0; i < CHECKS_MAX && result == LOG_LATER; i++)
+        result = segment_check_now(segment, preview->folder, &walk);
+    if (result < 0 || preview->segment_checked == NULL) return MIN(result, 0);
     struct log_preview_segment checked = {.base = segment->base};
     bool truncated = seen->stop.kind != LOG_OBSTACLE_NONE && seen->stop.segment == segment->base;
     if (!segment->swapping) {
