@@ -47,7 +47,8 @@ DOHLE_DEBUG_INFO ?= -g1
 OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,$(SPEED) $(DOHLE_DEBUG_INFO) $(HARDEN))
 # These mostly wait for a server or a person, so their size matters more than their speed.
 # Their unwind tables are part of the debug information.
-SMALL    = admin check console registry security/sasl broker/audit broker/provision \
+SMALL    = admin check client console http registry security/sasl \
+           $(addprefix broker/,audit config fault healing problems provision registry settings telemetry) \
            $(addprefix cli/,admin backup client diagnose log mirror node program repair schema server testing tier top wire)
 $(patsubst %,$(B)/src/%/%.o,$(SMALL)): private SPEED = -Os -fno-asynchronous-unwind-tables
 SPEED    = -O2
