@@ -190,7 +190,7 @@ def a_cluster():
         shell.example("cluster set", "updated", "updated")
         cluster.create_topic("orders", assignment=[[3, 2]])
         shell.example("cluster elect", "orders-0")
-        shell.example("repair", "nothing needs a repair")
+        shell.example("repair", "controller-not-voter")
 
         assert second.stop() == 0
         wait_for("broker 2 to leave the ISR", lambda: cluster.partitions("orders")[0]["IsrNodes"] == [3])
