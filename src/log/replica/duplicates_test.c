@@ -294,6 +294,31 @@ static void the_replica_is_a_future_replica(void **state)
     assert_int_equal(strays(rig, 0), 1);
 }
 
+static void a_log_that_was_recovered_without_a_topic_id_gets_one(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = NULL;
+    write_log(rig, 0, old_id, OLD_RECORDS);
+    start(rig, 0, 1);
+    assert_int_equal(open_log(rig, old_id, 0, &log), LOG_OK);
+    rig_fill(rig, log, 1, 100);
+    rig_crash(rig);
+    struct disk_path metadata = disk_join(dir_path(rig, 0).text, "t-0/partition.metadata");
+    assert_int_equal(disk_write_synced(rig->io, metadata.text, VIEW_EMPTY), 0);
+    start(rig, 0, 1);
+    log = logs_find(rig->logs, VIEW("t"), 0);
+    for (int i = 0; i < 10000 && log_open(log) == LOG_LATER; i++)
+        rig_turn(rig);
+    rig_settle(rig);
+    assert_int_equal(open_log(rig, old_id, 0, &log), LOG_OK);
+    assert_int_equal(log_end_assigned(log), OLD_RECORDS + 1);
+    rig_stop(rig);
+    start(rig, 0, 1);
+    assert_int_equal(open_log(rig, new_id, 0, &log), LOG_OK);
+    assert_int_equal(log_end_assigned(log), 0);
+    assert_int_equal(strays(rig, 0), 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, rig_close)
 
 int main(void)
@@ -307,6 +332,7 @@ int main(void)
         TEST(only_a_later_copy_was_synced),
         TEST(the_replica_is_in_an_offline_log_directory),
         TEST(the_replica_is_missing),
+        TEST(a_log_that_was_recovered_without_a_topic_id_gets_one),
         TEST(a_replica_that_the_operator_moved_is_not_missing),
         TEST(the_replica_is_a_future_replica),
     };
