@@ -192,10 +192,19 @@ static void a_flipped_base_offset_before_an_invalid_batch_is_found(void **state)
 static void a_gap_above_the_recovery_point_may_precede_a_torn_batch(void **state)
 {
     struct rig *rig = *state;
-    tear_batch(rig, crash_with_offset_jump(rig, 1));
+    uint32_t third_bytes = crash_with_offset_jump(rig, 1);
+    flip(rig, 0, third_bytes + BATCH_AT_LENGTH - 1, 0x40); /* It continues at offset 66. */
+    tear_batch(rig, third_bytes);
     struct log *log = recover(rig);
     assert_int_equal(log_open(log), LOG_OK);
     assert_int_equal(log_end_assigned(log), 66);
+}
+
+static void a_torn_batch_can_refute_the_gap_before_it(void **state)
+{
+    struct rig *rig = *state;
+    tear_batch(rig, crash_with_offset_jump(rig, 1));
+    assert_int_equal(log_end_assigned(recover(rig)), 1);
 }
 
 /* ---- damage that a check has found ----------------------------------------------------------- */
@@ -354,6 +363,7 @@ int main(void)
         TEST(truncating_a_rolled_segment_is_remembered_as_a_loss),
         TEST(a_crash_does_not_truncate_a_partly_healed_segment),
         TEST(a_wrong_leader_epoch_is_still_healed_after_a_truncation),
+        TEST(a_torn_batch_can_refute_the_gap_before_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
