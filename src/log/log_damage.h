@@ -81,6 +81,14 @@ bool log_has_suspects(const struct log *log);
 /* The same, or its indexes are being rebuilt after a check. False while checks keep failing. */
 bool log_is_being_checked(const struct log *log);
 
+/* The last segment that the latest scrub could not check, for example because of its permissions.
+ */
+struct log_scrub_failure {
+    int error; /* -errno; 0: there is none, or it has been deleted. */
+    int64_t base;
+};
+struct log_scrub_failure log_scrub_failure(const struct log *log);
+
 /* Whether other copies of its records may exist. A read in a hole then fails with LOG_E_DAMAGED
  * until the hole is LOG_LOSS_NO_COPY. Otherwise reads skip holes, as in Kafka. */
 void log_set_has_copies(struct log *log, bool has_copies);

@@ -163,6 +163,17 @@ static void check_unaccepted(struct subject subject, const struct log *log)
     }
 }
 
+static void check_scrub(struct subject subject, const struct log *log)
+{
+    struct log_scrub_failure failure = log_scrub_failure(log);
+    if (failure.error != 0)
+        report(
+            subject, PROBLEM_REPLICA_DAMAGED,
+            "a scrub could not read %020lld.log: %s; make the file readable, and run `dohle repair %.*s %d --scrub`",
+            (long long)failure.base, say_errno(failure.error), (int)subject.topic.size,
+            (const char *)subject.topic.data, subject.partition);
+}
+
 static void check_log(struct subject subject, struct replica *replica)
 {
     struct replica_copy copy = repair_copy_of(replica);
@@ -251,6 +262,7 @@ void problems_of_replica(struct replica *replica, struct problem_sink *sink)
         check_replacement(subject, replica);
     check_log(subject, replica);
     if (replica->log != NULL) check_unaccepted(subject, replica->log);
+    if (replica->log != NULL) check_scrub(subject, replica->log);
     check_tier(subject, replica);
     if (state->leader != replica->node->options.node_id) return;
     check_isr(subject, state);

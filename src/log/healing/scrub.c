@@ -241,6 +241,20 @@ static void end_scrub(struct log *log)
     (void)log_state_store(log);
 }
 
+/* The records may be intact, so they are not listed as damaged. */
+static void note_failure(struct log *log, struct log_scrub_failure failure)
+{
+    if (log_losses_reserve(log, 1)) log->losses->scrub_failure = failure;
+}
+
+struct log_scrub_failure log_scrub_failure(const struct log *log)
+{
+    if (log->losses == NULL ||
+        (log_is_loaded(log) && log->losses->scrub_failure.base < log->segments[0]->base))
+        return (struct log_scrub_failure){0};
+    return log->losses->scrub_failure;
+}
+
 /* Compaction has read a segment that it has replaced, and may do so faster than the scrubber. */
 static void advance_scrub(struct scrub_queue *queue, int64_t now_ms)
 {
@@ -248,6 +262,8 @@ static void advance_scrub(struct scrub_queue *queue, int64_t now_ms)
     struct log *log = check->log;
     struct log_healing *healing = log->logs->healing;
     bool failed = check->op.result < 0 && !io_is_shortage(check->op.result);
+    if (failed)
+        note_failure(log, (struct log_scrub_failure){(int)check->op.result, check->walk.base});
     if (check->state == CHECK_DONE || segment_check_was_superseded(check) || failed)
         log->scrub.offset =
             check->last ? log->scrub.end : MAX(check->walk.end, check->walk.base + 1);
@@ -258,7 +274,8 @@ static void advance_scrub(struct scrub_queue *queue, int64_t now_ms)
         healing->scrub.stored_ms = now_ms;
 }
 
-/* Start the check of the log's next segment. LOG_NOT_FOUND: none is left. */
+/* Start the check of the log's next segment, or pass over one that does not open. LOG_NOT_FOUND:
+ * none is left. */
 static int start_next_segment(struct scrub_queue *queue, struct log *log)
 {
     bool background = log->state == LOG_CLOSED || log->background;
@@ -268,10 +285,15 @@ static int start_next_segment(struct scrub_queue *queue, struct log *log)
     if (log->scrub.end == 0) log->scrub.end = log_active(log)->base + 1;
     log->scrub.offset = MAX(log->scrub.offset, log->segments[0]->base);
     if (log->scrub.offset >= log->scrub.end) return LOG_NOT_FOUND;
-    struct segment *segment = log->segments[log_segment_floor(log, log->scrub.offset)];
+    uint32_t at = log_segment_floor(log, log->scrub.offset);
+    struct segment *segment = log->segments[at];
+    if (at == 0 && log->losses != NULL) log->losses->scrub_failure.error = 0;
     result = segment_check_new(segment, true, &queue->check);
     if (result < 0) log_warn(log->logs, result, "check", segment_path(segment).text);
-    return result;
+    if (result >= 0 || io_is_shortage(result)) return result;
+    note_failure(log, (struct log_scrub_failure){result, segment->base});
+    log->scrub.offset = MAX(log_segment_end(log, at), log->scrub.offset + 1);
+    return LOG_OK;
 }
 
 /* Start a check of the queue's first log, or end its scrub. Returns the pause before the next

@@ -18,7 +18,8 @@ struct log_losses {
     int64_t gap_end;    /* Of the highest gap that a check has found to be no loss, or 0. */
     uint32_t healed;    /* See log_healed_ranges(). */
     bool check_fails; /* The last one could not read the segment for another reason than damage. */
-    bool unstored;    /* The ranges differ from those in the partition's state file. */
+    struct log_scrub_failure scrub_failure;
+    bool unstored;             /* The ranges differ from those in the partition's state file. */
     struct round_member round; /* Joined until its ranges are located and stored. */
     /* With LOG_LOSS_CORRUPT_TAIL, the log is not loaded. Its readable records begin here. */
     int64_t intact_start;
