@@ -1,6 +1,7 @@
 /* log_check.c - `dohle log check`: read everything in a log directory or a partition's folder, say
  * what does not hold, and what a start of the server would do about it. Changes nothing. */
 #include "cli/log/log_check.h"
+#include "core/metadata/image.h"
 #include "io/posix/posix.h"
 #include "log/format/checkpoint.h"
 #include "log/format/names.h"
@@ -29,6 +30,16 @@ void check_problem(struct check_partition *part, const char *format, ...)
     struct dump_file whole = {.path = part->path};
     dump_problem(part->dump, &whole, -1, "%s", text);
     part->problems++;
+}
+
+static void note_unchecked(struct dump *dump, const char *path, const char *text)
+{
+    dump->problem_line = true;
+    dump_line(dump, "note", "NOTE");
+    dump_text(dump, "path", path);
+    dump_text(dump, "text", text);
+    dump_end(dump);
+    dump->problem_line = false;
 }
 
 /* ---- a partition's files
@@ -85,12 +96,13 @@ static bool take_name(struct check_partition *part, const char *name)
     return kept;
 }
 
-/* Offset indexes that are missing; the loader makes them anew. The one of the last segment is
- * written when the segment is closed. */
-static void check_companions(struct check_partition *part, bool clean)
+/* Missing offset indexes. After a crash, a segment that reaches the recovery point need not have
+ * one yet. `recovery_point` is -1 after a clean shutdown. */
+static void check_companions(struct check_partition *part, int64_t recovery_point)
 {
-    uint32_t closed = clean ? part->segment_count : MAX(part->segment_count, 1u) - 1;
-    for (uint32_t i = 0; i < closed; i++) {
+    for (uint32_t i = 0; i < part->segment_count; i++) {
+        int64_t end = i + 1 < part->segment_count ? part->segments[i + 1] : INT64_MAX;
+        if (recovery_point >= 0 && end >= recovery_point) return;
         char path[CHECK_PATH_BYTES];
         int used = snprintf(path, sizeof(path), "%s/%020lld.index", part->path,
                             (long long)part->segments[i]);
@@ -153,10 +165,10 @@ static const char *name_of(const char *path, char resolved[PATH_MAX])
 /* `before` is the number of problems before those of the partition. */
 static void check_log(struct check_partition *part,
                       struct check_directory *directory,
+                      const char *name,
                       uint32_t before)
 {
-    char resolved[PATH_MAX];
-    check_plan_prepare(part, directory, name_of(part->path, resolved));
+    check_plan_prepare(part, directory, name);
     int error = check_state(part, directory->logs);
     if (error < 0) {
         check_problem(part, "could not load \"%s\": %s", part->preview.path.text, say_errno(error));
@@ -171,13 +183,19 @@ static void check_log(struct check_partition *part,
 /* ---- folders
  * -------------------------------------------------------------------------------------- */
 
-static void check_files(struct check_partition *part, struct dirent **entries, int count)
+/* Leaves out the files whose names have an offset of `end` or more. */
+static void check_files(struct check_partition *part,
+                        struct dirent **entries,
+                        int count,
+                        int64_t end)
 {
     struct dump *dump = part->dump;
     for (int i = 0; i < count; i++) {
         char path[CHECK_PATH_BYTES];
         struct dump_file file;
         const char *name = entries[i]->d_name;
+        int64_t base = 0;
+        if (names_parse_segment_file(name, &base) != NULL && base >= end) continue;
         int used = snprintf(path, sizeof(path), "%s/%s", part->path, name);
         if (used < 0 || used >= CHECK_PATH_BYTES || !take_name(part, name)) continue;
         if (!dump_is_known(name) || !dump_file_open(dump, path, &file)) continue;
@@ -199,6 +217,7 @@ static void check_no_segments(struct check_partition *part, const struct check_d
 {
     int64_t start = MAX(checkpoint_of(&directory->starts, part, 0), 0);
     int64_t end = checkpoint_of(&directory->recovery, part, 0);
+    end = MAX(end, checkpoint_of(&directory->watermarks, part, 0));
     if (end > start)
         check_problem(part, "no .log file, but the checkpoint shows records below offset %lld",
                       (long long)end);
@@ -215,13 +234,23 @@ static void check_partition(struct dump *dump, const char *path, struct check_di
         check_problem(&part, "could not list the directory: %s", strerror(errno));
         return;
     }
-    check_files(&part, entries, count);
+    char resolved[PATH_MAX];
+    const char *name = name_of(path, resolved);
+    int64_t incomplete_base = check_journals_first_incomplete(directory, name);
+    check_files(&part, entries, count, incomplete_base);
     for (int i = 0; i < count; i++)
         free(entries[i]);
     free(entries);
-    check_companions(&part, !directory->known || directory->clean);
-    if (part.segment_count == 0) check_no_segments(&part, directory);
-    if (directory->logs != NULL) check_log(&part, directory, before);
+    bool recovers = (directory->known && !directory->clean) || ends_with(name, "-future");
+    check_companions(&part, recovers ? checkpoint_of(&directory->recovery, &part, 0) : -1);
+    if (incomplete_base < INT64_MAX) {
+        note_unchecked(
+            dump, path,
+            "not fully checked: its newest records are in the journal, which a start replays; to check it now, run `dohle log replay` on the log directory first");
+    } else {
+        if (part.segment_count == 0) check_no_segments(&part, directory);
+        if (directory->logs != NULL) check_log(&part, directory, name, before);
+    }
     mem_put(dump->cli->mem, part.segments, part.segment_room * sizeof(*part.segments));
     mem_put(dump->cli->mem, part.snapshots, part.snapshot_room * sizeof(*part.snapshots));
 }
@@ -252,31 +281,11 @@ static bool has_file(const char *folder, const char *name)
     return used > 0 && used < CHECK_PATH_BYTES && access(path, F_OK) == 0;
 }
 
-static void report_journal(void *context, enum journals_finding finding, const char *text)
-{
-    struct check_partition *root = context;
-    struct dump_file whole = {.path = root->path};
-    if (finding != JOURNALS_STALE)
-        dump_problem(root->dump, &whole, -1, "%s", text);
-    else if (!root->dump->json)
-        out_format(root->dump->out, "%s\n", text);
-}
-
-static void check_journals(struct dump *dump, const char *path)
-{
-    struct check_partition root = {.dump = dump};
-    (void)snprintf(root.path, sizeof(root.path), "%s", path);
-    struct journals_paths given = {dump->cli->words, (uint32_t)dump->cli->word_count};
-    journals_check(dump->cli->mem, path, given, report_journal, &root);
-}
-
 /* `path` must outlive the directory, which must not be moved. */
 static void open_directory(struct dump *dump, const char *path, struct check_directory *directory)
 {
     *directory = (struct check_directory){.known = has_file(path, "meta.properties")};
-    uint32_t before = dump->problems;
-    if (directory->known) check_journals(dump, path);
-    directory->needs_replay = dump->problems > before;
+    list_init(&directory->incomplete);
     directory->io = posix_new(dump->cli->mem);
     int error =
         directory->io == NULL ? -errno : log_preview_open(directory->io, path, &directory->logs);
@@ -288,11 +297,9 @@ static void open_directory(struct dump *dump, const char *path, struct check_dir
     directory->clean = directory->logs->directories[0].clean;
     journals_node_open(&directory->node, directory->io, path,
                        (struct journals_paths){dump->cli->words, (uint32_t)dump->cli->word_count});
-    if (directory->logs->directories[0].durable_watermarks) {
-        struct dump_file watermarks;
-        open_checkpoint(dump, path, CHECKPOINT_WATERMARK, &watermarks);
-        dump_file_close(&watermarks);
-    }
+    if (directory->known) check_journals(dump, directory);
+    if (directory->logs->directories[0].durable_watermarks)
+        open_checkpoint(dump, path, CHECKPOINT_WATERMARK, &directory->watermarks);
     open_checkpoint(dump, path, CHECKPOINT_RECOVERY, &directory->recovery);
     open_checkpoint(dump, path, CHECKPOINT_START, &directory->starts);
 }
@@ -301,6 +308,8 @@ static void close_directory(struct check_directory *directory)
 {
     dump_file_close(&directory->recovery);
     dump_file_close(&directory->starts);
+    dump_file_close(&directory->watermarks);
+    check_journals_free(directory);
     journals_node_close(&directory->node);
     logs_abandon(directory->logs);
     if (directory->io != NULL) io_free(directory->io);
@@ -325,10 +334,52 @@ static int is_folder(const struct dirent *entry)
            (entry->d_type == DT_DIR || entry->d_type == DT_LNK || entry->d_type == DT_UNKNOWN);
 }
 
-/* A partition that the checkpoint knows and that has no folder or segment is lost, not empty. */
-static void check_lost(struct dump *dump, const char *path, struct check_directory *directory)
+/* Whether another of the node's log directories has the partition, as far as they were given. */
+static bool is_elsewhere(const struct journals_node *node, struct view topic, int32_t partition)
 {
-    struct dump_file *checkpoint = &directory->recovery;
+    struct dir_name_text name;
+    (void)snprintf(name.text, sizeof(name.text), "%.*s-%d", (int)topic.size,
+                   (const char *)topic.data, partition);
+    for (uint32_t i = 1; i < node->options.log_dir_count; i++)
+        if (has_file(node->directories[i], name.text)) return true;
+    return false;
+}
+
+/* Whether the line is about a future replica, or about one that was deleted just before a crash. */
+static bool has_other_name(const struct check_directory *directory,
+                           const struct checkpoint_entry *line)
+{
+    DIR *folder = opendir(directory->node.directories[0]);
+    bool found = false;
+    if (folder == NULL) return false;
+    for (struct dirent *entry; !found && (entry = readdir(folder)) != NULL;) {
+        struct dir_name name = names_parse(entry->d_name);
+        if (name.partition != line->number) continue;
+        if (name.kind == NAMES_FUTURE) found = view_equal(name.topic, line->topic);
+        if (name.kind == NAMES_DELETE && !directory->clean)
+            found = view_equal(name.topic, names_deleted_topic(line->topic, line->number));
+    }
+    (void)closedir(folder);
+    return found;
+}
+
+static bool was_reassigned(struct journals_node *node, const struct checkpoint_entry *line)
+{
+    const struct image *image = stored_isr_image(&node->isr);
+    const struct image_topic *topic = image == NULL ? NULL : image_topic(image, line->topic);
+    const struct image_partition *state =
+        topic == NULL ? NULL : image_partition(topic, line->number);
+    return state != NULL &&
+           !image_ids_have(image_list(state, IMAGE_REPLICAS), node->options.node_id);
+}
+
+/* A partition that the checkpoint knows and that has no folder or segment is lost, not empty. The
+ * exception is one that was moved or deleted, because the checkpoints are written after that. */
+static void check_lost(struct dump *dump,
+                       struct check_directory *directory,
+                       struct dump_file *checkpoint)
+{
+    const char *path = directory->node.directories[0];
     if (checkpoint->bytes.size == 0 || !checkpoint_valid(checkpoint->bytes, true)) return;
     struct checkpoint_reader reader = checkpoint_read(checkpoint->bytes, true);
     struct checkpoint_entry entry;
@@ -337,15 +388,22 @@ static void check_lost(struct dump *dump, const char *path, struct check_directo
         int used = snprintf(part.path, sizeof(part.path), "%s/%.*s-%d", path, (int)entry.topic.size,
                             (const char *)entry.topic.data, entry.number);
         if (used < 0 || used >= CHECK_PATH_BYTES || is_partition(part.path)) continue;
+        (void)snprintf(part.topic, sizeof(part.topic), "%.*s", (int)entry.topic.size,
+                       (const char *)entry.topic.data);
+        if (checkpoint == &directory->watermarks &&
+            (entry.offset <= 0 || checkpoint_of(&directory->recovery, &part, -1) >= 0))
+            continue;
         if (access(part.path, F_OK) == 0) {
-            (void)snprintf(part.topic, sizeof(part.topic), "%.*s", (int)entry.topic.size,
-                           (const char *)entry.topic.data);
             if (access(part.path, R_OK) == 0)
                 check_no_segments(&part, directory);
             else
                 check_problem(&part, "could not list the directory: %s", strerror(errno));
             continue;
         }
+        if (is_elsewhere(&directory->node, entry.topic, entry.number) ||
+            has_other_name(directory, &entry) ||
+            (directory->known && was_reassigned(&directory->node, &entry)))
+            continue;
         dump_problem(dump, checkpoint, -1,
                      "%.*s-%d is checkpointed at offset %lld but has no partition directory",
                      (int)entry.topic.size, (const char *)entry.topic.data, entry.number,
@@ -371,7 +429,13 @@ static bool check_all(struct dump *dump, const char *path)
         /* No start will open these. */
         bool unused =
             ends_with(entries[i]->d_name, "-delete") || ends_with(entries[i]->d_name, "-stray");
-        if (used > 0 && used < CHECK_PATH_BYTES && !unused && is_partition(whole)) {
+        struct dir_name name = names_parse(entries[i]->d_name);
+        if (name.kind == NAMES_FUTURE &&
+            is_elsewhere(&directory.node, name.topic, name.partition)) {
+            note_unchecked(
+                dump, whole,
+                "not checked: it is an unfinished copy of the replica in another log directory");
+        } else if (used > 0 && used < CHECK_PATH_BYTES && !unused && is_partition(whole)) {
             check_partition(dump, whole, &directory);
             dump->partitions++;
         } else if (used > 0 && used < CHECK_PATH_BYTES && !directory.known &&
@@ -383,7 +447,8 @@ static bool check_all(struct dump *dump, const char *path)
         free(entries[i]);
     }
     free(entries);
-    check_lost(dump, path, &directory);
+    check_lost(dump, &directory, &directory.recovery);
+    check_lost(dump, &directory, &directory.watermarks);
     if (!directory.known && dump->partitions > before)
         dump_problem(dump, &root, -1, "the log directory has partitions but no meta.properties");
     else if (!directory.known)

@@ -13,7 +13,9 @@ struct check_directory {
     bool clean;                /* It has the clean-shutdown mark. */
     struct dump_file recovery; /* recovery-point-offset-checkpoint; empty bytes if there is none. */
     struct dump_file starts;   /* log-start-offset-checkpoint, the same. */
-    bool needs_replay;         /* A journal may have records that the segments lack. */
+    struct dump_file watermarks; /* replication-offset-checkpoint, if it proves durable records. */
+    bool needs_replay;           /* A journal may have more records than `incomplete` shows. */
+    struct list incomplete;      /* Private to log_check_journal.c. */
     struct io *io;
     struct logs *logs; /* From log_preview_open(). NULL: that has failed, and was reported. */
     struct journals_node node;
@@ -38,6 +40,14 @@ struct check_partition {
 
 /* Say a problem of the partition as a whole. */
 void check_problem(struct check_partition *part, const char *format, ...) PRINTF(2, 3);
+
+/* log_check_journal.c: report the journals of the directory, whose `node` is open, and find the
+ * segments that their replay would change. check_journals_free() frees the result. */
+void check_journals(struct dump *dump, struct check_directory *directory);
+void check_journals_free(struct check_directory *directory);
+
+/* The base offset of the first such segment in the partition directory `name`, or INT64_MAX. */
+int64_t check_journals_first_incomplete(struct check_directory *directory, const char *name);
 
 /* log_check_state.c: run `preview`, and compare the leader epochs, producer snapshots and aborted
  * transactions with the batches before the first damage. 0 or -errno. */

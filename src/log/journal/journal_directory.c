@@ -43,6 +43,8 @@ int journals_replay(struct io *io, const struct journals_request *request, uint3
         if (!journal_set_has(&set, i)) continue;
         struct journal_replay replay = replay_of(request, which, i);
         replay.superseded = superseded;
+        replay.note_incomplete = request->note_incomplete;
+        replay.context = request->context;
         error =
             request->examine_only ? journal_examine(io, &replay) : journal_replay_run(io, &replay);
         if (!request->report(request->context, &replay, error)) break;

@@ -15,6 +15,7 @@ struct journals_request {
     /* Called for each journal, with the result of examining or replaying it: 0 or -errno. `replay`
      * is valid for the call. False: stop. */
     bool (*report)(void *context, const struct journal_replay *replay, int error);
+    void (*note_incomplete)(void *context, const struct journal_entry *name);
     void *context;
 };
 

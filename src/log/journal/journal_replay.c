@@ -183,6 +183,12 @@ int journal_examine(struct io *io, struct journal_replay *replay)
 {
     struct replayer replayer = replayer_of(io, replay);
     int error = examine(&replayer, IO_OPEN_READ);
+    if (error == 0 && replay->state == JOURNAL_PENDING && replay->note_incomplete != NULL) {
+        map_foreach (node, &replayer.targets.map) {
+            const struct journal_target *target = target_of(node);
+            if (target->incomplete) replay->note_incomplete(replay->context, &target->name);
+        }
+    }
     replayer_close(&replayer);
     return error;
 }

@@ -42,6 +42,10 @@ struct journal_replay {
      * are given up without `accept_loss`. May be NULL. */
     bool (*has_other_copy)(void *context, struct view topic, int32_t partition);
     void *copy_context;
+    /* journal_examine() calls this for each segment that lacks records of a pending journal. `name`
+     * is that of its struct journal_target, and is valid for the call. May be NULL. */
+    void (*note_incomplete)(void *context, const struct journal_entry *name);
+    void *context;
 
     enum journal_state state;
     enum journal_guard guard;
