@@ -167,7 +167,10 @@ static enum scan_result scan_verify_crc(struct scan *scan)
 
 bool scan_refutes_gap(struct scan *scan, int64_t expected, int64_t end)
 {
-    if (__builtin_popcountll((uint64_t)(scan->header.base_offset ^ expected)) != 1) return false;
+    uint64_t flipped = (uint64_t)(scan->header.base_offset ^ expected);
+    if (__builtin_popcountll(flipped) != 1) return false;
+    /* The low 31 bits identify an offset within a segment, even if a higher one has flipped. */
+    uint64_t mask = flipped <= INT32_MAX ? INT32_MAX : UINT64_MAX;
     struct batch_header batch = scan->header;
     uint64_t batch_end = scan->at;
     uint64_t next = (uint64_t)expected;
@@ -180,10 +183,10 @@ bool scan_refutes_gap(struct scan *scan, int64_t expected, int64_t end)
         refuted = result == SCAN_END && next == (uint64_t)end;
         if ((result == SCAN_BAD || result == SCAN_PART) && scan->end - scan->at >= sizeof(next)) {
             struct view offset = scan_peek(scan, sizeof(next)); /* It may still be right. */
-            refuted = !offset.null && load_be64(offset.data) == next;
+            refuted = !offset.null && ((load_be64(offset.data) ^ next) & mask) == 0;
         }
         if (result != SCAN_BATCH || scan->header.magic < 2) break;
-        refuted = (uint64_t)scan->header.base_offset == next;
+        refuted = (((uint64_t)scan->header.base_offset ^ next) & mask) == 0;
     }
     scan->crc = crc;
     scan->header = batch;

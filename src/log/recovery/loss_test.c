@@ -207,6 +207,13 @@ static void a_torn_batch_can_refute_the_gap_before_it(void **state)
     assert_int_equal(log_end_assigned(recover(rig)), 1);
 }
 
+static void a_flipped_base_offset_before_an_impossible_one_is_found(void **state)
+{
+    struct rig *rig = *state;
+    flip(rig, 0, crash_with_offset_jump(rig, 0) + 1, 0x08);
+    assert_int_equal(log_end_assigned(recover(rig)), 1);
+}
+
 /* ---- damage that a check has found ----------------------------------------------------------- */
 
 static const struct log_loss *check_first_segment(struct rig *rig, struct log *log)
@@ -364,6 +371,7 @@ int main(void)
         TEST(a_crash_does_not_truncate_a_partly_healed_segment),
         TEST(a_wrong_leader_epoch_is_still_healed_after_a_truncation),
         TEST(a_torn_batch_can_refute_the_gap_before_it),
+        TEST(a_flipped_base_offset_before_an_impossible_one_is_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
