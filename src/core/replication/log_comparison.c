@@ -49,10 +49,10 @@ static bool continues_own_log(const struct log_comparison *c, const struct log_p
         return other->last_epoch == c->own.last_epoch;
     if (other->end <= c->own.end || other->last_epoch < c->own_latest_epoch) return false;
     /* A log whose records were all deleted can lose its last epochs in a crash. Then only the
-     * peer's high watermark shows that it has the same records up to that end. But if recovery
-     * has emptied the log, its end is only its start offset, and says nothing. */
+     * peer's high watermark shows that it has the same records as far as they were committed. But
+     * if recovery has emptied the log, its end is only its start offset, and says nothing. */
     if (c->own.last_epoch < 0)
-        return c->own.end == 0 || c->may_lack_tail || other->high_watermark >= c->own.end;
+        return c->may_lack_tail || other->high_watermark >= MIN(c->own.high_watermark, c->own.end);
     return peer->epoch == c->own.last_epoch && peer->epoch_end >= c->own.end;
 }
 

@@ -243,6 +243,16 @@ static void test_a_longer_log_wins_if_recovery_has_emptied_the_last_leaders(void
     assert_int_equal(choose(comparison), 2);
 }
 
+/* The last leader has rolled for a batch at offset 39, and recovery has truncated that batch. */
+static void test_a_longer_log_wins_if_the_last_leader_has_only_a_gap(void **state)
+{
+    struct log_peer peer = answered(2, (struct log_position){0, 40, 0}, -1);
+    struct log_comparison comparison = with_peers(&peer, 1);
+    comparison.own = (struct log_position){-1, 39, 0};
+    comparison.own_latest_epoch = -1;
+    assert_int_equal(choose(comparison), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -259,6 +269,7 @@ int main(void)
         cmocka_unit_test(test_silent_peers_are_awaited_until_one_vouches),
         cmocka_unit_test(test_nobody_is_awaited_in_vain),
         cmocka_unit_test(test_a_peer_that_cannot_lead_blocks_only_with_committed_records),
+        cmocka_unit_test(test_a_longer_log_wins_if_the_last_leader_has_only_a_gap),
         cmocka_unit_test(test_tagged_fields),
         cmocka_unit_test(test_a_log_that_recovery_has_cut_does_not_replace_a_damaged_witness),
     };
