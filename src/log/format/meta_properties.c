@@ -85,8 +85,9 @@ static int meta_parse(struct mem *mem, struct view text, struct log_meta *out)
     if (result == PROPERTIES_E_NO_MEMORY) return -ENOMEM;
     bool version_0 = out->version == 0;
     bool version_1 = out->version == 1 && out->node_id >= 0 && out->cluster_id[0] != '\0';
-    /* A damaged key must not make the node invent a new directory id. */
-    version_1 &= !uuid_is_zero(out->directory_id) || !has_other_key;
+    /* A damaged key or line break must not make the node invent a new directory id. */
+    if (uuid_is_zero(out->directory_id))
+        version_1 &= !has_other_key && strstr(out->cluster_id, "directory.id=") == NULL;
     return good && (version_0 || version_1) ? LOG_META_OK : LOG_META_INVALID;
 }
 
