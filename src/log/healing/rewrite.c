@@ -86,8 +86,9 @@ static bool gather(struct rewrite *job, const struct log_loss *first, uint32_t a
         if (!loss_list_add(mem, &job->ranges, &range)) return false;
         job->replays |= job->inserts || range.state == LOG_LOSS_ACCEPTED;
     }
-    if (!job->replays) return true;
+    job->trusts_epochs = log->segments[at]->epochs == SEGMENT_EPOCHS_AGREE;
     if (!epochs_copy(mem, &job->epochs, &log->epochs)) return false;
+    if (!job->replays) return true;
     if (!job->inserts && !index_copy(mem, &job->aborted, &log->segments[at]->txns)) return false;
     uint32_t count = job->inserts ? at + 1 : at;
     if (count == 0) return true;

@@ -43,7 +43,8 @@ struct rewrite {
     struct index aborted; /* Then a copy of the transaction index, unless the segment is new, */
     int64_t *bases;       /* and the base offsets of the segments before it. */
     uint32_t base_count;
-    struct epochs epochs;   /* Then also a copy of the log's. */
+    struct epochs epochs;   /* A copy of the log's. */
+    bool trusts_epochs;     /* The segment has SEGMENT_EPOCHS_AGREE. */
     struct log_patch patch; /* For the commit, it is empty and starts at INT64_MAX. */
 
     /* Progress of the jobs. */

@@ -194,6 +194,15 @@ static int source_failed(struct rewrite *job, int error)
     return error;
 }
 
+/* The batch's leader epoch may have been damaged since the segment was checked. */
+static int32_t epoch_of(const struct rewrite *job, const struct batch_header *header)
+{
+    if (!job->trusts_epochs || header->magic < 2 || header->leader_epoch == -1)
+        return header->leader_epoch;
+    int32_t known = epochs_at(&job->epochs, batch_last_offset(header));
+    return known >= 0 ? known : header->leader_epoch;
+}
+
 /* Copy the batch at `at_bytes`. `range` is the next one, or NULL. */
 static int copy_batch(struct rewrite *job, const struct log_loss *range)
 {
@@ -214,11 +223,12 @@ static int copy_batch(struct rewrite *job, const struct log_loss *range)
         batch_last_offset(&header) < batch_walk_first(&header) || batch_last_offset(&header) >= end)
         return source_failed(job, -EBADMSG);
     sink_put(&job->buffer, batch.data, batch.size);
-    if (restamps && job->buffer.fault == SINK_OK) {
+    int32_t epoch = restamps ? range->epoch : epoch_of(job, &header);
+    if ((restamps || epoch != header.leader_epoch) && job->buffer.fault == SINK_OK) {
         stamp(job->buffer.data + job->buffer.size_bytes - batch.size, batch.size,
-              header.base_offset, range->epoch);
+              header.base_offset, epoch);
         job->healed_ranges++;
-        job->next_range++;
+        job->next_range += restamps;
     }
     job->at_bytes += batch.size;
     return index_last(job, &header);

@@ -271,6 +271,24 @@ static void a_wrong_leader_epoch_is_still_healed_after_a_truncation(void **state
     disk_free(io_mem(rig->io), &segment);
 }
 
+static void healing_does_not_copy_a_leader_epoch_that_has_flipped_since_the_check(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    assert_int_equal(log_epoch_begin(log, 3), LOG_OK);
+    uint32_t batch_bytes = fill(rig, 3);
+    roll(rig, log);
+    flip(rig, 0, BATCH_AT_MAGIC - 1, 0x40);
+    const struct log_loss *range = check_first_segment(rig, log);
+    flip(rig, 0, 2 * batch_bytes + BATCH_AT_MAGIC - 1, 0x04);
+    heal(rig, log, range);
+
+    struct disk_bytes segment = rig_file(rig, names_segment_file(0, ".log").text);
+    for (size_t i = 0; i < 3; i++)
+        assert_int_equal(load_be32(segment.data + i * batch_bytes + BATCH_AT_LEADER_EPOCH), 3);
+    disk_free(io_mem(rig->io), &segment);
+}
+
 /* ---- damage above the recovery point --------------------------------------------------------- */
 
 /* The second of five batches is corrupt. */
@@ -372,6 +390,7 @@ int main(void)
         TEST(a_wrong_leader_epoch_is_still_healed_after_a_truncation),
         TEST(a_torn_batch_can_refute_the_gap_before_it),
         TEST(a_flipped_base_offset_before_an_impossible_one_is_found),
+        TEST(healing_does_not_copy_a_leader_epoch_that_has_flipped_since_the_check),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
