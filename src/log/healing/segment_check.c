@@ -52,7 +52,7 @@ bool segment_check_applies(const struct segment_check *check)
 }
 
 /* Only a check that has trusted the log's epochs blames a segment's only batch. The load after a
- * truncation forgets that trust, but keeps the finding. */
+ * failed truncation forgets that trust, but keeps the finding. */
 static bool has_blamed_only_batch(const struct segment_check *check)
 {
     const struct log_loss *range = log_damage_from(check->log, check->walk.base);

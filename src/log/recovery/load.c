@@ -42,6 +42,16 @@ static int64_t load_run(struct io *io, void *argument)
 
 /* ---- on the shard ---------------------------------------------------------------------------- */
 
+static void load_restore_checked(const struct load *load)
+{
+    struct offset_span unchecked = load->reload.unchecked;
+    for (uint32_t i = 0; i < load->log->segment_count; i++) {
+        struct segment *segment = load->log->segments[i];
+        if (segment->base < unchecked.start || segment->base >= unchecked.end)
+            segment->epochs = SEGMENT_EPOCHS_AGREE;
+    }
+}
+
 static void load_ready(struct load *load)
 {
     struct log *log = load->log;
@@ -51,6 +61,7 @@ static void load_ready(struct load *load)
     log->recovery.set_aside =
         (log_salvage_path(&load->salvage) != NULL || was_emptied) && !load->policy.accepts_loss;
     log_update_end_load(log, load->replay.unstable_end);
+    if (load->reload.keeps_epochs) load_restore_checked(load);
     log_active(log)->jitter_ms = segment_jitter(log);
     if (log->checkpoint.cleaner > log_active(log)->base) { /* The log has lost its tail. */
         log->checkpoint.cleaner = log_active(log)->base;
@@ -321,7 +332,7 @@ bool log_load_is_grouped(const struct log *log)
            log->load_error == 0 && log->truncation.task == NULL;
 }
 
-int log_load_start(struct log *log)
+static int load_start(struct log *log, struct load_reload reload)
 {
     struct logs *logs = log->logs;
     assert(log_job_may_start(log, LOG_JOB_LOAD));
@@ -334,6 +345,7 @@ int log_load_start(struct log *log)
     struct load *load = mem_get(logs->mem, sizeof(*load));
     if (load == NULL) return LOG_E_MEMORY;
     load_init(load, log);
+    load->reload = reload;
     load->path = log_dir_path(log);
     load->work.grouped = log_load_is_grouped(log);
     load->work.kind = LOG_JOB_LOAD;
@@ -345,6 +357,24 @@ int log_load_start(struct log *log)
     log_work_add_retry(log, &load->work, log->load_error);
     log->load_error = 0;
     return LOG_LATER;
+}
+
+int log_load_start(struct log *log)
+{
+    return load_start(log, (struct load_reload){0});
+}
+
+int log_reload_start(struct log *log)
+{
+    struct load_reload reload = {.keeps_epochs = log->kind == LOG_KIND_REPLICA};
+    for (uint32_t i = 0; i < log->segment_count; i++) {
+        const struct segment *segment = log->segments[i];
+        if (segment->epochs == SEGMENT_EPOCHS_AGREE) continue;
+        if (reload.unchecked.end == 0) reload.unchecked.start = segment->base;
+        reload.unchecked.end = segment->base + 1;
+    }
+    log_close(log);
+    return load_start(log, reload);
 }
 
 int log_load_preview(struct log *log,

@@ -91,6 +91,13 @@ struct load_unsynced {
     uint32_t at_bytes, end_bytes;
 };
 
+/* What log_reload_start() passes on. Zero for any other load. */
+struct load_reload {
+    bool keeps_epochs; /* The checkpoint file has them all, so no batch changes them. */
+    struct offset_span
+        unchecked; /* Covers the base of each segment without SEGMENT_EPOCHS_AGREE. */
+};
+
 struct load {
     struct log_work work;
     struct log *log;
@@ -108,6 +115,7 @@ struct load {
     struct uuid asked; /* The expected topic ID; zero: any. */
     int64_t wall_ms;
     int64_t empty_base; /* An empty last segment that follows an accepted hole, or 0. */
+    struct load_reload reload;
 
     /* What the inspection has found. */
     struct log_evidence seen;

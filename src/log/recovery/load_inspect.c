@@ -30,6 +30,7 @@ static int read_epochs(struct load *load)
         disk_free(load->mem, &bytes);
     }
     load->seen.epochs_invalid = result == LOG_E_DAMAGED;
+    load->reload.keeps_epochs &= result == LOG_OK;
     if (result == LOG_OK && log->epochs.count > 0)
         load->seen.epochs_start = log->epochs.entries[0].start;
     if (io_is_shortage(flipped)) return flipped;

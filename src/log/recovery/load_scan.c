@@ -180,7 +180,7 @@ static int recover_batch(struct load *load, struct segment *segment, const struc
     segment_add_batch(segment, load->config.index_interval_bytes, header, segment->size_bytes);
     segment->size_bytes = walk->at_bytes;
     if (walk->next <= load->seen.recovery_point) load->unsynced.at_bytes = walk->at_bytes;
-    int error = load_feed_epoch(load);
+    int error = load->reload.keeps_epochs ? 0 : load_feed_epoch(load);
     if (error < 0 || walk->next <= load->log->producers.offset_end)
         return error; /* It is in the snapshot. */
     return load_feed_producers(load, &segment->txns);

@@ -289,6 +289,28 @@ static void healing_does_not_copy_a_leader_epoch_that_has_flipped_since_the_chec
     disk_free(io_mem(rig->io), &segment);
 }
 
+static void a_wrong_leader_epoch_is_still_found_after_a_truncation(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    assert_int_equal(log_epoch_begin(log, 3), LOG_OK);
+    append(rig, log);
+    roll(rig, log);
+    rig_fill(rig, log, 2, BATCH_BYTES);
+    flip(rig, 0, BATCH_AT_MAGIC - 1, 0x40);
+    /* Without its index, the segment is recovered. */
+    struct disk_path index =
+        disk_join(disk_join(rig->dir, "t-0").text, names_segment_file(0, ".index").text);
+    assert_int_equal(io_disk_unlink(rig->io, index.text), 0);
+
+    struct log_task task = {.done = expect_success};
+    log_truncate(log, 2, &task);
+    rig_settle(rig);
+    assert_int_equal(log_end_assigned(log), 2);
+    assert_int_equal(log_epoch_at(log, 0), 3);
+    assert_non_null(check_first_segment(rig, log));
+}
+
 /* ---- damage above the recovery point --------------------------------------------------------- */
 
 /* The second of five batches is corrupt. */
@@ -391,6 +413,7 @@ int main(void)
         TEST(a_torn_batch_can_refute_the_gap_before_it),
         TEST(a_flipped_base_offset_before_an_impossible_one_is_found),
         TEST(healing_does_not_copy_a_leader_epoch_that_has_flipped_since_the_check),
+        TEST(a_wrong_leader_epoch_is_still_found_after_a_truncation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

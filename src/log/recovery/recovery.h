@@ -18,6 +18,10 @@ struct log_recoveries {
 /* Load a closed log. LOG_OK if it has no directory, LOG_E_MEMORY, or LOG_LATER. */
 MUST_USE int log_load_start(struct log *log);
 
+/* Close a log whose leader-epoch-checkpoint has just been written, and load it again. It keeps its
+ * leader epochs, and which segments have agreed with them. Returns as log_load_start(). */
+MUST_USE int log_reload_start(struct log *log);
+
 /* Load a closed log from `folder` at once, but do not apply the plan. The log becomes ready or
  * offline, and must start no job afterwards. A segment whose file still has the suffix .swap is
  * `swapping`. 0, or -errno about `*path`. Blocks. */

@@ -387,15 +387,16 @@ static void truncation_finish(struct log_work *work, int64_t result)
         log_truncation_done(log, log->state == LOG_OFFLINE ? log->error : LOG_E_DELETED);
         return;
     }
-    log_close(log);
     log->modified = true;
     if (recover) log_recovery_require(log);
     if (result < 0) { /* Some files have changed. The caller repeats it. */
+        log_close(log);
         log_error(log, result, "truncate", NULL);
         log->truncation.error = error;
     }
     log->logs->changed.high_watermarks = true;
-    int loading = log_load_start(log); /* That completes the task. */
+    /* The load completes the task. */
+    int loading = result < 0 ? log_load_start(log) : log_reload_start(log);
     if (loading != LOG_LATER) log_truncation_done(log, loading);
 }
 
