@@ -138,8 +138,14 @@ static void load_failed(const struct load *load, int error)
 
 static void load_report_missing(const struct load *load)
 {
-    if (load->orphans.count == 0) return;
     const struct log *log = load->log;
+    if (load->shortened.end > 0)
+        log_report(
+            log,
+            "has lost records between offsets %lld and %lld: a segment in \"%s\" ends before its last index entry",
+            (long long)load->shortened.start, (long long)load->shortened.end - 1,
+            log_dir_path(log).text);
+    if (load->orphans.count == 0) return;
     log_report(log, "is missing segment \"%s\" (base offset %lld): its records are lost",
                log_path(log, names_segment_file(load->orphans.first, ".log").text).text,
                (long long)load->orphans.first);

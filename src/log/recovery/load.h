@@ -17,6 +17,8 @@
 #include "log/partition/salvage.h"
 #include "log/recovery/plan.h"
 
+#define LOAD_INDEX_MAX (512U * 1024U * 1024U)
+
 enum load_file_kind {
     LOAD_LOG = 1,
     LOAD_OFFSETS = 2,
@@ -130,6 +132,7 @@ struct load {
         uint32_t count;
         int64_t first, last;
     } orphans;
+    struct offset_span shortened; /* Covers the lost ends of recovered segments. */
     struct load_stored stored;
     int64_t recover_from; /* Segments from this base on are scanned; INT64_MAX: none. */
     struct load_replay replay;
@@ -258,6 +261,12 @@ void load_report_loss(const struct load *load);
 
 /* load_holes.c: once the log has its segments and offsets, add its holes to `found`. */
 MUST_USE int load_find_holes(struct load *load);
+
+/* load_holes.c: after an inactive segment is recovered, and before its index files are replaced.
+ * Sets `shortened` and `lacks_segments` if they name records that it no longer has. */
+MUST_USE int load_check_segment_end(struct load *load,
+                                    const struct segment *segment,
+                                    int64_t next_base);
 
 /* load_remote.c, once the log end offset is known: set log->verified. */
 MUST_USE int load_verified_end(struct load *load);

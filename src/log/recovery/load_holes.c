@@ -4,7 +4,8 @@
  * not every segment is examined. The one before a hole seems to have too many offsets for its size.
  * Segments are therefore examined in that order, until a few have turned out to be complete.
  *
- * format/gap_evidence.h decides whether the gap is a loss. The scrubber finds the other holes. */
+ * format/gap_evidence.h decides whether the gap is a loss. The scrubber finds the other holes.
+ * Recovery rebuilds a segment's indexes, so it first checks whether they name missing records. */
 #include "base/bytes.h"
 #include "log/recovery/load.h"
 
@@ -110,5 +111,47 @@ int load_find_holes(struct load *load)
             load, (struct log_loss){.start = lost.start, .end = lost.end, .place = LOG_LOSS_HOLE});
         if (error < 0) return error;
     }
+    return 0;
+}
+
+/* A file counts as empty if it is missing or unreadable, or a compaction has replaced it. */
+static int read_index(struct load *load, int64_t base, enum load_file_kind kind, struct index *out)
+{
+    if ((load_base_at(load, base)->kinds & (int)kind) == 0) return 0;
+    int error =
+        index_load(load->io, load->mem, load_file_path(load, base, kind), LOAD_INDEX_MAX, out);
+    return io_is_shortage(error) ? error : 0;
+}
+
+static int read_index_ends(struct load *load, int64_t base, struct index_ends *out)
+{
+    struct index offsets = index_new(INDEX_OFFSET_BYTES);
+    struct index times = index_new(INDEX_TIME_BYTES);
+    int error = read_index(load, base, LOAD_OFFSETS, &offsets);
+    if (error == 0) error = read_index(load, base, LOAD_TIMES, &times);
+    *out = index_ends_of(&offsets, &times);
+    index_unload(load->mem, &offsets);
+    index_unload(load->mem, &times);
+    return error;
+}
+
+int load_check_segment_end(struct load *load, const struct segment *segment, int64_t next_base)
+{
+    struct offset_span gap = {load->seen.end, next_base};
+    if (gap.start >= gap.end || load->policy.kind != LOG_KIND_REPLICA ||
+        log_plan_orphan(&load->seen, load->policy, gap.start, true) == LOG_ORPHAN_HARMLESS)
+        return 0;
+    struct gap_evidence evidence = {load->stored.held, load->seen.cleaner,
+                                    load->policy.compacted == LOG_FACT_YES};
+    if (gap_lost_offsets(&evidence, gap).end > 0) return 0; /* It is healed as a hole. */
+    struct index_ends ends;
+    int error = read_index_ends(load, segment->base, &ends);
+    int64_t last = segment->base +
+                   index_ends_beyond(ends, segment->size_bytes, segment->max_time.max_timestamp_ms);
+    if (error < 0 || last < MAX(gap.start, load->seen.checkpoint_start) || last >= gap.end)
+        return error;
+    if (load->shortened.end == 0) load->shortened.start = gap.start;
+    load->shortened.end = gap.end;
+    load->seen.lacks_segments = true;
     return 0;
 }

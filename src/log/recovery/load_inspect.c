@@ -99,7 +99,8 @@ static int recover_segments(struct load *load, load_boundary *at_boundary)
             load->seen.recovery_point = MAX(load->seen.recovery_point, next_base);
         error = load_segment_recover(load, segment);
         if (error < 0 || load->seen.stop.kind != LOG_OBSTACLE_NONE) return error;
-        if (at_boundary != NULL) error = at_boundary(load, segment, next_base);
+        error = load_check_segment_end(load, segment, next_base);
+        if (error == 0 && at_boundary != NULL) error = at_boundary(load, segment, next_base);
         segment->sealed = true;
         index_unload(load->mem, &segment->offsets);
         index_unload(load->mem, &segment->times);

@@ -13,8 +13,6 @@
 #include "log/partition/update.h"
 #include "log/recovery/load.h"
 
-#define LOAD_INDEX_MAX (512u * 1024u * 1024u)
-
 int load_open_file(struct load *load, int64_t base, int flags, struct io_file **file)
 {
     return io_disk_open(load->io, load_file_path(load, base, LOAD_LOG), flags, file);

@@ -162,12 +162,17 @@ static uint32_t crash_with_offset_jump(struct rig *rig, int recovery_point)
     return 2 * batch_bytes;
 }
 
-static void tear_batch(struct rig *rig, uint32_t at_bytes)
+static void truncate_first_segment(struct rig *rig, uint32_t size_bytes)
 {
     struct io_file *file = NULL;
     assert_int_equal(io_disk_open(rig->io, path_of(rig, 0).text, IO_OPEN_WRITE, &file), 0);
-    assert_int_equal(io_disk_truncate(rig->io, file, at_bytes + BATCH_HEADER_BYTES), 0);
+    assert_int_equal(io_disk_truncate(rig->io, file, size_bytes), 0);
     io_disk_close(rig->io, file);
+}
+
+static void tear_batch(struct rig *rig, uint32_t at_bytes)
+{
+    truncate_first_segment(rig, at_bytes + BATCH_HEADER_BYTES);
 }
 
 static void a_flipped_base_offset_before_a_torn_batch_is_found(void **state)
@@ -388,6 +393,54 @@ static void truncating_a_rolled_segment_is_remembered_as_a_loss(void **state)
     assert_int_equal(log_require_complete(recover(rig)), LOG_E_DAMAGED);
 }
 
+/* A compacted log has offsets 0 and 1 in its first segment, and 2 in the next. Returns the size of
+ * a batch. */
+static uint32_t crash_with_two_segments(struct rig *rig)
+{
+    rig->config.cleanup_compact = true;
+    struct log *log = rig_log(rig);
+    rig_fill(rig, log, 2, BATCH_BYTES);
+    uint32_t batch_bytes = (uint32_t)log_size_bytes(log) / 2;
+    roll(rig, log);
+    append(rig, log);
+    rig_crash(rig);
+    forget_recovery_point(rig);
+    write_checkpoint(rig, HIGH_WATERMARKS, 3);
+    return batch_bytes;
+}
+
+static void the_indexes_show_that_a_compacted_segment_was_emptied(void **state)
+{
+    struct rig *rig = *state;
+    (void)crash_with_two_segments(rig);
+    truncate_first_segment(rig, 0);
+    (void)recover(rig);
+    assert_non_null(strstr(rig->said, "has lost records between offsets 0 and 1"));
+    assert_int_equal(log_require_complete(rig_log(rig)), LOG_E_DAMAGED);
+}
+
+static void the_indexes_show_that_a_compacted_segment_was_shortened(void **state)
+{
+    struct rig *rig = *state;
+    truncate_first_segment(rig, crash_with_two_segments(rig));
+    (void)recover(rig);
+    assert_int_equal(log_require_complete(rig_log(rig)), LOG_E_DAMAGED);
+}
+
+static void a_segment_that_compaction_has_emptied_is_no_loss(void **state)
+{
+    struct rig *rig = *state;
+    (void)crash_with_two_segments(rig);
+    truncate_first_segment(rig, 0);
+    struct disk_path dir = disk_join(rig->dir, "t-0");
+    assert_int_equal(
+        disk_replace(rig->io, dir.text, names_segment_file(0, ".index").text, VIEW_EMPTY), 0);
+    assert_int_equal(
+        disk_replace(rig->io, dir.text, names_segment_file(0, ".timeindex").text, VIEW_EMPTY), 0);
+    (void)recover(rig);
+    assert_int_equal(log_require_complete(rig_log(rig)), LOG_OK);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_open, rig_close)
 
 int main(void)
@@ -414,6 +467,9 @@ int main(void)
         TEST(a_flipped_base_offset_before_an_impossible_one_is_found),
         TEST(healing_does_not_copy_a_leader_epoch_that_has_flipped_since_the_check),
         TEST(a_wrong_leader_epoch_is_still_found_after_a_truncation),
+        TEST(the_indexes_show_that_a_compacted_segment_was_emptied),
+        TEST(the_indexes_show_that_a_compacted_segment_was_shortened),
+        TEST(a_segment_that_compaction_has_emptied_is_no_loss),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

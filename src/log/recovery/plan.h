@@ -70,7 +70,7 @@ struct log_evidence {
     struct missing_segments missing; /* From that file; both 0: there is none. */
     int64_t deleted_max;             /* The highest base offset of a .deleted file, or -1. */
     bool lacks_snapshot;             /* See log_lost_snapshot(). */
-    bool lacks_segments;             /* There is a LOG_ORPHAN_LOST. */
+    bool lacks_segments;             /* Only indexes remain of a segment or of its end. */
 };
 
 /* ---- the plan -------------------------------------------------------------------------------- */
