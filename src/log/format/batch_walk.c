@@ -72,6 +72,16 @@ static bool is_displaced(const struct batch_walk *walk, enum scan_result next)
     return next == SCAN_BAD || (next == SCAN_PART && walk->next < walk->flushed_end);
 }
 
+/* Whether the bytes after the batch just read begin with the next offset, even if they are no valid
+ * batch. The low 31 bits identify an offset within a segment. */
+static bool is_continued(struct scan *scan)
+{
+    uint64_t next = (uint64_t)batch_last_offset(&scan->header) + 1;
+    if (scan->end - scan->at < BATCH_HEADER_BYTES) return false;
+    struct view offset = scan_peek(scan, sizeof(next));
+    return !offset.null && ((load_be64(offset.data) ^ next) & INT32_MAX) == 0;
+}
+
 /* Judge the base offset of the batch just read by what follows it. */
 static enum verdict confirm_offset(struct batch_walk *walk)
 {
@@ -79,6 +89,7 @@ static enum verdict confirm_offset(struct batch_walk *walk)
     bool searching = walk->state == BATCH_WALK_SEARCHING;
     struct successor next;
     if (!read_successor(walk, &next)) return UNDECIDED;
+    if (searching && next.result != SCAN_FAILED && is_continued(walk->scan)) return INTACT;
     if (!searching && (walk->dense || is_displaced(walk, next.result))) return INVALID;
     if (!searching && !walk->headers_only && scan_refutes_gap(walk->scan, walk->next, walk->end))
         return INVALID;

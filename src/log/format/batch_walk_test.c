@@ -15,6 +15,7 @@ struct sample {
     struct rig *rig;
     struct io *io; /* Of the file. */
     struct io_file *file;
+    bool sparse;
     uint8_t bytes[BYTES_MAX];
     uint32_t at_bytes[BATCHES + 1];
 };
@@ -50,6 +51,7 @@ static uint32_t walk_file(const struct sample *sample)
                               .base = BASE,
                               .next = BASE,
                               .end = BASE + BATCHES * RECORDS,
+                              .sparse = sample->sparse,
                               .size_bytes = size_bytes};
     uint32_t intact = 0;
     int64_t next = BASE;
@@ -158,9 +160,19 @@ static void a_batch_between_two_damaged_ones_is_kept(void **state)
 {
     static struct sample sample;
     sample_make(&sample, *state, 5);
-    sample.bytes[BATCH_HEADER_BYTES] ^= 1;
-    sample.bytes[sample.at_bytes[2] + BATCH_AT_MAGIC] ^= 0x40;
-    assert_int_equal(intact_batches(&sample, sample.bytes), ALL_BUT(5U));
+    static const uint32_t places[] = {BATCH_AT_BASE_OFFSET, BATCH_AT_BASE_OFFSET + 1,
+                                      BATCH_AT_LENGTH + 1, BATCH_AT_MAGIC, BATCH_HEADER_BYTES};
+    const size_t count = ARRAY_SIZE(places);
+    for (size_t i = 0; i < 2 * count * count; i++) {
+        uint8_t *before = sample.bytes + places[i % count];
+        uint8_t *after = sample.bytes + sample.at_bytes[2] + places[i / count % count];
+        sample.sparse = i >= count * count;
+        *before ^= 0x80;
+        *after ^= 0x80;
+        assert_int_equal(intact_batches(&sample, sample.bytes), ALL_BUT(5U));
+        *before ^= 0x80;
+        *after ^= 0x80;
+    }
     io_disk_close(sample.io, sample.file);
 }
 
