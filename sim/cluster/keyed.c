@@ -169,8 +169,9 @@ static bool may_elect_longer_epoch(const struct world *world,
                                    const struct replica *replica)
 {
     int64_t end = log_end_assigned(replica->log);
-    int32_t last_epoch = log_epoch_at(replica->log, end - 1);
-    if (last_epoch < 0 || last_epoch == partition_leader_epoch(replica->state)) return false;
+    /* If the log is empty, any earlier epoch may go on in another replica. */
+    int32_t last_epoch = MAX(log_epoch_at(replica->log, end - 1), 0);
+    if (last_epoch == partition_leader_epoch(replica->state)) return false;
     for (uint32_t i = 0; i < world->server_count; i++) {
         const struct world_replica *other = &partition->replicas[i];
         if ((partition->isr | partition->elr) & 2U << i &&
