@@ -2,6 +2,7 @@
 #include "sim/cluster/reload.h"
 
 #include "log/check/reload_check.h"
+#include "log/partition/loss/damage.h"
 #include "log/partition/partition.h"
 #include "sim/cluster/disks/bit_rot.h"
 #include "sim/cluster/world.h"
@@ -37,6 +38,8 @@ void reload_inspect(struct world *world,
     if (!world->features[FEATURE_RELOAD_CHECKS]) return;
     note_changes(state, log);
     if (!state->due || !reload_check_possible(log)) return;
+    /* Invalid bytes that the log has listed stay in its files until they are healed. */
+    if (log_loss_at(log, LOG_LOSS_CORRUPT) != NULL) return;
     state->due = false;
     if (bit_rot_affects(world, server)) return;
     world->counts[COUNT_LOGS_RELOADED]++;
