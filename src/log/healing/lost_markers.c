@@ -1,10 +1,14 @@
-/* lost_markers.c - reconstructs the transaction markers of offsets whose loss is accepted.
+/* lost_markers.c - reconstructs the transaction markers of damaged offsets that get no batches,
+ * because their loss is accepted or they are below the log start offset.
  *
  * Without its marker, a transaction would share the outcome of its producer's next one, or stay
  * open for ever. The transaction index names each abort. Any other transaction that is open before
  * the offsets and has ended by the end of the segment was committed. A missing segment has no
  * index, so its transactions are aborted: that hides committed records, but shows no aborted ones.
- */
+ *
+ * Below the log start offset, a marker in the middle of a transaction does no harm: nobody reads
+ * the records before it, and those after it keep their outcome. So a transaction that only may have
+ * ended there gets one too, if an offset is left. */
 #include <errno.h>
 
 #include "log/format/batch_walk.h"
@@ -60,16 +64,20 @@ static int find_unindexed(struct rewrite *job, const struct log_loss *range, int
         disk_join(job->folder.text, names_segment_file(job->end, ".snapshot").text);
     int loaded = replay_snapshot(job->scan.io, path.text, &after);
     int result = loaded < 0 ? loaded : LOG_NOT_FOUND;
+    bool deleted = job->next < job->log_start;
     list_foreach (link, &job->producers.open) {
         const struct producer_txn *txn = container_of(link, struct producer_txn, link);
-        if (loaded != LOG_OK || result != LOG_NOT_FOUND) break;
-        const struct producer *later = producers_find(&after, txn->producer_id);
+        if (loaded < 0 || (loaded != LOG_OK && !deleted)) break;
+        const struct producer *later =
+            loaded == LOG_OK ? producers_find(&after, txn->producer_id) : NULL;
         bool stays_open = later != NULL && later->txn_offset_first >= 0 &&
                           later->txn_offset_first <= txn->offset_first;
-        int explained =
-            stays_open || is_aborted(job, txn) ? 1 : commits_later(job, range, txn->producer_id);
-        if (explained <= 0) result = explained < 0 ? explained : LOG_OK;
+        if (stays_open || is_aborted(job, txn)) continue;
+        int may_go_on = commits_later(job, range, txn->producer_id);
+        if (may_go_on > 0 && (!deleted || result == LOG_OK)) continue;
+        result = may_go_on < 0 ? may_go_on : LOG_OK;
         *producer_id = txn->producer_id;
+        if (may_go_on <= 0) break;
     }
     producers_free(&after);
     return result;

@@ -84,7 +84,8 @@ static bool gather(struct rewrite *job, const struct log_loss *first, uint32_t a
         int64_t offset = range.place == LOG_LOSS_HEADER ? range.end - 1 : range.start;
         range.epoch = log_epoch_at(log, MAX(offset, log->start));
         if (!loss_list_add(mem, &job->ranges, &range)) return false;
-        job->replays |= job->inserts || range.state == LOG_LOSS_ACCEPTED;
+        job->replays |=
+            job->inserts || range.state == LOG_LOSS_ACCEPTED || range.start < job->log_start;
     }
     job->trusts_epochs = log->segments[at]->epochs == SEGMENT_EPOCHS_AGREE;
     if (!epochs_copy(mem, &job->epochs, &log->epochs)) return false;

@@ -39,7 +39,7 @@ struct rewrite {
     uint32_t interval_bytes; /* index.interval.bytes */
     uint32_t segment_bytes;  /* A new segment is committed once it has this size. */
     struct loss_list ranges;
-    bool replays; /* The producer state is needed: for a new segment, or for an accepted loss. */
+    bool replays; /* The producer state is needed: for a new segment, or for lost markers. */
     struct index aborted; /* Then a copy of the transaction index, unless the segment is new, */
     int64_t *bases;       /* and the base offsets of the segments before it. */
     uint32_t base_count;

@@ -172,7 +172,8 @@ static int write_fillers(struct rewrite *job, int64_t end)
     return error;
 }
 
-/* What stands for the lost offsets from `job->next` to below `end`. */
+/* What stands for the lost offsets from `job->next` to below `end`. Deleted offsets get only their
+ * markers, which every replay of the segment needs. */
 static int write_lost(struct rewrite *job, const struct log_loss *range, int64_t end)
 {
     int error = 0;
@@ -180,7 +181,9 @@ static int write_lost(struct rewrite *job, const struct log_loss *range, int64_t
         struct control_marker_batch marker;
         int found = lost_markers_first(job, range, end, &marker);
         if (found < 0) return found;
-        error = write_fillers(job, found == LOG_OK ? marker.base_offset : end);
+        int64_t until = found == LOG_OK ? marker.base_offset : end;
+        if (end <= job->log_start) job->next = until;
+        error = write_fillers(job, until);
         if (error == 0 && found == LOG_OK) error = write_marker(job, &marker);
     }
     return error;
@@ -276,13 +279,14 @@ static int give_up(struct rewrite *job, const struct log_loss *range, int64_t en
         if (result != LOG_NOT_FOUND) return result;
     }
     if (range->place == LOG_LOSS_CORRUPT) end = MIN(end, reach_of(job));
-    job->next = MAX(job->next, MIN(job->log_start, end)); /* Those records are deleted. */
-    if (end <= job->next) return 0;
-    job->range_is_short = true;
     int64_t reach = MIN(end, reach_of(job));
+    int error = write_lost(job, range, MIN(job->log_start, reach));
+    job->next = MAX(job->next, MIN(job->log_start, end)); /* Those records are deleted. */
+    if (error < 0 || end <= job->next) return error;
+    job->range_is_short = true;
     if (range->state == LOG_LOSS_ACCEPTED && reach > job->next) {
         job->lost_count += reach - job->next;
-        int error = write_lost(job, range, reach);
+        error = write_lost(job, range, reach);
         if (error < 0 || reach == end) return error;
     }
     if (range->unreadable) return LOG_HEAL_E_UNREADABLE;
