@@ -58,6 +58,9 @@ struct log_patch {
     int64_t start, end;
     struct buf *buf;     /* Holds the batches; a reference is taken. NULL if there are none. */
     struct view batches; /* The caller has verified their CRCs and offsets. */
+    /* The source's log_cleaned_end(), or 0 if it is unknown. If this log's is higher, the segment
+     * is compacted again. */
+    int64_t cleaned_end;
 };
 
 /* These two need the status LOG_OK. */

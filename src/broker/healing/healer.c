@@ -377,6 +377,7 @@ static void take_response(struct healer *healer,
         .offset = healer->offset,
         .least = healer->patched_end,
         .in_sync = peer_in_isr && is_in_isr(replica, replica->node->options.node_id),
+        .cleaned_end = source->kind == SOURCE_REPLICA ? source->reader.peer.cleaned_end : 0,
     };
     healer->patch = healer->wants == WANTS_ORIGINAL ? patch_of_original(&request, source->batches)
                                                     : patch_of(&request, source->batches);
@@ -474,7 +475,7 @@ static int64_t put_patch(struct healer *healer,
     healer->splice.fetched_bytes += patch->found.batches.size;
     healer->splice.transactional |= patch->transactional;
     healer->splice.compacted |= patch->compacted;
-    healer->splice.compressed |= patch->compressed;
+    healer->splice.source_behind |= patch->found.cleaned_end < log_sparse_end(replica->log);
     int64_t now_ms = io_wall_ms(replica->node->io);
     if (patch->first_ms >= 0) healer->splice.age_ms = MAX(now_ms - patch->first_ms, 0);
     healer->offset = healer->patched_end = patch->found.end;

@@ -57,6 +57,14 @@ static bool continues(const struct patch_request *request,
     return false;
 }
 
+/* Whether the batches are the one batch whose bytes are invalid here. */
+static bool is_original(const struct log_loss *range, struct view batches)
+{
+    return batches.size > 0 && batches.size == range->end_bytes - range->at_bytes &&
+           range->batch.end <= range->end &&
+           load_be32(batches.data + BATCH_AT_CRC) == range->batch.crc;
+}
+
 struct patch patch_of(const struct patch_request *request, struct view batches)
 {
     struct patch patch = {
@@ -79,9 +87,11 @@ struct patch patch_of(const struct patch_request *request, struct view batches)
         patch.found.start = MIN(patch.found.start, batch_walk_first(&header));
         patch.found.end = batch_last_offset(&header) + 1;
         patch.compacted |= header.magic >= 2 && header.record_count <= header.last_offset_delta;
-        patch.compressed |= batch_codec(&header) != 0;
         patch.transactional |= header.magic >= 2 && (header.attributes & BATCH_TRANSACTIONAL) != 0;
     }
+    bool adds_nothing =
+        patch.found.batches.size == 0 || is_original(request->range, patch.found.batches);
+    patch.found.cleaned_end = adds_nothing ? INT64_MAX : request->cleaned_end;
     return patch;
 }
 
@@ -89,14 +99,10 @@ struct patch patch_of_original(const struct patch_request *request, struct view 
 {
     const struct log_loss *range = request->range;
     struct log_loss batch = {.start = range->batch.start, .end = range->batch.end};
-    struct patch patch = patch_of(
-        &(struct patch_request){request->log, &batch, batch.start, batch.start, request->in_sync},
-        batches);
-    struct view found = patch.found.batches;
-    bool is_same = found.size > 0 && found.size == range->end_bytes - range->at_bytes &&
-                   batch.end <= range->end &&
-                   load_be32(found.data + BATCH_AT_CRC) == range->batch.crc;
+    struct patch patch = patch_of(&(struct patch_request){request->log, &batch, batch.start,
+                                                          batch.start, request->in_sync, INT64_MAX},
+                                  batches);
     patch.found.start = range->start;
-    patch.found.end = is_same ? range->end : range->start;
+    patch.found.end = is_original(range, patch.found.batches) ? range->end : range->start;
     return patch;
 }

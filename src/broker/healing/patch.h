@@ -12,13 +12,14 @@ struct patch_request {
     /* Both replicas are in the ISR, so they have the same committed records. The batches then count
      * even if this log's leader epochs say otherwise, for those may be damaged or incomplete. */
     bool in_sync;
+    int64_t cleaned_end; /* See struct log_patch. */
 };
 
 struct patch {
     struct log_patch found; /* Without its `buf`. Its offsets are empty if no batch fits. */
     int64_t next;           /* Then: the source lacks the offsets up to this one. */
     bool corrupt;           /* Or its first batch is corrupt, so that it may still find out more. */
-    bool transactional, compressed;
+    bool transactional;
     bool compacted;   /* Compaction has removed records from one of the batches. */
     int64_t first_ms; /* The max timestamp of the batch at the range's first offset; -1: none. */
 };

@@ -77,8 +77,13 @@ struct heal_peer replica_damage_describe(const struct replica *replica, int64_t 
     bool applies = range != NULL && range->start <= offset && range->state != LOG_LOSS_SUSPECTED;
     int64_t end = offset < log_start(replica->log) ? log_start(replica->log) : -1;
     return (struct heal_peer){
-        applies ? MAX(range->end, end) : end, log_damaged_range(replica->log, 0) != NULL,
-        log_sparse_end(replica->log), true, log_unaccepted_exists(replica->log)};
+        .damage_end = applies ? MAX(range->end, end) : end,
+        .sparse_end = log_sparse_end(replica->log),
+        .cleaned_end = log_cleaned_end(replica->log),
+        .has_damage = log_damaged_range(replica->log, 0) != NULL,
+        .is_known = true,
+        .has_unaccepted_loss = log_unaccepted_exists(replica->log),
+    };
 }
 
 void replica_damage_copied(struct replica *replica,

@@ -23,14 +23,17 @@ enum heal_outcome heal_outcome_of(const struct heal_search *search)
 /* Replicas compact at different times. The source may still have a value whose tombstone this log
  * has removed, or lack a tombstone whose older value this log still has. The same goes for a marker
  * whose records this log still has, even if its cleaner has passed them. Half of the retention
- * allows for wrong clocks, as in catch_up.h. */
+ * allows for wrong clocks, as in catch_up.h.
+ *
+ * Fewer bytes alone do not mean fewer records: the size of a record also depends on compression,
+ * and on the delete horizon that each replica chooses. */
 bool heal_splice_is_safe(const struct heal_splice *splice)
 {
     if (splice->unreplayed && splice->transactional) return false;
     if (splice->fetched_bytes == splice->had_bytes) return true;
     if (!splice->compacted)
         return !splice->may_hide_gap || splice->fetched_bytes < splice->had_bytes;
-    if (splice->cleaned && !splice->has_markers && !splice->compressed &&
+    if (splice->cleaned && !splice->has_markers && !splice->source_behind &&
         splice->fetched_bytes < splice->had_bytes)
         return true;
     return splice->age_ms < splice->delete_retention_ms / 2;
@@ -44,11 +47,13 @@ bool heal_fetch_is_tagged(struct view tags)
 
 struct view heal_peer_write(struct arena *arena, struct heal_peer peer)
 {
-    uint8_t value[sizeof(peer.damage_end) + 1 + sizeof(peer.sparse_end) + 1];
+    uint8_t value[3 * sizeof(int64_t) + 2];
+    uint8_t *second = value + sizeof(int64_t) + 1;
     store_be64(value, (uint64_t)peer.damage_end);
-    value[sizeof(peer.damage_end)] = peer.has_damage;
-    store_be64(value + sizeof(peer.damage_end) + 1, (uint64_t)peer.sparse_end);
-    value[sizeof(value) - 1] = peer.has_unaccepted_loss;
+    value[sizeof(int64_t)] = peer.has_damage;
+    store_be64(second, (uint64_t)peer.sparse_end);
+    second[sizeof(int64_t)] = peer.has_unaccepted_loss;
+    store_be64(second + sizeof(int64_t) + 1, (uint64_t)peer.cleaned_end);
     return tagged_field_encode(arena, FETCH_TAG, view_of(value, sizeof(value)));
 }
 
@@ -60,6 +65,7 @@ bool heal_peer_read(struct view tags, struct heal_peer *out)
     out->has_damage = reader_u8(&in) != 0;
     out->sparse_end = (int64_t)reader_be64(&in);
     out->has_unaccepted_loss = reader_left(&in) > 0 && reader_u8(&in) != 0;
+    out->cleaned_end = reader_left(&in) > 0 ? (int64_t)reader_be64(&in) : 0;
     out->is_known = in.fault == READER_OK;
     return out->is_known;
 }

@@ -3,7 +3,8 @@
  *
  *   Fetch request, tag 10022                  empty: read any replica, up to its log end offset
  *   Fetch response, partition, tag 10022      struct heal_peer: int64 damage end, int8 has damage,
- *                                             int64 sparse end
+ *                                             int64 sparse end, int8 has unaccepted loss, int64
+ *                                             cleaned end; release 0.4.0 omits the last two
  *   DescribeLogDirs request, tag 10023        struct heal_wanted: uuid, int32 partition, int32
  *                                             leader epoch, int64 offset
  *   DescribeLogDirs response, tag 10023       int64 next offset, then batches that are set aside
@@ -44,7 +45,7 @@ struct heal_splice {
     bool has_markers;   /* This log has transactions, so the range may have had a marker. */
     bool unreplayed;    /* The log's producer state may lack the range. */
     bool transactional; /* One of the batches is. */
-    bool compressed;    /* One of them is, so fewer bytes need not mean fewer records. */
+    bool source_behind; /* One of them is from a copy that may be less compacted than this log. */
     uint64_t had_bytes, fetched_bytes;
     int64_t age_ms; /* No record of the range is older; INT64_MAX: unknown. */
     int64_t delete_retention_ms;
@@ -61,11 +62,12 @@ bool heal_fetch_is_tagged(struct view tags);
 
 /* What a replica says about itself in a Fetch response. */
 struct heal_peer {
-    int64_t damage_end; /* Of the damaged or deleted offsets around the fetch offset, or -1. */
-    bool has_damage;    /* Anywhere in its log. */
-    int64_t sparse_end; /* Compaction explains its gaps below this offset. */
-    bool is_known;      /* Set by heal_peer_read(). */
-    bool has_unaccepted_loss; /* A last int8, which release 0.4.0 omits. */
+    int64_t damage_end;  /* Of the damaged or deleted offsets around the fetch offset, or -1. */
+    int64_t sparse_end;  /* Compaction explains its gaps below this offset. */
+    int64_t cleaned_end; /* Its cleaner checkpoint; 0 or less if it has none or does not say. */
+    bool has_damage;     /* Anywhere in its log. */
+    bool is_known;       /* Set by heal_peer_read(). */
+    bool has_unaccepted_loss;
 };
 
 /* Whether a Fetch response without an error shows what the replica has at the fetch offset. */

@@ -59,7 +59,7 @@ static void compacted_batches_fit_if_no_tombstone_can_have_expired(void **state)
     }
 }
 
-static void fewer_compressed_bytes_may_hold_a_deleted_key(void **state)
+static void fewer_bytes_of_a_less_compacted_copy_may_hold_a_deleted_key(void **state)
 {
     (void)state;
     struct heal_splice splice = {.compacted = true,
@@ -69,7 +69,7 @@ static void fewer_compressed_bytes_may_hold_a_deleted_key(void **state)
                                  .age_ms = 900,
                                  .delete_retention_ms = 1000};
     assert_true(heal_splice_is_safe(&splice));
-    splice.compressed = true;
+    splice.source_behind = true;
     assert_false(heal_splice_is_safe(&splice));
 }
 
@@ -118,17 +118,30 @@ static void an_empty_response_from_kafka_does_not_mean_no_copy(void **state)
     assert_true(heal_response_is_conclusive(&peer, 0));
 }
 
+static void a_peer_of_an_older_release_counts_as_not_compacted(void **state)
+{
+    (void)state;
+    static const uint8_t current[29] = {0xa6, 0x4e, 26, [19] = 9, [28] = 7};
+    static const uint8_t older[20] = {0xa6, 0x4e, 17, [19] = 9};
+    struct heal_peer peer;
+    assert_true(heal_peer_read(view_of(current, sizeof(current)), &peer));
+    assert_int_equal(peer.cleaned_end, 7);
+    assert_true(heal_peer_read(view_of(older, sizeof(older)), &peer));
+    assert_int_equal(peer.cleaned_end, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_an_operator_gives_a_range_up),
         cmocka_unit_test(a_failing_source_delays_an_accepted_loss_but_does_not_block_it),
         cmocka_unit_test(compacted_batches_fit_if_no_tombstone_can_have_expired),
-        cmocka_unit_test(fewer_compressed_bytes_may_hold_a_deleted_key),
+        cmocka_unit_test(fewer_bytes_of_a_less_compacted_copy_may_hold_a_deleted_key),
         cmocka_unit_test(a_transaction_that_loading_has_skipped_does_not_fit),
         cmocka_unit_test(a_cleaned_log_does_not_give_up_a_marker),
         cmocka_unit_test(more_bytes_do_not_fill_a_gap_beside_the_damage),
         cmocka_unit_test(an_empty_response_from_kafka_does_not_mean_no_copy),
+        cmocka_unit_test(a_peer_of_an_older_release_counts_as_not_compacted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

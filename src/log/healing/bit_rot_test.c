@@ -281,7 +281,8 @@ static void a_producer_continues_after_its_healed_batch(void **state)
     begin_healing(rig, log, log_damaged_range(log, 0));
     struct buf *copy = rig_batch(rig, &batch);
     batch_stamp(copy->data, 1, log_epoch_latest(log));
-    log_heal_put(rig->logs, &(struct log_patch){1, 2, copy, view_of(copy->data, copy->size_bytes)});
+    log_heal_put(rig->logs,
+                 &(struct log_patch){1, 2, copy, view_of(copy->data, copy->size_bytes), 0});
     buf_release(copy);
     await_healing(rig);
     log_heal_commit(rig->logs);

@@ -115,6 +115,7 @@ static void describe(struct rewrite *job, const struct log_loss *range, uint32_t
     job->base = job->next = job->inserts ? -1 : segment->base;
     job->end = log_segment_end(log, at);
     job->log_start = log->local_start;
+    job->cleaned_end = INT64_MAX;
     job->modified_wall_ms = segment->modified_wall_ms;
     job->interval_bytes = log->config.index_interval_bytes;
     job->segment_bytes = MIN(log->config.segment_bytes, INT32_MAX / 2);
@@ -316,15 +317,6 @@ static void report(const struct rewrite *job, const struct segment *segment)
                    segment_path(segment).text, (long long)job->healed_count, job->left.count);
 }
 
-/* The other copy may have had values that compaction had removed here. If they counted as cleaned,
- * they would outlive their tombstones. */
-static void mark_dirty(struct log *log, const struct segment *segment)
-{
-    if (!log->config.cleanup_compact || log->checkpoint.cleaner <= segment->base) return;
-    log->checkpoint.cleaner = MAX(segment->base, log->start);
-    log->logs->changed.cleaner_offsets = true;
-}
-
 static void adopt(struct rewrite *job)
 {
     struct log *log = job->log;
@@ -340,7 +332,6 @@ static void adopt(struct rewrite *job)
     segment->offsets = (struct index){.width = INDEX_OFFSET_BYTES};
     segment->times = (struct index){.width = INDEX_TIME_BYTES};
     segment->index_bad = false;
-    if (job->may_have_obsolete) mark_dirty(log, segment);
     log_set_size(log, log->size_bytes - segment->size_bytes + job->out_bytes);
     segment->size_bytes = job->out_bytes;
     segment_set_flushed(segment, job->end);
@@ -434,6 +425,21 @@ bool log_heal_covers(const struct logs *logs, const struct log_loss *range, int6
     return false;
 }
 
+/* A less compacted copy may have values that compaction had removed here. If they counted as
+ * cleaned, they would outlive their tombstones. This precedes the swap, so that the checkpoint is
+ * written while the rest of the segment is copied. */
+static void mark_dirty(const struct rewrite *job)
+{
+    struct log *log = job->log;
+    int64_t from = MAX(job->base, log->start);
+    if (!log->config.cleanup_compact || log->checkpoint.cleaner <= MAX(from, job->cleaned_end))
+        return;
+    log->scrub.sparse_end = log_sparse_end(log);
+    log_state_changed(log);
+    log->checkpoint.cleaner = from;
+    log->logs->changed.cleaner_offsets = true;
+}
+
 void log_heal_put(struct logs *logs, const struct log_patch *patch)
 {
     struct rewrite *job = logs->healing->rewrite;
@@ -453,6 +459,8 @@ void log_heal_put(struct logs *logs, const struct log_patch *patch)
     /* The rest of a long hole gets the next new segment, so nobody has given it up. */
     if (patch->start == INT64_MAX && job->inserts && job->out_bytes >= job->segment_bytes)
         job->ranges.items[0].state = LOG_LOSS_CERTAIN;
+    if (patch->batches.size > 0) job->cleaned_end = MIN(job->cleaned_end, patch->cleaned_end);
+    if (patch->start == INT64_MAX && !must_stop(job)) mark_dirty(job);
     submit(job, REWRITE_COPYING);
 }
 

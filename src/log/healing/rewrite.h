@@ -24,6 +24,7 @@ struct rewrite {
     enum rewrite_state state;
     bool dropped; /* The caller has called log_heal_end(). */
     int result;
+    int64_t cleaned_end;   /* The lowest of the patches so far. */
     struct log_file *held; /* The segment's old file, for its readers during the swap. */
 
     /* Input of the jobs. */
@@ -50,15 +51,9 @@ struct rewrite {
     /* Progress of the jobs. */
     struct io_file *file; /* The source. */
     struct scan scan;
-    uint32_t at_bytes;   /* In the source. */
-    uint32_t next_range; /* In `ranges`. */
-    int64_t next;        /* All below is written or given up. */
-    struct {
-        uint64_t bytes;
-        uint32_t count;
-        bool compressed;
-    } patches;                  /* Those for `next_range`. */
-    bool may_have_obsolete;     /* Records that compaction had removed here. */
+    uint32_t at_bytes;          /* In the source. */
+    uint32_t next_range;        /* In `ranges`. */
+    int64_t next;               /* All below is written or given up. */
     bool range_is_short;        /* Something of `next_range` was given up. */
     bool source_bad;            /* It has damage that is not in `ranges`. */
     bool replaced;              /* The new .log file has its final name. */

@@ -297,16 +297,6 @@ static int give_up(struct rewrite *job, const struct log_loss *range, int64_t en
     return 0;
 }
 
-/* Fewer bytes mean a more compacted copy only if they are uncompressed, and were read from one
- * replica at one time. */
-static bool may_be_less_compacted(const struct rewrite *job, const struct log_loss *range)
-{
-    uint32_t had_bytes = range->end_bytes - range->at_bytes;
-    if (job->patches.bytes >= had_bytes) return job->patches.bytes > had_bytes;
-    return job->patches.compressed || job->patches.count > 1 ||
-           (job->patches.count > 0 && job->range_is_short);
-}
-
 static int end_range(struct rewrite *job, const struct log_loss *range)
 {
     int error = give_up(job, range, range->end);
@@ -318,8 +308,6 @@ static int end_range(struct rewrite *job, const struct log_loss *range)
         error = log_salvage_corrupt(&job->salvage, &job->scan,
                                     &(struct log_salvage_range){job->file, range->at_bytes,
                                                                 range->end_bytes, range->start});
-    job->may_have_obsolete |= may_be_less_compacted(job, range);
-    memset(&job->patches, 0, sizeof(job->patches));
     job->at_bytes = range->end_bytes;
     job->range_is_short = false;
     job->next_range++;
@@ -334,12 +322,9 @@ static int write_patch(struct rewrite *job, const struct log_loss *range)
     int error = give_up(job, range, job->patch.start);
     while (error == 0 && batch_next(&batches, &header, &batch)) {
         if (range->place == LOG_LOSS_CORRUPT && batch_last_offset(&header) > reach_of(job)) break;
-        job->patches.compressed |= batch_codec(&header) != 0;
         sink_put(&job->buffer, batch.data, batch.size);
         error = index_last(job, &header);
     }
-    job->patches.bytes += job->patch.batches.size;
-    job->patches.count++;
     job->healed_count += job->patch.end - job->patch.start;
     job->next = MAX(job->next, job->patch.end);
     return error;

@@ -77,7 +77,7 @@ static void put(struct rig *rig, int64_t offset, int64_t end)
 {
     struct buf *buf = batch_at(rig, offset);
     log_heal_put(rig->logs,
-                 &(struct log_patch){offset, end, buf, view_of(buf->data, buf->size_bytes)});
+                 &(struct log_patch){offset, end, buf, view_of(buf->data, buf->size_bytes), 0});
     buf_release(buf);
     await_healing(rig);
 }

@@ -38,8 +38,8 @@ static inline void script_heal(struct crash_run *run)
     struct buf *buf = result == LOG_OK ? buf_new(io_mem(run->rig->io), range->end_bytes) : NULL;
     if (buf != NULL) {
         memcpy(buf->data, sim_node_peek(run->node, path.text).data, buf->size_bytes);
-        log_heal_put(run->rig->logs,
-                     &(struct log_patch){0, range->end, buf, view_of(buf->data, buf->size_bytes)});
+        log_heal_put(run->rig->logs, &(struct log_patch){0, range->end, buf,
+                                                         view_of(buf->data, buf->size_bytes), 0});
         buf_release(buf);
         append(run, &(struct rig_batch){.count = 2, .value_bytes = 50});
         if (wait_for_healing(run) == LOG_OK) log_heal_commit(run->rig->logs);

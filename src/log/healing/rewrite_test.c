@@ -1,0 +1,140 @@
+/* rewrite_test.c - what a healed segment means for compaction and for transactions. */
+#include "log/partition/loss/damage.h"
+#include "log/partition/segment_list.h"
+#include "test/storage/rig/damage.h"
+
+/* Returns the position of the next batch. */
+static uint32_t append_transactional(struct rig *rig, int64_t producer_id, int32_t sequence)
+{
+    struct rig_batch batch = {
+        .count = 1, .producer_id = producer_id, .sequence = sequence, .transactional = true};
+    (void)rig_append(rig, rig_log(rig), &batch);
+    return log_active(rig_log(rig))->size_bytes;
+}
+
+/* Heal the batch at `at_bytes`, which is below `start`, without a copy. */
+static void heal_deleted(struct rig *rig, uint32_t at_bytes, int64_t start)
+{
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    roll(rig, log);
+    assert_int_equal(log_delete_records(log, start), LOG_OK);
+    flip(rig, 0, at_bytes + BATCH_HEADER_BYTES, 1);
+    log_suspect(log, 0);
+    await_checks(rig, log);
+    heal(rig, log, log_damaged_range(log, 0));
+    assert_null(log_damaged_range(log, 0));
+}
+
+static void ignore(struct log_task *task)
+{
+    (void)task;
+}
+
+/* A truncation replays the segment. -1: no transaction is open at `end`. */
+static int64_t first_unstable_at(struct rig *rig, int64_t end)
+{
+    struct log_task task = {.done = ignore, .result = LOG_LATER};
+    log_set_high_watermark(rig_log(rig), end);
+    log_truncate(rig_log(rig), end, &task);
+    rig_settle(rig);
+    assert_int_equal(task.result, LOG_OK);
+    return producers_first_unstable(&rig_log(rig)->producers);
+}
+
+static void check_deleted_marker(struct rig *rig, bool commit)
+{
+    (void)append_transactional(rig, 7, 0);
+    uint32_t at_bytes = append_transactional(rig, 8, 0);
+    rig_marker(rig, rig_log(rig), 8, 0, commit);
+    (void)append_transactional(rig, 7, 1);
+    rig_marker(rig, rig_log(rig), 7, 0, true);
+    heal_deleted(rig, at_bytes, 3);
+    assert_int_equal(first_unstable_at(rig, 5), -1);
+}
+
+static void a_deleted_commit_marker_still_ends_its_transaction(void **state)
+{
+    check_deleted_marker(*state, true);
+}
+
+static void a_deleted_abort_marker_still_ends_its_transaction(void **state)
+{
+    check_deleted_marker(*state, false);
+}
+
+static void a_deleted_transaction_does_not_merge_with_the_next_one(void **state)
+{
+    struct rig *rig = *state;
+    uint32_t at_bytes = append_transactional(rig, 7, 0);
+    rig_marker(rig, rig_log(rig), 7, 0, true);
+    (void)append_transactional(rig, 7, 1);
+    rig_marker(rig, rig_log(rig), 7, 0, true);
+    heal_deleted(rig, at_bytes, 2);
+    assert_int_equal(first_unstable_at(rig, 3), 2);
+}
+
+static void a_transaction_stays_open_across_a_deleted_batch(void **state)
+{
+    struct rig *rig = *state;
+    uint32_t at_bytes = append_transactional(rig, 7, 0);
+    (void)append_transactional(rig, 7, 1);
+    (void)append_transactional(rig, 7, 2);
+    heal_deleted(rig, at_bytes, 2);
+    assert_int_equal(first_unstable_at(rig, 3), 0);
+}
+
+/* Replace the first batch of a log that is cleaned up to offset 2 by a smaller one. Returns how far
+ * the log is cleaned when the commit begins. */
+static int64_t cleaned_end_after_patch(struct rig *rig, int64_t source_cleaned_end)
+{
+    rig->config.cleanup_compact = true;
+    struct log *log = rig_log(rig);
+    log->checkpoint.cleaner = 2;
+    append(rig, log);
+    append(rig, log);
+    roll(rig, log);
+    flip(rig, 0, BATCH_HEADER_BYTES, 1);
+    log_suspect(log, 0);
+    await_checks(rig, log);
+
+    begin_healing(rig, log, log_damaged_range(log, 0));
+    struct buf *copy = rig_batch(rig, &(struct rig_batch){.count = 1});
+    batch_stamp(copy->data, 0, log_epoch_latest(log));
+    log_heal_put(rig->logs, &(struct log_patch){0, 1, copy, view_of(copy->data, copy->size_bytes),
+                                                source_cleaned_end});
+    buf_release(copy);
+    await_healing(rig);
+    log_heal_commit(rig->logs);
+    int64_t cleaned_end = log_cleaned_end(log);
+    await_healing(rig);
+    log_heal_end(rig->logs);
+    assert_int_equal(log_cleaned_end(log), cleaned_end);
+    assert_int_equal(log_sparse_end(log), 2);
+    return cleaned_end;
+}
+
+static void fewer_bytes_from_a_less_compacted_copy_are_dirty(void **state)
+{
+    assert_int_equal(cleaned_end_after_patch(*state, 1), 0);
+}
+
+static void batches_from_an_equally_compacted_copy_are_clean(void **state)
+{
+    assert_int_equal(cleaned_end_after_patch(*state, 2), 2);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, rig_open, rig_close)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_deleted_commit_marker_still_ends_its_transaction),
+        TEST(a_deleted_abort_marker_still_ends_its_transaction),
+        TEST(a_deleted_transaction_does_not_merge_with_the_next_one),
+        TEST(a_transaction_stays_open_across_a_deleted_batch),
+        TEST(fewer_bytes_from_a_less_compacted_copy_are_dirty),
+        TEST(batches_from_an_equally_compacted_copy_are_clean),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
