@@ -364,6 +364,8 @@ static void swap(struct rewrite *job)
         log_file_hold(job->held);
     }
     segment->swapping = !job->inserts;
+    const struct segment *next = job->log->segments[log_segment_floor(job->log, job->end)];
+    job->creates_next = job->batches_end < job->end && !next->has_file;
     submit(job, REWRITE_SWAPPING);
 }
 

@@ -1,4 +1,4 @@
-/* rewrite_test.c - what a healed segment means for compaction and for transactions. */
+/* rewrite_test.c - what a healed segment means for transactions, compaction and the log end. */
 #include "log/partition/loss/damage.h"
 #include "log/partition/segment_list.h"
 #include "test/storage/rig/damage.h"
@@ -124,6 +124,27 @@ static void batches_from_an_equally_compacted_copy_are_clean(void **state)
     assert_int_equal(cleaned_end_after_patch(*state, 2), 2);
 }
 
+static void the_log_end_survives_the_removal_of_the_last_batch(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    append(rig, log);
+    flip(rig, 0, 2 * BATCH_BYTES, 1);
+    log_suspect(log, 0);
+    await_checks(rig, log);
+    begin_healing(rig, log, log_damaged_range(log, 0));
+    log_heal_put(rig->logs, &(struct log_patch){.start = 1, .end = 2}); /* It was compacted away. */
+    await_healing(rig);
+    log_heal_commit(rig->logs);
+    await_healing(rig);
+    log_heal_end(rig->logs);
+    rig_crash(rig);
+
+    rig_start(rig);
+    assert_int_equal(log_end_assigned(rig_log(rig)), 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_open, rig_close)
 
 int main(void)
@@ -135,6 +156,7 @@ int main(void)
         TEST(a_transaction_stays_open_across_a_deleted_batch),
         TEST(fewer_bytes_from_a_less_compacted_copy_are_dirty),
         TEST(batches_from_an_equally_compacted_copy_are_clean),
+        TEST(the_log_end_survives_the_removal_of_the_last_batch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
