@@ -57,7 +57,7 @@ enum kafka_error classic_group_heartbeat(struct classic_group *group,
     enum kafka_error error = classic_identify(group, in->member_id, in->instance_id, &member);
     if (error != KAFKA_NONE) return error;
     if (in->generation != group->base.epoch) return KAFKA_ILLEGAL_GENERATION;
-    group_member_extend_session(&member->base, in->arrived_ms + member->session_ms);
+    group_member_extend_session(&member->base, in->arrived_ms, member->session_ms);
     return group->state == CLASSIC_PREPARING ? KAFKA_REBALANCE_IN_PROGRESS : KAFKA_NONE;
 }
 
@@ -194,7 +194,7 @@ static enum kafka_error check_commit(struct group *base,
     if (in->transactional) return KAFKA_NONE;
     if (group->state == CLASSIC_COMPLETING) return KAFKA_REBALANCE_IN_PROGRESS;
     /* A commit counts as a heartbeat. */
-    group_member_extend_session(&member->base, in->arrived_ms + member->session_ms);
+    group_member_extend_session(&member->base, in->arrived_ms, member->session_ms);
     return KAFKA_NONE;
 }
 

@@ -260,7 +260,7 @@ void classic_member_event(const struct classic_member *member, enum group_event_
 void classic_member_renew(struct classic_member *member)
 {
     int64_t now_ms = member->base.group->groups->now_ms;
-    group_member_extend_session(&member->base, now_ms + member->session_ms);
+    group_member_extend_session(&member->base, now_ms, member->session_ms);
 }
 
 bool classic_member_set_protocols(struct classic_member *member,

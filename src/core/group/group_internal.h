@@ -25,6 +25,7 @@ struct group_member {
     struct list link;
     struct group *group;
     struct group_timer session;
+    int64_t renewed_ms; /* The latest contact that has extended the session. */
     /* The last two that it used, newest first; 0: none. Some clients send JoinGroup and SyncGroup
      * on one connection and heartbeats on another. */
     uint64_t connections[2];
@@ -276,9 +277,14 @@ static inline int64_t group_timer_deadline_ms(const struct group_timer *timer)
     return timer->entry.deadline_ms - timer->postponed_ms;
 }
 
-/* Move the end of the member's session. A later one costs only a store (wheel_defer). */
-static inline void group_member_extend_session(struct group_member *member, int64_t until_ms)
+/* End the session `timeout_ms` after the member's latest contact. That need not be `contact_ms`: a
+ * request that has waited on one connection can be handled after a later one on another. */
+static inline void group_member_extend_session(struct group_member *member,
+                                               int64_t contact_ms,
+                                               int64_t timeout_ms)
 {
+    member->renewed_ms = MAX(member->renewed_ms, contact_ms);
     member->session.postponed_ms = 0;
-    wheel_defer(&member->group->groups->wheel, &member->session.entry, until_ms);
+    wheel_defer(&member->group->groups->wheel, &member->session.entry,
+                member->renewed_ms + timeout_ms);
 }

@@ -39,7 +39,7 @@ void engine_member_renew(struct engine_member *member, int64_t contact_ms)
 {
     struct group_member *base = &member->base;
     group_member_note_connection(base);
-    group_member_extend_session(base, contact_ms + base->group->type->session_ms(base));
+    group_member_extend_session(base, contact_ms, base->group->type->session_ms(base));
 }
 
 void engine_member_time_revocation(struct engine_member *member)

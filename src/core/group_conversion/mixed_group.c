@@ -67,7 +67,7 @@ enum kafka_error mixed_group_heartbeat(struct consumer_group *group,
     engine_member_renew(member, in->arrived_ms);
     /* A Heartbeat is not a step, so groups->now_ms may be long ago. */
     if (!must_rejoin(group, consumer_member_of(member), in->arrived_ms)) return KAFKA_NONE;
-    return ask_to_rejoin(member, in->arrived_ms);
+    return ask_to_rejoin(member, member->base.renewed_ms);
 }
 
 /* ---- SyncGroup ------------------------------------------------------------------------------- */
