@@ -2,8 +2,10 @@
 #include <glob.h>
 
 #include "log/format/sync_marker.h"
+#include "log/log_missing_head.h"
 #include "log/log_removal.h"
 #include "log/partition/partition.h"
+#include "log/replica/copy_room.h"
 #include "log/replica/strays.h"
 #include "log/retention/retention.h"
 #include "test/storage/rig/rig.h"
@@ -171,6 +173,33 @@ static int find_replica(struct rig *rig, struct uuid topic_id, struct log **out)
     return logs_replica(rig->logs, &replica, out);
 }
 
+/* Retention on a full disk has deleted a segment without storing the new log start offset. After a
+ * crash, the node recovers the log, and stops before it knows the topic's config. */
+static void an_interrupted_start_does_not_turn_retention_into_a_loss(void **state)
+{
+    struct rig *rig = *state;
+    (void)three_segments(rig);
+    rig_stop(rig);
+    rig_start(rig);
+    rig_fill(rig, rig_log(rig), 1, 100);
+    rig_crash(rig);
+    assert_int_equal(io_disk_unlink(rig->io, find(rig, "t-0/" SEGMENT_0).text), 0);
+    assert_int_equal(io_disk_unlink(rig->io, find(rig, "t-0/*00.index").text), 0);
+    assert_int_equal(io_disk_unlink(rig->io, find(rig, "t-0/*00.timeindex").text), 0);
+    rig_start(rig);
+    while (log_open(logs_find(rig->logs, VIEW("t"), 0)) == LOG_LATER)
+        rig_turn(rig);
+    rig_stop(rig);
+    for (int start = 0; start < 2; start++) {
+        if (start > 0) rig_stop(rig);
+        rig_start(rig);
+        struct log *log = rig_log(rig);
+        assert_int_equal(log_require_head(log), LOG_OK);
+        assert_true(log_may_lack_head(log));
+        assert_int_equal(log->directory->clean, start > 0);
+    }
+}
+
 static void an_unassigned_partition_does_not_return_empty(void **state)
 {
     struct rig *rig = *state;
@@ -270,6 +299,19 @@ static void a_previous_copy_is_deleted_with_its_topic(void **state)
     assert_string_equal(find(rig, "t-0.*-stray").text, "");
 }
 
+/* A quota or the released ballast can make a full file system report free space. */
+static void a_full_directory_has_no_room_for_a_copy(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = three_segments(rig);
+    assert_true(copy_room_on_disk(log, 0));
+    rig->logs->disk_full(log->directory);
+    assert_false(copy_room_on_disk(log, 0));
+    for (int i = 0; i < 10000 && log->directory->full; i++)
+        rig_turn(rig);
+    assert_true(copy_room_on_disk(log, 0));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_open, rig_close)
 
 int main(void)
@@ -281,12 +323,14 @@ int main(void)
         TEST(recovery_deletes_a_torn_write),
         TEST(segments_below_a_checkpointed_start_are_kept),
         TEST(deleted_segments_are_counted_by_reason),
+        TEST(an_interrupted_start_does_not_turn_retention_into_a_loss),
         TEST(an_unassigned_partition_does_not_return_empty),
         TEST(a_future_replica_without_its_source_is_kept),
         TEST(an_empty_future_replica_is_not_kept),
         TEST(a_second_future_replica_is_kept),
         TEST(a_previous_copy_stays_if_its_topic_is_unknown),
         TEST(a_previous_copy_is_deleted_with_its_topic),
+        TEST(a_full_directory_has_no_room_for_a_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

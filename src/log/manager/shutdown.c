@@ -190,12 +190,22 @@ static void close_batch(struct closing *closing)
     closing->snapshot_bytes = 0;
 }
 
+/* A crash soon after retention leaves a stored log start offset below the first segment, and the
+ * log corrects it only once it knows that its topic is not tiered. After a clean shutdown, the same
+ * files would prove that segments are lost. */
+static bool has_unresolved_start(const struct log *log)
+{
+    return !log->directory->clean && log->kind == LOG_KIND_REPLICA && !log->configured &&
+           log->start < log->local_start;
+}
+
 static bool close_log(void *context, struct log *log)
 {
     struct closing *closing = context;
     if (log->directory != closing->directory || !log->has_dir) return true;
     bool closable = log_is_readable(log) && log->state != LOG_SWAPPING;
     if (!closable && log->state != LOG_CLOSED) closing->broken = true;
+    if (closable && has_unresolved_start(log)) closing->broken = true;
     if (closable && log_state_store_now(log) != 0) closing->broken = true;
     if (!closable || !log->modified) return true;
     if (log->flushed < log->end || !list_empty(&log->writes)) {

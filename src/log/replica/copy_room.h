@@ -13,8 +13,9 @@ struct logs;
  * so that one of two shards sees both copies. */
 void copy_room_reserve(struct logs *logs, uint64_t *reserved_bytes, uint64_t bytes);
 
-/* Whether the file system of the log has room for all reservations and `spare_bytes` more. True if
- * its free space is unknown. Blocks if the disk hangs. */
+/* Whether the file system of the log has room for all reservations and `spare_bytes` more. A log
+ * directory that is full has none, whatever free space is reported. Otherwise true if the free
+ * space is unknown. Blocks if the disk hangs. */
 bool copy_room_on_disk(const struct log *log, uint64_t spare_bytes);
 
 /* Whether dohle.disk.max.bytes has room for all reservations, of which `own_bytes` are for a log
