@@ -3,6 +3,7 @@
 
 #include "broker/broker.h"
 #include "broker/replica/replica.h"
+#include "log/partition/partition_dir.h"
 #include "sim/clients/calls.h"
 #include "sim/cluster/inspect.h"
 
@@ -103,12 +104,32 @@ const struct replica *progress_replica(const struct world *world,
     return NULL;
 }
 
+static enum disk_condition condition_of(const struct progress_server *server, const struct log *log)
+{
+    return (server->directories & 1U << log_directory(log)) != 0 ? server->condition : DISK_HEALTHY;
+}
+
+/* A new log gets its directory only after that of the replaced log has been renamed. On a full
+ * disk, that waits only for the journal, whose header the fault does not let be written either. */
+static enum disk_condition condition_of_replaced(const struct progress_server *server,
+                                                 const struct log *log)
+{
+    struct map_node *node = log->has_dir ? NULL : map_find(&log->logs->deleted, log->node.key);
+    if (node == NULL) return DISK_HEALTHY;
+    const struct log *replaced = container_of(node, struct log, node);
+    enum disk_condition condition = condition_of(server, replaced);
+    bool blocks =
+        condition == DISK_HUNG || (condition == DISK_FULL && replaced->journaled_segments > 0);
+    return blocks ? condition : DISK_HEALTHY;
+}
+
 enum disk_condition progress_condition(const struct progress *progress,
                                        const struct replica *replica)
 {
     const struct progress_server *server = &progress->servers[replica->node->options.node_id - 1];
-    return (server->directories & 1U << log_directory(replica->log)) != 0 ? server->condition
-                                                                          : DISK_HEALTHY;
+    enum disk_condition own = condition_of(server, replica->log);
+    enum disk_condition replaced = condition_of_replaced(server, replica->log);
+    return MAX(own, replaced);
 }
 
 static bool must_take_writes(struct world *world, const struct progress *progress, uint32_t index)

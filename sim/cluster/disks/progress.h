@@ -33,7 +33,8 @@ const struct replica *progress_replica(const struct world *world,
                                        uint32_t server,
                                        uint32_t partition);
 
-/* The condition that the faults give the disk of a replica that has a log. */
+/* The condition that the faults give the disk of a replica that has a log, or the disk of its
+ * former log while that blocks it. */
 enum disk_condition progress_condition(const struct progress *progress,
                                        const struct replica *replica);
 
