@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "broker/broker.h"
+#include "broker/disks.h"
 #include "broker/shard/shards.h"
 #include "sim/cluster/inspect.h"
 
@@ -129,6 +130,17 @@ static void await_none(struct world *world,
     }
 }
 
+/* A node notices that an idle directory is slow only when it is asked, as by `dohle cluster
+ * health`. */
+static void probe_idle_directory(struct world *world, const struct server *server)
+{
+    struct node *node = server->base.node == NULL ? NULL : server->base.node->peers[0];
+    if (node == NULL || disks_report(node, 0).latency_ms != DISK_LATENCY_UNKNOWN) return;
+    world_trace(world, "operator: asks %s about its disks", server->name);
+    disks_refresh(node);
+    io_wake(node->io);
+}
+
 /* The first directory has the metadata log. Its node must give up the quorum's leadership, and must
  * still apply what is committed. */
 static void await_metadata(struct world *world, const struct sickness *sickness)
@@ -136,9 +148,15 @@ static void await_metadata(struct world *world, const struct sickness *sickness)
     const struct server *server = sickness->server;
     int64_t deadline_us = sim_now_us(world->sim) + DEADLINE_US;
     int64_t committed = world->metadata.ledger.end;
+    int64_t probe_us = sickness->condition == DISK_SLOW ? deadline_us - DEADLINE_US / 2 : INT64_MAX;
     while (!history_violated(&world->history)) {
         bool leads = world->metadata.leader == server->id;
         if (!leads && inspect_has_applied(world, server->id, committed)) return;
+        if (leads && world->metadata.ledger.end == committed &&
+            sim_now_us(world->sim) >= probe_us) {
+            probe_idle_directory(world, server);
+            probe_us = INT64_MAX;
+        }
         if (sim_now_us(world->sim) >= deadline_us)
             history_violation(&world->history, "I23: %s %s while its metadata directory is %s",
                               server->name, leads ? "leads the quorum" : "has stale metadata",
