@@ -4,6 +4,7 @@
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
 #include "broker/raft/raft.h"
+#include "broker/replica/replica.h"
 #include "gen/incremental_alter_configs_response.h"
 #include "log/partition/partition_dir.h"
 #include "sim/clients/actor.h"
@@ -239,17 +240,40 @@ static bool has_other_controller(struct phase *phase)
     return controller != NULL && controller->options.node_id != phase->paused_id;
 }
 
+/* Whether a replica of this running broker may be about to leave its ISR, to be fetched again. */
+static bool replaces_replica(const struct process *process)
+{
+    for (uint32_t shard = 0; shard < process->shard_count; shard++)
+        list_foreach (link, &process->peers[shard]->replicas->replacing)
+            if (!replacement_is_blocked(container_of(link, struct replica, replacement.link)))
+                return true;
+    return false;
+}
+
+/* No partition, internal ones included, would lose its last in-sync replica with the server. */
+static bool may_lose_disks(struct phase *phase)
+{
+    const struct world *world = phase->world;
+    if (!is_settled(phase)) return false;
+    for (uint32_t i = 0; i < world->partition_count; i++)
+        if (world->partitions[i].isr == 1U << phase->server->id) return false;
+    for (uint32_t i = world->first_broker; i < world->server_count; i++)
+        if (replaces_replica(world->servers[i].base.node)) return false;
+    return true;
+}
+
 /* Each new controller begins the sessions again, so the registration outlasts the elections. */
 static void format_voter_again(struct phase *phase)
 {
     struct world *world = phase->world;
     struct server *server = any_broker(phase);
     if (!world->dynamic_quorum || world->removes_voters || world->controller_count < 3 ||
-        world->replication_factor < 3 || !server->base.shape.controller ||
-        server->id == world->metadata.leader)
+        world->replication_factor < 3 || !server->base.shape.controller)
+        return;
+    phase->server = server;
+    if (!run_until(phase, may_lose_disks, SETTLE_US) || server->id == world->metadata.leader)
         return;
     phase->name = "after it was formatted again";
-    phase->server = server;
     phase->epoch = broker_epoch(server);
     world_trace(world, "fault: %s is formatted again with its directory id", server->name);
     servers_crash(world, server, SIM_CRASH_KILL);
