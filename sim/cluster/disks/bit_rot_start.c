@@ -108,6 +108,17 @@ static bool has_flaw(const struct world *world, const struct server *server, enu
     return files.count > 0;
 }
 
+static void undo_files(struct world *world,
+                       const struct server *server,
+                       const struct bit_rot_files *files)
+{
+    for (uint32_t i = 0; i < files->count; i++) {
+        struct sim_flaws flaws = sim_flaws_of(server->base.machine, files->paths[i].text);
+        for (uint32_t k = 0; k < flaws.count; k++)
+            undo(world, server, files->paths[i].text, flaws.items[k].at_bytes);
+    }
+}
+
 /* Damage to such a file can cost every replica of the node. */
 static void prepare_files(struct world *world, const struct server *server, enum feature kind)
 {
@@ -122,11 +133,7 @@ static void prepare_files(struct world *world, const struct server *server, enum
     }
     for (uint32_t i = 0; !needed && files.count > 0 && i < world->partition_count; i++)
         *cut_of(world, server, &world->partitions[i]) = true;
-    for (uint32_t i = 0; needed && i < files.count; i++) {
-        struct sim_flaws flaws = sim_flaws_of(server->base.machine, files.paths[i].text);
-        for (uint32_t k = 0; k < flaws.count; k++)
-            undo(world, server, files.paths[i].text, flaws.items[k].at_bytes);
-    }
+    if (needed) undo_files(world, server, &files);
 }
 
 static bool may_refuse_journal(const struct world *world, const struct server *server)
@@ -151,11 +158,17 @@ static void prepare_journals(struct world *world, struct server *server)
         (void)operator_replay(world, server, false, true);
 }
 
-/* "meta-properties-invalid". */
+/* "meta-properties-invalid". A voter that has not stored its own addition may get a new directory
+ * id, and a quorum from which voters are removed may have no majority without it. */
 static void restore_meta_properties(struct world *world, struct server *server)
 {
     struct bit_rot_files files;
     bit_rot_find(world, server, FEATURE_ROT_META_PROPERTIES, &files);
+    if (world->dynamic_quorum && world->removes_voters && server->base.shape.controller &&
+        !provisioning_is_stored_voter(world, server)) {
+        undo_files(world, server, &files);
+        return;
+    }
     for (uint32_t i = 0; i < files.count; i++)
         (void)sim_files_remove(server->base.machine, files.paths[i].text);
     provisioning_restore_meta(world, server);
