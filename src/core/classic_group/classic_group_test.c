@@ -558,27 +558,6 @@ static void commits(void **state)
 }
 
 /* T116: a simple group's offset and the group itself go after the retention, not before. */
-/* A quota has held a heartbeat on a connection that the member has since replaced. */
-static void delayed_heartbeat_does_not_shorten_session(void **state)
-{
-    struct rig *rig = *state;
-    const char *id = stable(rig, NULL);
-    struct group_heartbeat delayed = {
-        .group_id = VIEW("g"),
-        .member_id = view_of_string(id),
-        .instance_id = VIEW_NULL,
-        .generation = 1,
-        .arrived_ms = rig->now,
-    };
-    rig_until(rig, 7000);
-    assert_int_equal(beat(rig, 1, id, NULL), KAFKA_NONE);
-    assert_int_equal(group_heartbeat(rig->groups, &delayed), KAFKA_NONE);
-    rig_until(rig, 11999);
-    assert_int_equal(group_of(rig)->state, CLASSIC_STABLE);
-    rig_until(rig, 12001);
-    assert_int_equal(beat(rig, 1, id, NULL), KAFKA_UNKNOWN_MEMBER_ID);
-}
-
 /* Both the session (8000) and the SyncGroup deadline (13000) pass meanwhile. */
 static void waits_only_for_own_connection(void **state)
 {
@@ -809,7 +788,6 @@ int main(void)
         TEST(members_that_stay_away),
         TEST(commits),
         TEST(expiry),
-        TEST(delayed_heartbeat_does_not_shorten_session),
         TEST(waits_only_for_own_connection),
         TEST(join_without_memory),
         TEST(story_of_a_silent_member),

@@ -544,6 +544,22 @@ static void expiry_events_have_the_time_of_the_last_heartbeat(void **state)
     assert_int_equal(expiries, 2);
 }
 
+/* A quota has held a heartbeat on a connection that the member has since replaced. */
+static void delayed_heartbeat_does_not_shorten_session(void **state)
+{
+    struct crig *rig = *state;
+    const char *id = mixed(rig);
+    int64_t start_ms = rig->now;
+    struct group_heartbeat delayed = {VIEW("g"), view_of_string(id), VIEW_NULL, 3, start_ms, 0};
+    (void)crig_until(rig, start_ms + 4000);
+    assert_int_equal(beat(rig, id, NULL, 3), KAFKA_NONE);
+    assert_int_equal(group_heartbeat(rig->groups, &delayed), KAFKA_NONE);
+    (void)crig_until(rig, start_ms + 8999);
+    assert_int_equal(group_heartbeat(rig->groups, &delayed), KAFKA_NONE);
+    (void)crig_until(rig, start_ms + 9001);
+    assert_int_equal(beat(rig, id, NULL, 3), KAFKA_UNKNOWN_MEMBER_ID);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -555,6 +571,7 @@ int main(void)
         CASE(session_is_its_own_after_a_load),
         CASE(what_was_put_off_is_made),
         CASE(timer_after_silence),
+        CASE(delayed_heartbeat_does_not_shorten_session),
         CASE(join_refusals),
         CASE(upgrade),
         CASE(upgrade_answers_who_waits),
