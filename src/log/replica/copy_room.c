@@ -18,7 +18,7 @@ void copy_room_reserve(struct logs *logs, uint64_t *reserved_bytes, uint64_t byt
 bool copy_room_on_disk(const struct log *log, uint64_t spare_bytes)
 {
     struct io_space space;
-    if (logs_dir_full(log->logs, log->directory->index)) return false;
+    if (log->directory->full) return false;
     return io_disk_space(log->logs->io, log->directory->path, &space) != 0 ||
            space.total_bytes == 0 ||
            space.free_bytes >= log->logs->limits->copy_bytes + spare_bytes;
