@@ -244,9 +244,10 @@ static bool has_other_controller(struct phase *phase)
 static bool replaces_replica(const struct process *process)
 {
     for (uint32_t shard = 0; shard < process->shard_count; shard++)
-        list_foreach (link, &process->peers[shard]->replicas->replacing)
-            if (!replacement_is_blocked(container_of(link, struct replica, replacement.link)))
-                return true;
+        list_foreach (link, &process->peers[shard]->replicas->replacing) {
+            const struct replica *replica = container_of(link, struct replica, replacement.link);
+            if (replica_is_candidate(replica) && !replacement_is_blocked(replica)) return true;
+        }
     return false;
 }
 
@@ -271,8 +272,11 @@ static void format_voter_again(struct phase *phase)
         world->replication_factor < 3 || !server->base.shape.controller)
         return;
     phase->server = server;
-    if (!run_until(phase, may_lose_disks, SETTLE_US) || server->id == world->metadata.leader)
-        return;
+    bool refetches = world->features[FEATURE_REFETCHES];
+    world->features[FEATURE_REFETCHES] = false; /* New requests would prolong the wait. */
+    bool ready = run_until(phase, may_lose_disks, PROGRESS_US);
+    world->features[FEATURE_REFETCHES] = refetches;
+    if (!ready || server->id == world->metadata.leader) return;
     phase->name = "after it was formatted again";
     phase->epoch = broker_epoch(server);
     world_trace(world, "fault: %s is formatted again with its directory id", server->name);
