@@ -212,3 +212,46 @@ bool log_dir_rename_finish(const struct log *log, const struct log_dir_rename *r
     (void)log_missing_removed(log->directory, log->topic, log->partition);
     return log_removal_add(log->directory, name, io_now_ms(log->logs->io) + delay_ms);
 }
+
+/* ---- a topic ID that becomes known after the load -------------------------------------------- */
+
+struct topic_id_job {
+    struct log_work work;
+    struct disk_path folder;
+    struct uuid topic_id;
+};
+
+static int64_t topic_id_run(struct io *io, void *argument)
+{
+    const struct topic_id_job *job = argument;
+    char text[PARTITION_METADATA_BYTES];
+    uint32_t size = partition_metadata_print(job->topic_id, text);
+    return disk_replace(io, job->folder.text, PARTITION_METADATA_NAME, view_of(text, size));
+}
+
+/* After a failure, the next load writes it. */
+static void topic_id_finish(struct log_work *work, int64_t result)
+{
+    struct topic_id_job *job = container_of(work, struct topic_id_job, work);
+    struct logs *logs = work->log->logs;
+    if (result < 0)
+        log_warn(logs, result, "write", disk_join(job->folder.text, PARTITION_METADATA_NAME).text);
+    mem_put(logs->mem, job, sizeof(*job));
+}
+
+bool log_set_topic_id(struct log *log, struct uuid topic_id)
+{
+    if (uuid_is_zero(log->topic_id) && log->has_dir && log->state == LOG_READY) {
+        struct topic_id_job *job = mem_get(log->logs->mem, sizeof(*job));
+        if (job == NULL) return false;
+        job->folder = log_dir_path(log);
+        job->topic_id = topic_id;
+        job->work.kind = LOG_JOB_CREATE_DIR;
+        job->work.retry_shortage = true;
+        job->work.run = topic_id_run;
+        job->work.finish = topic_id_finish;
+        log_work_add(log, &job->work);
+    }
+    log->topic_id = topic_id;
+    return true;
+}

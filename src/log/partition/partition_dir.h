@@ -24,6 +24,11 @@ bool log_name_taken(const struct log *log);
  * now. Queued writes are submitted afterwards. */
 void log_dir_create(struct log *log);
 
+/* Also writes partition.metadata if the log was loaded without an ID, as after a crash that left
+ * the file empty. A later topic of this name would otherwise adopt the records. False: no memory.
+ */
+MUST_USE bool log_set_topic_id(struct log *log, struct uuid topic_id);
+
 /* Close `metadata_file` if it is open. */
 void log_metadata_close(struct log *log);
 

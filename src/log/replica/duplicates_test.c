@@ -310,7 +310,9 @@ static void a_log_that_was_recovered_without_a_topic_id_gets_one(void **state)
     for (int i = 0; i < 10000 && log_open(log) == LOG_LATER; i++)
         rig_turn(rig);
     rig_settle(rig);
+    log->holds++; /* As a job does. */
     assert_int_equal(open_log(rig, old_id, 0, &log), LOG_OK);
+    log->holds--;
     assert_int_equal(log_end_assigned(log), OLD_RECORDS + 1);
     rig_stop(rig);
     start(rig, 0, 1);

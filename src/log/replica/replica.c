@@ -9,7 +9,6 @@
 #include "log/format/meta_properties.h"
 #include "log/format/partition_metadata.h"
 #include "log/log_room.h"
-#include "log/partition/checkpoint_offsets.h"
 #include "log/partition/jobs.h"
 #include "log/partition/loss/unaccepted.h"
 #include "log/partition/partition_dir.h"
@@ -283,19 +282,6 @@ static bool replica_set_stray_aside(struct log *log, struct uuid topic_id)
     return true;
 }
 
-/* Background recovery may have opened a log whose partition.metadata a crash left empty. The next
- * load stores the ID. Without it, a later topic of this name would adopt the records. */
-static void replica_set_topic_id(struct log *log, struct uuid topic_id)
-{
-    if (uuid_is_zero(log->topic_id) && log->has_dir && !log->configured && log->holds == 0 &&
-        log_is_ready(log) && log_job_may_start(log, LOG_JOB_CLOSE)) {
-        log_checkpoint_remember(log);
-        log->checkpoint.recovery_point = log->flushed;
-        log_close(log);
-    }
-    log->topic_id = topic_id;
-}
-
 int logs_replica(struct logs *logs, const struct logs_replica *in, struct log **out)
 {
     assert(!in->topic.null);
@@ -311,7 +297,7 @@ int logs_replica(struct logs *logs, const struct logs_replica *in, struct log **
     if (log->directory->error != 0) return log->directory->error;
     /* It is not lost, but was moved here. An offline log may still have duplicates. */
     if (log->state != LOG_OFFLINE) logs_forget_missing(logs, in->topic, in->partition);
-    if (!uuid_is_zero(in->topic_id)) replica_set_topic_id(log, in->topic_id);
+    if (!uuid_is_zero(in->topic_id) && !log_set_topic_id(log, in->topic_id)) return LOG_E_MEMORY;
     bool uncounted = !log->configured && logs_counts_space(logs) && log->has_dir;
     if (uncounted) log_retention_schedule(log); /* That opens it. */
     bool was_configured = log->configured;
