@@ -125,8 +125,8 @@ static void apply_number(struct log_config *out, struct view name, int64_t n)
     if (view_equal(name, VIEW("max.message.bytes"))) out->max_message_bytes = (uint32_t)n;
     if (view_equal(name, VIEW("max.decompressed.message.bytes")))
         out->max_decompressed_bytes = (uint32_t)n;
-    if (view_equal(name, VIEW("compression.gzip.level"))) out->compression_gzip_level = (int16_t)n;
-    if (view_equal(name, VIEW("compression.lz4.level"))) out->compression_lz4_level = (int16_t)n;
+    if (view_equal(name, VIEW("compression.gzip.level"))) out->compression_gzip_level = (int8_t)n;
+    if (view_equal(name, VIEW("compression.lz4.level"))) out->compression_lz4_level = (int8_t)n;
     if (view_equal(name, VIEW("compression.zstd.level"))) out->compression_zstd_level = (int32_t)n;
 }
 

@@ -307,7 +307,7 @@ MUST_USE int log_delete_records(struct log *log, int64_t offset);
 
 /* The completion of a truncation or a deletion. Embedded by the caller. */
 struct log_task {
-    struct list link;                    /* Private to the log, as are the last three. */
+    struct list link;                    /* Private to the log, as are those from `offset` on. */
     void (*done)(struct log_task *task); /* Called once, from io_turn() or logs_turn(). */
     int result;                          /* LOG_OK or a failure; set before `done`. */
     /* Set by the caller of log_truncate(): records above the high watermark may be committed too,
@@ -318,6 +318,8 @@ struct log_task {
     int64_t missing_count;
     int64_t offset;
     const struct log_remote_state *remote;
+    uint64_t barrier; /* The checkpoint barrier that a truncation waits for, or 0. */
+    int error;        /* Why a truncation stopped halfway. The caller repeats it. */
     uint8_t kind;
 };
 

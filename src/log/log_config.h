@@ -38,10 +38,10 @@ struct log_config {
     uint32_t max_message_bytes;          /* max.message.bytes: of a batch, with its 12 bytes */
     uint32_t max_decompressed_bytes;     /* max.decompressed.message.bytes; 0: no limit */
     uint32_t min_cleanable_dirty_permil; /* min.cleanable.dirty.ratio, in thousandths */
-    int8_t compression;                  /* compression.type: enum codec, or _PRODUCER */
-    int16_t compression_gzip_level;      /* compression.gzip.level */
-    int16_t compression_lz4_level;       /* compression.lz4.level */
     int32_t compression_zstd_level;      /* compression.zstd.level */
+    int8_t compression;                  /* compression.type: enum codec, or _PRODUCER */
+    int8_t compression_gzip_level;       /* compression.gzip.level */
+    int8_t compression_lz4_level;        /* compression.lz4.level */
     bool log_append_time;                /* message.timestamp.type = LogAppendTime */
     bool cleanup_compact;                /* cleanup.policy has `compact` */
     bool cleanup_delete;                 /* cleanup.policy has `delete` */

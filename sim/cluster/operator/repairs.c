@@ -344,7 +344,7 @@ static bool accept_if_advised(struct world *world, const struct image_topic *top
     for (uint32_t i = world->first_broker; i < world->server_count; i++) {
         const struct replica *replica = operator_replica(&world->servers[i], topic->id, index);
         if (replica == NULL) continue;
-        const char *advice = replica->damage.obstacle;
+        const char *advice = replica_damage_obstacle(replica);
         if ((advice == NULL || strstr(advice, "--accept-loss") == NULL) &&
             !has_range_without_copy(replica))
             continue;

@@ -87,7 +87,8 @@ static int64_t pause_ms(const struct replica *replica)
     const struct log_loss *range = NULL;
     for (uint32_t i = 0; (range = log_damaged_range(replica->log, i)) != NULL; i++)
         if (range->state != LOG_LOSS_NO_COPY)
-            return MIN((int64_t)RETRY_MIN_MS << MIN(replica->damage.attempts, 8U), RETRY_MAX_MS);
+            return MIN((int64_t)RETRY_MIN_MS << MIN(replica->damage.healing->attempts, 8U),
+                       RETRY_MAX_MS);
     return RETRY_NO_COPY_MS;
 }
 
@@ -100,17 +101,18 @@ static int64_t end_round(struct node *node, struct replica *replica)
     healer->state = HEALER_IDLE;
     node->replicas->damaged_ms = 0;
     if (replica == NULL || replica->log == NULL) return GO_ON;
-    replica->damage.obstacle = healer->obstacle;
-    if (replica->damage.search_ms == 0) return GO_ON;
+    replica->damage.healing->obstacle = healer->obstacle;
+    if (replica->damage.healing->search_ms == 0) return GO_ON;
     int64_t delay_ms = pause_ms(replica);
     struct rounds *rounds = logs_rounds(node->logs, BACKGROUND_HEALING);
     if (delay_ms == RETRY_NO_COPY_MS)
-        rounds_leave(rounds, &replica->damage.round);
+        rounds_leave(rounds, &replica->damage.healing->round);
     else
-        rounds_end_pass(rounds, &replica->damage.round);
-    replica->damage.search_ms = io_now_ms(node->io) + delay_ms;
-    replica->damage.attempts++;
-    if (healer->search.must_wait) replica->damage.waits = replica->damage.attempts;
+        rounds_end_pass(rounds, &replica->damage.healing->round);
+    replica->damage.healing->search_ms = io_now_ms(node->io) + delay_ms;
+    replica->damage.healing->attempts++;
+    if (healer->search.must_wait)
+        replica->damage.healing->waits = replica->damage.healing->attempts;
     return GO_ON;
 }
 
@@ -145,12 +147,12 @@ static int64_t poll_or_end(struct replica *replica)
 static void hand_over_if_due(struct replica *replica)
 {
     struct node *node = replica->node;
-    struct replica_damage *damage = &replica->damage;
+    struct replica_healing *healing = replica->damage.healing;
     int64_t now_ms = io_now_ms(node->io);
     if (!node->replicas->healer->has_intact_peer || !replica_leads(replica)) return;
-    if (damage->hand_over_ms == 0) damage->hand_over_ms = now_ms + HAND_OVER_WAIT_MS;
-    if (now_ms < damage->hand_over_ms || !repair_hand_over(replica)) return;
-    damage->hand_over_ms = now_ms + HAND_OVER_PAUSE_MS;
+    if (healing->hand_over_ms == 0) healing->hand_over_ms = now_ms + HAND_OVER_WAIT_MS;
+    if (now_ms < healing->hand_over_ms || !repair_hand_over(replica)) return;
+    healing->hand_over_ms = now_ms + HAND_OVER_PAUSE_MS;
     struct view topic = log_topic(replica->log);
     say(node->say, SAY_WARN, SAY_IN_BROKER,
         "partition %.*s-%d hands its leadership over, because another replica is intact" SEE_REPLICA_DAMAGED,
@@ -211,9 +213,9 @@ static int64_t choose(struct healer *healer, struct replica *replica)
     healer->patched_end = range->start;
     healer->is_whole = true;
     healer->peer_compacted = false;
-    healer->search =
-        (struct heal_search){.accepted = range->state == LOG_LOSS_ACCEPTED,
-                             .attempts = replica->damage.attempts - replica->damage.waits};
+    healer->search = (struct heal_search){.accepted = range->state == LOG_LOSS_ACCEPTED,
+                                          .attempts = replica->damage.healing->attempts -
+                                                      replica->damage.healing->waits};
     bool compacts = log_config_of(log)->cleanup_compact;
     bool is_inner_hole = range->place == LOG_LOSS_HOLE && !log_heal_inserts(log, range);
     healer->splice = (struct heal_splice){
@@ -494,17 +496,14 @@ static struct replica *next_replica(struct node *node)
     struct replicas *replicas = node->replicas;
     replicas->damaged_ms = INT64_MAX;
     list_foreach (link, &replicas->damaged) {
-        struct replica *replica = container_of(link, struct replica, damage.link);
+        struct replica *replica = container_of(link, struct replica_healing, link)->replica;
         if (replica->log == NULL || !log_is_ready(replica->log) ||
             log_damaged_range(replica->log, 0) == NULL) {
-            list_remove(link);
-            rounds_leave(logs_rounds(node->logs, BACKGROUND_HEALING), &replica->damage.round);
-            replica->damage.hand_over_ms = 0;
-            replica->damage.obstacle = NULL;
-        } else if (replica->damage.search_ms <= io_now_ms(node->io)) {
+            replica_damage_end_healing(replica);
+        } else if (replica->damage.healing->search_ms <= io_now_ms(node->io)) {
             return replica;
         } else {
-            replicas->damaged_ms = MIN(replicas->damaged_ms, replica->damage.search_ms);
+            replicas->damaged_ms = MIN(replicas->damaged_ms, replica->damage.healing->search_ms);
         }
     }
     return NULL;
@@ -529,10 +528,10 @@ static int64_t begin_round(struct node *node)
         .progress_ms = now_ms,
         .range = {.start = -1, .end = -1}
     };
-    replica->damage.search_ms = now_ms + 1;
-    rounds_begin_pass(logs_rounds(node->logs, BACKGROUND_HEALING), &replica->damage.round);
-    list_remove(&replica->damage.link); /* The others go first next time. */
-    list_append(&replicas->damaged, &replica->damage.link);
+    replica->damage.healing->search_ms = now_ms + 1;
+    rounds_begin_pass(logs_rounds(node->logs, BACKGROUND_HEALING), &replica->damage.healing->round);
+    list_remove(&replica->damage.healing->link); /* The others go first next time. */
+    list_append(&replicas->damaged, &replica->damage.healing->link);
     return GO_ON;
 }
 
@@ -542,6 +541,7 @@ static int64_t step(struct node *node)
     if (healer == NULL || healer->state == HEALER_IDLE) return begin_round(node);
     if (healer->source.state == SOURCE_ASKING) return INT64_MAX;
     struct replica *replica = replica_find(node, healer->key.topic_id, healer->key.partition);
+    if (replica != NULL && replica->damage.healing == NULL) replica = NULL; /* A new one. */
     if (replica == NULL || replica->log == NULL || !log_is_ready(replica->log) ||
         replica_metadata(replica) == NULL || replacement_has_begun(replica) ||
         process_closing(node->process))

@@ -67,12 +67,12 @@ int64_t notices_turn(struct node *node)
     if (now_ms < replicas->notice_ms) return replicas->notice_ms;
     replicas->notice_ms = INT64_MAX;
     list_foreach (link, &replicas->damaged) {
-        struct replica *replica = container_of(link, struct replica, damage.link);
-        if (replica->damage.notice_ms <= now_ms) {
-            notify_other_replicas(replica);
-            replica->damage.notice_ms = now_ms + REPEAT_MS;
+        struct replica_healing *healing = container_of(link, struct replica_healing, link);
+        if (healing->notice_ms <= now_ms) {
+            notify_other_replicas(healing->replica);
+            healing->notice_ms = now_ms + REPEAT_MS;
         }
-        replicas->notice_ms = MIN(replicas->notice_ms, replica->damage.notice_ms);
+        replicas->notice_ms = MIN(replicas->notice_ms, healing->notice_ms);
     }
     return replicas->notice_ms;
 }

@@ -123,7 +123,7 @@ static void check_ranges(struct subject subject, const struct replica *replica)
                                          [LOG_LOSS_CORRUPT] = "are corrupt or unreadable",
                                          [LOG_LOSS_HEADER] = "have a wrong leader epoch"};
     const struct log_loss *range = NULL;
-    const char *obstacle = replica->damage.obstacle;
+    const char *obstacle = replica_damage_obstacle(replica);
     for (uint32_t i = 0; (range = log_damaged_range(replica->log, i)) != NULL; i++) {
         if (i == RANGES_NAMED) {
             report(subject, PROBLEM_REPLICA_DAMAGED, "more ranges are damaged from offset %lld on",

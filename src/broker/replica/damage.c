@@ -2,7 +2,7 @@
 #include "broker/replica/damage.h"
 
 #include "broker/broker.h"
-#include "broker/replica/replica.h"
+#include "broker/replica/replica_inside.h"
 #include "broker/security/auth.h"
 #include "gen/describe_log_dirs_request.h"
 #include "gen/describe_log_dirs_response.h"
@@ -28,12 +28,43 @@ void replica_damage_review(struct replica *replica)
     log_set_has_copies(replica->log,
                        replica->replicated || log_config_of(replica->log)->remote_storage);
     if (log_damaged_range(replica->log, 0) == NULL) return;
-    if (list_empty(&replica->damage.link)) list_append(&replicas->damaged, &replica->damage.link);
-    rounds_join(logs_rounds(replica->node->logs, BACKGROUND_HEALING), &replica->damage.round);
-    replica->damage.search_ms = replicas->damaged_ms = 0;
-    replica->damage.notice_ms = replicas->notice_ms = 0;
-    replica->damage.attempts = replica->damage.waits = 0;
+    struct replica_healing *healing = replica->damage.healing;
+    if (healing == NULL) {
+        healing = replica->damage.healing = mem_get(replica->node->mem, sizeof(*healing));
+        if (healing == NULL) {
+            replica_review_soon(replica);
+            return;
+        }
+        healing->replica = replica;
+        list_append(&replicas->damaged, &healing->link);
+    }
+    rounds_join(logs_rounds(replica->node->logs, BACKGROUND_HEALING), &healing->round);
+    healing->search_ms = replicas->damaged_ms = 0;
+    healing->notice_ms = replicas->notice_ms = 0;
+    healing->attempts = healing->waits = 0;
     io_wake(replica->node->io);
+}
+
+bool replica_damage_awaits_memory(const struct replica *replica)
+{
+    return replica->damage.healing == NULL && replica->log != NULL && log_is_ready(replica->log) &&
+           log_damaged_range(replica->log, 0) != NULL;
+}
+
+void replica_damage_end_healing(struct replica *replica)
+{
+    struct replica_healing *healing = replica->damage.healing;
+    if (healing == NULL) return;
+    list_remove(&healing->link);
+    rounds_leave(logs_rounds(replica->node->logs, BACKGROUND_HEALING), &healing->round);
+    replica->damage.healing = mem_put(replica->node->mem, healing, sizeof(*healing));
+}
+
+const char *replica_damage_obstacle(const struct replica *replica)
+{
+    if (replica_damage_awaits_memory(replica))
+        return "there is not enough memory (dohle.memory.max)";
+    return replica->damage.healing == NULL ? NULL : replica->damage.healing->obstacle;
 }
 
 void replica_damage_note_sent(struct replica *replica, int32_t broker, int64_t offset)
@@ -55,9 +86,9 @@ bool replica_damage_is_busy(const struct replica *replica)
 {
     const struct log_loss *range = NULL;
     if (replica->log == NULL || !log_is_ready(replica->log)) return false;
+    uint32_t attempts = replica->damage.healing == NULL ? 0 : replica->damage.healing->attempts;
     for (uint32_t i = 0; (range = log_damaged_range(replica->log, i)) != NULL; i++)
-        if (range->state != LOG_LOSS_NO_COPY && replica->damage.attempts < BUSY_ATTEMPTS)
-            return true;
+        if (range->state != LOG_LOSS_NO_COPY && attempts < BUSY_ATTEMPTS) return true;
     return log_is_being_checked(replica->log);
 }
 

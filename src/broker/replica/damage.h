@@ -13,26 +13,41 @@ struct fetch_response_partition_data;
 struct replica;
 struct request;
 
-/* Part of struct replica. Times are monotonic. */
-struct replica_damage {
-    struct list link;     /* In replicas.damaged while its log has damaged ranges. */
+/* Exists while the replica's log has damaged ranges. Times are monotonic. */
+struct replica_healing {
+    struct replica *replica;
+    struct list link;     /* In replicas.damaged. */
     int64_t search_ms;    /* When their copies are sought next. */
     int64_t notice_ms;    /* When the other replicas are told of them next. */
     uint32_t attempts;    /* Searches since the ranges last changed. */
     uint32_t waits;       /* Those up to the last one that had to wait for a replica. */
     const char *obstacle; /* Static: why the last search has left one unhealed; or NULL. */
     int64_t hand_over_ms; /* When it hands over, if it still leads with damage; 0: not planned. */
-    int64_t needed_ms;    /* Until then, another replica may need its records. */
+    struct round_member round; /* Joined until every range is healed or has no copy. */
+};
+
+/* Part of struct replica. Times are monotonic. */
+struct replica_damage {
+    struct replica_healing *healing; /* Owned, or NULL. */
+    int64_t needed_ms;               /* Until then, another replica may need its records. */
     struct {
         int64_t offset, at_ms;
         int32_t broker;
         uint32_t count;
     } sent; /* The records that the slowest follower was sent last, and how often. */
-    struct round_member round; /* Joined until every range is healed or has no copy. */
 };
 
 /* Its ranges or its partition have changed: seek the copies soon, if it has any ranges. */
 void replica_damage_review(struct replica *replica);
+
+/* Whether it has damaged ranges, and memory was too short to begin healing them. */
+bool replica_damage_awaits_memory(const struct replica *replica);
+
+/* Free its `healing`, if it has one. */
+void replica_damage_end_healing(struct replica *replica);
+
+/* See replica_healing.obstacle. */
+const char *replica_damage_obstacle(const struct replica *replica);
 
 /* A follower was sent the records from `offset` on. It has no way to report a corrupt batch among
  * them, except that it keeps fetching the same offset. */

@@ -19,6 +19,41 @@
 #define LOG_AFTER_MS   5000
 #define MIB            (UINT64_C(1) << 20)
 
+/* Times are monotonic. */
+struct replacement_progress {
+    struct replica *replica;
+    struct list link; /* In replicas.replacing. */
+    enum replacement_wait logged_wait;
+    int32_t repeated_epoch;  /* The partition epoch in which it last repeated its resignation. */
+    uint64_t copy_bytes;     /* The size of the previous log, which this one is to reach. */
+    uint64_t reserved_bytes; /* See log/replica/copy_room.h. */
+    int64_t wait_since_ms;
+    int64_t review_ms;  /* When it looks at its facts again. */
+    int64_t backoff_ms; /* It does not resign before then. */
+};
+
+static void progress_attach(struct replica *replica, struct replacement_progress *progress)
+{
+    assert(replica->replacement.progress == NULL);
+    replica->replacement.progress = progress;
+    progress->replica = replica;
+    list_append(&replica->node->replicas->replacing, &progress->link);
+}
+
+static struct replacement_progress *progress_detach(struct replica *replica)
+{
+    struct replacement_progress *progress = replica->replacement.progress;
+    replica->replacement.progress = NULL;
+    list_remove(&progress->link);
+    return progress;
+}
+
+static void progress_free(struct node *node, struct replacement_progress *progress)
+{
+    copy_room_reserve(node->logs, &progress->reserved_bytes, 0);
+    mem_put(node->mem, progress, sizeof(*progress));
+}
+
 static struct view topic_of(const struct replica *replica)
 {
     return image_topic_by_id(replica->node->image, replica->topic_id)->name;
@@ -28,7 +63,7 @@ static struct view topic_of(const struct replica *replica)
 
 void replacement_request(struct replica *replica, enum replacement_cause cause)
 {
-    replica->replacement.causes |= cause;
+    replica->replacement.causes |= (uint8_t)cause;
     replica->replacement.can_be_in_sync |= cause == CAUSE_HEALING;
     replica_review_soon(replica);
     io_wake(replica->node->io);
@@ -37,7 +72,7 @@ void replacement_request(struct replica *replica, enum replacement_cause cause)
 void replacement_cancel(struct replica *replica, uint32_t causes)
 {
     if ((replica->replacement.causes & causes) == 0) return;
-    replica->replacement.causes &= ~causes;
+    replica->replacement.causes &= (uint8_t)~causes;
     if (replica->log != NULL) log_nudge(replica->log);
     replica_review_soon(replica);
 }
@@ -78,7 +113,7 @@ static bool is_disk_hung(const struct replica *replica)
 
 static void reserve(struct replica *replica, uint64_t bytes)
 {
-    copy_room_reserve(replica->node->logs, &replica->replacement.reserved_bytes, bytes);
+    copy_room_reserve(replica->node->logs, &replica->replacement.progress->reserved_bytes, bytes);
 }
 
 /* For indexes, for what the leader has not compacted yet, and for the other logs. */
@@ -89,7 +124,7 @@ static uint64_t margin_bytes(uint64_t bytes)
 
 static uint64_t uncopied_bytes(const struct replica *replica)
 {
-    uint64_t bytes = replica->replacement.copy_bytes;
+    uint64_t bytes = replica->replacement.progress->copy_bytes;
     return bytes - MIN(bytes, log_size_bytes(replica->log));
 }
 
@@ -125,20 +160,29 @@ static enum replacement_wait reserve_room(struct replica *replica, bool is_parti
     return reserve_copy(replica, bytes, margin_bytes(bytes));
 }
 
+static bool may_be_partial_copy(struct replica *replica)
+{
+    if (replica->replacement.measured) return false;
+    enum copy_condition condition = directory_condition(replica);
+    replica->replacement.measured = condition == COPY_INTACT;
+    return condition == COPY_PARTIAL;
+}
+
 /* After a restart, only the old files show how large the copy will be. */
 static bool is_partial_copy(struct replica *replica)
 {
     struct replacement *replacement = &replica->replacement;
-    if (replacement->measured && replacement->copy_bytes == 0) return false;
+    if (replacement->measured && replacement->progress->copy_bytes == 0) return false;
     enum copy_condition condition = directory_condition(replica);
     if (condition == COPY_INTACT) {
-        replacement->copy_bytes = 0;
+        replacement->progress->copy_bytes = 0;
         replacement->measured = true;
     } else if (condition == COPY_PARTIAL && !replacement->measured && !is_disk_hung(replica)) {
-        replacement->copy_bytes = log_replaced_copy_bytes(replica->log);
+        replacement->progress->copy_bytes = log_replaced_copy_bytes(replica->log);
         replacement->measured = true;
     }
-    return replacement->copy_bytes > 0 && (condition == COPY_PARTIAL || condition == COPY_OPENING);
+    return replacement->progress->copy_bytes > 0 &&
+           (condition == COPY_PARTIAL || condition == COPY_OPENING);
 }
 
 /* ---- queries --------------------------------------------------------------------------------- */
@@ -236,14 +280,15 @@ struct replacement_text replacement_describe(struct replica *replica)
 static void log_wait(struct replica *replica)
 {
     struct replacement *replacement = &replica->replacement;
-    if (replacement->state == REPLACEMENT_NONE) replacement->logged_wait = AWAITS_NOTHING;
-    if (replacement->wait == AWAITS_NOTHING || replacement->wait == replacement->logged_wait)
+    if (replacement->wait == AWAITS_NOTHING ||
+        replacement->wait == replacement->progress->logged_wait)
         return;
     /* A partition without a leader has its own message. */
-    bool lasts = io_now_ms(replica->node->io) >= replacement->wait_since_ms + LOG_AFTER_MS &&
-                 replica_metadata(replica)->leader != IMAGE_NO_LEADER;
+    bool lasts =
+        io_now_ms(replica->node->io) >= replacement->progress->wait_since_ms + LOG_AFTER_MS &&
+        replica_metadata(replica)->leader != IMAGE_NO_LEADER;
     if (!lasts && !replacement_is_blocked(replica)) return;
-    replacement->logged_wait = replacement->wait;
+    replacement->progress->logged_wait = replacement->wait;
     struct view topic = topic_of(replica);
     say(replica->node->say, SAY_WARN, SAY_IN_BROKER, "partition %.*s-%d: %s" SEE_REPLICA_DAMAGED,
         (int)topic.size, (const char *)topic.data, replica->partition,
@@ -280,17 +325,18 @@ static void empty_log(struct replica *replica)
     if (replica->log != NULL) moves_remember_target(node, replica->log);
     uint64_t awaited_room_bytes = replica->awaited_room_bytes;
     /* A copy that was removed to make room is not about to be made again. */
-    bytes = awaited_room_bytes > 0 ? 0 : MAX(bytes, replica->replacement.copy_bytes);
-    uint64_t handed_bytes = 0; /* No other shard may take the room in between. */
-    copy_room_reserve(node->logs, &handed_bytes, replica->replacement.reserved_bytes);
+    bytes = awaited_room_bytes > 0 ? 0 : MAX(bytes, replica->replacement.progress->copy_bytes);
+    /* The room stays reserved, so that no other shard takes it in between. */
+    struct replacement_progress *progress = progress_detach(replica);
+    *progress = (struct replacement_progress){.copy_bytes = bytes,
+                                              .reserved_bytes = progress->reserved_bytes};
     replica = replica_recreate(replica, &reason);
     if (replica == NULL) {
-        copy_room_reserve(node->logs, &handed_bytes, 0);
+        progress_free(node, progress);
         return;
     }
     replica->awaited_room_bytes = awaited_room_bytes;
-    replica->replacement.reserved_bytes = handed_bytes;
-    replica->replacement.copy_bytes = bytes;
+    progress_attach(replica, progress);
     replica->replacement.measured = true;
     replica->replacement.state = REPLACEMENT_COPYING;
 }
@@ -343,7 +389,7 @@ static struct replacement_facts facts_of(struct replica *replica,
         .isr_needs_it =
             is_usable && replacement->can_be_in_sync &&
             !replacement_plan_can_spare(node->image, state, id, replica_min_insync(replica)),
-        .backs_off = io_now_ms(node->io) < replacement->backoff_ms,
+        .backs_off = io_now_ms(node->io) < replacement->progress->backoff_ms,
         .log_busy = (is_usable && !log_is_ready(replica->log)) || is_disk_hung(replica),
         .is_partial = is_partial_copy(replica),
     };
@@ -363,12 +409,14 @@ static void back_off(struct replica *replica, const struct image_partition *stat
     int64_t position = 0;
     while (position < replicas.count && replicas.items[position] != replica->node->options.node_id)
         position++;
-    replica->replacement.backoff_ms = io_now_ms(replica->node->io) + position * BACKOFF_MS;
+    replica->replacement.progress->backoff_ms =
+        io_now_ms(replica->node->io) + position * BACKOFF_MS;
 }
 
 void replacement_refused(struct replica *replica)
 {
-    replica->replacement.backoff_ms = io_now_ms(replica->node->io) + BACKOFF_MS;
+    if (replica->replacement.progress != NULL)
+        replica->replacement.progress->backoff_ms = io_now_ms(replica->node->io) + BACKOFF_MS;
     replica_review_soon(replica);
 }
 
@@ -380,7 +428,8 @@ static void enter(struct replica *replica, struct replacement_plan plan)
     if (replica->log != NULL &&
         (plan.state != replacement->state || plan.wait != replacement->wait))
         log_nudge(replica->log);
-    if (plan.wait != replacement->wait) replacement->wait_since_ms = io_now_ms(replica->node->io);
+    if (plan.wait != replacement->wait)
+        replacement->progress->wait_since_ms = io_now_ms(replica->node->io);
     replacement->state = plan.state;
     replacement->wait = plan.wait;
     /* The leader's response counts only if it follows all other waits. */
@@ -391,8 +440,8 @@ static void enter(struct replica *replica, struct replacement_plan plan)
 /* A fetch that was under way has put it into the ISR again. */
 static void resign_again(struct replica *replica, const struct image_partition *state)
 {
-    if (replica->replacement.repeated_epoch == state->partition_epoch) return;
-    replica->replacement.repeated_epoch = state->partition_epoch;
+    if (replica->replacement.progress->repeated_epoch == state->partition_epoch) return;
+    replica->replacement.progress->repeated_epoch = state->partition_epoch;
     replica->assignment.repeat = true;
 }
 
@@ -400,20 +449,22 @@ static void schedule(struct replica *replica, int64_t delay_ms)
 {
     struct replicas *replicas = replica->node->replicas;
     struct replacement *replacement = &replica->replacement;
-    replacement->review_ms = io_now_ms(replica->node->io) + delay_ms;
-    replicas->replacing_ms = MIN(replicas->replacing_ms, replacement->review_ms);
-    if (list_empty(&replacement->link)) list_append(&replicas->replacing, &replacement->link);
+    replacement->progress->review_ms = io_now_ms(replica->node->io) + delay_ms;
+    replicas->replacing_ms = MIN(replicas->replacing_ms, replacement->progress->review_ms);
 }
 
-bool replacement_review(struct replica *replica)
+enum repair_review replacement_review(struct replica *replica)
 {
     struct replacement *replacement = &replica->replacement;
     const struct image_partition *state = replica_metadata(replica);
-    if (state == NULL) return false;
+    if (state == NULL) return REPAIR_REVIEW_DONE;
     update_causes(replica);
-    if (replacement->state == REPLACEMENT_NONE && replacement->causes == 0 &&
-        !is_partial_copy(replica))
-        return false;
+    if (replacement->progress == NULL) {
+        if (replacement->causes == 0 && !may_be_partial_copy(replica)) return REPAIR_REVIEW_DONE;
+        struct replacement_progress *progress = mem_get(replica->node->mem, sizeof(*progress));
+        if (progress == NULL) return REPAIR_REVIEW_AGAIN;
+        progress_attach(replica, progress);
+    }
     if (replacement->wait == AWAITS_ISR) back_off(replica, state);
     struct replacement_facts facts = facts_of(replica, state);
     do {
@@ -423,12 +474,13 @@ bool replacement_review(struct replica *replica)
     } while (replacement->state != facts.state && replacement->state != REPLACEMENT_EMPTYING);
     if (replacement->state == REPLACEMENT_EMPTYING) {
         empty_log(replica);
-        return true;
+        return REPAIR_REVIEW_REPLACED;
     }
     log_wait(replica);
     if (replacement->state == REPLACEMENT_NONE) {
+        replacement->measured &= replacement->progress->copy_bytes == 0;
         replacement_end(replica);
-        return false;
+        return REPAIR_REVIEW_DONE;
     }
     if (replacement->state == REPLACEMENT_WAITING || replacement_is_blocked(replica))
         reserve(replica, 0);
@@ -440,7 +492,7 @@ bool replacement_review(struct replica *replica)
     bool is_brief =
         asks || replacement->wait == AWAITS_BACKOFF || replacement->wait == AWAITS_PEERS;
     schedule(replica, is_brief ? REVIEW_SOON_MS : REVIEW_MS);
-    return false;
+    return REPAIR_REVIEW_DONE;
 }
 
 int64_t replacement_turn(struct node *node)
@@ -450,11 +502,11 @@ int64_t replacement_turn(struct node *node)
     if (now_ms < replicas->replacing_ms) return replicas->replacing_ms;
     int64_t next_ms = INT64_MAX;
     list_foreach (link, &replicas->replacing) {
-        struct replica *replica = container_of(link, struct replica, replacement.link);
-        if (replica->replacement.review_ms <= now_ms)
+        struct replica *replica = container_of(link, struct replacement_progress, link)->replica;
+        if (replica->replacement.progress->review_ms <= now_ms)
             replica_review_soon(replica);
         else
-            next_ms = MIN(next_ms, replica->replacement.review_ms);
+            next_ms = MIN(next_ms, replica->replacement.progress->review_ms);
     }
     replicas->replacing_ms = MAX(next_ms, now_ms + REVIEW_SOON_MS);
     return 0;
@@ -462,6 +514,6 @@ int64_t replacement_turn(struct node *node)
 
 void replacement_end(struct replica *replica)
 {
-    reserve(replica, 0);
-    list_remove(&replica->replacement.link);
+    if (replica->replacement.progress != NULL)
+        progress_free(replica->node, progress_detach(replica));
 }

@@ -4,28 +4,21 @@
  * plan out. Thread: the shard's. */
 #pragma once
 
-#include "base/list.h"
+#include "broker/replica/repair.h"
 #include "core/replication/replacement_plan.h"
 
 struct node;
 struct replica;
 
-/* Part of struct replica. Times are monotonic. */
+/* Part of every struct replica, so it is kept small. */
 struct replacement {
-    struct list link; /* In replicas.replacing, unless the state is REPLACEMENT_NONE. */
-    enum replacement_state state;
-    enum replacement_wait wait;
-    enum replacement_wait logged_wait;
-    uint32_t causes;         /* A set of enum replacement_cause. */
-    int32_t repeated_epoch;  /* The partition epoch in which it last repeated its resignation. */
-    bool was_intact;         /* When it resigned; so it may take its directory back. */
-    bool can_be_in_sync;     /* False while it may need the new copy to reach the ISR at all. */
-    bool measured;           /* `copy_bytes` is set. */
-    uint64_t copy_bytes;     /* The size of the previous log, which this one is to reach. */
-    uint64_t reserved_bytes; /* See log/replica/copy_room.h. */
-    int64_t wait_since_ms;
-    int64_t review_ms;  /* When it looks at its facts again. */
-    int64_t backoff_ms; /* It does not resign before then. */
+    struct replacement_progress *progress; /* Owned. NULL if the state is REPLACEMENT_NONE. */
+    enum replacement_state state : 8;
+    enum replacement_wait wait   : 8;
+    uint8_t causes;      /* A set of enum replacement_cause. */
+    bool was_intact;     /* When it resigned; so it may take its directory back. */
+    bool can_be_in_sync; /* False while it may need the new copy to reach the ISR at all. */
+    bool measured;       /* It is known whether the log is an unfinished new copy. */
 };
 
 /* Add a cause, or take a set of them back. The next replicas_turn() acts on that. */
@@ -35,8 +28,8 @@ void replacement_cancel(struct replica *replica, uint32_t causes);
 /* The partition has changed in the image, and replica.state has not followed yet. */
 void replacement_follow(struct replica *replica, const struct image_partition *state);
 
-/* Advance it. True: the replica has been freed, and an empty one has taken its place. */
-MUST_USE bool replacement_review(struct replica *replica);
+/* Advance it. REPAIR_REVIEW_AGAIN: memory is short. */
+MUST_USE enum repair_review replacement_review(struct replica *replica);
 
 /* Schedule the reviews that are due. Returns when to be called next, on the monotonic clock. */
 int64_t replacement_turn(struct node *node);

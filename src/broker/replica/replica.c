@@ -250,7 +250,7 @@ void replica_log_changed(struct log_watch *watch, struct log *log, int events)
     if (events & LOG_EVENT_READY) (void)!replica_take(replica, &moved);
     if (events & LOG_EVENT_READY) replica_review_soon(replica);
     if ((events & LOG_EVENT_DAMAGE) ||
-        ((events & LOG_EVENT_READY) && list_empty(&replica->damage.link)))
+        ((events & LOG_EVENT_READY) && replica->damage.healing == NULL))
         replica_damage_review(replica);
     replica_advance(replica);
     replica_wake(replica, events);

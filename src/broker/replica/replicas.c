@@ -69,8 +69,7 @@ static void replica_free(struct replica *replica)
     list_remove(&replica->link);
     list_remove(&replica->isr);
     list_remove(&replica->review);
-    list_remove(&replica->damage.link);
-    rounds_leave(logs_rounds(replica->node->logs, BACKGROUND_HEALING), &replica->damage.round);
+    replica_damage_end_healing(replica);
     list_remove(&replica->assignment.link);
     replacement_end(replica);
     if (replica->log != NULL) log_watch_remove(&replica->watch);
@@ -145,9 +144,7 @@ static struct replica *replica_create(struct node *node,
     list_init(&replica->opening);
     list_init(&replica->isr);
     list_init(&replica->review);
-    list_init(&replica->damage.link);
     list_init(&replica->assignment.link);
-    list_init(&replica->replacement.link);
     list_init(&replica->watch.link);
     replica->state = partition_new(node->mem, &options);
     if (replica->state == NULL || !map_insert(&node->replicas->by_id, &replica->by_id)) {

@@ -11,7 +11,7 @@
 void replica_review_soon(struct replica *replica)
 {
     if (!replica->replicated && replica->status != REPLICA_DAMAGED && !replica->repair.accepted &&
-        replica->replacement.state == REPLACEMENT_NONE)
+        replica->replacement.progress == NULL && !replica_damage_awaits_memory(replica))
         return;
     list_remove(&replica->review);
     list_append(&replica->node->replicas->to_review, &replica->review);
@@ -39,12 +39,16 @@ static void replica_review(struct replica *replica)
     struct replicas *replicas = replica->node->replicas;
     int result = replica_open(replica);
     enum repair_review review = repair_review(replica);
-    if (review == REPAIR_REVIEW_REPLACED || replacement_review(replica)) return;
+    if (review == REPAIR_REVIEW_REPLACED) return;
+    enum repair_review replacement = replacement_review(replica);
+    if (replacement == REPAIR_REVIEW_REPLACED) return;
+    if (replica_damage_awaits_memory(replica)) replica_damage_review(replica);
     aside_review(replica);
     assignments_update(replica);
     bool retry = result == LOG_E_MEMORY || result == LOG_E_FULL || io_is_shortage(result);
     if (result == LOG_OK) retry = !replica->current;
-    retry |= review == REPAIR_REVIEW_AGAIN;
+    retry |= review == REPAIR_REVIEW_AGAIN || replacement == REPAIR_REVIEW_AGAIN ||
+             replica_damage_awaits_memory(replica);
     if (retry && list_empty(&replicas->to_retry))
         replicas->retry_ms = io_now_ms(replica->node->io) + REVIEW_RETRY_MS;
     list_remove(&replica->review); /* One of the steps above may have asked for a review. */

@@ -268,7 +268,7 @@ static void copy_next(struct tier_partition *p,
         p->delay = "the other replicas are asked for offsets that the leader lacks";
         tier_partition_review_in(p, POLL_MS);
         if (p->failures[TIER_COPY].retry_ms <= tier_now_ms(p->tier) &&
-            replica->damage.obstacle != NULL)
+            replica_damage_obstacle(replica) != NULL)
             tier_partition_report(p, TIER_COPY,
                                   "the leader is missing segments; see `dohle repair`");
         return;

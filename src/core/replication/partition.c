@@ -21,6 +21,7 @@ struct partition {
     int32_t leader;
     int32_t leader_epoch;
     int32_t partition_epoch;
+    enum proposal proposal;
     int8_t recovery;
     int64_t leader_epoch_start;
     int64_t high_watermark;
@@ -28,7 +29,6 @@ struct partition {
     uint32_t member_count;
     uint32_t isr_count;
     int64_t end; /* What followers can read, as of the last event. */
-    enum proposal proposal;
 };
 
 struct partition *partition_new(struct mem *mem, const struct partition_options *options)

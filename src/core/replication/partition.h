@@ -29,9 +29,9 @@ struct partition_ends {
 };
 
 struct partition_options {
-    int32_t node_id;
     int64_t replica_lag_ms; /* replica.lag.time.max.ms */
-    bool count_written;     /* dohle.ack.durability=replicated: the leader counts written bytes. */
+    int32_t node_id;
+    bool count_written; /* dohle.ack.durability=replicated: the leader counts written bytes. */
 };
 
 /* NULL: no memory. */

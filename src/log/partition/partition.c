@@ -130,13 +130,10 @@ void log_truncation_done(struct log *log, int result)
     struct log_task *task = log->truncation.task;
     log->truncation.task = NULL;
     if (task == NULL) return;
-    if (log->truncation.barrier != 0)
-        log->truncation.recovery_cap = INT64_MAX; /* It never started. */
-    log->truncation.barrier = 0;
+    if (task->barrier != 0) log->truncation.recovery_cap = INT64_MAX; /* It never started. */
     log->logs->changed.start_offsets = true; /* It was lowered, even after a failure. */
     log_notify(log, LOG_EVENT_READY);
-    task->result = result == LOG_OK ? log->truncation.error : result;
-    log->truncation.error = LOG_OK;
+    task->result = result == LOG_OK ? task->error : result;
     task->done(task);
 }
 

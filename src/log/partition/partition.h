@@ -176,9 +176,7 @@ struct log {
     struct {
         struct list link;
         struct log_task *task; /* NULL: there is no truncation. */
-        uint64_t barrier;      /* The checkpoint barrier that it waits for, or 0. */
         int64_t recovery_cap;  /* Upper bound of the recovery point. */
-        int error;             /* Why it stopped halfway. The caller repeats it. */
     } truncation;
     struct {
         struct list link;

@@ -26,7 +26,7 @@ uint32_t log_segment_floor(const struct log *log, int64_t offset)
 bool segment_insert(struct mem *mem, struct log *log, uint32_t at, struct segment *segment)
 {
     if (log->segment_count == log->segment_capacity) {
-        uint32_t capacity = log->segment_capacity == 0 ? 2 : log->segment_capacity * 2;
+        uint32_t capacity = log->segment_capacity == 0 ? 1 : log->segment_capacity * 2;
         struct segment **segments = mem_get(mem, capacity * sizeof(segments[0]));
         if (segments == NULL) return false;
         if (log->segment_count > 0)

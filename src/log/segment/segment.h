@@ -60,8 +60,6 @@ struct segment {
     struct segment_page *offsets_page, *times_page; /* Owned, or NULL. */
     uint32_t since_index_bytes;                     /* Appended since the last index entry. */
     uint32_t txns_unverified; /* Leading entries of `txns` not yet checked against the batches. */
-    bool txns_bad;            /* See log_txn_index_distrust(). */
-    bool index_bad;           /* The index files contradict the batches and must be rebuilt. */
 
     struct segment_times max_time;
     int64_t first_timestamp_ms; /* MaxTimestamp of the first batch. */
@@ -82,6 +80,8 @@ struct segment {
     bool seal_awaits_sync; /* `sealing` lasts only until its last bytes are flushed. */
     bool sealed;           /* It is no longer active, and its batches and indexes are on disk. */
     bool swapping;         /* Compaction is replacing it: its files may not be opened by name. */
+    bool txns_bad;         /* See log_txn_index_distrust(). */
+    bool index_bad;        /* The index files contradict the batches and must be rebuilt. */
 
     /* No checksum covers the leader epochs of its batches, nor those of the log. */
     enum {

@@ -392,7 +392,7 @@ static void truncation_finish(struct log_work *work, int64_t result)
     if (result < 0) { /* Some files have changed. The caller repeats it. */
         log_close(log);
         log_error(log, result, "truncate", NULL);
-        log->truncation.error = error;
+        log->truncation.task->error = error;
     }
     log->logs->changed.high_watermarks = true;
     /* The load completes the task. */
@@ -490,16 +490,15 @@ static int truncation_prepare(struct log *log, struct truncation *job)
  * batch boundary. True once the checkpoint on disk has it. */
 static bool truncation_checkpointed(struct log *log)
 {
-    const struct log_task *task = log->truncation.task;
+    struct log_task *task = log->truncation.task;
     bool restart = task->kind == LOG_TRUNCATE_FULLY;
     if (task->kind == LOG_RESTORE_SNAPSHOT || (!restart && task->offset >= log->end)) return true;
-    if (log->truncation.barrier == 0) {
+    if (task->barrier == 0) {
         uint32_t floor = restart ? UINT32_MAX : log_segment_floor(log, task->offset);
         log->truncation.recovery_cap = floor == UINT32_MAX ? 0 : log->segments[floor]->base;
-        log->truncation.barrier = log_checkpoint_barrier(log->directory);
+        task->barrier = log_checkpoint_barrier(log->directory);
     }
-    return log->kind == LOG_KIND_METADATA ||
-           log_checkpoint_passed(log->directory, log->truncation.barrier);
+    return log->kind == LOG_KIND_METADATA || log_checkpoint_passed(log->directory, task->barrier);
 }
 
 static enum log_removal_reason truncation_reason(const struct log *log, const struct log_task *task)
@@ -541,7 +540,7 @@ static void truncation_start(struct log *log, struct list *parallel)
         log_truncation_done(log, result);
         return;
     }
-    log->truncation.barrier = 0;
+    task->barrier = 0;
     job->work.kind = LOG_JOB_TRUNCATION;
     job->work.run = truncation_run;
     job->work.finish = truncation_finish;
@@ -613,6 +612,8 @@ static void truncation_request(struct log *log, struct log_task *task)
     if (task->kind == LOG_TRUNCATE_TO && task->offset < log->segments[0]->base)
         task->offset = MIN(task->offset, log->start);
     log_move_cancel(log, log_move_target(log)); /* The copy starts again afterwards. */
+    task->barrier = 0;
+    task->error = LOG_OK;
     log->truncation.task = task;
     log_set_state(log, LOG_TRUNCATING);
     log_journal_request_release(log);
