@@ -177,10 +177,14 @@ void sick_disk_phase(struct world *world, bool (*started)(struct world *world, b
     /* A partition with two replicas may need the sick one. */
     bool reassigns = world->features[FEATURE_REASSIGNMENTS];
     world->features[FEATURE_REASSIGNMENTS] = false;
+    /* So may one whose other replicas were emptied while the disk still worked. */
+    bool refetches = world->features[FEATURE_REFETCHES];
+    world->features[FEATURE_REFETCHES] = false;
     world_await(world, "startup", started);
     world_pass(world, 300000 + chance_below(&world->faults, 500000));
     if (history_violated(&world->history)) return;
     sick_disk_begin(world, sickness.server, sickness.disk, sickness.condition, SLOW_MS);
+    world->features[FEATURE_REFETCHES] = refetches;
     await_none(world, &sickness, find_lingering, "keeps the replica in its ISR");
     for (uint32_t i = 0; i < world_data_partitions(world); i++)
         sickness.ends[i] = inspect_ledger(world, i)->end;

@@ -351,13 +351,14 @@ static enum replacement_leader classify_leader(const struct replica *replica,
     return repair_leader_serves(replica) ? LEADER_IS_SERVING : LEADER_IS_UNCONFIRMED;
 }
 
-/* This asks the other brokers, so the result is false at first. Earlier responses do not count.
+/* This asks the other brokers, so the result is pending at first. Earlier responses do not count.
  * All must respond: any of them may be elected, or be left alone if the others resign too. */
-static bool have_peers_responded(struct replica *replica, const struct image_partition *state)
+static enum replacement_peers ask_peers(struct replica *replica,
+                                        const struct image_partition *state)
 {
     struct node *node = replica->node;
     struct image_ids replicas = image_list(state, IMAGE_REPLICAS);
-    bool all = true;
+    enum replacement_peers peers = PEERS_READY;
     enum replacement_wait wait = replica->replacement.wait;
     if (wait != AWAITS_PEERS && wait != AWAITS_LEADER)
         peer_disks_forget(&node->replicas->aside.peers);
@@ -367,9 +368,12 @@ static bool have_peers_responded(struct replica *replica, const struct image_par
             continue;
         struct step_aside_peer peer =
             peer_disks_get(node, &node->replicas->aside.peers, id, image_directory(state, i));
-        all &= peer.fresh && peer.report.symptom < DISK_FULL;
+        if (peer.knowledge == PEER_DISK_UNREACHABLE || peer.report.symptom >= DISK_FULL)
+            peers = PEERS_UNFIT;
+        else if (!peer.fresh && peers == PEERS_READY)
+            peers = PEERS_PENDING;
     }
-    return all;
+    return peers;
 }
 
 static struct replacement_facts facts_of(struct replica *replica,
@@ -396,8 +400,12 @@ static struct replacement_facts facts_of(struct replica *replica,
     facts.room = reserve_room(replica, facts.is_partial);
     bool is_ready =
         is_usable && !facts.isr_needs_it && facts.room == AWAITS_NOTHING && !facts.backs_off;
-    if (is_ready && facts.causes != 0 && facts.in_isr && !replacement_has_begun(replica))
-        facts.peers_unconfirmed = !have_peers_responded(replica, state);
+    bool can_wait = replacement->can_be_in_sync && !(facts.causes & ~(uint32_t)CAUSES_DEFERRABLE);
+    /* The peers are asked before it resigns, and again before its log is given up. */
+    bool has_resigned =
+        facts.state == REPLACEMENT_RESIGNING && !facts.in_isr && facts.mark != MARK_NONE;
+    if (is_ready && can_wait && (has_resigned || !replacement_has_begun(replica)))
+        facts.peers = ask_peers(replica, state);
     return facts;
 }
 

@@ -30,9 +30,10 @@ static enum replacement_wait reason_to_stay(const struct replacement_facts *fact
     if (facts->isr_needs_it) return AWAITS_ISR;
     if (facts->room != AWAITS_NOTHING) return facts->room;
     if (facts->backs_off) return AWAITS_BACKOFF;
+    if (facts->peers == PEERS_UNFIT) return AWAITS_PEERS;
     if (has_begun(facts)) return AWAITS_NOTHING;
     /* Another broker may be dead and not fenced yet. */
-    if (facts->peers_unconfirmed) return AWAITS_PEERS;
+    if (facts->peers == PEERS_PENDING) return AWAITS_PEERS;
     return facts->leader == LEADER_IS_UNCONFIRMED ? AWAITS_LEADER : AWAITS_NOTHING;
 }
 
@@ -58,6 +59,8 @@ struct replacement_plan replacement_plan_of(const struct replacement_facts *fact
         return (struct replacement_plan){REPLACEMENT_RESIGNING, AWAITS_LEADER};
     if (!has_begun(facts) || !has_resigned(facts))
         return (struct replacement_plan){REPLACEMENT_RESIGNING, AWAITS_CONTROLLER};
+    if (facts->peers != PEERS_READY)
+        return (struct replacement_plan){REPLACEMENT_RESIGNING, AWAITS_PEERS};
     if (facts->leader != LEADER_IS_SERVING)
         return (struct replacement_plan){REPLACEMENT_RESIGNING, AWAITS_LEADER};
     if (facts->log_busy) return (struct replacement_plan){REPLACEMENT_RESIGNING, AWAITS_LOG};

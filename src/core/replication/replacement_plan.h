@@ -69,16 +69,23 @@ enum replacement_leader {
     LEADER_IS_SERVING, /* Another broker, which has just responded for its log. */
 };
 
+/* What the other members of the ISR have reported. */
+enum replacement_peers {
+    PEERS_READY,
+    PEERS_PENDING, /* One has yet to report. */
+    PEERS_UNFIT,   /* One is unreachable, or its disk is full or hung. */
+};
+
 struct replacement_facts {
     enum replacement_state state;
     uint32_t causes;
     enum replacement_mark mark;
     enum replacement_leader leader;
+    enum replacement_peers peers;
     enum replacement_wait room; /* AWAITS_NOTHING if the new copy fits. */
     bool in_isr;
-    bool in_elr;            /* The last-known ELR has a member only while the leader is missing. */
-    bool isr_needs_it;      /* It can be in sync, and replacement_plan_can_spare() is false. */
-    bool peers_unconfirmed; /* A member of the ISR has yet to report a working disk. */
+    bool in_elr;       /* The last-known ELR has a member only while the leader is missing. */
+    bool isr_needs_it; /* It can be in sync, and replacement_plan_can_spare() is false. */
     bool backs_off;
     bool log_busy;
     bool is_partial; /* The log is an unfinished new copy. */

@@ -35,9 +35,9 @@ static void a_follower_waits_for_each_condition_in_turn(void **state)
     facts.isr_needs_it = false;
     EXPECT(&facts, REPLACEMENT_WAITING, AWAITS_DISK_LIMIT);
     facts.room = AWAITS_NOTHING;
-    facts.peers_unconfirmed = true;
+    facts.peers = PEERS_PENDING;
     EXPECT(&facts, REPLACEMENT_WAITING, AWAITS_PEERS);
-    facts.peers_unconfirmed = false;
+    facts.peers = PEERS_READY;
     EXPECT(&facts, REPLACEMENT_WAITING, AWAITS_LEADER);
     facts.leader = LEADER_IS_SERVING;
     EXPECT(&facts, REPLACEMENT_RESIGNING, AWAITS_CONTROLLER);
@@ -68,6 +68,18 @@ static void a_replica_returns_if_another_has_resigned_too(void **state)
     EXPECT(&facts, REPLACEMENT_WAITING, AWAITS_BACKOFF);
     facts.causes = 0;
     EXPECT(&facts, REPLACEMENT_NONE, AWAITS_NOTHING);
+}
+
+static void a_replica_returns_if_a_disk_hangs_while_it_resigns(void **state)
+{
+    struct replacement_facts facts = {.state = REPLACEMENT_RESIGNING,
+                                      .causes = CAUSE_OPERATOR,
+                                      .mark = MARK_RESIGNED,
+                                      .leader = LEADER_IS_SERVING,
+                                      .peers = PEERS_PENDING};
+    EXPECT(&facts, REPLACEMENT_RESIGNING, AWAITS_PEERS);
+    facts.peers = PEERS_UNFIT;
+    EXPECT(&facts, REPLACEMENT_WAITING, AWAITS_PEERS);
 }
 
 static void a_damaged_log_does_not_wait_for_an_isr_that_only_its_copy_can_grow(void **state)
@@ -131,6 +143,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_follower_waits_for_each_condition_in_turn),
         cmocka_unit_test(a_replica_returns_if_another_has_resigned_too),
+        cmocka_unit_test(a_replica_returns_if_a_disk_hangs_while_it_resigns),
         cmocka_unit_test(a_damaged_log_does_not_wait_for_an_isr_that_only_its_copy_can_grow),
         cmocka_unit_test(no_log_is_given_up_while_it_is_needed_or_electable),
     };

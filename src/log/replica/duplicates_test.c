@@ -1,5 +1,6 @@
 /* duplicates_test.c - a log directory was offline while a topic was deleted and created again, and
  * returns with the old topic's partition directory. */
+#include "log/partition/partition.h"
 #include "test/storage/rig/rig.h"
 
 #define DIRS        3U
