@@ -82,6 +82,12 @@ static bool is_continued(struct scan *scan)
     return !offset.null && ((load_be64(offset.data) ^ next) & INT32_MAX) == 0;
 }
 
+static bool is_gap_refuted(struct batch_walk *walk, enum scan_result next)
+{
+    return walk->dense || is_displaced(walk, next) ||
+           (!walk->headers_only && scan_refutes_gap(walk->scan, walk->next, walk->end));
+}
+
 /* Judge the base offset of the batch just read by what follows it. */
 static enum verdict confirm_offset(struct batch_walk *walk)
 {
@@ -90,9 +96,7 @@ static enum verdict confirm_offset(struct batch_walk *walk)
     struct successor next;
     if (!read_successor(walk, &next)) return UNDECIDED;
     if (searching && next.result != SCAN_FAILED && is_continued(walk->scan)) return INTACT;
-    if (!searching && (walk->dense || is_displaced(walk, next.result))) return INVALID;
-    if (!searching && !walk->headers_only && scan_refutes_gap(walk->scan, walk->next, walk->end))
-        return INVALID;
+    if (!searching && is_gap_refuted(walk, next.result)) return INVALID;
     /* Damage after it hides whether its base offset is right. */
     if (next.kind != SUCCESSOR_KNOWN && !walk->sparse && walk->end != INT64_MAX) return INVALID;
     /* A record's value may be a batch too, but other bytes follow that. */
