@@ -244,8 +244,9 @@ static bool has_other_controller(struct phase *phase)
 static bool replaces_replica(const struct process *process)
 {
     for (uint32_t shard = 0; shard < process->shard_count; shard++)
-        list_foreach (link, &process->peers[shard]->replicas->replacing) {
-            const struct replica *replica = container_of(link, struct replica, replacement.link);
+        list_foreach (link, &process->peers[shard]->replicas->all) {
+            const struct replica *replica = container_of(link, struct replica, link);
+            if (replica->replacement.state == REPLACEMENT_NONE) continue;
             if (replica_is_candidate(replica) && !replacement_is_blocked(replica)) return true;
         }
     return false;
