@@ -299,8 +299,8 @@ static int64_t end_range(struct healer *healer,
 {
     enum heal_outcome outcome = heal_outcome_of(&healer->search);
     bool fits = range->place == LOG_LOSS_HEADER || range->end <= log_local_start(replica->log) ||
-                heal_splice_is_safe(&healer->splice) ||
-                (!healer->is_whole && healer->splice.fetched_bytes <= healer->splice.had_bytes);
+                (healer->is_whole ? heal_splice_is_safe(&healer->splice)
+                                  : heal_partial_splice_is_safe(&healer->splice));
     bool replaces = (!fits || was_compacted_away(healer)) && replace_whole_log(healer, replica);
     healer->needs_replacement |= replaces;
     if (replaces || (!fits && !healer->search.accepted)) {
@@ -477,7 +477,8 @@ static int64_t put_patch(struct healer *healer,
     healer->splice.fetched_bytes += patch->found.batches.size;
     healer->splice.transactional |= patch->transactional;
     healer->splice.compacted |= patch->compacted;
-    healer->splice.source_behind |= patch->found.cleaned_end < log_sparse_end(replica->log);
+    healer->splice.source_behind |=
+        MAX(patch->found.cleaned_end, patch->found.start) < log_sparse_end(replica->log);
     int64_t now_ms = io_wall_ms(replica->node->io);
     if (patch->first_ms >= 0) healer->splice.age_ms = MAX(now_ms - patch->first_ms, 0);
     healer->offset = healer->patched_end = patch->found.end;

@@ -20,23 +20,39 @@ enum heal_outcome heal_outcome_of(const struct heal_search *search)
     return search->replica_down || search->source_failed ? HEAL_RETRY : HEAL_NO_COPY;
 }
 
+static bool is_recent(const struct heal_splice *splice)
+{
+    return splice->age_ms < splice->delete_retention_ms / 2;
+}
+
+static bool may_have_deleted_key(const struct heal_splice *splice)
+{
+    return splice->compacted && splice->source_behind && !is_recent(splice);
+}
+
 /* Replicas compact at different times. The source may still have a value whose tombstone this log
  * has removed, or lack a tombstone whose older value this log still has. The same goes for a marker
  * whose records this log still has, even if its cleaner has passed them. Half of the retention
  * allows for wrong clocks, as in catch_up.h.
  *
- * Fewer bytes alone do not mean fewer records: the size of a record also depends on compression,
+ * Sizes alone do not show which copy has more records: they also depend on compression,
  * and on the delete horizon that each replica chooses. */
 bool heal_splice_is_safe(const struct heal_splice *splice)
 {
     if (splice->unreplayed && splice->transactional) return false;
+    if (may_have_deleted_key(splice)) return false;
     if (splice->fetched_bytes == splice->had_bytes) return true;
     if (!splice->compacted)
         return !splice->may_hide_gap || splice->fetched_bytes < splice->had_bytes;
-    if (splice->cleaned && !splice->has_markers && !splice->source_behind &&
-        splice->fetched_bytes < splice->had_bytes)
+    if (splice->cleaned && !splice->has_markers && splice->fetched_bytes < splice->had_bytes)
         return true;
-    return splice->age_ms < splice->delete_retention_ms / 2;
+    return is_recent(splice);
+}
+
+bool heal_partial_splice_is_safe(const struct heal_splice *splice)
+{
+    return heal_splice_is_safe(splice) ||
+           (splice->fetched_bytes <= splice->had_bytes && !may_have_deleted_key(splice));
 }
 
 bool heal_fetch_is_tagged(struct view tags)

@@ -37,7 +37,7 @@ enum heal_outcome {
 
 enum heal_outcome heal_outcome_of(const struct heal_search *search);
 
-/* The batches that were fetched for a whole range, compared with what it had. */
+/* The batches that were fetched for a range, compared with what it had. */
 struct heal_splice {
     bool compacted;     /* The topic is, or the segment has been. */
     bool may_hide_gap;  /* Otherwise more bytes only mean that a file was cut short. */
@@ -54,6 +54,9 @@ struct heal_splice {
 /* Whether the batches fit the rest of this log. If not, a whole new copy is better: a deleted key
  * could return, or a transaction could lack its start or its marker. */
 bool heal_splice_is_safe(const struct heal_splice *splice);
+
+/* The same if no source had some of the offsets, which stay damaged. */
+bool heal_partial_splice_is_safe(const struct heal_splice *splice);
 
 /* ---- tagged fields --------------------------------------------------------------------------- */
 

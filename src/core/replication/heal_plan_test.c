@@ -69,8 +69,24 @@ static void fewer_bytes_of_a_less_compacted_copy_may_hold_a_deleted_key(void **s
                                  .age_ms = 900,
                                  .delete_retention_ms = 1000};
     assert_true(heal_splice_is_safe(&splice));
+    assert_true(heal_partial_splice_is_safe(&splice));
     splice.source_behind = true;
+    assert_false(heal_partial_splice_is_safe(&splice));
     assert_false(heal_splice_is_safe(&splice));
+}
+
+static void as_many_bytes_of_a_less_compacted_copy_may_hold_a_deleted_key(void **state)
+{
+    (void)state;
+    struct heal_splice splice = {.compacted = true,
+                                 .source_behind = true,
+                                 .had_bytes = 100,
+                                 .fetched_bytes = 100,
+                                 .age_ms = 900,
+                                 .delete_retention_ms = 1000};
+    assert_false(heal_splice_is_safe(&splice));
+    splice.age_ms = 400;
+    assert_true(heal_splice_is_safe(&splice));
 }
 
 static void a_transaction_that_loading_has_skipped_does_not_fit(void **state)
@@ -137,6 +153,7 @@ int main(void)
         cmocka_unit_test(a_failing_source_delays_an_accepted_loss_but_does_not_block_it),
         cmocka_unit_test(compacted_batches_fit_if_no_tombstone_can_have_expired),
         cmocka_unit_test(fewer_bytes_of_a_less_compacted_copy_may_hold_a_deleted_key),
+        cmocka_unit_test(as_many_bytes_of_a_less_compacted_copy_may_hold_a_deleted_key),
         cmocka_unit_test(a_transaction_that_loading_has_skipped_does_not_fit),
         cmocka_unit_test(a_cleaned_log_does_not_give_up_a_marker),
         cmocka_unit_test(more_bytes_do_not_fill_a_gap_beside_the_damage),
