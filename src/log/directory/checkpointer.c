@@ -230,6 +230,13 @@ static int64_t file_turn(struct checkpointer_file *file, int64_t now_ms)
     return now_ms;
 }
 
+uint64_t log_checkpoint_cleaner_barrier(struct log_directory *directory)
+{
+    directory->checkpoints.due[CHECKPOINT_OF_CLEANER] = true;
+    directory->checkpointer->cleaner_barrier = log_checkpoint_barrier(directory);
+    return directory->checkpointer->cleaner_barrier;
+}
+
 /* Note which barriers have passed. Another shard's write does not wake this one, so it polls. */
 static int64_t barrier_turn(struct log_directory *directory, int64_t now_ms)
 {
@@ -237,9 +244,13 @@ static int64_t barrier_turn(struct log_directory *directory, int64_t now_ms)
     uint64_t passed = requests->barrier;
     if (requests->passed == passed) return INT64_MAX;
     bool polls = !logs_is_first_shard(directory->logs);
-    for (uint32_t kind = CHECKPOINT_OF_RECOVERY; kind <= CHECKPOINT_OF_WATERMARKS; kind++) {
+    for (uint32_t kind = 0; kind < CHECKPOINT_KINDS; kind++) {
         struct checkpointer_file *file = &directory->checkpointer->files[kind];
         uint64_t durable = file_durable(file);
+        if (kind == CHECKPOINT_OF_CLEANER) {
+            if (durable >= directory->checkpointer->cleaner_barrier) continue;
+            durable = MAX(durable, requests->passed); /* Earlier barriers have passed without it. */
+        }
         passed = MIN(passed, durable);
         if (polls && !file->busy && durable < requests->barrier && now_ms >= file->resend_ms)
             file->directory->checkpoints.due[file->kind] = true;

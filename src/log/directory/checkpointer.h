@@ -33,11 +33,15 @@ struct checkpointer_file {
 
 struct checkpointer {
     struct checkpointer_file files[CHECKPOINT_KINDS];
+    uint64_t cleaner_barrier; /* The latest barrier that includes the cleaner checkpoint. */
 };
 
 void log_checkpoint_init(struct log_directory *directory);
 void log_checkpoint_free(struct log_directory *directory);
 const char *log_checkpoint_name(enum checkpoint_kind kind);
+
+/* As log_checkpoint_barrier(), but it also waits for the cleaner checkpoint. */
+uint64_t log_checkpoint_cleaner_barrier(struct log_directory *directory);
 
 /* Advance the files that are due. Returns the next deadline, in monotonic milliseconds. */
 int64_t log_checkpoint_turn(struct log_directory *directory, int64_t now_ms);

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 
+#include "log/directory/checkpointer.h"
 #include "log/healing/healing.h"
 #include "log/healing/segment_check.h"
 #include "log/partition/failure.h"
@@ -369,6 +370,18 @@ static void swap(struct rewrite *job)
     submit(job, REWRITE_SWAPPING);
 }
 
+/* On a full disk, the new segment may take the room that the checkpoints need. */
+static void swap_if_checkpointed(struct rewrite *job)
+{
+    job->state = REWRITE_COPIED;
+    if (must_stop(job))
+        undo(job, -ECANCELED);
+    else if (log_checkpoint_passed(job->log->directory, job->barrier))
+        swap(job);
+    else if (job->log->directory->full)
+        undo(job, LOG_E_FULL);
+}
+
 static void swapped(struct rewrite *job, int result)
 {
     if (job->replaced) {
@@ -396,7 +409,7 @@ static void job_done(struct io_op *op)
     } else if (result == LOG_LATER) {
         submit(job, REWRITE_COPYING);
     } else if (job->patch.start == INT64_MAX) {
-        swap(job);
+        swap_if_checkpointed(job);
     } else {
         job->patch.buf = buf_release(job->patch.buf);
         job->state = REWRITE_WAITING;
@@ -428,8 +441,7 @@ bool log_heal_covers(const struct logs *logs, const struct log_loss *range, int6
 }
 
 /* A less compacted copy may have values that compaction had removed here. If they counted as
- * cleaned, they would outlive their tombstones. This precedes the swap, so that the checkpoint is
- * written while the rest of the segment is copied. */
+ * cleaned, they would outlive their tombstones. */
 static void mark_dirty(const struct rewrite *job)
 {
     struct log *log = job->log;
@@ -439,7 +451,18 @@ static void mark_dirty(const struct rewrite *job)
     log->scrub.sparse_end = log_sparse_end(log);
     log_state_changed(log);
     log->checkpoint.cleaner = from;
-    log->logs->changed.cleaner_offsets = true;
+}
+
+/* After a crash, the new segment must not meet an older cleaner checkpoint, or a log start offset
+ * below the batches that it omits. An earlier attempt may have lowered the cleaner checkpoint. */
+static void request_checkpoints(struct rewrite *job)
+{
+    struct log *log = job->log;
+    mark_dirty(job);
+    if (log->checkpoint.cleaner >= 0)
+        job->barrier = log_checkpoint_cleaner_barrier(log->directory);
+    else if (job->ranges.items[0].start < job->log_start)
+        job->barrier = log_checkpoint_barrier(log->directory);
 }
 
 void log_heal_put(struct logs *logs, const struct log_patch *patch)
@@ -462,7 +485,7 @@ void log_heal_put(struct logs *logs, const struct log_patch *patch)
     if (patch->start == INT64_MAX && job->inserts && job->out_bytes >= job->segment_bytes)
         job->ranges.items[0].state = LOG_LOSS_CERTAIN;
     if (patch->batches.size > 0) job->cleaned_end = MIN(job->cleaned_end, patch->cleaned_end);
-    if (patch->start == INT64_MAX && !must_stop(job)) mark_dirty(job);
+    if (patch->start == INT64_MAX && !must_stop(job)) request_checkpoints(job);
     submit(job, REWRITE_COPYING);
 }
 
@@ -484,6 +507,7 @@ int64_t rewrite_turn(struct logs *logs, int64_t now_ms)
     struct rewrite *job = logs->healing->rewrite;
     if (job == NULL) return INT64_MAX;
     if (job->state == REWRITE_WAITING && must_stop(job)) undo(job, -ECANCELED);
+    if (job->state == REWRITE_COPIED) swap_if_checkpointed(job);
     if (job->state == REWRITE_ADOPTING) adopt(job);
     if (job->state == REWRITE_ADOPTING) return now_ms + RETRY_MS;
     if (job->state == REWRITE_ENDED && job->dropped) rewrite_abandon(logs);

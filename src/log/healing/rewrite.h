@@ -11,6 +11,7 @@
 enum rewrite_state {
     REWRITE_WAITING,  /* For the caller's next put or commit. */
     REWRITE_COPYING,  /* Jobs copy intact batches, up to the patch or to the end. */
+    REWRITE_COPIED,   /* The swap waits for `barrier`. */
     REWRITE_SWAPPING, /* A job syncs the new files and renames them. */
     REWRITE_ADOPTING, /* They are in place, and the log's list of segments needs memory. */
     REWRITE_UNDOING,  /* A job removes them. */
@@ -25,6 +26,7 @@ struct rewrite {
     bool dropped; /* The caller has called log_heal_end(). */
     int result;
     int64_t cleaned_end;   /* The lowest of the patches so far. */
+    uint64_t barrier;      /* Of the checkpoints that the new segment relies on, or 0. */
     struct log_file *held; /* The segment's old file, for its readers during the swap. */
 
     /* Input of the jobs. */
