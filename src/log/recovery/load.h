@@ -199,7 +199,9 @@ MUST_USE int load_identify(struct load *load);
 /* Set `bases` to the files as they will be once an interrupted compaction is completed. */
 MUST_USE int load_list(struct load *load);
 
-/* After load_list(): whether an interrupted operation has left this file, and nothing needs it. */
+/* After load_list(): whether an interrupted operation has left this file, and nothing needs it.
+ * The first is for .swap files, and the second for all others. */
+bool load_is_invalid_swap(struct load *load, const char *name);
 bool load_is_leftover(struct load *load, const char *name);
 
 /* ---- load_scan.c ----------------------------------------------------------------------------- */

@@ -65,22 +65,34 @@ static int store_topic_id(struct load *load)
 
 struct leftover_removal {
     struct load *load;
+    bool (*selects)(struct load *load, const char *name);
     int error;
 };
 
 static bool remove_leftover(void *context, const char *name)
 {
     struct leftover_removal *removal = context;
-    if (load_is_leftover(removal->load, name))
+    if (removal->selects(removal->load, name))
         removal->error = disk_unlink_if_there(removal->load->io, load_path(removal->load, name));
     return removal->error == 0;
 }
 
-static int remove_leftovers(struct load *load)
+static int remove_selected(struct load *load, bool (*selects)(struct load *load, const char *name))
 {
-    struct leftover_removal removal = {.load = load};
+    struct leftover_removal removal = {.load = load, .selects = selects};
     int error = io_disk_list(load->io, log_dir_path(load->log).text, remove_leftover, &removal);
     return error < 0 ? error : removal.error;
+}
+
+/* Only the .cleaned files show that a swap is incomplete, so they are removed after its files. */
+static int remove_leftovers(struct load *load, int fixes)
+{
+    if ((fixes & LOAD_FIX_SWAPS) != 0) {
+        int error = remove_selected(load, load_is_invalid_swap);
+        if (error == 0) error = sync_folder(load);
+        if (error < 0) return error;
+    }
+    return remove_selected(load, load_is_leftover);
 }
 
 static int complete_swaps(struct load *load)
@@ -97,13 +109,15 @@ static int complete_swaps(struct load *load)
     if (error == 0) error = sync_folder(load);
     for (uint32_t i = 0; i < load->base_count; i++) {
         struct load_base *at = &load->bases[i];
-        for (int kind = LOAD_SNAPSHOT; kind >= LOAD_LOG && error == 0; kind /= 2) {
+        for (int kind = LOAD_LOG; kind <= LOAD_SNAPSHOT && error == 0; kind *= 2) {
             if ((at->swapped & kind) == 0) continue;
             struct disk_path from =
                 disk_path_of(load_file_path(load, at->base, (enum load_file_kind)kind));
             at->swapped &= ~kind;
             error = io_disk_rename(load->io, from.text,
                                    load_file_path(load, at->base, (enum load_file_kind)kind));
+            /* Beside a .log.swap file, a renamed index would count as the replaced segment's. */
+            if (error == 0 && kind == LOAD_LOG) error = sync_folder(load);
         }
     }
     return error < 0 ? error : sync_folder(load);
@@ -125,7 +139,7 @@ static int apply_fixes(struct load *load)
 {
     int fixes = load->fixes;
     load->fixes = 0;
-    int error = (fixes & LOAD_FIX_LEFTOVERS) != 0 ? remove_leftovers(load) : 0;
+    int error = (fixes & LOAD_FIX_LEFTOVERS) != 0 ? remove_leftovers(load, fixes) : 0;
     if (error == 0 && (fixes & LOAD_FIX_TOPIC_ID) != 0) error = store_topic_id(load);
     if (error == 0 && (fixes & LOAD_FIX_SWAPS) != 0) error = complete_swaps(load);
     for (uint32_t i = 0; i < load->base_count && error == 0; i++)

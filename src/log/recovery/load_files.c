@@ -8,7 +8,9 @@
  * | .tmp     | An unfinished small file           | Removed                                   |
  *
  * A .swap file at or above the base of a .cleaned file is from an unfinished split, and is removed
- * too. Other names are left alone, as are directories and special files named like a segment. */
+ * too. An index .swap file without a .log.swap file is renamed if its segment lacks that index, and
+ * is removed otherwise. Other names are left alone, as are directories and special files named like
+ * a segment. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -210,17 +212,19 @@ static int resolve_swaps(struct load *load)
     struct offset_span span = {INT64_MAX, -1};
     for (uint32_t i = 0; i < load->base_count; i++) {
         struct load_base *at = &load->bases[i];
-        if ((at->swapped & LOAD_LOG) != 0) load->fixes |= LOAD_FIX_SWAPS;
+        if (at->swapped != 0) load->fixes |= LOAD_FIX_SWAPS;
         if (at->base >= load->cleaned_min) at->swapped = 0;
         int error = (at->swapped & LOAD_LOG) != 0 ? measure_swap(load, at->base, &span) : 0;
         if (error < 0) return error;
     }
     for (uint32_t i = 0; i < load->base_count; i++) {
         struct load_base *at = &load->bases[i];
-        if ((load->fixes & LOAD_FIX_SWAPS) == 0) at->swapped = 0;
         if (span.start <= at->base && at->base < span.end)
             at->replaced = at->kinds & ~LOAD_SNAPSHOT;
-        at->kinds = (at->kinds & ~at->replaced) | at->swapped;
+        at->kinds &= ~at->replaced;
+        if ((at->swapped & LOAD_LOG) == 0)
+            at->swapped &= (at->kinds & LOAD_LOG) != 0 ? ~at->kinds : 0;
+        at->kinds |= at->swapped;
     }
     return 0;
 }
@@ -251,10 +255,19 @@ static bool has_had_records(struct load *load)
            stat.size_bytes > 0;
 }
 
+bool load_is_invalid_swap(struct load *load, const char *name)
+{
+    struct load_name parsed = name_parse(name);
+    if (parsed.state != NAME_SWAP) return false;
+    if (parsed.kind == LOAD_LOG) return parsed.base >= load->cleaned_min;
+    const struct load_base *at = load_base_at(load, parsed.base);
+    return at == NULL || (at->swapped & parsed.kind) == 0;
+}
+
 bool load_is_leftover(struct load *load, const char *name)
 {
     struct load_name parsed = name_parse(name);
-    if (parsed.state == NAME_SWAP) return parsed.base >= load->cleaned_min;
+    if (parsed.state == NAME_SWAP) return false;
     if (parsed.state == NAME_DOWNLOAD) return has_had_records(load);
     return parsed.state > NAME_PLAIN;
 }
