@@ -332,3 +332,30 @@ def unclean_election_chooses_the_most_complete_replica(cluster):
     assert end(partition) == 3 and partition.state(OBSERVER)["ReplicaNodes"] == [1, 2, 3]
     cluster[1].start()
     cluster.wait_in_sync()
+
+
+def lower_checkpoint(partition, node, name, offset):
+    path = partition.cluster[node].directory / name
+    if path.exists():
+        path.write_text(re.sub(rf"^({partition.name} 0) \d+$", rf"\1 {offset}", path.read_text(), flags=re.M))
+
+
+def record_that_an_emptied_last_leader_lacks_is_kept(cluster, name="emptied"):
+    """The last leader's only batch looks like a torn write, and no high watermark shows that it was committed."""
+    partition, last = Partition(cluster, name, [1, 2], {"internal.segment.bytes": 1024}), b"committed" * 70
+    for value in (b"deleted" * 90, last):
+        partition.produce(1, records(value))
+    cluster[2].kill()
+    partition.wait_state(1, 1, {1})
+    partition.delete_records(1, 1)
+    crash(partition, 1)
+    segment = partition.directory(1) / f"{1:020}.log"
+    segment.write_bytes(segment.read_bytes().replace(b"committed", b"corrupted"))
+    for node, offset in ((1, 1), (2, 0)):
+        lower_checkpoint(partition, node, "replication-offset-checkpoint", offset)
+        lower_checkpoint(partition, node, "recovery-point-offset-checkpoint", offset)
+        cluster[node].start()
+    partition.wait_state(OBSERVER, 1, {1, 2})
+    assert end(partition) == 1
+    wait_for("the report", lambda: re.search(rf"{name}-0.*diverged", cluster[2].output(10**6)))  # An outdated copy would be deleted.
+    assert any(last in path.read_bytes() for path in cluster[2].directory.glob(f"{name}-0.*-stray/*.log"))
