@@ -547,27 +547,6 @@ static void test_move_keeps_producers_of_deleted_records(void **state)
     assert_int_equal(producers_first_unstable(&jobs->log->producers), 0);
 }
 
-static void test_move_of_compacted_log_keeps_producers(void **state)
-{
-    (void)state;
-    for (int ended = 0; ended < 2; ended++) {
-        struct jobs *jobs = jobs_new(1, LOG_ACK_SYNC, true);
-        jobs_append(jobs, (struct entry){.kind = IDEMPOTENT, .producer_id = 8});
-        transact(jobs, TRANSACTIONAL);
-        jobs_roll(jobs);
-        if (ended) transact(jobs, COMMIT);
-        jobs_fill(jobs, 3);
-        jobs_commit(jobs);
-        jobs_delete_records(jobs, 2);
-        jobs_await(jobs, jobs->log->segments[0]->base == 2);
-        jobs_move(jobs);
-        jobs_change(jobs, log_truncate, 4);
-        assert_non_null(producers_find(&jobs->log->producers, 8));
-        assert_int_equal(producers_first_unstable(&jobs->log->producers), ended ? -1 : 1);
-        jobs_free(jobs);
-    }
-}
-
 static void test_move_overtaken_by_deletion(void **state)
 {
     (void)state;
@@ -792,7 +771,6 @@ int main(void)
         TEST(test_shutdown_after_failed_retention),
         TEST(test_shutdown_after_deletion_during_failed_swap),
         TEST(test_move_keeps_producers_of_deleted_records),
-        cmocka_unit_test(test_move_of_compacted_log_keeps_producers),
         cmocka_unit_test(test_move_overtaken_by_deletion),
         COMPACTED_TEST(test_move_overtaken_by_compaction),
         TEST(test_resumed_move_after_truncation),

@@ -577,7 +577,6 @@ void follower_listed(struct follower *follower, int64_t offset, int32_t epoch)
     } else if (offset >= end || replica_is_candidate(follower->wait.replica)) {
         change_log(follower, log_restart, offset, false);
     } else if (epoch > log_epoch_at(follower->wait.replica->log, offset)) {
-        /* The leader may have been elected with an empty log, which cannot be compared. */
         recopy(follower, CAUSE_DIVERGED, "the leader lacks records that may be committed");
     } else {
         /* A fetch beyond those records could put this replica into the ISR while it has them. */
