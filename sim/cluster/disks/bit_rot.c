@@ -66,7 +66,8 @@ static bool has_other_copy(struct world *world,
         const struct server *other = &world->servers[i];
         if (other == server) continue;
         replica_files_read(world, other, partition, files);
-        bool flawed = replica_files_have_flaw(files, offsets);
+        bool flawed = replica_files_have_flaw(files, offsets) ||
+                      (bit_rot_has_cut(world, other, partition) && files->end < offsets.end);
         if (flawed && world->features[FEATURE_REASSIGNMENTS]) return false;
         found |= !flawed && bit_rot_is_in_isr(partition, other) && other->loss_us == 0 &&
                  !bit_rot_has_cut(world, other, partition) && files->start <= offsets.start &&
