@@ -9,6 +9,7 @@
 #include "broker/raft/raft.h"
 #include "broker/replica/replica.h"
 #include "gen/remove_raft_voter_request.h"
+#include "io/sim/sim_files.h"
 #include "sim/clients/actor.h"
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
@@ -77,6 +78,35 @@ static void a_paused_follower_gets_the_high_watermark_later(void **state)
         run_for(world, 400);
         reached += pause_followers(world, false) > 0;
         converge(world);
+        world_free(world);
+    }
+}
+
+static void count_synced_evidence(void *context, const struct sim_entry *entry)
+{
+    const char *name = strrchr(entry->path, '/') + 1;
+    if (strcmp(name, "dohle-synced") == 0 || strcmp(name, ".dohle-shutdown-checksum") == 0)
+        *(uint32_t *)context +=
+            entry->content.size > 0 && view_equal(entry->synced, entry->content);
+}
+
+/* Without these two files, a start takes corruption for a torn write, and the node stays electable.
+ */
+static void the_evidence_of_durable_records_survives_a_power_cut(void **state)
+{
+    uint32_t checked = 0;
+    for (uint64_t seed = 1; checked == 0; seed++) {
+        assert_true(seed <= 10);
+        struct world *world =
+            world_new(&(struct run_options){.seed = seed, .voters = 3, .shards = 1});
+        run_for(world, 3000);
+        world_restart(world);
+        for (uint32_t i = world->first_broker; i < world->controller_count && checked == 0;
+             i++, checked++) {
+            uint32_t count = 0;
+            sim_files_walk(world->servers[i].base.machine, "/data", count_synced_evidence, &count);
+            assert_int_equal(count, 2);
+        }
         world_free(world);
     }
 }
@@ -314,6 +344,7 @@ static void an_uncommitted_voter_change_is_not_published_after_a_restart(void **
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_evidence_of_durable_records_survives_a_power_cut),
         cmocka_unit_test(a_shard_retries_metadata_during_the_startup),
         cmocka_unit_test(all_shards_stop_when_the_disk_fails_during_the_startup),
         cmocka_unit_test(a_failed_first_start_leaves_no_part_of_a_journal),

@@ -21,7 +21,7 @@ int64_t metadata_loss_read_synced_end(struct io *io, const char *dir)
     return end;
 }
 
-int metadata_loss_write_synced_end(struct io *io, const char *dir, int64_t end)
+int metadata_loss_write_synced_end(struct io *io, const char *dir, int64_t end, bool sync)
 {
     uint8_t bytes[SYNCED_BYTES];
     struct io_file *file = NULL;
@@ -31,6 +31,7 @@ int metadata_loss_write_synced_end(struct io *io, const char *dir, int64_t end)
         io_disk_open(io, disk_join(dir, SYNCED_FILE).text, IO_OPEN_WRITE | IO_OPEN_CREATE, &file);
     if (result != 0) return (int)result;
     result = io_disk_write(io, file, bytes, sizeof(bytes), 0);
+    if (result >= 0 && sync) result = io_disk_sync(io, file);
     io_disk_close(io, file);
     return (int)MIN(result, 0);
 }

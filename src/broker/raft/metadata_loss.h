@@ -6,7 +6,7 @@
  * | File             | Contents                                                                   |
  * | ---------------- | -------------------------------------------------------------------------- |
  * | dohle-synced     | An offset below which the log was committed and synced on this controller. |
- * |                  | A big-endian int64, and then its complement. The file is not synced.       |
+ * |                  | A big-endian int64, and then its complement.                               |
  * | dohle-incomplete | Empty. The last start refused the log, and other nodes have the metadata.  |
  *
  * A sole voter has no other copy to fetch, so it writes only dohle-synced.
@@ -19,8 +19,8 @@
 /* The offset in dohle-synced; 0 if the file is missing, unreadable or torn. */
 int64_t metadata_loss_read_synced_end(struct io *io, const char *dir);
 
-/* 0 or -errno. */
-MUST_USE int metadata_loss_write_synced_end(struct io *io, const char *dir, int64_t end);
+/* Without `sync`, a power cut can leave an earlier offset. 0 or -errno. */
+MUST_USE int metadata_loss_write_synced_end(struct io *io, const char *dir, int64_t end, bool sync);
 
 /* Creates or removes dohle-incomplete. 0 or -errno. */
 MUST_USE int metadata_loss_set_refused(struct io *io, const char *dir, bool refused);

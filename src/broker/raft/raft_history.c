@@ -195,13 +195,14 @@ static int64_t write_run(struct io *io, void *argument)
     result = io_disk_write(io, file, bytes, sizeof(bytes), 0);
     io_disk_close(io, file);
     if (result < 0 || raft->history.synced_end == 0) return result;
-    return metadata_loss_write_synced_end(io, raft->dir, raft->history.synced_end);
+    return metadata_loss_write_synced_end(io, raft->dir, raft->history.synced_end, true);
 }
 
+/* This follows every commit of a sole voter, so a sync would double their cost. */
 static int64_t synced_end_run(struct io *io, void *argument)
 {
     const struct raft *raft = argument;
-    return metadata_loss_write_synced_end(io, raft->dir, raft->history.synced_end);
+    return metadata_loss_write_synced_end(io, raft->dir, raft->history.synced_end, false);
 }
 
 /* After a failure, the next committed batch tries again; the log itself reports a bad disk. */

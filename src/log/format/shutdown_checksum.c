@@ -38,12 +38,10 @@ int shutdown_checksum_write(struct io *io, const char *path, int64_t broker_epoc
 {
     if (broker_epoch < 0) return 0;
     char line[LINE_BYTES_MAX];
-    struct io_file *file = NULL;
     int error = format_line(io, path, broker_epoch, line);
     if (error == 0)
-        error = disk_write_unsynced(io, disk_join(path, SHUTDOWN_CHECKSUM_NAME).text,
-                                    view_of_string(line), &file);
-    if (error == 0) io_disk_close(io, file);
+        error = disk_write_synced(io, disk_join(path, SHUTDOWN_CHECKSUM_NAME).text,
+                                  view_of_string(line));
     return disk_is_full(error) || io_is_shortage(error) ? 0 : error;
 }
 

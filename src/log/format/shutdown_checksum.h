@@ -11,7 +11,7 @@
 
 #define SHUTDOWN_CHECKSUM_NAME ".dohle-shutdown-checksum"
 
-/* At a clean shutdown, after the checkpoints. It is not synced, and is left out if space or memory
+/* At a clean shutdown, after the checkpoints. It is left out if space or memory
  * is short: without it the clean shutdown file is trusted, as Kafka's is. 0 or -errno. */
 MUST_USE int shutdown_checksum_write(struct io *io, const char *path, int64_t broker_epoch);
 
