@@ -381,6 +381,10 @@ static void take_response(struct healer *healer,
         .in_sync = peer_in_isr && is_in_isr(replica, replica->node->options.node_id),
         .cleaned_end = source->kind == SOURCE_REPLICA ? source->reader.peer.cleaned_end : 0,
     };
+    int64_t now_ms = io_wall_ms(replica->node->io);
+    if (source->kind == SOURCE_REPLICA &&
+        source->reader.peer.wall_ms > now_ms + healer->splice.clock_lag_ms)
+        healer->splice.clock_lag_ms = source->reader.peer.wall_ms - now_ms;
     healer->patch = healer->wants == WANTS_ORIGINAL ? patch_of_original(&request, source->batches)
                                                     : patch_of(&request, source->batches);
     if (healer->patch.found.end > healer->offset && !defers_patch(healer, range)) {

@@ -111,6 +111,7 @@ struct heal_peer replica_damage_describe(const struct replica *replica, int64_t 
         .damage_end = applies ? MAX(range->end, end) : end,
         .sparse_end = log_sparse_end(replica->log),
         .cleaned_end = log_cleaned_end(replica->log),
+        .wall_ms = io_wall_ms(replica->node->io),
         .has_damage = log_damaged_range(replica->log, 0) != NULL,
         .is_known = true,
         .has_unaccepted_loss = log_unaccepted_exists(replica->log),

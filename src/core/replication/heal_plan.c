@@ -22,7 +22,7 @@ enum heal_outcome heal_outcome_of(const struct heal_search *search)
 
 static bool is_recent(const struct heal_splice *splice)
 {
-    return splice->age_ms < splice->delete_retention_ms / 2;
+    return splice->age_ms < splice->delete_retention_ms / 2 - splice->clock_lag_ms;
 }
 
 static bool may_have_deleted_key(const struct heal_splice *splice)
@@ -63,13 +63,14 @@ bool heal_fetch_is_tagged(struct view tags)
 
 struct view heal_peer_write(struct arena *arena, struct heal_peer peer)
 {
-    uint8_t value[3 * sizeof(int64_t) + 2];
+    uint8_t value[4 * sizeof(int64_t) + 2];
     uint8_t *second = value + sizeof(int64_t) + 1;
     store_be64(value, (uint64_t)peer.damage_end);
     value[sizeof(int64_t)] = peer.has_damage;
     store_be64(second, (uint64_t)peer.sparse_end);
     second[sizeof(int64_t)] = peer.has_unaccepted_loss;
     store_be64(second + sizeof(int64_t) + 1, (uint64_t)peer.cleaned_end);
+    store_be64(second + 2 * sizeof(int64_t) + 1, (uint64_t)peer.wall_ms);
     return tagged_field_encode(arena, FETCH_TAG, view_of(value, sizeof(value)));
 }
 
@@ -82,6 +83,7 @@ bool heal_peer_read(struct view tags, struct heal_peer *out)
     out->sparse_end = (int64_t)reader_be64(&in);
     out->has_unaccepted_loss = reader_left(&in) > 0 && reader_u8(&in) != 0;
     out->cleaned_end = reader_left(&in) > 0 ? (int64_t)reader_be64(&in) : 0;
+    out->wall_ms = reader_left(&in) > 0 ? (int64_t)reader_be64(&in) : 0;
     out->is_known = in.fault == READER_OK;
     return out->is_known;
 }

@@ -4,7 +4,8 @@
  *   Fetch request, tag 10022                  empty: read any replica, up to its log end offset
  *   Fetch response, partition, tag 10022      struct heal_peer: int64 damage end, int8 has damage,
  *                                             int64 sparse end, int8 has unaccepted loss, int64
- *                                             cleaned end; release 0.4.0 omits the last two
+ *                                             cleaned end, int64 wall clock; release 0.4.0 omits
+ *                                             the last three
  *   DescribeLogDirs request, tag 10023        struct heal_wanted: uuid, int32 partition, int32
  *                                             leader epoch, int64 offset
  *   DescribeLogDirs response, tag 10023       int64 next offset, then batches that are set aside
@@ -47,7 +48,8 @@ struct heal_splice {
     bool transactional; /* One of the batches is. */
     bool source_behind; /* One of them is from a copy that may be less compacted than this log. */
     uint64_t had_bytes, fetched_bytes;
-    int64_t age_ms; /* No record of the range is older; INT64_MAX: unknown. */
+    int64_t age_ms;       /* No record of the range is older; INT64_MAX: unknown. */
+    int64_t clock_lag_ms; /* How far this node's clock is behind a source's; not negative. */
     int64_t delete_retention_ms;
 };
 
@@ -68,6 +70,7 @@ struct heal_peer {
     int64_t damage_end;  /* Of the damaged or deleted offsets around the fetch offset, or -1. */
     int64_t sparse_end;  /* Compaction explains its gaps below this offset. */
     int64_t cleaned_end; /* Its cleaner checkpoint; 0 or less if it has none or does not say. */
+    int64_t wall_ms;     /* Its clock, by which its tombstones expire; 0 if it does not say. */
     bool has_damage;     /* Anywhere in its log. */
     bool is_known;       /* Set by heal_peer_read(). */
     bool has_unaccepted_loss;

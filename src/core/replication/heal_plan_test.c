@@ -89,6 +89,19 @@ static void as_many_bytes_of_a_less_compacted_copy_may_hold_a_deleted_key(void *
     assert_true(heal_splice_is_safe(&splice));
 }
 
+static void a_range_is_old_if_the_clock_of_its_source_says_so(void **state)
+{
+    (void)state;
+    struct heal_splice splice = {.compacted = true,
+                                 .had_bytes = 100,
+                                 .fetched_bytes = 50,
+                                 .age_ms = 100,
+                                 .delete_retention_ms = 1000};
+    assert_true(heal_splice_is_safe(&splice));
+    splice.clock_lag_ms = 1000;
+    assert_false(heal_splice_is_safe(&splice));
+}
+
 static void a_transaction_that_loading_has_skipped_does_not_fit(void **state)
 {
     (void)state;
@@ -154,6 +167,7 @@ int main(void)
         cmocka_unit_test(compacted_batches_fit_if_no_tombstone_can_have_expired),
         cmocka_unit_test(fewer_bytes_of_a_less_compacted_copy_may_hold_a_deleted_key),
         cmocka_unit_test(as_many_bytes_of_a_less_compacted_copy_may_hold_a_deleted_key),
+        cmocka_unit_test(a_range_is_old_if_the_clock_of_its_source_says_so),
         cmocka_unit_test(a_transaction_that_loading_has_skipped_does_not_fit),
         cmocka_unit_test(a_cleaned_log_does_not_give_up_a_marker),
         cmocka_unit_test(more_bytes_do_not_fill_a_gap_beside_the_damage),
