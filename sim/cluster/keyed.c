@@ -7,6 +7,7 @@
 #include "record/batch_build.h"
 #include "sim/clients/actor.h"
 #include "sim/cluster/disks/bit_rot.h"
+#include "sim/cluster/operator/operator_tools.h"
 
 #define JUMP_INTERVAL_US  2000000
 #define LONG_RETENTION_MS 3600000
@@ -174,8 +175,11 @@ static bool may_elect_longer_epoch(const struct world *world,
     if (last_epoch == partition_leader_epoch(replica->state)) return false;
     for (uint32_t i = 0; i < world->server_count; i++) {
         const struct world_replica *other = &partition->replicas[i];
+        const struct replica *running =
+            operator_replica(&world->servers[i], partition->topic_id, partition->index);
+        bool may_append = running != NULL && running != replica && replica_leads(running);
         if ((partition->isr | partition->elr) & 2U << i &&
-            (other->directory == NULL || other->end > end))
+            (other->directory == NULL || other->end > end || may_append))
             return true;
         /* If the leader is alone and crashes, the comparison of logs may elect any replica. */
         if (partition->isr == 1U << replica->node->options.node_id && other->directory != NULL &&
