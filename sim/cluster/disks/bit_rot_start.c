@@ -248,6 +248,12 @@ void bit_rot_operate(struct world *world)
         /* "log-directory-offline". */
         rot->needs_operator[i] |= has_flaw(world, server, FEATURE_ROT_META_PROPERTIES) ||
                                   (rot->had_meta_flaw[i] && repairs_has_failed(server));
+        /* "quorum-diverged": a flipped bit has changed the leader's id in quorum-state. */
+        if (server == rot->metadata_victim && has_said(server, "a second leader of this epoch")) {
+            memset(server->base.said, 0, sizeof(server->base.said));
+            rot->needs_operator[i] = true;
+            rot->formats++;
+        }
         if (rot->needs_operator[i]) servers_stop(world, server);
     }
     world->counts[COUNT_REPAIRS] +=
