@@ -16,12 +16,13 @@
 #include "sim/cluster/servers.h"
 #include "sim/cluster/single.h"
 
-#define FETCHERS_STREAM 0xfe7c  /* Of random numbers. */
-#define STORM_US        2000000 /* Twice as long in some seeds. */
-#define RECOVERY_US     30000000
-#define OPERATOR_US     15000000 /* The last part of that time, in which an operator may help. */
-#define TICK_US         5000
-#define TICK_TURNS_MAX  100000U
+#define FETCHERS_STREAM   0xfe7c  /* Of random numbers. */
+#define STORM_US          2000000 /* Twice as long in some seeds. */
+#define RECOVERY_US       30000000
+#define THROTTLE_PAUSE_US 1000000
+#define OPERATOR_US       15000000 /* The last part of that time, in which an operator may help. */
+#define TICK_US           5000
+#define TICK_TURNS_MAX    100000U
 
 void world_trace(const struct world *world, const char *format, ...)
 {
@@ -140,10 +141,31 @@ static bool is_whole(struct world *world, bool required)
     return bit_rot_healed(world, required) && inspect_converged(world, required);
 }
 
+/* A throttled copy takes time in proportion to its log, so the deadline begins when it stalls. */
+static void await_throttled_copies(struct world *world)
+{
+    int64_t fewest = INT64_MAX;
+    int64_t stalled_us = INT64_MAX;
+    while (world->counts[COUNT_THROTTLES] > 0 && !history_violated(&world->history) &&
+           sim_now_us(world->sim) < stalled_us && !inspect_converged(world, false)) {
+        int64_t missing = 0;
+        for (uint32_t i = 0; i < world->partition_count; i++)
+            for (uint32_t k = world->first_broker; k < world->server_count; k++)
+                missing +=
+                    MAX(world->partitions[i].ledger.end - world->partitions[i].replicas[k].end, 0);
+        if (missing < fewest) {
+            fewest = missing;
+            stalled_us = sim_now_us(world->sim) + THROTTLE_PAUSE_US;
+        }
+        world_tick(world);
+    }
+}
+
 static void audit(struct world *world)
 {
     if (world_is_single(world)) world_pass(world, SINGLE_REST_US);
     registry_clients_audit(world);
+    await_throttled_copies(world);
     for (uint32_t i = 0; i < world->server_count; i++)
         inspect_forget(world, &world->servers[i]);
     world_await(world, "convergence", inspect_converged);
