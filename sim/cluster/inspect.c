@@ -5,6 +5,7 @@
 
 #include "broker/raft/raft.h"
 #include "broker/replica/replica.h"
+#include "log/log_damage.h"
 #include "log/partition/partition_dir.h"
 #include "log/replica/replica.h"
 #include "sim/cluster/disks/bit_rot.h"
@@ -126,7 +127,11 @@ static void verify_log(struct world *world,
     /* After a failed sync, only the journal may have them. The next start replays it. */
     bool in_journal =
         server->impaired && log->journaled_segments > 0 && replica->verified >= log->flushed;
-    if (replica->verified < end && !partition->ledger.compacted && !in_journal)
+    /* Recovery lists the batches that a corrupt journal could not restore, so they are not served.
+     */
+    bool awaits_repair = bit_rot_has_cut(world, server, partition) &&
+                         log_has_damage(log, replica->verified, replica->verified + 1);
+    if (replica->verified < end && !partition->ledger.compacted && !in_journal && !awaits_repair)
         history_violation(&world->history, "I4: %s: %s has no batch at the committed offset %lld",
                           partition->ledger.name, server->name, (long long)replica->verified);
 }
