@@ -6,6 +6,7 @@
 #include "broker/security/auth.h"
 #include "gen/offset_for_leader_epoch_request.h"
 #include "gen/offset_for_leader_epoch_response.h"
+#include "log/log_damage.h"
 
 struct epoch {
     struct replica_item base;
@@ -73,7 +74,12 @@ static enum replica_step epoch_step(struct replica_item *base)
     } else if (partition_role(replica->state) != PARTITION_LEADER) {
         return replica_item_fail(base, KAFKA_NOT_LEADER_OR_FOLLOWER);
     } else if (repair_byte_read(item->in->tags) >= 0) {
+        if (repair_byte_read(item->in->tags) == 1 && auth_is_broker(base->request))
+            log_scrub(replica->log);
         struct replica_copy copy = repair_copy_of(base->wait.replica);
+        copy.scrub_left_bytes =
+            MAX(log_scrub_left_bytes(replica->log), log_is_being_checked(replica->log));
+        if (log_scrub_failure(replica->log).error != 0) copy.end = -1; /* It confirms no record. */
         struct view tags = repair_copy_write(&base->request->arena, &copy, 0);
         if (!tags.null) item->out->tags = tags;
     }

@@ -127,6 +127,25 @@ static int64_t complete_end(struct view tags)
     return copy.hole_end > 0 ? copy.hole_start : copy.end;
 }
 
+static bool is_scrubbing(struct view tags)
+{
+    struct replica_copy copy = {0};
+    uint64_t eligible = 0;
+    return repair_copy_read(tags, &copy, &eligible) && copy.scrub_left_bytes > 0;
+}
+
+static void take_answer(struct replica *replica, const struct leader_check *check, struct view tags)
+{
+    if (repair_byte_read(check->partition.tags) > 0)
+        replacement_leader_scrub_began(replica, check->partition.current_leader_epoch);
+    if (replacement_leader_scrub(replica) == LEADER_SCRUB_BEGUN && is_scrubbing(tags)) return;
+    replica->repair.answered = true;
+    replica->repair.leader_epoch = check->partition.current_leader_epoch;
+    replica->repair.leader_end = complete_end(tags);
+    replica_review_soon(replica);
+    io_wake(replica->node->io);
+}
+
 static void check_done(struct rpc_call *call, enum kafka_error error, const void *response)
 {
     struct leader_check *check = container_of(call, struct leader_check, call);
@@ -137,13 +156,8 @@ static void check_done(struct rpc_call *call, enum kafka_error error, const void
     if (replica != NULL) replica->repair.asking = false;
     if (replica != NULL && !replica->repair.accepted && error == KAFKA_NONE &&
         in->topics.count == 1 && in->topics.items->partitions.count == 1 &&
-        in->topics.items->partitions.items->error_code == KAFKA_NONE) {
-        replica->repair.answered = true;
-        replica->repair.leader_epoch = check->partition.current_leader_epoch;
-        replica->repair.leader_end = complete_end(in->topics.items->partitions.items->tags);
-        replica_review_soon(replica);
-        io_wake(node->io);
-    }
+        in->topics.items->partitions.items->error_code == KAFKA_NONE)
+        take_answer(replica, check, in->topics.items->partitions.items->tags);
     mem_put(node->mem, check, sizeof(*check));
 }
 
@@ -162,7 +176,8 @@ void repair_ask_leader(struct replica *replica, const struct image_partition *st
     check->node = node;
     check->key = replica->key;
     check->partition.partition = replica->partition;
-    check->partition.tags = repair_byte_write(0, check->tags);
+    check->partition.tags =
+        repair_byte_write(replacement_leader_scrub(replica) == LEADER_SCRUB_WANTED, check->tags);
     check->partition.current_leader_epoch = check->partition.leader_epoch = state->leader_epoch;
     check->topic = (struct offset_for_leader_epoch_request_offset_for_leader_topic){
         .topic = view_of(check->name, name.size), .partitions = {&check->partition, 1}

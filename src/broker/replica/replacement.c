@@ -24,6 +24,8 @@ struct replacement_progress {
     struct replica *replica;
     struct list link; /* In replicas.replacing. */
     enum replacement_wait logged_wait;
+    enum leader_scrub leader_scrub;
+    int32_t leader_scrub_epoch;
     int32_t repeated_epoch;  /* The partition epoch in which it last repeated its resignation. */
     uint64_t copy_bytes;     /* The size of the previous log, which this one is to reach. */
     uint64_t reserved_bytes; /* See log/replica/copy_room.h. */
@@ -271,6 +273,11 @@ struct replacement_text replacement_describe(struct replica *replica)
         describe_isr(replica, topic, &out);
     else if (replacement_is_blocked(replica))
         describe_room(replica, topic, &out);
+    else if (wait == AWAITS_LEADER && replacement_leader_scrub(replica) == LEADER_SCRUB_BEGUN)
+        (void)snprintf(
+            out.text, sizeof(out.text),
+            WAITS
+            "the old files must be deleted to make room, so the leader first scrubs its log; to speed that up, run `dohle cluster set dohle.scrub.max.bytes.per.second=104857600`");
     else
         (void)snprintf(out.text, sizeof(out.text),
                        WAITS "%s; if that lasts, run `dohle cluster health`", reasons[wait]);
@@ -298,12 +305,53 @@ static void log_wait(struct replica *replica)
 /* ---- emptying -------------------------------------------------------------------------------- */
 
 /* The old files are deleted only if the leader has their records, and room is short. */
-static enum log_removal_reason removal_reason(struct replica *replica, uint64_t bytes)
+static bool would_delete(struct replica *replica, uint64_t bytes)
 {
     uint32_t causes = replica->replacement.causes;
     bool is_redundant = causes == CAUSE_OUTDATED ||
                         (causes == CAUSE_LOG_OFFLINE && repair_leader_has_records(replica));
-    if (is_redundant && reserve_copy(replica, bytes, bytes) != AWAITS_NOTHING)
+    return is_redundant && reserve_copy(replica, bytes, bytes) != AWAITS_NOTHING;
+}
+
+enum leader_scrub replacement_leader_scrub(const struct replica *replica)
+{
+    const struct replacement_progress *progress = replica->replacement.progress;
+    const struct image_partition *state = replica_metadata(replica);
+    bool applies =
+        progress != NULL && state != NULL && progress->leader_scrub_epoch == state->leader_epoch;
+    return applies ? progress->leader_scrub : LEADER_SCRUB_NONE;
+}
+
+void replacement_leader_scrub_began(struct replica *replica, int32_t leader_epoch)
+{
+    struct replacement_progress *progress = replica->replacement.progress;
+    if (progress != NULL && progress->leader_scrub_epoch == leader_epoch)
+        progress->leader_scrub = LEADER_SCRUB_BEGUN;
+}
+
+/* A leader that is alone in the ISR may have undetected damage that only the old files can heal. */
+static bool is_leader_unverified(const struct replica *replica)
+{
+    return replica->replacement.causes == CAUSE_LOG_OFFLINE &&
+           replica_metadata(replica)->counts[IMAGE_ISR] < 2 &&
+           replacement_leader_scrub(replica) != LEADER_SCRUB_BEGUN;
+}
+
+static void request_leader_scrub_if_needed(struct replica *replica)
+{
+    if (!is_leader_unverified(replica) || !repair_leader_has_records(replica) ||
+        is_disk_hung(replica) || !would_delete(replica, log_measure_bytes(replica->log)))
+        return;
+    reserve(replica, 0);
+    replica->replacement.progress->leader_scrub = LEADER_SCRUB_WANTED;
+    replica->replacement.progress->leader_scrub_epoch = replica_metadata(replica)->leader_epoch;
+    replica->repair.answered = false;
+}
+
+static enum log_removal_reason removal_reason(struct replica *replica, uint64_t bytes)
+{
+    uint32_t causes = replica->replacement.causes;
+    if (would_delete(replica, bytes) && !is_leader_unverified(replica))
         return LOG_REMOVAL_FETCHED_AGAIN;
     if (causes == CAUSE_OUTDATED) return LOG_REMOVAL_OUTDATED;
     return causes & CAUSE_DIVERGED ? LOG_REMOVAL_DIVERGED : LOG_REMOVAL_DAMAGED;
@@ -474,6 +522,7 @@ enum repair_review replacement_review(struct replica *replica)
         progress_attach(replica, progress);
     }
     if (replacement->wait == AWAITS_ISR) back_off(replica, state);
+    request_leader_scrub_if_needed(replica);
     struct replacement_facts facts = facts_of(replica, state);
     do {
         facts.state = replacement->state;

@@ -207,3 +207,22 @@ def test_a_copy_still_waits_for_room_after_a_crash():
         check_dohle(*shlex.split(re.findall("dohle (.*--name.*)", refusal)[0]))
         partition.wait_state(1, 1, {1, 2})
         partition.wait_identical(1, 2)
+
+
+def test_a_damaged_copy_is_not_deleted_for_a_leader_with_undetected_damage():
+    settings = {**SETTINGS, "dohle.scrub.max.bytes.per.second": MIB // 8}
+    with Cluster(combined=["dohle"], brokers=["dohle"], settings=settings) as cluster, Disks(cluster, 128, [cluster[2]]) as disks:
+        partition = Partition(cluster.start(), "t", [1, 2], {"segment.bytes": MIB})
+        fill(partition, 12)
+        partition.produce(1, records(b"precious"))
+        fill(partition, 3)
+        assert cluster[2].stop() == 0
+        os.truncate(max(partition.directory(2).glob("*.log")), 1000)
+        segment = next(path for path in partition.directory(1).glob("*.log") if b"precious" in path.read_bytes())
+        with open(segment, "r+b") as file:
+            os.pwrite(file.fileno(), b"P", file.read().index(b"precious"))
+        leave_free(disks[cluster[2]], 24)
+        cluster[2].start()
+        check_dohle(*await_wait(partition, 2, "the leader first scrubs its log")[0], "-b", cluster.bootstrap)
+        wait_for("the leader's healing", lambda: "t-0 has healed" in cluster[1].output(10**6))
+        assert b"precious" in cluster.kcat("-Ceq", "-t", "t")
