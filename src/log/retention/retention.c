@@ -269,8 +269,8 @@ static uint32_t retention_by_time(const struct log *log, uint32_t from, int64_t 
          * Kafka, it does keep the active segment from being rolled. */
         if (is_copying(log) && largest_ms > wall_ms && from + 1 < log->segment_count)
             largest_ms = segment->modified_wall_ms;
-        if (log_has_damage(log, segment->base,
-                           log_segment_end(log, from))) /* It may hide later ones. */
+        /* Damage may hide later timestamps, also before a check has located it. */
+        if (log_has_suspects(log) || log_has_damage(log, segment->base, log_segment_end(log, from)))
             largest_ms = MAX(largest_ms, segment->modified_wall_ms);
         if (wall_ms - largest_ms <= limit_ms) break;
         from++;

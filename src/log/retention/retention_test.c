@@ -66,6 +66,24 @@ static void retention_by_time(void **state)
     assert_int_equal(rig_read_all(rig, log, 40), 5);
 }
 
+/* No batch confirms the time index, so only the file's age can show that it has expired. */
+static void an_unchecked_corrupt_segment_does_not_expire_by_its_index(void **state)
+{
+    struct rig *rig = *state;
+    rig->config.segment_bytes = 1000;
+    rig_fill(rig, rig_log(rig), 25, 100);
+    rig_settle(rig);
+    struct io_file *file = NULL;
+    struct disk_path path = disk_join(rig->dir, "t-0/00000000000000000000.log");
+    assert_int_equal(io_disk_open(rig->io, path.text, IO_OPEN_WRITE, &file), 0);
+    static const uint8_t zeros[1000];
+    assert_int_equal(io_disk_write(rig->io, file, zeros, sizeof(zeros), 0), sizeof(zeros));
+    io_disk_close(rig->io, file);
+    rig->config.retention_ms = 3600000;
+    retain(rig, 25);
+    assert_int_equal(log_start(rig_log(rig)), 0);
+}
+
 /* Case 86: a record of the far future keeps its segment and all behind it. */
 static void retention_of_the_future(void **state)
 {
@@ -127,6 +145,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         LOG_TEST(retention_by_size),
         LOG_TEST(retention_by_time),
+        LOG_TEST(an_unchecked_corrupt_segment_does_not_expire_by_its_index),
         LOG_TEST(retention_of_the_future),
         LOG_TEST(delete_records),
         LOG_TEST(segments_with_queued_writes_stay),
