@@ -14,9 +14,13 @@ int64_t metadata_loss_read_synced_end(struct io *io, const char *dir)
     struct mem *mem = io_mem(io);
     if (disk_read_whole(io, mem, disk_join(dir, SYNCED_FILE).text, SYNCED_BYTES, &bytes) != 0)
         return 0;
-    bool intact =
-        bytes.size_bytes == SYNCED_BYTES && load_be64(bytes.data) == ~load_be64(bytes.data + 8);
-    int64_t end = intact ? (int64_t)load_be64(bytes.data) : 0;
+    int64_t end = 0;
+    if (bytes.size_bytes == SYNCED_BYTES) {
+        uint64_t first = load_be64(bytes.data);
+        uint64_t second = ~load_be64(bytes.data + 8);
+        /* After one flipped bit, the lower copy is still at most the true offset. */
+        if (__builtin_popcountll(first ^ second) <= 1) end = (int64_t)MIN(first, second);
+    }
     disk_free(mem, &bytes);
     return end;
 }
