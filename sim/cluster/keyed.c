@@ -173,6 +173,9 @@ static bool may_elect_longer_epoch(const struct world *world,
     /* If the log is empty, any earlier epoch may go on in another replica. */
     int32_t last_epoch = MAX(log_epoch_at(replica->log, end - 1), 0);
     if (last_epoch == partition_leader_epoch(replica->state)) return false;
+    bool may_not_commit = partition->isr == 1U << replica->node->options.node_id;
+    for (uint32_t i = 0; i < world->server_count; i++)
+        may_not_commit |= (partition->isr & 2U << i) && world->servers[i].repair_us != 0;
     for (uint32_t i = 0; i < world->server_count; i++) {
         const struct world_replica *other = &partition->replicas[i];
         const struct replica *running =
@@ -181,9 +184,9 @@ static bool may_elect_longer_epoch(const struct world *world,
         if ((partition->isr | partition->elr) & 2U << i &&
             (other->directory == NULL || other->end > end || may_append))
             return true;
-        /* If the leader is alone and crashes, the comparison of logs may elect any replica. */
-        if (partition->isr == 1U << replica->node->options.node_id && other->directory != NULL &&
-            other->end > end)
+        /* If the gap stays uncommitted until a crash, the comparison of logs may elect any replica.
+         */
+        if (may_not_commit && ((other->directory != NULL && other->end > end) || may_append))
             return true;
     }
     return partition->elr != 0;
