@@ -72,6 +72,12 @@ static bool vouches(const struct log_comparison *c, const struct log_peer *peer)
            peer->position.end >= MAX(c->own.high_watermark, MIN(c->own.end, 1));
 }
 
+/* A shorter log does not show that a truncated one has all committed records. */
+static bool vouches_for_end(const struct log_comparison *c, const struct log_peer *peer)
+{
+    return vouches(c, peer) && (!c->may_lack_tail || peer->position.end >= c->own.end);
+}
+
 static bool is_awaited(const struct log_comparison *c, const struct log_peer *peer, bool vouched)
 {
     if (peer->state == LOG_PEER_ANSWERED) return !peer->electable && has_more_committed(c, peer);
@@ -120,7 +126,7 @@ struct log_choice log_comparison_choose(const struct log_comparison *comparison)
     for (uint32_t i = 0; i < c->peer_count; i++) {
         const struct log_peer *peer = &c->peers[i];
         assert(peer->id != c->id);
-        vouched = vouched || vouches(c, peer);
+        vouched = vouched || vouches_for_end(c, peer);
         enum verdict verdict = judge(c, peer);
         if (verdict == PEER_LOSES) continue;
         /* Logs that end in the same epoch agree, so what decides for one decides for both. */

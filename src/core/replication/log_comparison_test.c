@@ -253,9 +253,25 @@ static void test_a_longer_log_wins_if_the_last_leader_has_only_a_gap(void **stat
     assert_int_equal(choose(comparison), 2);
 }
 
+static void a_shorter_witness_does_not_vouch_for_a_log_that_met_corruption(void **state)
+{
+    (void)state;
+    struct log_peer peers[] = {
+        {.id = 2,          .state = LOG_PEER_STARTING},
+        { .id = 3, .state = LOG_PEER_ANSWERED,          .witness = true, .electable = true},
+    };
+    peers[1].position.end = peers[1].epoch_end = 1;
+    struct log_comparison comparison = {
+        .id = 1, .own.end = 6, .peers = peers, .peer_count = 2, .waited_ms = INT32_MAX};
+    assert_int_equal(log_comparison_choose(&comparison).broker, 1);
+    comparison.may_lack_tail = true;
+    assert_int_equal(log_comparison_choose(&comparison).broker, 2); /* It is awaited. */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_shorter_witness_does_not_vouch_for_a_log_that_met_corruption),
         cmocka_unit_test(test_one_peer),
         cmocka_unit_test(test_a_longer_log_wins_if_recovery_has_emptied_the_last_leaders),
         cmocka_unit_test(test_an_equal_log_wins_if_the_oldest_segments_may_be_missing),
