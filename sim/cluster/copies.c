@@ -30,6 +30,7 @@ struct search {
     bool durable;           /* Only synced bytes count, and no file that is to be deleted. */
     int32_t node_id;        /* Whose disk is read; 0: none. */
     bool collects;
+    bool counts_unassigned; /* Even a replica that a reassignment will remove is durable. */
     bool skips_journals;
     enum copies_duty duty_max; /* With `collects`. */
     uint64_t from, to;         /* With `collects`: the bytes of interest. */
@@ -87,7 +88,9 @@ static void visit_batch(struct search *search, const struct batch_header *header
     struct copies_batch *batch =
         find_batch(copies, record.key.data[0] / 8U, header->base_offset, first);
     if (batch == NULL) return;
-    if (search->durable && copies->unassigned[batch->log] >> search->node_id & 1U) return;
+    if (search->durable && !search->counts_unassigned &&
+        copies->unassigned[batch->log] >> search->node_id & 1U)
+        return;
     if (!search->collects)
         want(copies, batch, false);
     else if (duty_of(search->world, batch) <= search->duty_max)
@@ -421,7 +424,8 @@ void copies_excuse_unnoticed(struct world *world,
     for (uint32_t i = 0; i < copies->count; i++)
         want(copies, &copies->batches[i],
              copies->batches[i].log == log && copies->batches[i].was_held);
-    read_server(&(struct search){.world = world, .durable = true}, server);
+    read_server(&(struct search){.world = world, .durable = true, .counts_unassigned = true},
+                server);
     bool noticeable = false;
     for (uint32_t i = 0; i < copies->count; i++)
         noticeable =
