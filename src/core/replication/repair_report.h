@@ -12,8 +12,8 @@
  *   DescribeLogDirs response, partition, tag 10021   set-aside records: int64 first offset
  *   AlterReplicaLogDirs request, tag 10020           int8 action
  *   AssignReplicasToDirs, partition, tag 10020       int8 1: only if the ISR can spare the replica
- *   OffsetForLeaderEpoch, partition, tag 10020       request: int8 0; response: the leader's
- * replica
+ *   OffsetForLeaderEpoch, partition, tag 10020       request: int8 1 to begin a scrub, else 0;
+ *                                                    response: the leader's replica
  *
  * Such a DescribeLogDirs response lists only the replicas that are not intact, have damaged or
  * healed ranges or an unaccepted loss, are being scrubbed or have no leader, all under the first
