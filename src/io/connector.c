@@ -16,9 +16,10 @@ static bool has_untried(const struct io_connector *connector)
     return connector->next < connector->addresses->count;
 }
 
-static void note_failure(struct io_connector *connector, int error)
+static void note_failure(struct io_connector *connector, uint32_t index, int error)
 {
     assert(error < 0 && error != -EINPROGRESS);
+    connector->refused[index] = error == -ECONNREFUSED;
     if (connector->error != -ECONNREFUSED) connector->error = error;
     connector->next_ms =
         io_now_ms(connector->io) + (has_untried(connector) ? 0 : IO_NEXT_ADDRESS_MS);
@@ -31,7 +32,7 @@ static void start_attempt(struct io_connector *connector, uint32_t index)
     address.port = connector->port;
     int error = io_connect(connector->io, &address, &stream);
     if (error != 0) {
-        note_failure(connector, error);
+        note_failure(connector, index, error);
         return;
     }
     connector->attempts[index] = stream;
@@ -69,7 +70,7 @@ int io_connector_event(struct io_connector *connector, struct io_stream *stream,
     int64_t got = io_stream_recv(connector->io, stream, &byte, 1);
     int error = got < 0 && got != -EAGAIN ? (int)got : -ECONNRESET;
     io_stream_close(connector->io, stream);
-    note_failure(connector, error);
+    note_failure(connector, index, error);
     return error;
 }
 

@@ -23,6 +23,7 @@ struct io_connector {
     uint32_t next;   /* The index of the next address, modulo their count. */
     uint32_t winner; /* The index of the address that has accepted. */
     int error;
+    bool refused[IO_ADDRESSES_MAX]; /* By address: its last attempt ended with ECONNREFUSED. */
     struct io_stream *attempts[IO_ADDRESSES_MAX]; /* By address; NULL: none is pending. */
 };
 

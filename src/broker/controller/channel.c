@@ -24,6 +24,7 @@ struct channel_queue {
     struct net_client *client;
     struct net_call rpc;
     int32_t leader_id;     /* That it was last sent to. */
+    int32_t epoch;         /* Of that leader. */
     int16_t inner_version; /* Of the request in the Envelope; -1: the controller has none. */
     int64_t retry_ms;      /* Send nothing to the same leader before then. */
     int64_t backoff_ms;
@@ -156,6 +157,11 @@ static const void *build_envelope(struct net_call *rpc, int16_t version, struct 
     return queue->inner_version < 0 ? NULL : channel_envelope(call, queue->inner_version, scratch);
 }
 
+static void on_peer_event(void *process, enum net_peer_event event)
+{
+    if (event == NET_PEER_CLOSED) process_wake_metadata(process);
+}
+
 static bool connect_to(struct channel_queue *queue, const struct raft_leader *leader)
 {
     struct node *node = queue->channel->node;
@@ -168,7 +174,8 @@ static bool connect_to(struct channel_queue *queue, const struct raft_leader *le
     struct view names = config_list(broker_setting(node, VIEW("controller.listener.names"))), name;
     if (config_list_next(&names, &name)) options.endpoint.listener = name;
     (void)snprintf(id, sizeof(id), "%d", node->options.node_id);
-    if (queue->client == NULL) return outbound_open(node, options, &queue->client) == 0;
+    if (queue->client == NULL && outbound_open(node, options, &queue->client) != 0) return false;
+    net_client_watch(queue->client, on_peer_event, node->process);
     net_client_retarget(queue->client, &options.endpoint);
     return true;
 }
@@ -180,6 +187,7 @@ static void send_remote(struct channel_queue *queue, const struct raft_leader *l
         broker_setting_number(queue->channel->node, "controller.socket.timeout.ms");
     call->route.remote = true;
     queue->leader_id = leader->id;
+    queue->epoch = quorum_epoch(raft_quorum(queue->channel->node->process->raft));
     queue->inner_version = 0;
     queue->rpc = (struct net_call){.timeout_ms = (int32_t)MAX(timeout_ms, 1), .done = remote_done};
     if (channel_enveloped(call)) {
@@ -328,6 +336,15 @@ void channel_close(struct node *node)
     if (channel == NULL) return;
     assert(channel->stats.waiting == 0);
     node->process->channel = mem_put(node->mem, channel, sizeof(*channel));
+}
+
+bool channel_lacks_heartbeat_connection(const struct node *node)
+{
+    const struct channel_queue *queue = &node->process->channel->queues[QUEUE_HEARTBEAT];
+    int32_t leader_id = raft_leader(node->process->raft).id;
+    if (leader_id < 0 || leader_id == node->options.node_id) return false;
+    return queue->client == NULL || !net_client_status(queue->client).connected ||
+           queue->epoch != quorum_epoch(raft_quorum(node->process->raft));
 }
 
 bool channel_standalone(const struct node *node)

@@ -28,6 +28,10 @@ void channel_stop(struct node *node);
 /* Before the shard is closed. No call may be waiting. */
 void channel_close(struct node *node);
 
+/* Whether another node leads the quorum, and no open connection has carried a heartbeat to it in
+ * its current epoch. */
+bool channel_lacks_heartbeat_connection(const struct node *node);
+
 /* Is this node the only voter and the only broker? */
 bool channel_standalone(const struct node *node);
 

@@ -13,12 +13,15 @@
 #include "broker/controller/controller_inside.h"
 #include "broker/controller/controller_steps.h"
 #include "broker/controller/controller_tokens.h"
+#include "broker/controller/probes.h"
 #include "broker/quota/quotas.h"
 #include "broker/security/auth.h"
 #include "broker/security/scram_keys.h"
 #include "core/raft/quorum_answer.h"
+#include "core/raft/quorum_client.h"
 #include "gen/add_raft_voter_response.h"
 #include "gen/broker_heartbeat_request.h"
+#include "gen/broker_registration_request.h"
 #include "gen/no_op_record.h"
 #include "gen/remove_raft_voter_response.h"
 
@@ -184,6 +187,14 @@ static void controller_check_own(const struct controller_call *call)
     assert(wire_unsupported(form, call->in) == NULL);
 }
 
+static void note_origin(struct controller *c, const struct controller_call *call)
+{
+    const struct broker_registration_request *in = call->in;
+    if (probes_have_reached(c, in->broker_id, call->client->peer.host) &&
+        controller_step_allowed(c, call))
+        suspicion_same_host(c->cluster, in->broker_id, in->incarnation_id);
+}
+
 void controller_submit_local(struct node *node, struct controller_call *call)
 {
     struct controller *c = controller_of(node);
@@ -196,6 +207,7 @@ void controller_submit_local(struct node *node, struct controller_call *call)
             cluster_contact_connection(c->cluster, beat->broker_id, beat->broker_epoch,
                                        call->client->connection_id);
     }
+    if (call->api_key == API_BROKER_REGISTRATION && call->client != NULL) note_origin(c, call);
     list_append(&c->queue, &call->link);
     process_wake_metadata(node->process);
     io_wake(node->io);
@@ -290,6 +302,7 @@ int64_t controller_turn(struct node *node)
     }
     int64_t next_ms = controller_decide(c);
     if (!list_empty(&c->waits)) complete_calls(c);
+    next_ms = sooner_ms(next_ms, probes_turn(c));
     if (!active) return next_ms;
     if (c->unapplied != NULL) return sooner_ms(c->behind.at_ms, c->pause.due_ms);
     next_ms = sooner_ms(next_ms, c->pause.due_ms);
@@ -343,6 +356,8 @@ static void on_elected(struct raft_listener *listener, const struct cluster_boot
     if (cluster_activate(c->cluster, &step, bootstrap) == STEP_DONE)
         result = controller_commit_step(c, &step, APPEND_LAST_ROOM);
     if (c->unapplied != NULL) result = LOG_E_MEMORY;
+    struct quorum_heard previous = quorum_previous_leader(raft_quorum(controller_raft(c)));
+    suspicion_silent_since(c->cluster, previous.id, previous.at_ms, step.now_ms);
     if (result != LOG_OK)
         raft_fail(controller_raft(c), raft_error_text(result));
     else if (c->self == NULL)
@@ -425,6 +440,7 @@ int controller_open(struct node *node,
     if (c->cluster == NULL) return -ENOMEM;
     c->listener = (struct raft_listener){cluster_image(c->cluster), on_elected, on_resigned};
     *listener = &c->listener;
+    probes_open(c);
     return 0;
 }
 
@@ -432,6 +448,7 @@ void controller_stop(struct node *node)
 {
     struct controller *c = controller_of(node);
     assert(controller_stopped(c));
+    probes_close(c);
     complete_calls(c);
     (void)controller_decide(c);
 }
@@ -443,6 +460,7 @@ void controller_close(struct node *node)
     assert(list_empty(&c->waits));
     assert(list_empty(&c->queue));
     controller_forget_unapplied(c);
+    probes_close(c);
     controller_tokens_free(c);
     cluster_free(c->cluster);
     controller_self_free(c);

@@ -33,7 +33,9 @@ struct controller {
     int refused_for;              /* LOG_E_FULL or LOG_E_MEMORY. */
     struct controller_self *self; /* Registering itself; NULL: it does not. */
     struct controller_pause pause;
-    int64_t session_ms;         /* broker.session.timeout.ms */
+    bool probing;       /* Between probes_open() and probes_close(), if the setting allows. */
+    struct map probes;  /* By broker id. */
+    int64_t session_ms; /* broker.session.timeout.ms */
     uint64_t unclean_elections; /* Committed while this controller was active. */
 };
 

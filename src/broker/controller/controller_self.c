@@ -1,5 +1,7 @@
 /* controller_self.c - the controller's own registration. */
 #include "broker/controller/controller_inside.h"
+#include "broker/fast_failover.h"
+#include "core/controller/suspicion.h"
 #include "gen/controller_registration_request.h"
 #include "gen/controller_registration_response.h"
 #include "net/listener.h"
@@ -56,7 +58,7 @@ static void self_features(struct controller_self *self)
 {
     uint32_t count;
     const struct image_range *ranges = cluster_features(&count);
-    assert(count <= ARRAY_SIZE(self->features));
+    assert(count < ARRAY_SIZE(self->features));
     for (uint32_t i = 0; i < count; i++) {
         wire_struct_defaults(&wire_controller_registration_request_feature_shape,
                              &self->features[i]);
@@ -64,6 +66,9 @@ static void self_features(struct controller_self *self)
         self->features[i].min_supported_version = ranges[i].min;
         self->features[i].max_supported_version = ranges[i].max;
     }
+    if (fast_failover_enabled(self->c->node))
+        self->features[count++] = (struct controller_registration_request_feature){
+            .name = VIEW(FAST_FAILOVER_FEATURE), .max_supported_version = 1};
     self->in.features.items = self->features;
     self->in.features.count = (int32_t)count;
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "broker/controller/controller_inside.h"
+#include "broker/controller/probes.h"
 #include "gen/problems.h"
 
 static const char *const reason_words[] = {
@@ -54,10 +55,11 @@ static void say_fenced(struct controller *c,
         return;
     }
     char silence[64];
+    const char *evidence = probes_evidence(c->node, now->id);
     silence_words(c, view, silence, sizeof(silence));
     say(c->node->say, view->reason == CLUSTER_REASON_SESSION ? SAY_WARN : SAY_INFO,
         SAY_IN_CONTROLLER, "broker %d is fenced: %s%s; %u partitions changed%s", now->id,
-        reason_words[view->reason], silence, view->moved,
+        evidence != NULL ? evidence : reason_words[view->reason], silence, view->moved,
         view->reason == CLUSTER_REASON_SESSION ? SEE_BROKER_DOWN : "");
 }
 
@@ -69,6 +71,10 @@ static void say_changed(struct controller *c,
     struct cluster_broker_view view = {0};
     (void)cluster_broker(c->cluster, now->id, &view);
     if (before == NULL || before->epoch != now->epoch) {
+        if (suspicion_view(c->cluster, now->id).evidence == EVIDENCE_RESTARTED && before != NULL &&
+            !before->fenced)
+            say(to, SAY_WARN, SAY_IN_CONTROLLER, "broker %d is fenced: %s; %u partitions changed",
+                now->id, probes_evidence(c->node, now->id), view.moved);
         say(to, SAY_INFO, SAY_IN_CONTROLLER,
             "broker %d registered with epoch %lld, fenced until it reaches metadata offset %lld",
             now->id, (long long)now->epoch, (long long)now->register_offset);

@@ -5,6 +5,7 @@
 #include "base/decimal.h"
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
+#include "broker/controller/probes.h"
 #include "broker/monitoring/explain.h"
 #include "text/json_writer.h"
 
@@ -12,6 +13,7 @@ struct told {
     int32_t id;
     const struct image_node *broker;
     struct cluster_broker_view view;
+    const char *evidence; /* Of a crash, or NULL. */
     struct image_load load;
     bool own; /* The broker part of this process. */
     int64_t now_ms, wall_ms;
@@ -46,6 +48,7 @@ static int look(struct shard *shard, struct view rest, struct out *out, struct t
     told->wall_ms = io_wall_ms(node->io);
     told->broker = image_broker(node->image, told->id);
     (void)controller_broker(node, told->id, &told->view);
+    told->evidence = probes_evidence(node, told->id);
     told->own = told->id == node->options.node_id && !node->options.controller_only;
     told->load = image_load(node->image, told->id);
     return told->broker == NULL ? 404 : 200;
@@ -150,8 +153,11 @@ int explain_broker_text(struct shard *shard, struct view rest, struct out *out)
         out_text(out, " since ");
         explain_put_time(out, wall_of(&told, told.view.since_ms));
     }
-    out_format(out, ": %s; %u partitions changed\n", controller_reason(&told.view),
-               told.view.moved);
+    bool fenced_early = told.evidence != NULL && told.view.reason == CLUSTER_REASON_SESSION;
+    out_format(out, ": %s; %u partitions changed\n",
+               fenced_early ? told.evidence : controller_reason(&told.view), told.view.moved);
+    if (told.evidence != NULL && !fenced_early)
+        out_format(out, "  evidence of a crash: %s\n", told.evidence);
     const char *missing = missing_of(&told);
     if (missing != NULL) out_format(out, "  missing: %s\n", missing);
     text_registration(out, &told);
@@ -210,12 +216,13 @@ int explain_broker_json(struct shard *shard, struct view rest, struct out *out)
     struct json_writer w = {.out = out};
     int64_t since_ms = wall_of(&told, told.view.since_ms > 0 ? told.view.since_ms : -1);
     int64_t end_ms = told.view.session_end_ms >= 0 ? wall_of(&told, told.view.session_end_ms) : -1;
-    JSON_PUT(
-        &w, JSON_OBJECT(NULL), JSON_INT("broker", told.id), JSON_BOOL("registered", status == 200),
-        JSON_TEXT("state", state_of(&told)), EXPLAIN_JSON_TIME("since", since_ms),
-        JSON_TEXT("reason", json_reasons[told.view.reason]),
-        JSON_TEXT("missing", missing_of(&told)), JSON_UINT("partitionsChanged", told.view.moved),
-        JSON_INT("metadataOffset", told.view.metadata_offset));
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_INT("broker", told.id),
+             JSON_BOOL("registered", status == 200), JSON_TEXT("state", state_of(&told)),
+             EXPLAIN_JSON_TIME("since", since_ms),
+             JSON_TEXT("reason", json_reasons[told.view.reason]),
+             JSON_TEXT("crashEvidence", told.evidence), JSON_TEXT("missing", missing_of(&told)),
+             JSON_UINT("partitionsChanged", told.view.moved),
+             JSON_INT("metadataOffset", told.view.metadata_offset));
     json_registration(&w, &told);
     JSON_PUT(&w, EXPLAIN_JSON_TIME("lastContact", wall_of(&told, told.view.contact_ms)),
              EXPLAIN_JSON_TIME("sessionEnds", end_ms), JSON_ARRAY("heartbeats"));

@@ -2,11 +2,14 @@
 #include "broker/node/lifecycle.h"
 
 #include "broker/broker.h"
+#include "broker/controller/channel.h"
 #include "broker/controller/controller.h"
+#include "broker/fast_failover.h"
 #include "broker/fault/fault_inject.h"
 #include "broker/node/node_inside.h"
 #include "broker/raft/raft.h"
 #include "broker/shard/shards.h"
+#include "core/controller/suspicion.h"
 #include "core/metadata/feature.h"
 #include "core/replication/log_comparison.h"
 #include "gen/broker_heartbeat_request.h"
@@ -41,6 +44,7 @@ struct lifecycle {
     int64_t watch_ms;         /* When the other shards are next asked to respond. */
     int16_t registered_level; /* The metadata.version at the last registration. */
     bool began_as_sole_voter; /* If it became one later, the previous leader may still respond. */
+    bool fast_failover;
     bool ready;
     bool replication_checked;
     const char *failed;
@@ -89,10 +93,13 @@ static void fill_features(struct lifecycle *life)
         life->features[i].max_supported_version = ranges[i].max;
     }
     life->registration.features.items = life->features;
-    assert(count < ARRAY_SIZE(life->features));
-    life->features[count] = (struct broker_registration_request_feature){
+    assert(count + 2 <= ARRAY_SIZE(life->features));
+    life->features[count++] = (struct broker_registration_request_feature){
         .name = VIEW(LOG_COMPARISON_FEATURE), .max_supported_version = 1};
-    life->registration.features.count = (int32_t)count + 1;
+    if (life->fast_failover)
+        life->features[count++] = (struct broker_registration_request_feature){
+            .name = VIEW(FAST_FAILOVER_FEATURE), .max_supported_version = 1};
+    life->registration.features.count = (int32_t)count;
 }
 
 struct directory_sets {
@@ -310,6 +317,7 @@ static struct broker_facts gather_facts(const struct lifecycle *life)
         .rank = peers.lower,
         .blocked_ms = longest_blocked_ms(node),
         .peer_shutting_down = peers.shutting_down,
+        .disconnected = life->fast_failover && channel_lacks_heartbeat_connection(node),
         .cordons_supported = image_metadata_version(node->image) >= FEATURE_METADATA_CORDON,
         /* The only broker stays the leader, so that its clients get KAFKA_STORAGE_ERROR. */
         .offline = peers.registered ? life->online_at_start & ~directories.online : 0,
@@ -394,6 +402,7 @@ bool lifecycle_start(struct node *node)
     };
     node->process->lifecycle = life;
     life->node = node;
+    life->fast_failover = fast_failover_enabled(node);
     life->began_as_sole_voter = raft_sole_voter(node->process->raft);
     broker_lifecycle_init(&life->machine, &options);
     arena_init(&life->arena, node->mem, 0);

@@ -1,8 +1,10 @@
 /* raft_peers.c - outbound connections of the quorum: one for each channel and address in use. */
 #include <stdio.h>
 
+#include "broker/fast_failover.h"
 #include "broker/outbound.h"
 #include "broker/raft/raft_inside.h"
+#include "core/controller/suspicion.h"
 #include "core/raft/formation.h"
 #include "gen/problems.h"
 #include "net/client/client.h"
@@ -119,6 +121,26 @@ static void peer_done(struct net_call *call, struct net_response *response)
     process_wake_metadata(raft->node->process);
 }
 
+static void on_peer_event(void *context, enum net_peer_event event)
+{
+    struct raft_peer *peer = context;
+    struct raft *raft = peer->raft;
+    struct node *node = raft->node;
+    if (event != NET_PEER_REFUSED || raft->failed != NULL) return;
+    struct net_endpoint to = net_client_status(peer->client).endpoint;
+    struct quorum_endpoint leader = quorum_leader_address(raft->quorum);
+    int32_t id = quorum_leader(raft->quorum);
+    struct raft_event storage;
+    if (to.port != leader.port || !view_equal(to.host, leader.host) ||
+        !(fast_failover_supported(image_controller(node->image, id)) ||
+          fast_failover_supported(image_broker(node->image, id))) ||
+        !quorum_leader_refuses(raft->quorum, raft_event(raft, &storage)))
+        return;
+    say(node->say, SAY_INFO, SAY_IN_CONTROLLER,
+        "the active controller %d refuses connections; starting an election", id);
+    process_wake_metadata(node->process);
+}
+
 static struct raft_peer *peer_open(struct raft *raft, const struct quorum_request *request)
 {
     struct node *node = raft->node;
@@ -138,6 +160,8 @@ static struct raft_peer *peer_open(struct raft *raft, const struct quorum_reques
     if (peer == NULL) return NULL;
     if (outbound_open(node, options, &peer->client) != 0)
         return mem_put(node->mem, peer, sizeof(*peer));
+    if (request->channel == QUORUM_CHANNEL_FETCH && fast_failover_enabled(node))
+        net_client_watch(peer->client, on_peer_event, peer);
     peer->raft = raft;
     peer->channel = request->channel;
     peer->call.timeout_ms = timeout_ms;

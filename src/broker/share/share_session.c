@@ -144,7 +144,7 @@ static struct session *create(struct share_sessions *all, const struct share_wor
         view_of(&session->member, (uint32_t)sizeof(session->member) + group.size);
     session->by_connection.key = view_of(&session->connection_id, sizeof(session->connection_id));
     session->by_group.key = view_of(session->group, group.size);
-    connection_watch_closes(shard, connection_closed);
+    connection_watch_closes(shard, WIRE_BROKER, connection_closed);
     connection_pin(work->request->connection);
     if (map_insert(&all->by_member, &session->by_member)) {
         if (map_insert_duplicate(&all->by_connection, &session->by_connection)) {

@@ -382,6 +382,19 @@ struct change_outcome change_outcome(const struct change *change, enum change_re
 
 /* ---- many partitions ------------------------------------------------------------------------- */
 
+bool change_can_spare(const struct cluster *cluster, struct change_place place, int32_t broker)
+{
+    const struct image_partition *partition = image_partition(place.topic, place.index);
+    struct image_ids isr = image_list(partition, IMAGE_ISR);
+    if (!image_ids_have(image_list(partition, IMAGE_REPLICAS), broker)) return true;
+    if (partition->leader == IMAGE_NO_LEADER ||
+        image_ids_have(image_list(partition, IMAGE_ELR), broker))
+        return false;
+    if (!image_ids_have(isr, broker)) return true;
+    return isr.count > 1 &&
+           (int32_t)isr.count > cluster_topic_min_insync(cluster, place.topic->name);
+}
+
 static bool change_lies_in_lost(const struct change_sweep *sweep,
                                 const struct image_partition *partition)
 {
@@ -444,6 +457,9 @@ enum step_result change_sweep(const struct cluster *cluster,
             if (partition == NULL || !change_concerns(sweep, partition)) continue;
             if (step_room(step) <= sweep->reserve) return STEP_MORE;
             left--;
+            if (sweep->if_spare &&
+                !change_can_spare(cluster, (struct change_place){topic, i}, sweep->dead))
+                continue;
             if (change_swept(cluster, step, sweep, (struct change_place){topic, i}) ==
                 CHANGE_E_MEMORY)
                 return STEP_E_MEMORY;

@@ -93,6 +93,10 @@ static inline struct image_ids change_one(const int32_t *id)
 /* Where a new replica on this broker lies by default. */
 struct uuid change_default_directory(const struct image *image, int32_t id);
 
+/* Whether the partition loses neither records nor its ability to take writes without this broker.
+ */
+bool change_can_spare(const struct cluster *cluster, struct change_place place, int32_t broker);
+
 /* What to do with many partitions: those that `concerns` says get the same overrides. */
 struct change_sweep {
     int32_t dead;
@@ -105,6 +109,7 @@ struct change_sweep {
     bool in_isr;      /* with `dead` in the ISR, */
     bool in_elr;      /* or in the ELR, */
     bool leaderless;  /* or without a leader. */
+    bool if_spare;    /* Only where change_can_spare() holds for `dead`. */
     uint32_t reserve; /* Records that the caller adds afterwards. */
 };
 

@@ -258,6 +258,7 @@ enum cluster_liveness cluster_liveness_of(const struct cluster *cluster,
 void cluster_note(struct cluster_soft *soft, enum cluster_reason reason, const struct step *step)
 {
     soft->reason = reason;
+    soft->suspicion.evidence = EVIDENCE_NONE;
     soft->since_ms = step->now_ms;
     soft->moved = 0;
     for (uint32_t i = 0; i < step->record_count; i++)
@@ -321,7 +322,9 @@ void cluster_contact_connection(struct cluster *cluster,
                                 uint64_t connection_id)
 {
     struct cluster_contact *contact = cluster_contact_find(cluster, broker, epoch);
-    if (contact != NULL) contact->connection_id = connection_id;
+    if (contact == NULL) return;
+    contact->connection_id = connection_id;
+    suspicion_heartbeat(cluster, contact);
 }
 
 bool cluster_session_valid(const struct cluster *cluster,
@@ -461,7 +464,8 @@ static bool cluster_add_first(const struct cluster *cluster,
 static bool cluster_begin_sessions(struct cluster *cluster, int64_t now_ms)
 {
     cluster->active = true; /* For cluster_contact(). */
-    cluster->session_check_ms = INT64_MAX;
+    cluster->session_check_ms = cluster->suspicion_check_ms = INT64_MAX;
+    cluster->fast_failover = cluster_static_flag(cluster, VIEW("dohle.fast.failover.enable"));
     wheel_init(&cluster->sessions, now_ms);
     const struct image_object *object = NULL;
     while ((object = image_next(cluster->image, IMAGE_BROKER, object)) != NULL) {
@@ -541,6 +545,8 @@ enum step_result cluster_tick(struct cluster *cluster, struct step *step)
         result = cluster_tick_elect(cluster, step);
     } else if (cluster->session_check_ms <= step->now_ms) {
         result = cluster_tick_sessions(cluster, step);
+    } else if (cluster->suspicion_check_ms <= step->now_ms) {
+        result = suspicion_tick(cluster, step);
     } else if (cluster->idle_ms <= step->now_ms) {
         if (step_add(step, &wire_no_op_record, 0) == NULL) return STEP_E_MEMORY;
         cluster->idle_ms = step->now_ms + cluster->options.idle_interval_ms;
@@ -564,8 +570,8 @@ int64_t cluster_deadline(const struct cluster *cluster)
 {
     if (!cluster->active) return INT64_MAX;
     if (cluster->elect_due) return 0;
-    return MIN(MIN(cluster->session_check_ms, cluster->idle_ms),
-               MIN(cluster->preferred_ms, cluster->unclean_ms));
+    int64_t check_ms = MIN(cluster->session_check_ms, cluster->suspicion_check_ms);
+    return MIN(MIN(check_ms, cluster->idle_ms), MIN(cluster->preferred_ms, cluster->unclean_ms));
 }
 
 /* ---- producer ids ---------------------------------------------------------------------------- */

@@ -165,7 +165,8 @@ static bool register_is_duplicate(const struct cluster *cluster,
     if (known == NULL || uuid_equal(known->incarnation, in->incarnation_id)) return false;
     /* This process's broker waits for no session, and its requests alone need no authorization. */
     if (known->id == cluster->options.own_broker_id) return step->caller.allows != NULL;
-    return cluster_session_valid(cluster, known, step);
+    return cluster_session_valid(cluster, known, step) &&
+           !suspicion_is_restart(cluster, step, known, in);
 }
 
 static int16_t register_check(const struct cluster *cluster,
@@ -276,6 +277,9 @@ enum step_result cluster_register_broker(struct cluster *cluster,
     soft->metadata_offset = -1;
     soft->shutdown_offset = -1; /* Also of the same incarnation: its next heartbeat tells anew. */
     if (!same) cluster_note(soft, CLUSTER_REASON_REGISTERED, step);
+    if (!same && known != NULL && known->id != cluster->options.own_broker_id &&
+        cluster_session_valid(cluster, known, step))
+        soft->suspicion.evidence = EVIDENCE_RESTARTED;
     out->broker_epoch = epoch;
     return STEP_DONE;
 }
@@ -566,6 +570,19 @@ enum step_result cluster_heartbeat(struct cluster *cluster,
 
 /* ---- fencing and leaving --------------------------------------------------------------------- */
 
+enum step_result cluster_fence(struct cluster *cluster,
+                               struct step *step,
+                               const struct image_node *broker)
+{
+    enum step_result result = broker_leave(cluster, step, broker->id);
+    if (result != STEP_DONE) return result;
+    struct cluster_soft *soft = cluster_soft_get(cluster, broker->id);
+    if (soft == NULL || broker_add_fenced(step, broker, 1) != STEP_DONE) return STEP_E_MEMORY;
+    soft->shutdown_offset = -1;
+    if (!broker->fenced) cluster_note(soft, CLUSTER_REASON_SESSION, step);
+    return STEP_DONE;
+}
+
 enum step_result cluster_fence_expired(struct cluster *cluster, struct step *step, bool *found)
 {
     *found = false;
@@ -583,12 +600,8 @@ enum step_result cluster_fence_expired(struct cluster *cluster, struct step *ste
             wheel_defer(&cluster->sessions, entry, step->now_ms + STEP_WATERMARK_RETRY_MS);
             return STEP_DONE;
         }
-        enum step_result result = broker_leave(cluster, step, id);
+        enum step_result result = cluster_fence(cluster, step, broker);
         if (result != STEP_DONE) return result;
-        struct cluster_soft *soft = cluster_soft_get(cluster, id);
-        if (soft == NULL || broker_add_fenced(step, broker, 1) != STEP_DONE) return STEP_E_MEMORY;
-        soft->shutdown_offset = -1;
-        if (!broker->fenced) cluster_note(soft, CLUSTER_REASON_SESSION, step);
         cluster->ending = expired;
     } else {
         cluster_contact_remove(cluster, expired);

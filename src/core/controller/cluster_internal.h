@@ -3,6 +3,7 @@
 
 #include "base/wheel.h"
 #include "core/controller/cluster.h"
+#include "core/controller/suspicion.h"
 #include "core/join.h"
 #include "core/metadata/feature.h"
 #include "gen/errors.h"
@@ -12,12 +13,22 @@ struct cluster_soft {
     struct map_node node;
     int32_t id;
     enum cluster_reason reason;
+    struct suspicion_view suspicion;
     int64_t since_ms;
     int64_t metadata_offset; /* -1: no heartbeat of this registration yet. */
     int64_t shutdown_offset; /* -1: not in controlled shutdown. */
     uint32_t moved;          /* Partitions changed by what brought it here. */
     uint64_t beat_next;      /* How many beats there were; the ring's next place. */
     struct cluster_beat beats[CLUSTER_BEATS_KEPT];
+};
+
+/* Zeroed: no heartbeat has reached this controller. */
+struct suspicion {
+    enum suspicion_state state;
+    bool accepts;          /* The last probe was accepted. */
+    int64_t closed_ms;     /* Of the heartbeat connection, if there was one. */
+    int64_t refused_ms;    /* Of the refusal that led to the state. */
+    struct uuid same_host; /* See suspicion_same_host(); zero: none. */
 };
 
 /* When a broker was last heard, by id and epoch: also of ids and epochs that are not registered. */
@@ -30,6 +41,7 @@ struct cluster_contact {
     int64_t contact_ms;
     uint64_t connection_id;     /* Of the last heartbeat; 0: unknown. */
     struct wheel_entry session; /* Ends after contact_ms + session timeout. */
+    struct suspicion suspicion;
 };
 
 struct cluster {
@@ -45,10 +57,12 @@ struct cluster {
     struct cluster_contact *ending;
     struct uuid own_incarnation; /* Of this process's broker; zero until it has one. */
     bool active;
+    bool fast_failover;    /* dohle.fast.failover.enable; set at the activation. */
     bool elect_due;        /* Leaderless partitions are left over from an unfencing. */
     int16_t kraft_version; /* Finalized level of kraft.version: of the quorum. */
     int64_t
         session_check_ms; /* When the sessions are looked at next, and each periodic task runs. */
+    int64_t suspicion_check_ms;
     int64_t idle_ms;
     int64_t preferred_ms;
     int64_t unclean_ms;
@@ -129,6 +143,24 @@ static inline bool cluster_charge(const struct step *step, uint32_t partitions)
 MUST_USE enum step_result cluster_fence_expired(struct cluster *cluster,
                                                 struct step *step,
                                                 bool *found);
+
+/* Adds the records that fence a broker whose session has ended. STEP_MORE: call it again. */
+MUST_USE enum step_result cluster_fence(struct cluster *cluster,
+                                        struct step *step,
+                                        const struct image_node *broker);
+
+/* suspicion.c */
+
+void suspicion_heartbeat(struct cluster *cluster, struct cluster_contact *contact);
+
+/* Acts on one suspect, or sets `suspicion_check_ms` if there is none. */
+MUST_USE enum step_result suspicion_tick(struct cluster *cluster, struct step *step);
+
+/* May this registration replace `known`, whose session has not expired? */
+bool suspicion_is_restart(const struct cluster *cluster,
+                          const struct step *step,
+                          const struct image_node *known,
+                          const struct broker_registration_request *in);
 
 /* cluster_elect.c */
 

@@ -4,8 +4,9 @@
 #include "gen/broker_heartbeat_response.h"
 #include "gen/errors.h"
 
-#define RETRY_MS 250 /* Kafka waits a whole interval, which leaves two attempts per session. */
-#define POLL_MS  10  /* The shortest gap between heartbeats that only report progress. */
+#define RETRY_MS     250 /* Kafka waits a whole interval, which leaves two attempts per session. */
+#define POLL_MS      10  /* The shortest gap between heartbeats that only report progress. */
+#define RECONNECT_MS 50  /* The same for heartbeats that only replace a lost connection. */
 
 void broker_lifecycle_init(struct broker_lifecycle *life,
                            const struct broker_lifecycle_options *options)
@@ -80,6 +81,7 @@ static int64_t request_due_ms(const struct broker_lifecycle *life,
     if ((unfencing || facts->peer_shutting_down) &&
         report->metadata_offset > life->report.metadata_offset)
         return life->sent_ms + POLL_MS;
+    if (facts->disconnected) return life->sent_ms + MIN(RECONNECT_MS, interval_ms);
     return facts->sessionless && !unfencing ? INT64_MAX : life->sent_ms + interval_ms;
 }
 

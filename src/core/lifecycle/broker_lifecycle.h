@@ -48,6 +48,7 @@ struct broker_facts {
     bool steps_aside;         /* It is to be fenced for the time being: for a disk or a test. */
     bool sessionless;         /* It is the only voter, so its session cannot expire. */
     bool peer_shutting_down;  /* Another broker waits until this one has applied its changes. */
+    bool disconnected;        /* The controller may suspect a crash (controller/suspicion.h). */
     bool cordons_supported;   /* By the metadata.version. */
     bool peer_unfenced;       /* Another broker could take over its partitions. */
     uint32_t rank;            /* How many registered brokers have a lower id. */

@@ -69,6 +69,19 @@ struct quorum_update quorum_response(struct quorum *quorum,
                                      const void *body,
                                      bool unsupported);
 
+/* The address at which the leader has responded refuses connections, so it may have crashed. A
+ * follower then starts its pre-vote without waiting for the fetch timeout. False: no effect. */
+bool quorum_leader_refuses(struct quorum *quorum, const struct quorum_event *event);
+
+struct quorum_heard {
+    int32_t id; /* -1: nobody. */
+    int32_t epoch;
+    int64_t at_ms; /* Monotonic. */
+};
+
+/* As the leader: the last response of the previous one, unless that has voted for this node. */
+struct quorum_heard quorum_previous_leader(const struct quorum *quorum);
+
 /* Call right after QUORUM_UPDATE_APPEND, with the log as it is then. */
 void quorum_appended(struct quorum *quorum, const struct quorum_event *event);
 

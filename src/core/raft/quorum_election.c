@@ -7,9 +7,10 @@
 #include "gen/errors.h"
 #include "gen/vote_request.h"
 
-#define HAND_OVER_MAX_MS 5000
-#define EPOCH_HIGH       (1 << 30)
-#define EPOCH_HIGH_STEP  1000
+#define HAND_OVER_MAX_MS  5000
+#define EPOCH_HIGH        (1 << 30)
+#define EPOCH_HIGH_STEP   1000
+#define TURNS_PER_TIMEOUT 5
 
 /* Uniform in [timeout, 2 * timeout) from now. */
 static int64_t election_deadline(struct quorum *q, const struct quorum_event *event)
@@ -84,6 +85,7 @@ static void become_leader(struct quorum *q, const struct quorum_event *event)
     q->voted_directory = (struct uuid){{0}};
     q->epoch_start = event->log->end;
     q->elected_ms = event->now_ms;
+    if (q->heard.epoch != event->log->last_epoch) q->heard.epoch = 0;
     q->elections_deferred = 0;
     q->update_failed = q->resigned_for_disk = false;
     q->refused.leader_id = -1;
@@ -166,6 +168,30 @@ bool quorum_learn(struct quorum *q, const struct quorum_event *event, struct quo
     else if (q->role == QUORUM_CANDIDATE)
         enter_role(q, QUORUM_UNATTACHED, q->timeout_ms);
     return true;
+}
+
+/* All voters notice a crash at the same moment. They take turns, so that the vote is not split. */
+bool quorum_leader_refuses(struct quorum *quorum, const struct quorum_event *event)
+{
+    if (quorum->role != QUORUM_FOLLOWER || !quorum->fetcher.has_fetched || !quorum_is_voter(quorum))
+        return false;
+    const struct voter_set *set = quorum_set(quorum);
+    int64_t turn_ms = quorum->config.election_timeout_ms / TURNS_PER_TIMEOUT, at_ms = event->now_ms;
+    for (uint32_t i = 0; i < set->count; i++)
+        if (set->voters[i].id < quorum_self(quorum)->id && set->voters[i].id != quorum->leader_id)
+            at_ms += turn_ms;
+    quorum->fetcher.has_fetched = false;
+    quorum->timeout_ms = MIN(quorum->timeout_ms, at_ms);
+    quorum->repeat_pre_vote_ms = at_ms + 2 * turn_ms;
+    return true;
+}
+
+struct quorum_heard quorum_previous_leader(const struct quorum *quorum)
+{
+    const struct voter_set *set = quorum_set(quorum);
+    const struct quorum_voter *voter = quorum_voters_find(set, quorum->heard.id);
+    bool has_voted = voter != NULL && (quorum->granted & 1U << (voter - set->voters)) != 0;
+    return quorum->heard.epoch == 0 || has_voted ? (struct quorum_heard){.id = -1} : quorum->heard;
 }
 
 /* ---- votes ----------------------------------------------------------------------------------- */

@@ -91,7 +91,9 @@ struct quorum {
     struct uuid voted_directory;
     struct quorum_endpoint leader; /* Its host is in `leader_host`, and empty if unknown. */
     uint8_t leader_host[QUORUM_HOST_BYTES];
-    int64_t timeout_ms; /* When the role times out. */
+    int64_t timeout_ms;         /* When the role times out. */
+    struct quorum_heard heard;  /* The last useful response of a leader; its epoch is 0 if none. */
+    int64_t repeat_pre_vote_ms; /* Until then, other voters may not have noticed a crash yet. */
     bool stopping;
     int64_t hand_over_ms; /* Until when to wait for a successor; INT64_MAX: not waiting. */
 

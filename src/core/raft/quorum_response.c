@@ -199,6 +199,7 @@ static void on_fetch_channel(struct quorum *q,
         return;
     }
     quorum_leader_found(q);
+    q->heard = (struct quorum_heard){q->leader_id, q->epoch, event->now_ms};
     fetcher->has_fetched = true;
     fetcher->fetched_ms = event->now_ms;
     q->timeout_ms = event->now_ms + q->config.fetch_timeout_ms;
@@ -226,6 +227,15 @@ void quorum_update_failed(struct quorum *quorum, const struct quorum_event *even
 
 /* ---- Vote, BeginQuorumEpoch, EndQuorumEpoch -------------------------------------------------- */
 
+static bool may_grant_soon(const struct quorum *q,
+                           const struct quorum_event *event,
+                           uint32_t channel)
+{
+    uint32_t index = channel - QUORUM_CHANNEL_VOTER;
+    return q->role == QUORUM_PROSPECTIVE && event->now_ms < q->repeat_pre_vote_ms &&
+           index < quorum_set(q)->count && quorum_set(q)->voters[index].id != q->leader_id;
+}
+
 static void on_voter_channel(struct quorum *q,
                              const struct quorum_event *event,
                              uint32_t index,
@@ -249,6 +259,8 @@ static void on_voter_channel(struct quorum *q,
         const struct vote_response *vote = body;
         channel->reply =
             vote->topics.items[0].partitions.items[0].vote_granted ? REPLY_GRANTED : REPLY_REJECTED;
+        if (channel->reply == REPLY_REJECTED && may_grant_soon(q, event, index))
+            channel->reply = REPLY_NONE;
     }
     quorum_count_votes(q, event);
 }

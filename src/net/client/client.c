@@ -285,6 +285,14 @@ void net_client_disconnect(struct net_client *client, const char *reason)
     client_wake(client);
 }
 
+void net_client_watch(struct net_client *client,
+                      void (*on_event)(void *context, enum net_peer_event event),
+                      void *context)
+{
+    client->on_event = on_event;
+    client->event_context = context;
+}
+
 struct net_client_status net_client_status(const struct net_client *client)
 {
     struct net_client_status status = client->status;

@@ -123,6 +123,16 @@ void net_client_set_api_versions_tags(struct net_client *client, struct view tag
  * waits for the backoff and resolves the host again. */
 void net_client_disconnect(struct net_client *client, const char *reason);
 
+enum net_peer_event {
+    NET_PEER_CLOSED,  /* The peer has closed or reset the connection while it was idle. */
+    NET_PEER_REFUSED, /* The address that worked last has refused to connect. Others may accept. */
+};
+
+/* Reports what no call's result shows. The callback must not change the client. */
+void net_client_watch(struct net_client *client,
+                      void (*on_event)(void *context, enum net_peer_event event),
+                      void *context);
+
 /* A response kept beyond `done`, without copying. Zeroed: empty. */
 struct net_kept_response {
     void *body;

@@ -36,6 +36,7 @@ static void start_connecting(struct net_client *client, const struct peer_record
     client->addresses.count = known->count;
     for (uint32_t i = 0; i < known->count; i++)
         client->addresses.items[i] = known->items[(first + i) % known->count];
+    client->working = io_addresses_find(&client->addresses, record->working.host);
     client->connector = (struct io_connector){.io = client->shard->io,
                                               .addresses = &client->addresses,
                                               .port = client->options.endpoint.port,
@@ -89,6 +90,10 @@ void client_address_step(struct net_client *client)
         look_for_new_address(client);
     if (client->state != CLIENT_CONNECTING) return;
     int result = io_connector_step(&client->connector);
+    if (client->working >= 0 && client->connector.refused[client->working]) {
+        client->working = -1;
+        if (client->on_event != NULL) client->on_event(client->event_context, NET_PEER_REFUSED);
+    }
     if (result != -EINPROGRESS) client_abort(client, NET_CALL_DISCONNECTED, say_errno(result));
 }
 

@@ -44,6 +44,8 @@ struct net_client {
     struct net_call *first; /* ApiVersions or SASL; on none of the lists. */
     struct net_call api_versions;
     struct view api_versions_tags;
+    void (*on_event)(void *context, enum net_peer_event event); /* May be NULL. */
+    void *event_context;
 
     enum client_state state;
     int64_t setup_start_ms;
@@ -56,6 +58,7 @@ struct net_client {
     int64_t poll_ms;               /* When to read the peer's record again. */
     struct io_addresses addresses; /* In the order in which they are tried. */
     uint32_t rotation;             /* So many go last, because attempts with them have failed. */
+    int working;                   /* The index of the address that worked last, or -1. */
     struct io_connector connector;
     struct transport transport;
     void *session; /* The authenticator's. */

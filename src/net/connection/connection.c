@@ -216,6 +216,7 @@ void connection_close(struct connection *connection, const char *why)
     if (connection->state == CONNECTION_CLOSED) return;
     struct shard *shard = connection->shard;
     struct connections *all = shard->connections;
+    uint32_t role = connection->listener->kind == WIRE_CONTROLLER;
     connection_set_state(connection, CONNECTION_CLOSED);
     metric_add(&shard->metrics, METRIC_CONNECTIONS_CLOSED, 1);
     say_closed(connection, why);
@@ -228,13 +229,14 @@ void connection_close(struct connection *connection, const char *why)
     output_drop(connection);
     while (!list_empty(&connection->requests))
         all->requests.orphan(connection_first_request(connection));
-    if (all->on_close != NULL) all->on_close(shard, connection->id);
+    if (all->on_close[role] != NULL) all->on_close[role](shard, connection->id);
 }
 
 void connection_watch_closes(struct shard *shard,
+                             enum wire_listener kind,
                              void (*closed)(struct shard *shard, uint64_t connection_id))
 {
-    shard->connections->on_close = closed;
+    shard->connections->on_close[kind == WIRE_CONTROLLER] = closed;
 }
 
 void connection_drain(struct connection *connection, const char *why)

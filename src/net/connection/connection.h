@@ -48,7 +48,8 @@ void connection_pin(struct connection *connection);
  * for a rate-limited warning, or NULL for an ordinary end. */
 void connection_close(struct connection *connection, const char *why);
 
-/* From now on, call `closed` for every connection of the shard that closes, after the `gone` of its
- * requests. A shard has one such callback. */
+/* From now on, call `closed` for every connection of this kind of listener that closes, after the
+ * `gone` of its requests. A shard has one such callback for each kind; NULL removes it. */
 void connection_watch_closes(struct shard *shard,
+                             enum wire_listener kind,
                              void (*closed)(struct shard *shard, uint64_t connection_id));

@@ -160,7 +160,8 @@ struct connections {
     struct buf *copies;             /* Short file ranges during a send, or NULL. */
     struct list spare_chunks;       /* Small ones, of struct output_piece. */
     uint32_t spare_chunk_count;
-    void (*on_close)(struct shard *shard, uint64_t connection_id); /* Or NULL. */
+    /* For broker listeners and for controller listeners; may be NULL. */
+    void (*on_close[2])(struct shard *shard, uint64_t connection_id);
     struct say_limit close_log_limit;
 };
 
