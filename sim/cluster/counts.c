@@ -97,6 +97,10 @@ static const char *const names[COUNTS] = {
     [FAULT_SLOW_DISK] = "slow disk",
     [FAULT_SICK_DISK] = "hung or slow directory",
     [FAULT_NO_MEMORY] = "no memory",
+    [FAULT_REFUSALS] = "refusals for a running node",
+    [FAULT_PROXY] = "kill behind a proxy",
+    [FAULT_CRASH_LOOP] = "crash loop",
+    [FAULT_CLONE] = "cloned disk",
 };
 
 const char *counts_name(enum count count)

@@ -99,6 +99,10 @@ enum count {
     FAULT_SLOW_DISK,
     FAULT_SICK_DISK,
     FAULT_NO_MEMORY,
+    FAULT_REFUSALS, /* From here on, only in a cluster (crash_evidence.h). */
+    FAULT_PROXY,
+    FAULT_CRASH_LOOP,
+    FAULT_CLONE,
     COUNTS
 };
 

@@ -1,6 +1,7 @@
 /* faults.c - see faults.h. */
 #include "sim/cluster/faults.h"
 
+#include "sim/cluster/crash_evidence.h"
 #include "sim/cluster/disks/bit_rot.h"
 #include "sim/cluster/disks/sick_disk.h"
 #include "sim/cluster/inspect.h"
@@ -219,6 +220,9 @@ static void inject(struct world *world, struct server *server, enum count fault)
         uint32_t nth = 1 + chance_below(&world->faults, 60);
         sim_node_fault(server->base.machine,
                        &(struct sim_fault){.kind = SIM_FAULT_CRASH, .nth = nth});
+    } else if (fault >= FAULT_REFUSALS) {
+        if (crash_evidence_inject(world, server, fault, later_us(world)))
+            note(world, server, fault);
     } else if (disturb(world, server, fault)) {
         note(world, server, fault);
     }
@@ -321,9 +325,11 @@ void faults_tick(struct world *world)
     int64_t now_us = sim_now_us(world->sim);
     for (uint32_t i = 0; i < world->server_count; i++)
         tend(world, &world->servers[i]);
+    crash_evidence_tick(world);
     if (world->storm && is_due(world, world->absence_us)) begin_absence(world);
     if (!world->storm || now_us < world->next_fault_us) return;
-    enum count fault = COUNT_FIRST_FAULT + chance_below(&world->faults, COUNTS - COUNT_FIRST_FAULT);
+    enum count fault = COUNT_FIRST_FAULT +
+                       chance_below(&world->faults, world_faults_end(world) - COUNT_FIRST_FAULT);
     struct server *server = choose_victim(world);
     if (!world->enabled[fault] || server->base.node == NULL) return;
     world->next_fault_us = now_us + chance_below(&world->faults, world->fault_interval_ms * 2000);
@@ -333,6 +339,7 @@ void faults_tick(struct world *world)
 void faults_end(struct world *world)
 {
     world->storm = false;
+    crash_evidence_end(world);
     for (uint32_t i = 0; i < world->server_count; i++)
         repair(world, &world->servers[i]);
 }

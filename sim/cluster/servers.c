@@ -8,6 +8,7 @@
 #include "log/format/partition_metadata.h"
 #include "log/journal/journal_directory.h"
 #include "log/segment/file_cache.h"
+#include "sim/cluster/crash_evidence.h"
 #include "sim/cluster/disks/bit_rot.h"
 #include "sim/cluster/inspect.h"
 
@@ -125,7 +126,7 @@ static void remove_outdated_copies(struct world *world, struct server *server)
 static bool may_exit(struct world *world, const struct server *server)
 {
     return server->impaired || (server->metadata_disk_full && !server->has_served) ||
-           bit_rot_explains_exit(world, server);
+           crash_evidence_explains_exit(world, server) || bit_rot_explains_exit(world, server);
 }
 
 void servers_start(struct world *world, struct server *server)
@@ -174,6 +175,7 @@ void servers_turn(struct world *world, struct server *server, const struct io *i
     (void)node_turn_shard(process, shard, INT64_MAX);
     if (sim_node_crashed(server->base.machine)) return;
     if (!world->features[FEATURE_MISTAKES]) inspect_shard(world, server, shard);
+    crash_evidence_check(world, server);
     if (node_error(process) != 0 && world->mistakes.begun)
         server->absent_us = INT64_MAX; /* Until the operator has looked at it. */
     else if (node_error(process) != 0 && !may_exit(world, server))

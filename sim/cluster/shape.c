@@ -220,7 +220,7 @@ static void configure(const struct world *world, struct cluster *base)
 /* Half of the kinds are off in a seed, because some bugs need calm. */
 static void choose_faults(struct world *world, struct chance *chance)
 {
-    for (uint32_t fault = COUNT_FIRST_FAULT; fault < COUNTS; fault++)
+    for (uint32_t fault = COUNT_FIRST_FAULT; fault < world_faults_end(world); fault++)
         world->enabled[fault] = chance_percent(chance, 50);
     /* Errors destroy data that is written but not synced. */
     if (world->unsynced) world->enabled[FAULT_DISK_ERROR] = false;
@@ -230,7 +230,7 @@ static void choose_faults(struct world *world, struct chance *chance)
     /* The operator's repairs assume that a node only fails because of a mistake. */
     static const enum count not_with_mistakes[] = {
         FAULT_WIPE,      FAULT_DAMAGE,    FAULT_LOST_INDEXES, FAULT_DISK_ERROR,
-        FAULT_DIRECTORY, FAULT_DISK_FULL, FAULT_NO_MEMORY};
+        FAULT_DIRECTORY, FAULT_DISK_FULL, FAULT_NO_MEMORY,    FAULT_CLONE};
     for (uint32_t i = 0; i < ARRAY_SIZE(not_with_mistakes); i++)
         if (world->features[FEATURE_MISTAKES]) world->enabled[not_with_mistakes[i]] = false;
     world->fault_interval_ms = 150 + chance_below(chance, 500);

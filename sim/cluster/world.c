@@ -7,6 +7,7 @@
 
 #include "sim/clients/actor.h"
 #include "sim/cluster/cleanup.h"
+#include "sim/cluster/crash_evidence.h"
 #include "sim/cluster/disks/bit_rot.h"
 #include "sim/cluster/disks/sick_disk.h"
 #include "sim/cluster/failover.h"
@@ -57,6 +58,8 @@ void world_tick(struct world *world)
             actor_turn_all(world);
         else if (io == world->mistakes.command.io)
             world->mistakes.command.turn(world->mistakes.command.context);
+        else if (io == world->clone.io)
+            crash_evidence_turn_clone(world);
         else if (turns >= TICK_TURNS_MAX)
             history_violation(&world->history, "I23: %s spins", server_of(io)->name);
         else

@@ -54,6 +54,8 @@ struct server {
     bool has_served;         /* This process has reached PROCESS_SERVING. */
     bool stopping;
     uint32_t wipes, removed_copies;
+    uint32_t kills_left;                       /* Of a crash loop, */
+    int64_t kill_us;                           /* and the time of the next. */
     int64_t wall_error_ms;                     /* The sum of its clock's jumps. */
     int64_t image_offsets[CLUSTER_SHARDS_MAX]; /* When the images were last inspected. */
 };
@@ -111,6 +113,8 @@ struct world {
     struct node_format first_start; /* Of the other nodes. */
     struct quorum_voter voters[WORLD_SERVERS_MAX];
     struct quorum_endpoint endpoints[WORLD_SERVERS_MAX];
+
+    struct cluster clone; /* Runs from a copy of a broker's disk. Zeroed until then. */
 
     struct io *client_io; /* All clients share one machine, which reaches every node. */
     struct actor *actors[WORLD_ACTORS_MAX];
@@ -175,6 +179,12 @@ static inline uint32_t world_data_partitions(const struct world *world)
 static inline bool world_is_single(const struct world *world)
 {
     return world->server_count == 1;
+}
+
+/* The faults of this world are those from COUNT_FIRST_FAULT up to this one. */
+static inline enum count world_faults_end(const struct world *world)
+{
+    return world_is_single(world) ? FAULT_REFUSALS : COUNTS;
 }
 
 /* Whether the history has this topic, and checks its records. */

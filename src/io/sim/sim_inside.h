@@ -214,6 +214,8 @@ struct sim_node {
     int64_t clock_ms;      /* Monotonic clock at world time 0. */
     int64_t wall_clock_ms; /* Wall clock at world time 0. */
     int64_t paused_until_us;
+    int64_t refused_until_us[SIM_NODES_MAX]; /* By the id of the node that it connects to. */
+    int64_t accepts_until_us;
     uint64_t drawn[SIM_SITES];
 };
 

@@ -10,6 +10,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "io/sim/sim_middlebox.h"
+
 #define BACKLOG_MAX      128u
 #define WINDOW_MIN_BYTES 4096u
 #define PIECES_MAX       3u
@@ -194,8 +196,12 @@ static bool syn_arrives(struct connection *connection)
 {
     struct io_listener *listener = listener_at(connection->node[1], &connection->address[1]);
     struct io_stream *end = &connection->end[1];
-    if (listener == NULL || connection->node[1]->crashed) {
-        send_packet(connection, PACKET_REFUSED, 0, 0);
+    int64_t now_us = connection->world->now_us;
+    bool refused = now_us < connection->node[0]->refused_until_us[connection->node[1]->id];
+    if (refused || listener == NULL || connection->node[1]->crashed) {
+        bool proxied = !refused && now_us < connection->node[1]->accepts_until_us;
+        send_packet(connection, proxied ? PACKET_ACCEPTED : PACKET_REFUSED, 0, 0);
+        if (proxied) send_packet(connection, PACKET_FIN, 0, 0);
         end->state = END_CLOSED;
         return true;
     }
@@ -642,6 +648,29 @@ bool sim_node_sever_stream(struct sim_node *node)
     sim_note(node, &(struct sim_trace){
                        .kind = "sever", .name = "", .offset = chosen->connection->number});
     return true;
+}
+
+void sim_middlebox_refuse(struct sim_node *from, struct sim_node *to, int64_t until_us)
+{
+    from->refused_until_us[to->id] = until_us;
+}
+
+void sim_middlebox_reset(struct sim_node *a, struct sim_node *b)
+{
+    list_foreach (at, &a->world->connections) {
+        struct connection *connection = container_of(at, struct connection, link);
+        uint32_t side = connection->node[1] == a;
+        if (connection->node[side] != a || connection->node[!side] != b ||
+            connection->end[side].state != END_OPEN)
+            continue;
+        send_packet(connection, PACKET_RESET, !side, 0);
+        break_end(&connection->end[side], -ECONNRESET);
+    }
+}
+
+void sim_middlebox_accept(struct sim_node *node, int64_t until_us)
+{
+    node->accepts_until_us = until_us;
 }
 
 bool sim_node_has_bytes_in_flight(const struct sim_node *node)
