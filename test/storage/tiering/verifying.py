@@ -786,7 +786,7 @@ def a_less_compacted_follower_keeps_its_records_until_it_fetches_again() -> None
             for offset, key in enumerate(b"abcddefgh"):
                 producer = {"pid": 7, "producer_epoch": 0, "sequence": 0} if offset == 3 else {}
                 t.send(batches.batch([batches.record(t.value(offset), bytes([key]))], first_ms=now_ms(), **producer))
-            leader.configure(name, {"cleanup.policy": "compact"})
+            leader.configure(name, {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0})
             segment, value = next(cluster[1].directory.rglob(f"{name}-0/{0:020}.log")), t.value(3)
             wait_for("compaction", lambda segment=segment, value=value: value not in read_if_there(segment, value))
             leader.configure(name, TIERED | {"cleanup.policy": "delete"})
