@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "core/raft/quorum_internal.h"
 #include "sim/raft/model.h"
 
 #define LONG_MS (20 * MODEL_TIMEOUT_MS)
@@ -56,6 +57,44 @@ static void a_voter_cut_off_from_the_leader_does_not_unseat_it(void **state)
     assert_int_equal(quorum_epoch(node->quorum), epoch);
     assert_true(quorum_leads(leader->quorum));
     finish(model);
+}
+
+static void a_refusal_that_one_voter_sees_does_not_unseat_the_leader(void **state)
+{
+    struct model *model = settled((struct model_options){.voters = 3});
+    struct model_node *leader = model_leader(model), *node = follower(model);
+    int32_t epoch = quorum_epoch(leader->quorum);
+    model->cut[node->id] = 1U << leader->id;
+    assert_true(quorum_leader_refuses(node->quorum, model_event(node)));
+    model_run(model, LONG_MS);
+    assert_int_equal(quorum_epoch(node->quorum), epoch);
+    finish(model);
+}
+
+static void refusals_elect_a_successor_in_one_epoch(void **state)
+{
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct model *model = settled((struct model_options){.seed = seed, .voters = 3});
+        struct model_node *old = model_leader(model);
+        int32_t epoch = quorum_epoch(old->quorum);
+        for (int32_t id = 0; id < 3; id++) { /* No timeout may end during the case. */
+            struct quorum_config *config = &model->nodes[id].quorum->config;
+            config->election_timeout_ms = config->fetch_timeout_ms = LONG_MS;
+        }
+        model_run(model, MODEL_TIMEOUT_MS);
+        model_crash(old, LONG_MS);
+        for (int32_t id = 0; id < 3; id++) {
+            struct model_node *node = &model->nodes[id];
+            if (node == old) continue;
+            model_run(model, MODEL_TIMEOUT_MS); /* The second voter notices it later. */
+            assert_true(quorum_leader_refuses(node->quorum, model_event(node)));
+        }
+        model_run(model, 2 * MODEL_TIMEOUT_MS); /* Before the second voter's turn. */
+        assert_non_null(model_leader(model));
+        assert_int_equal(quorum_epoch(model_leader(model)->quorum), epoch + 1);
+        assert_int_equal(quorum_previous_leader(model_leader(model)->quorum).id, old->id);
+        finish(model);
+    }
 }
 
 static void a_leader_without_a_majority_resigns_and_loses_its_writes(void **state)
@@ -323,6 +362,8 @@ int main(int argc, char **argv)
                            argc > 3);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_voter_cut_off_from_the_leader_does_not_unseat_it),
+        cmocka_unit_test(a_refusal_that_one_voter_sees_does_not_unseat_the_leader),
+        cmocka_unit_test(refusals_elect_a_successor_in_one_epoch),
         cmocka_unit_test(a_leader_without_a_majority_resigns_and_loses_its_writes),
         cmocka_unit_test(a_leader_hands_over_before_any_timeout),
         cmocka_unit_test(voters_without_pre_vote_elect_a_leader),

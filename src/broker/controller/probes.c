@@ -58,6 +58,8 @@ static void end_search(struct probe *probe, int error)
         probe->addresses.items[0] = probe->addresses.items[probe->connector.winner];
         probe->addresses.count = 1;
         probe->state = PROBE_IDLE;
+        say(node->say, SAY_DEBUG, SAY_IN_CONTROLLER, "broker %d accepts connections at %s port %u",
+            probe->id, probe->addresses.items[0].host, probe->connector.port);
         return;
     }
     probe->state = PROBE_NO_ADDRESS;

@@ -131,6 +131,7 @@ static void on_peer_event(void *context, enum net_peer_event event)
     struct quorum_endpoint leader = quorum_leader_address(raft->quorum);
     int32_t id = quorum_leader(raft->quorum);
     struct raft_event storage;
+    process_wake_metadata(node->process);
     if (to.port != leader.port || !view_equal(to.host, leader.host) ||
         !(fast_failover_supported(image_controller(node->image, id)) ||
           fast_failover_supported(image_broker(node->image, id))) ||
@@ -138,7 +139,6 @@ static void on_peer_event(void *context, enum net_peer_event event)
         return;
     say(node->say, SAY_INFO, SAY_IN_CONTROLLER,
         "the active controller %d refuses connections; starting an election", id);
-    process_wake_metadata(node->process);
 }
 
 static struct raft_peer *peer_open(struct raft *raft, const struct quorum_request *request)

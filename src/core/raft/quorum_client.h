@@ -70,7 +70,8 @@ struct quorum_update quorum_response(struct quorum *quorum,
                                      bool unsupported);
 
 /* The address at which the leader has responded refuses connections, so it may have crashed. A
- * follower then starts its pre-vote without waiting for the fetch timeout. False: no effect. */
+ * follower then starts its pre-vote without waiting for the fetch timeout. True for a voter's first
+ * refusal since that response. */
 bool quorum_leader_refuses(struct quorum *quorum, const struct quorum_event *event);
 
 struct quorum_heard {

@@ -173,17 +173,19 @@ bool quorum_learn(struct quorum *q, const struct quorum_event *event, struct quo
 /* All voters notice a crash at the same moment. They take turns, so that the vote is not split. */
 bool quorum_leader_refuses(struct quorum *quorum, const struct quorum_event *event)
 {
-    if (quorum->role != QUORUM_FOLLOWER || !quorum->fetcher.has_fetched || !quorum_is_voter(quorum))
+    if (quorum->role != QUORUM_FOLLOWER || quorum->heard.epoch != quorum->epoch ||
+        !quorum_is_voter(quorum))
         return false;
     const struct voter_set *set = quorum_set(quorum);
     int64_t turn_ms = quorum->config.election_timeout_ms / TURNS_PER_TIMEOUT, at_ms = event->now_ms;
     for (uint32_t i = 0; i < set->count; i++)
         if (set->voters[i].id < quorum_self(quorum)->id && set->voters[i].id != quorum->leader_id)
             at_ms += turn_ms;
+    bool first = quorum->fetcher.has_fetched;
     quorum->fetcher.has_fetched = false;
     quorum->timeout_ms = MIN(quorum->timeout_ms, at_ms);
-    quorum->repeat_pre_vote_ms = at_ms + 2 * turn_ms;
-    return true;
+    quorum->repeat_pre_vote_ms = quorum->timeout_ms + 2 * turn_ms;
+    return first;
 }
 
 struct quorum_heard quorum_previous_leader(const struct quorum *quorum)

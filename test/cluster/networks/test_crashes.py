@@ -1,0 +1,126 @@
+"""Evidence of a crash, true and misleading. No timeout can end while a case waits."""
+import json
+
+import pytest
+from dohle import check_dohle
+from namespaces import address
+from nodes import Cluster, wait_for
+from replicated import TWO_COPIES, write
+
+NO_TIMEOUTS = TWO_COPIES | {"broker.session.timeout.ms": 900000, "replica.lag.time.max.ms": 900000, "controller.quorum.fetch.timeout.ms": 900000}
+REFUSED = "its address refused connections before its session expired"
+REJECT = "meta l4proto tcp reject with tcp reset"
+
+
+def wait_for_line(node, text):
+    wait_for(repr(text), lambda: text in node.output(10**7))
+
+
+def start(cluster):
+    """Returns when every controller knows an address of every other broker."""
+    cluster.settings["dohle.log.level"] = "info,controller=debug"
+    for controller in cluster.start().controllers:
+        for broker in set(cluster.brokers) - {controller}:
+            wait_for_line(controller, f"broker {broker.id} accepts connections")
+    return cluster
+
+
+def explain(controller, broker, *options):
+    return check_dohle("explain", "broker", broker.id, "--data", controller.directory, *options)
+
+
+@pytest.mark.parametrize("restart", ["stays_down", "restarts"])
+@pytest.mark.parametrize("role", ["standby", "active"])
+def test_writes_resume_after_a_kill(role, restart):
+    with Cluster(combined=["dohle"] * 3, settings=NO_TIMEOUTS) as cluster:
+        active = start(cluster).active_controller()
+        victim = next(node for node in cluster.nodes if (node is active) == (role == "active"))
+        second, third = (node for node in cluster.nodes if node is not victim)
+        cluster.create_topic("t", assignment=[[victim.id, second.id, third.id], [second.id, third.id, victim.id]])
+        write(victim, "t")
+        victim.kill()
+        if restart == "restarts":
+            victim.launch()
+        write(second, "t", [0, 1])
+        if restart == "stays_down":
+            active = cluster.active_controller()
+            wait_for_line(active, f"broker {victim.id} is fenced: {REFUSED}")
+            assert REFUSED in explain(active, victim)
+            assert json.loads(explain(active, victim, "--json"))["crashEvidence"] == REFUSED
+            victim.launch()
+        victim.wait_ready()
+        cluster.wait_in_sync()
+
+
+def test_an_unreplicated_topic_delays_neither_the_others_nor_a_restart():
+    with Cluster(controllers=["dohle"], brokers=["dohle"] * 3, settings=NO_TIMEOUTS) as cluster:
+        start(cluster).create_topic("t", assignment=[[1, 2, 3]])
+        cluster.create_topic("single", assignment=[[1]])
+        cluster[1].kill()
+        write(cluster[2], "t")
+        wait_for_line(cluster[101], "broker 1 seems to have crashed")
+        assert "left the ISRs that can spare it" in explain(cluster[101], cluster[1])
+        cluster[1].start()
+        write(cluster[1], "single")
+        wait_for_line(cluster[101], "broker 1 is fenced: it restarted before its session expired")
+
+
+@pytest.mark.parametrize("disabled_on", [1, 101])
+def test_the_setting_restores_the_wait_for_the_session(disabled_on):
+    with Cluster(controllers=["dohle"], brokers=["dohle"], settings={"broker.session.timeout.ms": 3000, "broker.heartbeat.interval.ms": 200}) as cluster:
+        cluster[disabled_on].settings["dohle.fast.failover.enable"] = "false"
+        cluster.start()[1].kill()
+        wait_for_line(cluster[101], "broker 1 is fenced: its heartbeat session timed out")
+        assert REFUSED not in cluster[101].output(10**7)
+
+
+def test_an_address_that_never_worked_is_no_evidence(network):
+    with Cluster(controllers=["dohle"], brokers=["dohle"], network=network, settings={"broker.session.timeout.ms": 4000}) as cluster:
+        network.firewall(1, f"ip saddr {address(101)} tcp flags == syn {REJECT}")
+        cluster.start()[1].kill()
+        wait_for_line(cluster[101], "broker 1 is fenced: its heartbeat session timed out")
+        assert REFUSED not in cluster[101].output(10**7)
+
+
+def test_a_restart_needs_no_refusal(network):
+    with Cluster(controllers=["dohle"], brokers=["dohle"] * 3, network=network, settings=NO_TIMEOUTS) as cluster:
+        network.firewall(1, f"ip saddr {address(101)} tcp flags == syn drop")
+        cluster.start().create_topic("t", assignment=[[1, 2, 3]])
+        cluster[1].kill()
+        cluster[1].start()
+        write(cluster[2], "t")
+
+
+def test_a_wrong_suspicion_costs_one_election(network):
+    with Cluster(controllers=["dohle"], brokers=["dohle"] * 3, network=network, settings=NO_TIMEOUTS | {"broker.heartbeat.interval.ms": 200}) as cluster:
+        start(cluster).create_topic("t", assignment=[[1, 2, 3]])
+        cluster.create_topic("single", assignment=[[1]])
+        for attempt in (1, 2):
+            failures = cluster[1].output(10**7).count("a heartbeat to the controller failed")
+            network.firewall(1, f"ip saddr {address(101)} {REJECT}")
+            wait_for("a failed heartbeat", lambda failures=failures: cluster[1].output(10**7).count("a heartbeat to the controller failed") > failures)
+            write(cluster[2], "t")
+            write(cluster[1], "single")
+            network.remove_firewall(1)
+            wait_for("a heartbeat", lambda attempt=attempt: cluster[1].output(10**7).count("heartbeats reach the controller again") >= attempt)
+            wait_for_line(cluster[101], "broker 1 is running, although")
+            cluster.wait_in_sync()
+        assert cluster[101].output(10**7).count("broker 1 seems to have crashed") == 1
+
+
+def test_a_clone_does_not_take_the_only_replica_from_a_suspect(network):
+    with Cluster(controllers=["dohle"], brokers=["dohle"], network=network, settings=NO_TIMEOUTS | {"broker.heartbeat.interval.ms": 200}) as cluster:
+        start(cluster).create_topic("single", assignment=[[1]])
+        original, clone = cluster[1], cluster.add()
+        original.pause()
+        original.copy_directory(clone.directory)
+        original.resume()
+        write(original, "single")
+        network.firewall(1, f"ip saddr {address(101)} {REJECT}")
+        wait_for_line(cluster[101], "broker 1 seems to have crashed")
+        clone.settings |= {"node.id": 1, "advertised.listeners": f"PLAINTEXT://{original.address}"}
+        clone.launch()
+        wait_for_line(clone, "DUPLICATE_BROKER_REGISTRATION")
+        network.remove_firewall(1)
+        wait_for_line(cluster[101], "broker 1 is running, although")
+        write(original, "single")
