@@ -91,6 +91,7 @@ class Member:
         self.log = self.directory.with_suffix(".log")
         self.directory_id = kafka.new_uuid()
         self.settings, self.environment = {}, {}
+        self.start_options = []  # For `dohle start`.
         self.process = None
         self.reachable = self.is_broker  # A test that only launches a dedicated controller may have no login for its listener.
 
@@ -133,7 +134,7 @@ class Member:
         self.kind = kind or self.kind
         self.write_config()
         if self.kind == "dohle":
-            command = [DOHLE, "start", "--config", self.config, "--cluster-id", self.cluster.id]
+            command = [DOHLE, "start", "--config", self.config, "--cluster-id", self.cluster.id, *self.start_options]
         else:
             command = ["java", *self.cluster.jvm, "-cp", f"{self.libs}/*", "kafka.Kafka", self.config]
             if not self.directory.exists():  # All that a broker needs from kafka-storage, without a JVM.

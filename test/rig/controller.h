@@ -37,8 +37,8 @@ struct cluster_rig {
     int16_t version; /* Of the requests to come. */
     bool forwarded;
     bool fast_failover; /* Brokers register that feature. */
-    struct step step; /* The last one. */
-    char text[8192];  /* Its records, and answers. */
+    struct step step;   /* The last one. */
+    char text[8192];    /* Its records, and answers. */
     size_t size;
     uint64_t random;
 };
@@ -313,7 +313,7 @@ static inline int16_t rig_register(struct cluster_rig *rig,
         {.name = {(const uint8_t *)"group.version", 13, 0, 0},                    0, 1 },
         {.name = {(const uint8_t *)"kraft.version", 13, 0, 0},                    0, 1 },
         {.name = {(const uint8_t *)"eligible.leader.replicas.version", 32, 0, 0}, 0, 1 },
-        {.name = {(const uint8_t *)"dohle.fast.failover", 19, 0, 0}, 0, 1 },
+        {.name = {(const uint8_t *)"dohle.fast.failover", 19, 0, 0},              0, 1 },
     };
     struct uuid directories[] = {rig_uuid((uint32_t)id), rig_uuid((uint32_t)id + 10)};
     struct broker_registration_request_listener listener = {

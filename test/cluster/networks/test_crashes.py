@@ -18,7 +18,8 @@ def wait_for_line(node, text):
 
 def start(cluster):
     """Returns when every controller knows an address of every other broker."""
-    cluster.settings["dohle.log.level"] = "info,controller=debug"
+    for controller in cluster.controllers:
+        controller.start_options = ["--log-level", "debug"]
     for controller in cluster.start().controllers:
         for broker in set(cluster.brokers) - {controller}:
             wait_for_line(controller, f"broker {broker.id} accepts connections")
@@ -26,7 +27,7 @@ def start(cluster):
 
 
 def explain(controller, broker, *options):
-    return check_dohle("explain", "broker", broker.id, "--data", controller.directory, *options)
+    return check_dohle("explain", "broker", broker.id, "--data", controller.directory, *options).stdout
 
 
 @pytest.mark.parametrize("restart", ["stays_down", "restarts"])
