@@ -69,6 +69,7 @@ static void rig_open(struct rig *rig)
                                      .cluster_id = CLUSTER,
                                      .is_voter = true,
                                      .voters = &self,
+                                     .config = {.request_timeout_ms = 2000},
                                      .voter_count = 1,
                                      .kraft_version = 1};
     rig->quorum = quorum_new(&rig->mem, &options, &stored, &rig->log);
@@ -542,13 +543,45 @@ static void test_voters(void **unused)
     rig_close(rig);
 }
 
+/* The observer catches up, and then sends `report` in a Fetch that bypasses its log. */
+static bool addition_is_refused(struct view report)
+{
+    struct rig rig;
+    struct fetching f;
+    int16_t error = KAFKA_NONE;
+    struct view message;
+    rig_open(&rig);
+    fetching_init(&f, 20, 5);
+    f.in.max_wait_ms = 0;
+    f.partition.replica_directory_id = (struct uuid){{9}};
+    wire_defaults(&wire_fetch_response, &f.out);
+    (void)!quorum_fetch(rig.quorum, &rig.event, &f.in, &f.out, &f.read);
+    f.in.replica_state.replica_id = -1;
+    f.in.rack_id = report;
+    (void)!quorum_fetch(rig.quorum, &rig.event, &f.in, &f.out, &f.read);
+    assert_int_equal(add_voter(&rig, 3, "CONTROLLER", NULL), KAFKA_NONE);
+    quorum_tick(rig.quorum, &rig.event);
+    bool ended = quorum_change_result(rig.quorum, &error, &message);
+    rig_close(&rig);
+    return ended && error == KAFKA_REQUEST_TIMED_OUT;
+}
+
+static void test_new_voter_disk(void **state)
+{
+    assert_false(addition_is_refused(VIEW("dohle-disk 3 1 slow")));
+    assert_false(addition_is_refused(VIEW("dohle-disk 4 3 another node")));
+    assert_true(addition_is_refused(VIEW("dohle-disk 3 2 full")));
+    assert_true(addition_is_refused(VIEW("dohle-disk 3 3 hung")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_fetch),    cmocka_unit_test(test_fetch_refused),
-        cmocka_unit_test(test_vote),     cmocka_unit_test(test_fetch_diverging),
-        cmocka_unit_test(test_begin),    cmocka_unit_test(test_snapshot),
-        cmocka_unit_test(test_describe), cmocka_unit_test(test_voters),
+        cmocka_unit_test(test_fetch),          cmocka_unit_test(test_fetch_refused),
+        cmocka_unit_test(test_vote),           cmocka_unit_test(test_fetch_diverging),
+        cmocka_unit_test(test_begin),          cmocka_unit_test(test_snapshot),
+        cmocka_unit_test(test_describe),       cmocka_unit_test(test_voters),
+        cmocka_unit_test(test_new_voter_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

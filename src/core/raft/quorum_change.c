@@ -118,6 +118,13 @@ static bool new_voter_has_caught_up(const struct quorum *q)
     return replica != NULL && replica->caught_up_wall_ms >= 0;
 }
 
+/* It may have caught up before its disk failed, and the next commit may need it. */
+static bool new_voter_can_write(const struct quorum *q, const struct quorum_event *event)
+{
+    const struct voter_set *set = q->change.voters;
+    return quorum_disk_of(q, event, set->voters[set->count - 1].id) < DISK_FULL;
+}
+
 void quorum_change_tick(struct quorum *q, const struct quorum_event *event)
 {
     struct quorum_change *change = &q->change;
@@ -125,6 +132,11 @@ void quorum_change_tick(struct quorum *q, const struct quorum_event *event)
         quorum_change_end(
             q, KAFKA_REQUEST_TIMED_OUT,
             VIEW("no observer with this node id and directory id has caught up with the leader"));
+    if (change->state == VOTERS_PROBING && !new_voter_can_write(q, event))
+        quorum_change_end(
+            q, KAFKA_REQUEST_TIMED_OUT,
+            VIEW(
+                "the new voter's metadata directory is full or hung; retry when `dohle cluster health` no longer reports it"));
     if (change->state == VOTERS_IDLE) return;
     if (change->deadline_ms == 0)
         change->deadline_ms = event->now_ms + q->config.request_timeout_ms;

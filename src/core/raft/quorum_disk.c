@@ -53,7 +53,11 @@ static bool is_current(const struct quorum *q, const struct quorum_report *repor
 }
 
 /* An empty text withdraws the node's report. When the table is full, the report is dropped. */
-static void keep_report(struct quorum *q, int64_t now_ms, int32_t id, struct view text)
+static void keep_report(struct quorum *q,
+                        int64_t now_ms,
+                        int32_t id,
+                        enum disk_condition condition,
+                        struct view text)
 {
     struct quorum_report *slot = NULL;
     for (uint32_t i = QUORUM_REPORTS_MAX; i-- > 0;) {
@@ -62,6 +66,7 @@ static void keep_report(struct quorum *q, int64_t now_ms, int32_t id, struct vie
     }
     if (slot == NULL || text.size == 0) return;
     slot->id = id;
+    slot->condition = condition;
     slot->at_ms = now_ms;
     slot->size_bytes = MIN(text.size, QUORUM_DISK_TEXT_BYTES);
     memcpy(slot->text, text.data, slot->size_bytes);
@@ -78,11 +83,22 @@ enum disk_condition quorum_disk_reported(struct quorum *q,
         int32_t id = take_number(&text);
         int32_t condition = take_number(&text);
         if (id >= 0 && condition >= 0) {
-            keep_report(q, event->now_ms, id, text);
-            return (enum disk_condition)MIN(condition, (int32_t)DISK_HUNG);
+            enum disk_condition known = (enum disk_condition)MIN(condition, (int32_t)DISK_HUNG);
+            keep_report(q, event->now_ms, id, known, text);
+            return known;
         }
     }
-    keep_report(q, event->now_ms, replica_id, VIEW_EMPTY);
+    keep_report(q, event->now_ms, replica_id, DISK_HEALTHY, VIEW_EMPTY);
+    return DISK_HEALTHY;
+}
+
+enum disk_condition quorum_disk_of(const struct quorum *q,
+                                   const struct quorum_event *event,
+                                   int32_t id)
+{
+    for (uint32_t i = 0; i < QUORUM_REPORTS_MAX; i++)
+        if (q->reports[i].id == id && is_current(q, &q->reports[i], event->now_ms))
+            return q->reports[i].condition;
     return DISK_HEALTHY;
 }
 

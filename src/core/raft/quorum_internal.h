@@ -23,6 +23,7 @@ struct quorum_replica {
 /* What a node with a sick disk has told this leader. */
 struct quorum_report {
     int32_t id;
+    enum disk_condition condition;
     int64_t at_ms;
     uint32_t size_bytes; /* 0: unused. */
     uint8_t text[QUORUM_DISK_TEXT_BYTES];
@@ -286,6 +287,11 @@ enum disk_condition quorum_disk_reported(struct quorum *q,
                                          const struct quorum_event *event,
                                          int32_t replica_id,
                                          struct view rack);
+
+/* What this node has reported lately, also in a Fetch that bypasses its log. */
+enum disk_condition quorum_disk_of(const struct quorum *q,
+                                   const struct quorum_event *event,
+                                   int32_t id);
 
 bool quorum_disk_should_resign(const struct quorum *q, const struct quorum_event *event);
 
