@@ -1,4 +1,5 @@
 /* scenarios_test.c - failures that seeds of the cluster world have found, as scripts. */
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -85,7 +86,7 @@ static void a_paused_follower_gets_the_high_watermark_later(void **state)
 static void count_synced_evidence(void *context, const struct sim_entry *entry)
 {
     const char *name = strrchr(entry->path, '/') + 1;
-    if (strcmp(name, "dohle-synced") == 0 || strcmp(name, ".dohle-shutdown-checksum") == 0)
+    if (strcmp(name, "dohle-acknowledged") == 0 || strcmp(name, ".dohle-shutdown-checksum") == 0)
         *(uint32_t *)context +=
             entry->content.size > 0 && view_equal(entry->synced, entry->content);
 }
@@ -341,10 +342,100 @@ static void an_uncommitted_voter_change_is_not_published_after_a_restart(void **
     try_with_three_voters(restart_with_uncommitted_voter_change);
 }
 
+#define ACKNOWLEDGED_PATH "/data/__cluster_metadata-0/dohle-acknowledged"
+
+static int64_t acknowledged_end(const struct server *server)
+{
+    struct view bytes = sim_node_peek(server->base.machine, ACKNOWLEDGED_PATH);
+    return bytes.size == 0 ? 0 : (int64_t)load_be64(bytes.data);
+}
+
+static void fail_acknowledgements(struct server *server, int error)
+{
+    sim_node_fault(server->base.machine, &(struct sim_fault){.kind = SIM_FAULT_ERROR,
+                                                             .calls = SIM_CALL_WRITE,
+                                                             .under = ACKNOWLEDGED_PATH,
+                                                             .for_good = true,
+                                                             .error = error});
+}
+
+/* Slow syncs keep the file behind the log for several ticks. */
+static bool commit_on_slow_and_full_disks(struct world *world)
+{
+    world->storm = false;
+    for (uint32_t i = 0; i < 3; i++)
+        sim_node_slow_disk(world->servers[i].base.machine, 0, 20);
+    for (uint32_t ticks = 0; !inspect_converged(world, false); ticks++) {
+        assert_true(ticks < 10000);
+        run_for(world, 1);
+        uint32_t covered = 0;
+        for (uint32_t i = 0; i < 3; i++)
+            covered += acknowledged_end(&world->servers[i]) >= world->metadata.ledger.end;
+        assert_true(covered >= 2);
+    }
+    int64_t committed = world->metadata.ledger.end;
+    for (uint32_t i = 0; i < 3; i++)
+        fail_acknowledgements(&world->servers[i], -ENOSPC);
+    world_restart(world);
+    converge(world);
+    assert_true(world->metadata.ledger.end > committed);
+    committed = world->metadata.ledger.end;
+    sim_node_heal(world->servers[0].base.machine);
+    run_for(world, 1000);
+    assert_true(acknowledged_end(&world->servers[0]) >= committed);
+    return true;
+}
+
+static void a_commit_waits_for_the_acknowledged_offsets_unless_space_is_lacking(void **state)
+{
+    try_with_three_voters(commit_on_slow_and_full_disks);
+}
+
+/* The former leader loses power after its truncation, before it has its successor's records. */
+static bool crash_after_truncation(struct world *world)
+{
+    world->storm = false;
+    converge(world);
+    world->closing = true;
+    struct server *leader = &world->servers[world->metadata.leader - 1];
+    for (uint32_t i = 0; i < 3; i++)
+        if (&world->servers[i] != leader) servers_crash(world, &world->servers[i], SIM_CRASH_KILL);
+    start_removal(world, &world->servers[leader->id % 3]);
+    run_for(world, 1000);
+    int64_t end = acknowledged_end(leader);
+    servers_crash(world, leader, SIM_CRASH_KILL);
+    for (uint32_t i = 0; i < 3; i++)
+        if (&world->servers[i] != leader) servers_start(world, &world->servers[i]);
+    run_for(world, 5000);
+    if (leader->id == 1) fail_acknowledgements(leader, -ENOSPC);
+    sim_node_fault(leader->base.machine,
+                   &(struct sim_fault){.kind = SIM_FAULT_STALL,
+                                       .calls = SIM_CALL_WRITE,
+                                       .under = "/data/__cluster_metadata-0/0",
+                                       .for_good = true,
+                                       .stall_ms = 5000});
+    servers_start(world, leader);
+    run_for(world, 2000);
+    bool truncated = log_end_durable(raft_log(leader->base.node->raft)) < end;
+    servers_crash(world, leader, SIM_CRASH_WORST);
+    sim_node_heal(leader->base.machine);
+    world->closing = false;
+    servers_start(world, leader);
+    converge(world);
+    return truncated;
+}
+
+static void a_truncation_of_acknowledged_records_is_no_loss(void **state)
+{
+    try_with_three_voters(crash_after_truncation);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_evidence_of_durable_records_survives_a_power_cut),
+        cmocka_unit_test(a_commit_waits_for_the_acknowledged_offsets_unless_space_is_lacking),
+        cmocka_unit_test(a_truncation_of_acknowledged_records_is_no_loss),
         cmocka_unit_test(a_shard_retries_metadata_during_the_startup),
         cmocka_unit_test(all_shards_stop_when_the_disk_fails_during_the_startup),
         cmocka_unit_test(a_failed_first_start_leaves_no_part_of_a_journal),

@@ -136,28 +136,6 @@ static void prepare_files(struct world *world, const struct server *server, enum
     if (needed) undo_files(world, server, &files);
 }
 
-/* Above the offset in dohle-synced, the files of a damaged batch equal those of a torn write. See
- * "An incomplete metadata log" in docs/reference/quorum.md. */
-static void prepare_metadata_log(struct world *world, const struct server *server)
-{
-    if (server != world->bit_rot->metadata_victim || !server->base.shape.controller) return;
-    struct sim_node *machine = server->base.machine;
-    struct view synced = sim_node_peek(machine, BIT_ROT_METADATA_DIR "dohle-synced");
-    int64_t synced_end = synced.size >= sizeof(int64_t) ? (int64_t)load_be64(synced.data) : 0;
-    struct bit_rot_files files;
-    bit_rot_find(world, server, FEATURE_ROT_METADATA_LOG, &files);
-    for (uint32_t i = 0; i < files.count; i++) {
-        const char *path = files.paths[i].text;
-        int64_t base = replica_files_segment_base(path);
-        struct sim_flaws flaws = sim_flaws_of(machine, path);
-        for (uint32_t k = 0; base >= 0 && k < flaws.count; k++)
-            if (flaws.items[k].flipped != 0 &&
-                replica_files_offsets_of(sim_node_peek(machine, path), base, &flaws.items[k])
-                        .start >= synced_end)
-                undo(world, server, path, flaws.items[k].at_bytes);
-    }
-}
-
 static bool may_refuse_journal(const struct world *world, const struct server *server)
 {
     return world->bit_rot->had_meta_flaw[server->id - 1] ||
@@ -180,17 +158,11 @@ static void prepare_journals(struct world *world, struct server *server)
         (void)operator_replay(world, server, false, true);
 }
 
-/* "meta-properties-invalid". A voter that has not stored its own addition may get a new directory
- * id, and a quorum from which voters are removed may have no majority without it. */
+/* "meta-properties-invalid". */
 static void restore_meta_properties(struct world *world, struct server *server)
 {
     struct bit_rot_files files;
     bit_rot_find(world, server, FEATURE_ROT_META_PROPERTIES, &files);
-    if (world->dynamic_quorum && world->removes_voters && server->base.shape.controller &&
-        !provisioning_is_stored_voter(world, server)) {
-        undo_files(world, server, &files);
-        return;
-    }
     for (uint32_t i = 0; i < files.count; i++)
         (void)sim_files_remove(server->base.machine, files.paths[i].text);
     provisioning_restore_meta(world, server);
@@ -232,7 +204,6 @@ bool bit_rot_before_start(struct world *world, struct server *server)
     if (*needs_operator && (server->repair_us != 0 || !repair_node(world, server))) return false;
     *needs_operator = false;
     prepare_files(world, server, FEATURE_ROT_META_PROPERTIES);
-    prepare_metadata_log(world, server);
     for (uint32_t i = 0; i < world->partition_count; i++)
         prepare_recovery(world, server, &world->partitions[i], false);
     if (!world->features[FEATURE_JOURNAL] || world->unsynced) return true;

@@ -10,7 +10,6 @@
 #include "broker/raft/metadata_log.h"
 #include "broker/raft/metadata_loss.h"
 #include "broker/raft/raft.h"
-#include "broker/raft/stored_metadata.h"
 #include "io/sim/sim_files.h"
 #include "log/format/names.h"
 #include "sim/cluster/faults.h"
@@ -141,19 +140,6 @@ void provisioning_format(struct world *world, struct server *server)
     if (!try_format(world, server, &identity))
         history_violation(&world->history, "format fails on %s: %s", server->name,
                           cluster_last_words(&server->base));
-}
-
-bool provisioning_is_stored_voter(struct world *world, struct server *server)
-{
-    struct node_options options = begin_command(world, server, "reads the voter set");
-    struct stored_metadata stored = {
-        .io = options.io, .image = image_new(io_mem(options.io), 0), .node_id = server->id};
-    assert(stored.image != NULL);
-    bool loaded =
-        stored_metadata_load(&stored, options.log_dirs[options.metadata_dir], true, options.say);
-    (void)image_free(stored.image);
-    io_free(options.io);
-    return loaded && !uuid_is_zero(stored.voter_directory);
 }
 
 void provisioning_restore_meta(struct world *world, struct server *server)

@@ -10,9 +10,6 @@ void provisioning_form_cluster(struct world *world, struct server *server);
 /* `dohle format --ignore-formatted`, which must succeed. */
 void provisioning_format(struct world *world, struct server *server);
 
-/* Whether the latest voter set in the metadata log of this stopped node has the node. */
-bool provisioning_is_stored_voter(struct world *world, struct server *server);
-
 /* `dohle repair --restore-meta`, which must succeed. */
 void provisioning_restore_meta(struct world *world, struct server *server);
 

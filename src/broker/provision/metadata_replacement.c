@@ -6,6 +6,7 @@
 
 #include "broker/node/directories.h"
 #include "broker/provision/voter_log.h"
+#include "broker/raft/acknowledged_file.h"
 #include "broker/raft/metadata_log.h"
 #include "broker/raft/metadata_loss.h"
 #include "core/raft/quorum.h"
@@ -111,8 +112,12 @@ bool metadata_replacement_find_lost_end(const struct node_options *options,
                             .mem = io_mem(io),
                             .dir = disk_join(options->log_dirs[options->metadata_dir], LOG_NAME)};
     int64_t synced_end = metadata_loss_read_synced_end(io, log.dir.text);
-    bool lost = synced_end > 0 && voter_log_read(&log) == 0 && log.last_segment[0] != '\0' &&
-                log.end < synced_end && is_sole_voter(options, &log);
+    struct acknowledged file;
+    (void)!acknowledged_file_read(io, log.dir.text, &file); /* A sole voter starts without it. */
+    bool readable = MAX(synced_end, file.end) > 0 && voter_log_read(&log) == 0;
+    synced_end = MAX(synced_end, acknowledged_file_required_end(&file, log.last_epoch));
+    bool lost = readable && log.last_segment[0] != '\0' && log.end < synced_end &&
+                is_sole_voter(options, &log);
     *out = (struct metadata_lost_end){log.end, synced_end, log.torn_bytes > 0};
     voter_log_free(&log);
     return lost;

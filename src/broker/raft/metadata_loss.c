@@ -1,10 +1,10 @@
 /* metadata_loss.c - see metadata_loss.h. */
 #include "broker/raft/metadata_loss.h"
 
+#include "broker/raft/acknowledged_file.h"
 #include "broker/raft/metadata_log.h"
 #include "log/format/names.h"
 
-#define SYNCED_FILE     "dohle-synced"
 #define SYNCED_BYTES    16U
 #define INCOMPLETE_FILE "dohle-incomplete"
 
@@ -12,7 +12,8 @@ int64_t metadata_loss_read_synced_end(struct io *io, const char *dir)
 {
     struct disk_bytes bytes;
     struct mem *mem = io_mem(io);
-    if (disk_read_whole(io, mem, disk_join(dir, SYNCED_FILE).text, SYNCED_BYTES, &bytes) != 0)
+    if (disk_read_whole(io, mem, disk_join(dir, METADATA_SYNCED_FILE).text, SYNCED_BYTES, &bytes) !=
+        0)
         return 0;
     int64_t end = 0;
     if (bytes.size_bytes == SYNCED_BYTES) {
@@ -25,17 +26,16 @@ int64_t metadata_loss_read_synced_end(struct io *io, const char *dir)
     return end;
 }
 
-int metadata_loss_write_synced_end(struct io *io, const char *dir, int64_t end, bool sync)
+int metadata_loss_write_synced_end(struct io *io, const char *dir, int64_t end)
 {
     uint8_t bytes[SYNCED_BYTES];
     struct io_file *file = NULL;
     store_be64(bytes, (uint64_t)end);
     store_be64(bytes + 8, ~(uint64_t)end);
-    int64_t result =
-        io_disk_open(io, disk_join(dir, SYNCED_FILE).text, IO_OPEN_WRITE | IO_OPEN_CREATE, &file);
+    int64_t result = io_disk_open(io, disk_join(dir, METADATA_SYNCED_FILE).text,
+                                  IO_OPEN_WRITE | IO_OPEN_CREATE, &file);
     if (result != 0) return (int)result;
     result = io_disk_write(io, file, bytes, sizeof(bytes), 0);
-    if (result >= 0 && sync) result = io_disk_sync(io, file);
     io_disk_close(io, file);
     return (int)MIN(result, 0);
 }
@@ -56,7 +56,8 @@ bool metadata_loss_was_refused(struct io *io, const char *dir)
 
 int metadata_loss_forget(struct io *io, const char *dir)
 {
-    int result = disk_unlink_if_there(io, disk_join(dir, SYNCED_FILE).text);
+    int result = disk_unlink_if_there(io, disk_join(dir, METADATA_SYNCED_FILE).text);
+    if (result == 0) result = disk_unlink_if_there(io, disk_join(dir, ACKNOWLEDGED_FILE).text);
     return result != 0 ? result : disk_unlink_if_there(io, disk_join(dir, INCOMPLETE_FILE).text);
 }
 
@@ -72,7 +73,7 @@ static bool note_file(void *context, const char *name)
     int64_t base = 0;
     const char *suffix = names_parse_segment_file(name, &base);
     listing->files.has_quorum_state |= strcmp(name, "quorum-state") == 0;
-    listing->has_synced_file |= strcmp(name, SYNCED_FILE) == 0;
+    listing->has_synced_file |= strcmp(name, METADATA_SYNCED_FILE) == 0;
     if (suffix == NULL) return true;
     listing->files.has_segment |= strcmp(suffix, ".log") == 0;
     if (strcmp(suffix, ".index") == 0)

@@ -9,24 +9,27 @@
  * |                  | A big-endian int64, and then its complement.                               |
  * | dohle-incomplete | Empty. The last start refused the log, and other nodes have the metadata.  |
  *
- * A sole voter has no other copy to fetch, so it writes only dohle-synced.
+ * A sole voter has no other copy to fetch, so it writes only dohle-synced. Other controllers
+ * also keep the exact end of what they have acknowledged; see acknowledged_file.h.
  *
  * `dir` is always the path of __cluster_metadata-0. All calls block. */
 #pragma once
 
 #include "log/format/disk.h"
 
+#define METADATA_SYNCED_FILE "dohle-synced"
+
 /* The offset in dohle-synced; 0 if the file is missing, unreadable or torn. */
 int64_t metadata_loss_read_synced_end(struct io *io, const char *dir);
 
-/* Without `sync`, a power cut can leave an earlier offset. 0 or -errno. */
-MUST_USE int metadata_loss_write_synced_end(struct io *io, const char *dir, int64_t end, bool sync);
+/* It is not synced, so a power cut can leave an earlier offset. 0 or -errno. */
+MUST_USE int metadata_loss_write_synced_end(struct io *io, const char *dir, int64_t end);
 
 /* Creates or removes dohle-incomplete. 0 or -errno. */
 MUST_USE int metadata_loss_set_refused(struct io *io, const char *dir, bool refused);
 bool metadata_loss_was_refused(struct io *io, const char *dir);
 
-/* Removes both files, because the operator has declared this log to be complete. 0 or -errno. */
+/* Removes all three files, because the operator has declared this log complete. 0 or -errno. */
 MUST_USE int metadata_loss_forget(struct io *io, const char *dir);
 
 /* What the names of the files show. Ask before the log is opened, which removes unused indexes. */

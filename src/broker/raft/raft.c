@@ -40,7 +40,7 @@ static void quorum_log_of(struct raft *raft, struct quorum_log *out)
     *out = (struct quorum_log){
         .start = log_start(raft->log),
         .end = log_end_assigned(raft->log),
-        .durable = log_end_durable(raft->log),
+        .durable = raft_acknowledged_end(raft),
         .last_epoch = last_epoch(raft),
         .snapshot_end = raft->newest.end > 0 ? raft->newest.end : -1,
         .snapshot_epoch = raft->newest.epoch,
@@ -141,6 +141,16 @@ bool raft_may_warn(struct raft *raft)
     if (now_ms < raft->warn_ms) return false;
     raft->warn_ms = now_ms + WARNING_INTERVAL_MS;
     return true;
+}
+
+void raft_report_write(struct raft *raft, const char *file, int result)
+{
+    int64_t now_ms = io_now_ms(raft->node->io);
+    if (result >= 0 || now_ms < raft->write_warn_ms) return;
+    raft->write_warn_ms = now_ms + WARNING_INTERVAL_MS;
+    say(raft->node->say, SAY_WARN, SAY_IN_CONTROLLER,
+        "could not write \"%s/%s\": %s; until that succeeds, a restart may not notice lost metadata",
+        raft->dir, file, say_errno(result));
 }
 
 void raft_fail(struct raft *raft, const char *reason)
@@ -302,6 +312,7 @@ int64_t raft_turn(struct raft *raft)
     if (raft->state <= RAFT_SCANNING) return raft_load(raft) ? 0 : INT64_MAX;
     next_ms = sooner_ms(next_ms, raft_publish(raft));
     if (raft->failed != NULL || raft->state == RAFT_REPLAYING) return next_ms;
+    next_ms = sooner_ms(next_ms, raft_acknowledge_turn(raft));
     raft_bypass_turn(raft);
     log_preallocate(raft->log, &raft->preallocation);
     report_election(raft);
@@ -360,7 +371,7 @@ struct raft *raft_new(struct node *node, struct raft_listener *listener)
     raft->node = node;
     raft->listener = listener;
     raft->log_dir = node->options.log_dirs[node->options.metadata_dir];
-    raft->persist.due_ms = INT64_MAX;
+    raft->persist.due_ms = raft->acknowledge.highest_end = INT64_MAX;
     raft->catch_up_offset = raft->logged_leader = -1;
     raft->watch.moved = on_log_event;
     raft->snapshot_ms = io_now_ms(node->io);
@@ -475,9 +486,10 @@ void raft_stop(struct raft *raft)
 
 bool raft_idle(const struct raft *raft)
 {
-    return raft == NULL || (raft->reads == 0 && !raft->history.writing && raft->snapshot == NULL &&
-                            raft->persist.text == NULL && !raft->preallocation.op.in_flight &&
-                            raft->rewrite.state != REWRITE_RUNNING);
+    return raft == NULL ||
+           (raft->reads == 0 && !raft->history.writing && raft->snapshot == NULL &&
+            raft->persist.text == NULL && !raft->preallocation.op.in_flight &&
+            raft->acknowledge.state == ACKNOWLEDGE_IDLE && raft->rewrite.state != REWRITE_RUNNING);
 }
 
 struct raft *raft_free(struct raft *raft)

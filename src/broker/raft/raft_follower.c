@@ -110,9 +110,9 @@ static void truncate_log(struct raft *raft, int64_t offset)
     say(raft->node->say, SAY_INFO, SAY_IN_CONTROLLER,
         "truncating the metadata log from offset %lld to %lld: those records were never committed",
         (long long)log_end_assigned(raft->log), (long long)offset);
-    begin_rewrite(raft, REWRITE_RUNNING);
-    raft->rewrite.task.done = log_changed;
-    log_truncate(raft->log, offset, &raft->rewrite.task);
+    begin_rewrite(raft, REWRITE_DIVERGED);
+    raft->rewrite.truncate_offset = offset;
+    process_wake_metadata(raft->node->process);
 }
 
 void raft_restart_log(struct raft *raft)
@@ -244,7 +244,13 @@ int64_t raft_rewrite_turn(struct raft *raft)
 {
     struct raft_rewrite *rewrite = &raft->rewrite;
     if (rewrite->retry_ms > io_now_ms(raft->node->io)) return rewrite->retry_ms;
-    if (rewrite->state == REWRITE_DOWNLOADED && raft->snapshot == NULL) {
+    if (rewrite->state == REWRITE_DIVERGED &&
+        raft_acknowledge_lower(raft, rewrite->truncate_offset)) {
+        rewrite->state = REWRITE_RUNNING;
+        rewrite->task.done = log_changed;
+        log_truncate(raft->log, rewrite->truncate_offset, &rewrite->task);
+    } else if (rewrite->state == REWRITE_DOWNLOADED && raft->snapshot == NULL &&
+               raft_acknowledge_lower(raft, rewrite->id.end)) {
         rewrite->state = REWRITE_RUNNING;
         rewrite->op.done = store_done;
         log_job(raft->log, &rewrite->op, store_run, raft);
@@ -257,7 +263,7 @@ int64_t raft_rewrite_turn(struct raft *raft)
     } else if (rewrite->state == REWRITE_REOPENING) {
         finish_rewrite(raft);
     }
-    return rewrite->state == REWRITE_REOPENING ? rewrite->retry_ms : INT64_MAX;
+    return rewrite->retry_ms > io_now_ms(raft->node->io) ? rewrite->retry_ms : INT64_MAX;
 }
 
 void raft_follow(struct raft *raft, const struct quorum_update *update)

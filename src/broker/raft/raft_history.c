@@ -181,9 +181,17 @@ void raft_history_published(struct raft *raft, struct view batches)
         note_committed(&raft->history, batch_of(&header));
 }
 
+static int64_t synced_end_run(struct io *io, void *argument)
+{
+    struct raft *raft = argument;
+    raft->history.file = METADATA_SYNCED_FILE;
+    return metadata_loss_write_synced_end(io, raft->dir, raft->history.synced_end);
+}
+
 static int64_t write_run(struct io *io, void *argument)
 {
-    const struct raft *raft = argument;
+    struct raft *raft = argument;
+    raft->history.file = COMMITTED_FILE;
     uint8_t bytes[COMMITTED_BYTES];
     struct io_file *file = NULL;
     store_be64(bytes, (uint64_t)raft->history.stored.offset);
@@ -195,27 +203,22 @@ static int64_t write_run(struct io *io, void *argument)
     result = io_disk_write(io, file, bytes, sizeof(bytes), 0);
     io_disk_close(io, file);
     if (result < 0 || raft->history.synced_end == 0) return result;
-    return metadata_loss_write_synced_end(io, raft->dir, raft->history.synced_end, true);
+    return synced_end_run(io, raft);
 }
 
-/* This follows every commit of a sole voter, so a sync would double their cost. */
-static int64_t synced_end_run(struct io *io, void *argument)
-{
-    const struct raft *raft = argument;
-    return metadata_loss_write_synced_end(io, raft->dir, raft->history.synced_end, false);
-}
-
-/* After a failure, the next committed batch tries again; the log itself reports a bad disk. */
+/* After a failure, the next committed batch tries again. */
 static void write_done(struct io_op *op)
 {
     struct raft *raft = container_of(op, struct raft, history.op);
     raft->history.writing = false;
+    raft_report_write(raft, raft->history.file, (int)op->result);
     process_wake_metadata(raft->node->process);
 }
 
 static int64_t broker_epoch_run(struct io *io, void *argument)
 {
-    const struct raft *raft = argument;
+    struct raft *raft = argument;
+    raft->history.file = BROKER_EPOCH_FILE;
     uint8_t bytes[sizeof(int64_t)];
     store_be64(bytes, (uint64_t)raft->history.broker_epoch);
     int result = disk_write_synced(io, disk_join(raft->dir, BROKER_EPOCH_FILE).text,

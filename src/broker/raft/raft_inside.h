@@ -4,6 +4,7 @@
  * `committed` only after the log was bypassed (raft_bypass.c), until the log has caught up. */
 #pragma once
 
+#include "broker/raft/acknowledged_file.h"
 #include "broker/raft/follow.h"
 #include "broker/raft/metadata_log.h"
 #include "broker/raft/raft.h"
@@ -36,7 +37,8 @@ struct raft_batches {
 
 enum raft_rewrite_state {
     REWRITE_NONE,
-    REWRITE_DOWNLOADED, /* The leader's snapshot waits for a local one to be abandoned. */
+    REWRITE_DIVERGED,   /* A truncation waits for raft_acknowledge_lower(). */
+    REWRITE_DOWNLOADED, /* The leader's snapshot waits for that, and for a local one to end. */
     REWRITE_RUNNING,    /* A job stores the snapshot, or a task changes the log. */
     REWRITE_STORED,     /* The log is to begin again at the newest snapshot. */
     REWRITE_REOPENING,
@@ -47,6 +49,7 @@ struct raft_rewrite {
     enum raft_rewrite_state state;
     struct quorum_log before;
     struct log_task task;
+    int64_t truncate_offset;
     bool restarts;
     int64_t retry_ms;
     struct io_op op;
@@ -85,10 +88,24 @@ struct raft_history {
     int32_t scanned_epoch;
     struct io_op op;
     bool writing;
+    const char *file;        /* The one that the job wrote last. */
     int64_t write_ms;        /* Not written again before this. */
     int64_t error_ms;        /* No error is logged before this. */
     int64_t broker_epoch;    /* In its file, or -1; the job's while `writing`. */
     int64_t broker_epoch_ms; /* That file is not written before this. */
+};
+
+enum raft_acknowledge_state { ACKNOWLEDGE_IDLE, ACKNOWLEDGE_RAISING, ACKNOWLEDGE_LOWERING };
+
+/* See raft_acknowledge.c. stored_end <= end <= highest_end. Nothing changes while a job runs. */
+struct raft_acknowledge {
+    enum raft_acknowledge_state state;
+    int64_t stored_end;  /* The file durably has this offset; 0: it may not exist. */
+    int64_t end;         /* The quorum may count the records below. */
+    int64_t highest_end; /* No crash can leave a higher offset in the file. */
+    int64_t retry_ms;    /* After a failed write. */
+    struct acknowledged next;
+    struct io_op op;
 };
 
 struct raft {
@@ -107,6 +124,7 @@ struct raft {
     struct raft_persist persist;
     struct raft_rewrite rewrite;
     struct raft_history history;
+    struct raft_acknowledge acknowledge;
     struct raft_bypass bypass;
     struct raft_disk disk;
     struct list peers;     /* Outbound connections, the one used last at the end. */
@@ -118,6 +136,7 @@ struct raft {
     uint64_t leader_changes;
     struct raft_metrics metrics;
     int64_t warn_ms;       /* No warning before this. */
+    int64_t write_warn_ms; /* The same for raft_report_write(). */
     bool stored_as_leader; /* What quorum-state said at startup. */
     bool stored_with_others;
     bool stored_invalid;
@@ -165,6 +184,20 @@ bool raft_may_warn(struct raft *raft);
 
 /* Log a rate-limited warning that `action` failed and is retried, or fail if `result` is final. */
 void raft_retry_or_fail(struct raft *raft, const char *action, int result);
+
+/* If `result` is -errno, log a rate-limited warning about this file in the log's directory. */
+void raft_report_write(struct raft *raft, const char *file, int result);
+
+/* The offset up to which the quorum may count this node's log as durable. */
+int64_t raft_acknowledged_end(const struct raft *raft);
+
+/* Raise it after the log's sync. Not during a rewrite. Returns the next deadline in monotonic ms.
+ */
+int64_t raft_acknowledge_turn(struct raft *raft);
+
+/* May a rewrite discard the records from `end` on? If not, ask again at the next wakeup, or at
+ * rewrite.retry_ms. */
+MUST_USE bool raft_acknowledge_lower(struct raft *raft, int64_t end);
 
 /* Pass the control records of whole batches to the quorum, at `offset` if it is not negative and
  * else at their own. 0 or -errno. */

@@ -27,6 +27,10 @@
 
 #define CORRUPT_VOTE "quorum-state is corrupt, so this node could vote twice; restore the file"
 
+#define CORRUPT_ACKNOWLEDGED                                                                       \
+    ACKNOWLEDGED_FILE                                                                              \
+    " is corrupt, so this node cannot tell whether its log is complete; restore the file"
+
 #define FETCH_AGAIN                                                                                \
     ", or wait until the other voters have a leader and no lag, and run `dohle format --config FILE --cluster-id ID --ignore-formatted`, so that the node fetches the log again. For a voter of a dynamic quorum, run `dohle cluster remove-controller` first, add --no-initial-controllers, and run `dohle cluster add-controller` once the node has started" SEE_METADATA_LOG_DAMAGED
 
@@ -360,9 +364,18 @@ static bool refuse_loss(struct raft *raft)
 {
     bool sole = quorum_sole_voter(raft->quorum);
     raft->history.synced_end = metadata_loss_read_synced_end(raft->node->io, raft->dir);
+    struct raft_event storage;
+    struct acknowledged file;
+    int result = acknowledged_file_read(raft->node->io, raft->dir, &file);
+    int64_t acknowledged_end =
+        acknowledged_file_required_end(&file, raft_event(raft, &storage)->log->last_epoch);
     if (raft->stored_invalid && !sole)
         refuse_log(raft, CORRUPT_VOTE FETCH_AGAIN);
-    else if (raft->history.synced_end <= raft->scan_offset)
+    else if (result == -EBADMSG && !sole)
+        refuse_log(raft, CORRUPT_ACKNOWLEDGED FETCH_AGAIN);
+    else if (result != 0 && !sole)
+        raft_fail(raft, raft_error_text(result));
+    else if (MAX(raft->history.synced_end, acknowledged_end) <= raft->scan_offset)
         return false;
     else if (sole && !raft->stored_with_others) /* The lost records may have added voters. */
         raft_fail(raft, ONLY_COPY_SHORTENED);

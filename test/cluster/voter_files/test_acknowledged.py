@@ -1,0 +1,99 @@
+"""What a controller has acknowledged, and under which directory id, outlasts damage to its files."""
+import shutil
+
+import pytest
+
+from dohle import check_dohle, run_dohle
+from nodes import FAST_FAILOVER, Cluster, wait_for
+
+METADATA = "__cluster_metadata-0"
+QUICK = {**FAST_FAILOVER, "controller.quorum.election.timeout.ms": 300, "dohle.shards": 1}
+
+
+def segment_of(node):
+    (segment,) = (node.directory / METADATA).glob("*.log")
+    return segment
+
+
+def wait_caught_up(cluster, count):
+    """Returns an offset that so many voters and observers have acknowledged."""
+    def reached():
+        quorum = cluster.quorum()
+        if not quorum or quorum["HighWatermark"] <= 0:
+            return None
+        ends = [replica["LogEndOffset"] for replica in quorum["CurrentVoters"] + quorum["Observers"]]
+        return ends.count(quorum["HighWatermark"]) == count and quorum["HighWatermark"]
+    return wait_for("all controllers to catch up", reached)
+
+
+@pytest.mark.parametrize("damage", ["flipped", "zeroed", "cut", "evidence"])
+def test_a_voter_does_not_start_without_the_last_batch_that_it_acknowledged(damage):
+    with Cluster(combined=["dohle"] * 3, settings=QUICK) as cluster:
+        node = cluster.start()[3]
+        synced = node.directory / METADATA / "dohle-synced"
+        earlier = wait_for("the synced offset", lambda: synced.exists() and synced.read_bytes())
+        cluster.create_topic("latest")
+        wait_caught_up(cluster, 3)
+        node.kill()
+        synced.write_bytes(earlier)  # As if the node had been killed right after the commit.
+        head, name, tail = segment_of(node).read_bytes().partition(b"latest")
+        segment_of(node).write_bytes(head + {"flipped": b"matest" + tail, "zeroed": bytes(len(name + tail))}.get(damage, b""))
+        if damage == "evidence":
+            (node.directory / METADATA / "dohle-acknowledged").write_bytes(b"x" * 72)
+        for _ in range(2):
+            done = run_dohle("start", node.config)
+            assert done.returncode == 1 and "--ignore-formatted" in done.stderr, done
+        wait_caught_up(cluster, 2)
+        node.format("--ignore-formatted")
+        node.start()
+        assert cluster.partitions("latest", node)
+
+
+def test_voters_elect_a_leader_after_a_torn_write_on_all_of_them():
+    with Cluster(controllers=["dohle"] * 3, settings=QUICK) as cluster:
+        end = wait_caught_up(cluster.start(), 3)
+        for node in cluster.nodes:
+            node.kill()
+            data = segment_of(node).read_bytes()
+            segment_of(node).write_bytes(data + end.to_bytes(8, "big") + data[8:70])
+        for node in cluster.nodes[:2]:
+            node.launch()
+        assert wait_caught_up(cluster, 2) > end
+
+
+def test_a_voter_that_has_not_stored_its_addition_gets_its_directory_id_back():
+    with Cluster(combined=["dohle"], dynamic=True, settings=QUICK) as cluster:
+        first = cluster[1]
+        voter = f"1@{first.controller_address}:{first.directory_id}"
+        added = cluster.add("controller")
+        cluster.settings["controller.quorum.bootstrap.servers"] += f",{added.controller_address}"
+        first.format("--initial-controllers", voter)
+        added.format("--no-initial-controllers")
+        wait_caught_up(cluster.start(), 2)
+        added.pause()
+        as_observer = added.copy_directory(cluster.directory / "observer")
+        added.resume()
+        check_dohle("cluster", "add-controller", str(added.id), added.controller_address, "-b", first.address)
+        for node in cluster.nodes:
+            node.kill()
+        added.wipe()
+        meta = shutil.copytree(as_observer, added.directory) / "meta.properties"
+        identity = meta.read_text()
+        meta.unlink()
+        check_dohle("repair", "--node-config", added.config, "--restore-meta", f"--cluster-id={cluster.id}")
+        assert meta.read_text() == identity
+        cluster.start().create_topic("t", replicas=1)
+
+
+@pytest.mark.parametrize("name", ["dohle-synced", "dohle-committed"])
+def test_a_failed_write_is_logged_and_commits_go_on(name):
+    with Cluster(combined=["dohle"] * 2, settings=QUICK) as cluster:
+        node = cluster.start()[1]
+        path, link = node.directory / METADATA / name, cluster.directory / "link"
+        link.symlink_to(cluster.directory)
+        link.replace(path)
+        cluster.create_topic("t", replicas=2)
+        wait_for("the warning", lambda: f'could not write "{path}"' in node.output(100000))
+        path.unlink()
+        cluster.create_topic("u", replicas=2)
+        wait_for("the file", path.exists)
