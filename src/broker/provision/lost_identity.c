@@ -5,8 +5,10 @@
 #include <stdio.h>
 
 #include "broker/provision/directory_data.h"
+#include "broker/raft/acknowledged_file.h"
 #include "broker/raft/stored_metadata.h"
 #include "core/disk/step_aside.h"
+#include "core/raft/quorum.h"
 #include "core/replication/directory_choice.h"
 #include "log/format/names.h"
 #include "log/journal/journal_files.h"
@@ -145,6 +147,17 @@ static int ask_partitions(struct search *search, uint32_t index)
     return result;
 }
 
+/* The leader may have made this node a voter in a record that the node has not stored. */
+static void ask_acknowledged_file(struct search *search)
+{
+    const struct node_options *options = search->options;
+    struct disk_path dir = disk_join(options->log_dirs[options->metadata_dir], QUORUM_TOPIC "-0");
+    struct acknowledged file;
+    if (acknowledged_file_read(options->io, dir.text, &file) == 0 &&
+        file.node_id == options->node_id)
+        offer_id(search, options->metadata_dir, file.directory_id);
+}
+
 /* After a disk was replaced, the voter set has the old id until the voter is added again. */
 static void ask_voter_set(struct search *search)
 {
@@ -196,11 +209,13 @@ static int find_ids(struct search *search)
     }
     if (search->has_partitions && search->broker == NULL)
         return has_metadata ? LOST_IDENTITY_UNKNOWN_NODE : LOST_IDENTITY_NO_METADATA;
+    bool sole_voter =
+        search->stored.voter_count == 1 && !uuid_is_zero(search->stored.voter_directory);
+    if (!sole_voter) ask_acknowledged_file(search); /* A sole voter does not update it. */
     ask_voter_set(search);
     ask_registration(search);
-    search->found->single_node = search->broker != NULL && image_count(image, IMAGE_BROKER) == 1 &&
-                                 search->stored.voter_count == 1 &&
-                                 !uuid_is_zero(search->stored.voter_directory);
+    search->found->single_node =
+        search->broker != NULL && image_count(image, IMAGE_BROKER) == 1 && sole_voter;
     return search->found->cluster_id[0] == '\0' ? LOST_IDENTITY_NEEDS_CLUSTER_ID
                                                 : LOST_IDENTITY_RESTORABLE;
 }

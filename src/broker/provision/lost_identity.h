@@ -5,7 +5,7 @@
  *
  *   1. the header of a journal in the directory;
  *   2. the assignments of the partitions in the directory, in the node's copy of the metadata;
- *   3. the voter set, for the directory of the metadata log;
+ *   3. dohle-acknowledged, and then the voter set, for the directory of the metadata log;
  *   4. the broker's registration, if one id of it and one directory are left.
  *
  * Otherwise the metadata does not refer to the directory, and it gets a new id. The cluster id is
