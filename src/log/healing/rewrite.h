@@ -91,3 +91,19 @@ MUST_USE int lost_markers_first(struct rewrite *job,
                                 const struct log_loss *range,
                                 int64_t end,
                                 struct control_marker_batch *out);
+
+struct lost_sequence {
+    int64_t producer_id;
+    int16_t epoch;
+    struct producer_batch batch; /* Its offset is -1 if only its last sequence is known. */
+};
+
+/* lost_sequences.c: append one of these to `out` for each producer whose sequence advanced in the
+ * range's offsets from `job->next` to below `end`. 0 or -errno. */
+MUST_USE int lost_sequences_find(struct rewrite *job,
+                                 const struct log_loss *range,
+                                 int64_t end,
+                                 struct sink *out);
+
+/* Remove the one with the lowest offset. False: none is below `end`. O(list). */
+bool lost_sequences_take(struct sink *list, int64_t end, struct lost_sequence *out);

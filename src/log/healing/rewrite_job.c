@@ -129,23 +129,55 @@ static void stamp(uint8_t *batch, uint32_t size, int64_t offset, int32_t epoch)
     batch[BATCH_AT_MAGIC] = 2;
 }
 
+static void begin_empty(uint8_t batch[BATCH_HEADER_BYTES],
+                        int64_t start,
+                        int64_t end,
+                        int32_t epoch)
+{
+    memset(batch, 0xff, BATCH_HEADER_BYTES); /* No timestamps, producer or sequence. */
+    stamp(batch, BATCH_HEADER_BYTES, start, epoch);
+    store_be16(batch + BATCH_AT_ATTRIBUTES, 0);
+    store_be32(batch + BATCH_AT_LAST_OFFSET_DELTA, (uint32_t)(end - 1 - start));
+    store_be32(batch + BATCH_AT_RECORD_COUNT, 0);
+}
+
+static int finish_empty(struct rewrite *job, uint8_t batch[BATCH_HEADER_BYTES], bool valid)
+{
+    struct batch_header header;
+    uint32_t crc =
+        crc_32c_more(0, batch + BATCH_AT_ATTRIBUTES, BATCH_HEADER_BYTES - BATCH_AT_ATTRIBUTES);
+    store_be32(batch + BATCH_AT_CRC, valid ? crc : ~crc);
+    enum record_fault fault = batch_header_load(view_of(batch, BATCH_HEADER_BYTES), &header);
+    assert(fault == RECORD_OK);
+    sink_put(&job->buffer, batch, BATCH_HEADER_BYTES);
+    return index_last(job, &header);
+}
+
 /* An empty batch for the offsets from `job->next` to below `end`. */
 static int write_empty(struct rewrite *job, int64_t end, int32_t epoch, bool valid)
 {
     uint8_t batch[BATCH_HEADER_BYTES];
-    struct batch_header header;
-    memset(batch, 0xff, sizeof(batch)); /* No timestamps, producer or sequence. */
-    stamp(batch, sizeof(batch), job->next, epoch);
-    store_be16(batch + BATCH_AT_ATTRIBUTES, 0);
-    store_be32(batch + BATCH_AT_LAST_OFFSET_DELTA, (uint32_t)(end - 1 - job->next));
-    store_be32(batch + BATCH_AT_RECORD_COUNT, 0);
-    uint32_t crc =
-        crc_32c_more(0, batch + BATCH_AT_ATTRIBUTES, sizeof(batch) - BATCH_AT_ATTRIBUTES);
-    store_be32(batch + BATCH_AT_CRC, valid ? crc : ~crc);
-    enum record_fault fault = batch_header_load(view_of(batch, sizeof(batch)), &header);
-    assert(fault == RECORD_OK);
-    sink_put(&job->buffer, batch, sizeof(batch));
-    return index_last(job, &header);
+    begin_empty(batch, job->next, end, epoch);
+    return finish_empty(job, batch, valid);
+}
+
+/* It takes the offsets of the lost batch as far as they are known and free. It begins no
+ * transaction, but Apache Kafka refuses a batch without the flag while one is open. */
+static int write_sequence(struct rewrite *job, const struct lost_sequence *lost)
+{
+    uint8_t batch[BATCH_HEADER_BYTES];
+    int64_t last = MAX(lost->batch.offset_last, job->next);
+    int64_t start = MAX(lost->batch.offset_last - MAX(lost->batch.offset_delta, 0), job->next);
+    const struct producer *producer = producers_find(&job->producers, lost->producer_id);
+    begin_empty(batch, start, last + 1, epochs_at(&job->epochs, last));
+    if (producer != NULL && producer->txn_offset_first >= 0)
+        store_be16(batch + BATCH_AT_ATTRIBUTES, BATCH_TRANSACTIONAL);
+    store_be64(batch + BATCH_AT_MAX_TIMESTAMP, (uint64_t)lost->batch.timestamp_ms);
+    store_be64(batch + BATCH_AT_PRODUCER_ID, (uint64_t)lost->producer_id);
+    store_be16(batch + BATCH_AT_PRODUCER_EPOCH, (uint16_t)lost->epoch);
+    store_be32(batch + BATCH_AT_BASE_SEQUENCE,
+               (uint32_t)(lost->batch.sequence_last - (last - start)) & INT32_MAX);
+    return finish_empty(job, batch, true);
 }
 
 static int write_marker(struct rewrite *job, const struct control_marker_batch *marker)
@@ -172,20 +204,37 @@ static int write_fillers(struct rewrite *job, int64_t end)
     return error;
 }
 
+static int write_sequences(struct rewrite *job, struct sink *sequences, int64_t end)
+{
+    struct lost_sequence lost;
+    int error = 0;
+    while (error == 0 && job->next < end && lost_sequences_take(sequences, end, &lost))
+        error = write_sequence(job, &lost);
+    job->next = end;
+    return error;
+}
+
 /* What stands for the lost offsets from `job->next` to below `end`. Deleted offsets get only their
- * markers, which every replay of the segment needs. */
+ * markers and their producers' sequences, which every replay of the segment needs. */
 static int write_lost(struct rewrite *job, const struct log_loss *range, int64_t end)
 {
-    int error = 0;
+    if (job->next >= end) return 0;
+    bool deleted = end <= job->log_start;
+    struct sink sequences;
+    sink_init(&sequences, job->scan.mem, UINT32_MAX);
+    int error = deleted ? lost_sequences_find(job, range, end, &sequences) : 0;
     while (error == 0 && job->next < end) {
         struct control_marker_batch marker;
         int found = lost_markers_first(job, range, end, &marker);
-        if (found < 0) return found;
         int64_t until = found == LOG_OK ? marker.base_offset : end;
-        if (end <= job->log_start) job->next = until;
-        error = write_fillers(job, until);
-        if (error == 0 && found == LOG_OK) error = write_marker(job, &marker);
+        if (found < 0)
+            error = found;
+        else if (until == job->next)
+            error = write_marker(job, &marker);
+        else
+            error = deleted ? write_sequences(job, &sequences, until) : write_fillers(job, until);
     }
+    sink_free(&sequences);
     return error;
 }
 

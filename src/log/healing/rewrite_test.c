@@ -84,6 +84,48 @@ static void a_transaction_stays_open_across_a_deleted_batch(void **state)
     assert_int_equal(first_unstable_at(rig, 3), 0);
 }
 
+static uint32_t append_idempotent(struct rig *rig, int32_t sequence)
+{
+    (void)rig_append(rig, rig_log(rig),
+                     &(struct rig_batch){.count = 2, .producer_id = 7, .sequence = sequence});
+    return log_active(rig_log(rig))->size_bytes;
+}
+
+static int check_sequence(struct rig *rig, int32_t sequence)
+{
+    struct batch_header header = {
+        .magic = 2, .producer_id = 7, .base_sequence = sequence, .last_offset_delta = 1};
+    struct producer_batch first;
+    return producers_check(&rig_log(rig)->producers, &header, &(struct producer_marker){0},
+                           LOG_CLIENT, &first);
+}
+
+static void a_deleted_batch_keeps_its_producers_last_sequence(void **state)
+{
+    struct rig *rig = *state;
+    uint32_t at_bytes = append_idempotent(rig, 0);
+    (void)append_idempotent(rig, 2);
+    append(rig, rig_log(rig));
+    heal_deleted(rig, at_bytes, 4);
+    assert_int_equal(first_unstable_at(rig, 5), -1);
+    assert_int_equal(check_sequence(rig, 4), LOG_OK);
+    assert_int_equal(check_sequence(rig, 2), LOG_DUPLICATE);
+}
+
+static void a_truncated_batch_can_follow_a_deleted_one_again(void **state)
+{
+    struct rig *rig = *state;
+    uint32_t at_bytes = append_idempotent(rig, 0);
+    (void)append_idempotent(rig, 2);
+    append(rig, rig_log(rig));
+    (void)append_idempotent(rig, 4);
+    (void)append_idempotent(rig, 6);
+    heal_deleted(rig, at_bytes, 4);
+    assert_int_equal(first_unstable_at(rig, 5), -1);
+    assert_int_equal(check_sequence(rig, 4), LOG_OK);
+    assert_int_equal(check_sequence(rig, 6), LOG_E_SEQUENCE);
+}
+
 /* Replace the first batch of a log that is cleaned up to offset 2 by a smaller one. Returns how far
  * the log is cleaned when the commit begins. */
 static int64_t cleaned_end_after_patch(struct rig *rig, int64_t source_cleaned_end)
@@ -154,6 +196,8 @@ int main(void)
         TEST(a_deleted_abort_marker_still_ends_its_transaction),
         TEST(a_deleted_transaction_does_not_merge_with_the_next_one),
         TEST(a_transaction_stays_open_across_a_deleted_batch),
+        TEST(a_deleted_batch_keeps_its_producers_last_sequence),
+        TEST(a_truncated_batch_can_follow_a_deleted_one_again),
         TEST(fewer_bytes_from_a_less_compacted_copy_are_dirty),
         TEST(batches_from_an_equally_compacted_copy_are_clean),
         TEST(the_log_end_survives_the_removal_of_the_last_batch),
