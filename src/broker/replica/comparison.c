@@ -99,7 +99,9 @@ static struct log_peer *peer_of(const struct item *item, int32_t broker)
 static void warn_offline(const struct node *node, const struct item *item, struct log_choice choice)
 {
     const struct log_peer *peer = peer_of(item, choice.broker);
-    int64_t offset = peer->state == LOG_PEER_DAMAGED ? item->comparison.own.end : peer->epoch_end;
+    int64_t offset = peer->state == LOG_PEER_DAMAGED || peer->epoch_end < 0
+                         ? item->comparison.own.end
+                         : peer->epoch_end;
     if (choice.kind == LOG_CHOICE_AWAIT)
         say(node->say, SAY_WARN, SAY_IN_BROKER,
             "partition %.*s-%d stays offline until broker %d reports its log, which may have records "
@@ -295,8 +297,10 @@ static void item_add(struct round *round, struct replica *replica, uint32_t capa
         .id = node->options.node_id,
         .own = replica_position(replica),
         .own_latest_epoch = log_epoch_latest(replica->log),
+        .offline_epoch = state->leader_epoch,
         .may_lack_head = log_may_lack_head(replica->log),
         .may_lack_tail = log_recovered(replica->log)->set_aside,
+        .was_truncated = log_recovered(replica->log)->cut_bytes > 0,
         .trusted = is_trusted(replica, &history->isr),
         .disk_leader_epoch = history->disk_leader_epoch,
         .disk_in_sync =

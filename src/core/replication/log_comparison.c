@@ -39,6 +39,23 @@ bool log_position_is_later(const struct log_position *a, const struct log_positi
 
 /* ---- the decision ---------------------------------------------------------------------------- */
 
+static bool was_emptied(const struct log_comparison *c)
+{
+    return c->was_truncated && c->own.last_epoch < 0;
+}
+
+/* A log without records has no epoch to compare, and may have overruled the peer's records before
+ * it deleted its own. It has not if it wrote the peer's last record in its last epoch, if it could
+ * commit nothing without the peer, or if the peer's high watermark has reached its own. If recovery
+ * has set its records aside, any longer log is better. */
+static bool continues_empty_log(const struct log_comparison *c, const struct log_peer *peer)
+{
+    const struct log_position *other = &peer->position;
+    if (other->last_epoch >= 0 && other->last_epoch == c->offline_epoch - 1) return true;
+    if (c->was_truncated && peer->witness && c->min_insync > 1) return true;
+    return c->may_lack_tail || other->high_watermark >= MIN(c->own.high_watermark, c->own.end);
+}
+
 /* The last leader had every committed record, so a later epoch alone must not win: its records may
  * have been overruled. A peer wins only if its log continues the last leader's, or if it knows of
  * committed records that the last leader lacks. */
@@ -48,11 +65,7 @@ static bool continues_own_log(const struct log_comparison *c, const struct log_p
     if (c->may_lack_head && c->own.last_epoch >= 0 && other->end == c->own.end)
         return other->last_epoch == c->own.last_epoch;
     if (other->end <= c->own.end || other->last_epoch < c->own_latest_epoch) return false;
-    /* A log whose records were all deleted can lose its last epochs in a crash. Then only the
-     * peer's high watermark shows that it has the same records as far as they were committed. But
-     * if recovery has emptied the log, its end is only its start offset, and says nothing. */
-    if (c->own.last_epoch < 0)
-        return c->may_lack_tail || other->high_watermark >= MIN(c->own.high_watermark, c->own.end);
+    if (c->own.last_epoch < 0) return continues_empty_log(c, peer);
     return peer->epoch == c->own.last_epoch && peer->epoch_end >= c->own.end;
 }
 
@@ -81,9 +94,9 @@ static bool vouches_for_end(const struct log_comparison *c, const struct log_pee
 static bool is_awaited(const struct log_comparison *c, const struct log_peer *peer, bool vouched)
 {
     if (peer->state == LOG_PEER_ANSWERED) return !peer->electable && has_more_committed(c, peer);
-    if (peer->state == LOG_PEER_UNUSABLE || peer->state == LOG_PEER_DAMAGED || c->trusted)
-        return false;
-    if (!vouched) return true;
+    if (peer->state == LOG_PEER_UNUSABLE || peer->state == LOG_PEER_DAMAGED) return false;
+    if (c->trusted && !was_emptied(c)) return false;
+    if (!vouched && !c->trusted) return true;
     return c->waited_ms < (peer->state == LOG_PEER_STARTING ? STARTING_WAIT_MS : c->silent_wait_ms);
 }
 
@@ -101,6 +114,18 @@ static bool is_rival(const struct log_comparison *c, const struct log_peer *peer
     return true;
 }
 
+/* The peer has either the batch that recovery has truncated, or overruled records. A witness
+ * without that batch shows that the peer has no committed copy of it. */
+static bool may_have_truncated_batch(const struct log_comparison *c, const struct log_peer *peer)
+{
+    if (!was_emptied(c) || peer->position.end <= c->own.end ||
+        peer->position.last_epoch < c->own_latest_epoch)
+        return false;
+    for (uint32_t i = 0; i < c->peer_count; i++)
+        if (vouches(c, &c->peers[i]) && c->peers[i].position.end <= c->own.end) return false;
+    return true;
+}
+
 enum verdict { PEER_LOSES, PEER_WINS, PEER_MAY_WIN };
 
 /* If the metadata on the last leader's disk has a later epoch than a rival's, and it was in sync
@@ -111,6 +136,7 @@ static enum verdict judge(const struct log_comparison *c, const struct log_peer 
 {
     if (peer->state != LOG_PEER_ANSWERED || !peer->electable) return PEER_LOSES;
     if (continues_own_log(c, peer) || has_more_committed(c, peer)) return PEER_WINS;
+    if (may_have_truncated_batch(c, peer)) return PEER_MAY_WIN;
     if (!is_rival(c, peer)) return PEER_LOSES;
     if (c->disk_leader_epoch <= peer->position.last_epoch)
         return c->min_insync > 1 ? PEER_WINS : PEER_MAY_WIN;

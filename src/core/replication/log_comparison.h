@@ -57,8 +57,10 @@ struct log_comparison {
     int32_t id; /* The last leader. */
     struct log_position own;
     int32_t own_latest_epoch; /* Also one in which it led and wrote nothing. */
+    int32_t offline_epoch;    /* The present leader epoch, which has no leader. */
     bool may_lack_head;       /* Its oldest segments may be missing, so an equal log wins too. */
     bool may_lack_tail;       /* Recovery has set records aside that may have been committed. */
+    bool was_truncated;       /* By recovery. A corrupt last batch looks like a torn write. */
     bool trusted;             /* Its own disk shows that no silent peer can have more. */
     /* The latest leader epoch in the metadata on its disk at startup; INT32_MAX: unknown. */
     int32_t disk_leader_epoch;

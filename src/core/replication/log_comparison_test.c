@@ -268,10 +268,35 @@ static void a_shorter_witness_does_not_vouch_for_a_log_that_met_corruption(void 
     assert_int_equal(log_comparison_choose(&comparison).broker, 2); /* It is awaited. */
 }
 
+static void test_a_corrupt_only_batch_does_not_win_as_a_torn_write(void **state)
+{
+    struct log_peer peers[] = {answered(2, (struct log_position){2, 11, 0}, -1),
+                               answered(3, (struct log_position){3, 10, 0}, -1)};
+    struct log_comparison comparison = with_peers(peers, 1);
+    comparison.own = (struct log_position){-1, 10, 10};
+    comparison.own_latest_epoch = -1;
+    comparison.offline_epoch = 3;
+    assert_int_equal(choose(comparison), 2);
+    comparison.offline_epoch = 4;
+    assert_int_equal(choose(comparison), LAST_LEADER);
+    comparison.was_truncated = true;
+    assert_int_equal(choose(comparison), 2);
+    comparison.min_insync = 1;
+    assert_int_equal(choose(comparison), UNDECIDED);
+    comparison.peer_count = 2;
+    assert_int_equal(choose(comparison), LAST_LEADER);
+    peers[0].state = peers[1].state = LOG_PEER_SILENT;
+    comparison.trusted = true;
+    assert_int_equal(choose(comparison), WAITS);
+    comparison.waited_ms = GRACE_MS;
+    assert_int_equal(choose(comparison), LAST_LEADER);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_shorter_witness_does_not_vouch_for_a_log_that_met_corruption),
+        cmocka_unit_test(test_a_corrupt_only_batch_does_not_win_as_a_torn_write),
         cmocka_unit_test(test_one_peer),
         cmocka_unit_test(test_a_longer_log_wins_if_recovery_has_emptied_the_last_leaders),
         cmocka_unit_test(test_an_equal_log_wins_if_the_oldest_segments_may_be_missing),

@@ -340,7 +340,7 @@ def lower_checkpoint(partition, node, name, offset):
         path.write_text(re.sub(rf"^({partition.name} 0) \d+$", rf"\1 {offset}", path.read_text(), flags=re.M))
 
 
-def record_that_an_emptied_last_leader_lacks_is_kept(cluster, name="emptied"):
+def corrupt_the_only_batch(cluster, name):
     """The last leader's only batch looks like a torn write, and no high watermark shows that it was committed."""
     partition, last = Partition(cluster, name, [1, 2], {"internal.segment.bytes": 1024}), b"committed" * 70
     for value in (b"deleted" * 90, last):
@@ -354,7 +354,22 @@ def record_that_an_emptied_last_leader_lacks_is_kept(cluster, name="emptied"):
     for node, offset in ((1, 1), (2, 0)):
         lower_checkpoint(partition, node, "replication-offset-checkpoint", offset)
         lower_checkpoint(partition, node, "recovery-point-offset-checkpoint", offset)
-        cluster[node].start()
+    return partition, last
+
+
+def emptied_last_leader_yields_to_an_intact_copy(cluster):
+    partition, last = corrupt_the_only_batch(cluster, "yields")
+    cluster[2].start()
+    cluster[1].start()
+    cluster.wait_in_sync()
+    assert end(partition) == 2 and all(last in partition.stored(node) for node in (1, 2))
+
+
+def record_that_an_emptied_last_leader_lacks_is_kept(cluster, name="emptied"):
+    partition, last = corrupt_the_only_batch(cluster, name)
+    cluster[1].start()
+    partition.wait_state(OBSERVER, 1, {1})
+    cluster[2].start()
     partition.wait_state(OBSERVER, 1, {1, 2})
     assert end(partition) == 1
     wait_for("the report", lambda: re.search(rf"{name}-0.*diverged", cluster[2].output(10**6)))  # An outdated copy would be deleted.
