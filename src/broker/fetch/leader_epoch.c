@@ -78,7 +78,7 @@ static enum replica_step epoch_step(struct replica_item *base)
             log_scrub(replica->log);
         struct replica_copy copy = repair_copy_of(base->wait.replica);
         copy.scrub_left_bytes =
-            MAX(log_scrub_left_bytes(replica->log), log_is_being_checked(replica->log));
+            MAX(log_scrub_left_bytes(replica->log), replica_damage_is_busy(replica));
         if (log_scrub_failure(replica->log).error != 0) copy.end = -1; /* It confirms no record. */
         struct view tags = repair_copy_write(&base->request->arena, &copy, 0);
         if (!tags.null) item->out->tags = tags;

@@ -127,18 +127,24 @@ static int64_t complete_end(struct view tags)
     return copy.hole_end > 0 ? copy.hole_start : copy.end;
 }
 
-static bool is_scrubbing(struct view tags)
+/* A leader that has just begun a scrub always has bytes left. */
+static enum leader_scrub scrub_of(struct view tags, bool is_first_response)
 {
     struct replica_copy copy = {0};
     uint64_t eligible = 0;
-    return repair_copy_read(tags, &copy, &eligible) && copy.scrub_left_bytes > 0;
+    if (repair_copy_read(tags, &copy, &eligible) && copy.scrub_left_bytes > 0)
+        return LEADER_SCRUB_RUNNING;
+    if (is_first_response) return LEADER_SCRUB_UNSUPPORTED;
+    return complete_end(tags) >= 0 && copy.hole_end <= 0 ? LEADER_SCRUB_PASSED
+                                                         : LEADER_SCRUB_FAILED;
 }
 
 static void take_answer(struct replica *replica, const struct leader_check *check, struct view tags)
 {
-    if (repair_byte_read(check->partition.tags) > 0)
-        replacement_leader_scrub_began(replica, check->partition.current_leader_epoch);
-    if (replacement_leader_scrub(replica) == LEADER_SCRUB_BEGUN && is_scrubbing(tags)) return;
+    bool began_scrub = repair_byte_read(check->partition.tags) > 0;
+    if (began_scrub || replacement_leader_scrub(replica) == LEADER_SCRUB_RUNNING)
+        replacement_note_leader_scrub(replica, check->partition.current_leader_epoch,
+                                      scrub_of(tags, began_scrub));
     replica->repair.answered = true;
     replica->repair.leader_epoch = check->partition.current_leader_epoch;
     replica->repair.leader_end = complete_end(tags);

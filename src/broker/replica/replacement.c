@@ -273,7 +273,7 @@ struct replacement_text replacement_describe(struct replica *replica)
         describe_isr(replica, topic, &out);
     else if (replacement_is_blocked(replica))
         describe_room(replica, topic, &out);
-    else if (wait == AWAITS_LEADER && replacement_leader_scrub(replica) == LEADER_SCRUB_BEGUN)
+    else if (wait == AWAITS_LEADER && replacement_leader_scrub(replica) == LEADER_SCRUB_RUNNING)
         (void)snprintf(
             out.text, sizeof(out.text),
             WAITS
@@ -304,15 +304,6 @@ static void log_wait(struct replica *replica)
 
 /* ---- emptying -------------------------------------------------------------------------------- */
 
-/* The old files are deleted only if the leader has their records, and room is short. */
-static bool would_delete(struct replica *replica, uint64_t bytes)
-{
-    uint32_t causes = replica->replacement.causes;
-    bool is_redundant = causes == CAUSE_OUTDATED ||
-                        (causes == CAUSE_LOG_OFFLINE && repair_leader_has_records(replica));
-    return is_redundant && reserve_copy(replica, bytes, bytes) != AWAITS_NOTHING;
-}
-
 enum leader_scrub replacement_leader_scrub(const struct replica *replica)
 {
     const struct replacement_progress *progress = replica->replacement.progress;
@@ -322,42 +313,58 @@ enum leader_scrub replacement_leader_scrub(const struct replica *replica)
     return applies ? progress->leader_scrub : LEADER_SCRUB_NONE;
 }
 
-void replacement_leader_scrub_began(struct replica *replica, int32_t leader_epoch)
+void replacement_note_leader_scrub(struct replica *replica,
+                                   int32_t leader_epoch,
+                                   enum leader_scrub scrub)
 {
     struct replacement_progress *progress = replica->replacement.progress;
     if (progress != NULL && progress->leader_scrub_epoch == leader_epoch)
-        progress->leader_scrub = LEADER_SCRUB_BEGUN;
+        progress->leader_scrub = scrub;
 }
 
-/* A leader that is alone in the ISR may have undetected damage that only the old files can heal. */
-static bool is_leader_unverified(const struct replica *replica)
-{
-    return replica->replacement.causes == CAUSE_LOG_OFFLINE &&
-           replica_metadata(replica)->counts[IMAGE_ISR] < 2 &&
-           replacement_leader_scrub(replica) != LEADER_SCRUB_BEGUN;
-}
-
-static void request_leader_scrub_if_needed(struct replica *replica)
-{
-    if (!is_leader_unverified(replica) || !repair_leader_has_records(replica) ||
-        is_disk_hung(replica) || !would_delete(replica, log_measure_bytes(replica->log)))
-        return;
-    reserve(replica, 0);
-    replica->replacement.progress->leader_scrub = LEADER_SCRUB_WANTED;
-    replica->replacement.progress->leader_scrub_epoch = replica_metadata(replica)->leader_epoch;
-    replica->repair.answered = false;
-}
-
-static enum log_removal_reason removal_reason(struct replica *replica, uint64_t bytes)
+/* A deferrable replacement has reserved its room. See logs_replace() for an outdated log. */
+static bool lacks_room_for_old_files(struct replica *replica)
 {
     uint32_t causes = replica->replacement.causes;
-    if (would_delete(replica, bytes) && !is_leader_unverified(replica))
-        return LOG_REMOVAL_FETCHED_AGAIN;
-    if (causes == CAUSE_OUTDATED) return LOG_REMOVAL_OUTDATED;
-    return causes & CAUSE_DIVERGED ? LOG_REMOVAL_DIVERGED : LOG_REMOVAL_DAMAGED;
+    if (replica->log == NULL || (causes & CAUSES_DEFERRABLE) || is_disk_hung(replica)) return false;
+    uint64_t bytes = log_measure_bytes(replica->log);
+    return bytes > 0 && (reserve_copy(replica, bytes, bytes) != AWAITS_NOTHING ||
+                         (causes == CAUSE_OUTDATED && copy_room_has_limit(replica->node->logs)));
 }
 
-static void empty_log(struct replica *replica)
+/* No log is emptied without a response from the leader, so each response is reviewed. */
+static enum replacement_disposal review_disposal(struct replica *replica)
+{
+    struct replacement_progress *progress = replica->replacement.progress;
+    if (replica->replacement.causes == 0 || !repair_leader_serves(replica)) return DISPOSAL_KEEP;
+    struct disposal_facts facts = {
+        .causes = replica->replacement.causes,
+        .scrub = replacement_leader_scrub(replica),
+        .lacks_room = lacks_room_for_old_files(replica),
+        .leader_has_records =
+            (replica->replacement.causes & CAUSE_LOG_OFFLINE) && repair_leader_has_records(replica),
+        .is_abandoned_copy = replica->awaited_room_bytes > 0,
+    };
+    enum replacement_disposal disposal = replacement_plan_disposal(&facts);
+    if (disposal != DISPOSAL_AWAIT_SCRUB) return disposal;
+    reserve(replica, 0);
+    progress->leader_scrub = facts.scrub == LEADER_SCRUB_NONE ? LEADER_SCRUB_WANTED : facts.scrub;
+    progress->leader_scrub_epoch = replica->repair.leader_epoch;
+    replica->repair.answered = false;
+    return disposal;
+}
+
+static enum log_removal_reason removal_reason(const struct replica *replica,
+                                              enum replacement_disposal disposal)
+{
+    assert(disposal != DISPOSAL_AWAIT_SCRUB);
+    if (disposal == DISPOSAL_DELETE) return LOG_REMOVAL_FETCHED_AGAIN;
+    if (disposal == DISPOSAL_KEEP_UNTIL_COPIED) return LOG_REMOVAL_OUTDATED;
+    return replica->replacement.causes & CAUSE_DIVERGED ? LOG_REMOVAL_DIVERGED
+                                                        : LOG_REMOVAL_DAMAGED;
+}
+
+static void empty_log(struct replica *replica, enum replacement_disposal disposal)
 {
     struct node *node = replica->node;
     assert(!replica_leads(replica));
@@ -369,7 +376,7 @@ static void empty_log(struct replica *replica)
         node->replicas->repair_count++;
     }
     uint64_t bytes = replica->log == NULL ? 0 : log_measure_bytes(replica->log);
-    enum log_removal_reason reason = removal_reason(replica, bytes);
+    enum log_removal_reason reason = removal_reason(replica, disposal);
     if (replica->log != NULL) moves_remember_target(node, replica->log);
     uint64_t awaited_room_bytes = replica->awaited_room_bytes;
     /* A copy that was removed to make room is not about to be made again. */
@@ -522,7 +529,7 @@ enum repair_review replacement_review(struct replica *replica)
         progress_attach(replica, progress);
     }
     if (replacement->wait == AWAITS_ISR) back_off(replica, state);
-    request_leader_scrub_if_needed(replica);
+    enum replacement_disposal disposal = review_disposal(replica);
     struct replacement_facts facts = facts_of(replica, state);
     do {
         facts.state = replacement->state;
@@ -530,7 +537,7 @@ enum repair_review replacement_review(struct replica *replica)
         enter(replica, replacement_plan_of(&facts));
     } while (replacement->state != facts.state && replacement->state != REPLACEMENT_EMPTYING);
     if (replacement->state == REPLACEMENT_EMPTYING) {
-        empty_log(replica);
+        empty_log(replica, disposal);
         return REPAIR_REVIEW_REPLACED;
     }
     log_wait(replica);
@@ -544,6 +551,11 @@ enum repair_review replacement_review(struct replica *replica)
     if (replacement->state != REPLACEMENT_WAITING && facts.in_isr && facts.mark != MARK_NONE &&
         facts.leader >= LEADER_IS_UNCONFIRMED)
         resign_again(replica, state);
+    if (disposal == DISPOSAL_AWAIT_SCRUB) { /* The longer it takes, the less often it asks. */
+        int64_t waited_ms = io_now_ms(replica->node->io) - replacement->progress->wait_since_ms;
+        schedule(replica, MIN(REVIEW_SOON_MS + waited_ms / 4, REVIEW_MS));
+        return REPAIR_REVIEW_DONE;
+    }
     bool asks = replacement->wait == AWAITS_LEADER && facts.leader == LEADER_IS_UNCONFIRMED;
     if (asks) repair_ask_leader(replica, state);
     bool is_brief =

@@ -58,13 +58,8 @@ int64_t replicas_review_some(struct node *node);
 
 /* ---- replacement.c --------------------------------------------------------------------------- */
 
-/* The scrub of the leader's log that precedes the deletion of a damaged copy. */
-enum leader_scrub {
-    LEADER_SCRUB_NONE,
-    LEADER_SCRUB_WANTED, /* repair_ask_leader() requests it. */
-    LEADER_SCRUB_BEGUN,  /* The leader's responses count only once it has ended. */
-};
-
-/* A new leader epoch resets it. The second call reports that the leader has taken the request. */
+/* A new leader epoch resets it. The second call records a response of that epoch's leader. */
 enum leader_scrub replacement_leader_scrub(const struct replica *replica);
-void replacement_leader_scrub_began(struct replica *replica, int32_t leader_epoch);
+void replacement_note_leader_scrub(struct replica *replica,
+                                   int32_t leader_epoch,
+                                   enum leader_scrub scrub);

@@ -68,3 +68,17 @@ struct replacement_plan replacement_plan_of(const struct replacement_facts *fact
         return (struct replacement_plan){REPLACEMENT_MARKING_LOST, AWAITS_CONTROLLER};
     return (struct replacement_plan){REPLACEMENT_EMPTYING, AWAITS_NOTHING};
 }
+
+enum replacement_disposal replacement_plan_disposal(const struct disposal_facts *facts)
+{
+    bool is_outdated = facts->causes == CAUSE_OUTDATED;
+    if (!is_outdated && facts->causes != CAUSE_LOG_OFFLINE) return DISPOSAL_KEEP;
+    if (!facts->lacks_room) return is_outdated ? DISPOSAL_KEEP_UNTIL_COPIED : DISPOSAL_KEEP;
+    /* Neither of these follows any damage, so they must end without an operator. */
+    if (is_outdated && (facts->is_abandoned_copy || facts->scrub == LEADER_SCRUB_UNSUPPORTED))
+        return DISPOSAL_DELETE;
+    if (facts->scrub == LEADER_SCRUB_RUNNING) return DISPOSAL_AWAIT_SCRUB; /* It may heal. */
+    if (!is_outdated && !facts->leader_has_records) return DISPOSAL_KEEP;
+    if (facts->scrub < LEADER_SCRUB_RUNNING) return DISPOSAL_AWAIT_SCRUB;
+    return facts->scrub == LEADER_SCRUB_PASSED ? DISPOSAL_DELETE : DISPOSAL_KEEP;
+}

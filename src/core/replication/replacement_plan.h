@@ -105,3 +105,35 @@ bool replacement_plan_can_spare(const struct image *image,
                                 const struct image_partition *state,
                                 int32_t broker,
                                 int32_t min_insync);
+
+/* ---- the old files --------------------------------------------------------------------------- */
+
+/* The scrub that this replacement has requested of the present leader. */
+enum leader_scrub {
+    LEADER_SCRUB_NONE,
+    LEADER_SCRUB_WANTED, /* The next request to the leader begins it. */
+    LEADER_SCRUB_RUNNING,
+    LEADER_SCRUB_PASSED,
+    LEADER_SCRUB_FAILED,      /* The leader's log has damage, or could not be read. */
+    LEADER_SCRUB_UNSUPPORTED, /* Apache Kafka and releases up to 0.4.0 ignore the request. */
+};
+
+struct disposal_facts {
+    uint32_t causes;
+    enum leader_scrub scrub;
+    bool lacks_room;         /* For the old files beside the new copy. */
+    bool leader_has_records; /* It reports all committed offsets of the old files. */
+    bool is_abandoned_copy;  /* A reassignment's unfinished copy gives its room back. */
+};
+
+enum replacement_disposal {
+    DISPOSAL_KEEP,
+    DISPOSAL_KEEP_UNTIL_COPIED,
+    DISPOSAL_AWAIT_SCRUB, /* Meanwhile the leader counts as LEADER_IS_UNCONFIRMED. */
+    DISPOSAL_DELETE,
+};
+
+/* What emptying the log now would do with its files. They are deleted for room only after the
+ * leader has scrubbed its log. The size of the ISR proves nothing, because every member may have
+ * damage that nobody has read yet. */
+enum replacement_disposal replacement_plan_disposal(const struct disposal_facts *facts);

@@ -138,6 +138,33 @@ static void no_log_is_given_up_while_it_is_needed_or_electable(void **state)
     }
 }
 
+static void old_files_are_deleted_for_room_only_after_a_scrub(void **state)
+{
+    static const enum replacement_disposal expected[][2] = {
+        [LEADER_SCRUB_NONE] = {DISPOSAL_AWAIT_SCRUB, DISPOSAL_AWAIT_SCRUB},
+        [LEADER_SCRUB_WANTED] = {DISPOSAL_AWAIT_SCRUB, DISPOSAL_AWAIT_SCRUB},
+        [LEADER_SCRUB_RUNNING] = {DISPOSAL_AWAIT_SCRUB, DISPOSAL_AWAIT_SCRUB},
+        [LEADER_SCRUB_PASSED] = {DISPOSAL_DELETE,      DISPOSAL_DELETE     },
+        [LEADER_SCRUB_FAILED] = {DISPOSAL_KEEP,        DISPOSAL_KEEP       },
+        [LEADER_SCRUB_UNSUPPORTED] = {DISPOSAL_KEEP,        DISPOSAL_DELETE     },
+    };
+    for (uint32_t scrub = 0; scrub < ARRAY_SIZE(expected); scrub++)
+        for (uint32_t causes = 1; causes < CAUSE_INCOMPLETE_LEADER * 2; causes++) {
+            bool outdated = causes == CAUSE_OUTDATED;
+            struct disposal_facts facts = {
+                .causes = causes, .scrub = scrub, .leader_has_records = true};
+            assert_int_equal(replacement_plan_disposal(&facts),
+                             outdated ? DISPOSAL_KEEP_UNTIL_COPIED : DISPOSAL_KEEP);
+            facts.lacks_room = true;
+            assert_int_equal(replacement_plan_disposal(&facts),
+                             outdated || causes == CAUSE_LOG_OFFLINE ? expected[scrub][outdated]
+                                                                     : DISPOSAL_KEEP);
+            facts.leader_has_records = false;
+            facts.is_abandoned_copy = true;
+            assert_int_equal(replacement_plan_disposal(&facts) == DISPOSAL_DELETE, outdated);
+        }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -145,6 +172,7 @@ int main(void)
         cmocka_unit_test(a_replica_returns_if_another_has_resigned_too),
         cmocka_unit_test(a_replica_returns_if_a_disk_hangs_while_it_resigns),
         cmocka_unit_test(a_damaged_log_does_not_wait_for_an_isr_that_only_its_copy_can_grow),
+        cmocka_unit_test(old_files_are_deleted_for_room_only_after_a_scrub),
         cmocka_unit_test(no_log_is_given_up_while_it_is_needed_or_electable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

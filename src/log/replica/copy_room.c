@@ -30,3 +30,8 @@ bool copy_room_below_limit(struct logs *logs, uint64_t own_bytes)
     uint64_t other_bytes = logs->limits->copy_bytes - own_bytes;
     return logs_have_room(logs, own_bytes + 2 * other_bytes + logs->limits->set_aside_bytes);
 }
+
+bool copy_room_has_limit(const struct logs *logs)
+{
+    return logs_counts_space(logs);
+}

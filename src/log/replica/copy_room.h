@@ -21,3 +21,6 @@ bool copy_room_on_disk(const struct log *log, uint64_t spare_bytes);
 /* Whether dohle.disk.max.bytes has room for all reservations, of which `own_bytes` are for a log
  * that is still in place. Set-aside records count here, although the limit ignores them. */
 bool copy_room_below_limit(struct logs *logs, uint64_t own_bytes);
+
+/* Whether dohle.disk.max.bytes is set. */
+bool copy_room_has_limit(const struct logs *logs);

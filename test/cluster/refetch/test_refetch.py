@@ -209,20 +209,50 @@ def test_a_copy_still_waits_for_room_after_a_crash():
         partition.wait_identical(1, 2)
 
 
-def test_a_damaged_copy_is_not_deleted_for_a_leader_with_undetected_damage():
+def corrupt(partition, node, text):
+    segment = next(path for path in partition.directory(node).glob("*.log") if text in path.read_bytes())
+    with open(segment, "r+b") as file:
+        os.pwrite(file.fileno(), b"?", file.read().index(text))
+
+
+@pytest.mark.parametrize("damaged", [[1, 3], [1]], ids=["all", "leader"])
+def test_a_damaged_copy_is_deleted_only_for_a_verified_one(damaged):
     settings = {**SETTINGS, "dohle.scrub.max.bytes.per.second": MIB // 8}
-    with Cluster(combined=["dohle"], brokers=["dohle"], settings=settings) as cluster, Disks(cluster, 128, [cluster[2]]) as disks:
-        partition = Partition(cluster.start(), "t", [1, 2], {"segment.bytes": MIB})
+    with Cluster(combined=["dohle"], brokers=["dohle"] * 2, settings=settings) as cluster, Disks(cluster, 128, [cluster[2]]) as disks:
+        partition = Partition(cluster.start(), "t", [1, 2, 3], {"segment.bytes": MIB})
         fill(partition, 12)
         partition.produce(1, records(b"precious"))
         fill(partition, 3)
         assert cluster[2].stop() == 0
         os.truncate(max(partition.directory(2).glob("*.log")), 1000)
-        segment = next(path for path in partition.directory(1).glob("*.log") if b"precious" in path.read_bytes())
-        with open(segment, "r+b") as file:
-            os.pwrite(file.fileno(), b"P", file.read().index(b"precious"))
+        for node in damaged:
+            corrupt(partition, node, b"precious")
         leave_free(disks[cluster[2]], 24)
         cluster[2].start()
         check_dohle(*await_wait(partition, 2, "the leader first scrubs its log")[0], "-b", cluster.bootstrap)
         wait_for("the leader's healing", lambda: "t-0 has healed" in cluster[1].output(10**6))
         assert b"precious" in cluster.kcat("-Ceq", "-t", "t")
+        wait_for("the new copy", lambda: "t-0 is fetched again" in cluster[2].output(10**6))
+        disks[cluster[2]].heal()
+        cluster.wait_in_sync()
+        assert bool(old_copies(partition, 2)) == (3 in damaged)
+
+
+def test_an_outdated_copy_is_not_deleted_for_a_leader_with_undetected_damage():
+    settings = {**SETTINGS, "dohle.disk.max.bytes": 512 * MIB, "broker.session.timeout.ms": 3000}
+    with Cluster(combined=["dohle"], brokers=["dohle"], settings=settings) as cluster:
+        partition = Partition(cluster.start(), "t", [1, 2])
+        for value in (b"deleted", b"precious", b"last"):
+            partition.produce(1, records(value))
+        cluster[2].kill()
+        partition.wait_state(1, 1, {1})
+        partition.delete_records(1, 1)
+        assert cluster[1].stop() == 0  # Records of an earlier leader epoch must be verified.
+        cluster[1].start()
+        (cluster[2].directory / "replication-offset-checkpoint").unlink(missing_ok=True)
+        corrupt(partition, 1, b"precious")
+        cluster[2].start()
+        wait_for("the leader's healing", lambda: "t-0 has healed" in cluster[1].output(10**6))
+        cluster.wait_in_sync()
+        assert "has yet to verify" in cluster[2].output(10**6)
+        assert cluster.kcat("-Ceq", "-t", "t").split() == [b"precious", b"last"]
