@@ -146,6 +146,9 @@ static int open_quorum(struct raft *raft)
                                (known && stored.leader_id >= 0 && !raft->stored_as_leader);
     (void)raft_event(raft, &event);
     event.log.last_epoch = MAX(event.log.last_epoch, raft->newest.epoch);
+    /* The file has no checksum, and a broker cannot make the voters catch up with a wrong epoch. */
+    if (known && raft->listener == NULL && stored.leader_epoch > event.log.last_epoch)
+        known = false;
     raft->quorum = quorum_new(node->mem, &options, known ? &stored : NULL, &event.log);
     return raft->quorum == NULL ? -ENOMEM : 0;
 }
