@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "client/dial_connect.h"
 #include "client/dial_peers.h"
 #include "gen/api_versions_request.h"
 #include "gen/api_versions_response.h"
@@ -120,20 +121,21 @@ int64_t dial_limit_ms(const struct dial *dial)
     return dial->deadline_ms == 0 ? limit_ms : MIN(limit_ms, dial->deadline_ms);
 }
 
-static int open_any(struct dial *dial,
-                    const struct dial_address *addresses,
-                    uint32_t count,
-                    int timeout_ms,
-                    uint32_t *index)
+int dial_open_reporting(struct dial *dial,
+                        const struct dial_address *addresses,
+                        uint32_t count,
+                        int timeout_ms,
+                        struct dial_report *report)
 {
     assert(dial->fd < 0);
     dial->timeout_ms = timeout_ms;
-    int fd = dial_connect_any(addresses, count, (int)clock_left_ms(dial_limit_ms(dial)), index);
+    int fd =
+        dial_connect_reporting(addresses, count, (int)clock_left_ms(dial_limit_ms(dial)), report);
     if (fd < 0) return fd;
     dial->fd = fd;
     dial->first_size = 0;
     dial->authenticate_ms = 0;
-    memcpy(dial->host, addresses[*index].host, sizeof(dial->host));
+    memcpy(dial->host, addresses[report->index].host, sizeof(dial->host));
     for (uint32_t i = 0; i < DIAL_APIS_MAX; i++)
         dial->apis[i] = (struct dial_range){0, -1};
     return 0;
@@ -141,8 +143,8 @@ static int open_any(struct dial *dial,
 
 int dial_open(struct dial *dial, const struct dial_address *address, int timeout_ms)
 {
-    uint32_t index;
-    return open_any(dial, address, 1, timeout_ms, &index);
+    struct dial_report report;
+    return dial_open_reporting(dial, address, 1, timeout_ms, &report);
 }
 
 static const char *open_failed(struct dial *dial, int code)
@@ -158,8 +160,9 @@ static int open_next(struct dial *dial,
                      struct dial_addresses *left,
                      int timeout_ms)
 {
-    uint32_t index;
-    int code = open_any(dial, left->items, left->count, timeout_ms, &index);
+    struct dial_report report;
+    int code = dial_open_reporting(dial, left->items, left->count, timeout_ms, &report);
+    uint32_t index = report.index;
     if (code == 0 || code == -ECONNREFUSED) dial_peers_prefer(host, &left->items[index]);
     left->count--;
     memmove(left->items + index, left->items + index + 1,

@@ -1,6 +1,6 @@
 /* dial_connect.c - connects to whichever of several addresses accepts first. It blocks, and
  * otherwise follows the rules of io/connector.h. */
-#include "client/dial.h"
+#include "client/dial_connect.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -19,16 +19,17 @@ struct attempts {
     uint32_t pending;
     uint32_t next; /* The index of the next address, modulo their count. */
     int64_t next_ms;
-    int error;      /* The errno of the first refusal, or else of the last failure. */
-    uint32_t index; /* Of the address that has accepted, or else of `error`. */
+    int error; /* The errno of the first refusal, or else of the last failure. */
+    struct dial_report *report;
 };
 
 static void note_failure(struct attempts *all, uint32_t index, int error)
 {
     if (all->next < all->count) all->next_ms = 0;
+    all->report->errors[index] = error;
     if (all->error == ECONNREFUSED) return;
     all->error = error;
-    all->index = index;
+    all->report->index = index;
 }
 
 static void start_attempt(struct attempts *all, uint32_t index)
@@ -60,7 +61,7 @@ static int await_attempts(struct attempts *all, int64_t until_ms)
         all->pending--;
         (void)getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size);
         if (error == 0) {
-            all->index = i;
+            all->report->index = i;
             return fd;
         }
         close(fd);
@@ -93,23 +94,34 @@ static int connect_until(struct attempts *all, int64_t limit_ms)
 
 /* A load balancer sends each retransmission to the same server, even if that one is gone. A new
  * socket may reach another. */
-int dial_connect_any(const struct dial_address *addresses,
-                     uint32_t count,
-                     int timeout_ms,
-                     uint32_t *index)
+int dial_connect_reporting(const struct dial_address *addresses,
+                           uint32_t count,
+                           int timeout_ms,
+                           struct dial_report *report)
 {
     assert(count > 0 && count <= DIAL_ADDRESSES_MAX);
+    *report = (struct dial_report){0};
     int64_t limit_ms = clock_now_ms() + timeout_ms;
     for (int64_t wait_ms = FIRST_CONNECT_MS;; wait_ms = MIN(2 * wait_ms, timeout_ms)) {
-        struct attempts all = {.addresses = addresses, .count = count};
+        struct attempts all = {.addresses = addresses, .count = count, .report = report};
         int64_t until_ms = clock_now_ms() + wait_ms + (int64_t)(count - 1) * DIAL_NEXT_ADDRESS_MS;
         int fd = connect_until(&all, MIN(until_ms, limit_ms));
-        *index = all.index;
         if (fd != -ETIMEDOUT) return fd;
         /* A refusal says more than the silence of another address. */
         if (all.error == ECONNREFUSED) return -ECONNREFUSED;
         if (clock_now_ms() >= limit_ms) return fd;
     }
+}
+
+int dial_connect_any(const struct dial_address *addresses,
+                     uint32_t count,
+                     int timeout_ms,
+                     uint32_t *index)
+{
+    struct dial_report report;
+    int fd = dial_connect_reporting(addresses, count, timeout_ms, &report);
+    *index = report.index;
+    return fd;
 }
 
 int dial_connect(const struct dial_address *address, int timeout_ms)

@@ -16,6 +16,7 @@
 
 #include "cli/client/client_config.h"
 #include "cli/tier/session.h"
+#include "client/dial_connect.h"
 #include "gen/api_versions_response.h"
 #include "gen/errors.h"
 #include "gen/metadata_request.h"
@@ -103,16 +104,27 @@ void doctor_reach(struct doctor *doctor,
         out->error = DOCTOR_RESOLVE + code;
         return;
     }
-    for (uint32_t i = 0; i < out->addresses.count; i++) {
-        out->address = out->addresses.items[i];
-        out->error = dial_open(dial, &out->address, doctor->timeout_ms);
-        if (out->error == 0) return;
-        bool six = out->address.at.ss_family == AF_INET6;
+    const struct dial_addresses *all = &out->addresses;
+    struct dial_report report;
+    /* The last address gets the whole timeout too. */
+    int64_t limit_ms = doctor->timeout_ms + (int64_t)(all->count - 1) * DIAL_NEXT_ADDRESS_MS;
+    out->error =
+        dial_open_reporting(dial, all->items, all->count, (int)MIN(limit_ms, INT32_MAX), &report);
+    dial->timeout_ms = doctor->timeout_ms;
+    /* A timeout is that of an address without another error. */
+    for (uint32_t i = 0; out->error == -ETIMEDOUT && i < all->count; i++)
+        if (report.errors[i] == 0) report.index = i;
+    out->address = all->items[report.index];
+    const char *silence =
+        out->error == 0 ? doctor_text(doctor, "no response within %d ms", DIAL_NEXT_ADDRESS_MS)
+                        : strerror(ETIMEDOUT);
+    for (uint32_t i = 0; i < (out->error == 0 ? report.index : all->count); i++) {
+        bool six = all->items[i].at.ss_family == AF_INET6;
         out->six_failed = out->six_failed || six;
         out->four_failed = out->four_failed || !six;
-        out->refused =
-            doctor_text(doctor, "%s%s%s: %s", out->refused, out->refused_count == 0 ? "" : ", ",
-                        out->address.text, strerror(-out->error));
+        out->refused = doctor_text(doctor, "%s%s%s: %s", out->refused,
+                                   out->refused_count == 0 ? "" : ", ", all->items[i].text,
+                                   report.errors[i] != 0 ? strerror(report.errors[i]) : silence);
         out->refused_count++;
     }
 }

@@ -74,13 +74,12 @@ void doctor_found(struct doctor *doctor,
                   const char *hop,
                   const char *text);
 
-/* Connect to one of the host's addresses, telling those that fail only if another works.
- * `last_error` is then what the last one failed with (a negative errno, or a getaddrinfo code above
- * DOCTOR_RESOLVE with no address). */
+/* Connects to one of the host's addresses, as other commands do, and lists those that failed.
+ * `error` is a negative errno, or DOCTOR_RESOLVE plus a getaddrinfo code if there is no address. */
 #define DOCTOR_RESOLVE 100000
 struct doctor_reach {
     struct dial_addresses addresses;
-    struct dial_address address; /* The one that works, or the last that was tried. */
+    struct dial_address address; /* The one that works, or else the one of `error`. */
     int error;                   /* 0: connected. */
     uint32_t refused_count;      /* Addresses before it that did not work, */
     const char *refused;         /* as text: "[::1]:9092 (Connection refused)" */

@@ -73,6 +73,9 @@ def test_nodes_and_commands_pass_over_a_dead_ipv6_address(network):
         cluster.settle()
         run("produce", "lines", *patient, data="hello\n")
         assert run("consume", "lines", "--count", "1", *patient) == "hello\n"
+        report = subprocess.check_output([*network.enter(CLIENTS), DOHLE, "doctor", f"{name(2)}:{cluster[2].port}"], text=True, timeout=DEADLINE_SECONDS)
+        for node in cluster.nodes:
+            assert f"[{DEAD_IPV6}]:{node.port}: no response within 250 ms" in report
 
 
 @pytest.mark.parametrize("outage", ["failing", "hanging"])
