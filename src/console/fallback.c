@@ -43,6 +43,8 @@ void fallback_serve(struct console *console, enum console_socket kind)
     char head[REQUEST_BYTES];
     int fd = platform_accept(console->fds[kind], NULL, NULL, PLATFORM_NONBLOCKING);
     if (fd < 0) return;
+    if (kind == CONSOLE_TCP)
+        proxy_check_connection(&console->proxy_check, fd, "HTTP listener", console->options.say);
     read_head(fd, head);
     struct mem mem;
     memory_init(&mem, REPLY_BYTES);

@@ -83,6 +83,19 @@ struct http_handler http_handler_of(struct console_http *http, enum console_sock
                                  HTTP_IDLE_S, HTTP_HEAD_BYTES, 0};
 }
 
+static void tcp_connection_changed(void *context,
+                                   struct MHD_Connection *connection,
+                                   void **unused,
+                                   enum MHD_ConnectionNotificationCode code)
+{
+    struct console_http *http = context;
+    struct console *console = http->console;
+    if (code != MHD_CONNECTION_NOTIFY_STARTED) return;
+    int fd = http->library.MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)
+                 ->connect_fd;
+    proxy_check_connection(&console->proxy_check, fd, "HTTP listener", console->options.say);
+}
+
 struct console_http *http_start(struct console *console)
 {
     struct console_http *http = calloc(1, sizeof(*http));
@@ -96,7 +109,8 @@ struct console_http *http_start(struct console *console)
         if (console->fds[i] < 0) continue;
         struct http_handler handler = http_handler_of(http, (enum console_socket)i);
         /* One peer cannot block another's health check. */
-        struct http_source source = {console->fds[i], connections, connections * 3 / 4, NULL, NULL};
+        struct http_source source = {console->fds[i], connections, connections * 3 / 4,
+                                     i == CONSOLE_TCP ? tcp_connection_changed : NULL, http};
         http->daemons[i] = http_library_start(&http->library, &handler, &source);
         fine = http->daemons[i] != NULL;
     }

@@ -4,6 +4,7 @@
 #include <pthread.h>
 
 #include "console/console.h"
+#include "http/proxy_check.h"
 #include "sys/platform/platform.h"
 
 struct console_http; /* http.c: the daemons. */
@@ -17,7 +18,8 @@ struct console {
     int fds[CONSOLE_TLS]; /* -1: none. */
     struct platform_waker stop;
     pthread_t thread;
-    struct console_http *http; /* NULL until the first connection. */
+    struct console_http *http;      /* NULL until the first connection. */
+    struct proxy_check proxy_check; /* Of CONSOLE_TCP. */
 
     pthread_mutex_t lock; /* For what follows. */
     struct shard *shard;  /* NULL: none to ask. */

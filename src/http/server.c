@@ -171,6 +171,7 @@ static bool accept_one(struct http_server *server)
         return vanished;
     }
     peer->client_fd = fd;
+    proxy_check_connection(&server->proxy_check, fd, server->options.name, server->options.log);
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
     (void)getnameinfo((struct sockaddr *)&peer->address, peer->address_size, peer->host,
                       sizeof(peer->host), NULL, 0, NI_NUMERICHOST);

@@ -3,6 +3,7 @@
 
 #include <pthread.h>
 
+#include "http/proxy_check.h"
 #include "http/server.h"
 #include "sys/platform/platform.h"
 
@@ -12,6 +13,7 @@ struct http_server {
     struct platform_waker stop;
     struct MHD_Daemon *daemon;
     pthread_t acceptor;
+    struct proxy_check proxy_check;
 
     pthread_mutex_t lock; /* For the rest. */
     pthread_cond_t peer_closed;

@@ -130,3 +130,19 @@ def test_a_proxy_header_is_named(version, protocol, tmp_path):
             connection.sendall(PROXY_HEADERS[version])
             assert connection.recv(1) == b""
         until(lambda: re.search(f"on OUTSIDE.* PROXY protocol {version} header", node.output()), "the log line")
+
+
+@pytest.mark.parametrize("setting", ["dohle.http.listener", "dohle.registry.listener", "dohle.console.https.listener"])
+def test_http_listeners_name_a_proxy_header(setting, tmp_path):
+    port = free_port()
+    settings = {setting: f"127.0.0.1:{port}", "dohle.console.https.pem.location": Authority(tmp_path).issue("/CN=broker").pem}
+    with Cluster(combined=["dohle"], settings=settings) as cluster:
+        node = cluster.start()[1]
+
+        def is_named(version):
+            with socket.create_connection((node.host, port), DEADLINE_SECONDS) as connection:
+                connection.sendall(PROXY_HEADERS[version] + b"GET /healthz HTTP/1.0\r\n\r\n")
+            return f"PROXY protocol {version} header" in node.output()
+
+        wait_for("a line about a v1 header", lambda: is_named("v1"))
+        wait_for("a line about a v2 header", lambda: is_named("v2"))
