@@ -1,0 +1,283 @@
+"""The longest time without an acks=all write and without an offset commit when one of three nodes fails. Needs root.
+
+The method is in docs/performance.md. The exit code is 1 if a measurement fails, if something acknowledged is lost,
+or if Dohle misses a target.
+"""
+import argparse
+import contextlib
+import enum
+import math
+import os
+import statistics
+import subprocess
+import sys
+import threading
+import time
+import traceback
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+import batches
+import guard
+import kafka
+import manual
+import sasl
+import topic_client
+from certificates import Authority
+from dohle import ROOT
+from kmsg import Connection
+from namespaces import CLIENTS, Namespaces
+from nodes import JVM, SMALL, Cluster, Member, wait_for, write_properties
+from servers import JVM_OPTIONS, Settings
+from topic_calls import errors_of
+from traffic import Acknowledgements, Commits, Writes, minimal_client
+
+Setup = enum.Enum("Setup", "DEFAULT QUICK LARGE")
+Fault = enum.Enum("Fault", "KILL RESTART SILENCE")
+Victim = enum.Enum("Victim", "BROKER CONTROLLER")
+Targets = dict[tuple[str, str], list[Acknowledgements]]  # By client and kind.
+Gaps = dict[tuple[str, str], float]  # In seconds. Infinite if the client has not resumed.
+
+
+class Row(NamedTuple):
+    title: str
+    setup: Setup
+    fault: Fault
+    victim: Victim
+    target_s: float | None
+
+
+ROWS = {
+    "kill": Row("`kill -9` of a broker", Setup.DEFAULT, Fault.KILL, Victim.BROKER, 1.5),
+    "restart": Row("`kill -9` and restart of a broker", Setup.DEFAULT, Fault.RESTART, Victim.BROKER, 1.5),
+    "controller-kill": Row("`kill -9` of the active controller", Setup.DEFAULT, Fault.KILL, Victim.CONTROLLER, 1.5),
+    "controller-restart": Row("`kill -9` and restart of the active controller", Setup.DEFAULT, Fault.RESTART, Victim.CONTROLLER, 1.5),
+    "silence": Row("Silent loss of the active controller", Setup.DEFAULT, Fault.SILENCE, Victim.CONTROLLER, 10),
+    "quick-silence": Row("Silent loss of the active controller, with shorter timeouts", Setup.QUICK, Fault.SILENCE, Victim.CONTROLLER, None),
+    "large-restart": Row("`kill -9` and restart of the active controller", Setup.LARGE, Fault.RESTART, Victim.CONTROLLER, 3),
+    "large-kill": Row("`kill -9` of the active controller", Setup.LARGE, Fault.KILL, Victim.CONTROLLER, 3),
+}
+SERVERS, KINDS = ("dohle", "kafka"), ("write", "commit")
+HERE, VENV = Path(__file__).parent, ROOT / "build/failover-venv"
+LIBRARIES: dict[str, list[str | Path]] = {
+    "Java": ["java", *JVM, "-Dlog4j2.level=OFF", "-cp", f"{kafka.LIBS}/*", HERE / "FailoverClient.java"],
+    "librdkafka": [VENV / "bin/python", HERE / "failover_client.py"]}
+MINIMAL = "Cluster"
+COLUMNS = (MINIMAL, *LIBRARIES)  # Each client writes to a topic with its name.
+SUBSCRIPTION = "empty"
+ASSIGNMENT = [[1, 2, 3], [2, 3, 1], [3, 1, 2]]
+MECHANISM, USER, PASSWORD = "SCRAM-SHA-256", "bench", "bench-secret"
+SETUP_S = 600
+
+
+def quick_settings(cluster: Cluster) -> dict[str, Settings]:
+    """Applies the manual's settings for nodes, and returns those of each library."""
+    blocks = manual.blocks("docs/reference/failover.md", "properties", "Silence")
+    nodes, *clients = (dict(line.split("=", 1) for line in block.splitlines()) for block in blocks)
+    cluster.settings.update(nodes)
+    return dict(zip(LIBRARIES, clients, strict=True))
+
+
+def secure(cluster: Cluster) -> dict[str, Settings]:
+    """Uses TLS on all listeners, and SCRAM on the brokers'. Returns the settings of each library."""
+    ca, jaas = Authority(cluster.directory), sasl.jaas(MECHANISM, username=USER, password=PASSWORD)
+
+    def authenticate(connection: Connection, host: str) -> None:
+        port = ca.wrap(connection, host).socket.getpeername()[1]
+        if any(node.port == port for node in cluster.brokers) and sasl.scram(connection, USER, PASSWORD)["ErrorCode"]:
+            raise PermissionError("the SCRAM login failed")
+
+    cluster.protocol, cluster.authenticate = "SASL_SSL", authenticate
+    cluster.settings.update({
+        "listener.security.protocol.map": "SASL_SSL:SASL_SSL,CONTROLLER:SSL", "inter.broker.listener.name": "SASL_SSL",
+        "sasl.enabled.mechanisms": MECHANISM, "sasl.mechanism.inter.broker.protocol": MECHANISM,
+        f"listener.name.sasl_ssl.{MECHANISM.lower()}.sasl.jaas.config": jaas,
+        **ca.issue("/CN=broker", ",".join(f"IP:{node.host}" for node in cluster.nodes)).keystore(), **ca.truststore()})
+    common = {"security.protocol": "SASL_SSL", "sasl.mechanism": MECHANISM}
+    return {"Java": {**ca.truststore(), **common, "sasl.jaas.config": jaas},
+            "librdkafka": {**ca.librdkafka(), **common, "sasl.username": USER, "sasl.password": PASSWORD}}
+
+
+def create_filled(cluster: Cluster, topic: str, partitions: int) -> None:
+    """Gives each partition a record, so that all its replicas have a log."""
+    cluster.create_topic(topic, assignment=[ASSIGNMENT[i % 3] for i in range(partitions)], settle=False)
+    records, empty = batches.batch(first_ms=int(time.time() * 1000)), set(range(partitions))
+
+    def fill() -> bool:
+        for node in cluster.brokers:
+            if empty:
+                empty.difference_update(p["Index"] for p in topic_client.try_produce(node, topic, records, empty) if not p["ErrorCode"])
+        return not empty
+
+    wait_for(f"a record in each partition of {topic}", fill, SETUP_S)
+
+
+def group_names(cluster: Cluster, client: str) -> list[str]:
+    """One group for each broker to coordinate."""
+    def find() -> list[str] | None:
+        response = cluster.request("FindCoordinator", 4, {"CoordinatorKeys": [f"{client}-{i}" for i in range(50)]})
+        names = {entry["NodeId"]: entry["Key"] for entry in response["Coordinators"]}
+        return list(names.values()) if not errors_of(response) and len(names) == len(cluster.brokers) else None
+
+    return wait_for("three coordinators", find, SETUP_S)
+
+
+@contextlib.contextmanager
+def library_client(cluster: Cluster, client: str, settings: Settings, groups: list[str], targets: Targets) -> Iterator[None]:
+    properties = cluster.directory / f"{client}.properties"
+    write_properties(properties, {"bootstrap.servers": cluster.bootstrap, **settings})
+
+    def read(lines: Iterator[str]) -> None:
+        for kind, index, number in map(str.split, lines):
+            targets[client, kind][int(index)].add(int(number))
+
+    with subprocess.Popen([*LIBRARIES[client], properties, client, SUBSCRIPTION, *groups], stdout=subprocess.PIPE, text=True) as process:
+        reader = threading.Thread(target=read, args=(process.stdout,))
+        reader.start()
+        try:
+            yield
+        finally:
+            process.kill()
+            reader.join()
+
+
+@contextlib.contextmanager
+def cluster_with_clients(server: str, setup: Setup, partitions: int) -> Iterator[tuple[Cluster, Targets]]:
+    defaults = dict.fromkeys([*SMALL, "dohle.shards"])
+    with contextlib.ExitStack() as stack:
+        network = stack.enter_context(contextlib.closing(Namespaces()))
+        cluster = stack.enter_context(Cluster(combined=[server] * 3, network=network, settings={**defaults, "min.insync.replicas": 2}))
+        cluster.jvm = JVM_OPTIONS
+        settings = quick_settings(cluster) if setup is Setup.QUICK else secure(cluster) if setup is Setup.LARGE else {}
+        cluster.start(*(["--add-scram", f"{MECHANISM}=[name={USER},password={PASSWORD}]"] if setup is Setup.LARGE else []))
+        groups = {client: group_names(cluster, client) for client in COLUMNS}
+        targets: Targets = {}
+        for topic in (SUBSCRIPTION, *COLUMNS):
+            cluster.create_topic(topic, assignment=ASSIGNMENT, settle=False)
+        for client in COLUMNS:
+            targets[client, "write"] = [Writes(cluster, client, partition) for partition in range(3)]
+            targets[client, "commit"] = [Commits(cluster, SUBSCRIPTION, group) for group in groups[client]]
+        for i in range(10) if setup is Setup.LARGE else ():
+            create_filled(cluster, f"large-{i}", partitions // 10)
+            targets[MINIMAL, "write"].append(Writes(cluster, f"large-{i}", i * (partitions // 100) // 3 * 3 + i % 3))  # The leaders take turns.
+        stack.enter_context(minimal_client(targets[MINIMAL, "write"] + targets[MINIMAL, "commit"]))
+        for client in LIBRARIES:
+            stack.enter_context(library_client(cluster, client, settings.get(client, {}), groups[client], targets))
+        yield cluster, targets
+
+
+def all_steady(targets: Targets, since: float) -> bool:
+    return all(target.is_steady(since) for several in targets.values() for target in several)
+
+
+def restore(cluster: Cluster, targets: Targets) -> None:
+    """Afterwards each broker leads and coordinates for every client."""
+    for node in cluster.nodes:
+        if not node.running:
+            node.start()
+    cluster.wait_in_sync(seconds=SETUP_S)
+    cluster.restore_preferred_leaders()
+    restored = time.monotonic()
+    wait_for("steady acknowledgements to all clients", lambda: all_steady(targets, restored))
+
+
+@contextlib.contextmanager
+def failed(cluster: Cluster, victim: Member, fault: Fault) -> Iterator[None]:
+    hosts = [*(node.id for node in cluster.nodes), CLIENTS] if fault is Fault.SILENCE else []
+    for host in hosts:
+        cluster.network.firewall(host, f"ip saddr {victim.host} drop", f"ip daddr {victim.host} drop")
+    victim.kill()
+    if fault is Fault.RESTART:
+        victim.launch()
+    yield
+    for host in hosts:
+        cluster.network.remove_firewall(host)
+
+
+def measure(cluster: Cluster, targets: Targets, row: Row, limit_s: float) -> Gaps:
+    restore(cluster, targets)
+    active = cluster.active_controller()
+    victim = active if row.victim is Victim.CONTROLLER else cluster[active.id % 3 + 1]
+    began = time.monotonic()
+    with failed(cluster, victim, row.fault):
+        since = time.monotonic()
+        if row.fault is Fault.RESTART:  # The node's return may cause a second gap.
+            victim.wait_ready()
+            cluster.wait_in_sync(MINIMAL, SETUP_S)
+            since = time.monotonic()
+        while not all_steady(targets, since) and time.monotonic() - since < limit_s:
+            time.sleep(0.1)
+        gaps = {key: max(target.longest_gap(began) if target.times[-2] > since else math.inf for target in several) for key, several in targets.items()}
+    for several in targets.values():
+        for target in several:
+            target.check_nothing_lost()
+    return gaps
+
+
+def table_line(name: str, server: str, rounds: list[Gaps], options: argparse.Namespace) -> str:
+    def median(client: str, kind: str) -> str:
+        seconds = statistics.median(gaps[client, kind] for gaps in rounds)
+        return f"{seconds:.1f}" if math.isfinite(seconds) else f"over {options.limit:g}"
+
+    title = ROWS[name].title + (f", with TLS, SCRAM and {options.partitions:,} partitions" if ROWS[name].setup is Setup.LARGE else "")
+    return f"| {title} | {server.title()} | " + " | ".join(" / ".join(median(client, kind) for kind in KINDS) for client in COLUMNS) + " |"
+
+
+def run(options: argparse.Namespace, results: dict[tuple[str, str], list[Gaps]]) -> list[str]:
+    """Fills `results` by row and server, and returns the problems. The rows of one setup share a cluster."""
+    problems, began = [], time.monotonic()
+    for setup, server in ((setup, server) for setup in Setup for server in options.server or SERVERS):
+        names = [name for name in options.rows or ROWS if ROWS[name].setup is setup]
+        if not names or (setup, server) == (Setup.QUICK, "kafka"):
+            continue
+        try:
+            with cluster_with_clients(server, setup, options.partitions) as (cluster, targets):
+                for name in names * options.rounds:
+                    gaps = measure(cluster, targets, ROWS[name], options.limit)
+                    results.setdefault((name, server), []).append(gaps)
+                    print(f"[{time.monotonic() - began:3.0f} s] {table_line(name, server, [gaps], options)} nothing lost", flush=True)
+                    seconds, target_s = max(gaps[MINIMAL, kind] for kind in KINDS), ROWS[name].target_s or options.limit
+                    if server == "dohle" and seconds > target_s:
+                        problems.append(f"{name}: {seconds:.2f} s misses the target of {target_s:g} s")
+        except (AssertionError, OSError, EOFError):
+            traceback.print_exc()
+            problems.append(f"{server}: the cluster for {', '.join(names)} failed")
+    return problems
+
+
+def prepare() -> None:
+    """Downloads and builds, while this process still has the machine's network."""
+    if not (VENV / "bin/pip").exists():
+        subprocess.run([sys.executable, "-m", "venv", VENV], check=True)
+    subprocess.run([VENV / "bin/pip", "install", "--quiet", "--disable-pip-version-check", "confluent-kafka",
+                    "--constraint", ROOT / "examples/pytest/requirements.txt"], check=True)
+    if "DOHLE" not in os.environ:
+        subprocess.run(["make", "-s", f"-j{os.cpu_count()}", "build/dohle"], cwd=ROOT, check=True)
+
+
+def main(words: list[str]) -> int:
+    parser = argparse.ArgumentParser(prog="./dev bench failover", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("rows", nargs="*", metavar="ROW", help=f"{', '.join(ROWS)} (default: all; quick-silence is only for Dohle)")
+    parser.add_argument("--server", action="append", choices=SERVERS, help="may be repeated (default: both)")
+    parser.add_argument("--rounds", type=int, default=1, help="of each row; the table has their medians (default: 1)")
+    parser.add_argument("--partitions", type=int, default=10000, help="of the large rows; a multiple of 100 (default: 10000)")
+    parser.add_argument("--limit", type=float, default=90, metavar="SECONDS", help="to wait for the clients to resume (default: 90)")
+    options = parser.parse_intermixed_args(words)
+    if unknown := set(options.rows) - set(ROWS):
+        parser.error(f"unknown row {min(unknown)}; choose from {', '.join(ROWS)}")
+    if min(options.rounds, options.partitions, options.limit) <= 0 or options.partitions % 100:
+        parser.error("--rounds, --partitions and --limit must be positive, and --partitions a multiple of 100")
+    if os.geteuid() != 0:
+        parser.error("network namespaces need root")
+    if reason := kafka.available():
+        parser.error(f"Apache Kafka is not available ({reason})")
+    prepare()
+    results: dict[tuple[str, str], list[Gaps]] = {}
+    header = f"| Event | Server | {' | '.join(COLUMNS)} |"
+    print("Seconds without a write / without a commit", header, sep="\n", flush=True)
+    with guard.Guard():
+        problems = run(options, results)
+    lines = [table_line(name, server, results[name, server], options) for name in ROWS for server in SERVERS if (name, server) in results]
+    print("", header, "| --- | --- |" + " ---: |" * len(COLUMNS), *lines, "", *problems, sep="\n")
+    return int(bool(problems))
