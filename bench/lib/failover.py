@@ -25,7 +25,7 @@ import manual
 import sasl
 import topic_client
 from certificates import Authority
-from dohle import ROOT
+from dohle import ROOT, until
 from kmsg import Connection
 from namespaces import CLIENTS, Namespaces
 from nodes import JVM, SMALL, Cluster, Member, wait_for, write_properties
@@ -158,17 +158,18 @@ def cluster_with_clients(server: str, setup: Setup, partitions: int) -> Iterator
         for client in COLUMNS:
             targets[client, "write"] = [Writes(cluster, client, partition) for partition in range(3)]
             targets[client, "commit"] = [Commits(cluster, SUBSCRIPTION, group) for group in groups[client]]
-        for i in range(10) if setup is Setup.LARGE else ():
-            create_filled(cluster, f"large-{i}", partitions // 10)
-            targets[MINIMAL, "write"].append(Writes(cluster, f"large-{i}", i * (partitions // 100) // 3 * 3 + i % 3))  # The leaders take turns.
+        if setup is Setup.LARGE:
+            for i in range(10):
+                create_filled(cluster, f"large-{i}", partitions // 10)
+            targets[MINIMAL, "write"] += [Writes(cluster, "large-9", partitions // 10 - i) for i in (1, 2, 3)]
         stack.enter_context(minimal_client(targets[MINIMAL, "write"] + targets[MINIMAL, "commit"]))
         for client in LIBRARIES:
             stack.enter_context(library_client(cluster, client, settings.get(client, {}), groups[client], targets))
         yield cluster, targets
 
 
-def all_steady(targets: Targets, since: float) -> bool:
-    return all(target.is_steady(since) for several in targets.values() for target in several)
+def stalled(targets: Targets, since: float) -> list[tuple[str, str]]:
+    return [key for key, several in targets.items() if not all(target.is_steady(since) for target in several)]
 
 
 def restore(cluster: Cluster, targets: Targets) -> None:
@@ -179,7 +180,7 @@ def restore(cluster: Cluster, targets: Targets) -> None:
     cluster.wait_in_sync(seconds=SETUP_S)
     cluster.restore_preferred_leaders()
     restored = time.monotonic()
-    wait_for("steady acknowledgements to all clients", lambda: all_steady(targets, restored))
+    until(lambda: not stalled(targets, restored), lambda: f"acknowledgements for {stalled(targets, restored)}")
 
 
 @contextlib.contextmanager
@@ -206,7 +207,7 @@ def measure(cluster: Cluster, targets: Targets, row: Row, limit_s: float) -> Gap
             victim.wait_ready()
             cluster.wait_in_sync(MINIMAL, SETUP_S)
             since = time.monotonic()
-        while not all_steady(targets, since) and time.monotonic() - since < limit_s:
+        while stalled(targets, since) and time.monotonic() - since < limit_s:
             time.sleep(0.1)
         gaps = {key: max(target.longest_gap(began) if target.times[-2] > since else math.inf for target in several) for key, several in targets.items()}
     for several in targets.values():

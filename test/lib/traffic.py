@@ -16,6 +16,7 @@ from nodes import Cluster, Member, wait_for
 from topic_calls import errors_of, values_of
 
 INTERVAL_S = 0.05
+STOPPED_S = 0.25  # A shorter gap is no reason to load the other brokers.
 TIMEOUT_S = 10
 
 
@@ -36,8 +37,8 @@ class Acknowledgements:
         return max(end - start for start, end in itertools.pairwise([*self.times, time.monotonic()]) if end > since)
 
     def is_steady(self, since: float) -> bool:
-        """Whether the last ten came after `since`, and within the last three seconds."""
-        return len(self.times) >= 10 and self.times[-10] > max(since, time.monotonic() - 3)
+        """Whether ten have come after `since`."""
+        return len(self.times) >= 10 and self.times[-10] > since
 
     def from_any_broker(self, what: str, read: Callable[[Member], Any]) -> Any:
         return wait_for(what, lambda: next(filter(None, (read(node) for node in self.cluster.brokers if node.running)), None))
@@ -114,7 +115,7 @@ def minimal_client(targets: list[Acknowledgements]) -> Iterator[None]:
             with contextlib.suppress(OSError, EOFError), node.connect(seconds=TIMEOUT_S) as connection:
                 acknowledged = False
                 while not stopped.wait(INTERVAL_S):
-                    if acknowledged or not target.times or time.monotonic() - target.times[-1] > 2 * INTERVAL_S:
+                    if acknowledged or not target.times or time.monotonic() - target.times[-1] > STOPPED_S:
                         number = next(numbers)
                         if acknowledged := target.send(connection, number, not acknowledged):
                             target.add(number)
