@@ -59,9 +59,9 @@ ROWS = {
     "large-kill": Row("`kill -9` of the active controller", Setup.LARGE, Fault.KILL, Victim.CONTROLLER, 3),
 }
 SERVERS, KINDS = ("dohle", "kafka"), ("write", "commit")
-HERE, VENV = Path(__file__).parent, ROOT / "build/failover-venv"
+HERE, VENV, CLASSES = Path(__file__).parent, ROOT / "build/failover-venv", ROOT / "build/failover-classes"
 LIBRARIES: dict[str, list[str | Path]] = {
-    "Java": ["java", *JVM, "-Dlog4j2.level=OFF", "-cp", f"{kafka.LIBS}/*", HERE / "FailoverClient.java"],
+    "Java": ["java", *JVM, "-Dlog4j2.level=OFF", "-cp", f"{CLASSES}:{kafka.LIBS}/*", "FailoverClient"],
     "librdkafka": [VENV / "bin/python", HERE / "failover_client.py"]}
 MINIMAL = "Cluster"
 COLUMNS = (MINIMAL, *LIBRARIES)  # Each client writes to a topic with its name.
@@ -253,6 +253,9 @@ def prepare() -> None:
         subprocess.run([sys.executable, "-m", "venv", VENV], check=True)
     subprocess.run([VENV / "bin/pip", "install", "--quiet", "--disable-pip-version-check", "confluent-kafka",
                     "--constraint", ROOT / "examples/pytest/requirements.txt"], check=True)
+    source, compiled = HERE / "FailoverClient.java", CLASSES / "FailoverClient.class"
+    if not compiled.exists() or compiled.stat().st_mtime < source.stat().st_mtime:
+        subprocess.run(["javac", "-proc:none", "-cp", f"{kafka.LIBS}/*", "-d", CLASSES, source], check=True)
     if "DOHLE" not in os.environ:
         subprocess.run(["make", "-s", f"-j{os.cpu_count()}", "build/dohle"], cwd=ROOT, check=True)
 
@@ -263,7 +266,7 @@ def main(words: list[str]) -> int:
     parser.add_argument("--server", action="append", choices=SERVERS, help="may be repeated (default: both)")
     parser.add_argument("--rounds", type=int, default=1, help="of each row; the table has their medians (default: 1)")
     parser.add_argument("--partitions", type=int, default=10000, help="of the large rows; a multiple of 100 (default: 10000)")
-    parser.add_argument("--limit", type=float, default=90, metavar="SECONDS", help="to wait for the clients to resume (default: 90)")
+    parser.add_argument("--limit", type=float, default=70, metavar="SECONDS", help="to wait for the clients to resume (default: 70)")
     options = parser.parse_intermixed_args(words)
     if unknown := set(options.rows) - set(ROWS):
         parser.error(f"unknown row {min(unknown)}; choose from {', '.join(ROWS)}")
