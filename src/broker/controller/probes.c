@@ -242,7 +242,7 @@ int64_t probes_turn(struct controller *c)
         const struct image_node *broker = (const struct image_node *)object;
         if (broker->id == c->node->options.node_id || broker->endpoint_count == 0) continue;
         struct probe *probe = find(c, broker->id);
-        if (probe == NULL && fast_failover_supported(broker)) probe = add(c, broker);
+        if (probe == NULL && suspicion_supported(broker)) probe = add(c, broker);
         if (probe == NULL) continue;
         next_ms = sooner_ms(next_ms, advance(probe, broker));
         log_changes(probe);

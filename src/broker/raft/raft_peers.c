@@ -133,8 +133,8 @@ static void on_peer_event(void *context, enum net_peer_event event)
     struct raft_event storage;
     process_wake_metadata(node->process);
     if (to.port != leader.port || !view_equal(to.host, leader.host) ||
-        !(fast_failover_supported(image_controller(node->image, id)) ||
-          fast_failover_supported(image_broker(node->image, id))) ||
+        !(suspicion_supported(image_controller(node->image, id)) ||
+          suspicion_supported(image_broker(node->image, id))) ||
         !quorum_leader_refuses(raft->quorum, raft_event(raft, &storage)))
         return;
     say(node->say, SAY_INFO, SAY_IN_CONTROLLER,

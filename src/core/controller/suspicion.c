@@ -10,7 +10,7 @@
 #define IGNORED_SESSIONS      10 /* After the first mistake. Each further one doubles it. */
 #define DOUBLINGS_MAX         6U
 
-bool fast_failover_supported(const struct image_node *node)
+bool suspicion_supported(const struct image_node *node)
 {
     for (uint32_t i = 0; node != NULL && i < node->feature_count; i++)
         if (view_is(node->features[i].name, FAST_FAILOVER_FEATURE)) return true;
@@ -21,7 +21,7 @@ bool fast_failover_supported(const struct image_node *node)
 static struct cluster_contact *session_of(const struct cluster *cluster,
                                           const struct image_node *broker)
 {
-    if (!cluster->fast_failover || !fast_failover_supported(broker) ||
+    if (!cluster->fast_failover || !suspicion_supported(broker) ||
         cluster_is_own_broker(cluster, broker))
         return NULL;
     return cluster_contact_find(cluster, broker->id, broker->epoch);

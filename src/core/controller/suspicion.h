@@ -22,7 +22,7 @@
 #define FAST_FAILOVER_FEATURE "dohle.fast.failover"
 
 /* `node` is a broker, a controller or NULL. */
-bool fast_failover_supported(const struct image_node *node);
+bool suspicion_supported(const struct image_node *node);
 
 enum suspicion_state {
     SUSPICION_DISCONNECTED,

@@ -650,11 +650,6 @@ bool sim_node_sever_stream(struct sim_node *node)
     return true;
 }
 
-void sim_middlebox_refuse(struct sim_node *from, struct sim_node *to, int64_t until_us)
-{
-    from->refused_until_us[to->id] = until_us;
-}
-
 void sim_middlebox_reset(struct sim_node *a, struct sim_node *b)
 {
     list_foreach (at, &a->world->connections) {
@@ -666,11 +661,6 @@ void sim_middlebox_reset(struct sim_node *a, struct sim_node *b)
         send_packet(connection, PACKET_RESET, !side, 0);
         break_end(&connection->end[side], -ECONNRESET);
     }
-}
-
-void sim_middlebox_accept(struct sim_node *node, int64_t until_us)
-{
-    node->accepts_until_us = until_us;
 }
 
 bool sim_node_has_bytes_in_flight(const struct sim_node *node)
