@@ -118,12 +118,14 @@ static bool answer_handshake(const struct exchange *exchange, struct view mechan
     return true;
 }
 
-static void read_fetch(struct formation_listener *listener, const struct fetch_request *fetch)
+/* A Fetch that verifies the leader's log, or bypasses the sender's, has no replica id. */
+static void read_fetch(const struct exchange *exchange, const struct fetch_request *fetch)
 {
+    int32_t id = MAX(fetch->replica_id, fetch->replica_state.replica_id);
     for (int32_t i = 0; i < fetch->topics.count; i++)
         for (int32_t k = 0; k < fetch->topics.items[i].partitions.count; k++)
             if (fetch->topics.items[i].partitions.items[k].fetch_offset > 0)
-                note_member(listener, MAX(fetch->replica_id, fetch->replica_state.replica_id));
+                note_member(exchange->listener, id >= 0 ? id : exchange->caller->member_id);
 }
 
 /* Notes what the request shows about its sender. Returns whether to read another. */
@@ -156,7 +158,7 @@ static bool read_request(struct exchange *exchange, struct view frame, struct ar
     if (api->request == &wire_sasl_handshake_request && wire_decode(&in, form, arena, &handshake))
         return answer_handshake(exchange, handshake.mechanism);
     if (api->request == &wire_fetch_request && wire_decode(&in, form, arena, &fetch))
-        read_fetch(exchange->listener, &fetch);
+        read_fetch(exchange, &fetch);
     if (api->request == &wire_broker_heartbeat_request && wire_decode(&in, form, arena, &heartbeat))
         note_member(exchange->listener, heartbeat.broker_id);
     return false;
