@@ -352,6 +352,7 @@ struct rig_beat {
     const struct uuid *cordoned; /* NULL: null. */
     uint32_t cordoned_count;
     int64_t epoch; /* 0: the registered one. */
+    struct view tags;
 };
 
 /* A heartbeat; tells "(error,caught up,fenced,shut down)" and then the records. */
@@ -364,6 +365,7 @@ static inline const char *rig_beat(struct cluster_rig *rig, const struct rig_bea
     in.broker_id = beat->id;
     in.broker_epoch = beat->epoch != 0 ? beat->epoch : broker != NULL ? broker->epoch : 1;
     in.current_metadata_offset = beat->offset == INT64_MAX ? rig->offset - 1 : beat->offset;
+    in.tags = beat->tags;
     in.want_fence = beat->want_fence;
     in.want_shut_down = beat->want_shut_down;
     in.offline_log_dirs.items = (struct uuid *)(uintptr_t)beat->offline;

@@ -110,6 +110,59 @@ static int32_t change_last_known(const struct change *change)
     return change_acceptable(change, last.items[0]) ? last.items[0] : IMAGE_NO_LEADER;
 }
 
+enum peer_state change_peer_state(const struct cluster *cluster, int32_t follower, int32_t leader)
+{
+    const struct cluster_soft *soft = cluster_soft_find(cluster, follower);
+    if (soft == NULL || follower == leader) return PEER_REACHED;
+    return reachability_of(&soft->reachability, leader,
+                           image_broker(cluster->image, leader)->epoch);
+}
+
+/* How many live replicas among `ids` report `least` or a worse state for `leader`. */
+static uint32_t change_cut_off(const struct change *change,
+                               struct image_ids ids,
+                               int32_t leader,
+                               enum peer_state least)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < ids.count; i++)
+        count += change_peer_state(change->cluster, ids.items[i], leader) >= least &&
+                 change_acceptable(change, ids.items[i]);
+    return count;
+}
+
+/* Of those that can lead, the first that the most replicas reach; or IMAGE_NO_LEADER. Members of
+ * the ISR count first, because writes wait for them. */
+static int32_t change_best_reached(const struct change *change)
+{
+    int32_t best = IMAGE_NO_LEADER;
+    uint32_t lowest = UINT32_MAX;
+    for (uint32_t i = 0; i < change->replicas.count && lowest > 0; i++) {
+        int32_t id = change->replicas.items[i];
+        if (!change_can_lead(change, id)) continue;
+        uint32_t cost = change_cut_off(change, change->replicas, id, PEER_UNCONFIRMED);
+        if (cost > 0)
+            cost +=
+                change->replicas.count * change_cut_off(change, change->isr, id, PEER_UNCONFIRMED);
+        if (cost >= lowest) continue;
+        best = id;
+        lowest = cost;
+    }
+    return best;
+}
+
+static bool change_elects_preferred(const struct change *change)
+{
+    struct image_ids replicas = change->replicas;
+    if (change->election != CHANGE_PREFERRED && change->election != CHANGE_BALANCE) return false;
+    if (replicas.count == 0 || !change_can_lead(change, replicas.items[0])) return false;
+    if (!change_can_lead(change, change->now->leader)) return false;
+    enum peer_state least = change->election == CHANGE_BALANCE ? PEER_UNCONFIRMED : PEER_REFUSING;
+    return change_cut_off(change, change->isr, replicas.items[0], least) == 0 &&
+           change_cut_off(change, replicas, replicas.items[0], least) <=
+               change_cut_off(change, replicas, change->now->leader, PEER_REFUSING);
+}
+
 static void change_elect(struct change *change)
 {
     struct image_ids replicas = change->replicas;
@@ -122,17 +175,13 @@ static void change_elect(struct change *change)
                               !image_ids_have(change->elr, change->leader);
         return;
     }
-    if (change->election == CHANGE_PREFERRED && replicas.count > 0 &&
-        change_can_lead(change, replicas.items[0])) {
+    if (change_elects_preferred(change)) {
         change->leader = replicas.items[0];
         return;
     }
     if (change_can_lead(change, change->now->leader)) return;
-    for (uint32_t i = 0; i < replicas.count; i++)
-        if (change_can_lead(change, replicas.items[i])) {
-            change->leader = replicas.items[i];
-            return;
-        }
+    change->leader = change_best_reached(change);
+    if (change->leader >= 0) return;
     change->left_behind = true;
     change->leader = change_last_known(change);
     if (change->leader >= 0) return;
@@ -208,6 +257,31 @@ static uint32_t change_min_insync(const struct change *change)
     const struct image_partition *first = image_partition(change->place.topic, 0);
     uint32_t replicas = first != NULL ? first->counts[IMAGE_REPLICAS] : change->replicas.count;
     return MIN((uint32_t)MAX(min, 1), replicas);
+}
+
+/* Each handover raises the number of replicas that reach the leader, and no preferred election
+ * lowers it. So leadership cannot go round in circles while the network stays as it is. */
+bool change_hand_over(struct change *change, struct image_ids proposed)
+{
+    int32_t leader = change->now->leader;
+    const struct cluster_soft *soft = cluster_soft_find(change->cluster, leader);
+    if (soft == NULL || soft->reachability.newest_epoch == 0) return false;
+    struct arena *arena = change->step->arena;
+    struct image_ids removed = change_without(arena, change->isr, proposed);
+    if (change_cut_off(change, removed, leader, PEER_REFUSING) == 0) return false;
+    uint32_t needed = MAX(change_min_insync(change), 2U);
+    if (proposed.count - change_cut_off(change, proposed, leader, PEER_REFUSING) >= needed)
+        return false;
+    int32_t successor = change_best_reached(change);
+    if (successor < 0 || change_cut_off(change, change->replicas, successor, PEER_UNCONFIRMED) >=
+                             change_cut_off(change, change->replicas, leader, PEER_REFUSING))
+        return false;
+    change->designated = successor;
+    /* Otherwise writes would wait for the former leader until it lags. */
+    if (change->isr.count > needed &&
+        change_peer_state(change->cluster, leader, successor) >= PEER_REFUSING)
+        change->isr = change_without(arena, change->isr, change_one(&leader));
+    return true;
 }
 
 /* Who leaves an ISR that becomes too small stays eligible, unless it may have lost data. */

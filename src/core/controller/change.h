@@ -12,6 +12,7 @@
 enum change_election {
     CHANGE_ONLINE,    /* Keep the leader if it can lead, else the first in sync. */
     CHANGE_PREFERRED, /* The first replica if it can lead. */
+    CHANGE_BALANCE,   /* The same, once the others have confirmed that they reach it. */
     CHANGE_UNCLEAN    /* As online; then any live replica, though data may be lost. */
 };
 
@@ -65,6 +66,13 @@ MUST_USE enum change_result change_end(struct change *change);
 
 /* Could this broker lead the partition as far as its own state goes? */
 bool change_acceptable(const struct change *change, int32_t broker);
+
+/* What `follower` has reported of its connection to `leader`, which must be registered. */
+enum peer_state change_peer_state(const struct cluster *cluster, int32_t follower, int32_t leader);
+
+/* The leader proposes this ISR. If it is losing its followers because they cannot connect to it,
+ * and more replicas reach another member of the ISR, elect that one instead and return true. */
+bool change_hand_over(struct change *change, struct image_ids proposed);
 
 /* The partition as it will be after the record: for answers. */
 struct change_outcome {

@@ -1,6 +1,7 @@
 /* cluster_assign.c - new partitions on brokers: by hand or placed, and their first records.
  *
- * A new partition's ISR is its active replicas, its leader the first of them, epochs 0. */
+ * A new partition's ISR is its active replicas, its leader the first that they all reach, epochs 0.
+ */
 #include "core/controller/cluster_assign.h"
 #include "core/controller/change.h"
 #include "core/controller/placement.h"
@@ -131,6 +132,17 @@ struct view cluster_assign_place(const struct cluster *cluster,
     return VIEW_NULL;
 }
 
+static int32_t assign_leader(const struct cluster *cluster, const int32_t *isr, int32_t count)
+{
+    for (int32_t i = 0; i < count; i++) {
+        int32_t j = 0;
+        while (j < count && change_peer_state(cluster, isr[j], isr[i]) < PEER_REFUSING)
+            j++;
+        if (j == count) return isr[i];
+    }
+    return isr[0];
+}
+
 static bool assign_add_partition(const struct cluster *cluster,
                                  struct step *step,
                                  struct partition_record *record,
@@ -150,7 +162,7 @@ static bool assign_add_partition(const struct cluster *cluster,
     record->replicas.count = (int32_t)replicas.count;
     record->isr.items = isr;
     record->isr.count = in_sync;
-    record->leader = isr[0];
+    record->leader = assign_leader(cluster, isr, in_sync);
     record->leader_epoch = 0;
     record->partition_epoch = 0;
     if (image_metadata_version(cluster->image) >= FEATURE_METADATA_DIRECTORIES) {

@@ -564,6 +564,7 @@ enum step_result cluster_heartbeat(struct cluster *cluster,
     out->should_shut_down = next == BEAT_SHUT_DOWN_NOW;
     if (out->should_shut_down) beat_end_session(cluster, broker);
     beat_note(soft, step, in, next);
+    if (cluster->fast_failover) soft->reachability = reachability_read(in->tags);
     beat_remember(soft, step, in, out);
     return STEP_DONE;
 }

@@ -5,7 +5,8 @@
 #include "gen/elect_leaders_request.h"
 #include "gen/elect_leaders_response.h"
 
-enum elect_type { ELECT_PREFERRED = 0, ELECT_UNCLEAN = 1 };
+/* ElectLeaders has the first two. ELECT_BALANCE is the periodic preferred election. */
+enum elect_type { ELECT_PREFERRED = 0, ELECT_UNCLEAN = 1, ELECT_BALANCE };
 
 /* Elect in one partition: NONE, or why not. -1000: no memory. */
 #define ELECT_E_MEMORY (-1000)
@@ -20,7 +21,7 @@ static int16_t elect_partition(struct cluster *cluster,
     if (partition == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     struct image_ids replicas = image_list(partition, IMAGE_REPLICAS);
     bool preferred = replicas.count > 0 && partition->leader == replicas.items[0];
-    if (type == ELECT_PREFERRED ? preferred : partition->leader >= 0)
+    if (type != ELECT_UNCLEAN ? preferred : partition->leader >= 0)
         return KAFKA_ELECTION_NOT_NEEDED;
     if (step_room(step) == 0) return KAFKA_POLICY_VIOLATION;
 
@@ -28,6 +29,7 @@ static int16_t elect_partition(struct cluster *cluster,
     change_begin(&change, cluster, step, place);
     change.designated = designated;
     change.election = type == ELECT_PREFERRED ? CHANGE_PREFERRED : CHANGE_UNCLEAN;
+    if (type == ELECT_BALANCE) change.election = CHANGE_BALANCE;
     switch (change_end(&change)) {
     case CHANGE_MADE: return KAFKA_NONE;
     case CHANGE_NONE:
@@ -59,7 +61,7 @@ static enum step_result elect_pass(struct cluster *cluster, struct step *step, e
 
 enum step_result cluster_balance(struct cluster *cluster, struct step *step)
 {
-    return elect_pass(cluster, step, ELECT_PREFERRED);
+    return elect_pass(cluster, step, ELECT_BALANCE);
 }
 
 enum step_result cluster_elect_unclean(struct cluster *cluster, struct step *step)
@@ -76,7 +78,8 @@ static struct view elect_message(int16_t error)
     case KAFKA_UNKNOWN_TOPIC_OR_PARTITION: return VIEW("the topic or partition does not exist");
     case KAFKA_ELECTION_NOT_NEEDED: return VIEW("the partition needs no leader election");
     case KAFKA_PREFERRED_LEADER_NOT_AVAILABLE:
-        return VIEW("the preferred replica is offline or not in the ISR");
+        return VIEW(
+            "the preferred replica is offline or not in the ISR, or its followers cannot reach it");
     case KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE:
         return VIEW("no replica is available to become the leader");
     case KAFKA_POLICY_VIOLATION: return VIEW("more than 10000 leader elections; split the request");

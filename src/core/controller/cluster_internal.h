@@ -5,6 +5,7 @@
 #include "core/controller/cluster.h"
 #include "core/controller/suspicion.h"
 #include "core/join.h"
+#include "core/lifecycle/reachability.h"
 #include "core/metadata/feature.h"
 #include "gen/errors.h"
 
@@ -20,6 +21,7 @@ struct cluster_soft {
     uint32_t moved;          /* Partitions changed by what brought it here. */
     uint64_t beat_next;      /* How many beats there were; the ring's next place. */
     struct cluster_beat beats[CLUSTER_BEATS_KEPT];
+    struct reachability reachability; /* From its last heartbeat. */
 };
 
 /* Zeroed: no heartbeat has reached this controller. */

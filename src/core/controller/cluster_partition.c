@@ -163,7 +163,7 @@ static bool altering_run(struct altering *altering,
                  (struct change_place){topic, altering->in->partition_index});
     if (partition->leader == IMAGE_NO_LEADER) {
         change.designated = altering->isr.items[0];
-    } else {
+    } else if (!change_hand_over(&change, altering->isr)) {
         change.isr = altering->isr;
         change.recovery = altering->in->leader_recovery_state;
     }

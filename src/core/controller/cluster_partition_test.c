@@ -1,6 +1,7 @@
 /* cluster_partition_test.c - partitions, reassignments, elections, features. */
 #include "test/rig/controller.h"
 
+#include "core/lifecycle/reachability.h"
 #include "core/replication/least_epoch.h"
 #include "gen/alter_partition_reassignments_request.h"
 #include "gen/alter_partition_reassignments_response.h"
@@ -570,6 +571,80 @@ static void test_controllers_before_33(void **state)
     assert_int_equal(unregister_controller(rig, 1), KAFKA_INVALID_REQUEST);
 }
 
+/* ---- reachability ---------------------------------------------------------------------------- */
+
+/* `broker` reports this state for the set of brokers that has bit 0 for broker 1. */
+static void report(struct cluster_rig *rig, int32_t broker, uint32_t peers, enum peer_state state)
+{
+    uint8_t bytes[REACHABILITY_TAGS_BYTES];
+    struct reachability found = {.newest_epoch = rig->offset};
+    for (int32_t id = 1; id <= 3; id++)
+        if (peers & 1U << (id - 1)) reachability_add(&found, id, state);
+    BEAT(rig, broker, INT64_MAX, .tags = reachability_write(&found, bytes));
+}
+
+static const struct image_partition *partition_now(struct cluster_rig *rig)
+{
+    return image_partition(image_topic(cluster_image(rig->cluster), VIEW("t")), 0);
+}
+
+/* The leader proposes itself and this set as the ISR. */
+static int16_t propose(struct cluster_rig *rig, uint32_t followers)
+{
+    const struct image_partition *now = partition_now(rig);
+    struct ask ask = {.broker = now->leader,
+                      .topic = "t",
+                      .leader_epoch = now->leader_epoch,
+                      .partition_epoch = now->partition_epoch};
+    for (int32_t id = 1; id <= 3; id++)
+        if (id == now->leader || (followers & 1U << (id - 1))) ask.isr[ask.count++] = id;
+    return alter(rig, &ask);
+}
+
+static void test_unreachable_leader_hands_over(void **state)
+{
+    struct cluster_rig *rig = *state;
+    TOPIC(rig, "t", 1, 2, 3);
+    report(rig, 1, 0, PEER_SILENT);
+    report(rig, 2, 1, PEER_UNCONFIRMED); /* The leader was only paused. */
+    report(rig, 3, 1, PEER_UNCONFIRMED);
+    assert_int_equal(propose(rig, 0), KAFKA_NONE);
+    assert_int_equal(propose(rig, 7), KAFKA_NONE);
+    report(rig, 2, 1, PEER_SILENT); /* One follower is enough. */
+    assert_int_equal(propose(rig, 4), KAFKA_NONE);
+    assert_int_equal(propose(rig, 7), KAFKA_NONE);
+    report(rig, 3, 3, PEER_SILENT);
+    assert_int_equal(propose(rig, 4), KAFKA_NEW_LEADER_ELECTED);
+    assert_int_equal(partition_now(rig)->leader, 3);
+    assert_int_equal(partition_now(rig)->counts[IMAGE_ISR], 3);
+    assert_int_equal(elect(rig, 0), KAFKA_PREFERRED_LEADER_NOT_AVAILABLE);
+    BEAT(rig, 3, INT64_MAX, .want_fence = true);
+    assert_int_equal(partition_now(rig)->leader, 2);
+    BEAT(rig, 2, INT64_MAX, .want_fence = true);
+    assert_int_equal(partition_now(rig)->leader, 1);
+}
+
+/* Three bits for each broker say which ones it cannot reach. */
+static void test_leadership_settles_in_every_network(void **state)
+{
+    struct cluster_rig *rig = *state;
+    TOPIC(rig, "t", 1, 2, 3);
+    for (uint32_t cuts = 0; cuts < 1U << 9; cuts++) {
+        assert_int_equal(propose(rig, 7), KAFKA_NONE);
+        for (int32_t id = 1; id <= 3; id++)
+            report(rig, id, cuts >> 3 * (id - 1) & 7, PEER_SILENT);
+        int32_t epoch = partition_now(rig)->leader_epoch;
+        for (int round = 0; round < 4; round++) {
+            uint32_t followers = 0;
+            for (int32_t i = 0; i < 3; i++)
+                followers |= (~cuts >> (3 * i + partition_now(rig)->leader - 1) & 1) << i;
+            (void)propose(rig, followers);
+            (void)elect(rig, 0);
+        }
+        assert_in_range(partition_now(rig)->leader_epoch - epoch, 0, 2);
+    }
+}
+
 int main(void)
 {
 #define TEST_22(name) cmocka_unit_test_setup_teardown(name, setup_22, rig_teardown)
@@ -584,6 +659,8 @@ int main(void)
         TEST_22(test_elections),
         TEST_22(test_unclean_periodic),
         TEST_22(test_balance),
+        TEST_33(test_unreachable_leader_hands_over),
+        TEST_33(test_leadership_settles_in_every_network),
         TEST_22(test_assign_directories),
         TEST_22(test_update_features),
         TEST_22(test_elr_needs_metadata),
