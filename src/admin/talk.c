@@ -7,6 +7,7 @@
 #include "admin/message.h"
 #include "gen/find_coordinator_request.h"
 #include "gen/find_coordinator_response.h"
+#include "gen/metadata_request.h"
 #include "sys/clock.h"
 #include "sys/platform/platform.h"
 #include "wire/form.h"
@@ -487,6 +488,40 @@ int16_t talk_error(const struct talk_question *question, const void *response)
     return first_error(wire_api(question->request->api_key)->response->shape, response);
 }
 
+/* Opens the bootstrap connection, which must be closed. It stays closed if the result is NULL. */
+static const void *try_at(struct talk *talk,
+                          const struct dial_host *host,
+                          const struct talk_question *question)
+{
+    if (reach_within(talk, -1, host, &talk->boot, MIN(share_ms(talk, NULL), FIRST_ATTEMPT_MS)) !=
+        NULL)
+        return NULL;
+    const void *response = try_once(talk, &talk->boot, question);
+    if (response == NULL && talk->boot.fd >= 0) dial_close(&talk->boot);
+    return response;
+}
+
+/* A broker that is cut off from its cluster closes the connection instead of naming leaders, but it
+ * still lists the brokers. */
+static const void *try_other_brokers(struct talk *talk, const struct talk_question *question)
+{
+    struct metadata_request no_topics = {.allow_auto_topic_creation = true};
+    struct talk_question listing = *question;
+    listing.body = &no_topics;
+    const struct metadata_response *list = try_at(talk, &talk->boot_host, &listing);
+    if (list == NULL) return NULL;
+    dial_close(&talk->boot);
+    for (int32_t i = 0; i < list->brokers.count && talk_left_ms(talk) > WAIT_MIN_MS; i++) {
+        struct view name = list->brokers.items[i].host;
+        struct dial_host host = {.port = (uint16_t)list->brokers.items[i].port};
+        (void)snprintf(host.name, sizeof(host.name), "%.*s", (int)name.size,
+                       (const char *)name.data);
+        const void *response = try_at(talk, &host, question);
+        if (response != NULL) return response;
+    }
+    return NULL;
+}
+
 const void *talk_try(struct talk *talk, struct dial *dial, const struct talk_question *question)
 {
     /* FindCoordinator names a new coordinator before that broker has taken its role. */
@@ -494,6 +529,9 @@ const void *talk_try(struct talk *talk, struct dial *dial, const struct talk_que
     for (;;) {
         int64_t began_ms = clock_now_ms(), budget_ms = talk->budget_ms;
         const void *answer = try_once(talk, dial, question);
+        if (answer == NULL && dial == &talk->boot && dial->failure == DIAL_CLOSED &&
+            question->request == &wire_metadata_request && talk->transport == NULL)
+            return try_other_brokers(talk, question);
         if (answer == NULL) return NULL;
         int16_t error = talk_error(question, answer);
         if (error != KAFKA_COORDINATOR_LOAD_IN_PROGRESS &&
