@@ -61,6 +61,10 @@ void coordinator_part_elect(struct coordinator_part *part)
         coordinator_part_retry(part, "the replica is offline");
         return;
     }
+    if (isolation_refuses(replica)) {
+        coordinator_part_retry(part, ISOLATION_REASON);
+        return;
+    }
     part->damaged &= log_has_suspects(replica->log) || log_damaged_range(replica->log, 0) != NULL;
     if (part->damaged) {
         coordinator_part_retry(part, "its log is damaged");
@@ -250,6 +254,8 @@ static void replica_changed(struct replica_wait *wait, struct replica *replica, 
     if (events & LOG_EVENT_FAILED)
         coordinator_part_resign(part, wait->replica == NULL ? "the replica was deleted"
                                                             : "the log failed");
+    else if (isolation_refuses(replica))
+        coordinator_part_resign(part, ISOLATION_REASON);
     else if (part->state == PART_LOADING)
         coordinator_part_schedule(part);
     else if (partition_role(replica->state) == PARTITION_LEADER)

@@ -7,7 +7,8 @@
 /* Whether a waiting fetch has no reason to read the partition. */
 static bool is_current(const struct fetch_partition *cached, const struct replica *replica)
 {
-    if (replica->log == NULL || !replica_leads(replica) || !log_is_ready(replica->log))
+    if (replica->log == NULL || !replica_leads(replica) || !log_is_ready(replica->log) ||
+        isolation_refuses(replica))
         return false;
     if (!cached->slice->session->privileged)
         return partition_check_epoch(replica->state, cached->wanted.leader_epoch) == KAFKA_NONE &&

@@ -17,6 +17,7 @@
  * reset its position. */
 bool fetch_may_read(const struct fetch_reader *reader, const struct replica *replica)
 {
+    if (reader->replica_id < 0 && isolation_refuses(replica)) return false;
     if (replica_leads(replica)) return true;
     if (reader->heals) return log_is_ready(replica->log);
     return reader->replica_id < 0 && reader->version >= FOLLOWER_READS_SINCE &&

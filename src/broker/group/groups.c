@@ -8,6 +8,7 @@
 #include "broker/group/group_regex.h"
 #include "broker/group/registry_group.h"
 #include "broker/metadata/metadata.h"
+#include "broker/replica/isolation/isolation.h"
 #include "broker/security/auth.h"
 #include "broker/shard/rpc.h"
 #include "broker/share/share.h"
@@ -27,6 +28,7 @@
 #include "gen/sync_group_request.h"
 #include "gen/sync_group_response.h"
 #include "net/connection/connection.h"
+#include "net/request_disconnect.h"
 
 /* ---- before the group ------------------------------------------------------------------------ */
 
@@ -433,6 +435,14 @@ static void find_some(struct request *request)
     request_reply_owned(request, out);
 }
 
+static bool coordinators_may_have_moved(const struct node *node, int8_t key_type)
+{
+    const struct image_topic *topic =
+        image_topic(node->image, key_type == KEY_TRANSACTION ? VIEW(TRANSACTION_TOPIC)
+                                                             : VIEW(GROUP_OFFSETS_TOPIC));
+    return topic != NULL && isolation_hides(node, image_partition(topic, 0));
+}
+
 void handle_find_coordinator(struct shard *shard, struct request *request)
 {
     const struct find_coordinator_request *in = request->message;
@@ -440,7 +450,10 @@ void handle_find_coordinator(struct shard *shard, struct request *request)
     int32_t count = request->version >= 4 ? MAX(in->coordinator_keys.count, 0) : 1;
     struct find_coordinator_response_coordinator *items =
         broker_array(request, (size_t)count, sizeof(*items));
-    (void)shard;
+    if (coordinators_may_have_moved(node_of(shard), in->key_type)) {
+        request_disconnect(request, ISOLATION_REASON);
+        return;
+    }
     if (out == NULL || (count > 0 && items == NULL)) {
         request_close(request, "out of memory for the response");
         return;

@@ -13,6 +13,7 @@
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
 #include "broker/metadata_listing.h"
+#include "broker/replica/isolation/isolation.h"
 #include "broker/security/auth.h"
 #include "core/names.h"
 #include "gen/describe_cluster_request.h"
@@ -23,6 +24,7 @@
 #include "gen/metadata_response.h"
 #include "net/connection/connection.h"
 #include "net/listener.h"
+#include "net/request_disconnect.h"
 
 static const struct node_listener *own_listener(const struct node *node, const char *name)
 {
@@ -147,6 +149,7 @@ static int32_t *offline_replicas(struct request *request,
 struct metadata_cursor {
     struct metadata_response *out;
     bool all, by_id;
+    bool outdated;                   /* See isolation_hides(). */
     struct metadata_listing listing; /* If `all`. */
     uint32_t *requested; /* Otherwise: indexes of the request's topics, without duplicates. */
     uint64_t seed;
@@ -257,6 +260,7 @@ static void metadata_partitions(struct request *request, struct metadata_cursor 
     }
     while (cursor->partition < cursor->partition_count && !slice_exhausted(request->shard)) {
         const struct image_partition *partition = image_partition(topic, cursor->partition);
+        cursor->outdated |= isolation_hides(node_of(request->shard), partition);
         if (partition != NULL)
             metadata_partition(request, partition, cursor->partition,
                                &out->partitions.items[out->partitions.count++]);
@@ -335,6 +339,10 @@ static void metadata_continue(struct request *request)
             metadata_partitions(request, cursor);
         else
             metadata_next_topic(request, cursor);
+    }
+    if (cursor->outdated) {
+        request_disconnect(request, ISOLATION_REASON);
+        return;
     }
     if (out->error_code != KAFKA_NONE) { /* As Kafka: the topics with the error, and no more. */
         request_error(request, out->error_code);

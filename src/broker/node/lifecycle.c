@@ -7,6 +7,7 @@
 #include "broker/fast_failover.h"
 #include "broker/fault/fault_inject.h"
 #include "broker/node/node_inside.h"
+#include "broker/node/peer_probes.h"
 #include "broker/raft/raft.h"
 #include "broker/shard/shards.h"
 #include "core/controller/suspicion.h"
@@ -30,6 +31,7 @@ _Static_assert(LOG_DIRS_MAX <= 32, "sets of log directories are 32-bit masks");
 struct lifecycle {
     struct node *node;
     struct broker_lifecycle machine;
+    struct peer_probes probes;
     struct controller_call call;
     struct arena arena;
     struct logs_watch logs_watch;
@@ -40,6 +42,7 @@ struct lifecycle {
     struct broker_registration_request_listener listeners[NODE_LISTENERS_MAX];
     struct broker_registration_request_feature features[16];
     struct uuid directories[LOG_DIRS_MAX], offline[LOG_DIRS_MAX], cordoned[LOG_DIRS_MAX];
+    uint8_t heartbeat_tags[REACHABILITY_TAGS_BYTES];
     uint32_t online_at_start;
     int64_t watch_ms;         /* When the other shards are next asked to respond. */
     int16_t registered_level; /* The metadata.version at the last registration. */
@@ -251,6 +254,7 @@ static void send_heartbeat(struct lifecycle *life)
     out->offline_log_dirs.count = directory_ids(node, report->offline, life->offline);
     out->cordoned_log_dirs.items = life->cordoned;
     out->cordoned_log_dirs.count = report->has_cordons ? cordoned : -1;
+    out->tags = reachability_write(&report->reachability, life->heartbeat_tags);
     say(node->say, SAY_DEBUG, SAY_IN_BROKER,
         "sending a heartbeat: broker epoch %lld, metadata offset %lld, %d cordoned log directories",
         (long long)out->broker_epoch, (long long)report->metadata_offset, cordoned);
@@ -299,6 +303,15 @@ static int64_t longest_blocked_ms(const struct node *node)
     return longest_ms;
 }
 
+static bool is_needed_voter(const struct node *node)
+{
+    uint32_t count = 0;
+    const struct quorum_voter *voters = quorum_voters(raft_quorum(node->process->raft), &count);
+    for (uint32_t i = 0; i < count; i++)
+        if (voters[i].id == node->options.node_id) return count <= 2;
+    return false;
+}
+
 static struct broker_facts gather_facts(const struct lifecycle *life)
 {
     const struct node *node = life->node;
@@ -313,6 +326,7 @@ static struct broker_facts gather_facts(const struct lifecycle *life)
         .ready = node->broker_epoch >= 0,
         .steps_aside = aside_wants_fence(node) || fault_inject_wants_fence(node),
         .sessionless = raft_sole_voter(node->process->raft),
+        .needed_voter = is_needed_voter(node),
         .peer_unfenced = peers.unfenced,
         .rank = peers.lower,
         .blocked_ms = longest_blocked_ms(node),
@@ -353,11 +367,13 @@ int64_t lifecycle_turn(struct node *node)
     enum broker_stop_reason before = life->machine.stop_reason;
     bool was_blocked = life->machine.blocked;
     struct broker_facts facts = gather_facts(life);
+    int64_t probe_ms = peer_probes_turn(&life->probes, &facts);
     switch (broker_lifecycle_poll(&life->machine, &facts)) {
     case BROKER_SEND_REGISTRATION: send_registration(life); break;
     case BROKER_SEND_HEARTBEAT: send_heartbeat(life); break;
     case BROKER_SEND_NOTHING: break;
     }
+    isolation_set(node, life->machine.isolation, &facts.reachability);
     if (life->machine.blocked && !was_blocked)
         say(node->say, SAY_WARN, SAY_IN_BROKER,
             "a shard has been blocked for %lld ms; asking to be fenced until it responds",
@@ -367,7 +383,7 @@ int64_t lifecycle_turn(struct node *node)
             "no controller approved the controlled shutdown in time; stopping without it");
     if (lifecycle_failure(node) != NULL && node->process->state == PROCESS_SERVING)
         process_fail(node, lifecycle_failure(node));
-    return sooner_ms(life->machine.next_ms, watch_shards(life));
+    return sooner_ms(sooner_ms(life->machine.next_ms, probe_ms), watch_shards(life));
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */
@@ -405,6 +421,7 @@ bool lifecycle_start(struct node *node)
     life->fast_failover = fast_failover_enabled(node);
     life->began_as_sole_voter = raft_sole_voter(node->process->raft);
     broker_lifecycle_init(&life->machine, &options);
+    peer_probes_init(&life->probes, node, &life->machine);
     arena_init(&life->arena, node->mem, 0);
     wire_defaults(&wire_broker_registration_request, &life->registration);
     life->registration.broker_id = node->options.node_id;
@@ -500,12 +517,18 @@ const char *lifecycle_not_ready(const struct node *node)
     if (life == NULL || !lifecycle_registered(node)) return "the broker is not registered";
     if (life->machine.state >= BROKER_PENDING_SHUTDOWN) return "the broker is shutting down";
     if (life->machine.blocked) return "a shard is blocked";
+    if (life->machine.isolation == ISOLATION_FULL) return ISOLATION_REASON;
     return image_broker(node->image, node->options.node_id)->fenced ? "the broker is fenced" : NULL;
 }
 
 const struct broker_lifecycle *lifecycle_state(const struct node *node)
 {
     return lifecycle_of(node) == NULL ? NULL : &lifecycle_of(node)->machine;
+}
+
+void lifecycle_disconnect(struct node *node)
+{
+    if (lifecycle_of(node) != NULL) peer_probes_close(&lifecycle_of(node)->probes);
 }
 
 void lifecycle_stop(struct node *node)

@@ -12,6 +12,9 @@ struct node;
 /* Begin to register. The broker listeners must be open. False: no memory. */
 MUST_USE bool lifecycle_start(struct node *node);
 
+/* Close its connections to other brokers, once the process is closing. */
+void lifecycle_disconnect(struct node *node);
+
 /* Free it; no call may be in flight. */
 void lifecycle_stop(struct node *node);
 

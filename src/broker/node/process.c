@@ -148,6 +148,7 @@ static void begin_syncing(struct process *process)
 {
     struct node *first = process->peers[0];
     enter(process, PROCESS_SYNCING);
+    lifecycle_disconnect(first);
     for (uint32_t i = process->shard_count; i-- > 0;) {
         registry_store_stop(process->peers[i]);
         tier_stop(process->peers[i]);

@@ -308,7 +308,7 @@ void produce_wake(struct replica_wait *wait, struct replica *replica, int events
         produce_fail(part, wait->replica == NULL ? wait->deleted_error : KAFKA_KAFKA_STORAGE_ERROR);
     } else if (part->state == PRODUCE_QUEUED) {
         produce_append(part);
-    } else if (partition_role(replica->state) != PARTITION_LEADER) {
+    } else if (partition_role(replica->state) != PARTITION_LEADER || isolation_refuses(replica)) {
         produce_fail(part, KAFKA_NOT_LEADER_OR_FOLLOWER);
     } else if (produce_reached(part)) {
         produce_acknowledge(part);

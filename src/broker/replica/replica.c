@@ -268,6 +268,7 @@ int16_t replica_leader(struct node *node,
     if (*out == NULL) return KAFKA_NOT_LEADER_OR_FOLLOWER;
     if ((*out)->log == NULL) return KAFKA_KAFKA_STORAGE_ERROR;
     replica_configure_if_stale(*out);
+    if (isolation_refuses(*out)) return KAFKA_NOT_LEADER_OR_FOLLOWER;
     if (replica_leads(*out)) return partition_check_leader((*out)->state, epoch);
     if ((*out)->replicated && !replicas_registered(node)) return KAFKA_NOT_LEADER_OR_FOLLOWER;
     if (epoch >= 0 && epoch < state->leader_epoch) return KAFKA_FENCED_LEADER_EPOCH;

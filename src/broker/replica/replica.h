@@ -15,6 +15,7 @@
 #include "broker/replica/assignments.h"
 #include "broker/replica/comparison.h"
 #include "broker/replica/damage.h"
+#include "broker/replica/isolation/isolation.h"
 #include "broker/replica/isr.h"
 #include "broker/replica/repair.h"
 #include "broker/replica/replacement.h"
@@ -131,6 +132,7 @@ struct replicas {
     struct isr_changes isr;
     struct assignments assignments;
     struct aside aside;
+    struct isolation isolation;
     struct throttles throttles;
     struct traffic traffic;
     struct followers *followers; /* Owned by follower/. NULL until a replica follows. */

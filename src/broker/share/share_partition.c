@@ -149,7 +149,8 @@ static int16_t check_leader(struct share_partition *p)
     if (p->wait.replica == NULL) return p->wait.deleted_error;
     const struct image_partition *now = replica_metadata(p->wait.replica);
     if (now == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    if (now->leader != p->node->options.node_id || now->leader_epoch - 1 > p->leader_epoch)
+    if (now->leader != p->node->options.node_id || now->leader_epoch - 1 > p->leader_epoch ||
+        isolation_refuses(p->wait.replica))
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     p->leader_epoch = now->leader_epoch;
     if (p->wait.replica->log == NULL) return KAFKA_KAFKA_STORAGE_ERROR;

@@ -44,6 +44,23 @@ static void check_shards(struct broker_lifecycle *life, const struct broker_fact
                     life->peer_since_ms <= facts->now_ms - wait_ms;
 }
 
+/* A heartbeat must have failed, because time also passes while this process is paused.
+ * Heartbeats may resume before the metadata does, so the isolation lasts until that moves too. */
+static void check_isolation(struct broker_lifecycle *life, const struct broker_facts *facts)
+{
+    life->session_in_doubt = life->state >= BROKER_RUNNING && !facts->needed_voter &&
+                             life->error != KAFKA_NONE && life->error != KAFKA_STALE_BROKER_EPOCH &&
+                             facts->now_ms - life->contact_ms >= life->options.session_ms;
+    if (life->isolation == ISOLATION_NONE) life->isolation_offset = facts->metadata_offset;
+    if (life->session_in_doubt) {
+        life->isolation = reachability_isolation(&facts->peers);
+        life->doubt_ms = facts->now_ms;
+    } else if (facts->metadata_offset > life->isolation_offset ||
+               facts->now_ms - life->doubt_ms >= life->options.session_ms) {
+        life->isolation = ISOLATION_NONE;
+    }
+}
+
 static struct broker_report report_of(const struct broker_lifecycle *life,
                                       const struct broker_facts *facts)
 {
@@ -56,6 +73,7 @@ static struct broker_report report_of(const struct broker_lifecycle *life,
         .has_cordons = has_cordons,
         .offline = life->report.offline | facts->offline,
         .cordoned = has_cordons ? facts->cordoned & ~facts->offline : 0,
+        .reachability = facts->reachability,
     };
 }
 
@@ -63,7 +81,8 @@ static bool has_news(const struct broker_report *last, const struct broker_repor
 {
     return last->want_fence != now->want_fence || last->want_shut_down != now->want_shut_down ||
            last->has_cordons != now->has_cordons || last->offline != now->offline ||
-           last->cordoned != now->cordoned;
+           last->cordoned != now->cordoned ||
+           !reachability_equal(&last->reachability, &now->reachability);
 }
 
 static int64_t request_due_ms(const struct broker_lifecycle *life,
@@ -117,6 +136,7 @@ enum broker_request broker_lifecycle_poll(struct broker_lifecycle *life,
             stop(life, BROKER_STOP_REPLACED);
     }
     check_shards(life, facts);
+    check_isolation(life, facts);
     life->next_ms = check_deadlines(life, facts);
     if (life->state == BROKER_STOPPED) life->next_ms = INT64_MAX;
     if (life->state == BROKER_STOPPED || life->in_flight != BROKER_SEND_NOTHING)

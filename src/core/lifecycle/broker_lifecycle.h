@@ -9,7 +9,7 @@
  * Pure; allocates nothing. Times are monotonic milliseconds. */
 #pragma once
 
-#include "base/base.h"
+#include "core/lifecycle/reachability.h"
 
 struct broker_heartbeat_response;
 
@@ -54,6 +54,9 @@ struct broker_facts {
     uint32_t rank;            /* How many registered brokers have a lower id. */
     int64_t blocked_ms;       /* For how long one of its shards has not responded. */
     uint32_t offline, cordoned;
+    bool needed_voter; /* The other voters are no majority, so they cannot fence it. */
+    struct reachability reachability;
+    struct peer_summary peers;
 };
 
 /* The contents of a heartbeat. */
@@ -62,6 +65,7 @@ struct broker_report {
     bool want_fence, want_shut_down;
     bool has_cordons; /* False: CordonedLogDirs is null. */
     uint32_t offline, cordoned;
+    struct reachability reachability;
 };
 
 /* Callers may read all fields. */
@@ -77,9 +81,13 @@ struct broker_lifecycle {
     bool blocked;          /* It asks to be fenced because of a blocked shard. */
     int64_t peer_since_ms; /* Since when another broker is unfenced; INT64_MAX: none is. */
     uint32_t offline_delivered;
-    int64_t sent_ms;    /* Of the last request. */
-    int64_t contact_ms; /* When the last successful one was sent. */
-    int64_t next_ms;    /* Poll again by then; INT64_MAX: only when something changes. */
+    bool session_in_doubt; /* No controller has responded for a session. */
+    enum isolation_level isolation;
+    int64_t isolation_offset; /* The metadata offset when the isolation began. */
+    int64_t doubt_ms;         /* When the session was last in doubt. */
+    int64_t sent_ms;          /* Of the last request. */
+    int64_t contact_ms;       /* When the last successful one was sent. */
+    int64_t next_ms;          /* Poll again by then; INT64_MAX: only when something changes. */
     int64_t directory_deadline_ms, shutdown_began_ms, shutdown_deadline_ms;
 };
 

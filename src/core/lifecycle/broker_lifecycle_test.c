@@ -233,6 +233,53 @@ static void test_blocked_shard(void **state)
     assert_false(next_wants_fence(&f));
 }
 
+static enum isolation_level isolation_with(struct fixture *f, struct peer_summary peers)
+{
+    f->facts.peers = peers;
+    (void)broker_lifecycle_poll(&f->life, &f->facts);
+    return f->life.isolation;
+}
+
+static void test_isolation(void **state)
+{
+    const struct peer_summary silent = {2, 2, false};
+    struct fixture f = running();
+    f.facts.now_ms += 9000;
+    assert_int_equal(isolation_with(&f, silent), ISOLATION_NONE); /* It may have been paused. */
+    broker_lifecycle_heartbeat(&f.life, KAFKA_REQUEST_TIMED_OUT, NULL);
+    assert_int_equal(isolation_with(&f, (struct peer_summary){0, 0, false}), ISOLATION_NONE);
+    assert_int_equal(isolation_with(&f, (struct peer_summary){2, 1, false}), ISOLATION_PARTIAL);
+    assert_int_equal(isolation_with(&f, (struct peer_summary){2, 0, true}), ISOLATION_FULL);
+    assert_int_equal(isolation_with(&f, (struct peer_summary){2, 0, false}), ISOLATION_NONE);
+    f.facts.needed_voter = true;
+    assert_int_equal(isolation_with(&f, silent), ISOLATION_NONE);
+    f.facts.needed_voter = false;
+    f.facts.now_ms += 250;
+    assert_int_equal(isolation_with(&f, silent), ISOLATION_FULL);
+    RESPOND(f, .is_caught_up = true);
+    assert_int_equal(isolation_with(&f, silent), ISOLATION_FULL);
+    f.facts.metadata_offset++;
+    assert_int_equal(isolation_with(&f, silent), ISOLATION_NONE);
+}
+
+static void test_reachability_is_reported_at_once(void **state)
+{
+    struct fixture f = running();
+    uint8_t bytes[REACHABILITY_TAGS_BYTES];
+    f.facts.reachability.newest_epoch = 50;
+    for (int32_t id = 0; id < 20; id++)
+        reachability_add(&f.facts.reachability, id, PEER_SILENT);
+    EXPECT(f, HEARTBEAT);
+    struct view tags = reachability_write(&f.life.report.reachability, bytes);
+    struct reachability read = reachability_read(tags);
+    assert_true(reachability_equal(&read, &f.facts.reachability));
+    assert_int_equal(reachability_of(&read, 15, 50), PEER_SILENT);
+    assert_int_equal(reachability_of(&read, 16, 50), PEER_REACHED);
+    assert_int_equal(reachability_of(&read, 15, 51), PEER_UNCONFIRMED);
+    bytes[2]--; /* The last entry is cut short. */
+    assert_int_equal(reachability_read(view_of(bytes, tags.size - 1)).newest_epoch, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -246,6 +293,8 @@ int main(void)
         cmocka_unit_test(test_shutdown_is_bounded),
         cmocka_unit_test(test_directory_failures),
         cmocka_unit_test(test_blocked_shard),
+        cmocka_unit_test(test_isolation),
+        cmocka_unit_test(test_reachability_is_reported_at_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

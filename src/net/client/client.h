@@ -40,6 +40,7 @@ struct net_client_options {
     int32_t connect_timeout_max_ms; /* Each failed attempt doubles it up to this. Default 30 s. */
     int32_t backoff_ms;             /* After the first failure. Default 50. */
     int32_t backoff_max_ms;         /* Default 1000. */
+    bool quiet;                     /* Failures are logged only at the debug level. */
 };
 
 enum net_call_status {

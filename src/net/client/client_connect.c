@@ -67,7 +67,7 @@ void client_abort(struct net_client *client, enum net_call_status status, const 
     client_drop(client);
     client->retry_ms = now_ms + backoff_ms(client);
     client->status.failures++;
-    bool due = now_ms >= client->next_log_ms;
+    bool due = now_ms >= client->next_log_ms && !client->options.quiet;
     say(client->shard->say, due ? SAY_WARN : SAY_DEBUG, SAY_IN_NET,
         "%s: connection failed: %s (attempt %u)", client->id, client->error,
         client->status.failures);

@@ -2,6 +2,7 @@
 #include "net/connection/output.h"
 #include "net/request/request_encode.h"
 #include "net/request/requests.h"
+#include "net/request_disconnect.h"
 #include "net/runtime/slice_queue.h"
 
 /* ---- the connection's queue ------------------------------------------------------------------ */
@@ -216,6 +217,11 @@ static void close_with(struct request *request, const char *why)
 void request_close(struct request *request, const char *why)
 {
     if (request->connection != NULL) metric_add(&request->shard->metrics, METRIC_VIOLATIONS, 1);
+    close_with(request, why);
+}
+
+void request_disconnect(struct request *request, const char *why)
+{
     close_with(request, why);
 }
 

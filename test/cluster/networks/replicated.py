@@ -27,4 +27,4 @@ def check_new_partitions_close_no_connection(cluster):
         now = set(cluster.network.connections(1, "dst", cluster[2].address))
         assert now >= seen
         seen = now
-    assert 2 <= len(seen) <= 3  # The fetcher's two, and one for comparing the brokers' clocks.
+    assert 3 <= len(seen) <= 4  # The fetcher's two, one for comparing the brokers' clocks, and one for probes.

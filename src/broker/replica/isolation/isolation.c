@@ -1,0 +1,86 @@
+/* isolation.c - see isolation.h. */
+#include "broker/replica/isolation/isolation.h"
+
+#include "broker/broker.h"
+#include "broker/replica/replica.h"
+
+static void log_level(const struct node *node, enum isolation_level level)
+{
+    if (level == ISOLATION_NONE)
+        say(node->say, SAY_INFO, SAY_IN_BROKER, "the broker is no longer cut off");
+    else
+        say(node->say, SAY_WARN, SAY_IN_BROKER,
+            "the broker is cut off from %s, and refuses the clients of partitions that may have a new leader; "
+            "it resumes when it reaches the other nodes",
+            level == ISOLATION_FULL ? "the cluster" : "the controller and some brokers");
+}
+
+void isolation_set(struct node *first, enum isolation_level level, const struct reachability *peers)
+{
+    assert(first->index == 0);
+    enum isolation_level before = first->replicas->isolation.level;
+    if (level == before && level != ISOLATION_PARTIAL) return;
+    if (level != before) log_level(first, level);
+    for (uint32_t shard = 0; shard < first->count; shard++) {
+        struct node *node = first->process->peers[shard];
+        struct isolation *isolation = &node->replicas->isolation;
+        bool changed = level != before;
+        for (uint32_t i = 0; i < REACHABILITY_PEERS_MAX; i++) {
+            int32_t id = i < peers->count && peers->states[i] == PEER_SILENT ? peers->ids[i] : -1;
+            changed |= isolation->silent_ids[i] != id;
+            isolation->silent_ids[i] = id;
+        }
+        if (!changed) continue;
+        isolation->level = (uint8_t)level;
+        isolation->changed = true;
+        io_wake(node->io);
+    }
+}
+
+void isolation_turn(struct node *node)
+{
+    node->replicas->isolation.changed = false;
+    list_foreach (link, &node->replicas->all) {
+        struct replica *replica = container_of(link, struct replica, link);
+        if (replica_is_opened(replica) && isolation_refuses(replica)) log_nudge(replica->log);
+    }
+}
+
+static bool is_cut_off_from(const struct isolation *isolation, int32_t id)
+{
+    for (uint32_t i = 0; i < REACHABILITY_PEERS_MAX; i++)
+        if (isolation->silent_ids[i] == id) return true;
+    return isolation->level == ISOLATION_FULL;
+}
+
+/* Whether other replicas than `except` could lead, and this broker is cut off from all of them. */
+static bool may_have_moved(const struct node *node,
+                           const struct image_partition *state,
+                           int32_t except)
+{
+    if (state == NULL) return false;
+    struct image_ids replicas = image_list(state, IMAGE_REPLICAS);
+    bool found = false;
+    for (uint32_t i = 0; i < replicas.count; i++) {
+        int32_t id = replicas.items[i];
+        if (id == except || !isr_history_is_candidate(state, id) ||
+            !image_broker_active(node->image, id))
+            continue;
+        if (!is_cut_off_from(&node->replicas->isolation, id)) return false;
+        found = true;
+    }
+    return found;
+}
+
+bool isolation_refuses(const struct replica *replica)
+{
+    const struct node *node = replica->node;
+    return node->replicas->isolation.level != ISOLATION_NONE &&
+           may_have_moved(node, replica_metadata(replica), node->options.node_id);
+}
+
+bool isolation_hides(const struct node *node, const struct image_partition *state)
+{
+    return node->replicas->isolation.level == ISOLATION_FULL && state != NULL &&
+           may_have_moved(node, state, state->leader);
+}

@@ -1,0 +1,35 @@
+/* isolation.h - an isolated broker refuses the clients of partitions that may have a new leader.
+ *
+ * core/lifecycle decides whether it is isolated. Replicas keep their roles, so they serve again as
+ * soon as that ends. Thread: the shard's, unless stated otherwise. */
+#pragma once
+
+#include "core/lifecycle/reachability.h"
+
+#define ISOLATION_REASON "the broker is cut off from the cluster"
+
+struct image_partition;
+struct node;
+struct replica;
+
+/* Part of struct replicas. The first shard writes that of every shard. */
+struct isolation {
+    _Atomic uint8_t level;                              /* enum isolation_level */
+    _Atomic int32_t silent_ids[REACHABILITY_PEERS_MAX]; /* -1: unused. */
+    _Atomic bool changed;                               /* isolation_turn() is due. */
+};
+
+/* Tells all shards, and logs a change of the level. First shard only. */
+void isolation_set(struct node *first,
+                   enum isolation_level level,
+                   const struct reachability *peers);
+
+/* Wakes what waits on the replicas that are now refused. */
+void isolation_turn(struct node *node);
+
+/* Whether clients are to get NOT_LEADER_OR_FOLLOWER or NOT_COORDINATOR for this replica. */
+bool isolation_refuses(const struct replica *replica);
+
+/* Whether this broker must not name the partition's leader. It closes the connection instead,
+ * because clients would repeat the request there after an error. Accepts NULL. */
+bool isolation_hides(const struct node *node, const struct image_partition *state);
