@@ -226,6 +226,54 @@ static void block_shard(struct phase *phase)
     phase->blocked = NULL;
 }
 
+/* ---- a lasting cut --------------------------------------------------------------------------- */
+
+enum cut { CUT_BOTH_WAYS, CUT_INCOMING, CUT_BROKER_PORT, CUT_KINDS };
+
+static void set_links(struct phase *phase, enum cut cut, uint16_t port, bool up)
+{
+    struct sim_node *machine = phase->server->base.machine;
+    for (uint32_t i = 0; i < phase->world->server_count; i++) {
+        struct sim_node *other = phase->world->servers[i].base.machine;
+        if (other == machine) continue;
+        if (cut == CUT_BROKER_PORT)
+            sim_link_port(other, machine, port, up);
+        else
+            sim_link(other, machine, up);
+        if (cut == CUT_BOTH_WAYS) sim_link(machine, other, up);
+    }
+}
+
+static bool knows_its_isolation(struct phase *phase)
+{
+    const struct process *process = phase->server->base.node;
+    return process == NULL || process->peers[0]->replicas->isolation.level == ISOLATION_FULL;
+}
+
+static void cut_leader_off(struct phase *phase)
+{
+    struct world *world = phase->world;
+    struct server *server = phase->server = any_broker(phase);
+    enum cut cut = chance_below(&phase->chance, CUT_KINDS);
+    if (world->replication_factor < 3) return;
+    if (server->base.shape.controller && (world->controller_count < 3 || world->dynamic_quorum))
+        cut = CUT_BROKER_PORT; /* The quorum may need it. */
+    struct io_address address;
+    (void)node_address(server->base.node, &address);
+    phase->name = "while a broker is cut off";
+    world_trace(world, "fault: %s stays cut off (kind %d)", server->name, (int)cut);
+    set_links(phase, cut, address.port, false);
+    world_pass(world, STOP_INTERVAL_US);
+    /* A stall may fence a peer or shrink an ISR just then, so only safety is checked. */
+    if (!world->network_stalls) {
+        if (cut != CUT_BROKER_PORT && !run_until(phase, knows_its_isolation, FENCING_US))
+            history_violation(&world->history, "I23: %s does not notice its isolation",
+                              server->name);
+        if (!only_transactions_write(world)) require_progress(phase);
+    }
+    set_links(phase, cut, address.port, true);
+}
+
 /* ---- a stale registration -------------------------------------------------------------------- */
 
 static bool has_caught_up(struct phase *phase)
@@ -382,6 +430,7 @@ void failover_phases(struct world *world, bool (*started)(struct world *world, b
         void (*run)(struct phase *phase);
     } phases[] = {
         {FEATURE_BLOCKED_SHARD,      block_shard       },
+        {FEATURE_LASTING_CUT,        cut_leader_off    },
         {FEATURE_STALE_REGISTRATION, format_voter_again},
         {FEATURE_MIN_ISR_CHANGES,    stop_all_brokers  },
     };

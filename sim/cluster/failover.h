@@ -5,6 +5,9 @@
  * becomes the active controller. Its former registration is fenced. min-isr-changes      Brokers
  * stop one by one while min.insync.replicas changes, and return.
  *
+ * With lasting-cut, a leader is cut off from all nodes and must refuse its clients, or the other
+ * brokers cannot connect to it and it must hand over.
+ *
  * In each, every data partition must then commit records. */
 #pragma once
 

@@ -15,7 +15,8 @@ enum feature {
     FEATURE_DYNAMIC_QUORUM,
     FEATURE_VOTER_REMOVAL, /* Without it, one voter of a dynamic quorum may be wiped. */
     FEATURE_REPLICATED_DURABILITY,
-    FEATURE_BLOCKED_SHARD, /* These two, and FEATURE_MIN_ISR_CHANGES: see failover.h. */
+    FEATURE_BLOCKED_SHARD, /* These three, and FEATURE_MIN_ISR_CHANGES: see failover.h. */
+    FEATURE_LASTING_CUT,
     FEATURE_STALE_REGISTRATION,
     FEATURE_SEVERAL_FETCHERS, /* num.replica.fetchers keeps changing during the faults. */
 

@@ -228,6 +228,10 @@ MUST_USE bool sim_node_rot(struct sim_node *node, const char *path, uint64_t bit
  * after the healing, unless the sender has given up by then. */
 void sim_link(struct sim_node *from, struct sim_node *to, bool up);
 
+/* The same for the connections that `from` opens to one port of `to`. All rules for `to` must name
+ * the same port. */
+void sim_link_port(struct sim_node *from, struct sim_node *to, uint16_t port, bool up);
+
 /* Break one connection of the node, the seed says which. False: it has none. */
 bool sim_node_reset_stream(struct sim_node *node);
 

@@ -272,7 +272,9 @@ struct sim_world {
     struct list nodes;
     struct sim_node *node_by_id[SIM_NODES_MAX];
     uint32_t node_count;
-    uint32_t cut[SIM_NODES_MAX]; /* Bit j of i: what i sends to j does not come. */
+    uint32_t cut[SIM_NODES_MAX];           /* Bit j of i: what i sends to j does not come. */
+    uint32_t firewall[SIM_NODES_MAX];      /* Bit j of i: nor on connections from j to port */
+    uint16_t firewall_port[SIM_NODES_MAX]; /* firewall_port[i] of i. */
     struct list connections;
     uint64_t connection_number;
     struct sim_rng turn_order;
@@ -289,6 +291,8 @@ struct sim_shard *sim_shard_of(struct io *io);
 uint64_t sim_draw(struct sim_node *node, enum sim_site site);
 uint64_t sim_draw_below(struct sim_node *node, enum sim_site site, uint64_t bound);
 int64_t sim_draw_delay(struct sim_node *node, enum sim_site site, const struct sim_range *range);
+/* Whether packets to end `to` of a connection are dropped. End 0 has opened it. */
+bool sim_is_cut(struct sim_node *const ends[2], int to, const struct io_address addresses[2]);
 void sim_note(struct sim_node *node, const struct sim_trace *trace);
 /* Takes the event's kind and subject. */
 void sim_schedule(struct sim_world *world, int64_t at_us, struct sim_event event);

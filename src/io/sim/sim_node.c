@@ -265,6 +265,23 @@ bool sim_node_rot(struct sim_node *node, const char *path, uint64_t bit)
     return true;
 }
 
+bool sim_is_cut(struct sim_node *const ends[2], int to, const struct io_address addresses[2])
+{
+    const struct sim_world *world = ends[0]->world;
+    if (world->cut[ends[!to]->id] & 1U << ends[to]->id) return true;
+    return (world->firewall[ends[1]->id] & 1U << ends[0]->id) != 0 &&
+           addresses[1].port == world->firewall_port[ends[1]->id];
+}
+
+void sim_link_port(struct sim_node *from, struct sim_node *to, uint16_t port, bool up)
+{
+    uint32_t bit = 1U << from->id, *sources = &to->world->firewall[to->id];
+    *sources = up ? *sources & ~bit : *sources | bit;
+    to->world->firewall_port[to->id] = port;
+    sim_note(from,
+             &(struct sim_trace){.kind = "link", .name = to->name, .offset = port, .result = up});
+}
+
 void sim_link(struct sim_node *from, struct sim_node *to, bool up)
 {
     assert(from->world == to->world);

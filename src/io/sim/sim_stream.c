@@ -265,7 +265,7 @@ void sim_packet_arrives(struct sim_world *world, struct sim_packet *packet)
     struct sim_node *from = connection->node[!packet->to], *to = connection->node[packet->to];
     assert(connection->packets > 0);
     connection->packets--;
-    bool cut = connection->severed || (world->cut[from->id] & 1u << to->id) != 0;
+    bool cut = connection->severed || sim_is_cut(connection->node, packet->to, connection->address);
     bool arrived = !cut && !to->off && arrive(packet);
     sim_note(to, &(struct sim_trace){.kind = packet_name(packet->kind),
                                      .name = from->name,
