@@ -38,6 +38,8 @@ SMALL = {
 }
 # For tests that wait for a failure to be detected.
 FAST_FAILOVER = {"broker.heartbeat.interval.ms": 300, "broker.session.timeout.ms": 3000, "replica.lag.time.max.ms": 3000}
+# For tests of the time between a crash and the end of the broker's session. It suffices on the broker that is killed.
+TIMEOUTS_ONLY = {"dohle.fast.failover.enable": "false"}
 IDLE_INTERVAL = "metadata.max.idle.interval.ms"
 NOT_LEADER_OR_FOLLOWER = 6
 READY_SECONDS = 240  # On a busy machine, a Kafka controller can take minutes to start.
@@ -273,6 +275,21 @@ class Cluster:
         wait_for("all brokers to be listed", lambda: all(
             len(node.request("Metadata", 12, {"Topics": []})["Brokers"]) == len(self.brokers) for node in self.brokers))
         return self
+
+    def kill(self, nodes):
+        """Pauses them all first, so that none of them reacts to the crash of another."""
+        running = [node for node in nodes if node.running]
+        for node in running:
+            node.pause()
+        for node in running:
+            node.kill()
+
+    def wait_fenced(self, node_id):
+        """Returns when no broker that runs and is not paused lists this one. A crashed broker can leave some ISRs long before that."""
+        others = [node for node in self.brokers if node.running and not node.paused]
+        assert others
+        wait_for(f"broker {node_id} to be fenced", lambda: all(
+            broker["NodeId"] != node_id for node in others for broker in node.request("Metadata", 12, {"Topics": []})["Brokers"]))
 
     def any_broker(self):
         return next(node for node in self.brokers if node.running)

@@ -129,7 +129,7 @@ def block_shard(node, files):
 
 
 def a_blocked_shard_gets_its_broker_fenced(shards, voters=3):
-    """The node is also the active controller, and must still fence a broker that dies."""
+    """The node is also the active controller, and must still fence a broker that falls silent."""
     settings = {**SETTINGS, "dohle.shards": shards}
     with Cluster(combined=["dohle"] * voters, brokers=["dohle"] * (4 - voters), settings=settings) as cluster:
         assert shards == 1 or shard_of("frozen", shards) != 0
@@ -140,10 +140,11 @@ def a_blocked_shard_gets_its_broker_fenced(shards, voters=3):
         cluster.create_topic("t", assignment=[[victim.id, heir.id]])
         wait_writable(blocked, "frozen")
         hold = block_shard(blocked, files[blocked])
-        victim.kill()
+        victim.pause()
         for topic in ("t", "frozen"):
             wait_leader(cluster, heir, topic, heir)
             wait_writable(heir, topic)
+        victim.kill()
         hold.release()
         victim.start()
         wait_healthy(heir)
@@ -225,7 +226,7 @@ def a_paused_machine_fences_nobody(shards, controllers=1):
         wait_healthy(cluster[1])
         wait_writable(cluster[1], "t")
         assert epochs(cluster, cluster[1]) == before and fencings(cluster) == []
-        cluster[1].kill()
+        cluster[1].pause()
         wait_leader(cluster, cluster[2], "t", cluster[2])
 
 
@@ -273,9 +274,10 @@ def a_clock_that_jumps_changes_no_timeout(shards):
             jump(seconds)
             wait_for("the member to expire", lambda: stays.members() == {"stays"} and stays.owned)
             assert dies.heartbeat() == UNKNOWN_MEMBER_ID
-        cluster[4].kill()
+        cluster[4].pause()
         jump(-DAY_S)
         wait_leader(cluster, cluster[1], "t", cluster[1])
+        cluster[4].kill()
         cluster[4].start()
         wait_healthy(node)
 
@@ -288,8 +290,7 @@ def brokers_outlive_wiped_controllers(shards, dynamic=False):
         consumer = Consumer(coordinator(cluster), "m", "t")
         before = epochs(cluster, cluster[1])
         voters = ",".join(f"{n.id}@{n.controller_address}:{n.directory_id}" for n in cluster.controllers)
-        for node in cluster.controllers:
-            node.kill()
+        cluster.kill(cluster.controllers)
         for node in cluster.controllers:
             node.directory.rename(f"{node.directory}.old")
             node.format(*(("--initial-controllers", voters) if dynamic else ()))
@@ -300,8 +301,7 @@ def brokers_outlive_wiped_controllers(shards, dynamic=False):
         consumer.stay(2 * SESSION_S)
         assert write(cluster[1], "t") == 0 and epochs(cluster, cluster[2]) == before
         assert dohle("cluster", "health", "-b", cluster[1].address).returncode == 1
-        for node in cluster.controllers:
-            node.kill()
+        cluster.kill(cluster.controllers)
         for node in cluster.controllers:
             node.wipe()
             Path(f"{node.directory}.old").rename(node.directory)
@@ -330,7 +330,7 @@ def a_hung_data_directory_does_not_delay_fencing(shards):
         for _ in range(24):
             with contextlib.suppress(OSError):
                 cluster[1].request("Produce", 11, {"Acks": 1, "TimeoutMs": 60000, "TopicData": [{"Name": "hung", "PartitionData": data}]}, seconds=0.05)
-        cluster[2].kill()
+        cluster[2].pause()
         wait_for("another leader", lambda: cluster.partitions("t", cluster[3])[0]["LeaderId"] == 3, 35)  # Held input would take 45 s.
 
 
@@ -393,7 +393,7 @@ def kafka_reads_the_records_that_keep_an_elr():
 
 def health_counts_a_partition_whose_leader_is_gone():
     with Cluster(combined=["dohle"], brokers=["dohle"], settings={"broker.session.timeout.ms": 600000}) as cluster:
-        cluster.start().create_topic("t", assignment=[[2, 1], [1, 2]])
-        cluster[2].kill()
+        cluster.start().create_topic("t", assignment=[[2, 1], [1, 2]], configs={"min.insync.replicas": 2})
+        cluster[2].kill()  # The ISRs cannot spare it, so it stays the leader.
         report = json.loads(dohle("cluster", "health", "-b", cluster[1].address, "--json").stdout)
         assert report["offline"] == 1 and "t-0 is offline: its leader 2 is not available" in report["problems"], report

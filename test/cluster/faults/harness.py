@@ -43,8 +43,7 @@ def restart(cluster, node):
 
 def kill_two(cluster, node):
     victims = [node, cluster.nodes[cluster.nodes.index(node) - 1]]
-    for victim in victims:
-        victim.kill()
+    cluster.kill(victims)
     yield
     for victim in victims:
         victim.launch()

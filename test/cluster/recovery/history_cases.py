@@ -65,8 +65,7 @@ def a_voter_that_leads_a_quorum_of_its_own_is_ignored(same_directory_id=False):
         wiped.start()
         wait_for("the error", lambda: "leads another quorum with this cluster id" in wiped.output())
         create(cluster, "before")
-        for node in others:
-            node.kill()
+        cluster.kill(others)
         cluster[1].launch()
         wait_refusing(cluster[1], wiped)
         for node in others[1:]:
@@ -212,8 +211,7 @@ def nodes_refuse_controllers_that_were_restored_from_a_backup():
         for node in (survivor, cluster[1]):
             committed = node.directory / METADATA / "dohle-committed"
             wait_for("the committed offset", lambda file=committed: int.from_bytes(file.read_bytes()[:8], "big") >= start)
-        for node in cluster.nodes:
-            node.kill()
+        cluster.kill(cluster.nodes)
         for node in restored:
             node.wipe()
             shutil.move(f"{node.directory}-backup", node.directory)
@@ -231,8 +229,8 @@ def voters_that_have_all_moved_find_each_other(swap=False):
     with Cluster(combined=["dohle"] * 3, dynamic=True, settings=QUICK) as cluster:
         start_with_a_record(cluster)
         ports = [node.controller_port for node in cluster.nodes]
+        cluster.kill(cluster.nodes)
         for node, port in zip(cluster.nodes, ports[1:] + ports[:1], strict=True):
-            node.kill()
             node.controller_port = port if swap else free_port()
             node.controller_address = f"{node.host}:{node.controller_port}"
         cluster.settings["controller.quorum.bootstrap.servers"] = ",".join(node.controller_address for node in cluster.nodes)

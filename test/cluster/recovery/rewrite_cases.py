@@ -110,8 +110,7 @@ def it_can_be_killed_at_any_point():
     with Cluster(controllers=["dohle"] * 2, brokers=["dohle"], dynamic=True, settings=QUICK) as cluster:
         start_with_a_record(cluster)
         quorum.wait_replicated(cluster)
-        for node in cluster.nodes:
-            node.kill()
+        cluster.kill(cluster.nodes)
         node, preloaded = cluster[101], preload.environment(Path(__file__).with_name("kill_at.c"))
         with open(max((node.directory / METADATA).glob("*.log")), "ab") as segment:
             segment.write(b"\0" * 7 + b"torn write")
@@ -143,8 +142,7 @@ def it_can_be_killed_at_any_point():
 def it_refuses_what_would_lose_the_cluster():
     with Cluster(controllers=["dohle"] * 2, brokers=["dohle"], dynamic=True, settings=QUICK) as cluster:
         start_with_a_record(cluster)
-        for node in cluster.nodes:
-            node.kill()
+        cluster.kill(cluster.nodes)
         assert "no controller listener" in rewrite(cluster[1], "--only-voter", "--execute", status=1).stderr
         cluster[102].wipe()
         assert "has no meta.properties; mount its disk" in rewrite(cluster[102], "--only-voter", "--execute", status=1).stderr

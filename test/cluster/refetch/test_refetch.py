@@ -8,7 +8,7 @@ import pytest
 from batches import batch, record
 from disks import Disks
 from dohle import check_dohle, run_dohle
-from nodes import Cluster, wait_for
+from nodes import TIMEOUTS_ONLY, Cluster, wait_for
 from replicas import BROKER, STEADY, TOPIC, Partition, configure, records
 
 MIB = 1 << 20
@@ -115,7 +115,7 @@ def test_the_wait_ends_when_another_replica_returns(cluster):
 
 
 def test_a_leader_does_not_resign_for_a_follower_that_is_dead_but_not_fenced():
-    with Cluster(combined=["dohle"], brokers=["dohle"] * 2, settings=SETTINGS) as cluster:
+    with Cluster(combined=["dohle"], brokers=["dohle"] * 2, settings=SETTINGS | TIMEOUTS_ONLY) as cluster:
         partition = Partition(cluster.start(), "t", [1, 2, 3], {"min.insync.replicas": 1})
         partition.produce(1, records(b"served"))
         cluster[2].kill()

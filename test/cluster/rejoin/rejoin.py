@@ -206,6 +206,7 @@ def write_unacknowledged(partition, former, others, write):
     finally:
         for node in others:
             cluster[node].resume()
+    cluster.wait_fenced(former)
 
 
 def former_leader_drops_records_in_a_compacted_epoch(cluster, former, second, third):

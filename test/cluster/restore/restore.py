@@ -6,10 +6,11 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
+from unittest import mock
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 from dohle import DOHLE, run_dohle
-from nodes import wait_for
+from nodes import TIMEOUTS_ONLY, wait_for
 from replicas import STEADY, TOPIC, Partition, configure, records
 
 SETTINGS = {**STEADY, "broker.session.timeout.ms": 3000}
@@ -43,7 +44,7 @@ def crash(partition, *nodes):
     """They leave the ISR in this order, so the last of them is the last leader."""
     for node in nodes[:-1]:
         partition.cluster[node].kill()
-        wait_for("a smaller ISR", lambda node=node: node not in partition.state(OBSERVER)["IsrNodes"])
+        partition.cluster.wait_fenced(node)
     partition.wait_state(OBSERVER, nodes[-1], {nodes[-1]})
     partition.cluster[nodes[-1]].kill()
     partition.wait_state(OBSERVER, -1)
@@ -193,6 +194,10 @@ def log_directory_is_restored_without_the_metadata(cluster):
 
 def metadata_fetched_before_registering_is_not_trusted(cluster):
     """The restored broker cannot register while the session of its previous process lasts."""
+    assert cluster[1].stop() == 0
+    with mock.patch.dict(cluster[1].settings, TIMEOUTS_ONLY):
+        cluster[1].start()
+    cluster.wait_in_sync()
     partition = Partition(cluster, "unregistered", [1, 2])
     write(partition, 1, 2)
     copy = snapshot(cluster[1])
@@ -346,6 +351,7 @@ def corrupt_the_only_batch(cluster, name):
     for value in (b"deleted" * 90, last):
         partition.produce(1, records(value))
     cluster[2].kill()
+    cluster.wait_fenced(2)
     partition.wait_state(1, 1, {1})
     partition.delete_records(1, 1)
     crash(partition, 1)

@@ -87,8 +87,8 @@ class Rig:
 
 
 @contextlib.contextmanager
-def started(controller="dohle", brokers=("dohle",) * 3, format_options=()):
-    with Cluster(controllers=[controller], brokers=brokers, settings=SETTINGS) as cluster, \
+def started(controller="dohle", brokers=("dohle",) * 3, format_options=(), settings=None):
+    with Cluster(controllers=[controller], brokers=brokers, settings=SETTINGS | (settings or {})) as cluster, \
             Disks(cluster, 48, [node for node in cluster.brokers if node.kind == "dohle"]) as disks:
         rig = Rig(cluster, disks)
         for node in cluster.nodes:
@@ -211,7 +211,7 @@ def slow_follower_fetches_until_it_has_left_the_isr(rig):
 
 
 def crashed_broker_is_no_successor(rig):
-    """It stays in the ISR until its session ends. Stepping aside for it would take the partition offline."""
+    """With TIMEOUTS_ONLY, it stays in the ISR until its session ends. Stepping aside for it would take the partition offline."""
     partition = rig.partition([1, 2], configs={"min.insync.replicas": 1})
     before = partition.state(3)
     rig.cluster[2].kill()

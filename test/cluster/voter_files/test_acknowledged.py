@@ -52,8 +52,8 @@ def test_a_voter_does_not_start_without_the_last_batch_that_it_acknowledged(dama
 def test_voters_elect_a_leader_after_a_torn_write_on_all_of_them():
     with Cluster(controllers=["dohle"] * 3, settings=QUICK) as cluster:
         end = wait_caught_up(cluster.start(), 3)
+        cluster.kill(cluster.nodes)
         for node in cluster.nodes:
-            node.kill()
             data = segment_of(node).read_bytes()
             segment_of(node).write_bytes(data + end.to_bytes(8, "big") + data[8:70])
         for node in cluster.nodes[:2]:
