@@ -11,7 +11,7 @@ from nodes import Cluster, wait_for
 def remove_a_voter(cluster):
     node = next(node for node in cluster.controllers if node is not cluster.active_controller())
     check_dohle("cluster", "remove-controller", node.id, "-b", cluster.bootstrap)
-    wait_for("the observer", lambda: node.id in [each["ReplicaId"] for each in cluster.quorum()["Observers"]])
+    wait_for("the observer", lambda: node.id in [each["ReplicaId"] for each in wait_for("a leader", cluster.quorum)["Observers"]])
     return node
 
 
