@@ -38,7 +38,7 @@ SMALL = {
 }
 # For tests that wait for a failure to be detected.
 FAST_FAILOVER = {"broker.heartbeat.interval.ms": 300, "broker.session.timeout.ms": 3000, "replica.lag.time.max.ms": 3000}
-# For tests of the time between a crash and the end of the broker's session. It suffices on the broker that is killed.
+# A node with this setting probes no broker, and its own crash is noticed only when its session ends.
 TIMEOUTS_ONLY = {"dohle.fast.failover.enable": "false"}
 IDLE_INTERVAL = "metadata.max.idle.interval.ms"
 NOT_LEADER_OR_FOLLOWER = 6

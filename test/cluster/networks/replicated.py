@@ -3,11 +3,11 @@ import time
 
 import batches
 import topic_client
-from nodes import wait_for
+from nodes import TIMEOUTS_ONLY, wait_for
 
 TWO_COPIES = {"min.insync.replicas": 2}
-# No long poll ends, and no follower leaves the ISR, while a case waits.
-LONG_POLLS = {**TWO_COPIES, "dohle.shards": 1, "replica.fetch.wait.max.ms": 600000, "replica.socket.timeout.ms": 600000,
+# No long poll ends, and no follower leaves the ISR, while a case waits. There are no probes, which close their own connections.
+LONG_POLLS = {**TWO_COPIES, **TIMEOUTS_ONLY, "dohle.shards": 1, "replica.fetch.wait.max.ms": 600000, "replica.socket.timeout.ms": 600000,
               "replica.lag.time.max.ms": 900000}
 
 
@@ -27,4 +27,4 @@ def check_new_partitions_close_no_connection(cluster):
         now = set(cluster.network.connections(1, "dst", cluster[2].address))
         assert now >= seen
         seen = now
-    assert 3 <= len(seen) <= 4  # The fetcher's two, one for comparing the brokers' clocks, and one for probes.
+    assert 2 <= len(seen) <= 3  # The fetcher's two, and one for comparing the brokers' clocks.

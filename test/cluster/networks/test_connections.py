@@ -10,7 +10,7 @@ from certificates import Authority
 from dohle import DEADLINE_SECONDS, DOHLE, ROOT, free_port, until
 from ipv6 import has_ipv6
 from namespaces import CLIENTS, address
-from nodes import Cluster, wait_for
+from nodes import TIMEOUTS_ONLY, Cluster, wait_for
 from replicated import LONG_POLLS, TWO_COPIES, check_new_partitions_close_no_connection, write
 
 PROXY_HEADERS = {
@@ -27,6 +27,7 @@ def test_new_partitions_close_no_connection(network):
 @pytest.mark.parametrize("verdict", ["drop", "reject with tcp reset"])
 def test_replication_needs_no_new_connection(network, verdict):
     with Cluster(combined=["dohle"], brokers=["dohle"], network=network, settings=TWO_COPIES | {"dohle.shards": 1}) as cluster:
+        cluster[1].settings |= TIMEOUTS_ONLY  # Otherwise it may report broker 2 as unreachable, and become the leader.
         cluster.start().create_topic("old", assignment=[[2, 1]])
         write(cluster[2], "old")
         network.firewall(2, f"ip saddr {address(1)} tcp flags == syn {verdict}")

@@ -4,7 +4,7 @@ import subprocess
 import pytest
 from dohle import DEADLINE_SECONDS, DOHLE, until
 from namespaces import CLIENTS, DEAD_IPV6, address, name
-from nodes import Cluster
+from nodes import TIMEOUTS_ONLY, Cluster
 from replicated import TWO_COPIES, write
 
 # A node that waited for these timeouts would fail the case.
@@ -43,6 +43,7 @@ def test_replication_and_failover_need_no_dns(network, outage):
 def test_a_changed_address_is_learned(network):
     with Cluster(combined=["dohle"], brokers=["dohle"], network=network, settings=TWO_COPIES | NO_TIMEOUTS) as cluster:
         network.name_nodes(cluster)
+        cluster[1].settings |= TIMEOUTS_ONLY  # Otherwise it may report broker 2 as unreachable, and become the leader.
         cluster.start()
         cluster[2].stop()
         network.ip(2, f"address add {address(12)}/24 dev eth0")
