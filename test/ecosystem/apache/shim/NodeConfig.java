@@ -26,6 +26,8 @@ final class NodeConfig {
     private static final Pattern NEEDS_LONG_ASSIGNMENT_INTERVAL = Pattern.compile(
         ".*\\.(ConsumerProtocolMigrationTest#testOnlineMigrationWith(Eager|Cooperative).*"
             + "|ShareGroupHeartbeatRequestTest#test(ShareGroupHeartbeatIsAccessibleWhen.*|PartitionAssignmentWithChangingTopics))");
+    /** They stop two brokers without a controlled shutdown, and assume that a broker leaves an ISR only when its session ends. */
+    private static final Pattern NEEDS_SESSION_TIMEOUTS = Pattern.compile(".*#(testElectUncleanLeaders|testHWCheckpointWithFailures).*");
 
     private final Node node;
     private final KafkaConfig config;
@@ -57,6 +59,9 @@ final class NodeConfig {
         if (NEEDS_LONG_ASSIGNMENT_INTERVAL.matcher(node.context.name).matches()) {
             properties.putIfAbsent("group.consumer.assignment.interval.ms", "10000");
             properties.putIfAbsent("group.share.assignment.interval.ms", "10000");
+        }
+        if (NEEDS_SESSION_TIMEOUTS.matcher(node.context.name).matches()) {
+            properties.put("dohle.fast.failover.enable", "false");
         }
         assignPorts();
         KafkaPrincipalBuilder principalBuilder = takePrincipalBuilder();
