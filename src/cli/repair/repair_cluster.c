@@ -117,6 +117,18 @@ static void list_copy(struct repair_run *run,
                   conditions[copy->condition], text.bytes);
 }
 
+/* Whether the last leader can compare the logs, and none is known to have diverged from its own. */
+static bool may_elect_automatically(const struct survey_partition *partition)
+{
+    bool has_eligible = false;
+    for (uint32_t i = 0; i < partition->count; i++) {
+        const struct replica_copy *copy = &partition->copies[i];
+        if (copy->eligible && copy->condition != COPY_INTACT) return false;
+        has_eligible |= copy->eligible;
+    }
+    return has_eligible && partition->plan.rival == NULL;
+}
+
 static void list_first_choice(struct repair_run *run, const struct survey_partition *partition)
 {
     const struct replica_copy *subject = partition->plan.subject;
@@ -134,6 +146,10 @@ static void list_first_choice(struct repair_run *run, const struct survey_partit
                 ? "Start broker %d, which keeps all that it has. If it does not start, run `dohle repair --node-config FILE` on its machine. If it is lost, start it on an empty disk."
                 : "Stop broker %d, and run `dohle repair --node-config FILE` on its machine. Remove the cause that its log names, and start it. That keeps all that it has.",
             subject->broker);
+    } else if (may_elect_automatically(partition)) {
+        findings_choice(
+            run, NULL,
+            "If the brokers have just started, wait for them to elect a leader, and run this command again.");
     } else {
         for (uint32_t i = 0; i < partition->count; i++)
             if (partition->copies[i].eligible && partition->copies[i].condition != COPY_INTACT)

@@ -4,6 +4,7 @@ import re
 import shlex
 import shutil
 
+import holds
 import pytest
 from batches import batch, record
 from disks import Disks
@@ -256,3 +257,22 @@ def test_an_outdated_copy_is_not_deleted_for_a_leader_with_undetected_damage():
         cluster.wait_in_sync()
         assert "has yet to verify" in cluster[2].output(10**6)
         assert cluster.kcat("-Ceq", "-t", "t").split() == [b"precious", b"last"]
+
+
+def test_repair_advises_waiting_for_an_election_before_accepting_a_loss():
+    with Cluster(controllers=["dohle"], brokers=["dohle"] * 2, settings={**SETTINGS, "broker.session.timeout.ms": 3000}) as cluster:
+        partition = Partition(cluster.start(), "t", [1, 2])
+        partition.produce(1, records(b"kept"))
+        assert cluster[2].stop() == 0
+        partition.wait_state(1, 1, {1})
+        cluster[1].kill()
+        cluster[2].start()
+        with holds.Files.of(cluster[1]).reads("*/t-0/*.log") as hold:
+            cluster[1].start()
+            hold.wait()
+            cluster.settle()
+            cluster[101].pause()
+        report = wait_for("the recovery", lambda: (text := listing(partition)).count("has an intact log") == 2 and text)
+        assert re.search("wait for them to elect a leader.*--accept-loss", report)
+        cluster[101].resume()
+        partition.wait_state(1, 1, {1, 2})
