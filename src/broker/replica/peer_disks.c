@@ -78,7 +78,7 @@ static void answered(struct rpc_call *call, enum kafka_error error, const void *
 {
     struct peer *peer = container_of(call, struct peer, call);
     peer->asking = false;
-    /* A broker that has crashed stays in its ISRs until it is fenced, but it cannot take over. */
+    /* A broker that has crashed may still be in its ISRs, but it cannot take over. */
     if (error == KAFKA_NETWORK_EXCEPTION || !has_recent_answer(peer)) peer->answer_count = 0;
     if (error == KAFKA_NETWORK_EXCEPTION) return;
     read_reports(peer, response);

@@ -266,8 +266,23 @@ static bool replica_defer(struct node *node, const struct image_change *change)
     return true;
 }
 
+/* DeleteRecords waits for every unfenced replica. Fencing one outside the ISR changes no partition.
+ */
+static void wake_after_fencing(struct node *node, const struct image_change *change)
+{
+    const struct image_node *before = (const struct image_node *)change->before;
+    const struct image_node *now = (const struct image_node *)change->now;
+    if (before == NULL || before->fenced || (now != NULL && !now->fenced)) return;
+    list_foreach (link, &node->replicas->all) {
+        struct replica *replica = container_of(link, struct replica, link);
+        if (!list_empty(&replica->waits) && replica_is_opened(replica) && replica_leads(replica))
+            log_nudge(replica->log);
+    }
+}
+
 void replicas_follow(struct node *node, const struct image_change *change)
 {
+    if (change->kind == IMAGE_BROKER) wake_after_fencing(node, change);
     replica_history_follow(node, change);
     comparisons_follow(node, change);
     if (change->kind == IMAGE_TOPIC && change->now == NULL)
