@@ -16,6 +16,7 @@
 #define INTERVAL_MIN_MS       100
 #define INTERVAL_MAX_MS       2000
 #define BACKOFF_MS            10
+#define START_MS              10000
 
 struct probe {
     struct list link;
@@ -24,6 +25,7 @@ struct probe {
     int64_t epoch; /* The registration and */
     bool active;   /* its state, to which the other fields apply. */
     enum peer_state state;
+    bool was_reached;
     enum peer_server server;
     bool reports_fenced;
     int64_t metadata_offset; /* The peer's, if the last response told it; otherwise 0. */
@@ -98,10 +100,13 @@ static void probe_done(struct net_call *call, struct net_response *response)
     struct node *node = probe->probes->node;
     enum peer_state state = state_after(probe, response);
     int64_t now_ms = io_now_ms(node->io), age_ms = now_ms - probe->created_ms;
-    /* A broker begins to listen only when it learns that it is unfenced. */
-    if (state != PEER_REACHED && age_ms < probe->probes->interval_ms) {
+    /* A broker begins to listen only when it learns that it is unfenced. Until then an attempt
+     * fails at once, and not by a timeout. */
+    bool may_be_starting = !probe->was_reached && age_ms < START_MS && now_ms < probe->due_ms;
+    probe->was_reached |= state == PEER_REACHED;
+    if (state != PEER_REACHED && may_be_starting) {
         state = PEER_UNCONFIRMED;
-        probe->due_ms = now_ms + age_ms / 4;
+        probe->due_ms = MIN(probe->due_ms, now_ms + age_ms / 4);
     }
     if (state >= PEER_REFUSING && probe->state < PEER_REFUSING)
         say(node->say, SAY_INFO, SAY_IN_BROKER, "broker %d is unreachable: %s", probe->id,
