@@ -13,7 +13,8 @@ struct told {
     int32_t id;
     const struct image_node *broker;
     struct cluster_broker_view view;
-    const char *evidence; /* Of a crash, or NULL. */
+    int64_t ignored_until_ms; /* See struct suspicion_view. */
+    const char *evidence;     /* Of a crash, or NULL. */
     struct image_load load;
     bool own; /* The broker part of this process. */
     int64_t now_ms, wall_ms;
@@ -49,6 +50,8 @@ static int look(struct shard *shard, struct view rest, struct out *out, struct t
     told->broker = image_broker(node->image, told->id);
     (void)controller_broker(node, told->id, &told->view);
     told->evidence = probes_evidence(node, told->id);
+    told->ignored_until_ms =
+        suspicion_view(controller_machine(node->process->controller), told->id).ignored_until_ms;
     told->own = told->id == node->options.node_id && !node->options.controller_only;
     told->load = image_load(node->image, told->id);
     return told->broker == NULL ? 404 : 200;
@@ -131,9 +134,10 @@ static void text_session(struct out *out, const struct told *told)
                                 : "; no heartbeat session\n");
         return;
     }
-    out_text(out, "; last heartbeat ");
+    out_text(out, view->beat_count > 0 ? "; last heartbeat " : "; its session counts from ");
     explain_put_time(out, wall_of(told, view->contact_ms));
-    out_text(out, ", session expires ");
+    out_text(out, told->evidence != NULL && told->broker->fenced ? ", its id is reserved until "
+                                                                 : ", session expires ");
     explain_put_time(out, wall_of(told, view->session_end_ms));
     out_char(out, '\n');
 }
@@ -158,6 +162,11 @@ int explain_broker_text(struct shard *shard, struct view rest, struct out *out)
                fenced_early ? told.evidence : controller_reason(&told.view), told.view.moved);
     if (told.evidence != NULL && !fenced_early)
         out_format(out, "  evidence of a crash: %s\n", told.evidence);
+    if (told.ignored_until_ms > told.now_ms) {
+        out_text(out, "  it was wrongly suspected of a crash, so its refusals are ignored until ");
+        explain_put_time(out, wall_of(&told, told.ignored_until_ms));
+        out_char(out, '\n');
+    }
     const char *missing = missing_of(&told);
     if (missing != NULL) out_format(out, "  missing: %s\n", missing);
     text_registration(out, &told);

@@ -74,6 +74,10 @@ static const struct partition_member *position_of(const struct subject *subject,
 
 static struct finding partition_finding(const struct subject *subject)
 {
+    if (isolation_hides(subject->node, subject->state) ||
+        (subject->replica != NULL && isolation_refuses(subject->replica)))
+        return (struct finding){"unknown", ISOLATION_REASON
+                                ", and its metadata may be outdated; ask another broker"};
     const uint16_t *counts = subject->state->counts;
     if (log_comparison_broker(subject->node->image, subject->state) != IMAGE_NO_LEADER)
         return (struct finding){

@@ -66,6 +66,16 @@ def test_an_unreplicated_topic_delays_neither_the_others_nor_a_restart():
         wait_for_line(cluster[101], "broker 1 is fenced: it restarted before its session expired")
 
 
+def test_delete_records_ends_when_a_replica_outside_the_isr_is_fenced():
+    with Cluster(combined=["dohle"], brokers=["dohle"], settings={"broker.session.timeout.ms": 4000}) as cluster:
+        start(cluster).create_topic("t", assignment=[[1, 2]])
+        cluster.create_topic("single", assignment=[[2]])
+        cluster[2].kill()
+        write(cluster[1], "t")
+        request = {"Topics": [{"Name": "t", "Partitions": [{"PartitionIndex": 0, "Offset": 1}]}], "TimeoutMs": 900000}
+        assert cluster[1].request("DeleteRecords", 2, request)["Topics"][0]["Partitions"][0]["LowWatermark"] == 1
+
+
 @pytest.mark.parametrize("disabled_on", [1, 101])
 def test_the_setting_restores_the_wait_for_the_session(disabled_on):
     with Cluster(controllers=["dohle"], brokers=["dohle"], settings={"broker.session.timeout.ms": 3000, "broker.heartbeat.interval.ms": 200}) as cluster:
@@ -107,6 +117,7 @@ def test_a_wrong_suspicion_costs_one_election(network):
             wait_for_line(cluster[101], "broker 1 is running, although")
             cluster.wait_in_sync()
         assert cluster[101].output(10**7).count("broker 1 seems to have crashed") == 1
+        assert "its refusals are ignored until" in explain(cluster[101], cluster[1])
 
 
 def test_a_clone_does_not_take_the_only_replica_from_a_suspect(network):

@@ -5,7 +5,7 @@ import time
 import batches
 import pytest
 import topic_client
-from dohle import DEADLINE_SECONDS, DOHLE
+from dohle import DEADLINE_SECONDS, DOHLE, run_dohle
 from namespaces import address
 from nodes import Cluster, wait_for
 from replicated import TWO_COPIES, write
@@ -52,6 +52,7 @@ def test_a_cut_off_broker_sends_its_clients_away(network, lost):
             cut.request("FindCoordinator", 2, {"Key": "g", "KeyType": 0})
         assert cluster.partitions("single", cut)[0]["LeaderId"] == cut.id
         assert produce(cut, "single") == 0
+        assert "is unknown: the broker is cut off" in run_dohle("explain", "partition", "t", 0, "--data", cut.directory).stdout
         write(cluster[3], "t")
         subprocess.run([DOHLE, "topic", "describe", "t", "-b", cut.address], stdout=subprocess.DEVNULL, check=True, timeout=DEADLINE_SECONDS)
         network.remove_firewall(cut.id)

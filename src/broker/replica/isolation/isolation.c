@@ -20,7 +20,7 @@ void isolation_set(struct node *first, enum isolation_level level, const struct 
     assert(first->index == 0);
     enum isolation_level before = first->replicas->isolation.level;
     if (level == before && level != ISOLATION_PARTIAL) return;
-    if (level != before) log_level(first, level);
+    if (level > before || level == ISOLATION_NONE) log_level(first, level);
     for (uint32_t shard = 0; shard < first->count; shard++) {
         struct node *node = first->process->peers[shard];
         struct isolation *isolation = &node->replicas->isolation;
