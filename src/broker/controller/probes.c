@@ -14,7 +14,7 @@
 #define LOOKUP_MAX_AGE_MS 1000
 #define RETRY_FIRST_MS    INT64_C(5) /* A broker listens shortly after it is unfenced. */
 #define DOUBLINGS_MAX     13U
-#define PREFERRED_TRIES   7U /* Then the broker's other listeners are tried too. */
+#define PREFERRED_TRIES   11U /* Then the broker's other listeners are tried too. */
 
 enum probe_state {
     PROBE_NO_ADDRESS,
@@ -111,16 +111,24 @@ static void begin_attempt(struct probe *probe, enum probe_state state, uint16_t 
                                              .context = probe};
 }
 
-/* A dedicated controller often does not know the name of the inter-broker listener. */
+/* NULL if the registration names none. */
+static const struct image_endpoint *inter_broker_endpoint(const struct image_node *broker)
+{
+    struct view prefix = VIEW(INTER_BROKER_FEATURE_PREFIX);
+    for (uint32_t i = 0; i < broker->feature_count; i++) {
+        struct view name = broker->features[i].name;
+        if (name.size > prefix.size && view_equal(view_of(name.data, prefix.size), prefix))
+            return image_endpoint(broker,
+                                  view_of(name.data + prefix.size, name.size - prefix.size));
+    }
+    return NULL;
+}
+
+/* Other listeners are often behind a load balancer, which accepts for a broker that has crashed. */
 static const struct image_endpoint *choose_endpoint(const struct probe *probe,
                                                     const struct image_node *broker)
 {
-    const struct node *node = probe->c->node;
-    struct view name = broker_setting(node, VIEW("inter.broker.listener.name"));
-    for (uint32_t i = 0; i < node->options.listener_count; i++)
-        if (node->options.listeners[i].inter_broker)
-            name = view_of_string(node->options.listeners[i].name);
-    const struct image_endpoint *preferred = name.size > 0 ? image_endpoint(broker, name) : NULL;
+    const struct image_endpoint *preferred = inter_broker_endpoint(broker);
     if (preferred != NULL && probe->searches < PREFERRED_TRIES) return preferred;
     return &broker->endpoints[probe->searches % broker->endpoint_count];
 }

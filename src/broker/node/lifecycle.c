@@ -1,6 +1,8 @@
 /* lifecycle.c - see lifecycle.h. The structs of the calls live in one block for the node's life. */
 #include "broker/node/lifecycle.h"
 
+#include <stdio.h>
+
 #include "broker/broker.h"
 #include "broker/controller/channel.h"
 #include "broker/controller/controller.h"
@@ -41,6 +43,7 @@ struct lifecycle {
     struct broker_heartbeat_response response;
     struct broker_registration_request_listener listeners[NODE_LISTENERS_MAX];
     struct broker_registration_request_feature features[16];
+    char inter_broker_feature[128];
     struct uuid directories[LOG_DIRS_MAX], offline[LOG_DIRS_MAX], cordoned[LOG_DIRS_MAX];
     uint8_t heartbeat_tags[REACHABILITY_TAGS_BYTES];
     uint32_t online_at_start;
@@ -81,6 +84,9 @@ static void fill_listeners(struct lifecycle *life)
         out->host = view_of_string(advertised_host(node, in));
         out->port = in->advertised_port != 0 ? in->advertised_port : bound->port;
         out->security_protocol = in->protocol;
+        if (in->inter_broker)
+            (void)snprintf(life->inter_broker_feature, sizeof(life->inter_broker_feature),
+                           INTER_BROKER_FEATURE_PREFIX "%s", in->name);
     }
     life->registration.listeners.items = life->listeners;
 }
@@ -96,12 +102,15 @@ static void fill_features(struct lifecycle *life)
         life->features[i].max_supported_version = ranges[i].max;
     }
     life->registration.features.items = life->features;
-    assert(count + 2 <= ARRAY_SIZE(life->features));
+    assert(count + 3 <= ARRAY_SIZE(life->features));
     life->features[count++] = (struct broker_registration_request_feature){
         .name = VIEW(LOG_COMPARISON_FEATURE), .max_supported_version = 1};
     if (life->fast_failover)
         life->features[count++] = (struct broker_registration_request_feature){
             .name = VIEW(FAST_FAILOVER_FEATURE), .max_supported_version = 1};
+    if (life->fast_failover && life->registration.listeners.count > 1)
+        life->features[count++] = (struct broker_registration_request_feature){
+            .name = view_of_string(life->inter_broker_feature), .max_supported_version = 1};
     life->registration.features.count = (int32_t)count;
 }
 
@@ -231,6 +240,7 @@ static void send_registration(struct lifecycle *life)
 {
     struct node *node = life->node;
     fill_listeners(life);
+    fill_features(life);
     life->registration.log_dirs.items = life->directories;
     life->registration.log_dirs.count =
         directory_ids(node, directory_sets(node).online, life->directories);
@@ -430,7 +440,6 @@ bool lifecycle_start(struct node *node)
     controller_set_own_broker(node, life->registration.incarnation_id);
     life->registration.rack = node->options.rack;
     life->registration.previous_broker_epoch = clean_broker_epoch(node);
-    fill_features(life);
     life->online_at_start = directory_sets(node).online;
     life->logs_watch.offline = on_directory_offline;
     logs_watch_add(node->logs, &life->logs_watch);

@@ -21,6 +21,10 @@
  * a broker sends a heartbeat at once when it loses its connection or the controller changes. */
 #define FAST_FAILOVER_FEATURE "dohle.fast.failover"
 
+/* If it has several listeners, such a broker also registers this prefix followed by the name of its
+ * inter-broker listener. A dedicated controller's own settings often lack that name. */
+#define INTER_BROKER_FEATURE_PREFIX "dohle.inter.broker."
+
 /* `node` is a broker, a controller or NULL. */
 bool suspicion_supported(const struct image_node *node);
 

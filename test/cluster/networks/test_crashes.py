@@ -1,8 +1,9 @@
 """Evidence of a crash, true and misleading. No timeout can end while a case waits."""
 import json
+import socket
 
 import pytest
-from dohle import check_dohle
+from dohle import check_dohle, free_port
 from namespaces import address
 from nodes import Cluster, wait_for
 from replicated import TWO_COPIES, write
@@ -136,3 +137,17 @@ def test_a_clone_does_not_take_the_only_replica_from_a_suspect(network):
         network.remove_firewall(1)
         wait_for_line(cluster[101], "broker 1 is running, although")
         write(original, "single")
+
+
+def test_a_dedicated_controller_probes_the_inter_broker_listener():
+    """The first listener is behind a load balancer, which accepts connections for a broker that has crashed."""
+    with socket.create_server(("127.0.0.1", 0)) as balancer, Cluster(controllers=["dohle"], brokers=["dohle"], settings=NO_TIMEOUTS) as cluster:
+        broker = cluster[1]
+        broker.settings |= {"listeners": f"EXTERNAL://127.0.0.1:{free_port()},INTERNAL://{broker.address}",
+                            "advertised.listeners": f"EXTERNAL://127.0.0.1:{balancer.getsockname()[1]},INTERNAL://{broker.address}",
+                            "listener.security.protocol.map": "EXTERNAL:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT",
+                            "inter.broker.listener.name": "INTERNAL"}
+        start(cluster)
+        assert f"accepts connections at 127.0.0.1 port {broker.port}" in cluster[101].output(10**7)
+        broker.kill()
+        wait_for_line(cluster[101], f"broker 1 is fenced: {REFUSED}")
