@@ -295,6 +295,10 @@ void handle_fetch(struct shard *shard, struct request *request)
         refuse_follower(request);
         return;
     }
+    if (fetch->reader.replica_id >= 0) {
+        uint32_t slot = (uint32_t)fetch->reader.replica_id % FETCHES_FOLLOWER_SLOTS;
+        fetch->node->fetches->follower_fetch_ms[slot] = io_now_ms(fetch->node->io);
+    }
     struct fetch_session_claim claim = claim_of(fetch);
     struct fetch_session *session = NULL;
     int16_t error =

@@ -8,12 +8,17 @@
 
 #define FETCHES_RACK_SELECTOR "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 
+#define FETCHES_FOLLOWER_SLOTS 251U
+
 struct fetches {
     struct fetch_cache cache;        /* Only the first shard's is used. */
     struct list slices;              /* This shard's struct fetch_session_slice. */
     struct setting_number max_bytes; /* fetch.max.bytes */
     bool rack_aware;                 /* replica.selector.class */
     struct list due;                 /* Parked fetches whose partitions have changed. */
+    /* When each follower last sent this shard a Fetch, on the monotonic clock; 0: never. The index
+     * is its id modulo the size. The first shard reads those of all shards. */
+    _Atomic int64_t follower_fetch_ms[FETCHES_FOLLOWER_SLOTS];
 };
 
 /* Needs node->image. The caller owns the result and stores it in node->fetches. NULL: no memory. */

@@ -2,6 +2,7 @@
 #include "broker/node/peer_probes.h"
 
 #include "broker/fast_failover.h"
+#include "broker/fetch/fetches.h"
 #include "broker/outbound.h"
 #include "broker/peer_limits.h"
 #include "core/replication/log_comparison.h"
@@ -12,6 +13,7 @@
 
 /* A silent peer is noticed after three intervals, which must precede the end of a session and the
  * shrinking of an ISR. */
+#define SILENT_INTERVALS      INT64_C(3)
 #define INTERVALS_PER_TIMEOUT 5
 #define INTERVAL_MIN_MS       100
 #define INTERVAL_MAX_MS       2000
@@ -231,6 +233,19 @@ static bool follow_image(struct peer_probes *probes)
     return true;
 }
 
+/* A peer that still fetches from this broker is unreachable, but has not been cut off from it. */
+static enum peer_state reported_state(const struct probe *probe, int64_t now_ms)
+{
+    const struct node *node = probe->probes->node;
+    if (probe->state != PEER_SILENT) return probe->state;
+    int64_t since_ms = MAX(now_ms - SILENT_INTERVALS * probe->probes->interval_ms, 0);
+    uint32_t slot = (uint32_t)probe->id % FETCHES_FOLLOWER_SLOTS;
+    for (uint32_t i = 0; i < node->count; i++)
+        if (node->process->peers[i]->fetches->follower_fetch_ms[slot] > since_ms)
+            return PEER_REFUSING;
+    return PEER_SILENT;
+}
+
 int64_t peer_probes_turn(struct peer_probes *probes, struct broker_facts *facts)
 {
     int64_t next_ms = INT64_MAX;
@@ -241,12 +256,13 @@ int64_t peer_probes_turn(struct peer_probes *probes, struct broker_facts *facts)
         if (probe->active && !net_call_pending(&probe->call) && facts->now_ms >= probe->due_ms)
             probe_send(probe);
         facts->reachability.newest_epoch = MAX(facts->reachability.newest_epoch, probe->epoch);
-        reachability_add(&facts->reachability, probe->id, probe->state);
+        enum peer_state state = reported_state(probe, facts->now_ms);
+        reachability_add(&facts->reachability, probe->id, state);
         if (!probe->active) continue;
         if (!net_call_pending(&probe->call)) next_ms = MIN(next_ms, probe->due_ms);
         probe->reports_fenced &= probes->life->session_in_doubt;
         facts->peers.count++;
-        facts->peers.silent_count += probe->state == PEER_SILENT;
+        facts->peers.silent_count += state == PEER_SILENT;
         facts->peers.reports_fenced |= probe->reports_fenced;
     }
     return next_ms;

@@ -62,7 +62,7 @@ def test_a_cut_off_broker_sends_its_clients_away(network, lost):
         wait_for("the coordinator", lambda: heartbeat(cut) == UNKNOWN_MEMBER)
 
 
-@pytest.mark.parametrize("peer", ["running", "paused", "killed"])
+@pytest.mark.parametrize("peer", ["running", "unreachable", "paused", "killed"])
 def test_a_lost_quorum_stops_no_service(network, peer):
     """The broker refuses only while its follower is silent too, and needs no controller to resume."""
     with Cluster(controllers=["dohle"], brokers=["dohle"] * 2, network=network, settings=SHORT_SESSION) as cluster:
@@ -72,6 +72,8 @@ def test_a_lost_quorum_stops_no_service(network, peer):
         cluster.controllers[0].kill()
         drop(network, leader, [follower])
         wait_for("a refusal", lambda: produce(leader, "t") == NOT_LEADER)
+        if peer == "unreachable":  # It can still fetch.
+            drop(network, follower, [leader], follower.port)
         if peer == "paused":
             follower.pause()
         if peer == "killed":
@@ -80,7 +82,7 @@ def test_a_lost_quorum_stops_no_service(network, peer):
         wait_for("an acks=1 write", lambda: produce(leader, "t") == 0)
         assert topic_client.fetch(leader, "t")["Records"]
         assert cluster.partitions("t", leader)[0]["LeaderId"] == leader.id
-        if peer == "running":
+        if peer in ("running", "unreachable"):
             write(leader, "t")
 
 
