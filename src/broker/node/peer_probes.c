@@ -32,6 +32,7 @@ struct probe {
     bool reports_fenced;
     int64_t metadata_offset; /* The peer's, if the last response told it; otherwise 0. */
     int64_t created_ms, due_ms;
+    int64_t waiting_ms; /* When the first call since the last response was sent; 0: none was. */
     struct net_client *client;
     struct net_call call;
     struct net_client_status before; /* When the call was sent. */
@@ -116,6 +117,7 @@ static void probe_done(struct net_call *call, struct net_response *response)
     if (state == PEER_REACHED && probe->state >= PEER_REFUSING)
         say(node->say, SAY_INFO, SAY_IN_BROKER, "broker %d is reachable again", probe->id);
     probe->state = state;
+    if (response->status == NET_CALL_OK) probe->waiting_ms = 0;
     probe->server = peer_limits_server(probe->client);
     probe->metadata_offset = 0;
     if (response->body != NULL && call->api_key == API_METADATA) {
@@ -164,6 +166,7 @@ static void probe_send(struct probe *probe)
     if (at == NULL) {
         probe->client = net_client_close(probe->client);
         probe->state = PEER_REACHED;
+        probe->waiting_ms = 0;
         return;
     }
     struct net_client_options options = {
@@ -179,6 +182,7 @@ static void probe_send(struct probe *probe)
         return;
     net_client_retarget(probe->client, &options.endpoint);
     net_client_watch(probe->client, on_peer_event, probe);
+    if (probe->waiting_ms == 0) probe->waiting_ms = io_now_ms(node->io);
     probe->refused = false;
     probe->before = net_client_status(probe->client);
     bool metadata = should_ask_for_metadata(probe);
@@ -266,4 +270,20 @@ int64_t peer_probes_turn(struct peer_probes *probes, struct broker_facts *facts)
         facts->peers.reports_fenced |= probe->reports_fenced;
     }
     return next_ms;
+}
+
+struct failover_report peer_probes_report(const struct peer_probes *probes)
+{
+    struct failover_report report = {
+        .min_insync = (int32_t)broker_setting_number(probes->node, "min.insync.replicas"),
+        .silent_id = -1};
+    list_foreach (link, &probes->all) {
+        const struct probe *probe = container_of(link, struct probe, link);
+        int64_t silent_ms = io_now_ms(probes->node->io) - probe->waiting_ms;
+        if (probe->waiting_ms == 0 || silent_ms <= MAX(report.silent_ms, probes->interval_ms))
+            continue;
+        report.silent_id = probe->id;
+        report.silent_ms = (int32_t)MIN(silent_ms, INT32_MAX);
+    }
+    return report;
 }

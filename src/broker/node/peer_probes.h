@@ -8,6 +8,7 @@
 
 #include "base/list.h"
 #include "core/lifecycle/broker_lifecycle.h"
+#include "core/lifecycle/failover_report.h"
 
 struct node;
 
@@ -31,3 +32,6 @@ void peer_probes_close(struct peer_probes *probes);
 /* Sends the probes that are due, and fills in `reachability` and `peers` of the facts. Returns when
  * to call it again, on the monotonic clock. A result calls process_wake_metadata(). */
 int64_t peer_probes_turn(struct peer_probes *probes, struct broker_facts *facts);
+
+/* For a heartbeat that is sent now. */
+struct failover_report peer_probes_report(const struct peer_probes *probes);

@@ -465,6 +465,14 @@ bool change_can_spare(const struct cluster *cluster, struct change_place place, 
         image_ids_have(image_list(partition, IMAGE_ELR), broker))
         return false;
     if (!image_ids_have(isr, broker)) return true;
+    for (uint32_t i = 0; i < isr.count; i++) { /* A leader enforces its own default. */
+        const struct cluster_soft *soft = cluster_soft_find(cluster, isr.items[i]);
+        if (soft != NULL && (int32_t)isr.count <= soft->min_insync &&
+            image_config(image_configs(cluster->image, IMAGE_RESOURCE_TOPIC, place.topic->name),
+                         CLUSTER_MIN_INSYNC)
+                .null)
+            return false;
+    }
     return isr.count > 1 &&
            (int32_t)isr.count > cluster_topic_min_insync(cluster, place.topic->name);
 }

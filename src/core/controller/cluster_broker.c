@@ -565,6 +565,7 @@ enum step_result cluster_heartbeat(struct cluster *cluster,
     if (out->should_shut_down) beat_end_session(cluster, broker);
     beat_note(soft, step, in, next);
     if (cluster->fast_failover) soft->reachability = reachability_read(in->tags);
+    suspicion_read_report(cluster, soft, in->tags, step->now_ms);
     beat_remember(soft, step, in, out);
     return STEP_DONE;
 }

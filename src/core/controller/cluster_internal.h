@@ -22,6 +22,7 @@ struct cluster_soft {
     uint64_t beat_next;      /* How many beats there were; the ring's next place. */
     struct cluster_beat beats[CLUSTER_BEATS_KEPT];
     struct reachability reachability; /* From its last heartbeat. */
+    int32_t min_insync;               /* The same; 0: unknown. See failover_report.h. */
 };
 
 /* Zeroed: no heartbeat has reached this controller. */
@@ -154,6 +155,12 @@ MUST_USE enum step_result cluster_fence(struct cluster *cluster,
 /* suspicion.c */
 
 void suspicion_heartbeat(struct cluster *cluster, struct cluster_contact *contact);
+
+/* Uses the failover_report among the tagged fields of a valid heartbeat. */
+void suspicion_read_report(struct cluster *cluster,
+                           struct cluster_soft *sender,
+                           struct view tags,
+                           int64_t now_ms);
 
 /* Acts on one suspect, or sets `suspicion_check_ms` if there is none. */
 MUST_USE enum step_result suspicion_tick(struct cluster *cluster, struct step *step);

@@ -2,11 +2,12 @@
 #include "core/controller/suspicion.h"
 
 #include "core/controller/change.h"
+#include "core/lifecycle/failover_report.h"
 #include "gen/broker_registration_request.h"
 
 #define INTERVAL_MAX_MS       250
 #define INTERVALS_PER_SESSION 8
-#define GRACE_FRACTION        4 /* Of a session: a deposed controller's time to find the new one. */
+#define GRACE_FRACTION        4  /* Of a session: a broker's time to find a new controller. */
 #define IGNORED_SESSIONS      10 /* After the first mistake. Each further one doubles it. */
 #define DOUBLINGS_MAX         6U
 
@@ -98,9 +99,10 @@ void suspicion_silent_since(struct cluster *cluster, int32_t id, int64_t heard_m
 {
     struct cluster_contact *contact = session_of(cluster, image_broker(cluster->image, id));
     if (contact == NULL) return;
-    assert(contact->suspicion.state == SUSPICION_DISCONNECTED);
+    assert(contact->connection_id == 0);
     int64_t session_ms = cluster->options.session_timeout_ms;
-    contact->contact_ms = MAX(heard_ms, now_ms - session_ms + session_ms / GRACE_FRACTION);
+    int64_t since_ms = MAX(heard_ms, now_ms - session_ms + session_ms / GRACE_FRACTION);
+    contact->contact_ms = MIN(contact->contact_ms, since_ms);
     wheel_cancel(&cluster->sessions, &contact->session);
     cluster_session_set(cluster, contact);
 }
@@ -150,6 +152,22 @@ static bool all_partitions_can_spare(const struct cluster *cluster, int32_t id)
                 return false;
     }
     return true;
+}
+
+void suspicion_read_report(struct cluster *cluster,
+                           struct cluster_soft *sender,
+                           struct view tags,
+                           int64_t now_ms)
+{
+    struct failover_report report = failover_report_read(tags);
+    sender->min_insync = report.min_insync;
+    const struct cluster_contact *contact =
+        session_of(cluster, image_broker(cluster->image, report.silent_id));
+    /* It applies only to a session that began with this controller's election. */
+    if (contact != NULL && contact->connection_id == 0 &&
+        now_ms - report.silent_ms < contact->contact_ms &&
+        all_partitions_can_spare(cluster, report.silent_id))
+        suspicion_silent_since(cluster, report.silent_id, now_ms - report.silent_ms, now_ms);
 }
 
 static enum step_result remove_suspect(struct cluster *cluster,

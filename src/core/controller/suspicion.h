@@ -62,8 +62,8 @@ bool suspicion_connection_closed(struct cluster *cluster, uint64_t connection_id
 /* An authorized BrokerRegistration has arrived from the host that is probed for this broker. */
 void suspicion_same_host(struct cluster *cluster, int32_t id, struct uuid incarnation);
 
-/* After cluster_activate(): the previous controller's process last responded at `heard_ms`, so the
- * session of its broker counts from then. */
+/* A broker that has not sent this controller a heartbeat, such as that of the previous controller's
+ * process, last responded at `heard_ms`. Its session counts from then. */
 void suspicion_silent_since(struct cluster *cluster, int32_t id, int64_t heard_ms, int64_t now_ms);
 
 struct suspicion_view {

@@ -2,6 +2,8 @@
  * N. Topic "t" has all three brokers. */
 #include "core/controller/suspicion.h"
 
+#include "core/controller/cluster_internal.h"
+#include "core/lifecycle/failover_report.h"
 #include "test/rig/controller.h"
 
 #define INTERVAL_MS INT64_C(250)
@@ -189,6 +191,29 @@ static void the_previous_controllers_silence_counts(void **state)
     }
 }
 
+static void a_report_of_silence_ends_only_an_unused_session_of_a_spare_broker(void **state)
+{
+    struct cluster_rig *rig = *state;
+    rig_up(rig, 4);
+    TOPIC(rig, "one", 4);
+    cluster_resign(rig->cluster, rig->offset);
+    rig->now_ms = 10 * SESSION_MS;
+    assert_int_equal(cluster_activate(rig->cluster, rig_step(rig), NULL), STEP_DONE);
+    heartbeat(rig, 1);
+    heartbeat(rig, 2);
+    for (int32_t id = 2; id <= 5; id++) {
+        uint8_t tags[FAILOVER_REPORT_BYTES];
+        failover_report_write((struct failover_report){2, id, INT32_MAX}, tags);
+        suspicion_read_report(rig->cluster, cluster_soft_find(rig->cluster, 1),
+                              view_of(tags, sizeof(tags)), rig->now_ms);
+    }
+    rig_pass(rig, rig->now_ms + SESSION_MS / 4);
+    assert_false(broker(rig, 3)->fenced);
+    rig_pass(rig, rig->now_ms + 1);
+    for (int32_t id = 2; id <= 4; id++)
+        assert_int_equal(broker(rig, id)->fenced, id == 3);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
@@ -203,6 +228,7 @@ int main(void)
         TEST(a_restart_waits_until_the_old_process_could_have_reconnected),
         TEST(only_the_same_host_replaces_a_needed_broker),
         TEST(the_previous_controllers_silence_counts),
+        TEST(a_report_of_silence_ends_only_an_unused_session_of_a_spare_broker),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

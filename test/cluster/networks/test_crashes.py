@@ -151,3 +151,33 @@ def test_a_dedicated_controller_probes_the_inter_broker_listener():
         assert f"accepts connections at 127.0.0.1 port {broker.port}" in cluster[101].output(10**7)
         broker.kill()
         wait_for_line(cluster[101], f"broker 1 is fenced: {REFUSED}")
+
+
+def test_a_new_controller_does_not_renew_the_session_of_a_silent_broker(network):
+    settings = NO_TIMEOUTS | {"replica.lag.time.max.ms": 1000}  # This shortens the interval of the brokers' probes.
+    with Cluster(controllers=["dohle"], brokers=["dohle"] * 2, network=network, settings=settings) as cluster:
+        def last_contact(broker):
+            return json.loads(explain(controller, broker, "--json"))["lastContact"]
+        controller = cluster.start()[101]
+        network.firewall(1, "drop")
+        wait_for_line(cluster[2], "broker 1 is unreachable")
+        earlier = last_contact(cluster[2])
+        wait_for("a later heartbeat", lambda: last_contact(cluster[2]) > earlier)
+        before_restart = last_contact(cluster[2])
+        controller.kill()
+        controller.start()
+        cluster.active_controller()
+        wait_for("a heartbeat", lambda: json.loads(explain(controller, cluster[2], "--json"))["heartbeats"])
+        assert last_contact(cluster[1]) < before_restart
+
+
+def test_a_wrong_suspicion_respects_the_brokers_own_min_insync_replicas(network):
+    with Cluster(controllers=["dohle"], brokers=["dohle"] * 2, network=network, settings=NO_TIMEOUTS | {"broker.heartbeat.interval.ms": 200}) as cluster:
+        cluster[101].settings["min.insync.replicas"] = 1
+        cluster[101].format("--release-version", "3.9")  # Without ELR, the cluster has no value of its own.
+        start(cluster).create_topic("t", assignment=[[2, 1]])
+        network.firewall(1, f"ip saddr {address(101)} {REJECT}")
+        wait_for_line(cluster[101], REFUSED)
+        cluster.settle([cluster[101], cluster[2]])
+        assert cluster.partitions("t", cluster[2])[0]["IsrNodes"] == [2, 1]
+        write(cluster[2], "t")
