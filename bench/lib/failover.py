@@ -30,8 +30,8 @@ from kmsg import Connection
 from namespaces import CLIENTS, Namespaces
 from nodes import JVM, SMALL, Cluster, Member, wait_for, write_properties
 from servers import JVM_OPTIONS, Settings
+from steady_traffic import Acknowledgements, Commits, Writes, minimal_client
 from topic_calls import errors_of
-from traffic import Acknowledgements, Commits, Writes, minimal_client
 
 Setup = enum.Enum("Setup", "DEFAULT QUICK LARGE")
 Fault = enum.Enum("Fault", "KILL RESTART SILENCE")

@@ -13,7 +13,7 @@ from pathlib import Path
 from dohle import SEED
 from nodes import Cluster, wait_for
 from replicated import TWO_COPIES
-from traffic import Writes, minimal_client
+from steady_traffic import Writes, minimal_client
 
 SECONDS = float(os.environ.get("DOHLE_SOAK_SECONDS", "1200"))
 CORES = len(os.sched_getaffinity(0))
