@@ -48,7 +48,8 @@ OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,$(SPEED) $(DOHLE_DEBUG_INFO) $(HARDEN))
 # These mostly wait for a server or a person, so their size matters more than their speed.
 # Their unwind tables are part of the debug information.
 SMALL    = admin check client console http registry security/sasl \
-           $(addprefix broker/,audit config fault healing problems provision registry settings telemetry) \
+           $(addprefix broker/,audit clock config fault healing problems provision raft registry settings telemetry) \
+           $(addprefix core/,raft registry telemetry) \
            $(addprefix cli/,admin backup client diagnose log mirror node program repair schema server testing tier top wire)
 $(patsubst %,$(B)/src/%/%.o,$(SMALL)): private SPEED = -Os -fno-asynchronous-unwind-tables
 SPEED    = -O2
