@@ -23,6 +23,8 @@ struct cluster_soft {
     struct cluster_beat beats[CLUSTER_BEATS_KEPT];
     struct reachability reachability; /* From its last heartbeat. */
     int32_t min_insync;               /* The same; 0: unknown. See failover_report.h. */
+    int32_t silent_id;
+    int64_t silent_since_ms;
 };
 
 /* Zeroed: no heartbeat has reached this controller. */
@@ -31,6 +33,7 @@ struct suspicion {
     bool accepts;          /* The last probe was accepted. */
     int64_t closed_ms;     /* Of the heartbeat connection, if there was one. */
     int64_t refused_ms;    /* Of the refusal that led to the state. */
+    int64_t reported_ms;   /* By how much other brokers' reports have shortened the session. */
     struct uuid same_host; /* See suspicion_same_host(); zero: none. */
 };
 

@@ -154,6 +154,19 @@ static bool all_partitions_can_spare(const struct cluster *cluster, int32_t id)
     return true;
 }
 
+/* INT64_MAX unless all reports name this broker. One reporter may have been cut off itself. */
+static int64_t last_heard_by_any_ms(const struct cluster *cluster, int32_t id)
+{
+    int64_t heard_ms = INT64_MIN;
+    for (const struct image_node *broker = NULL; (broker = next_broker(cluster, broker)) != NULL;) {
+        const struct cluster_soft *soft = cluster_soft_find(cluster, broker->id);
+        if (soft == NULL || soft->min_insync == 0 || broker->fenced) continue;
+        if (soft->silent_id != id) return INT64_MAX;
+        heard_ms = MAX(heard_ms, soft->silent_since_ms);
+    }
+    return heard_ms == INT64_MIN ? INT64_MAX : heard_ms;
+}
+
 void suspicion_read_report(struct cluster *cluster,
                            struct cluster_soft *sender,
                            struct view tags,
@@ -161,13 +174,23 @@ void suspicion_read_report(struct cluster *cluster,
 {
     struct failover_report report = failover_report_read(tags);
     sender->min_insync = report.min_insync;
-    const struct cluster_contact *contact =
-        session_of(cluster, image_broker(cluster->image, report.silent_id));
-    /* It applies only to a session that began with this controller's election. */
-    if (contact != NULL && contact->connection_id == 0 &&
-        now_ms - report.silent_ms < contact->contact_ms &&
-        all_partitions_can_spare(cluster, report.silent_id))
-        suspicion_silent_since(cluster, report.silent_id, now_ms - report.silent_ms, now_ms);
+    sender->silent_id = report.silent_id;
+    sender->silent_since_ms = now_ms - report.silent_ms;
+    for (const struct image_node *broker = NULL; (broker = next_broker(cluster, broker)) != NULL;) {
+        struct cluster_contact *contact = session_of(cluster, broker);
+        /* It applies only to a session that began with this controller's election. */
+        if (contact == NULL || contact->connection_id != 0) continue;
+        int64_t heard_ms = last_heard_by_any_ms(cluster, broker->id);
+        int64_t began_ms = contact->contact_ms + contact->suspicion.reported_ms;
+        if (heard_ms >= contact->contact_ms) {
+            contact->contact_ms = MIN(heard_ms, began_ms);
+            cluster_session_set(cluster, contact);
+        } else if (contact->suspicion.reported_ms == 0 &&
+                   all_partitions_can_spare(cluster, broker->id)) {
+            suspicion_silent_since(cluster, broker->id, heard_ms, now_ms);
+        }
+        contact->suspicion.reported_ms = began_ms - contact->contact_ms;
+    }
 }
 
 static enum step_result remove_suspect(struct cluster *cluster,

@@ -191,6 +191,21 @@ static void the_previous_controllers_silence_counts(void **state)
     }
 }
 
+static void report_silence(struct cluster_rig *rig, int32_t sender, int32_t id)
+{
+    uint8_t tags[FAILOVER_REPORT_BYTES];
+    failover_report_write((struct failover_report){2, id, INT32_MAX}, tags);
+    suspicion_read_report(rig->cluster, cluster_soft_find(rig->cluster, sender),
+                          view_of(tags, sizeof(tags)), rig->now_ms);
+}
+
+static bool has_full_session(struct cluster_rig *rig, int32_t id)
+{
+    struct cluster_broker_view view;
+    assert_true(cluster_broker(rig->cluster, id, &view));
+    return view.session_end_ms == rig->now_ms + SESSION_MS;
+}
+
 static void a_report_of_silence_ends_only_an_unused_session_of_a_spare_broker(void **state)
 {
     struct cluster_rig *rig = *state;
@@ -202,11 +217,14 @@ static void a_report_of_silence_ends_only_an_unused_session_of_a_spare_broker(vo
     heartbeat(rig, 1);
     heartbeat(rig, 2);
     for (int32_t id = 2; id <= 5; id++) {
-        uint8_t tags[FAILOVER_REPORT_BYTES];
-        failover_report_write((struct failover_report){2, id, INT32_MAX}, tags);
-        suspicion_read_report(rig->cluster, cluster_soft_find(rig->cluster, 1),
-                              view_of(tags, sizeof(tags)), rig->now_ms);
+        report_silence(rig, 1, id);
+        for (int32_t other = 2; other <= 4; other++)
+            assert_int_equal(has_full_session(rig, other), id != 3 || other != 3);
     }
+    report_silence(rig, 1, 3);
+    report_silence(rig, 2, -1); /* Broker 1 may have been cut off itself. */
+    assert_true(has_full_session(rig, 3));
+    report_silence(rig, 2, 3);
     rig_pass(rig, rig->now_ms + SESSION_MS / 4);
     assert_false(broker(rig, 3)->fenced);
     rig_pass(rig, rig->now_ms + 1);
