@@ -130,7 +130,9 @@ enum partition_change partition_follow(struct partition *partition,
     p->leader_epoch = state->leader_epoch;
     p->high_watermark = MIN(MAX(high_watermark, ends->start), ends->assigned);
     p->end = ends->written;
-    p->leader_epoch_start = leads ? ends->assigned : -1;
+    /* No earlier leader has committed what this replica has not written, and on a full disk no
+     * follower could fetch it. */
+    p->leader_epoch_start = leads ? ends->written : -1;
     return PARTITION_NEW_EPOCH;
 }
 

@@ -276,6 +276,23 @@ static void test_follower_joins_only_from_the_epoch_start(void **unused)
     rig_close(&rig);
 }
 
+/* A leader on a full disk can step aside only after a follower has joined. */
+static void test_follower_joins_without_what_a_new_leader_cannot_write(void **unused)
+{
+    struct rig rig;
+    rig_open(&rig, 3, 1, false);
+    struct image_partition *state = state_of(3, 1, 4, 8);
+    rig.ends = (struct partition_ends){.durable = 8, .written = 10, .assigned = 13};
+    assert_int_equal(partition_follow(rig.partition, state, &rig.ends, 5, 1000),
+                     PARTITION_NEW_EPOCH);
+    (void)fetch(&rig, 3, 9, 1000);
+    assert_false(partition_propose(rig.partition, rig.image, 1000));
+    (void)fetch(&rig, 3, 10, 1000);
+    assert_true(partition_propose(rig.partition, rig.image, 1000));
+    free(state);
+    rig_close(&rig);
+}
+
 /* The follower is wiped and registers again while its proposal is open. */
 static void test_proposed_member_counts_unless_refused(void **unused)
 {
@@ -395,6 +412,7 @@ int main(void)
         cmocka_unit_test(test_follower_joins_under_load),
         cmocka_unit_test(test_only_the_registered_active_broker_joins),
         cmocka_unit_test(test_follower_joins_only_from_the_epoch_start),
+        cmocka_unit_test(test_follower_joins_without_what_a_new_leader_cannot_write),
         cmocka_unit_test(test_proposed_member_counts_unless_refused),
         cmocka_unit_test(test_low_watermark_ignores_fenced_brokers),
         cmocka_unit_test(test_read_replica_is_the_longest_in_the_rack),
