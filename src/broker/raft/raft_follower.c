@@ -22,7 +22,8 @@ static void update_failed(struct raft *raft, const char *action, int result)
 /* ---- appending ------------------------------------------------------------------------------- */
 
 /* The size of the next batches that are published together: all committed ones, or else one. 0 if
- * there is no complete batch; -EBADMSG if the first does not continue the log. */
+ * there is no complete batch; -EBADMSG if the first is corrupt or does not continue the log. The
+ * batches before a corrupt one are kept, so that the leader verifies it at the next fetch. */
 static int64_t next_run(struct raft *raft, struct view bytes)
 {
     struct raft_event storage;
@@ -38,7 +39,8 @@ static int64_t next_run(struct raft *raft, struct view bytes)
     while (batch_next(&scan, &header, &batch)) {
         /* A later epoch: the leader's file was truncated and rewritten while it was being sent. */
         if (header.magic != 2 || header.base_offset != end || header.last_offset_delta < 0 ||
-            header.leader_epoch < epoch || header.leader_epoch > quorum_epoch(raft->quorum))
+            header.leader_epoch < epoch || header.leader_epoch > quorum_epoch(raft->quorum) ||
+            !batch_crc_valid(&header, batch))
             return size > 0 ? size : -EBADMSG;
         end += (int64_t)header.last_offset_delta + 1;
         epoch = header.leader_epoch;

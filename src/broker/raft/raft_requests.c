@@ -21,6 +21,7 @@
 #include "gen/problems.h"
 #include "gen/vote_response.h"
 #include "log/format/disk.h"
+#include "log/format/scan.h"
 
 #define RAFT_SNAPSHOT_PIECE_BYTES                                                                  \
     (1u << 20)                      /* One answer of FetchSnapshot carries at most this.           \
@@ -118,8 +119,13 @@ static bool raft_fetch_try(struct raft_fetch *fetch, bool last)
         request_close(request, "not enough memory for a Fetch of the metadata log");
         return true;
     }
-    if (!empty)
-        response->responses.items[0].partitions.items[0].records = fetch_records(request, &range);
+    if (!empty) {
+        struct view records = fetch_records(request, &range);
+        /* log_read() leaves the CRCs of a range that is copied to its caller. */
+        if (!records.external && records.size > 0 && scan_intact_bytes(records, &range) == 0)
+            resign_if_damaged(raft, &moment.event, read.offset, LOG_E_DAMAGED);
+        response->responses.items[0].partitions.items[0].records = records;
+    }
     log_range_release(&range);
     if (response->error_code != KAFKA_NONE)
         request_error(request, response->error_code);
