@@ -147,15 +147,28 @@ static int ask_partitions(struct search *search, uint32_t index)
     return result;
 }
 
-/* The leader may have made this node a voter in a record that the node has not stored. */
+/* Ids are random, so two that share half of their bytes are copies of the same one. */
+static bool is_copy_of(struct uuid a, struct uuid b)
+{
+    uint32_t same = 0;
+    for (uint32_t i = 0; i < sizeof(a.bytes); i++)
+        same += a.bytes[i] == b.bytes[i];
+    return same >= sizeof(a.bytes) / 2;
+}
+
+/* The leader may have made this node a voter in a record that the node has not stored. A node that
+ * has run with a corrupt id in meta.properties has written that id to the file too. */
 static void ask_acknowledged_file(struct search *search)
 {
     const struct node_options *options = search->options;
     struct disk_path dir = disk_join(options->log_dirs[options->metadata_dir], QUORUM_TOPIC "-0");
+    struct uuid voter = search->stored.voter_directory;
     struct acknowledged file;
     if (acknowledged_file_read(options->io, dir.text, &file) == 0 &&
         file.node_id == options->node_id)
-        offer_id(search, options->metadata_dir, file.directory_id);
+        offer_id(search, options->metadata_dir,
+                 !uuid_is_zero(voter) && is_copy_of(file.directory_id, voter) ? voter
+                                                                              : file.directory_id);
 }
 
 /* After a disk was replaced, the voter set has the old id until the voter is added again. */
