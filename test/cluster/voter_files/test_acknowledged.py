@@ -85,6 +85,39 @@ def test_a_voter_that_has_not_stored_its_addition_gets_its_directory_id_back():
         cluster.start().create_topic("t", replicas=1)
 
 
+def test_a_voter_that_has_run_with_a_corrupt_directory_id_gets_the_right_one_back():
+    with Cluster(controllers=["dohle"] * 2, dynamic=True, settings=QUICK) as cluster:
+        wait_caught_up(cluster.start(), 2)
+        cluster.kill(cluster.nodes)
+        node = cluster.nodes[1]
+        meta, acknowledged = node.directory / "meta.properties", node.directory / METADATA / "dohle-acknowledged"
+        identity, stored_id = meta.read_text(), acknowledged.read_bytes()[16:32]
+        at = identity.index("directory.id=") + len("directory.id=") + 5
+        meta.write_text(identity[:at] + ("B" if identity[at] == "C" else "C") + identity[at + 1:])
+        node.launch()
+        wait_for("the corrupt id to be stored", lambda: acknowledged.read_bytes()[16:32] != stored_id)
+        node.kill()
+        meta.unlink()
+        check_dohle("repair", "--node-config", node.config, "--restore-meta", f"--cluster-id={cluster.id}")
+        assert meta.read_text() == identity
+        wait_caught_up(cluster.start(), 2)
+
+
+@pytest.mark.parametrize("later_partitions", [1, 300], ids=["copied", "sent-from-file"])
+def test_a_node_catches_up_although_a_batch_of_the_leader_is_corrupt(later_partitions):
+    with Cluster(combined=["dohle"] * 3, settings=QUICK) as cluster:
+        cluster.start().create_topic("damaged")
+        cluster.create_topic("later", partitions=later_partitions, replicas=1)
+        wait_caught_up(cluster, 3)
+        with segment_of(cluster[cluster.quorum()["LeaderId"]]).open("r+b") as segment:
+            segment.seek(segment.read().index(b"damaged"))
+            segment.write(b"e")
+        added = cluster.add("broker")
+        added.format()
+        added.start()
+        assert cluster.partitions("damaged", added)
+
+
 @pytest.mark.parametrize("name", ["dohle-synced", "dohle-committed"])
 def test_a_failed_write_is_logged_and_commits_go_on(name):
     with Cluster(combined=["dohle"] * 2, settings=QUICK) as cluster:
