@@ -354,6 +354,25 @@ static bool accept_if_advised(struct world *world, const struct image_topic *top
     return false;
 }
 
+/* "records-lost". A follower skips missing offsets by itself, but stops at corrupt ones. */
+static bool accept_corrupt_range_of_leader(struct world *world,
+                                           const struct image_topic *topic,
+                                           int32_t index)
+{
+    int32_t id = image_partition(topic, index)->leader;
+    if (is_offline(world, topic, index)) return false;
+    const struct server *leader = &world->servers[id - 1];
+    const struct replica *replica = operator_replica(leader, topic->id, index);
+    const struct log_loss *range = NULL;
+    for (uint32_t i = 0; replica != NULL && (range = log_damaged_range(replica->log, i)) != NULL;
+         i++) {
+        if (range->state != LOG_LOSS_NO_COPY || range->place != LOG_LOSS_CORRUPT) continue;
+        send_action(world, topic, index, leader, REPAIR_ACTION_ACCEPT_LOSS);
+        return true;
+    }
+    return false;
+}
+
 /* Run the `dohle topic alter` that a waiting replacement names. */
 static bool lower_min_insync_if_advised(struct world *world,
                                         const struct image_topic *topic,
@@ -551,7 +570,8 @@ static bool repair_next(struct world *world, bool waited, bool nodes_ready)
     return provisioning_recover_quorum(world) || return_moved_directories(world) ||
            restart_unready(world) ||
            (nodes_ready && (repairs_offline_partition(world) || follow_advice(world) ||
-                            mistakes_restore_tiering(world)));
+                            mistakes_restore_tiering(world) ||
+                            act_on_any_partition(world, accept_corrupt_range_of_leader)));
 }
 
 void repairs_await(struct world *world)
