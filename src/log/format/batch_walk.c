@@ -29,13 +29,24 @@ static inline enum scan_result read_at(struct batch_walk *walk, uint64_t at_byte
     return result;
 }
 
+/* Whether the batch just read is in the last segment, and one flipped bit explains its gap. */
+static bool may_be_displaced(const struct batch_walk *walk)
+{
+    return walk->end == INT64_MAX &&
+           __builtin_popcountll((uint64_t)(walk->scan->header.base_offset ^ walk->next)) == 1;
+}
+
 /* Of the batch just read, to which the scan returns. False: scan->error. */
 static bool read_successor(struct batch_walk *walk, struct successor *out)
 {
     struct scan *scan = walk->scan;
     struct batch_header batch = scan->header;
     uint64_t batch_end = scan->at;
-    enum scan_result result = read_at(walk, batch_end, false);
+    /* Only an intact batch can confirm a gap that passes over the flushed offset. */
+    bool crc = walk->state == BATCH_WALK_READING && !walk->headers_only &&
+               walk->next < walk->flushed_end && walk->flushed_end <= batch_last_offset(&batch) &&
+               may_be_displaced(walk);
+    enum scan_result result = read_at(walk, batch_end, crc);
     if (!is_about_bytes(scan, result)) return false;
     *out = (struct successor){result == SCAN_FAILED ? SUCCESSOR_UNKNOWN : SUCCESSOR_INVALID, 0, 0,
                               result};
@@ -63,9 +74,7 @@ static bool fits(const struct batch_walk *walk, const struct batch_header *heade
 static bool is_displaced(const struct batch_walk *walk, enum scan_result next)
 {
     const struct batch_header *header = &walk->scan->header;
-    if (walk->end != INT64_MAX ||
-        __builtin_popcountll((uint64_t)(header->base_offset ^ walk->next)) != 1)
-        return false;
+    if (!may_be_displaced(walk)) return false;
     if (next == SCAN_END) return walk->flushed_end - walk->next - 1 == header->last_offset_delta;
     if (walk->headers_only || batch_last_offset(header) < walk->flushed_end) return false;
     /* A torn write may follow a real gap, but the flushed offset does not lie inside one. */

@@ -16,6 +16,7 @@ struct sample {
     struct io *io; /* Of the file. */
     struct io_file *file;
     bool sparse;
+    bool active; /* No segment follows. */
     uint8_t bytes[BYTES_MAX];
     uint32_t at_bytes[BATCHES + 1];
 };
@@ -50,7 +51,8 @@ static uint32_t walk_file(const struct sample *sample)
     struct batch_walk walk = {.scan = &scan,
                               .base = BASE,
                               .next = BASE,
-                              .end = BASE + BATCHES * RECORDS,
+                              .end = sample->active ? INT64_MAX : BASE + BATCHES * RECORDS,
+                              .flushed_end = BASE + BATCHES * RECORDS,
                               .sparse = sample->sparse,
                               .size_bytes = size_bytes};
     uint32_t intact = 0;
@@ -66,7 +68,7 @@ static uint32_t walk_file(const struct sample *sample)
         assert_int_equal(scan.at, sample->at_bytes[index + 1]);
         intact |= 1U << index;
     }
-    assert_int_equal(next, walk.end);
+    assert_int_equal(next, BASE + BATCHES * RECORDS);
     scan_end(&scan);
     return intact;
 }
@@ -219,6 +221,20 @@ static void no_pair_of_flipped_base_offsets_is_served(void **state)
     io_disk_close(sample.io, sample.file);
 }
 
+static void a_corrupt_batch_does_not_confirm_a_gap_around_the_recovery_point(void **state)
+{
+    static struct sample sample;
+    sample_make(&sample, *state, 5);
+    sample.active = true;
+    flip_base_offset(&sample, 1, 13);
+    flip_base_offset(&sample, 2, 15);
+    sample.bytes[sample.at_bytes[2] + BATCH_AT_LENGTH + 3] ^= 4;
+    assert_int_equal(intact_batches(&sample, sample.bytes), ALL_BUT(6U));
+    sample.sparse = true;
+    assert_int_equal(intact_batches(&sample, sample.bytes), ALL_BUT(6U));
+    io_disk_close(sample.io, sample.file);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -235,6 +251,8 @@ int main(void)
                                         rig_close),
         cmocka_unit_test_setup_teardown(no_pair_of_flipped_base_offsets_is_served, rig_open,
                                         rig_close),
+        cmocka_unit_test_setup_teardown(
+            a_corrupt_batch_does_not_confirm_a_gap_around_the_recovery_point, rig_open, rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
