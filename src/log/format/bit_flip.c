@@ -13,9 +13,8 @@
 
 /* A CRC is linear: a flipped bit changes it by a value that depends only on the bit's distance from
  * the end. */
-static bool undo_flip(struct disk_bytes *bytes, uint32_t expected_crc)
+static bool undo_flip(struct disk_bytes *bytes, uint32_t difference)
 {
-    uint32_t difference = crc_32c(bytes->data, bytes->size_bytes) ^ expected_crc;
     uint32_t effect = 1;
     for (uint64_t bit = (uint64_t)bytes->size_bytes * 8; difference != 0 && bit-- > 0;) {
         effect = (effect >> 1) ^ ((effect & 1U) != 0 ? CRC_32C_POLYNOMIAL : 0);
@@ -39,13 +38,21 @@ void bit_flip_protect(struct io *io, struct io_file *file, const char *path, str
         io_disk_set_checksum(io, file, crc_32c(bytes.data, bytes.size));
 }
 
-int bit_flip_correct(struct io *io, const char *path, struct disk_bytes *bytes)
+int bit_flip_detect(struct io *io, const char *path, struct view bytes, uint32_t *difference)
 {
     struct io_file *file = NULL;
     uint32_t crc = 0;
     int error = io_disk_open(io, path, IO_OPEN_READ, &file);
     if (error < 0) return error;
-    bool corrected = io_disk_checksum(io, file, &crc) && undo_flip(bytes, crc);
+    *difference = io_disk_checksum(io, file, &crc) ? crc ^ crc_32c(bytes.data, bytes.size) : 0;
     io_disk_close(io, file);
-    return corrected ? 1 : 0;
+    return 0;
+}
+
+int bit_flip_correct(struct io *io, const char *path, struct disk_bytes *bytes)
+{
+    uint32_t difference = 0;
+    int error = bit_flip_detect(io, path, view_of(bytes->data, bytes->size_bytes), &difference);
+    if (error < 0) return error;
+    return undo_flip(bytes, difference) ? 1 : 0;
 }

@@ -14,6 +14,12 @@
  * CRC (io/file_checksum.h). Blocks. */
 void bit_flip_protect(struct io *io, struct io_file *file, const char *path, struct view bytes);
 
-/* `bytes` were read from such a file, or from a .txnindex. 1: a bit of them was corrected; 0; or
- * -errno. Blocks. */
+/* `bytes` were read from such a file, or from a .txnindex. `*difference` is the XOR of their CRC
+ * and the file's, or 0 if the file has none. Returns 0 or -errno. Blocks. */
+MUST_USE int bit_flip_detect(struct io *io,
+                             const char *path,
+                             struct view bytes,
+                             uint32_t *difference);
+
+/* `bytes` were read from such a file. 1: a bit of them was corrected; 0; or -errno. Blocks. */
 MUST_USE int bit_flip_correct(struct io *io, const char *path, struct disk_bytes *bytes);

@@ -345,7 +345,7 @@ int index_store_grouped(struct io *io,
     if (error == 0 && size < (int64_t)(from + omitted)) from = omitted = 0;
     if (error == 0)
         error = index_put(io, file, index->entries + from, from + omitted, to + omitted);
-    if (error == 0 && index->width == INDEX_TXN_BYTES && to > 0) /* For bit_flip_correct(). */
+    if (error == 0 && index->width == INDEX_TXN_BYTES && to > 0) /* For bit_flip_detect(). */
         io_disk_set_checksum(io, file, crc_32c(index->entries, to));
     if (error == 0) return sync_group_add_file(group, io, file);
     io_disk_close(io, file);

@@ -204,6 +204,29 @@ static void a_flipped_transaction_index_of_a_compacted_log_is_rebuilt(void **sta
     assert_int_equal(found[0].producer_id, 7);
 }
 
+static void a_transaction_index_with_two_flipped_bits_and_no_snapshot_is_rebuilt(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    roll(rig, log);
+    append_aborted(rig, log);
+    roll(rig, log);
+    struct disk_path index = log_path(log, names_segment_file(1, ".txnindex").text);
+    struct disk_path snapshot = log_path(log, names_segment_file(1, ".snapshot").text);
+    rig_stop(rig);
+    flip_in(rig, index, 9, 3); /* The producer ID. */
+    assert_int_equal(io_disk_unlink(rig->io, snapshot.text), 0);
+
+    rig_start(rig);
+    struct log_aborted found[16];
+    uint32_t count = 0;
+    assert_int_equal(
+        rig_aborted(rig, rig_log(rig), &(struct log_read){.offset_end = 3}, found, &count), LOG_OK);
+    assert_int_equal(count, 1);
+    assert_int_equal(found[0].producer_id, 7);
+}
+
 static void a_check_keeps_an_abort_whose_marker_is_not_written_yet(void **state)
 {
     struct rig *rig = *state;
@@ -586,6 +609,9 @@ int main(void)
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(
             damage_does_not_hide_a_transaction_whose_marker_is_not_committed, rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(
+            a_transaction_index_with_two_flipped_bits_and_no_snapshot_is_rebuilt, rig_open,
+            rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

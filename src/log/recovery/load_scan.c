@@ -252,12 +252,13 @@ int load_index(struct load *load, struct segment *segment, struct index *index)
                            LOAD_INDEX_MAX, index);
     if (disk_is_unreadable(error)) /* Writing a part of a bad sector would fail too. */
         load_discard(load_base_at(load, segment->base), LOAD_OFFSETS | (int)kind);
-    /* The index of a compacted segment cannot be verified later. */
+    /* The index of a segment that is compacted or has no snapshot cannot be verified later. */
     if (error == 0 && index->width == INDEX_TXN_BYTES && index->count > 0) {
-        struct disk_bytes bytes = {.data = index->entries,
-                                   .size_bytes = index->count * index->width};
-        error = bit_flip_correct(load->io, load->path.text, &bytes);
-        if (error > 0) return LOG_NOT_FOUND; /* An outdated CRC could fit by chance. */
+        uint32_t difference = 0;
+        error = bit_flip_detect(load->io, load->path.text,
+                                view_of(index->entries, (size_t)index->count * index->width),
+                                &difference);
+        if (difference != 0) return LOG_NOT_FOUND; /* An outdated CRC only costs a recovery. */
     }
     if (load_may_rebuild(error)) return LOG_NOT_FOUND;
     return error < 0 ? error : LOG_OK;

@@ -36,7 +36,9 @@ def corrected_on_upload(name: str, change: Callable[[bytes], bytes], lost_snapsh
             aborted = write_an_abort(t)
             assert s.node.stop(120) == 0
             index = Path(s.node.directory) / f"t-0/{4:020}.txnindex"
-            index.write_bytes(change(index.read_bytes()))
+            changed = change(index.read_bytes())
+            index.unlink()  # With its checksum attribute, loading would already rebuild it.
+            index.write_bytes(changed)
             if lost_snapshot:
                 index.with_suffix(".snapshot").unlink()
             s.node.start(120)
