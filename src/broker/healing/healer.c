@@ -462,6 +462,15 @@ static int64_t reject_patch(struct healer *healer)
     return GO_ON;
 }
 
+/* Whether the patch that was just put may have records that a later leader has replaced. */
+static bool may_be_uncommitted(const struct healer *healer, const struct replica *replica)
+{
+    const struct source *source = &healer->source;
+    return healer->patch.may_diverge && healer->splice.fetched_bytes != healer->splice.had_bytes &&
+           (source->kind == SOURCE_SET_ASIDE ||
+            (source->kind == SOURCE_REPLICA && !is_in_isr(replica, source->broker)));
+}
+
 /* The next request goes to the same source. */
 static int64_t put_patch(struct healer *healer,
                          struct replica *replica,
@@ -479,6 +488,8 @@ static int64_t put_patch(struct healer *healer,
     patch->found.buf = healer->source.buf;
     log_heal_put(logs, &patch->found);
     healer->splice.fetched_bytes += patch->found.batches.size;
+    /* Being recent then does not make a copy of another size safe. */
+    if (may_be_uncommitted(healer, replica)) healer->splice.delete_retention_ms = 0;
     healer->splice.transactional |= patch->transactional;
     healer->splice.compacted |= patch->compacted;
     healer->splice.source_behind |=

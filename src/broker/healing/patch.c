@@ -86,6 +86,8 @@ struct patch patch_of(const struct patch_request *request, struct view batches)
         patch.found.batches.size += batch.size;
         patch.found.start = MIN(patch.found.start, batch_walk_first(&header));
         patch.found.end = batch_last_offset(&header) + 1;
+        patch.may_diverge = !same_history && header.magic >= 2 &&
+                            header.leader_epoch < log_epoch_at(request->log, request->range->end);
         patch.compacted |= header.magic >= 2 && header.record_count <= header.last_offset_delta;
         patch.transactional |= header.magic >= 2 && (header.attributes & BATCH_TRANSACTIONAL) != 0;
     }

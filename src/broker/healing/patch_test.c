@@ -1,0 +1,47 @@
+/* patch_test.c - a source's batches at the end of a leader epoch. */
+#include "broker/healing/patch.h"
+
+#include "test/storage/rig/rig.h"
+
+/* The source has one batch for each of the offsets 0 to 2. Only the last one's epoch can differ. */
+static bool may_diverge(struct rig *rig, int64_t range_end, int32_t last_epoch)
+{
+    struct sink batches;
+    sink_init(&batches, &rig->mem, UINT32_MAX);
+    for (int64_t offset = 0; offset < 3; offset++) {
+        struct buf *batch = rig_batch(rig, &(struct rig_batch){.count = 1});
+        batch_stamp(batch->data, offset, offset == 2 ? last_epoch : 3);
+        sink_put(&batches, batch->data, batch->size_bytes);
+        buf_release(batch);
+    }
+    struct log_loss range = {.end = range_end, .sparse = true};
+    struct patch patch = patch_of(&(struct patch_request){.log = rig_log(rig), .range = &range},
+                                  sink_view(&batches));
+    sink_free(&batches);
+    assert_int_equal(patch.found.end, range_end);
+    return patch.may_diverge;
+}
+
+static void a_source_that_lacks_the_next_epoch_may_have_diverged(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    for (int32_t epoch = 3; epoch <= 4; epoch++) {
+        assert_int_equal(log_epoch_begin(log, epoch), LOG_OK);
+        (void)rig_append(rig, log, &(struct rig_batch){.count = 2});
+        rig_settle(rig);
+    }
+
+    assert_true(may_diverge(rig, 2, 3));
+    assert_false(may_diverge(rig, 2, 4));
+    assert_false(may_diverge(rig, 1, 3));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_source_that_lacks_the_next_epoch_may_have_diverged,
+                                        rig_open, rig_close),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
