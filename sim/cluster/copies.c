@@ -466,7 +466,8 @@ void copies_give_up(struct world *world, uint32_t log, const struct replica_copy
     for (uint32_t i = 0; i < copies->count; i++) {
         struct copies_batch *batch = &copies->batches[i];
         int64_t end = batch->offset + batch->count;
-        bool is_local = end > kept->local_start && batch->offset < kept->end &&
+        bool is_local = end > kept->local_start &&
+                        MAX(batch->offset, kept->local_start) < kept->end &&
                         (batch->offset < kept->hole_start || batch->offset >= kept->hole_end);
         if (batch->log == log && end <= kept->start) batch->duty = MAX(batch->duty, COPIES_DELETED);
         want(copies, batch, batch->log == log && !is_local);

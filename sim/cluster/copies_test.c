@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "core/replication/repair_plan.h"
 #include "io/sim/sim_files.h"
 #include "io/sim/sim_object.h"
 #include "record/batch_build.h"
@@ -185,6 +186,17 @@ static void an_operator_excuses_only_the_last_copy(void **state)
     expect(rig, "");
 }
 
+static void an_empty_log_does_not_keep_the_batch_around_its_start(void **state)
+{
+    struct rig *rig = *state;
+    struct copies_batch *batch = &rig->world->copies.batches[0];
+    batch->count = 2;
+    copies_give_up(rig->world, 0, &(struct replica_copy){.start = 1, .local_start = 1, .end = 2});
+    assert_int_equal(batch->duty, COPIES_SERVE);
+    copies_give_up(rig->world, 0, &(struct replica_copy){.start = 1, .local_start = 1, .end = 1});
+    assert_int_equal(batch->duty, COPIES_DELETED);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -196,6 +208,7 @@ int main(void)
         TEST(a_stray_copy_is_kept_but_not_served),
         TEST(deleted_records_may_be_unlinked_but_not_overwritten),
         TEST(an_operator_excuses_only_the_last_copy),
+        TEST(an_empty_log_does_not_keep_the_batch_around_its_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
