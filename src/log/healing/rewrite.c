@@ -144,8 +144,9 @@ int log_heal_begin(struct log *log, const struct log_loss *range)
     if (!segment->sealed || segment->sealing || logs->healing->rewrite != NULL ||
         !log_job_may_start(log, LOG_JOB_HEALING))
         return LOG_LATER;
-    /* The recovery point must be able to pass the segment: see replace_ranges(). */
-    if (!log_epochs_are_flushed(log, log_segment_end(log, at)) && log_epochs_may_be_stored(log)) {
+    /* The recovery point must pass the segment (see replace_ranges()), and a new leader epoch
+     * lowers it to where the epochs were last stored. */
+    if (log->epochs_flushed_end < log_segment_end(log, at) && log_epochs_may_be_stored(log)) {
         log_missing_head_store(log); /* Before the epochs lose the former start. */
         log_epochs_flush(log);
         return LOG_LATER;

@@ -1,5 +1,7 @@
 /* rewrite_checkpoint_test.c - a healed segment waits for the checkpoints that it relies on. */
 #include "log/log_heal.h"
+#include "log/partition/checkpoint_offsets.h"
+#include "log/retention/epochs_flush.h"
 #include "test/storage/rig/jobs.h"
 
 #define SEGMENT "/tmp/d/t-0/00000000000000000000.log"
@@ -68,12 +70,38 @@ static void test_full_disk_ends_the_wait(void **state)
     jobs_free(jobs);
 }
 
+/* Below it, a recovery would stop at whatever stays damaged. */
+static void test_new_epoch_keeps_recovery_point_above_the_segment(void **state)
+{
+    struct jobs *jobs = jobs_new(1, LOG_ACK_SYNC, false);
+    struct log *log = jobs->log;
+    jobs_fill(jobs, 1);
+    log_epochs_flush(log);
+    jobs_await(jobs, log->epochs_flushed_end == 1);
+    jobs_fill(jobs, 2);
+    jobs_roll(jobs);
+    jobs_commit(jobs);
+    jobs_await(jobs, log->segments[0]->sealed);
+    assert_true(sim_node_rot(jobs->node, SEGMENT, (uint64_t)BATCH_HEADER_BYTES * 8));
+    log_suspect(log, 0);
+    jobs_await(jobs, !log_has_suspects(log));
+    struct log_loss range = *log_damaged_range(log, 0);
+    struct logs *logs = jobs->rig->logs;
+    jobs_await(jobs, log_heal_status(logs) == LOG_OK || log_heal_begin(log, &range) == LOG_OK);
+    log_heal_commit(logs);
+    jobs_await(jobs, log_heal_status(logs) == LOG_OK);
+    assert_int_equal(log_epoch_begin(log, 9), LOG_OK);
+    assert_int_equal(log_recovery_point(log), 3);
+    jobs_free(jobs);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_swap_waits_for_cleaner_checkpoint),
         cmocka_unit_test(test_swap_waits_for_log_start_offset),
         cmocka_unit_test(test_full_disk_ends_the_wait),
+        cmocka_unit_test(test_new_epoch_keeps_recovery_point_above_the_segment),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
