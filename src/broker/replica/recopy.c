@@ -49,6 +49,26 @@ static enum log_stray_verdict judge_copy(void *context,
     return replaced ? LOG_STRAY_REPLACED : LOG_STRAY_NEEDED;
 }
 
+static enum log_stray_verdict keep_if_of(void *context,
+                                         const struct log_stray *copy,
+                                         bool disk_full)
+{
+    const struct replica_key *key = context;
+    bool matches = copy->partition == key->partition && uuid_equal(copy->topic_id, key->topic_id);
+    return matches ? LOG_STRAY_KEPT : LOG_STRAY_NEEDED;
+}
+
+void recopy_follow(struct node *node, const struct image_change *change)
+{
+    const struct image_partition *now = (const struct image_partition *)change->now;
+    /* Until the scan, the node replays elections that it has seen before. */
+    if (now == NULL || now->recovery != IMAGE_RECOVERING || !node->replicas->histories.scanned ||
+        shards_owner(node, change->topic->name, change->partition) != node->index)
+        return;
+    struct replica_key key = {change->topic->id, change->partition};
+    (void)logs_outdated_review(node->logs, keep_if_of, &key);
+}
+
 int64_t recopy_turn(struct node *node)
 {
     struct replicas *replicas = node->replicas;

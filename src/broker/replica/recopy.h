@@ -11,6 +11,10 @@ struct catch_up_limits recopy_limits(const struct replica *replica);
  * copies. The replica has a log. */
 void recopy_protect(struct replica *replica);
 
+/* For every change of a partition. After an unclean election, new records can take the offsets of
+ * those in a previous copy, so that copy is left to the operator. */
+void recopy_follow(struct node *node, const struct image_change *change);
+
 /* Delete previous copies that are no longer needed. Returns when to be called next, on the
  * monotonic clock. */
 int64_t recopy_turn(struct node *node);

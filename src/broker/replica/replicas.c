@@ -285,6 +285,7 @@ void replicas_follow(struct node *node, const struct image_change *change)
     if (change->kind == IMAGE_BROKER) wake_after_fencing(node, change);
     replica_history_follow(node, change);
     comparisons_follow(node, change);
+    if (change->kind == IMAGE_PARTITION) recopy_follow(node, change);
     if (change->kind == IMAGE_TOPIC && change->now == NULL)
         traffic_topic_deleted(&node->replicas->traffic,
                               ((const struct image_topic *)change->before)->id);

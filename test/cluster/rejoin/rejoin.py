@@ -249,6 +249,21 @@ def throttle(partition, leader, rate):
     configure(partition.cluster[leader], BROKER, str(leader), {"leader.replication.throttled.rate": rate})
 
 
+def previous_copy_outlives_an_unclean_election(cluster, away, leader):
+    partition = miss_a_deletion(cluster, "overwritten", away, leader)
+    for index in range(20):
+        partition.produce(leader, keyed(b"large%d" % index, b"x" * 50000))
+    configure(cluster[leader], TOPIC, partition.name, {"leader.replication.throttled.replicas": "*"})
+    throttle(partition, leader, "1000")
+    cluster[away].start()
+    wait_for("the previous copy", lambda: kept_copies(partition, away))
+    cluster[leader].stop()
+    wait_for("an unclean election", lambda: partition.elect(away, unclean=True) == 0)
+    wait_for("the copy to be kept", lambda: "the previous copy of a replica, because" in cluster[away].output(10**7))
+    (copy,) = kept_copies(partition, away)
+    assert b"kept" in b"".join(path.read_bytes() for path in copy.glob("*.log"))
+
+
 def previous_copy_outlives_the_leader(cluster, away, leader):
     partition = miss_a_deletion(cluster, "last-copy", away, leader)
     for index in range(20):
