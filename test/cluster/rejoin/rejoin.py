@@ -9,6 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 from batches import batch, record
+from dohle import run_dohle
 from nodes import wait_for
 from replicas import BROKER, TOPIC, Partition, batches_of, configure, produced
 
@@ -258,7 +259,7 @@ def previous_copy_outlives_an_unclean_election(cluster, away, leader):
     cluster[away].start()
     wait_for("the previous copy", lambda: kept_copies(partition, away))
     cluster[leader].stop()
-    wait_for("an unclean election", lambda: partition.elect(away, unclean=True) == 0)
+    wait_for("an unclean election", lambda: run_dohle("repair", partition.name, 0, "--accept-loss", "-b", cluster[away].address).returncode == 0)
     wait_for("the copy to be kept", lambda: "the previous copy of a replica, because" in cluster[away].output(10**7))
     (copy,) = kept_copies(partition, away)
     assert b"kept" in b"".join(path.read_bytes() for path in copy.glob("*.log"))
