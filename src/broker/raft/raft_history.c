@@ -394,7 +394,9 @@ static int collect_tail(struct raft *raft, struct comparison *c)
         offset = batches->offset_end;
         raft_batches_free(raft, batches);
     }
-    return result;
+    /* The snapshot replaces this log, so damage in it must not keep the node from catching up. */
+    bool damaged = result == -EBADMSG || result == LOG_E_DAMAGED || disk_is_unreadable(result);
+    return damaged ? LOG_OK : result;
 }
 
 int raft_history_check_snapshot(struct raft *raft, struct view snapshot)
