@@ -547,6 +547,9 @@ enum step_result cluster_tick(struct cluster *cluster, struct step *step)
         result = cluster_tick_sessions(cluster, step);
     } else if (cluster->suspicion_check_ms <= step->now_ms) {
         result = suspicion_tick(cluster, step);
+    } else if (cluster->handover_due) {
+        result = cluster_hand_over(cluster, step);
+        cluster->handover_due = result != STEP_DONE;
     } else if (cluster->idle_ms <= step->now_ms) {
         if (step_add(step, &wire_no_op_record, 0) == NULL) return STEP_E_MEMORY;
         cluster->idle_ms = step->now_ms + cluster->options.idle_interval_ms;
@@ -569,7 +572,7 @@ enum step_result cluster_tick(struct cluster *cluster, struct step *step)
 int64_t cluster_deadline(const struct cluster *cluster)
 {
     if (!cluster->active) return INT64_MAX;
-    if (cluster->elect_due) return 0;
+    if (cluster->elect_due || cluster->handover_due) return 0;
     int64_t check_ms = MIN(cluster->session_check_ms, cluster->suspicion_check_ms);
     return MIN(MIN(check_ms, cluster->idle_ms), MIN(cluster->preferred_ms, cluster->unclean_ms));
 }

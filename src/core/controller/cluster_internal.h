@@ -64,6 +64,7 @@ struct cluster {
     struct uuid own_incarnation; /* Of this process's broker; zero until it has one. */
     bool active;
     bool fast_failover;    /* dohle.fast.failover.enable; set at the activation. */
+    bool handover_due;     /* A member of some ELR has reported an unreachable peer. */
     bool elect_due;        /* Leaderless partitions are left over from an unfencing. */
     int16_t kraft_version; /* Finalized level of kraft.version: of the quorum. */
     int64_t
@@ -180,6 +181,9 @@ bool suspicion_is_restart(const struct cluster *cluster,
  * pass was full (CLUSTER_ELECTIONS_MAX). */
 MUST_USE enum step_result cluster_balance(struct cluster *cluster, struct step *step);
 MUST_USE enum step_result cluster_elect_unclean(struct cluster *cluster, struct step *step);
+
+/* The same for leaders that lost their followers before the reports on reachability arrived. */
+MUST_USE enum step_result cluster_hand_over(struct cluster *cluster, struct step *step);
 
 /* cluster_config.c */
 
