@@ -261,7 +261,10 @@ static void step(struct actor *actor)
 static bool succeeded(struct transactor *self, int16_t error)
 {
     struct actor *actor = &self->actor;
-    if (error != KAFKA_PRODUCER_FENCED && error != KAFKA_INVALID_PRODUCER_EPOCH &&
+    /* A deposed coordinator does not know the partitions that its successor has added. */
+    bool stale = error == KAFKA_TRANSACTION_ABORTABLE &&
+                 inspect_uses_deposed_coordinator(actor->world, actor->node_id);
+    if (!stale && error != KAFKA_PRODUCER_FENCED && error != KAFKA_INVALID_PRODUCER_EPOCH &&
         error != KAFKA_INVALID_TXN_STATE && error != KAFKA_INVALID_PRODUCER_ID_MAPPING)
         return actor_succeeded(actor, error);
     world_trace(actor->world, "%s: fenced with error %d", actor->name, error);
