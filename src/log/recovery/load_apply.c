@@ -230,12 +230,21 @@ static int store_indexes(struct load *load, struct segment *segment)
     return 0;
 }
 
+static bool skipped_unreadable_batches(const struct load *load)
+{
+    for (uint32_t i = 0; i < load->found.count; i++)
+        if (load->found.items[i].unreadable) return true;
+    return false;
+}
+
 /* Retention relies on a snapshot at every base offset. A crash may have left none, or a torn one.
  */
 static int store_snapshot(struct load *load, int64_t base)
 {
     struct producers *producers = &load->log->producers;
     struct producers_snapshot snapshot;
+    /* The next load may be able to read them, but would trust a snapshot that lacks them. */
+    if (skipped_unreadable_batches(load)) return 0;
     if (producers->offset_end != base && !list_empty(&producers->open)) return 0;
     if (load->replay.gap_in_transaction || producers->offset_end > base ||
         producers->snapshot_end == base)

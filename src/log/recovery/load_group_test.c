@@ -104,6 +104,38 @@ static void failed_read_fails_one_log(void **state)
         assert_int_equal(log_open(log_of(i)), i == 3 ? LOG_E_DAMAGED : LOG_OK);
 }
 
+static void producer_state_survives_temporary_read_errors(void **state)
+{
+    open_all();
+    assert_int_equal(log_roll(log_of(3)), LOG_OK);
+    rig_append(rig, log_of(3), &(struct rig_batch){.count = 1, .producer_id = 8});
+    rig_settle(rig);
+    struct disk_path path = log_dir_path(log_of(3));
+    struct disk_path index = disk_join(path.text, "00000000000000000001.index");
+    logs_stop(rig->logs);
+    rig_settle(rig);
+    logs_close(rig->logs, 77);
+    /* Without its index, the last segment is recovered. */
+    assert_int_equal(disk_unlink_if_there(rig->io, index.text), 0);
+    assert_int_equal(
+        disk_unlink_if_there(rig->io, disk_join(path.text, "00000000000000000001.snapshot").text),
+        0);
+    assert_int_equal(
+        disk_unlink_if_there(rig->io, disk_join(path.text, "00000000000000000002.snapshot").text),
+        0);
+    restart(SIM_CRASH_KILL, 0);
+    struct disk_path first = disk_join(path.text, "00000000000000000000.log");
+    sim_node_fault(
+        node, &(struct sim_fault){.calls = SIM_CALL_READ, .under = first.text, .for_good = true});
+    while (log_open(log_of(3)) == LOG_LATER)
+        rig_turn(rig);
+    restart(SIM_CRASH_KILL, 0);
+    while (log_open(log_of(3)) == LOG_LATER)
+        rig_turn(rig);
+    assert_int_equal(log_open(log_of(3)), LOG_OK);
+    assert_int_equal(log_of(3)->producers.map.count, 2);
+}
+
 static void request_overtakes_background_recovery(void **state)
 {
     rig->logs->options.resume_bytes = 1; /* Each group ends after one log. */
@@ -152,6 +184,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(failed_sync_fails_the_group, set_up, tear_down),
         cmocka_unit_test_setup_teardown(failed_read_fails_one_log, set_up, tear_down),
         cmocka_unit_test_setup_teardown(request_overtakes_background_recovery, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(producer_state_survives_temporary_read_errors, set_up,
+                                        tear_down),
         cmocka_unit_test(shutdown_survives_faults),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
