@@ -14,6 +14,7 @@
 #include "gen/elect_leaders_request.h"
 #include "gen/incremental_alter_configs_request.h"
 #include "io/sim/sim_files.h"
+#include "io/sim/sim_object.h"
 #include "log/log_damage.h"
 #include "sim/clients/actor.h"
 #include "sim/cluster/operator/operator_tools.h"
@@ -490,6 +491,29 @@ static bool refetch_follower(struct world *world, const struct server *server, c
     return false;
 }
 
+/* Do what a broker logs about a damaged remote segment that it does not need. Until then, a leader
+ * cannot compare later segments with its log, and lets no follower start after them. */
+static bool delete_damaged_copy(struct world *world, const char *line)
+{
+    static const char label[] = "object \"";
+    const char *name = strstr(line, label);
+    if (name == NULL || strstr(name, "restore it, or delete") == NULL) return false;
+    name += strlen(label);
+    char key[IO_OBJECT_KEY_BYTES];
+    (void)snprintf(key, sizeof(key), "%.*s.log", (int)strcspn(name, "."), name);
+    if (!remote_risks_damaged(world, key) || !sim_object_remove(world->sim, key)) return false;
+    world_trace(world, "operator: deletes the object %s", key);
+    return true;
+}
+
+static bool delete_any_damaged_copy(struct world *world)
+{
+    for (uint32_t i = world->first_broker; i < world->server_count; i++)
+        for (uint32_t k = 0; k < CLUSTER_SAID_MAX; k++)
+            if (delete_damaged_copy(world, world->servers[i].base.said[k])) return true;
+    return false;
+}
+
 static bool follow_advice(struct world *world)
 {
     if (act_on_any_partition(world, lower_min_insync_if_advised)) return true;
@@ -571,7 +595,8 @@ static bool repair_next(struct world *world, bool waited, bool nodes_ready)
            restart_unready(world) ||
            (nodes_ready && (repairs_offline_partition(world) || follow_advice(world) ||
                             mistakes_restore_tiering(world) ||
-                            act_on_any_partition(world, accept_corrupt_range_of_leader)));
+                            act_on_any_partition(world, accept_corrupt_range_of_leader) ||
+                            delete_any_damaged_copy(world)));
 }
 
 void repairs_await(struct world *world)
