@@ -12,6 +12,7 @@
 #include "log/replica/move.h"
 #include "log/replica/replica.h"
 #include "sim/cluster/disks/bit_rot.h"
+#include "sim/cluster/disks/bit_rot_tombstones.h"
 
 struct view storage_peek_segment(struct sim_node *machine, const struct log *log, int64_t base)
 {
@@ -49,6 +50,7 @@ static void check_keys(struct world *world,
             contents_witness(&partition->contents, server->name, &header, batch);
         }
     }
+    bit_rot_excuse_deleted_keys(world, partition);
     contents_check_replica(&partition->contents, server->name,
                            MAX(start, partition->ledger.given_up));
     world->counts[COUNT_COMPACTED_COMPARED]++;

@@ -20,6 +20,12 @@ struct bit_rot {
     bool had_meta_flaw[WORLD_SERVERS_MAX];  /* The node may have drawn a new directory id since. */
     bool needs_operator[WORLD_SERVERS_MAX]; /* Before its next start. */
     struct replica_files own, other;        /* Scratch. */
+    struct bit_rot_range {
+        struct uuid topic_id;
+        int32_t index;
+        int64_t start, end;
+    } accepted[64]; /* See bit_rot_tombstones.h. */
+    uint32_t accepted_count;
 };
 
 static inline bool bit_rot_is_in_isr(const struct world_partition *partition,

@@ -17,6 +17,7 @@
 #include "io/sim/sim_object.h"
 #include "log/log_damage.h"
 #include "sim/clients/actor.h"
+#include "sim/cluster/disks/bit_rot_tombstones.h"
 #include "sim/cluster/operator/operator_tools.h"
 #include "sim/cluster/operator/provisioning.h"
 
@@ -349,6 +350,8 @@ static bool accept_if_advised(struct world *world, const struct image_topic *top
         if ((advice == NULL || strstr(advice, "--accept-loss") == NULL) &&
             !has_range_without_copy(replica))
             continue;
+        if (advice != NULL && strstr(advice, "bring a deleted key back") != NULL)
+            bit_rot_give_up_tombstones(world, replica);
         send_action(world, topic, index, &world->servers[i], REPAIR_ACTION_ACCEPT_LOSS);
         return true;
     }
