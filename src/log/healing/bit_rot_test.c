@@ -83,6 +83,27 @@ static void an_epoch_that_differed_at_loading_is_served_after_a_check(void **sta
     assert_true(epochs_fit(rig, log));
 }
 
+static void recovery_drops_an_epoch_that_the_next_batch_contradicts(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    uint32_t second_bytes = log_active(log)->size_bytes;
+    append(rig, log);
+    append(rig, log);
+    int32_t epoch = log_epoch_latest(log);
+    struct disk_path index = log_path(log, names_segment_file(0, ".index").text);
+    rig_stop(rig);
+    flip(rig, 0, second_bytes + BATCH_AT_MAGIC - 1, 0x40);
+    assert_int_equal(io_disk_unlink(rig->io, index.text), 0);
+
+    rig_start(rig);
+    log = rig_log(rig);
+    assert_int_equal(log_recovered(log)->segments, 1);
+    assert_int_equal(log_epoch_latest(log), epoch);
+    assert_int_equal(log_epoch_at(log, 1), epoch);
+}
+
 static void one_batch_corrects_the_epochs_if_it_is_in_order(void **state)
 {
     struct rig *rig = *state;
@@ -567,6 +588,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_wrong_epoch_of_the_only_batch_is_not_served_but_healed,
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(an_epoch_that_differed_at_loading_is_served_after_a_check,
+                                        rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(recovery_drops_an_epoch_that_the_next_batch_contradicts,
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(one_batch_corrects_the_epochs_if_it_is_in_order, rig_open,
                                         rig_close),

@@ -137,7 +137,11 @@ static int load_feed_epoch(struct load *load)
     load->replay.previous_epoch = header->leader_epoch;
     if (rises && load->log->kind == LOG_KIND_METADATA && (header->attributes & BATCH_CONTROL) == 0)
         return 0;
-    return log_replay_epoch(load->log, &load->scan, load->seen.recovery_point);
+    /* An epoch that a batch has added to the checkpoint's may be corrupt: no CRC covers it. The
+     * following batches must be able to correct it, also below the recovery point. */
+    bool amended =
+        load->log->epochs.dirty && !load->seen.epochs_invalid && load->replay.epochs_from == 0;
+    return log_replay_epoch(load->log, &load->scan, amended ? 0 : load->seen.recovery_point);
 }
 
 /* The replay skips to `offset`. */
