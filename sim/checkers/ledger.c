@@ -145,6 +145,16 @@ static bool is_next(const struct ledger *ledger, int64_t offset)
     return offset == ledger->end;
 }
 
+/* Whether the entry lies inside an allowed gap that begins at the ledger's end. */
+static bool is_in_next_gap(const struct ledger *ledger, const struct ledger_entry *entry)
+{
+    if (entry->base_offset < ledger->end) return false;
+    for (uint32_t i = 0; i < ledger->gap_count; i++)
+        if (ledger->gaps[i].from == ledger->end && entry->end_offset <= ledger->gaps[i].to)
+            return true;
+    return false;
+}
+
 bool ledger_has_all_below(const struct ledger *ledger, int64_t offset)
 {
     return offset < ledger->end || is_next(ledger, offset);
@@ -165,6 +175,8 @@ void ledger_batch(struct ledger *ledger,
     /* Or those that compaction has removed elsewhere; contents.h checks which are missing. */
     if (ledger->compacted && ledger->contents != NULL) deletable = ledger->end;
     if (log_heal_is_filler(header) && entry.end_offset <= MIN(ledger->end, deletable)) return;
+    /* Or offsets that never had a record. */
+    if (log_heal_is_filler(header) && is_in_next_gap(ledger, &entry)) return;
     if (!batch_crc_valid(header, batch)) {
         history_violation(ledger->history, "I4: %s: %s has a corrupt batch at offset %lld",
                           ledger->name, witness, (long long)entry.base_offset);

@@ -184,6 +184,35 @@ static void a_gap_has_no_batch_that_must_be_shown(void **state)
     assert_false(ledger_has_all_below(ledger, 102));
 }
 
+static void accepted_loss(struct fixture *f, int64_t start, int64_t end)
+{
+    uint8_t bytes[BATCH_HEADER_BYTES] = {0};
+    struct batch_header header = {.base_offset = start,
+                                  .length = BATCH_HEADER_BYTES - BATCH_FRAME_BYTES,
+                                  .magic = 2,
+                                  .last_offset_delta = (int32_t)(end - start - 1),
+                                  .max_timestamp = BATCH_NO_TIMESTAMP,
+                                  .producer_id = BATCH_NO_PRODUCER};
+    batch_header_store(&header, bytes);
+    present(f, 0, view_of(bytes, sizeof(bytes)));
+}
+
+static void an_accepted_loss_inside_a_gap_is_not_a_new_batch(void **state)
+{
+    struct fixture *f = *state;
+    record(f, 0, 0, 0);
+    ledger_allow_gap(&f->logs[0], 1, 100);
+    accepted_loss(f, 1, 50);
+    accepted_loss(f, 50, 100);
+    assert_int_equal(f->logs[0].end, 1);
+    accepted_loss(f, 50, 101);
+    expect(f, "not in the committed log");
+    accepted_loss(f, 0, 50);
+    expect(f, "not in the committed log");
+    record(f, 0, 100, 1);
+    assert_int_equal(f->logs[0].end, 101);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -192,6 +221,7 @@ int main(void)
         TEST(replicas_must_agree),
         TEST(records_come_once_and_where_acknowledged),
         TEST(a_gap_has_no_batch_that_must_be_shown),
+        TEST(an_accepted_loss_inside_a_gap_is_not_a_new_batch),
         TEST(a_transaction_has_one_outcome),
         TEST(transactions_are_separate_and_commit_only_on_request),
         TEST(a_fenced_transaction_commits_no_offset),
