@@ -464,6 +464,7 @@ static bool cluster_add_first(const struct cluster *cluster,
 static bool cluster_begin_sessions(struct cluster *cluster, int64_t now_ms)
 {
     cluster->active = true; /* For cluster_contact(). */
+    cluster->activated_ms = now_ms;
     cluster->session_check_ms = cluster->suspicion_check_ms = INT64_MAX;
     cluster->fast_failover = cluster_static_flag(cluster, VIEW("dohle.fast.failover.enable"));
     wheel_init(&cluster->sessions, now_ms);

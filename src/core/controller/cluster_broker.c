@@ -612,6 +612,7 @@ enum step_result cluster_fence_expired(struct cluster *cluster, struct step *ste
             wheel_defer(&cluster->sessions, entry, step->now_ms + STEP_WATERMARK_RETRY_MS);
             return STEP_DONE;
         }
+        if (suspicion_restore_session(cluster, expired)) return STEP_DONE;
         enum step_result result = cluster_fence(cluster, step, broker);
         if (result != STEP_DONE) return result;
         cluster->ending = expired;

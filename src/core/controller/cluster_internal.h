@@ -62,6 +62,7 @@ struct cluster {
     /* Whose session ends when the step that was just decided is applied. */
     struct cluster_contact *ending;
     struct uuid own_incarnation; /* Of this process's broker; zero until it has one. */
+    int64_t activated_ms;
     bool active;
     bool fast_failover;    /* dohle.fast.failover.enable; set at the activation. */
     bool handover_due;     /* A member of some ELR has reported an unreachable peer. */
@@ -165,6 +166,10 @@ void suspicion_read_report(struct cluster *cluster,
                            struct cluster_soft *sender,
                            struct view tags,
                            int64_t now_ms);
+
+/* For a session that has expired. If it was shortened and another unfenced broker is unheard too,
+ * that one could be left alone in an ISR. Then the full session is restored, and this is true. */
+bool suspicion_restore_session(struct cluster *cluster, struct cluster_contact *contact);
 
 /* Acts on one suspect, or sets `suspicion_check_ms` if there is none. */
 MUST_USE enum step_result suspicion_tick(struct cluster *cluster, struct step *step);

@@ -107,6 +107,24 @@ void suspicion_silent_since(struct cluster *cluster, int32_t id, int64_t heard_m
     cluster_session_set(cluster, contact);
 }
 
+bool suspicion_restore_session(struct cluster *cluster, struct cluster_contact *contact)
+{
+    if (contact->connection_id != 0 || contact->contact_ms >= cluster->activated_ms) return false;
+    for (const struct image_node *broker = NULL; (broker = next_broker(cluster, broker)) != NULL;) {
+        const struct cluster_contact *other =
+            cluster_contact_find(cluster, broker->id, broker->epoch);
+        if (other == NULL || other == contact || other->connection_id != 0 || broker->fenced ||
+            cluster_is_own_broker(cluster, broker))
+            continue;
+        contact->contact_ms = cluster->activated_ms;
+        contact->suspicion.reported_ms = 0;
+        wheel_cancel(&cluster->sessions, &contact->session);
+        cluster_session_set(cluster, contact);
+        return true;
+    }
+    return false;
+}
+
 void suspicion_heartbeat(struct cluster *cluster, struct cluster_contact *contact)
 {
     enum suspicion_state state = contact->suspicion.state;

@@ -174,20 +174,29 @@ static void only_the_same_host_replaces_a_needed_broker(void **state)
     assert_int_equal(rig_register(rig, 1, 3, NULL), KAFKA_NONE);
 }
 
-static void the_previous_controllers_silence_counts(void **state)
+static void the_previous_controllers_silence_counts_if_the_others_are_heard(void **state)
 {
+    static const struct {
+        int64_t silent_ms, left_ms;
+        bool all_heard;
+    } rows[] = {
+        {3000,       SESSION_MS - 3000, true },
+        {SESSION_MS, SESSION_MS / 4,    true },
+        {3000,       SESSION_MS,        false}
+    };
     struct cluster_rig *rig = *state;
-    cluster_resign(rig->cluster, rig->offset);
-    int64_t elected_ms = rig->now_ms = 10 * SESSION_MS;
-    assert_int_equal(cluster_activate(rig->cluster, rig_step(rig), NULL), STEP_DONE);
-    suspicion_silent_since(rig->cluster, 1, 0, elected_ms);
-    suspicion_silent_since(rig->cluster, 2, elected_ms - 3000, elected_ms);
-    const int64_t left_ms[] = {SESSION_MS / 4, SESSION_MS - 3000, SESSION_MS};
-    for (int32_t id = 1; id <= 3; id++) {
-        rig_pass(rig, elected_ms + left_ms[id - 1]);
-        assert_false(broker(rig, id)->fenced);
+    for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        heartbeat(rig, 1);
+        cluster_resign(rig->cluster, rig->offset);
+        int64_t elected_ms = rig->now_ms += 10 * SESSION_MS;
+        assert_int_equal(cluster_activate(rig->cluster, rig_step(rig), NULL), STEP_DONE);
+        suspicion_silent_since(rig->cluster, 1, elected_ms - rows[i].silent_ms, elected_ms);
+        heartbeat(rig, 2);
+        if (rows[i].all_heard) heartbeat(rig, 3);
+        rig_pass(rig, elected_ms + rows[i].left_ms);
+        assert_false(broker(rig, 1)->fenced);
         rig_pass(rig, rig->now_ms + 1);
-        assert_true(broker(rig, id)->fenced);
+        assert_true(broker(rig, 1)->fenced);
     }
 }
 
@@ -225,6 +234,7 @@ static void a_report_of_silence_ends_only_an_unused_session_of_a_spare_broker(vo
     report_silence(rig, 2, -1); /* Broker 1 may have been cut off itself. */
     assert_true(has_full_session(rig, 3));
     report_silence(rig, 2, 3);
+    heartbeat(rig, 4);
     rig_pass(rig, rig->now_ms + SESSION_MS / 4);
     assert_false(broker(rig, 3)->fenced);
     rig_pass(rig, rig->now_ms + 1);
@@ -262,7 +272,7 @@ int main(void)
         TEST(each_mistake_doubles_the_time_without_suspicion),
         TEST(a_restart_waits_until_the_old_process_could_have_reconnected),
         TEST(only_the_same_host_replaces_a_needed_broker),
-        TEST(the_previous_controllers_silence_counts),
+        TEST(the_previous_controllers_silence_counts_if_the_others_are_heard),
         TEST(a_report_of_silence_ends_only_an_unused_session_of_a_spare_broker),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
