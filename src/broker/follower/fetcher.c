@@ -32,7 +32,7 @@
 #define SYNC_WAIT_MS       500
 #define FAILURE_BACKOFF_MS 50
 
-/* The longest wait of a fetch that cannot be interrupted because the spare connection is busy. */
+/* The longest wait of a fetch that adds a new partition, or while the spare connection is busy. */
 #define SHORT_POLL_MS 25
 
 /* The leader visits every partition that is behind, however small the response is. */
@@ -184,11 +184,22 @@ static void add_partition(struct fetch_request *request,
     topics[request->topics.count - 1].partitions.count++;
 }
 
+/* A Kafka leader that does not know a topic yet sends that error only when the poll ends. */
+static bool adds_new_partition(const struct fetcher *fetcher)
+{
+    list_foreach (link, &fetcher->changed) {
+        const struct follower *follower = container_of(link, struct follower, changed);
+        if (!follower->in_session && follower->lag < 0) return true;
+    }
+    return false;
+}
+
 static int32_t max_wait_ms(const struct fetcher *fetcher)
 {
     if (!list_empty(&fetcher->syncing)) return 0; /* The next request reports their sync. */
     int64_t wait_ms = MAX(fetcher->retry_ms - io_now_ms(fetcher->node->io), 0);
-    if (net_call_pending(fetcher->spare_call)) wait_ms = MIN(wait_ms, SHORT_POLL_MS);
+    if (net_call_pending(fetcher->spare_call) || adds_new_partition(fetcher))
+        wait_ms = MIN(wait_ms, SHORT_POLL_MS);
     return (int32_t)MIN(wait_ms, fetcher->all->wait_ms);
 }
 

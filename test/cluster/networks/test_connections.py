@@ -11,7 +11,7 @@ from dohle import DEADLINE_SECONDS, DOHLE, ROOT, free_port, until
 from ipv6 import has_ipv6
 from namespaces import CLIENTS, address
 from nodes import TIMEOUTS_ONLY, Cluster, wait_for
-from replicated import LONG_POLLS, TWO_COPIES, check_new_partitions_close_no_connection, write
+from replicated import LONG_POLLS, TWO_COPIES, check_leader_learns_of_a_topic_after_its_follower, check_new_partitions_close_no_connection, write
 
 PROXY_HEADERS = {
     "v1": b"PROXY TCP4 192.0.2.1 192.0.2.2 50000 9092\r\n",
@@ -22,6 +22,7 @@ PROXY_HEADERS = {
 def test_new_partitions_close_no_connection(network):
     with Cluster(combined=["dohle"], brokers=["dohle"], network=network, settings=LONG_POLLS) as cluster:
         check_new_partitions_close_no_connection(cluster.start())
+        check_leader_learns_of_a_topic_after_its_follower(cluster)
 
 
 @pytest.mark.parametrize("verdict", ["drop", "reject with tcp reset"])
