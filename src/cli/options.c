@@ -2,6 +2,7 @@
 #include "admin/message.h"
 #include "cli/cli.h"
 #include "cli/stop.h"
+#include "cli/system.h"
 #include "text/nearest.h"
 
 #include <ctype.h>
@@ -380,6 +381,10 @@ enum cli_exit cli_flush(struct cli *cli)
 
     if (cli->out.failed)
         return (enum cli_exit)cli_fail(cli, CLI_FAILED, "the output does not fit in memory");
+    if (cli_system != NULL && left > 0) {
+        cli_system->print(cli_system->context, view_of(at, (uint32_t)left));
+        left = 0;
+    }
     while (left > 0) {
         /* A reader that has stalled must not keep a signal from ending the command. */
         bool stopped = cli_stop_signal != 0;
