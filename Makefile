@@ -47,7 +47,7 @@ DOHLE_DEBUG_INFO ?= -g1
 OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,$(SPEED) $(DOHLE_DEBUG_INFO) $(HARDEN))
 # These mostly wait for a server or a person, so their size matters more than their speed.
 # Their unwind tables are part of the debug information.
-SMALL    = admin check client console http registry security/sasl \
+SMALL    = admin check client console copy http registry security/sasl \
            $(addprefix broker/,audit clock config fault healing problems provision raft registry settings telemetry) \
            $(addprefix core/,raft registry telemetry) \
            $(addprefix cli/,admin backup client diagnose log mirror node program repair schema server testing tier top wire)
@@ -105,7 +105,7 @@ SANFLAGS = -fsanitize=thread -fno-omit-frame-pointer
 endif
 ifneq ($(if $(FUZZ),,$(SAN)$(TSAN)),)
 # No test spends much time in these layers, so optimizing them would take longer than it saves.
-$(patsubst %,$(B)/src/%/%.o,admin broker check cli client console core http registry security serde): private OPT = -O0 -g1
+$(patsubst %,$(B)/src/%/%.o,admin broker check cli client console copy core http registry security serde): private OPT = -O0 -g1
 # -Og compiles about as fast as -O0.
 $(patsubst %,$(B)/%/%.o,src/net src/schemas src/text src/tier): private OPT = -Og -g1
 # At -Og, gcc 14 fails to inline the generated functions that are passed by pointer.
@@ -134,7 +134,7 @@ CXXFLAGS += -std=c++17 -Wall -Wextra $(if $(STRICT),-Werror) $(OPT) $(SECTIONS) 
 LDFLAGS += $(SANFLAGS) $(if $(PORTABLE),,-static-libgcc $(if $(SAN),,-z pack-relative-relocs)) -Wl,-z,now -Wl,--gc-sections
 LDFLAGS += -Wl,-z,relro -Wl,-z,noexecstack $(if $(STATIC),,-pie)
 
-FOLDERS  = base wire core record text sys regex io log tier security net client admin broker schemas serde http registry console check
+FOLDERS  = base wire core record text sys regex io log tier security net client admin broker schemas serde http registry console check copy
 # $(call below,FOLDERS,PATTERN): the matching files at any depth.
 below    = $(sort $(shell find $(1) -name '$(2)'))
 SCHEMAS  = $(wildcard schema/messages/*.json)

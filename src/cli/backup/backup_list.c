@@ -1,5 +1,5 @@
 /* backup_list.c - `dohle backup list`: an archive's restore points, or the partitions of one. */
-#include "cli/backup/archive.h"
+#include "cli/backup/copy_command.h"
 #include "cli/client/progress.h"
 #include "sys/clock.h"
 #include "text/json_writer.h"
@@ -31,8 +31,8 @@ static bool add_manifest(struct archive *archive,
             added->bytes += (uint64_t)chunk->size;
         }
     backup_foreach (missing, manifest.missing) {
-        missing->topic = backup_copy(&archive->cli->lists, missing->topic);
-        *BACKUP_ADD(&archive->cli->lists, added->missing) = *missing;
+        missing->topic = backup_copy(&archive->job->arena, missing->topic);
+        *BACKUP_ADD(&archive->job->arena, added->missing) = *missing;
     }
     return true;
 }
@@ -68,9 +68,8 @@ static void print_point(struct cli *cli,
     }
 }
 
-static int list_points(struct archive *archive, struct arena *arena)
+static int list_points(struct cli *cli, struct archive *archive, struct arena *arena)
 {
-    struct cli *cli = archive->cli;
     struct added added = {0};
     int code = CLI_OK;
     if (!cli_has(cli, "json")) TABLE_HEADINGS(&cli->out, point_columns);
@@ -86,9 +85,11 @@ static int list_points(struct archive *archive, struct arena *arena)
     return code;
 }
 
-static int list_partitions(struct archive *archive, struct arena *arena, long long number)
+static int list_partitions(struct cli *cli,
+                           struct archive *archive,
+                           struct arena *arena,
+                           long long number)
 {
-    struct cli *cli = archive->cli;
     const struct archive_entry *point = archive_point(archive, number);
     struct backup_state state;
     if (point == NULL)
@@ -112,9 +113,8 @@ static int list_partitions(struct archive *archive, struct arena *arena, long lo
     return CLI_OK;
 }
 
-static int check_age(struct archive *archive, long long max_seconds)
+static int check_age(struct cli *cli, struct archive *archive, long long max_seconds)
 {
-    struct cli *cli = archive->cli;
     const struct archive_entry *point = archive_point_at(archive, INT64_MAX);
     long long age_ms = clock_wall_ms() - point->time_ms;
     if (cli_has(cli, "json"))
@@ -129,9 +129,8 @@ static int check_age(struct archive *archive, long long max_seconds)
                     max_seconds);
 }
 
-static int run_on(struct archive *archive)
+static int run_on(struct cli *cli, struct archive *archive)
 {
-    struct cli *cli = archive->cli;
     const char *given = NULL;
     long long number = 0;
     struct arena arena;
@@ -139,17 +138,17 @@ static int run_on(struct archive *archive)
         (given != NULL &&
          cli_integer(cli, given, (struct cli_range){1, INT64_MAX / 1000}, &number) != CLI_OK))
         return CLI_USAGE;
-    if (cli_has(cli, "max-age")) return check_age(archive, number);
+    if (cli_has(cli, "max-age")) return check_age(cli, archive, number);
     arena_init(&arena, cli->mem, 0);
-    int code =
-        given == NULL ? list_points(archive, &arena) : list_partitions(archive, &arena, number);
+    int code = given == NULL ? list_points(cli, archive, &arena)
+                             : list_partitions(cli, archive, &arena, number);
     arena_free(&arena);
     return code;
 }
 
 static int run(struct cli *cli)
 {
-    return archive_run(cli, ARCHIVE_EXISTING, run_on);
+    return copy_command_run(cli, ARCHIVE_EXISTING, run_on);
 }
 
 static const struct cli_option options[] = {

@@ -1,72 +1,92 @@
-/* restore.c - `dohle restore`: copies from an archive to a running cluster. See restore.h. */
-#include "cli/backup/restore.h"
+/* restore.c - `dohle restore`. */
+#include "copy/restore/restore.h"
 
-#include "cli/backup/cluster_destination.h"
-#include "cli/backup/rename.h"
-#include "cli/backup/selection.h"
+#include "cli/backup/copy_command.h"
+#include "cli/timestamp.h"
+#include "copy/selection.h"
+#include "core/config.h"
+#include "sys/clock.h"
+#include "text/table.h"
 
-static enum copy_result copy_records(void *context)
+static void warn_about_retention(struct restore *restore, const struct backup_topic *topic)
 {
-    struct restore *restore = context;
-    struct cluster_destination to;
-    restore->copier.destination = &to.base;
-    enum copy_result result = cluster_destination_open(&restore->brokers, &restore->state, &to);
-    if (result == COPY_OK) result = archive_source_copy(&restore->from, &restore->copier);
-    if (result == COPY_OK) result = cluster_destination_finish(&to, restore->time_ms);
-    cluster_destination_close(&to);
-    restore->copier.destination = NULL;
-    client_progress_end(&restore->copier.progress);
-    return result;
+    int64_t retention_ms = -1;
+    int64_t age_ms = clock_wall_ms() - restore->time_ms;
+    if (config_list_has(backup_config(topic, "cleanup.policy"), VIEW("delete")) &&
+        config_parse_int64(backup_config(topic, "retention.ms"), &retention_ms) &&
+        retention_ms >= 0 && age_ms > retention_ms / 2)
+        copy_warn(
+            restore->job,
+            "retention will soon delete %s restored records of topic \"%.*s\"; --topic-config retention.ms=-1 keeps them",
+            age_ms > retention_ms ? "all" : "the older", BACKUP_TEXT(topic->target));
 }
 
-static int check_and_restore(struct restore *restore)
+static void print_plan(struct out *out, struct restore *restore)
 {
-    static enum copy_result (*const checks[])(void *) = {restore_check_access, restore_check_topics,
-                                                         restore_check_groups};
-    /* The ACLs come before the records that they protect. */
-    static enum copy_result (*const steps[])(void *) = {restore_create_topics, restore_acls,
-                                                        copy_records,          restore_groups,
-                                                        restore_quotas,        restore_open_topics};
-    struct cli *cli = restore->cli;
-    long long point = restore->point->sequence;
-    for (size_t i = 0; i < ARRAY_SIZE(checks); i++)
-        if (!brokers_retry(&restore->brokers, checks[i], restore)) return CLI_FAILED;
-    restore_print_plan(restore);
-    enum cli_exit code = cli_flush(cli);
+    static const struct table_column columns[] = {
+        TABLE_LEFT("topic", 0), TABLE_RIGHT("partitions", 40), TABLE_RIGHT("replicas", 50),
+        TABLE_RIGHT("offsets", 66), TABLE_LEFT("action", 68)};
+    const struct backup_state *state = &restore->state;
+    char time[BACKUP_TIME_BYTES];
+    char number[CLIENT_NUMBER_BYTES];
+    out_format(out, "restore point %lld %s %s\n\n", (long long)restore->point->sequence,
+               restore->from.point == restore->point ? "at" : "and the records up to",
+               backup_time_text(restore->time_ms, time));
+    TABLE_HEADINGS(out, columns);
+    backup_foreach (topic, state->topics) {
+        uint64_t offsets = 0;
+        const char *action = topic->exists ? "resume" : "create";
+        backup_foreach (partition, topic->partitions)
+            offsets += (uint64_t)(partition->end - partition->start);
+        TABLE_ROW(out, columns, topic->target, TABLE_CELL("%u", topic->partitions.count),
+                  TABLE_CELL("%d", (int)topic->replication_factor),
+                  view_of_string(client_count_text(offsets, number)),
+                  view_equal(topic->name, topic->target)
+                      ? view_of_string(action)
+                      : TABLE_CELL("%s from %.*s", action, BACKUP_TEXT(topic->name)));
+        warn_about_retention(restore, topic);
+    }
+    out_format(
+        out,
+        "\nto restore: data %s, groups %u, ACLs %u, quotas %u\nnot in a backup: " SELECTION_NEVER_COPIED
+        "\n",
+        client_bytes_text(restore->from.size_bytes, number), state->groups.count, state->acls.count,
+        state->quotas.count);
+}
+
+static int confirm_and_restore(struct cli *cli, struct restore *restore)
+{
+    print_plan(&cli->out, restore);
+    int code = cli_flush(cli);
     if (code != CLI_OK || cli_has(cli, "dry-run")) return code;
     code = cli_confirm(cli, "Restore this?");
-    if (code != CLI_OK) return code;
-    client_progress_begin(&restore->copier.progress);
-    for (size_t i = 0; i < ARRAY_SIZE(steps); i++)
-        if (!brokers_retry(&restore->brokers, steps[i], restore))
-            return cli_fail(
-                cli, CLI_FAILED,
-                "the restore is not complete, and its topics refuse producers; to resume it, repeat the command with %s",
-                restore->option);
-    out_format(&cli->out, "restored point %lld\n", point);
-    return CLI_OK;
+    if (code == CLI_OK) code = restore_execute(restore);
+    if (code == CLI_OK)
+        out_format(&cli->out, "restored point %lld\n", (long long)restore->point->sequence);
+    return code;
 }
 
-static int run_on(struct archive *archive)
+static int run_on(struct cli *cli, struct archive *archive)
 {
-    struct cli *cli = archive->cli;
-    struct restore restore = {.cli = cli, .from.archive = archive};
-    restore.from.state = &restore.state;
-    arena_init(&restore.arena, cli->mem, 0);
-    int code = copier_init(cli, &restore.copier);
-    if (code == CLI_OK) code = restore_plan(&restore);
-    if (code == CLI_OK) {
-        code = brokers_open(cli, BROKERS_DESTINATION, archive->retry_ms, &restore.brokers);
-        if (code == CLI_OK) code = check_and_restore(&restore);
-        brokers_close(&restore.brokers);
-    }
-    arena_free(&restore.arena);
+    struct restore restore;
+    struct restore_choice choice = {.at = cli_value(cli, "at")};
+    const char *given = NULL;
+    if (cli_only_one(cli, (const char *const[]){"point", "at", NULL}, &given) != CLI_OK ||
+        cli_integer(cli, "point", (struct cli_range){1, INT64_MAX}, &choice.point) != CLI_OK)
+        return CLI_USAGE;
+    if (cli_has(cli, "at") &&
+        !timestamp_parse_instant(cli_value(cli, "at"), clock_wall_ms(), &choice.at_ms))
+        return cli_fail(cli, CLI_USAGE,
+                        "--at must be a time, such as -10m or 2026-11-30T10:00:00Z");
+    int code = restore_open(archive, choice, &restore);
+    if (code == CLI_OK) code = confirm_and_restore(cli, &restore);
+    restore_close(&restore);
     return code;
 }
 
 static int run(struct cli *cli)
 {
-    return archive_run(cli, ARCHIVE_EXISTING, run_on);
+    return copy_command_run(cli, ARCHIVE_EXISTING, run_on);
 }
 
 static const struct cli_option options[] = {

@@ -1,7 +1,6 @@
-/* mirror_status.c - `dohle mirror status`: the state and lag of each mirror topic. */
-#include "cli/mirror/mirror.h"
-#include "cli/mirror/probe.h"
-#include "sys/clock.h"
+/* mirror_status.c - `dohle mirror status`. */
+#include "cli/mirror/mirror_command.h"
+#include "copy/mirror/status.h"
 #include "text/json_writer.h"
 #include "text/table.h"
 
@@ -9,112 +8,37 @@ static const struct table_column columns[] = {TABLE_LEFT("topic", 0), TABLE_LEFT
                                               TABLE_RIGHT("lag records", 62),
                                               TABLE_RIGHT("lag seconds", 76)};
 
-/* Each is -1 if it is unknown. */
-struct lag {
-    int64_t records, ms;
-};
-
-/* The checkpoint of a partition that was idle is old, although it lacks only a recent record. */
-static enum copy_result read_first_missing(struct mirror *mirror)
-{
-    probe_list probes = {0};
-    backup_foreach (topic, mirror->copy.topics)
-        backup_foreach (partition, topic->partitions)
-            if (partition->stop == BACKUP_RUNNING && partition->position < partition->goal &&
-                partition->position >= partition->start)
-                *BACKUP_ADD(&mirror->arena, probes) =
-                    (struct probe){PROBE_WANTED, topic->name, backup_index(topic, partition),
-                                   .offset = partition->position};
-    enum copy_result result = probe_all(&mirror->from, &probes);
-    backup_foreach (probe, probes) {
-        struct backup_partition *partition =
-            &backup_find_topic(&mirror->copy, probe->topic)->partitions.items[probe->partition];
-        if (probe->state == PROBE_FOUND && probe->header.base_offset == probe->offset &&
-            probe->header.max_timestamp <= clock_wall_ms())
-            partition->synced_ms = MAX(partition->synced_ms, probe->header.max_timestamp);
-    }
-    return mirror_of_source(mirror, result);
-}
-
-static enum copy_result read_status(void *context)
-{
-    struct mirror *mirror = context;
-    enum copy_result result = mirror_survey(mirror);
-    if (result != COPY_OK || !cli_has(mirror->cli, "from")) return result;
-    result = mirror_compare(mirror);
-    return result == COPY_OK ? read_first_missing(mirror) : result;
-}
-
-static struct lag lag_of(const struct mirror_topic *topic)
-{
-    int64_t now_ms = clock_wall_ms();
-    int64_t synced_ms = now_ms;
-    int64_t records = 0;
-    if (topic->state != MIRROR_FOLLOWING || mirror_count_stopped(topic) > 0) {
-        records = -1;
-        synced_ms = MIN(now_ms, mirror_synced_ms(topic));
-    } else {
-        backup_foreach (partition, topic->source->partitions) {
-            records += partition->goal - partition->end;
-            if (partition->position < partition->goal)
-                synced_ms = MIN(synced_ms, partition->synced_ms);
-        }
-    }
-    return (struct lag){records, synced_ms == 0 ? -1 : now_ms - synced_ms};
-}
-
-static bool is_deleted_in_source(const struct mirror *mirror, const struct mirror_topic *topic)
-{
-    return topic->state == MIRROR_NO_SOURCE && cli_has(mirror->cli, "from") &&
-           mirror_is_of_source(mirror, topic);
-}
-
-static const char *state_name(const struct mirror *mirror, const struct mirror_topic *topic)
-{
-    if (mirror_count_stopped(topic) > 0) return "stopped";
-    if (is_deleted_in_source(mirror, topic)) return "source-deleted";
-    switch (topic->state) {
-    case MIRROR_FOLLOWING: return "mirror";
-    case MIRROR_NEW: return "pending";
-    case MIRROR_NO_SOURCE: return cli_has(mirror->cli, "from") ? "other-source" : "mirror";
-    case MIRROR_PROMOTING: return "promoting";
-    case MIRROR_DEMOTING: return "demoting";
-    case MIRROR_RECREATED: return "stopped";
-    default: return "not-mirrored";
-    }
-}
-
-static void print_topic(const struct mirror *mirror,
+static void print_topic(struct cli *cli,
+                        const struct mirror *mirror,
                         const struct mirror_topic *topic,
-                        struct lag lag)
+                        struct status_lag lag)
 {
-    struct cli *cli = mirror->cli;
     if (cli_has(cli, "json"))
         JSON_LINE(&cli->out, JSON_STRING("topic", topic->name),
-                  JSON_TEXT("state", state_name(mirror, topic)),
+                  JSON_TEXT("state", status_state_name(mirror, topic)),
                   JSON_INT_OR_NULL("lagRecords", lag.records), JSON_INT_OR_NULL("lagMs", lag.ms));
     else
-        TABLE_ROW(&cli->out, columns, topic->name, view_of_string(state_name(mirror, topic)),
+        TABLE_ROW(&cli->out, columns, topic->name, view_of_string(status_state_name(mirror, topic)),
                   lag.records < 0 ? VIEW("-") : TABLE_CELL("%lld", (long long)lag.records),
                   lag.ms < 0 ? VIEW("-") : TABLE_CELL("%.1f", (double)lag.ms / 1000));
 }
 
-static int run_on(struct mirror *mirror)
+static int run_on(struct cli *cli, struct mirror *mirror)
 {
-    struct cli *cli = mirror->cli;
     long long seconds = 0;
     uint32_t behind = 0;
     if (cli_integer(cli, "max-lag", (struct cli_range){1, INT64_MAX / 1000}, &seconds) != CLI_OK)
         return CLI_USAGE;
-    if (!brokers_retry(&mirror->to, read_status, mirror)) return CLI_FAILED;
+    if (!status_read(mirror)) return CLI_FAILED;
     if (mirror->topics.count == 0)
         return cli_fail(cli, CLI_FAILED,
                         "there is no mirror topic; `dohle mirror run` creates them");
     if (!cli_has(cli, "json")) TABLE_HEADINGS(&cli->out, columns);
     backup_foreach (topic, mirror->topics) {
-        struct lag lag = lag_of(topic);
-        print_topic(mirror, topic, lag);
-        if (!is_deleted_in_source(mirror, topic)) behind += lag.ms < 0 || lag.ms > seconds * 1000;
+        struct status_lag lag = status_lag_of(mirror, topic);
+        print_topic(cli, mirror, topic, lag);
+        if (!status_is_deleted_in_source(mirror, topic))
+            behind += lag.ms < 0 || lag.ms > seconds * 1000;
     }
     if (cli_flush(cli) != CLI_OK) return CLI_FAILED;
     mirror_print_problems(mirror);
@@ -128,7 +52,7 @@ static int run_on(struct mirror *mirror)
 
 static int run(struct cli *cli)
 {
-    return mirror_session(cli, run_on);
+    return mirror_command_run(cli, run_on);
 }
 
 static const struct cli_option options[] = {

@@ -1,0 +1,54 @@
+/* archive_destination.h - adds chunks and states to an archive. It never replaces an object.
+ *
+ * Nothing counts until a manifest names it. A long copy writes checkpoints, which are manifests
+ * that the next run can continue from. So `state` must describe a chunk before that is written. */
+#pragma once
+
+#include "copy/archive/archive.h"
+#include "copy/copier.h"
+#include "record/sink.h"
+#include "text/out.h"
+
+/* A data object that is being filled. */
+struct archive_buffer {
+    struct backup_object object;
+    struct sink data;
+};
+
+struct archive_destination {
+    struct copier_destination base;
+    struct backup_state *state;
+    int64_t point_ms; /* Of the latest restore point, or 0. */
+    int64_t sequence; /* Of the latest manifest, or 0. */
+    bool superseded;  /* Another backup has written to the archive. */
+
+    /* Private. */
+    struct archive *archive;
+    unsigned long long id;
+    struct arena arena; /* Of `manifest` and the buffers' objects. */
+    struct backup_manifest manifest;
+    /* Records that never expire are kept apart, so that a prune can delete the other objects. */
+    struct archive_buffer expiring, lasting;
+    struct out state_text;
+    char parent[ARCHIVE_NAME_BYTES], state_name[ARCHIVE_NAME_BYTES];
+    char base_name[ARCHIVE_NAME_BYTES]; /* The latest whole state; or empty. */
+    int64_t state_crc, checkpoint_ms;
+    uint32_t chunk_count;
+    bool failed;
+};
+
+/* Reads the archive's latest state, if any, into `state` and the arena. False: the reason was
+ * printed. Close it in any case. */
+MUST_USE bool archive_destination_open(struct archive *archive,
+                                       struct arena *arena,
+                                       struct backup_state *state,
+                                       struct archive_destination *out);
+
+/* Forgets the topics, so that the next restore point needs no earlier object. */
+void archive_destination_start_over(struct archive_destination *to);
+
+/* Makes the state a restore point with this wall-clock time. */
+MUST_USE bool archive_destination_add_point(struct archive_destination *to, int64_t time_ms);
+
+/* Writes a checkpoint if there are chunks without a manifest. */
+void archive_destination_close(struct archive_destination *to);

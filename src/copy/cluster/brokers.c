@@ -1,0 +1,367 @@
+/* brokers.c - see brokers.h. */
+#include "copy/cluster/brokers.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "core/restore.h"
+#include "gen/describe_configs_request.h"
+#include "gen/find_coordinator_request.h"
+#include "gen/find_coordinator_response.h"
+#include "gen/incremental_alter_configs_request.h"
+#include "gen/incremental_alter_configs_response.h"
+
+#define CONFIG_SET      0
+#define CONFIG_DELETE   1
+#define OPERATIONS_MAX  5000U /* Kafka's controller writes at most 10,000 records for a request. */
+#define PAUSE_MIN_MS    50
+#define PAUSE_MAX_MS    2000
+#define WARN_AFTER_MS   10000
+#define FRAME_BYTES_MAX (512U << 20) /* A Fetch response has at least one batch of any size. */
+
+/* An error of the admin client is printed only if the last attempt has it too. */
+static void keep_error(struct talk *talk, enum talk_message kind, const char *text)
+{
+    struct brokers *brokers = container_of(talk, struct brokers, talk);
+    if (kind == TALK_ERROR)
+        (void)brokers_later(brokers, "%s", text);
+    else if (kind != TALK_HINT)
+        brokers->print(talk, kind, text);
+}
+
+int brokers_open(struct copy_job *job, enum brokers_role role, struct brokers *out)
+{
+    *out = (struct brokers){.role = role, .job = job, .retry_ms = job->options.retry_ms};
+    frame_memory_init(job->mem, &out->frames);
+    arena_init(&out->response, &out->frames.mem, 0);
+    int code = job->connect(job, role, &out->talk);
+    out->print = out->talk.report;
+    out->talk.report = keep_error;
+    return code;
+}
+
+void brokers_close(struct brokers *brokers)
+{
+    if (brokers->job == NULL) return;
+    talk_close(&brokers->talk);
+    arena_free(&brokers->response);
+    frame_memory_free(&brokers->frames);
+}
+
+bool brokers_renew(struct brokers *brokers)
+{
+    bool loaded = talk_renew(&brokers->talk);
+    if (brokers->talk.last_round.mem != NULL) arena_free(&brokers->talk.last_round);
+    return loaded;
+}
+
+bool brokers_retry(struct brokers *brokers, enum copy_result (*step)(void *context), void *context)
+{
+    int64_t since_ms = -1; /* The first failure without progress after it. */
+    bool warned = false;
+    for (int64_t pause_ms = PAUSE_MIN_MS;; pause_ms = MIN(2 * pause_ms, PAUSE_MAX_MS)) {
+        brokers->progressed = false;
+        int64_t began_ms = copy_now_ms(brokers->job);
+        enum copy_result result = brokers_renew(brokers) ? step(context) : COPY_RETRY;
+        if (result != COPY_RETRY) return result == COPY_OK;
+        /* Healthy partitions make progress beside one that keeps failing, but only briefly. */
+        if (since_ms < 0 ||
+            (brokers->progressed && copy_now_ms(brokers->job) - began_ms > brokers->retry_ms / 2))
+            since_ms = copy_now_ms(brokers->job);
+        if (copy_now_ms(brokers->job) - since_ms >= brokers->retry_ms) break;
+        if (!warned && copy_now_ms(brokers->job) - since_ms >= WARN_AFTER_MS) {
+            warned = true;
+            copy_warn(brokers->job, "%s; trying again for up to %lld s (--retry-for)",
+                      brokers->problem, (long long)brokers->retry_ms / 1000);
+        }
+        if (!copy_sleep(brokers->job, pause_ms)) return false;
+    }
+    (void)copy_fail(brokers->job, "%s", brokers->problem);
+    return false;
+}
+
+const void *brokers_ask(struct brokers *brokers,
+                        int32_t broker,
+                        const struct wire_message *request,
+                        const void *body,
+                        int16_t version_max)
+{
+    struct talk *talk = &brokers->talk;
+    struct dial *dial = broker < 0 ? &talk->boot : talk_try_broker(talk, broker);
+    const void *response = NULL;
+    if (dial != NULL) {
+        struct arena lasting = talk->arena;
+        arena_reset(&brokers->response);
+        talk->arena = brokers->response;
+        talk->budget_ms = talk->timeout_ms;
+        dial->frame_max = FRAME_BYTES_MAX;
+        response = talk_try(talk, dial, &(struct talk_question){request, body, version_max, NULL});
+        brokers->response = talk->arena;
+        talk->arena = lasting;
+    }
+    if (response == NULL) (void)brokers_later(brokers, "%s", talk->problem);
+    return response;
+}
+
+struct brokers_call brokers_send(struct brokers *brokers,
+                                 int32_t broker,
+                                 const struct wire_message *request,
+                                 const void *body,
+                                 int16_t version_max)
+{
+    struct talk *talk = &brokers->talk;
+    struct arena frame;
+    talk->budget_ms = talk->timeout_ms;
+    struct brokers_call call = {.dial = talk_try_broker(talk, broker)};
+    call.question = (struct dial_question){wire_api(request->api_key), body, version_max};
+    arena_init(&frame, &brokers->frames.mem, 0);
+    if (call.dial == NULL || !talk_try_send(talk, call.dial, &call.question, &frame)) {
+        (void)brokers_later(brokers, "%s", talk->problem);
+        call.dial = NULL;
+    } else {
+        call.dial->unread_count++;
+    }
+    arena_free(&frame);
+    call.question.request = NULL;
+    return call;
+}
+
+const void *brokers_receive(struct brokers *brokers, struct brokers_call *call)
+{
+    struct talk *talk = &brokers->talk;
+    if (call->dial != NULL && call->dial->fd < 0) call->dial = NULL; /* Another call has failed. */
+    if (call->dial == NULL) return NULL;
+    assert(call->dial->unread_count > 0);
+    call->dial->unread_count--;
+    arena_reset(&brokers->response);
+    talk->budget_ms = talk->timeout_ms;
+    call->dial->frame_max = FRAME_BYTES_MAX;
+    const void *response = talk_try_receive(talk, call->dial, &call->question, &brokers->response);
+    call->dial = NULL;
+    if (response == NULL) (void)brokers_later(brokers, "%s", talk->problem);
+    return response;
+}
+
+bool brokers_can_pipeline(const struct brokers *brokers, const struct brokers_call *call)
+{
+    const struct dial *dial = call->dial;
+    return dial != NULL && dial->fd >= 0 &&
+           (dial->authenticate_ms == 0 || copy_now_ms(brokers->job) < dial->authenticate_ms);
+}
+
+void brokers_cancel(struct brokers_call *call)
+{
+    if (call->dial != NULL) dial_close(call->dial);
+    call->dial = NULL;
+}
+
+enum copy_result brokers_later(struct brokers *brokers, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(brokers->problem, sizeof(brokers->problem), format, arguments);
+    va_end(arguments);
+    return COPY_RETRY;
+}
+
+enum copy_result brokers_check(struct brokers *brokers,
+                               int16_t error,
+                               struct view message,
+                               const char *format,
+                               ...)
+{
+    char what[600];
+    va_list arguments;
+    if (error == KAFKA_NONE) return COPY_OK;
+    va_start(arguments, format);
+    (void)vsnprintf(what, sizeof(what), format, arguments);
+    va_end(arguments);
+    const struct kafka_error_row *row =
+        &kafka_errors[error > 0 && error + 1U < kafka_error_count ? error + 1 : 0];
+    if (message.size == 0) message = view_of_string(row->message);
+    (void)brokers_later(brokers, "could not %s: %.*s (%s)", what, BACKUP_TEXT(message),
+                        kafka_error_name(error));
+    /* The next attempt lists the offsets and topics again. */
+    if (row->retriable || error == KAFKA_OFFSET_OUT_OF_RANGE || error == KAFKA_TOPIC_ALREADY_EXISTS)
+        return COPY_RETRY;
+    (void)copy_fail(brokers->job, "%s", brokers->problem);
+    return COPY_FAILED;
+}
+
+enum copy_result brokers_check_rows(struct brokers *brokers, const struct offset_rows *rows)
+{
+    backup_foreach (row, *rows)
+        if (row->error != KAFKA_NONE)
+            return brokers_check(brokers, row->error, VIEW_NULL, "use partition %.*s-%d",
+                                 BACKUP_TEXT(row->topic), row->partition);
+    return COPY_OK;
+}
+
+static struct view name_of(const struct brokers *brokers, const struct backup_topic *topic)
+{
+    return brokers->role == BROKERS_SOURCE ? topic->name : topic->target;
+}
+
+struct offset_rows brokers_rows(struct brokers *brokers, const struct backup_state *state)
+{
+    struct offset_rows rows = {0};
+    backup_foreach (topic, state->topics)
+        rows.capacity += topic->partitions.count;
+    BACKUP_ARRAY(&brokers->talk.arena, rows.items, rows.capacity);
+    backup_foreach (topic, state->topics)
+        for (uint32_t i = 0; i < topic->partitions.count; i++)
+            if (offsets_add(&brokers->talk, &rows, name_of(brokers, topic), (int32_t)i) == NULL)
+                backup_out_of_memory();
+    offsets_sort(&rows);
+    return rows;
+}
+
+void brokers_list_offsets(struct brokers *brokers,
+                          struct offset_rows *rows,
+                          enum offsets_field field)
+{
+    struct talk *talk = &brokers->talk;
+    const struct metadata_response *metadata = talk->metadata;
+    struct arena lasting = talk->arena;
+    arena_init(&talk->arena, lasting.mem, 0);
+    if (!offsets_list(talk, rows, field)) backup_out_of_memory();
+    bool reloaded = talk->metadata != metadata; /* After a leader change. */
+    arena_free(&talk->arena);
+    talk->arena = lasting;
+    talk->metadata = metadata;
+    if (reloaded && !talk_try_metadata(talk)) (void)brokers_later(brokers, "%s", talk->problem);
+}
+
+static enum copy_result find_configs(struct brokers *brokers,
+                                     const struct describe_configs_response *response,
+                                     struct view topic,
+                                     const topic_configs **out)
+{
+    backup_foreach (result, response->results) {
+        if (!view_equal(result->resource_name, topic)) continue;
+        *out = result;
+        return brokers_check(brokers, result->error_code, result->error_message,
+                             "describe the configs of topic \"%.*s\"", BACKUP_TEXT(topic));
+    }
+    return brokers_later(brokers, "the broker sent no configs for topic \"%.*s\"",
+                         BACKUP_TEXT(topic));
+}
+
+enum copy_result brokers_describe(struct brokers *brokers,
+                                  int32_t broker,
+                                  struct backup_state *state,
+                                  brokers_visitor *each,
+                                  void *context)
+{
+    for (uint32_t next = 0; next < state->topics.count;) {
+        struct describe_configs_request_describe_configs_resource resources[BROKERS_TOPICS_MAX];
+        struct backup_topic *topics[BROKERS_TOPICS_MAX];
+        int32_t count = 0;
+        for (; next < state->topics.count && count < BROKERS_TOPICS_MAX; next++) {
+            topics[count] = &state->topics.items[next];
+            resources[count] = (struct describe_configs_request_describe_configs_resource){
+                BROKERS_RESOURCE_TOPIC, name_of(brokers, topics[count]),
+                .configuration_keys.count = -1};
+            if (talk_find_topic(&brokers->talk, name_of(brokers, topics[count])) != NULL) count++;
+        }
+        if (count == 0) break;
+        struct describe_configs_request request = {.resources.items = resources,
+                                                   .resources.count = count};
+        const struct describe_configs_response *response =
+            brokers_ask(brokers, broker, &wire_describe_configs_request, &request, 4);
+        if (response == NULL) return COPY_RETRY;
+        for (int32_t i = 0; i < count; i++) {
+            const topic_configs *configs = NULL;
+            enum copy_result result =
+                find_configs(brokers, response, name_of(brokers, topics[i]), &configs);
+            if (result != COPY_OK) return result;
+            each(context, topics[i], configs);
+        }
+    }
+    return COPY_OK;
+}
+
+struct view brokers_config(const topic_configs *configs, struct view name)
+{
+    backup_foreach (config, configs->configs)
+        if (view_equal(config->name, name)) return config->value;
+    return VIEW_NULL;
+}
+
+enum copy_result brokers_alter(struct brokers *brokers,
+                               const struct backup_topic *topics,
+                               uint32_t count,
+                               const backup_pairs *changes)
+{
+    struct incremental_alter_configs_request request = {.resources.count = (int32_t)count};
+    struct incremental_alter_configs_request_alter_configs_resource resource = {
+        .resource_type = BROKERS_RESOURCE_TOPIC};
+    BACKUP_ARRAY(&brokers->talk.arena, request.resources.items, count);
+    BACKUP_ARRAY(&brokers->talk.arena, resource.configs.items, changes->count);
+    backup_foreach (change, *changes)
+        resource.configs.items[resource.configs.count++] =
+            (struct incremental_alter_configs_request_alterable_config){
+                change->name, change->value.null ? CONFIG_DELETE : CONFIG_SET,
+                .value = change->value};
+    for (uint32_t i = 0; i < count; i++) {
+        resource.resource_name = topics[i].target;
+        request.resources.items[i] = resource;
+    }
+    const struct incremental_alter_configs_response *response =
+        brokers_ask(brokers, -1, &wire_incremental_alter_configs_request, &request, 1);
+    if (response == NULL) return COPY_RETRY;
+    backup_foreach (in, response->responses)
+        if (in->error_code != KAFKA_NONE)
+            return brokers_check(brokers, in->error_code, in->error_message,
+                                 "change the configs of topic \"%.*s\"",
+                                 BACKUP_TEXT(in->resource_name));
+    return COPY_OK;
+}
+
+static void take_restore_id(void *out, struct backup_topic *topic, const topic_configs *configs)
+{
+    *(struct view *)out = brokers_config(configs, VIEW(RESTORE_CONFIG));
+}
+
+static enum copy_result wait_for_restore_id(struct brokers *brokers,
+                                            int32_t broker,
+                                            struct backup_topic *topic,
+                                            struct view id)
+{
+    struct backup_state one = {.topics.items = topic, .topics.count = 1};
+    for (int64_t pause_ms = 1; pause_ms < PAUSE_MAX_MS; pause_ms *= 2) {
+        struct view found = VIEW_NULL;
+        enum copy_result result = brokers_describe(brokers, broker, &one, take_restore_id, &found);
+        if (result != COPY_OK || (id.null ? found.size == 0 : view_equal(found, id))) return result;
+        if (!copy_sleep(brokers->job, pause_ms)) return COPY_FAILED;
+    }
+    return brokers_later(brokers, "broker %d has not yet seen the new configs of topic \"%.*s\"",
+                         broker, BACKUP_TEXT(topic->target));
+}
+
+enum copy_result brokers_set_restore_id(struct brokers *brokers,
+                                        const struct backup_state *state,
+                                        struct view id)
+{
+    struct backup_pair change = {VIEW(RESTORE_CONFIG), id};
+    uint32_t count = state->topics.count;
+    enum copy_result result = COPY_OK;
+    for (uint32_t at = 0; at < count && result == COPY_OK; at += OPERATIONS_MAX)
+        result = brokers_alter(brokers, &state->topics.items[at], MIN(count - at, OPERATIONS_MAX),
+                               &(backup_pairs){&change, 1, 1});
+    backup_foreach (broker, brokers->talk.metadata->brokers)
+        if (result == COPY_OK && count > 0)
+            result =
+                wait_for_restore_id(brokers, broker->node_id, &state->topics.items[count - 1], id);
+    return result;
+}
+
+int16_t brokers_coordinator(struct brokers *brokers, struct view group, int32_t *out)
+{
+    struct find_coordinator_request request = {.key = group};
+    const struct find_coordinator_response *found =
+        brokers_ask(brokers, -1, &wire_find_coordinator_request, &request, 3);
+    if (found == NULL) return KAFKA_NETWORK_EXCEPTION;
+    *out = found->node_id;
+    return found->error_code;
+}

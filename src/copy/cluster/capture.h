@@ -1,0 +1,50 @@
+/* capture.h - reads a cluster's metadata into a state, as far as the command selects it.
+ *
+ * These are parts of a step of brokers_retry(). The arena is the state's. */
+#pragma once
+
+#include "copy/cluster/brokers.h"
+
+/* Updates the topics, their partitions and their configs. Known partitions keep their copy. */
+MUST_USE enum copy_result capture_topics(struct brokers *brokers,
+                                         struct arena *arena,
+                                         struct backup_state *state);
+
+/* The same, but it keeps the topics that are being restored or mirrored. */
+MUST_USE enum copy_result capture_all_topics(struct brokers *brokers,
+                                             struct arena *arena,
+                                             struct backup_state *state);
+
+/* Of topics that the metadata lacks, keeps those that the user may not describe, which may still
+ * exist. The new list is unsorted, and lasts for the step. */
+MUST_USE enum copy_result capture_keep_hidden(struct brokers *brokers,
+                                              struct backup_state *unlisted);
+
+/* Whether the loaded metadata still has each topic of the state. */
+bool capture_has_same_ids(const struct brokers *brokers, const struct backup_state *state);
+
+/* Changes if a topic or partition is added or removed, or a group's coordinator moves. */
+uint64_t capture_fingerprint(struct brokers *brokers);
+
+/* Replaces the groups. It returns when the transactions that committed their offsets have all their
+ * markers, so that a later copy has the output for every record that a group has consumed. */
+MUST_USE enum copy_result capture_groups(struct brokers *brokers,
+                                         struct arena *arena,
+                                         struct backup_state *state);
+
+/* The same without that wait. */
+MUST_USE enum copy_result capture_group_offsets(struct brokers *brokers,
+                                                struct arena *arena,
+                                                struct backup_state *state);
+
+/* Each replaces its list, which is empty if the cluster does not have the feature. */
+MUST_USE enum copy_result capture_acls(struct brokers *brokers,
+                                       struct arena *arena,
+                                       struct backup_state *state);
+MUST_USE enum copy_result capture_quotas(struct brokers *brokers,
+                                         struct arena *arena,
+                                         struct backup_state *state);
+
+/* All ACLs, as from brokers_ask(). */
+struct describe_acls_response;
+MUST_USE const struct describe_acls_response *capture_describe_acls(struct brokers *brokers);

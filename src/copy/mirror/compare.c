@@ -1,0 +1,461 @@
+/* compare.c - decides whether the source's partitions still continue the local ones.
+ *
+ * The two clusters have different leader epochs, so it compares the last local batch with the
+ * source's batch at that offset. If retention or compaction has removed either, a partition that
+ * has stopped stays stopped, and any other continues with a warning.
+ *
+ * A producer can write the same bytes twice, so an equal batch says nothing about those before it.
+ * The leader epoch does: two logs of a partition that have a batch of the same offset and epoch are
+ * equal up to it. So the checkpoints have the source's epochs, and a batch of any other epoch leads
+ * to a scan of both logs.
+ *
+ * A source that was restored from a copy of its files repeats its epochs. For that case, a few more
+ * batches are always compared if they have no producer id. */
+#include "copy/cluster/cluster_source.h"
+#include "copy/mirror/mirror.h"
+#include "copy/mirror/probe.h"
+#include "record/crc.h"
+
+#define COMPARED_BATCHES 8 /* At most. Each costs a fetch from both clusters. */
+
+enum verdict { VERDICT_EQUAL, VERDICT_UNKNOWN, VERDICT_DIFFERENT };
+
+/* The offsets of a partition from `low` to below `high`, which both logs have. */
+struct search {
+    const struct mirror_topic *topic;
+    int32_t index;
+    int64_t low, high;
+};
+typedef BACKUP_LIST(struct search) search_list;
+
+struct comparison {
+    struct mirror *mirror;
+    struct offset_rows source_rows, local_rows;
+    /* These three have an item for each partition that must be compared. */
+    probe_list source, local;
+    BACKUP_LIST(struct mirror_topic *) topics;
+    search_list earlier; /* For compare_backwards(). */
+};
+
+uint64_t mirror_producer_mask(struct uuid source_id, struct uuid local_id)
+{
+    uint64_t hash =
+        (crc_32c(&source_id, sizeof(source_id)) ^ crc_32c(&local_id, sizeof(local_id))) & INT32_MAX;
+    return MAX(hash, 1U) << 32;
+}
+
+static bool has_identity(const struct probe *probe, int64_t end)
+{
+    return probe->state == PROBE_FOUND && probe->header.magic == 2 &&
+           batch_last_offset(&probe->header) == end - 1 &&
+           (probe->header.record_count > 0 || probe->header.producer_id >= 0);
+}
+
+static enum verdict compare_batches(const struct backup_partition *partition,
+                                    int64_t end,
+                                    const struct probe *source,
+                                    const struct probe *local)
+{
+    const struct batch_header *a = &source->header;
+    const struct batch_header *b = &local->header;
+    int64_t producer_id =
+        a->producer_id < 0 ? a->producer_id : a->producer_id ^ (int64_t)partition->producer_mask;
+    if (source->state == PROBE_FOUND && a->base_offset < end && batch_last_offset(a) >= end)
+        return VERDICT_DIFFERENT;
+    if (!has_identity(source, end) || !has_identity(local, end)) return VERDICT_UNKNOWN;
+    if (a->base_offset != b->base_offset || producer_id != b->producer_id ||
+        a->producer_epoch != b->producer_epoch || a->base_sequence != b->base_sequence)
+        return VERDICT_DIFFERENT;
+    if (source->records_crc == local->records_crc && a->max_timestamp == b->max_timestamp)
+        return VERDICT_EQUAL;
+    return cluster_source_was_cleaned(a) || cluster_source_was_cleaned(b) ? VERDICT_UNKNOWN
+                                                                          : VERDICT_DIFFERENT;
+}
+
+static struct search search_below(const struct mirror_topic *topic, int32_t index, int64_t end)
+{
+    return (struct search){topic, index,
+                           MAX(topic->source->partitions.items[index].start,
+                               topic->local->partitions.items[index].start),
+                           end};
+}
+
+static void step_back(struct search *search, const struct probe *source, const struct probe *local)
+{
+    struct backup_partition *partition = &search->topic->source->partitions.items[search->index];
+    struct mirror_partition *known = &search->topic->partitions[search->index];
+    enum verdict verdict = VERDICT_UNKNOWN;
+    if (source->state != PROBE_FAILED && local->state != PROBE_FAILED)
+        verdict = compare_batches(partition, search->high, source, local);
+    else if (partition->stop == BACKUP_RUNNING)
+        partition->stop = BACKUP_UNCHECKED;
+    if (verdict == VERDICT_DIFFERENT) {
+        partition->stop = BACKUP_DIVERGED;
+        known->equal_ms = -1;
+        known->common_end = 0;
+    }
+    search->high = verdict == VERDICT_EQUAL && local->header.producer_id < 0
+                       ? local->header.base_offset
+                       : search->low;
+}
+
+/* Stops each partition that differs in its last `batch_count` batches below `high`. */
+static enum copy_result compare_backwards(struct mirror *mirror,
+                                          search_list *searches,
+                                          int batch_count)
+{
+    enum copy_result result = COPY_OK;
+    probe_list source = {0};
+    probe_list local = {0};
+    for (; batch_count > 0; batch_count--) {
+        source.count = local.count = 0;
+        backup_foreach (search, *searches) {
+            if (search->low >= search->high) continue;
+            searches->items[local.count] = *search;
+            struct probe probe = {PROBE_WANTED, search->topic->name, search->index,
+                                  .offset = search->high - 1};
+            *BACKUP_ADD(&mirror->to.talk.arena, local) = probe;
+            probe.topic = search->topic->source->name;
+            *BACKUP_ADD(&mirror->to.talk.arena, source) = probe;
+        }
+        searches->count = local.count;
+        result = copier_worse(result, probe_all(&mirror->to, &local));
+        result = copier_worse(result, mirror_of_source(mirror, probe_all(&mirror->from, &source)));
+        for (uint32_t i = 0; i < searches->count; i++)
+            step_back(&searches->items[i], &source.items[i], &local.items[i]);
+    }
+    return result;
+}
+
+/* Whether the mirror that wrote the checkpoint has followed the log of this leader epoch. */
+static bool has_followed(const struct mirror_checkpoint *checkpoint, int64_t epoch)
+{
+    return checkpoint->has_epochs && epoch >= 0 &&
+           (epoch == checkpoint->leader_epoch || epoch == checkpoint->last_epoch);
+}
+
+static void conclude(struct comparison *comparison,
+                     const struct mirror_topic *topic,
+                     const struct probe *source,
+                     const struct probe *local)
+{
+    struct backup_partition *partition = &topic->source->partitions.items[source->partition];
+    struct mirror_partition *known = &topic->partitions[source->partition];
+    if (source->state == PROBE_FAILED || local->state == PROBE_FAILED) {
+        if (partition->stop == BACKUP_RUNNING) partition->stop = BACKUP_UNCHECKED;
+        return;
+    }
+    enum verdict verdict = compare_batches(partition, partition->position, source, local);
+    if (verdict == VERDICT_DIFFERENT) partition->stop = BACKUP_DIVERGED;
+    if (verdict == VERDICT_EQUAL) {
+        partition->stop = BACKUP_RUNNING;
+        known->equal_ms = MAX(local->header.max_timestamp, 0);
+        known->source_epoch = source->header.leader_epoch;
+        known->local_epoch = local->header.leader_epoch;
+        known->needs_scan = known->source_epoch != partition->last_epoch &&
+                            !has_followed(&known->stored, known->source_epoch) &&
+                            !has_followed(&known->stored, partition->leader_epoch);
+        if (local->header.producer_id < 0)
+            *BACKUP_ADD(&comparison->mirror->to.talk.arena, comparison->earlier) =
+                search_below(topic, source->partition, local->header.base_offset);
+    }
+    int64_t local_start = topic->local->partitions.items[source->partition].start;
+    known->lacks_comparison =
+        verdict == VERDICT_UNKNOWN && MIN(local_start, partition->start) < partition->position;
+    known->gap_end = partition->start;
+    if (source->state != PROBE_FOUND) return;
+    known->gap_end = MIN(partition->start, source->header.base_offset);
+    if (batch_last_offset(&source->header) != partition->end - 1) return;
+    if (partition->stop == BACKUP_RUNNING && !known->needs_scan)
+        partition->last_epoch = source->header.leader_epoch;
+    partition->last_crc = source->header.crc;
+}
+
+static bool is_permanent(enum backup_stop stop)
+{
+    return stop == BACKUP_LOST_TOMBSTONES || stop == BACKUP_REWRITTEN;
+}
+
+/* Takes what this process knows from its last copy. True: that needs no comparison. */
+static bool resume(const struct mirror *mirror,
+                   const struct mirror_topic *topic,
+                   struct backup_partition *partition)
+{
+    const struct backup_topic *previous = backup_find_topic(&mirror->previous, topic->source->name);
+    uint32_t index = (uint32_t)backup_index(topic->source, partition);
+    if (previous == NULL || index >= previous->partitions.count) return false;
+    const struct backup_partition *last = &previous->partitions.items[index];
+    if (last->producer_mask != partition->producer_mask) return false;
+    partition->since_ms = MAX(partition->since_ms, last->since_ms);
+    partition->synced_ms = MAX(partition->synced_ms, last->synced_ms);
+    partition->last_epoch = last->last_epoch;
+    if (last->stop == BACKUP_DIVERGED || is_permanent(last->stop)) partition->stop = last->stop;
+    if (last->stop != BACKUP_RUNNING || partition->stop != BACKUP_RUNNING ||
+        last->end != partition->end || partition->position != partition->end ||
+        last->leader_epoch != partition->leader_epoch)
+        return false;
+    partition->last_crc = last->last_crc;
+    return true;
+}
+
+static void add_probes(struct comparison *comparison, struct mirror_topic *topic, int32_t index)
+{
+    struct arena *step = &comparison->mirror->to.talk.arena;
+    const struct backup_partition *partition = &topic->source->partitions.items[index];
+    int64_t offset = MAX(partition->position - 1, partition->start);
+    bool is_local =
+        offset < partition->position && offset >= topic->local->partitions.items[index].start;
+    *BACKUP_ADD(step, comparison->topics) = topic;
+    *BACKUP_ADD(step, comparison->source) =
+        (struct probe){offset < partition->goal ? PROBE_WANTED : PROBE_UNUSED, topic->source->name,
+                       index, .offset = offset};
+    *BACKUP_ADD(step, comparison->local) = (struct probe){is_local ? PROBE_WANTED : PROBE_UNUSED,
+                                                          topic->name, index, .offset = offset};
+}
+
+static bool is_listed(const struct offset_row *row)
+{
+    return row->error == KAFKA_NONE && row->start >= 0 && row->end >= row->start;
+}
+
+/* False: its offsets are not known. */
+static bool plan(struct comparison *comparison, struct mirror_topic *topic, int32_t index)
+{
+    const struct offset_row *source =
+        offsets_row_of(&comparison->source_rows, topic->source->name, index);
+    const struct offset_row *local = offsets_row_of(&comparison->local_rows, topic->name, index);
+    const partition_metadata *metadata =
+        talk_find_partition(&comparison->mirror->from.talk, topic->source->name, index);
+    struct backup_partition *partition = &topic->source->partitions.items[index];
+    const struct mirror_checkpoint *stored = &topic->partitions[index].stored;
+    topic->partitions[index].equal_ms = -1;
+    topic->local->partitions.items[index].start = local->start;
+    topic->local->partitions.items[index].end = local->end;
+    *partition = (struct backup_partition){
+        .since_ms = stored->since_ms,
+        .synced_ms = stored->synced_ms,
+        .start = source->start,
+        .end = MAX(source->start, local->end),
+        .leader_epoch = metadata == NULL ? -1 : metadata->leader_epoch,
+        .last_epoch = stored->has_epochs ? stored->last_epoch : -1,
+        .last_crc = -1,
+        .goal = source->end,
+        .position = local->end,
+        .producer_mask = mirror_producer_mask(topic->source->id, topic->local->id),
+        .stop = stored->stop == BACKUP_BLOCKED ? BACKUP_RUNNING : stored->stop,
+    };
+    bool resumed = resume(comparison->mirror, topic, partition);
+    if (!is_listed(source) || !is_listed(local)) {
+        if (partition->stop == BACKUP_RUNNING) partition->stop = BACKUP_UNCHECKED;
+        return false;
+    }
+    if (is_permanent(partition->stop)) return true;
+    if (source->end < local->end)
+        partition->stop = BACKUP_DIVERGED;
+    else if (!resumed && (local->end > 0 || (partition->synced_ms > 0 && source->start > 0)))
+        add_probes(comparison, topic, index);
+    return true;
+}
+
+static enum copy_result list_offsets(struct brokers *brokers,
+                                     const struct backup_state *state,
+                                     struct offset_rows *out)
+{
+    *out = brokers_rows(brokers, state);
+    brokers_list_offsets(brokers, out, OFFSETS_START);
+    brokers_list_offsets(brokers, out, OFFSETS_END);
+    return brokers_check_rows(brokers, out);
+}
+
+void mirror_select_followed(struct mirror *mirror)
+{
+    mirror->copy.topics.count = 0;
+    backup_foreach (topic, mirror->topics)
+        if (topic->state == MIRROR_FOLLOWING)
+            *BACKUP_ADD(&mirror->arena, mirror->copy.topics) = *topic->source;
+}
+
+enum copy_result mirror_compare(struct mirror *mirror)
+{
+    struct comparison comparison = {.mirror = mirror};
+    mirror_select_followed(mirror);
+    /* In the other order, a running mirror would make the local log seem the longer one. */
+    enum copy_result result = list_offsets(&mirror->to, &mirror->copy, &comparison.local_rows);
+    result =
+        copier_worse(result, mirror_of_source(mirror, list_offsets(&mirror->from, &mirror->copy,
+                                                                   &comparison.source_rows)));
+    backup_foreach (topic, mirror->topics)
+        for (uint32_t i = 0;
+             topic->state == MIRROR_FOLLOWING && i < topic->source->partitions.count; i++)
+            if (!plan(&comparison, topic, (int32_t)i) && result == COPY_OK)
+                result = brokers_later(&mirror->to, "%.*s-%u has no valid offsets",
+                                       BACKUP_TEXT(topic->name), i);
+    result = copier_worse(result, probe_all(&mirror->to, &comparison.local));
+    result = copier_worse(result,
+                          mirror_of_source(mirror, probe_all(&mirror->from, &comparison.source)));
+    for (uint32_t i = 0; i < comparison.topics.count; i++)
+        conclude(&comparison, comparison.topics.items[i], &comparison.source.items[i],
+                 &comparison.local.items[i]);
+    return copier_worse(result,
+                        compare_backwards(mirror, &comparison.earlier, COMPARED_BATCHES - 1));
+}
+
+/* ---- scans ----------------------------------------------------------------------------------- */
+
+/* Reads a partition from both clusters, from `range.low` on. */
+struct scan {
+    struct search range;
+    struct probe source, local;
+    enum verdict verdict; /* The worst so far. */
+    int64_t equal_end;    /* Of the last batch before any that is not equal, or 0. */
+};
+
+static struct scan scan_of(struct search range)
+{
+    return (struct scan){
+        range,
+        {.topic = range.topic->source->name, .partition = range.index},
+        .local = {.topic = range.topic->name,         .partition = range.index}
+    };
+}
+
+static int64_t end_of(const struct probe *probe)
+{
+    return probe->state == PROBE_FOUND ? batch_last_offset(&probe->header) + 1 : 0;
+}
+
+static bool has_records_below(const struct probe *probe, int64_t end)
+{
+    return probe->header.magic != 2 ||
+           (probe->header.record_count > 0 && probe->header.base_offset < end);
+}
+
+/* Compares the offsets up to the next end of a batch in either log. */
+static enum copy_result scan_step(struct mirror *mirror, struct scan *scan)
+{
+    struct search *range = &scan->range;
+    enum copy_result result = COPY_OK;
+    if (end_of(&scan->local) <= range->low)
+        result = probe_advance(&mirror->to, &scan->local, range->low);
+    if (result == COPY_OK && end_of(&scan->source) <= range->low)
+        result = mirror_of_source(mirror, probe_advance(&mirror->from, &scan->source, range->low));
+    if (result != COPY_OK) return result;
+    int64_t end = range->low = MIN(end_of(&scan->source), end_of(&scan->local));
+    if (end == end_of(&scan->source))
+        copier_throttle(&mirror->copier, batch_size(&scan->source.header));
+    bool in_source = has_records_below(&scan->source, end);
+    bool in_local = has_records_below(&scan->local, end);
+    enum verdict verdict = in_source || in_local ? VERDICT_UNKNOWN : VERDICT_EQUAL;
+    if (in_source && in_local && scan->source.header.magic == 2 && scan->local.header.magic == 2)
+        verdict = end_of(&scan->source) != end_of(&scan->local)
+                      ? VERDICT_DIFFERENT
+                      : compare_batches(&range->topic->source->partitions.items[range->index], end,
+                                        &scan->source, &scan->local);
+    if (verdict > scan->verdict) scan->verdict = verdict;
+    if (scan->verdict == VERDICT_EQUAL && end_of(&scan->source) == end_of(&scan->local))
+        scan->equal_end = end;
+    return COPY_OK;
+}
+
+/* To the end of the range, or until the verdict is as bad as `limit`. */
+static enum copy_result scan_until(struct mirror *mirror, struct scan *scan, enum verdict limit)
+{
+    enum copy_result result = COPY_OK;
+    while (result == COPY_OK && scan->range.low < scan->range.high && scan->verdict < limit)
+        result = scan_step(mirror, scan);
+    return result;
+}
+
+static void warn_about_scan(const struct mirror *mirror, const struct search *range)
+{
+    copy_warn(
+        mirror->job,
+        "reading %.*s-%d from its start in both clusters, because no checkpoint shows how far they agree",
+        BACKUP_TEXT(range->topic->name), range->index);
+}
+
+enum copy_result mirror_check_rewrites(struct mirror *mirror)
+{
+    enum copy_result worst = COPY_OK;
+    backup_foreach (topic, mirror->topics) {
+        if (topic->state != MIRROR_FOLLOWING) continue;
+        backup_foreach (partition, topic->source->partitions) {
+            int32_t index = backup_index(topic->source, partition);
+            struct mirror_partition *known = &topic->partitions[index];
+            if (!known->needs_scan || partition->stop != BACKUP_RUNNING) continue;
+            struct scan scan = scan_of(search_below(topic, index, partition->position));
+            warn_about_scan(mirror, &scan.range);
+            enum copy_result result =
+                worst == COPY_FAILED ? worst : scan_until(mirror, &scan, VERDICT_DIFFERENT);
+            if (result != COPY_OK)
+                partition->stop = BACKUP_UNCHECKED;
+            else if (scan.verdict == VERDICT_DIFFERENT)
+                partition->stop = BACKUP_REWRITTEN;
+            else
+                partition->last_epoch = known->source_epoch;
+            known->lacks_comparison = scan.verdict == VERDICT_UNKNOWN;
+            worst = copier_worse(worst, result);
+        }
+    }
+    return worst;
+}
+
+/* ---- the end of the common log --------------------------------------------------------------- */
+
+/* For an equal batch below the checkpoint's end: whether neither cluster has written it again. */
+static bool was_mirrored(const struct mirror_checkpoint *reverse,
+                         int32_t source_epoch,
+                         int32_t local_epoch)
+{
+    return reverse->stop == BACKUP_RUNNING && has_followed(reverse, local_epoch) &&
+           source_epoch <= reverse->copy_epoch;
+}
+
+/* Skips what the source has mirrored from this cluster. A batch that cannot be compared counts as
+ * different, so `common_end` may be too low. */
+static enum copy_result find_common_end(struct mirror *mirror, struct search range)
+{
+    struct mirror_partition *known = &range.topic->partitions[range.index];
+    int64_t mirrored_end = MIN(known->reverse.end, range.high);
+    struct scan scan = scan_of(range);
+    if (range.low >= range.high) return COPY_OK;
+    if (known->equal_ms >= 0 && mirrored_end == range.high &&
+        was_mirrored(&known->reverse, known->source_epoch, known->local_epoch)) {
+        known->common_end = range.high;
+        return COPY_OK;
+    }
+    if (mirrored_end > range.low) {
+        scan.range.low = mirrored_end - 1;
+        enum copy_result result = scan_step(mirror, &scan);
+        if (result != COPY_OK) return result;
+        if (scan.equal_end != mirrored_end ||
+            !was_mirrored(&known->reverse, scan.source.header.leader_epoch,
+                          scan.local.header.leader_epoch))
+            scan = scan_of(range);
+    }
+    if (scan.equal_end == 0 && (mirrored_end > range.low || !known->reverse.has_epochs))
+        warn_about_scan(mirror, &range);
+    enum copy_result result = scan_until(mirror, &scan, VERDICT_UNKNOWN);
+    known->common_end = scan.equal_end;
+    known->lacks_comparison |= scan.verdict == VERDICT_UNKNOWN;
+    return result;
+}
+
+enum copy_result mirror_find_common(struct mirror *mirror)
+{
+    search_list found = {0};
+    backup_foreach (topic, mirror->topics)
+        backup_foreach (source, topic->source->partitions) {
+            int32_t index = backup_index(topic->source, source);
+            struct mirror_partition *known = &topic->partitions[index];
+            enum copy_result result = find_common_end(
+                mirror, search_below(topic, index, MIN(source->goal, source->position)));
+            if (result != COPY_OK) return result;
+            if (known->common_end < source->position) known->equal_ms = -1;
+            if (known->equal_ms >= 0)
+                source->last_epoch = known->source_epoch;
+            else
+                *BACKUP_ADD(&mirror->arena, found) = search_below(topic, index, known->common_end);
+        }
+    return compare_backwards(mirror, &found, COMPARED_BATCHES);
+}

@@ -1,0 +1,16 @@
+/* demote.h - turns writable topics into mirrors, to mirror back. */
+#pragma once
+
+#include "copy/archive/archive.h"
+#include "copy/mirror/mirror.h"
+
+/* Leaves the topics to demote in `mirror->topics`; diverged ones are MIRROR_DEMOTING. It changes
+ * neither cluster. Returns an enum job_result. */
+MUST_USE int demote_plan(struct mirror *mirror);
+
+/* After the plan: whether the source has all records of the local partition. */
+bool demote_source_continues(const struct mirror_topic *topic, uint32_t index);
+
+/* `archive` takes the diverged topics, and is NULL if there are none. Returns an enum job_result.
+ */
+MUST_USE int demote_execute(struct mirror *mirror, struct archive *archive);

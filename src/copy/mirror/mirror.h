@@ -1,0 +1,177 @@
+/* mirror.h - the parts of the `dohle mirror` commands. "Local" is the destination cluster.
+ *
+ * Functions that return an enum copy_result are parts of a step of brokers_retry() on `to`. */
+#pragma once
+
+#include "copy/cluster/brokers.h"
+#include "copy/rename.h"
+#include "copy/selection.h"
+#include "core/restore.h"
+
+#define MIRROR_PROMOTING_ID RESTORE_MIRROR_PREFIX "promoting"
+#define MIRROR_DEMOTING_ID  RESTORE_MIRROR_PREFIX "demoting"
+
+enum mirror_state {
+    MIRROR_FOLLOWING,
+    MIRROR_NEW,       /* The local topic, or some of its partitions, must be created. */
+    MIRROR_NO_SOURCE, /* The source does not list it, or the command has no source. */
+    MIRROR_HIDDEN,    /* The user may no longer describe the source's topic. */
+    MIRROR_PROMOTING,
+    MIRROR_DEMOTING,  /* It has diverged, and is to be set aside. */
+    MIRROR_RECREATED, /* It mirrors a topic with another id, or of another cluster. */
+    MIRROR_CONFLICT,  /* The local topic is no mirror. */
+    MIRROR_CHAINED,   /* The source's topic is itself being mirrored or restored. */
+};
+
+/* See struct backup_partition. */
+struct mirror_checkpoint {
+    int64_t synced_ms, since_ms, end;
+    enum backup_stop stop;
+    int64_t set;    /* Identifies the partitions that share `synced_ms`, or is 0. */
+    int64_t own_ms; /* The `synced_ms` that was stored for this partition itself. */
+    bool has_epochs;
+    int64_t leader_epoch, last_epoch; /* The source's, when it last agreed with the copy; or -1. */
+    int64_t copy_epoch; /* The leader epoch of the partition that has the copy, or -1. */
+};
+
+struct mirror_partition {
+    struct mirror_checkpoint stored;
+    struct mirror_checkpoint reverse; /* The source's own, from when it was the mirror. */
+    int64_t gap_end;    /* The source has deleted the offsets from the local end to below this. */
+    int64_t common_end; /* Both clusters have the same log below this offset. 0: no such batch. */
+    int64_t equal_ms;   /* The timestamp of the last local batch if the source has it too, or -1. */
+    int32_t source_epoch, local_epoch; /* That batch's leader epoch in each cluster. */
+    bool lacks_comparison;             /* It has records whose divergence would not show. */
+    bool needs_scan; /* The source may have written the last batch again, after a truncation. */
+};
+
+struct mirror_topic {
+    struct view name; /* In the local cluster. */
+    enum mirror_state state;
+    /* Either may be NULL. The source's partitions are those of the copy. */
+    struct backup_topic *source, *local;
+    struct mirror_partition *partitions; /* One for each local partition. */
+};
+
+struct mirror {
+    struct copy_job *job;
+    struct brokers from, to;
+    struct copier copier;
+    struct view source_id; /* The source's cluster id at the first survey; in `job->arena`. */
+    struct arena arena;    /* Of the next four members, until the next mirror_survey(). */
+    struct backup_state source, local;
+    struct backup_state copy; /* The source's topics that are followed; set by mirror_compare(). */
+    BACKUP_LIST(struct mirror_topic) topics;
+    int64_t synced_ms; /* When the copy of all partitions began; wall clock. 0 after a survey. */
+    uint32_t promoted_count; /* Topics of the source that are, or become, writable here. */
+    struct arena previous_arena;
+    struct backup_state previous; /* The last `copy`. Its comparisons need not be repeated. */
+    struct arena groups_arena;
+    BACKUP_LIST(uint64_t) committed;   /* Sorted hashes of the groups that were last copied. */
+    int64_t recommit_ms;               /* When unchanged groups are copied again; monotonic. */
+    uint32_t extra_acls, extra_quotas; /* The local cluster's own, as last printed. */
+};
+
+/* ---- session.c ------------------------------------------------------------------------------- */
+
+/* Connects, to the source only with `options.from`. `out` must not move, and needs mirror_close()
+ * in any case. Returns an enum job_result. */
+MUST_USE int mirror_open(struct copy_job *job, struct mirror *out);
+void mirror_close(struct mirror *mirror);
+
+/* Checks the options and the permission to write. Returns an enum job_result. */
+MUST_USE int mirror_prepare_copy(struct mirror *mirror);
+
+/* Returns the result of a request to the source, and passes its reason on to `to`. */
+MUST_USE enum copy_result mirror_of_source(struct mirror *mirror, enum copy_result result);
+MUST_USE enum copy_result mirror_renew_source(struct mirror *mirror);
+
+/* ---- topics.c -------------------------------------------------------------------------------- */
+
+/* Reads the selected topics of both clusters, and their checkpoints. */
+MUST_USE enum copy_result mirror_survey(struct mirror *mirror);
+
+/* Whether the local topic mirrors any topic of the source's cluster. */
+bool mirror_is_of_source(const struct mirror *mirror, const struct mirror_topic *topic);
+
+/* Both continue after a topic that fails. What is created gives COPY_RETRY, for a new survey. */
+MUST_USE enum copy_result mirror_create_topics(struct mirror *mirror);
+MUST_USE enum copy_result mirror_update_configs(struct mirror *mirror);
+
+/* Names the configs that mirror_update_configs() would change. */
+void mirror_warn_about_configs(struct mirror *mirror);
+
+/* ---- compare.c ------------------------------------------------------------------------------- */
+
+/* Sets the topics of `copy`. Their partitions are not valid before mirror_compare(). */
+void mirror_select_followed(struct mirror *mirror);
+
+/* Sets `copy`: where each partition continues, or why it stops. It changes neither cluster. After
+ * COPY_RETRY, the partitions that have failed are BACKUP_UNCHECKED. */
+MUST_USE enum copy_result mirror_compare(struct mirror *mirror);
+
+/* After that, and before a copy: compares all batches of the partitions with `needs_scan`. */
+MUST_USE enum copy_result mirror_check_rewrites(struct mirror *mirror);
+
+/* Or before a demotion: sets `common_end`, and clears `equal_ms` if there are batches above it. */
+MUST_USE enum copy_result mirror_find_common(struct mirror *mirror);
+
+/* What a mirror XORs with each producer id. The same in both directions, and never 0. */
+uint64_t mirror_producer_mask(struct uuid source_id, struct uuid local_id);
+
+/* ---- checkpoints.c --------------------------------------------------------------------------- */
+
+MUST_USE enum copy_result mirror_read_checkpoints(struct mirror *mirror);
+
+/* Sets `reverse`, if the source has checkpoints and lets this user read them. */
+MUST_USE enum copy_result mirror_read_reverse_checkpoints(struct mirror *mirror);
+
+/* The earliest stored `synced_ms` of the topic, or 0. */
+int64_t mirror_synced_ms(const struct mirror_topic *topic);
+
+/* Stores those of the followed topics that have changed. */
+MUST_USE enum copy_result mirror_write_checkpoints(struct mirror *mirror);
+
+/* ---- aborts.c -------------------------------------------------------------------------------- */
+
+/* Sets a local partition's `open`, and appends their abort markers at its `end` if they all fit
+ * below the offset `limit`. Sets `position` to the new end. */
+MUST_USE enum copy_result mirror_abort_open(struct mirror *mirror,
+                                            const struct backup_topic *local,
+                                            struct backup_partition *partition,
+                                            int64_t limit);
+
+/* ---- sync.c, groups.c ------------------------------------------------------------------------ */
+
+/* After a survey: creates topics, and copies records and group offsets as far as it can. */
+MUST_USE enum copy_result mirror_sync(struct mirror *mirror);
+
+/* These need a mirror_sync() since the last survey. `changed` has the source's offsets of the
+ * partitions to copy, read after the wall-clock time `began_ms`. */
+MUST_USE enum copy_result mirror_copy_records(struct mirror *mirror,
+                                              const struct offset_rows *changed,
+                                              int64_t began_ms);
+MUST_USE enum copy_result mirror_follow_log_starts(struct mirror *mirror);
+
+/* Commits the offsets of the groups in `copy`, whose records have been copied since. */
+MUST_USE enum copy_result mirror_commit_groups(struct mirror *mirror);
+
+/* ---- access.c -------------------------------------------------------------------------------- */
+
+MUST_USE int mirror_check_access_options(struct copy_job *job);
+
+/* Whether the options make the local cluster a standby for all of the source. */
+bool mirror_has_whole_cluster(const struct copy_job *job);
+
+/* Whether the options include "acls" or "quotas". */
+bool mirror_copies_access(const struct copy_job *job, const char *what);
+
+/* After a survey: copies the ACLs and quotas, unless a topic has been promoted. */
+MUST_USE enum copy_result mirror_copy_access(struct mirror *mirror);
+
+/* ---- problems.c ------------------------------------------------------------------------------ */
+
+/* The number of topics and partitions that are not mirrored until the operator acts. */
+uint32_t mirror_count_problems(const struct mirror *mirror);
+uint32_t mirror_count_stopped(const struct mirror_topic *topic);
+void mirror_print_problems(const struct mirror *mirror);

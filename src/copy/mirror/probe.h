@@ -1,0 +1,28 @@
+/* probe.h - fetches one batch from each of many partitions, or the batches of one in turn. */
+#pragma once
+
+#include "copy/cluster/brokers.h"
+#include "record/batch.h"
+
+enum probe_state { PROBE_UNUSED, PROBE_WANTED, PROBE_FOUND, PROBE_FAILED };
+
+struct probe {
+    enum probe_state state;
+    struct view topic;
+    int32_t partition;
+    int64_t offset; /* Inside the log. */
+    /* With PROBE_FOUND: the first batch that ends at or after the offset. */
+    struct batch_header header;
+    uint32_t records_crc; /* Of the bytes after a header of magic 2. */
+    struct view rest;     /* The batches after it; valid until the next request to its cluster. */
+};
+typedef BACKUP_LIST(struct probe) probe_list;
+
+/* Each wanted probe is found or fails. Those of one topic must be adjacent. */
+MUST_USE enum copy_result probe_all(struct brokers *brokers, const probe_list *probes);
+
+/* Finds the batch at `offset`, which must be above the last one found. If the cluster has had
+ * another request since, `rest` must be empty. */
+MUST_USE enum copy_result probe_advance(struct brokers *brokers,
+                                        struct probe *probe,
+                                        int64_t offset);

@@ -1,0 +1,21 @@
+/* promote.h - makes mirror topics writable. */
+#pragma once
+
+#include "copy/mirror/mirror.h"
+
+struct promotion {
+    struct mirror *mirror;
+    struct backup_state chosen; /* Local topics. */
+    uint64_t abort_count;
+    bool is_writable; /* The topics were opened, even if the last check then failed. */
+};
+
+/* The plan changes neither cluster, and lives in the mirror's arena. Both return an enum
+ * job_result. */
+MUST_USE int promote_plan(struct mirror *mirror, struct promotion *out);
+MUST_USE int promote_execute(struct promotion *promotion);
+
+bool promote_is_chosen(const struct mirror *mirror, const struct mirror_topic *topic);
+
+/* For a plan without the source: warns if group offsets may be ahead of some records. */
+void promote_warn_about_groups(const struct mirror *mirror);

@@ -1,0 +1,47 @@
+/* session.c - the connections to both clusters. See mirror.h. */
+#include "copy/mirror/mirror.h"
+#include "copy/restore/restore.h"
+
+int mirror_open(struct copy_job *job, struct mirror *out)
+{
+    *out = (struct mirror){.job = job};
+    arena_init(&out->arena, job->mem, 0);
+    arena_init(&out->previous_arena, job->mem, 0);
+    arena_init(&out->groups_arena, job->mem, 0);
+    copier_init(job, &out->copier);
+    int code = rename_check(job);
+    if (code == JOB_OK) code = brokers_open(job, BROKERS_DESTINATION, &out->to);
+    if (code == JOB_OK && job->options.from != NULL)
+        code = brokers_open(job, BROKERS_SOURCE, &out->from);
+    return code;
+}
+
+void mirror_close(struct mirror *mirror)
+{
+    brokers_close(&mirror->from);
+    brokers_close(&mirror->to);
+    arena_free(&mirror->arena);
+    arena_free(&mirror->previous_arena);
+    arena_free(&mirror->groups_arena);
+}
+
+int mirror_prepare_copy(struct mirror *mirror)
+{
+    if (mirror_check_access_options(mirror->job) != JOB_OK ||
+        restore_configure_topic(mirror->job, &mirror->arena, &(struct backup_topic){0}) != JOB_OK)
+        return JOB_INVALID;
+    return brokers_retry(&mirror->to, restore_check_administrator, &mirror->to) ? JOB_OK
+                                                                                : JOB_FAILED;
+}
+
+enum copy_result mirror_of_source(struct mirror *mirror, enum copy_result result)
+{
+    return result == COPY_RETRY
+               ? brokers_later(&mirror->to, "source cluster: %s", mirror->from.problem)
+               : result;
+}
+
+enum copy_result mirror_renew_source(struct mirror *mirror)
+{
+    return mirror_of_source(mirror, brokers_renew(&mirror->from) ? COPY_OK : COPY_RETRY);
+}

@@ -1,0 +1,365 @@
+/* set_aside.c - see set_aside.h. */
+#include "copy/mirror/set_aside.h"
+
+#include "base/sort.h"
+#include "copy/archive/archive_destination.h"
+#include "copy/archive/verify.h"
+#include "copy/cluster/capture.h"
+#include "copy/cluster/cluster_destination.h"
+#include "copy/cluster/cluster_source.h"
+#include "copy/restore/restore.h"
+#include "copy/transactions.h"
+#include "core/config.h"
+#include "gen/delete_topics_request.h"
+#include "gen/delete_topics_response.h"
+#include "security/sasl/text.h"
+
+/* Before the cluster id, so that these few topics never become the latest point of a backup. */
+#define CLUSTER_PREFIX "diverged/"
+
+struct set_aside {
+    struct mirror *mirror;
+    struct backup_state point; /* The archive's latest restore point. */
+    struct backup_state saved; /* The local topics, as the archive has them. */
+    struct backup_state kept;  /* Their successors, in the same order. */
+    struct archive_source from;
+    int64_t saved_ms; /* Wall clock. */
+};
+
+/* ---- saving ---------------------------------------------------------------------------------- */
+
+static int compare_topics(const void *a, const void *b)
+{
+    return view_compare(((const struct mirror_topic *)a)->name,
+                        ((const struct mirror_topic *)b)->name);
+}
+
+static void add_saved(struct set_aside *aside, const struct backup_topic *local)
+{
+    struct arena *arena = &aside->mirror->arena;
+    struct backup_topic *topic = BACKUP_ADD(arena, aside->saved.topics);
+    *topic = (struct backup_topic){local->name, local->id, local->replication_factor,
+                                   .defaults = local->defaults, .target = local->name};
+    backup_foreach (config, local->configs)
+        if (!view_is(config->name, RESTORE_CONFIG)) *BACKUP_ADD(arena, topic->configs) = *config;
+    while (topic->partitions.count < local->partitions.count)
+        cluster_source_new_generation(aside->mirror->job, &aside->saved,
+                                      BACKUP_ADD(arena, topic->partitions));
+}
+
+static enum copy_result copy_to_archive(void *context)
+{
+    struct set_aside *aside = context;
+    struct mirror *mirror = aside->mirror;
+    struct cluster_source from = {&mirror->to, &mirror->copier, &aside->saved, &mirror->arena,
+                                  .policy = COPY_WHOLE_STATE};
+    if (!capture_has_same_ids(&mirror->to, &aside->saved))
+        return brokers_later(&mirror->to, "a diverged topic has been deleted");
+    enum copy_result result =
+        brokers_set_restore_id(&mirror->to, &aside->saved, VIEW(MIRROR_DEMOTING_ID));
+    if (result == COPY_OK)
+        result = capture_group_offsets(&mirror->to, &mirror->arena, &aside->saved);
+    if (result == COPY_OK) result = cluster_source_copy(&from);
+    if (result == COPY_OK) transactions_decide(&aside->saved, &mirror->arena);
+    aside->saved_ms = from.goal_ms;
+    return result;
+}
+
+/* Leaves out the topics that are saved again. If one has another id by now, the archive has the
+ * only copy of the earlier topic. False: the reason was printed. */
+static bool read_earlier_topics(struct set_aside *aside)
+{
+    struct archive *archive = aside->from.archive;
+    const struct archive_entry *latest = archive_point_at(archive, INT64_MAX);
+    uint32_t count = 0;
+    if (latest != NULL &&
+        archive_read_point(archive, latest, &aside->mirror->arena, &aside->point) != ARCHIVE_OK)
+        return false;
+    backup_foreach (topic, aside->point.topics) {
+        const struct backup_topic *again = backup_find_topic(&aside->saved, topic->name);
+        if (again == NULL) {
+            aside->point.topics.items[count++] = *topic;
+        } else if (!uuid_equal(again->id, topic->id)) {
+            (void)copy_fail(
+                archive->job,
+                "%s holds an earlier topic \"%.*s\"; give --set-aside a new directory or prefix",
+                archive->location, BACKUP_TEXT(topic->name));
+            return false;
+        }
+    }
+    aside->point.topics.count = count;
+    return true;
+}
+
+static int compare_saved(const void *a, const void *b)
+{
+    return view_compare(((const struct backup_topic *)a)->name,
+                        ((const struct backup_topic *)b)->name);
+}
+
+static int compare_offsets(const void *first, const void *second)
+{
+    const struct backup_offset *a = first;
+    const struct backup_offset *b = second;
+    int order = view_compare(a->topic, b->topic);
+    return order != 0 ? order : (a->partition > b->partition) - (a->partition < b->partition);
+}
+
+static void add_earlier_offsets(struct set_aside *aside, const struct backup_group *earlier)
+{
+    struct arena *arena = &aside->mirror->arena;
+    struct backup_group *group = NULL;
+    backup_foreach (each, aside->saved.groups)
+        if (view_equal(each->id, earlier->id) && view_equal(each->type, earlier->type))
+            group = each;
+    backup_foreach (offset, earlier->offsets) {
+        if (backup_find_topic(&aside->point, offset->topic) == NULL) continue;
+        if (group == NULL) {
+            group = BACKUP_ADD(arena, aside->saved.groups);
+            *group = (struct backup_group){earlier->id, .type = earlier->type};
+        }
+        *BACKUP_ADD(arena, group->offsets) = *offset;
+    }
+    if (group != NULL)
+        sort_items(group->offsets.items, group->offsets.count, sizeof(struct backup_offset),
+                   compare_offsets);
+}
+
+/* The new point also has the topics of earlier runs, so a restore finds them and a prune keeps
+ * them. */
+static bool add_point(struct set_aside *aside, struct archive_destination *to)
+{
+    struct backup_state *point = &aside->point;
+    backup_foreach (group, point->groups)
+        add_earlier_offsets(aside, group);
+    __typeof__(point->topics) topics = point->topics;
+    backup_foreach (topic, aside->saved.topics)
+        *BACKUP_ADD(&aside->mirror->arena, topics) = *topic;
+    sort_items(topics.items, topics.count, sizeof(struct backup_topic), compare_saved);
+    *point = aside->saved;
+    point->topics = topics;
+    to->state = point;
+    return archive_destination_add_point(to, aside->saved_ms);
+}
+
+static int save(struct set_aside *aside, struct archive_destination *to)
+{
+    struct mirror *mirror = aside->mirror;
+    struct archive *archive = aside->from.archive;
+    struct view id =
+        sasl_format(&mirror->arena, CLUSTER_PREFIX "%.*s", SASL_ARG(mirror->local.cluster_id));
+    if (to->sequence > 0 && !view_equal(aside->saved.cluster_id, id))
+        return copy_fail(mirror->job,
+                         "%s holds another backup; give --set-aside a new directory or prefix",
+                         archive->location);
+    archive_destination_start_over(to);
+    aside->saved = (struct backup_state){id, .next_generation = aside->saved.next_generation};
+    backup_foreach (topic, mirror->topics)
+        if (topic->state == MIRROR_DEMOTING) add_saved(aside, topic->local);
+    if (!read_earlier_topics(aside)) return JOB_FAILED;
+    mirror->copier.destination = &to->base;
+    if (brokers_retry(&mirror->to, copy_to_archive, aside) && add_point(aside, to))
+        aside->from.point = archive_point(archive, to->sequence);
+    mirror->copier.destination = NULL;
+    copy_hide_progress(mirror->job);
+    if (aside->from.point == NULL || !verify_from(archive, aside->from.point))
+        return copy_fail(
+            mirror->job,
+            "nothing was deleted; repeat the command (with a new archive if this one is damaged), or make the topics writable with `dohle mirror promote --without-source`");
+    copy_print(mirror->job, "set aside and verified: topics %u, as restore point %lld of %s",
+               aside->saved.topics.count, (long long)to->sequence, archive->location);
+    return JOB_OK;
+}
+
+/* ---- replacing ------------------------------------------------------------------------------- */
+
+/* A log is not kept if it may lack records that the source has: compaction may have dropped them
+ * for diverged ones, or its start is higher. The successor's `id` is the source's. */
+static void add_kept(struct set_aside *aside, const struct mirror_topic *topic)
+{
+    struct arena *arena = &aside->mirror->arena;
+    const struct backup_topic *saved = backup_find_topic(&aside->saved, topic->name);
+    bool compacted = config_list_has(backup_config(saved, "cleanup.policy"), VIEW("compact"));
+    struct backup_topic *kept = BACKUP_ADD(arena, aside->kept.topics);
+    *kept = (struct backup_topic){saved->name, topic->source->id, saved->replication_factor,
+                                  .target = saved->name};
+    backup_foreach (config, saved->configs)
+        if (restore_config_applies(config)) *BACKUP_ADD(arena, kept->configs) = *config;
+    backup_set(arena, &kept->configs, VIEW(RESTORE_CONFIG),
+               backup_config(topic->source, RESTORE_CONFIG));
+    backup_foreach (source, topic->source->partitions) {
+        int32_t index = backup_index(topic->source, source);
+        const struct backup_partition *old = &saved->partitions.items[index];
+        struct backup_partition *partition = BACKUP_ADD(arena, kept->partitions);
+        int64_t end = topic->partitions[index].common_end;
+        partition->generation = old->generation;
+        partition->last_manifest = old->last_manifest;
+        if (compacted || old->start > source->start || end <= source->start || end > old->end)
+            continue;
+        partition->start = source->start;
+        partition->end = end;
+    }
+}
+
+static void take_restore_id(void *out, struct backup_topic *topic, const topic_configs *configs)
+{
+    *(struct view *)out = brokers_config(configs, VIEW(RESTORE_CONFIG));
+}
+
+/* With a replica out of sync, the leader may have records above its high watermark. */
+static enum copy_result check_unchanged(struct brokers *to,
+                                        struct backup_topic *saved,
+                                        const topic_metadata *metadata)
+{
+    struct backup_state one = {.topics.items = saved, .topics.count = 1};
+    struct offset_rows rows = brokers_rows(to, &one);
+    struct view id = VIEW_NULL;
+    backup_foreach (partition, metadata->partitions)
+        if (partition->isr_nodes.count < partition->replica_nodes.count)
+            return brokers_later(
+                to, "a replica of topic \"%.*s\" is not in sync; see `dohle cluster health`",
+                BACKUP_TEXT(saved->name));
+    brokers_list_offsets(to, &rows, OFFSETS_END);
+    enum copy_result result = brokers_check_rows(to, &rows);
+    if (result == COPY_OK) result = brokers_describe(to, -1, &one, take_restore_id, &id);
+    if (result != COPY_OK) return result;
+    bool unchanged =
+        view_is(id, MIRROR_DEMOTING_ID) && (uint32_t)metadata->partitions.count == rows.count;
+    backup_foreach (row, rows)
+        unchanged = unchanged && row->end == saved->partitions.items[row->partition].end;
+    return unchanged ? COPY_OK
+                     : brokers_later(to, "topic \"%.*s\" has changed since it was saved",
+                                     BACKUP_TEXT(saved->name));
+}
+
+static enum copy_result delete_by_id(struct brokers *to, const struct backup_topic *topic)
+{
+    struct delete_topics_request_delete_topic_state wanted = {VIEW_NULL, .topic_id = topic->id};
+    struct delete_topics_request request = {
+        .topics.items = &wanted, .topics.count = 1, .timeout_ms = to->talk.timeout_ms / 10 * 9};
+    const struct delete_topics_response *response =
+        brokers_ask(to, -1, &wire_delete_topics_request, &request, 6);
+    if (response == NULL || response->responses.count != 1) return COPY_RETRY;
+    return brokers_check(to, response->responses.items->error_code,
+                         response->responses.items->error_message, "delete topic \"%.*s\"",
+                         BACKUP_TEXT(topic->name));
+}
+
+/* A running mirror, or a client, may have created the topic first. */
+static enum copy_result check_successor(struct brokers *to, struct backup_topic *kept)
+{
+    struct backup_state one = {.topics.items = kept, .topics.count = 1};
+    struct view id = VIEW_NULL;
+    enum copy_result result = brokers_describe(to, -1, &one, take_restore_id, &id);
+    if (result != COPY_OK) return result;
+    if (view_equal(id, backup_config(kept, RESTORE_CONFIG))) /* This waits for the other brokers. */
+        return brokers_set_restore_id(to, &one, backup_config(kept, RESTORE_CONFIG));
+    (void)copy_fail(to->job,
+                    "a client has created topic \"%.*s\" again; stop this cluster's applications",
+                    BACKUP_TEXT(kept->name));
+    return COPY_FAILED;
+}
+
+/* Sets `exists`. COPY_OK: the metadata has the successor. */
+static enum copy_result replace_topic(struct mirror *mirror,
+                                      struct backup_topic *saved,
+                                      struct backup_topic *kept)
+{
+    struct brokers *to = &mirror->to;
+    const topic_metadata *metadata = talk_find_topic(&to->talk, saved->name);
+    enum copy_result result = COPY_OK;
+    if (metadata != NULL && !uuid_equal(metadata->topic_id, saved->id)) {
+        backup_foreach (partition, kept->partitions)
+            partition->producer_mask = mirror_producer_mask(kept->id, saved->id) ^
+                                       mirror_producer_mask(kept->id, metadata->topic_id);
+        return check_successor(to, kept);
+    }
+    if (metadata != NULL && !kept->exists) {
+        result = check_unchanged(to, saved, metadata);
+        if (result == COPY_OK) result = delete_by_id(to, saved);
+    }
+    if (result == COPY_OK && !kept->exists) result = restore_create_topic(to, &mirror->arena, kept);
+    return result != COPY_OK ? result
+                             : brokers_later(to, "the new topic \"%.*s\" is not listed yet",
+                                             BACKUP_TEXT(kept->name));
+}
+
+static enum copy_result replace_topics(void *context)
+{
+    struct set_aside *aside = context;
+    enum copy_result worst = COPY_OK;
+    for (uint32_t i = 0; i < aside->kept.topics.count; i++) {
+        struct backup_topic *kept = &aside->kept.topics.items[i];
+        enum copy_result result = replace_topic(aside->mirror, &aside->saved.topics.items[i], kept);
+        if (result == COPY_FAILED || (result == COPY_RETRY && !kept->exists)) return result;
+        worst = copier_worse(worst, result);
+    }
+    return worst;
+}
+
+static enum copy_result copy_common_records(void *context)
+{
+    struct set_aside *aside = context;
+    struct mirror *mirror = aside->mirror;
+    struct cluster_destination to;
+    mirror->copier.destination = &to.base;
+    enum copy_result result = cluster_destination_open(&mirror->to, &aside->kept, &to);
+    if (result == COPY_OK) result = archive_source_copy(&aside->from, &mirror->copier);
+    if (result == COPY_OK) result = cluster_destination_flush(&to);
+    cluster_destination_close(&to);
+    mirror->copier.destination = NULL;
+    copy_hide_progress(mirror->job);
+    return result;
+}
+
+/* Without a checkpoint, the mirror would read the common records from both clusters. */
+static enum copy_result write_checkpoints(void *context)
+{
+    struct set_aside *aside = context;
+    struct mirror *mirror = aside->mirror;
+    backup_foreach (topic, mirror->topics) {
+        const struct backup_topic *kept = backup_find_topic(&aside->kept, topic->name);
+        const topic_metadata *metadata = talk_find_topic(&mirror->to.talk, topic->name);
+        if (kept == NULL || metadata == NULL) continue;
+        topic->state = MIRROR_FOLLOWING;
+        topic->local->id = metadata->topic_id;
+        backup_foreach (source, topic->source->partitions) {
+            int32_t index = backup_index(topic->source, source);
+            int64_t end = kept->partitions.items[index].position;
+            topic->partitions[index].stored.end = -1;
+            *source =
+                (struct backup_partition){.leader_epoch = source->leader_epoch,
+                                          .last_epoch = -1,
+                                          .position = end,
+                                          .stop = end > 0 ? BACKUP_RUNNING : BACKUP_UNCHECKED};
+        }
+    }
+    return mirror_write_checkpoints(mirror);
+}
+
+int set_aside_topics(struct mirror *mirror, struct archive *archive)
+{
+    struct set_aside aside = {.mirror = mirror, .from.archive = archive};
+    struct archive_destination to;
+    aside.from.state = &aside.kept;
+    sort_items(mirror->topics.items, mirror->topics.count, sizeof(struct mirror_topic),
+               compare_topics);
+    int code = archive_destination_open(archive, &mirror->arena, &aside.saved, &to)
+                   ? save(&aside, &to)
+                   : JOB_FAILED;
+    archive_destination_close(&to);
+    if (code != JOB_OK) return code;
+    backup_foreach (topic, mirror->topics)
+        if (topic->state == MIRROR_DEMOTING) add_kept(&aside, topic);
+    if (!brokers_retry(&mirror->to, replace_topics, &aside))
+        return copy_fail(mirror->job,
+                         "the demotion is not complete; the same command continues it");
+    if (!archive_source_select(&aside.from) ||
+        !brokers_retry(&mirror->to, copy_common_records, &aside))
+        copy_warn(
+            mirror->job,
+            "not all common records were put back; `dohle mirror run` copies them from the source");
+    else if (!brokers_retry(&mirror->to, write_checkpoints, &aside))
+        copy_warn(mirror->job, "`dohle mirror run` will compare the common records again");
+    return JOB_OK;
+}

@@ -1,0 +1,254 @@
+/* topics.c - pairs the topics of both clusters, and follows the source's partitions and configs. */
+#include "base/uuid.h"
+#include "copy/cluster/capture.h"
+#include "copy/mirror/mirror.h"
+#include "copy/restore/restore.h"
+#include "gen/create_partitions_request.h"
+#include "gen/create_partitions_response.h"
+#include "security/sasl/text.h"
+
+static enum mirror_state state_of(const struct backup_topic *source,
+                                  const struct backup_topic *local)
+{
+    if (local == NULL) return source == NULL ? MIRROR_CHAINED : MIRROR_NEW;
+    struct view id = backup_config(local, RESTORE_CONFIG);
+    struct view rest = id;
+    if (!sasl_skip(&rest, RESTORE_MIRROR_PREFIX)) return MIRROR_CONFLICT;
+    if (view_is(id, MIRROR_PROMOTING_ID)) return MIRROR_PROMOTING;
+    if (view_is(id, MIRROR_DEMOTING_ID)) return MIRROR_DEMOTING;
+    if (source == NULL) return MIRROR_NO_SOURCE;
+    if (!view_equal(id, backup_config(source, RESTORE_CONFIG))) return MIRROR_RECREATED;
+    return local->partitions.count < source->partitions.count ? MIRROR_NEW : MIRROR_FOLLOWING;
+}
+
+bool mirror_is_of_source(const struct mirror *mirror, const struct mirror_topic *topic)
+{
+    struct view id = backup_config(topic->local, RESTORE_CONFIG);
+    return sasl_skip(&id, RESTORE_MIRROR_PREFIX) &&
+           view_equal(sasl_until(&id, '/'), mirror->source.cluster_id);
+}
+
+static void add_topic(struct mirror *mirror, struct view name, struct backup_topic *source)
+{
+    struct arena *arena = &mirror->arena;
+    struct mirror_topic topic = {name, .source = source,
+                                 .local = backup_find_topic(&mirror->local, name)};
+    if (topic.source != NULL && backup_config(topic.source, RESTORE_CONFIG).size > 0)
+        topic.source = NULL;
+    if (topic.source != NULL) {
+        char id[UUID_BASE64_BYTES + 1] = "";
+        uuid_to_base64(topic.source->id, id);
+        backup_set(arena, &topic.source->configs, VIEW(RESTORE_CONFIG),
+                   sasl_format(arena, RESTORE_MIRROR_PREFIX "%.*s/%s",
+                               SASL_ARG(mirror->source.cluster_id), id));
+        if (arena->failed) backup_out_of_memory();
+    }
+    topic.state = state_of(topic.source, topic.local);
+    if (topic.state == MIRROR_NO_SOURCE && source != NULL && mirror_is_of_source(mirror, &topic))
+        topic.state = MIRROR_CHAINED;
+    mirror->promoted_count +=
+        source != NULL && (topic.state == MIRROR_CONFLICT || topic.state == MIRROR_PROMOTING);
+    if (topic.state == MIRROR_CONFLICT && topic.source == NULL) return;
+    if (topic.local != NULL) BACKUP_ARRAY(arena, topic.partitions, topic.local->partitions.count);
+    *BACKUP_ADD(arena, mirror->topics) = topic;
+}
+
+static void forget_survey(struct mirror *mirror)
+{
+    if (mirror->copy.topics.count > 0) {
+        struct arena older = mirror->previous_arena;
+        mirror->previous_arena = mirror->arena;
+        mirror->previous = mirror->copy;
+        mirror->arena = older;
+    }
+    arena_free(&mirror->arena);
+    mirror->source = mirror->local = mirror->copy = (struct backup_state){0};
+    mirror->synced_ms = 0;
+    mirror->promoted_count = 0;
+    memset(&mirror->topics, 0, sizeof(mirror->topics));
+}
+
+static bool pair_topics(struct mirror *mirror)
+{
+    bool *paired = backup_get(&mirror->arena, mirror->local.topics.count * sizeof(*paired));
+    backup_foreach (topic, mirror->source.topics) {
+        const topic_metadata *same = talk_find_topic(&mirror->to.talk, topic->name);
+        const struct backup_topic *local = backup_find_topic(&mirror->local, topic->target);
+        if (same != NULL && !uuid_is_zero(topic->id) && uuid_equal(same->topic_id, topic->id)) {
+            (void)copy_fail(
+                mirror->job,
+                "--from and --bootstrap name the same cluster, or copies of one cluster's files");
+            return false;
+        }
+        if (local != NULL) paired[local - mirror->local.topics.items] = true;
+        add_topic(mirror, topic->target, topic);
+    }
+    backup_foreach (topic, mirror->local.topics)
+        if (!paired[topic - mirror->local.topics.items]) add_topic(mirror, topic->name, NULL);
+    return true;
+}
+
+/* Without its --rename, a promotion would take a renamed copy for that of a deleted topic. */
+static bool has_same_names(const struct mirror *mirror)
+{
+    backup_foreach (topic, mirror->topics) {
+        if (topic->state != MIRROR_NO_SOURCE) continue;
+        struct view id = backup_config(topic->local, RESTORE_CONFIG);
+        backup_foreach (source, mirror->source.topics) {
+            if (uuid_is_zero(source->id) || view_equal(source->target, topic->name) ||
+                !view_equal(id, backup_config(source, RESTORE_CONFIG)))
+                continue;
+            (void)copy_fail(
+                mirror->job,
+                "topic \"%.*s\" is already mirrored as \"%.*s\"; give the same --rename as before",
+                BACKUP_TEXT(source->name), BACKUP_TEXT(topic->name));
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool has_same_source(struct mirror *mirror)
+{
+    struct view id = mirror->source.cluster_id;
+    if (id.size == 0) return true;
+    if (mirror->source_id.size == 0) mirror->source_id = backup_copy(&mirror->job->arena, id);
+    if (view_equal(mirror->source_id, id)) return true;
+    (void)copy_fail(mirror->job,
+                    "%s is now another cluster; to mirror that one, start `dohle mirror run` again",
+                    mirror->job->options.from);
+    return false;
+}
+
+static enum copy_result find_hidden(struct mirror *mirror)
+{
+    struct backup_state unlisted = {0};
+    if (mirror->job->options.from == NULL) return COPY_OK;
+    backup_foreach (topic, mirror->topics) {
+        if (topic->state != MIRROR_NO_SOURCE || !mirror_is_of_source(mirror, topic)) continue;
+        struct view name = rename_source(mirror->job, topic->name, &mirror->arena);
+        *BACKUP_ADD(&mirror->arena, unlisted.topics) =
+            (struct backup_topic){name, .target = topic->name};
+    }
+    enum copy_result result = capture_keep_hidden(&mirror->from, &unlisted);
+    backup_foreach (hidden, unlisted.topics)
+        backup_foreach (topic, mirror->topics)
+            if (view_equal(topic->name, hidden->target)) topic->state = MIRROR_HIDDEN;
+    return mirror_of_source(mirror, result);
+}
+
+enum copy_result mirror_survey(struct mirror *mirror)
+{
+    forget_survey(mirror);
+    enum copy_result result = capture_all_topics(&mirror->to, &mirror->arena, &mirror->local);
+    if (result == COPY_OK && mirror->job->options.from != NULL) {
+        result = mirror_renew_source(mirror);
+        if (result == COPY_OK)
+            result = mirror_of_source(
+                mirror, capture_all_topics(&mirror->from, &mirror->arena, &mirror->source));
+    }
+    if (result != COPY_OK) return result;
+    if (!has_same_source(mirror) ||
+        rename_apply(mirror->job, &mirror->arena, &mirror->source) != JOB_OK ||
+        !pair_topics(mirror) || !has_same_names(mirror))
+        return COPY_FAILED;
+    result = find_hidden(mirror);
+    return result != COPY_OK || mirror->topics.count == 0 ? result
+                                                          : mirror_read_checkpoints(mirror);
+}
+
+/* The source's topic with the options applied. Only a new one warns of configs that are left out.
+ */
+static struct backup_topic wanted_topic(struct mirror *mirror, const struct mirror_topic *topic)
+{
+    struct backup_topic wanted = *topic->source;
+    wanted.configs = (backup_pairs){0};
+    backup_foreach (config, topic->source->configs)
+        if (topic->local == NULL || restore_config_applies(config))
+            *BACKUP_ADD(&mirror->arena, wanted.configs) = *config;
+    int code = restore_configure_topic(mirror->job, &mirror->arena, &wanted);
+    assert(code == JOB_OK); /* mirror_prepare_copy() has checked the options. */
+    return wanted;
+}
+
+static enum copy_result add_partitions(struct brokers *to, const struct backup_topic *topic)
+{
+    struct create_partitions_request_create_partitions_topic wanted = {
+        topic->target, (int32_t)topic->partitions.count, .assignments.count = -1};
+    struct create_partitions_request request = {
+        .topics.items = &wanted, .topics.count = 1, .timeout_ms = to->talk.timeout_ms / 10 * 9};
+    const struct create_partitions_response *response =
+        brokers_ask(to, -1, &wire_create_partitions_request, &request, 3);
+    if (response == NULL || response->results.count != 1) return COPY_RETRY;
+    /* The metadata may not show yet that it has them. */
+    if (response->results.items->error_code == KAFKA_INVALID_PARTITIONS) return COPY_OK;
+    return brokers_check(to, response->results.items->error_code,
+                         response->results.items->error_message, "add partitions to topic \"%.*s\"",
+                         BACKUP_TEXT(topic->target));
+}
+
+enum copy_result mirror_create_topics(struct mirror *mirror)
+{
+    enum copy_result worst = COPY_OK;
+    backup_foreach (topic, mirror->topics) {
+        if (topic->state != MIRROR_NEW) continue;
+        struct backup_topic wanted = wanted_topic(mirror, topic);
+        enum copy_result result = topic->local == NULL
+                                      ? restore_create_topic(&mirror->to, &mirror->arena, &wanted)
+                                      : add_partitions(&mirror->to, &wanted);
+        if (result == COPY_RETRY) return copier_worse(worst, result); /* Each would wait as long. */
+        if (result == COPY_OK)
+            result =
+                brokers_later(&mirror->to, "topic \"%.*s\" does not have all its partitions yet",
+                              BACKUP_TEXT(topic->name));
+        worst = copier_worse(worst, result);
+    }
+    return worst;
+}
+
+static backup_pairs config_changes(struct mirror *mirror, const struct mirror_topic *topic)
+{
+    struct backup_topic wanted = wanted_topic(mirror, topic);
+    backup_pairs changes = {0};
+    backup_foreach (config, wanted.defaults)
+        if (!config->value.null && backup_value(&wanted.configs, config->name).null)
+            *BACKUP_ADD(&mirror->arena, wanted.configs) = *config;
+    backup_foreach (config, wanted.configs)
+        if (!view_equal(config->value, backup_config(topic->local, sasl_string(config->name))) ||
+            backup_config(topic->local, sasl_string(config->name)).null)
+            *BACKUP_ADD(&mirror->arena, changes) = *config;
+    backup_foreach (config, topic->local->configs)
+        if (restore_config_applies(config) && backup_value(&wanted.configs, config->name).null)
+            backup_set(&mirror->arena, &changes, config->name, VIEW_NULL);
+    return changes;
+}
+
+void mirror_warn_about_configs(struct mirror *mirror)
+{
+    backup_foreach (topic, mirror->topics) {
+        if (topic->local == NULL ||
+            (topic->state != MIRROR_FOLLOWING && topic->state != MIRROR_NEW))
+            continue;
+        backup_pairs changes = config_changes(mirror, topic);
+        backup_foreach (change, changes)
+            copy_warn(
+                mirror->job,
+                "topic \"%.*s\" keeps its own value of %.*s; to update it, first run `dohle mirror run --once`",
+                BACKUP_TEXT(topic->name), BACKUP_TEXT(change->name));
+    }
+}
+
+static enum copy_result update_configs(struct mirror *mirror, const struct mirror_topic *topic)
+{
+    backup_pairs changes = config_changes(mirror, topic);
+    return changes.count == 0 ? COPY_OK : brokers_alter(&mirror->to, topic->local, 1, &changes);
+}
+
+enum copy_result mirror_update_configs(struct mirror *mirror)
+{
+    enum copy_result worst = COPY_OK;
+    backup_foreach (topic, mirror->topics)
+        if (topic->state == MIRROR_FOLLOWING && worst != COPY_RETRY)
+            worst = copier_worse(worst, update_configs(mirror, topic));
+    return worst;
+}

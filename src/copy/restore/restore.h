@@ -1,0 +1,92 @@
+/* restore.h - the parts of `dohle restore`.
+ *
+ * The only record of a restore in progress is a config of its topics (core/restore.h). It is set
+ * when they are created and removed last, and every step in between can be repeated. */
+#pragma once
+
+#include "copy/archive/archive_source.h"
+#include "copy/cluster/brokers.h"
+
+/* Zeroed: the latest restore point. */
+struct restore_choice {
+    long long point;
+    const char *at; /* The time as the user gave it, or NULL. */
+    int64_t at_ms;  /* Wall clock. */
+};
+
+struct restore {
+    struct copy_job *job;
+    struct restore_choice choice;
+    struct arena arena;
+    struct backup_state state;         /* What is to be restored, with the configs to create. */
+    const struct archive_entry *point; /* `from` has the next one if this one is extended. */
+    int64_t time_ms;                   /* That is restored; wall clock. */
+    char option[40]; /* That chooses the same again: "--point 7" or "--at MILLISECONDS". */
+    struct archive_source from;
+    struct brokers brokers;
+    struct copier copier;
+};
+
+/* Plans the restore, connects and checks the cluster. It changes nothing. `out` must not move, and
+ * needs restore_close() in any case. The first two return an enum job_result. */
+MUST_USE int restore_open(struct archive *archive,
+                          struct restore_choice choice,
+                          struct restore *out);
+MUST_USE int restore_execute(struct restore *restore);
+void restore_close(struct restore *restore);
+
+/* restore_plan.c: reads the restore point and applies the options. Returns an enum job_result. */
+MUST_USE int restore_plan(struct restore *restore);
+
+/* restore_time.c: adds the records up to this time to the state. Returns an enum job_result. */
+MUST_USE int restore_extend(struct restore *restore, int64_t time_ms);
+
+/* The others are steps for brokers_retry(), whose context is the struct restore. Those that check
+ * change nothing in the cluster. */
+
+/* restore_topics.c */
+MUST_USE enum copy_result restore_check_topics(void *context);
+MUST_USE enum copy_result restore_create_topics(void *context);
+MUST_USE enum copy_result restore_open_topics(void *context);
+
+/* restore_groups.c */
+MUST_USE enum copy_result restore_check_groups(void *context);
+MUST_USE enum copy_result restore_groups(void *context);
+
+/* restore_access.c. The check drops the quotas that the cluster has already. */
+MUST_USE enum copy_result restore_check_access(void *context);
+MUST_USE enum copy_result restore_quotas(void *context);
+MUST_USE enum copy_result restore_acls(void *context);
+
+/* ---- parts that a mirror uses too ------------------------------------------------------------ */
+
+/* Whether a topic config of another cluster can be set in this one. */
+bool restore_config_applies(const struct backup_pair *config);
+
+/* Drops the other configs with a warning, and applies --replication-factor and --topic-config. The
+ * arena is the topic's. Returns an enum job_result. */
+MUST_USE int restore_configure_topic(struct copy_job *job,
+                                     struct arena *arena,
+                                     struct backup_topic *topic);
+MUST_USE enum copy_result restore_create_topic(struct brokers *brokers,
+                                               struct arena *arena,
+                                               struct backup_topic *topic);
+
+enum restore_quota_change { RESTORE_QUOTA_SET, RESTORE_QUOTA_DELETE };
+MUST_USE enum copy_result restore_change_quota(struct brokers *brokers,
+                                               const struct backup_quota *quota,
+                                               enum restore_quota_change change);
+
+/* The state's quota with the same entity and key, or NULL. */
+const struct backup_quota *restore_find_quota(const struct backup_state *state,
+                                              const struct backup_quota *quota);
+
+/* Creates the state's ACLs, in their order. */
+MUST_USE enum copy_result restore_create_acls(struct brokers *brokers,
+                                              const struct backup_state *state);
+
+/* Sets the group's offsets. Returns Kafka's error code. */
+MUST_USE int16_t restore_group(struct brokers *brokers, const struct backup_group *group);
+
+/* A step whose context is a struct brokers. */
+MUST_USE enum copy_result restore_check_administrator(void *context);

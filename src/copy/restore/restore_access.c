@@ -1,0 +1,147 @@
+/* restore_access.c - adds a restore point's ACLs and quotas to those of the cluster. */
+#include "broker/security/auth.h"
+#include "copy/cluster/capture.h"
+#include "copy/restore/restore.h"
+#include "gen/alter_client_quotas_request.h"
+#include "gen/alter_client_quotas_response.h"
+#include "gen/create_acls_request.h"
+#include "gen/create_acls_response.h"
+#include "gen/describe_acls_response.h"
+#include "gen/describe_cluster_request.h"
+#include "gen/describe_cluster_response.h"
+
+#define ACLS_PER_REQUEST 5000
+
+static bool is_same_quota(const struct backup_quota *a, const struct backup_quota *b)
+{
+    uint32_t equal = 0;
+    if (!view_equal(a->key, b->key) || a->entity.count != b->entity.count) return false;
+    backup_foreach (one, a->entity)
+        backup_foreach (other, b->entity)
+            equal += view_equal(one->name, other->name) && view_equal(one->value, other->value);
+    return equal == a->entity.count;
+}
+
+const struct backup_quota *restore_find_quota(const struct backup_state *state,
+                                              const struct backup_quota *quota)
+{
+    backup_foreach (other, state->quotas)
+        if (is_same_quota(quota, other)) return other;
+    return NULL;
+}
+
+static enum copy_result drop_existing_quotas(struct restore *restore)
+{
+    struct backup_state cluster = {0};
+    uint32_t kept = 0;
+    uint32_t differing = 0;
+    if (restore->state.quotas.count == 0) return COPY_OK;
+    enum copy_result result = capture_quotas(&restore->brokers, &restore->arena, &cluster);
+    if (result != COPY_OK) return result;
+    backup_foreach (quota, restore->state.quotas) {
+        const struct backup_quota *found = restore_find_quota(&cluster, quota);
+        differing += found != NULL && found->value != quota->value;
+        if (found == NULL) restore->state.quotas.items[kept++] = *quota;
+    }
+    restore->state.quotas.count = kept;
+    if (differing > 0)
+        copy_warn(restore->job, "the cluster keeps its own value for %u of the backup's quotas",
+                  differing);
+    return COPY_OK;
+}
+
+/* Brokers check this for each write. Without it, a restore would only leave empty topics behind. */
+enum copy_result restore_check_administrator(void *context)
+{
+    struct brokers *brokers = context;
+    struct describe_cluster_request request = {.include_cluster_authorized_operations = true};
+    const struct describe_cluster_response *response =
+        brokers_ask(brokers, -1, &wire_describe_cluster_request, &request, 0);
+    if (response == NULL) return COPY_RETRY;
+    if (response->error_code != KAFKA_NONE ||
+        ((uint32_t)response->cluster_authorized_operations & 1U << AUTH_ALTER) != 0)
+        return brokers_check(brokers, response->error_code, response->error_message,
+                             "describe the cluster");
+    (void)copy_fail(
+        brokers->job,
+        "this needs the Alter permission on the cluster; give an administrator's login with -F FILE");
+    return COPY_FAILED;
+}
+
+enum copy_result restore_check_access(void *context)
+{
+    struct restore *restore = context;
+    enum copy_result result = restore_check_administrator(&restore->brokers);
+    if (result == COPY_OK) result = drop_existing_quotas(restore);
+    if (result != COPY_OK || restore->state.acls.count == 0) return result;
+    const struct describe_acls_response *response = capture_describe_acls(&restore->brokers);
+    if (response == NULL) return COPY_RETRY;
+    return brokers_check(&restore->brokers, response->error_code, response->error_message,
+                         "restore the ACLs (--skip acls leaves them out)");
+}
+
+enum copy_result restore_change_quota(struct brokers *brokers,
+                                      const struct backup_quota *quota,
+                                      enum restore_quota_change change)
+{
+    struct alter_client_quotas_request_op_data operation = {
+        quota->key, quota->value, .remove = change == RESTORE_QUOTA_DELETE};
+    struct alter_client_quotas_request_entry_data entry = {.ops.items = &operation, .ops.count = 1};
+    struct alter_client_quotas_request request = {.entries.items = &entry, .entries.count = 1};
+    BACKUP_ARRAY(&brokers->talk.arena, entry.entity.items, quota->entity.count);
+    backup_foreach (part, quota->entity)
+        entry.entity.items[entry.entity.count++] = (struct alter_client_quotas_request_entity_data){
+            part->name, .entity_name = part->value};
+    const struct alter_client_quotas_response *response =
+        brokers_ask(brokers, -1, &wire_alter_client_quotas_request, &request, 1);
+    if (response == NULL || response->entries.count != 1) return COPY_RETRY;
+    return brokers_check(
+        brokers, response->entries.items->error_code, response->entries.items->error_message,
+        "set the quota %.*s (--skip quotas leaves all out)", BACKUP_TEXT(quota->key));
+}
+
+enum copy_result restore_quotas(void *context)
+{
+    struct restore *restore = context;
+    enum copy_result result = drop_existing_quotas(restore);
+    backup_foreach (quota, restore->state.quotas)
+        if (result == COPY_OK)
+            result = restore_change_quota(&restore->brokers, quota, RESTORE_QUOTA_SET);
+    return result;
+}
+
+enum copy_result restore_acls(void *context)
+{
+    struct restore *restore = context;
+    return restore_create_acls(&restore->brokers, &restore->state);
+}
+
+enum copy_result restore_create_acls(struct brokers *brokers, const struct backup_state *state)
+{
+    struct create_acls_request request = {0};
+    BACKUP_ARRAY(&brokers->talk.arena, request.creations.items,
+                 MIN(state->acls.count, (uint32_t)ACLS_PER_REQUEST));
+    for (uint32_t next = 0; next < state->acls.count;) {
+        for (request.creations.count = 0;
+             next < state->acls.count && request.creations.count < ACLS_PER_REQUEST; next++) {
+            const struct backup_acl *acl = &state->acls.items[next];
+            request.creations.items[request.creations.count++] =
+                (struct create_acls_request_acl_creation){(int8_t)acl->resource_type,
+                                                          acl->resource,
+                                                          (int8_t)acl->pattern_type,
+                                                          acl->principal,
+                                                          acl->host,
+                                                          (int8_t)acl->operation,
+                                                          .permission_type =
+                                                              (int8_t)acl->permission};
+        }
+        const struct create_acls_response *response =
+            brokers_ask(brokers, -1, &wire_create_acls_request, &request, 3);
+        if (response == NULL) return COPY_RETRY;
+        backup_foreach (result, response->results)
+            if (result->error_code != KAFKA_NONE)
+                return brokers_check(brokers, result->error_code, result->error_message,
+                                     "create an ACL (--skip acls leaves all out)");
+    }
+    return COPY_OK;
+}

@@ -1,0 +1,134 @@
+/* restore_groups.c - commits the offsets of a restore point's groups. */
+#include "copy/restore/restore.h"
+#include "gen/alter_share_group_offsets_request.h"
+#include "gen/alter_share_group_offsets_response.h"
+#include "gen/list_groups_request.h"
+#include "gen/list_groups_response.h"
+#include "gen/offset_commit_request.h"
+#include "gen/offset_commit_response.h"
+
+#define COMMIT_BYTES (128U << 10) /* A coordinator writes one commit as one batch. */
+#define OFFSET_BYTES 64U          /* Of an offset's record, without its strings. */
+
+static enum copy_result refuse_active(struct copy_job *job, struct view group)
+{
+    (void)copy_fail(job, "group \"%.*s\" has members, so its offsets cannot be restored",
+                    BACKUP_TEXT(group));
+    copy_hint(job, "stop its consumers, or use --exclude-group GROUP or --skip groups");
+    return COPY_FAILED;
+}
+
+enum copy_result restore_check_groups(void *context)
+{
+    struct restore *restore = context;
+    struct list_groups_request request = {0};
+    if (restore->state.groups.count == 0) return COPY_OK;
+    backup_foreach (broker, restore->brokers.talk.metadata->brokers) {
+        const struct list_groups_response *response =
+            brokers_ask(&restore->brokers, broker->node_id, &wire_list_groups_request, &request, 5);
+        if (response == NULL) return COPY_RETRY;
+        backup_foreach (in, response->groups) {
+            if (view_is(in->group_state, "Empty") || view_is(in->group_state, "Dead")) continue;
+            backup_foreach (group, restore->state.groups)
+                if (view_equal(group->id, in->group_id))
+                    return refuse_active(restore->job, group->id);
+        }
+    }
+    return COPY_OK;
+}
+
+static bool begins_topic(const struct backup_group *group, const struct backup_offset *offset)
+{
+    return offset == group->offsets.items || !view_equal(offset[-1].topic, offset->topic);
+}
+
+/* These two return Kafka's error code. The source's leader epochs mean nothing here. */
+static int16_t commit(struct brokers *brokers,
+                      int32_t coordinator,
+                      const struct backup_group *group)
+{
+    struct offset_commit_request request;
+    struct offset_commit_request_offset_commit_request_partition *partition = NULL;
+    wire_defaults(&wire_offset_commit_request, &request);
+    request.group_id = group->id;
+    BACKUP_ARRAY(&brokers->talk.arena, request.topics.items, group->offsets.count);
+    BACKUP_ARRAY(&brokers->talk.arena, partition, group->offsets.count);
+    backup_foreach (offset, group->offsets) {
+        if (begins_topic(group, offset)) {
+            request.topics.items[request.topics.count].name = offset->topic;
+            request.topics.items[request.topics.count++].partitions.items = partition;
+        }
+        request.topics.items[request.topics.count - 1].partitions.count++;
+        *partition++ = (struct offset_commit_request_offset_commit_request_partition){
+            (int32_t)offset->partition, offset->offset, -1, -1,
+            .committed_metadata = offset->metadata};
+    }
+    const struct offset_commit_response *response =
+        brokers_ask(brokers, coordinator, &wire_offset_commit_request, &request, 9);
+    if (response == NULL) return KAFKA_NETWORK_EXCEPTION;
+    backup_foreach (topic, response->topics)
+        backup_foreach (result, topic->partitions)
+            if (result->error_code != KAFKA_NONE) return result->error_code;
+    return KAFKA_NONE;
+}
+
+static int16_t set_share_offsets(struct brokers *brokers,
+                                 int32_t coordinator,
+                                 const struct backup_group *group)
+{
+    struct alter_share_group_offsets_request request = {.group_id = group->id};
+    struct alter_share_group_offsets_request_alter_share_group_offsets_request_partition
+        *partition = NULL;
+    BACKUP_ARRAY(&brokers->talk.arena, request.topics.items, group->offsets.count);
+    BACKUP_ARRAY(&brokers->talk.arena, partition, group->offsets.count);
+    backup_foreach (offset, group->offsets) {
+        if (begins_topic(group, offset)) {
+            request.topics.items[request.topics.count].topic_name = offset->topic;
+            request.topics.items[request.topics.count++].partitions.items = partition;
+        }
+        request.topics.items[request.topics.count - 1].partitions.count++;
+        partition->partition_index = (int32_t)offset->partition;
+        partition++->start_offset = offset->offset;
+    }
+    const struct alter_share_group_offsets_response *response =
+        brokers_ask(brokers, coordinator, &wire_alter_share_group_offsets_request, &request, 0);
+    if (response == NULL) return KAFKA_NETWORK_EXCEPTION;
+    backup_foreach (topic, response->responses)
+        backup_foreach (result, topic->partitions)
+            if (result->error_code != KAFKA_NONE) return result->error_code;
+    return response->error_code;
+}
+
+int16_t restore_group(struct brokers *brokers, const struct backup_group *group)
+{
+    int32_t coordinator = -1;
+    int16_t error = brokers_coordinator(brokers, group->id, &coordinator);
+    for (uint32_t next = 0; next < group->offsets.count && error == KAFKA_NONE;) {
+        struct backup_group part = {group->id, .offsets.items = &group->offsets.items[next]};
+        for (size_t bytes = 0; next < group->offsets.count && bytes < COMMIT_BYTES; next++) {
+            const struct backup_offset *offset = &part.offsets.items[part.offsets.count++];
+            bytes += OFFSET_BYTES + group->id.size + offset->topic.size + offset->metadata.size;
+        }
+        if (view_is(group->type, "share"))
+            error = set_share_offsets(brokers, coordinator, &part);
+        else
+            error = commit(brokers, coordinator, &part);
+    }
+    return error;
+}
+
+enum copy_result restore_groups(void *context)
+{
+    struct restore *restore = context;
+    backup_foreach (group, restore->state.groups) {
+        int16_t error = restore_group(&restore->brokers, group);
+        if (error == KAFKA_UNKNOWN_MEMBER_ID || error == KAFKA_NON_EMPTY_GROUP)
+            return refuse_active(restore->job, group->id);
+        if (error != KAFKA_NONE)
+            return brokers_check(
+                &restore->brokers, error, VIEW_NULL,
+                "set the offsets of group \"%.*s\" (--exclude-group leaves it out)",
+                BACKUP_TEXT(group->id));
+    }
+    return COPY_OK;
+}

@@ -1,0 +1,196 @@
+/* restore_plan.c - chooses the restore point, and what of it is restored under which names. */
+#include <stdio.h>
+
+#include "copy/rename.h"
+#include "copy/restore/restore.h"
+#include "copy/selection.h"
+#include "core/config.h"
+#include "core/restore.h"
+#include "record/crc.h"
+#include "security/sasl/text.h"
+
+/* A cluster counts its producer ids from 0, and never gets this far. */
+#define PRODUCER_ID_SHIFT (1ULL << 48)
+
+static int choose_point(struct restore *restore)
+{
+    struct copy_job *job = restore->job;
+    struct archive *archive = restore->from.archive;
+
+    const char *at = restore->choice.at;
+    long long number = restore->choice.point;
+    int64_t time_ms = at != NULL ? restore->choice.at_ms : INT64_MAX;
+    restore->point =
+        number > 0 ? archive_point(archive, number) : archive_point_at(archive, time_ms);
+    if (restore->point == NULL && at != NULL)
+        return copy_fail(job, "there is no restore point for --at %s; see `dohle backup list %s`",
+                         at, archive->location);
+    if (restore->point == NULL)
+        return copy_fail(job,
+                         "there is no restore point for --point %lld; see `dohle backup list %s`",
+                         number, archive->location);
+    restore->from.point = restore->point;
+    restore->time_ms = restore->point->time_ms;
+    if (archive_read_point(archive, restore->point, &restore->arena, &restore->state) !=
+            ARCHIVE_OK ||
+        (at != NULL && restore_extend(restore, time_ms) != JOB_OK))
+        return JOB_FAILED;
+    bool extended = restore->from.point != restore->point;
+    (void)snprintf(restore->option, sizeof(restore->option), "--%s %lld", extended ? "at" : "point",
+                   (long long)(extended ? time_ms : restore->point->sequence));
+    return JOB_OK;
+}
+
+static void hint_at_earlier_point(struct restore *restore)
+{
+    struct archive *archive = restore->from.archive;
+    struct arena arena;
+    struct backup_state state;
+    arena_init(&arena, restore->job->mem, 0);
+    for (const struct archive_entry *entry = restore->point; entry > archive->entries.items;) {
+        char time[BACKUP_TIME_BYTES];
+        arena_reset(&arena);
+        if (!(--entry)->is_point) continue;
+        if (archive_read_point(archive, entry, &arena, &state) != ARCHIVE_OK) break;
+        if (selection_unmatched_topic(restore->job, &state) != NULL) continue;
+        copy_hint(restore->job, "it was last backed up at %s; use --point %lld",
+                  backup_time_text(entry->time_ms, time), (long long)entry->sequence);
+        break;
+    }
+    arena_free(&arena);
+}
+
+static int select_topics(struct restore *restore)
+{
+    struct copy_job *job = restore->job;
+    struct backup_state *state = &restore->state;
+    const char *unmatched = selection_unmatched_topic(job, state);
+    if (unmatched != NULL) {
+        (void)copy_fail(job, "restore point %lld has no topic \"%s\"",
+                        (long long)restore->point->sequence, unmatched);
+        hint_at_earlier_point(restore);
+        return JOB_FAILED;
+    }
+    selection_apply(job, state);
+    if (job->options.topic.count > 0 || selection_skips(job, "acls")) state->acls.count = 0;
+    if (job->options.topic.count > 0 || selection_skips(job, "quotas")) state->quotas.count = 0;
+    return JOB_OK;
+}
+
+static int rename_topics(struct restore *restore)
+{
+    struct copy_job *job = restore->job;
+    if (rename_check(job) != JOB_OK) return JOB_INVALID;
+    const char *unmatched = rename_unmatched(job, &restore->state);
+    if (unmatched != NULL)
+        return copy_invalid(job, "--rename %s applies to no restored topic", unmatched);
+    return rename_apply(job, &restore->arena, &restore->state);
+}
+
+/* The throttled replicas name the brokers of the source. */
+bool restore_config_applies(const struct backup_pair *config)
+{
+    return !config->value.null && config_find(CONFIG_TOPIC, config->name) != NULL &&
+           !view_is(config->name, "leader.replication.throttled.replicas") &&
+           !view_is(config->name, "follower.replication.throttled.replicas");
+}
+
+static void drop_foreign_configs(struct copy_job *job, struct backup_topic *topic)
+{
+    uint32_t kept = 0;
+    backup_foreach (config, topic->configs) {
+        if (!restore_config_applies(config))
+            copy_warn(
+                job, "topic \"%.*s\" is created without its config %.*s, which does not apply here",
+                BACKUP_TEXT(topic->name), BACKUP_TEXT(config->name));
+        else
+            topic->configs.items[kept++] = *config;
+    }
+    topic->configs.count = kept;
+}
+
+/* The transactions of an extended point depend on the selected topics, so a resumed restore must
+ * arrive at the same ones. */
+static uint32_t crc_of_revoked(const struct restore *restore)
+{
+    uint32_t crc = 0;
+    if (restore->from.point == restore->point) return 0;
+    backup_foreach (topic, restore->state.topics)
+        backup_foreach (partition, topic->partitions)
+            backup_foreach (marker, partition->revoked)
+                crc += crc_32c(marker, sizeof(*marker));
+    return crc;
+}
+
+int restore_configure_topic(struct copy_job *job, struct arena *arena, struct backup_topic *topic)
+{
+    if (job->options.replication_factor > 0)
+        topic->replication_factor = job->options.replication_factor;
+    drop_foreign_configs(job, topic);
+    backup_foreach (text, job->options.topic_config) {
+        struct view value = view_of_string(*text);
+        struct view name = sasl_until(&value, '=');
+        if (strchr(*text, '=') == NULL || view_is(name, RESTORE_CONFIG))
+            return copy_invalid(job, "invalid --topic-config %s: expected NAME=VALUE", *text);
+        backup_set(arena, &topic->configs, name, value);
+    }
+    return JOB_OK;
+}
+
+static int configure_topics(struct restore *restore)
+{
+    const char *manifest = sasl_string(restore->point->name) + strlen("manifests/");
+    uint32_t crc = crc_of_revoked(restore);
+    backup_foreach (topic, restore->state.topics) {
+        if (restore_configure_topic(restore->job, &restore->arena, topic) != JOB_OK)
+            return JOB_INVALID;
+        backup_foreach (partition, topic->partitions)
+            partition->producer_shift = PRODUCER_ID_SHIFT;
+        backup_set(&restore->arena, &topic->configs, VIEW(RESTORE_CONFIG),
+                   sasl_format(&restore->arena, "%s/%s/%x/%.*s", restore->option, manifest, crc,
+                               BACKUP_TEXT(topic->name)));
+    }
+    return JOB_OK;
+}
+
+/* Offsets get their topic's new name. None stays beyond the restored records. */
+static void select_offsets(const struct backup_state *state, struct backup_group *group)
+{
+    uint32_t kept = 0;
+    backup_foreach (offset, group->offsets) {
+        const struct backup_topic *topic = backup_find_topic(state, offset->topic);
+        if (topic == NULL || offset->partition >= topic->partitions.count) continue;
+        offset->topic = topic->target;
+        offset->offset = MIN(offset->offset, topic->partitions.items[offset->partition].end);
+        group->offsets.items[kept++] = *offset;
+    }
+    group->offsets.count = kept;
+}
+
+static int select_groups(struct restore *restore)
+{
+    struct backup_state *state = &restore->state;
+    uint32_t kept = 0;
+    backup_foreach (group, state->groups) {
+        select_offsets(state, group);
+        if (group->offsets.count > 0 && selection_has_group(restore->job, group->id))
+            state->groups.items[kept++] = *group;
+    }
+    state->groups.count = kept;
+    const char *unmatched = selection_unmatched_group(restore->job, state);
+    if (unmatched == NULL) return JOB_OK;
+    return copy_fail(restore->job,
+                     "--group %s matches no group with offsets in the restored topics", unmatched);
+}
+
+int restore_plan(struct restore *restore)
+{
+    int code = choose_point(restore);
+    if (code == JOB_OK) code = select_topics(restore);
+    if (code == JOB_OK) code = rename_topics(restore);
+    if (code == JOB_OK) code = configure_topics(restore);
+    if (code == JOB_OK) code = select_groups(restore);
+    if (code == JOB_OK && !archive_source_select(&restore->from)) code = JOB_FAILED;
+    if (code == JOB_OK && archive_source_copy(&restore->from, NULL) != COPY_OK) code = JOB_FAILED;
+    return code;
+}

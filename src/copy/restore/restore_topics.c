@@ -1,0 +1,144 @@
+/* restore_topics.c - creates the topics of a restore, and at its end opens them to producers. */
+#include "copy/restore/restore.h"
+#include "core/restore.h"
+#include "gen/create_topics_request.h"
+#include "gen/create_topics_response.h"
+#include "security/sasl/text.h"
+
+struct survey {
+    struct restore *restore;
+    uint32_t count;
+};
+
+/* Counts the topics that are in the way. */
+static void check_existing(void *context, struct backup_topic *topic, const topic_configs *configs)
+{
+    struct survey *survey = context;
+    struct copy_job *job = survey->restore->job;
+    struct view id = brokers_config(configs, VIEW(RESTORE_CONFIG));
+    topic->exists = view_equal(id, backup_config(topic, RESTORE_CONFIG));
+    if (topic->exists) return;
+    survey->count++;
+    if (id.size == 0 || sasl_skip(&id, RESTORE_MIRROR_PREFIX))
+        (void)copy_fail(job, "topic \"%.*s\" exists, and a restore overwrites nothing",
+                        BACKUP_TEXT(topic->target));
+    else
+        (void)copy_fail(
+            job,
+            "topic \"%.*s\" belongs to another unfinished restore; to resume that one, repeat its command with %s",
+            BACKUP_TEXT(topic->target),
+            sasl_string(backup_copy(&survey->restore->arena, sasl_until(&id, '/'))));
+}
+
+static enum copy_result find_existing(struct restore *restore)
+{
+    struct survey survey = {restore, 0};
+    enum copy_result result =
+        brokers_describe(&restore->brokers, -1, &restore->state, check_existing, &survey);
+    if (survey.count == 0) return result;
+    copy_hint(restore->job,
+              "use --rename TOPIC=NEW or --exclude-topic TOPIC, or run `dohle topic delete TOPIC`");
+    return COPY_FAILED;
+}
+
+static void hint_at_option(struct copy_job *job, int16_t error, struct view message)
+{
+    if (error == KAFKA_INVALID_REPLICATION_FACTOR)
+        copy_hint(job, "start more brokers, or use --replication-factor N");
+    else if (error == KAFKA_INVALID_CONFIG && message.size > 0 &&
+             strstr((const char *)backup_copy(&job->arena, message).data, RESTORE_CONFIG) != NULL)
+        copy_hint(job, "this needs a cluster whose nodes all run Dohle 0.4.0 or later");
+    else if (error == KAFKA_INVALID_CONFIG)
+        copy_hint(
+            job,
+            "--topic-config NAME=VALUE overrides a config, such as remote.storage.enable=false");
+}
+
+/* Another default in this cluster must not delete records that the source would have kept. */
+static void keep_source_defaults(struct arena *arena,
+                                 struct backup_topic *topic,
+                                 const struct create_topics_response_creatable_topic_result *result)
+{
+    backup_foreach (inherited, topic->defaults) {
+        bool needed = !inherited->value.null && backup_value(&topic->configs, inherited->name).null;
+        backup_foreach (config, result->configs)
+            if (view_equal(config->name, inherited->name) &&
+                view_equal(config->value, inherited->value))
+                needed = false;
+        if (needed) backup_set(arena, &topic->configs, inherited->name, inherited->value);
+    }
+}
+
+enum creation { CREATION_VALIDATE, CREATION_EXECUTE };
+
+static enum copy_result create(struct brokers *brokers,
+                               struct arena *arena,
+                               struct backup_topic *topic,
+                               enum creation creation)
+{
+    struct create_topics_request_creatable_topic wanted = {
+        topic->target, (int32_t)topic->partitions.count,
+        .replication_factor = (int16_t)topic->replication_factor};
+    struct create_topics_request request = {.topics.items = &wanted,
+                                            .topics.count = 1,
+                                            .timeout_ms = brokers->talk.timeout_ms / 10 * 9,
+                                            .validate_only = creation == CREATION_VALIDATE};
+    BACKUP_ARRAY(&brokers->talk.arena, wanted.configs.items, topic->configs.count);
+    backup_foreach (config, topic->configs)
+        wanted.configs.items[wanted.configs.count++] =
+            (struct create_topics_request_creatable_topic_config){config->name,
+                                                                  .value = config->value};
+    const struct create_topics_response *response =
+        brokers_ask(brokers, -1, &wire_create_topics_request, &request, 7);
+    if (response == NULL || response->topics.count != 1) return COPY_RETRY;
+    const struct create_topics_response_creatable_topic_result *in = response->topics.items;
+    enum copy_result result = brokers_check(brokers, in->error_code, in->error_message,
+                                            "create topic \"%.*s\"", BACKUP_TEXT(topic->target));
+    hint_at_option(brokers->job, in->error_code, in->error_message);
+    if (result == COPY_OK && creation == CREATION_VALIDATE) keep_source_defaults(arena, topic, in);
+    topic->exists = result == COPY_OK && creation == CREATION_EXECUTE;
+    return result;
+}
+
+static enum copy_result create_all(struct restore *restore, enum creation creation)
+{
+    enum copy_result result = find_existing(restore);
+    backup_foreach (topic, restore->state.topics)
+        if (result == COPY_OK && !topic->exists)
+            result = create(&restore->brokers, &restore->arena, topic, creation);
+    return result;
+}
+
+enum copy_result restore_check_topics(void *context)
+{
+    struct restore *restore = context;
+    struct copy_job *job = restore->job;
+    enum copy_result result = create_all(restore, CREATION_VALIDATE);
+    if (result != COPY_OK ||
+        (job->options.topic_config.count == 0 && job->options.replication_factor == 0))
+        return result;
+    backup_foreach (topic, restore->state.topics)
+        if (topic->exists)
+            copy_warn(job, "topic \"%.*s\" keeps the configs and replicas that it was created with",
+                      BACKUP_TEXT(topic->target));
+    return result;
+}
+
+enum copy_result restore_create_topics(void *context)
+{
+    return create_all(context, CREATION_EXECUTE);
+}
+
+enum copy_result restore_create_topic(struct brokers *brokers,
+                                      struct arena *arena,
+                                      struct backup_topic *topic)
+{
+    enum copy_result result = create(brokers, arena, topic, CREATION_VALIDATE);
+    return result == COPY_OK ? create(brokers, arena, topic, CREATION_EXECUTE) : result;
+}
+
+enum copy_result restore_open_topics(void *context)
+{
+    struct restore *restore = context;
+    return brokers_set_restore_id(&restore->brokers, &restore->state, VIEW_NULL);
+}

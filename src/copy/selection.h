@@ -1,0 +1,25 @@
+/* selection.h - the options that choose what is backed up or restored. */
+#pragma once
+
+#include "copy/job.h"
+#include "copy/model.h"
+
+#define SELECTION_NEVER_COPIED                                                                     \
+    "passwords, delegation tokens, transactional ids, and the configs of brokers, groups and client metrics"
+
+/* Whether any pattern is this name, or a PREFIX* of it. */
+bool selection_matches(const copy_strings *patterns, struct view name);
+
+bool selection_has_topic(const struct copy_job *job, struct view name);
+bool selection_has_group(const struct copy_job *job, struct view id);
+bool selection_skips(const struct copy_job *job, const char *what);
+
+/* Removes the topics that are not selected. */
+void selection_apply(const struct copy_job *job, struct backup_state *state);
+
+/* The first --topic or --group that matches nothing in the state, or NULL. */
+const char *selection_unmatched_topic(const struct copy_job *job, const struct backup_state *state);
+const char *selection_unmatched_group(const struct copy_job *job, const struct backup_state *state);
+
+/* Whether the topic holds a cluster's own state, and so is never copied. */
+bool selection_is_internal(struct view topic);
