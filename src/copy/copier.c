@@ -20,6 +20,7 @@ enum copy_result copier_pass(struct copier *copier,
                              const struct backup_chunk *chunk,
                              struct view batches)
 {
+    assert(chunk->start < chunk->end);
     copier_throttle(copier, batches.size);
     copier->offsets_done += chunk->end - chunk->start;
     copier->progress.records += (uint64_t)chunk->records;

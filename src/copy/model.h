@@ -69,7 +69,34 @@ enum backup_stop {
     BACKUP_UNCHECKED,     /* After a failure, both logs must be compared again. */
 };
 
+/* Whether a cluster's log continues the copy of a partition.
+ *
+ *   NEW         -> CONTINUOUS  when the copy takes the log's start offset
+ *   UNCOMPARED  -> CONTINUOUS  when the log has the copy's last batch; otherwise -> NEW
+ *   CONTINUOUS  -> UNCOMPARED  when the leader epoch changes
+ *
+ * Only a CONTINUOUS partition gets batches. */
+enum source_state { SOURCE_UNCOMPARED, SOURCE_NEW, SOURCE_CONTINUOUS };
+
+/* What each end of a copy keeps for a partition. None of it is stored. */
+struct source_cursor {
+    enum source_state state;
+    int64_t cut, goal; /* See transactions.h. */
+    bool fresh;        /* The generation began in this run. */
+};
+
+struct archive_cursor {
+    struct archive_buffer *buffer; /* That takes its chunks, or NULL. */
+    int64_t covered;               /* The chunks that were read reach from `start` to here. */
+};
+
+struct destination_cursor {
+    int64_t position;                       /* The destination has the offsets below this one. */
+    uint64_t producer_shift, producer_mask; /* Added to, and XORed with, each producer id. */
+};
+
 struct backup_partition {
+    /* Stored. */
     int64_t generation; /* Names one copy of the partition; unique in the archive. */
     int64_t since_ms;   /* When that copy began; wall clock. */
     int64_t start, end;
@@ -79,16 +106,9 @@ struct backup_partition {
     BACKUP_LIST(struct backup_transaction) open;
     BACKUP_LIST(struct backup_marker) revoked;
 
-    /* Not stored; for reading a cluster. */
-    int64_t cut, goal; /* See transactions.h. */
-    bool compared;     /* With the source, in this run and `leader_epoch`. */
-    bool fresh;        /* The generation began in this run. */
-    /* Not stored; for writing an archive. */
-    struct archive_buffer *buffer; /* That takes its chunks, or NULL. */
-    /* Not stored; for reading an archive and writing a cluster. */
-    int64_t covered;                        /* The chunks so far reach from `start` to here. */
-    int64_t position;                       /* The destination has the offsets below this one. */
-    uint64_t producer_shift, producer_mask; /* Added to, and XORed with, each producer id. */
+    struct source_cursor source;
+    struct archive_cursor archive;
+    struct destination_cursor destination;
     /* Not stored; for a mirror, which also raises `since_ms` to `synced_ms`. */
     int64_t synced_ms; /* The copy has all that the source had then; wall clock. 0: unknown. */
     enum backup_stop stop;

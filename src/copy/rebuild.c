@@ -19,7 +19,8 @@ struct output {
 
 static int64_t new_producer_id(const struct backup_partition *partition, int64_t id)
 {
-    return (int64_t)((((uint64_t)id + partition->producer_shift) ^ partition->producer_mask) &
+    return (int64_t)((((uint64_t)id + partition->destination.producer_shift) ^
+                      partition->destination.producer_mask) &
                      INT64_MAX);
 }
 
@@ -35,7 +36,7 @@ static uint8_t *reserve(struct sink *sink, uint32_t size_bytes)
  */
 static bool fill(const struct output *out, int64_t end, int64_t timestamp_ms)
 {
-    int64_t *position = &out->partition->position;
+    int64_t *position = &out->partition->destination.position;
     if (timestamp_ms < 0) timestamp_ms = EMPTY_NO_TIMESTAMP;
     while (*position < end) {
         int64_t count = MIN(end - *position, EMPTY_OFFSETS_MAX);
@@ -62,7 +63,7 @@ static void put_marker(const struct output *out,
                        int64_t time_ms)
 {
     struct control_marker_batch marker = {
-        .base_offset = out->partition->position++,
+        .base_offset = out->partition->destination.position++,
         .producer_id = new_producer_id(out->partition, transaction.producer_id),
         .producer_epoch = (int16_t)transaction.epoch,
         .timestamp_ms = time_ms,
@@ -85,7 +86,8 @@ static enum rebuild_result put_batch(const struct output *out,
                                      struct batch_header header,
                                      struct view batch)
 {
-    if (header.base_offset < out->partition->position || header.last_offset_delta == INT32_MAX)
+    if (header.base_offset < out->partition->destination.position ||
+        header.last_offset_delta == INT32_MAX)
         return REBUILD_INVALID;
     if (!fill(out, header.base_offset, header.max_timestamp) ||
         batch_last_offset(&header) >= out->limit)
@@ -96,12 +98,13 @@ static enum rebuild_result put_batch(const struct output *out,
                    header.max_timestamp);
         return REBUILD_DONE;
     }
+    assert(header.base_offset == out->partition->destination.position);
     uint8_t *copy = memcpy(reserve(out->sink, batch.size), batch.data, batch.size);
     if (header.producer_id >= 0) {
         header.producer_id = new_producer_id(out->partition, header.producer_id);
         batch_header_store(&header, copy);
     }
-    out->partition->position = batch_last_offset(&header) + 1;
+    out->partition->destination.position = batch_last_offset(&header) + 1;
     return REBUILD_DONE;
 }
 
@@ -156,7 +159,7 @@ enum rebuild_result rebuild_batches(struct backup_partition *partition,
                                     struct view batches,
                                     struct sink *out)
 {
-    const struct output output = {partition, out, partition->position + INT32_MAX};
+    const struct output output = {partition, out, partition->destination.position + INT32_MAX};
     struct batch_scan scan = batch_scan_of(batches);
     struct batch_header header;
     struct view batch;
@@ -165,7 +168,8 @@ enum rebuild_result rebuild_batches(struct backup_partition *partition,
         if (batch_check(batch, BATCH_CHECK_CRC | BATCH_CHECK_COUNTS, &header) != RECORD_OK ||
             batch_last_offset(&header) >= partition->end)
             return REBUILD_INVALID;
-        if (batch_last_offset(&header) < MAX(partition->position, partition->start)) continue;
+        if (batch_last_offset(&header) < MAX(partition->destination.position, partition->start))
+            continue;
         enum rebuild_result result = header.magic == 2 ? put_batch(&output, header, batch)
                                                        : put_legacy(&output, header, batch);
         if (result != REBUILD_DONE) return result;
@@ -178,21 +182,21 @@ bool rebuild_in_place(struct backup_partition *partition, uint8_t *batches, uint
     struct batch_scan scan = batch_scan_of(view_of(batches, size_bytes));
     struct batch_header header;
     struct view batch;
-    int64_t next = partition->position;
+    int64_t next = partition->destination.position;
     while (batch_next(&scan, &header, &batch)) {
         if (header.magic != 2 || header.base_offset != next || is_revoked(partition, &header))
             return false;
         next = batch_last_offset(&header) + 1;
     }
-    if (scan.at != size_bytes || partition->position < partition->start ||
-        next > MIN(partition->end, partition->position + INT32_MAX))
+    if (scan.at != size_bytes || partition->destination.position < partition->start ||
+        next > MIN(partition->end, partition->destination.position + INT32_MAX))
         return false;
     for (scan = batch_scan_of(view_of(batches, size_bytes)); batch_next(&scan, &header, &batch);) {
         if (header.producer_id < 0) continue;
         header.producer_id = new_producer_id(partition, header.producer_id);
         batch_header_store(&header, batches + (batch.data - batches));
     }
-    partition->position = next;
+    partition->destination.position = next;
     return true;
 }
 
@@ -200,11 +204,13 @@ enum rebuild_result rebuild_end(struct backup_partition *partition,
                                 int64_t time_ms,
                                 struct sink *out)
 {
-    const struct output output = {partition, out,
-                                  partition->position + INT32_MAX - partition->open.count};
-    if (partition->position > partition->end + partition->open.count) return REBUILD_INVALID;
+    const struct output output = {
+        partition, out, partition->destination.position + INT32_MAX - partition->open.count};
+    if (partition->destination.position > partition->end + partition->open.count)
+        return REBUILD_INVALID;
     if (!fill(&output, partition->end, BATCH_NO_TIMESTAMP)) return REBUILD_MORE;
-    while (partition->position < partition->end + partition->open.count)
-        put_marker(&output, partition->open.items[partition->position - partition->end], time_ms);
+    while (partition->destination.position < partition->end + partition->open.count)
+        put_marker(&output, partition->open.items[partition->destination.position - partition->end],
+                   time_ms);
     return REBUILD_DONE;
 }

@@ -85,9 +85,9 @@ void transactions_note(struct backup_state *state,
     }
     if (!producers_marker(header, batch, &marker) || !marker.is_marker) return;
     note_marker(find_or_add(state, arena, header->producer_id), header, marker.commit,
-                partition->cut);
+                partition->source.cut);
     if (open == NULL) return;
-    if (marker.commit && header->base_offset >= partition->cut &&
+    if (marker.commit && header->base_offset >= partition->source.cut &&
         header->producer_epoch > open->epoch)
         *BACKUP_ADD(arena, partition->revoked) = (struct backup_marker){
             header->base_offset, header->producer_id, header->producer_epoch};
@@ -132,9 +132,10 @@ void transactions_extend(struct backup_state *state,
                          const struct batch_header *header,
                          struct view batch)
 {
-    partition->cut = 0;
+    partition->source.cut = 0;
     backup_foreach (open, partition->open)
-        if (open->producer_id == header->producer_id && open->commit) partition->cut = INT64_MAX;
+        if (open->producer_id == header->producer_id && open->commit)
+            partition->source.cut = INT64_MAX;
     transactions_note(state, arena, partition, header, batch);
 }
 

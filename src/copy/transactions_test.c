@@ -62,12 +62,12 @@ static void take_point(struct world *world, struct backup_partition *partitions)
 {
     for (int i = 0; i < 2 * PARTITIONS; i++) {
         run_producers(world);
-        *(i < PARTITIONS ? &partitions[i].cut : &partitions[i - PARTITIONS].goal) =
+        *(i < PARTITIONS ? &partitions[i].source.cut : &partitions[i - PARTITIONS].source.goal) =
             world->ends[i % PARTITIONS];
     }
     transactions_begin(&world->state);
     for (int i = 0; i < PARTITIONS; i++)
-        for (; partitions[i].end < partitions[i].goal; partitions[i].end++) {
+        for (; partitions[i].end < partitions[i].source.goal; partitions[i].end++) {
             struct view batch =
                 view_of(world->logs[i].data + partitions[i].end * CONTROL_MARKER_BYTES,
                         CONTROL_MARKER_BYTES);

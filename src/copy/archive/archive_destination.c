@@ -121,9 +121,9 @@ static enum copy_result write_chunk(struct copier_destination *base,
     const struct backup_topic *topic = backup_find_topic(to->state, chunk->topic);
     struct backup_partition *partition = &topic->partitions.items[chunk->partition];
     /* It keeps its buffer even if its configs change, so that its chunks stay in order. */
-    if (partition->buffer == NULL)
-        partition->buffer = expires(topic) ? &to->expiring : &to->lasting;
-    struct archive_buffer *buffer = partition->buffer;
+    if (partition->archive.buffer == NULL)
+        partition->archive.buffer = expires(topic) ? &to->expiring : &to->lasting;
+    struct archive_buffer *buffer = partition->archive.buffer;
     struct backup_chunk *stored = BACKUP_ADD(&to->arena, buffer->object.chunks);
     *stored = *chunk;
     stored->previous_manifest = partition->last_manifest;

@@ -81,11 +81,12 @@ static enum copy_result select_chunks(struct archive_source *from, struct backup
     backup_foreach (chunk, object->chunks) {
         struct backup_partition *partition = backup_chunk_owner(from->state, chunk);
         if (partition == NULL || chunk->start >= partition->end) continue;
-        if (chunk->start > partition->covered)
-            return report_hole(from, (struct backup_missing){chunk->topic, chunk->partition,
-                                                             partition->covered, chunk->start});
-        partition->covered = chunk->end;
-        if (chunk->end <= partition->position) continue;
+        if (chunk->start > partition->archive.covered)
+            return report_hole(from,
+                               (struct backup_missing){chunk->topic, chunk->partition,
+                                                       partition->archive.covered, chunk->start});
+        partition->archive.covered = chunk->end;
+        if (chunk->end <= partition->destination.position) continue;
         from->size_bytes += (uint64_t)chunk->size;
         object->chunks.items[kept++] = *chunk;
     }
@@ -134,8 +135,8 @@ enum copy_result archive_source_copy(struct archive_source *from, struct copier 
     from->size_bytes = 0;
     backup_foreach (topic, from->state->topics)
         backup_foreach (partition, topic->partitions) {
-            partition->covered = partition->start;
-            offsets += partition->end - MAX(partition->start, partition->position);
+            partition->archive.covered = partition->start;
+            offsets += partition->end - MAX(partition->start, partition->destination.position);
         }
     if (copier != NULL) copier->offsets_total = copier->offsets_done + offsets;
     for (const struct archive_entry *entry = from->archive->entries.items; entry <= from->point;
@@ -146,9 +147,9 @@ enum copy_result archive_source_copy(struct archive_source *from, struct copier 
     }
     backup_foreach (topic, from->state->topics)
         backup_foreach (partition, topic->partitions)
-            if (partition->covered < partition->end)
+            if (partition->archive.covered < partition->end)
                 return report_hole(
                     from, (struct backup_missing){topic->name, backup_index(topic, partition),
-                                                  partition->covered, partition->end});
+                                                  partition->archive.covered, partition->end});
     return COPY_OK;
 }

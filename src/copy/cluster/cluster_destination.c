@@ -215,7 +215,8 @@ static enum copy_result append(struct cluster_destination *to,
     }
     if (rebuilt == REBUILD_DONE) return COPY_OK;
     (void)brokers_later(to->brokers, "no valid batch continues %.*s-%d at offset %lld",
-                        BACKUP_TEXT(topic->target), index, (long long)partition->position);
+                        BACKUP_TEXT(topic->target), index,
+                        (long long)partition->destination.position);
     if (to->policy == COPY_STOP_PARTITION) return apply_policy(to, partition, COPY_RETRY);
     (void)copy_fail(to->brokers->job, "%s", to->brokers->problem);
     return COPY_FAILED;
@@ -270,7 +271,7 @@ enum copy_result cluster_destination_open(struct brokers *brokers,
     enum copy_result result = list_ends(out, &rows);
     backup_foreach (topic, state->topics)
         backup_foreach (partition, topic->partitions)
-            partition->position =
+            partition->destination.position =
                 offsets_row_of(&rows, topic->target, backup_index(topic, partition))->end;
     return result;
 }
@@ -311,10 +312,10 @@ enum copy_result cluster_destination_finish(struct cluster_destination *to, int6
             struct offset_row *row =
                 offsets_row_of(&rows, topic->target, backup_index(topic, partition));
             row->target = partition->start;
-            if (row->end != partition->position)
+            if (row->end != partition->destination.position)
                 return brokers_later(to->brokers, "%.*s-%d ends at offset %lld instead of %lld",
                                      BACKUP_TEXT(row->topic), row->partition, (long long)row->end,
-                                     (long long)partition->position);
+                                     (long long)partition->destination.position);
         }
     return cluster_destination_set_starts(to->brokers, &rows);
 }

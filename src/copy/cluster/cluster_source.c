@@ -54,14 +54,15 @@ void cluster_source_new_generation(const struct copy_job *job,
                                            .leader_epoch = -1,
                                            .last_epoch = -1,
                                            .last_crc = -1,
-                                           .cut = partition->cut,
-                                           .goal = partition->goal,
-                                           .fresh = true};
+                                           .source.state = SOURCE_NEW,
+                                           .source.cut = partition->source.cut,
+                                           .source.goal = partition->source.goal,
+                                           .source.fresh = true};
 }
 
 static void mark_compared(const struct task *task)
 {
-    task->partition->compared = true;
+    task->partition->source.state = SOURCE_CONTINUOUS;
     task->partition->leader_epoch = task->leader_epoch;
 }
 
@@ -126,7 +127,7 @@ bool cluster_source_outlived_tombstones(const struct copy_job *job,
 
 static bool may_have_lost_tombstones(const struct cluster_source *from, const struct task *task)
 {
-    return !task->partition->fresh &&
+    return !task->partition->source.fresh &&
            cluster_source_outlived_tombstones(from->brokers->job, task->topic,
                                               MAX(from->point_ms, task->partition->since_ms));
 }
@@ -144,7 +145,7 @@ static struct span find_span(const struct backup_partition *partition, struct vi
     struct batch_scan scan = batch_scan_of(records);
     struct batch_header header;
     struct view batch;
-    while (span.end < partition->goal && batch_next(&scan, &header, &batch)) {
+    while (span.end < partition->source.goal && batch_next(&scan, &header, &batch)) {
         if (span.batches.size == 0 && batch_last_offset(&header) < span.end) {
             span.batches.data += batch.size;
             continue;
@@ -156,9 +157,9 @@ static struct span find_span(const struct backup_partition *partition, struct vi
         if (span.is_corrupt) return span;
         span.has_gaps |=
             header.base_offset > span.end || header.record_count <= header.last_offset_delta;
-        span.end =
-            header.base_offset < partition->goal ? batch_last_offset(&header) + 1 : partition->goal;
-        if (header.base_offset >= partition->goal) break;
+        span.end = header.base_offset < partition->source.goal ? batch_last_offset(&header) + 1
+                                                               : partition->source.goal;
+        if (header.base_offset >= partition->source.goal) break;
         span.batches.size += batch.size;
         if ((header.attributes & BATCH_CONTROL) == 0) span.records += MAX(header.record_count, 0);
     }
@@ -176,6 +177,10 @@ static enum copy_result pass_span(struct cluster_source *from,
     struct batch_scan scan = batch_scan_of(span->batches);
     struct batch_header header;
     struct view batch;
+    assert(partition->source.state == SOURCE_CONTINUOUS);
+    assert(partition->start <= partition->end);
+    assert(partition->end < span->end);
+    assert(!span->is_corrupt);
     partition->last_crc = -1;
     while (batch_next(&scan, &header, &batch)) {
         if (from->policy == COPY_WHOLE_STATE)
@@ -197,7 +202,8 @@ static enum copy_result take_records(struct cluster_source *from,
     struct batch_scan scan = batch_scan_of(records);
     struct batch_header header;
     struct view batch;
-    if (!partition->compared) {
+    assert(partition->source.state != SOURCE_NEW);
+    if (partition->source.state == SOURCE_UNCOMPARED) {
         if (!batch_next(&scan, &header, &batch)) return COPY_OK;
         fetch->advanced = true;
         if (!continues_copy(task, &header)) {
@@ -227,13 +233,15 @@ static bool is_pending(const struct task *task)
 {
     const struct backup_partition *partition = task->partition;
     return !task->failed && partition->stop == BACKUP_RUNNING &&
-           (partition->end < partition->goal || partition->leader_epoch != task->leader_epoch);
+           (partition->end < partition->source.goal ||
+            partition->leader_epoch != task->leader_epoch);
 }
 
 static int64_t next_offset(const struct task *task)
 {
-    return task->predicted > 0 ? task->predicted
-                               : task->partition->end - !task->partition->compared;
+    return task->predicted > 0
+               ? task->predicted
+               : task->partition->end - (task->partition->source.state == SOURCE_UNCOMPARED);
 }
 
 static bool is_outdated(const struct fetch *fetch, int32_t i)
@@ -294,7 +302,7 @@ static enum copy_result take_response(struct cluster_source *from,
     return brokers_later(
         from->brokers, "the source sends no records at offset %lld of %.*s-%d, which ends at %lld",
         (long long)first->partition->end, BACKUP_TEXT(first->topic->name), first->index,
-        (long long)first->partition->goal);
+        (long long)first->partition->source.goal);
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
@@ -311,7 +319,7 @@ static bool predict_offsets(const struct fetch *fetch, const struct fetch_respon
             struct batch_header header;
             struct view batch;
             while (batch_next(&scan, &header, &batch))
-                task->predicted = MIN(batch_last_offset(&header), task->partition->goal) + 1;
+                task->predicted = MIN(batch_last_offset(&header), task->partition->source.goal) + 1;
             predicted |= task->predicted > 0;
         }
     return predicted;
@@ -345,7 +353,8 @@ static void send_fetch(struct brokers *brokers, struct leader *leader)
     fetch->request.max_bytes = FETCH_BYTES;
     fetch->request.topics.items = fetch->topics;
     backup_foreach (task, leader->tasks) {
-        if (is_pending(task) && task->predicted < task->partition->goal) add_task(fetch, task);
+        if (is_pending(task) && task->predicted < task->partition->source.goal)
+            add_task(fetch, task);
         if (fetch->count == FETCH_PARTITIONS) break;
     }
     if (fetch->count > 0)
@@ -403,7 +412,7 @@ static void follow_log_start(struct cluster_source *from, const struct task *tas
                                      task->log_start};
     partition->start = MAX(partition->start, task->log_start);
     if (partition->start <= partition->end || try_stop(from, task, BACKUP_UNCHECKED)) return;
-    if (!partition->fresh || partition->compared || from->point_ms > 0) {
+    if (partition->source.state != SOURCE_NEW || from->point_ms > 0) {
         copy_warn(
             from->brokers->job,
             "offsets %lld to %lld of %.*s-%d are missing: the source deleted them before they were copied",
@@ -427,16 +436,16 @@ static void plan_task(struct cluster_source *from, struct task *task, const stru
     task->leader = metadata->leader_id;
     task->leader_epoch = metadata->leader_epoch;
     task->log_start = row->start;
-    partition->cut = row->target;
-    partition->goal = row->end;
-    if (partition->goal < partition->end) copy_again(from, task, "the source was truncated");
+    partition->source.cut = row->target;
+    partition->source.goal = row->end;
+    if (partition->source.goal < partition->end) copy_again(from, task, "the source was truncated");
     /* An empty copy has no batch that could show a truncation. */
     else if (partition->start == partition->end && task->log_start < partition->start)
         copy_again(from, task, "the source's log start offset has fallen");
     follow_log_start(from, task);
-    if (partition->leader_epoch != task->leader_epoch) partition->compared = false;
+    if (partition->leader_epoch != task->leader_epoch) partition->source.state = SOURCE_UNCOMPARED;
     if (partition->start == partition->end) mark_compared(task);
-    from->copier->offsets_total += partition->goal - partition->end;
+    from->copier->offsets_total += partition->source.goal - partition->end;
 }
 
 /* Sets each row's `start`, its `target` to the cut, and its `end` to the goal. */

@@ -38,7 +38,7 @@ enum copy_result mirror_abort_open(struct mirror *mirror,
 {
     struct cluster_destination to;
     enum copy_result result = find_open(mirror, local, backup_index(local, partition));
-    partition->position = partition->end;
+    partition->destination.position = partition->end;
     partition->stop = BACKUP_RUNNING;
     if (result != COPY_OK || partition->open.count == 0 ||
         partition->end + partition->open.count > limit)

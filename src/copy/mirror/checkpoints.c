@@ -160,7 +160,8 @@ static int64_t hash_set(const struct mirror *mirror)
     uint64_t hash = 0;
     backup_foreach (topic, mirror->copy.topics)
         backup_foreach (partition, topic->partitions) {
-            uint64_t key = partition->producer_mask | (uint64_t)backup_index(topic, partition);
+            uint64_t key =
+                partition->destination.producer_mask | (uint64_t)backup_index(topic, partition);
             if (is_in_set(mirror, partition)) hash = map_hash(hash, view_of(&key, sizeof(key)));
         }
     return (int64_t)(hash & INT64_MAX);
@@ -200,7 +201,7 @@ static void add_changed(struct mirror *mirror,
         struct mirror_checkpoint now = {
             partition->synced_ms,
             partition->since_ms,
-            MAX(partition->position, 0),
+            MAX(partition->destination.position, 0),
             partition->stop,
             .set = is_in_set(mirror, partition) ? commit->set : 0,
             .own_ms = partition->synced_ms,

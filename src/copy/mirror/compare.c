@@ -58,8 +58,9 @@ static enum verdict compare_batches(const struct backup_partition *partition,
 {
     const struct batch_header *a = &source->header;
     const struct batch_header *b = &local->header;
-    int64_t producer_id =
-        a->producer_id < 0 ? a->producer_id : a->producer_id ^ (int64_t)partition->producer_mask;
+    int64_t producer_id = a->producer_id < 0
+                              ? a->producer_id
+                              : a->producer_id ^ (int64_t)partition->destination.producer_mask;
     if (source->state == PROBE_FOUND && a->base_offset < end && batch_last_offset(a) >= end)
         return VERDICT_DIFFERENT;
     if (!has_identity(source, end) || !has_identity(local, end)) return VERDICT_UNKNOWN;
@@ -145,7 +146,8 @@ static void conclude(struct comparison *comparison,
         if (partition->stop == BACKUP_RUNNING) partition->stop = BACKUP_UNCHECKED;
         return;
     }
-    enum verdict verdict = compare_batches(partition, partition->position, source, local);
+    enum verdict verdict =
+        compare_batches(partition, partition->destination.position, source, local);
     if (verdict == VERDICT_DIFFERENT) partition->stop = BACKUP_DIVERGED;
     if (verdict == VERDICT_EQUAL) {
         partition->stop = BACKUP_RUNNING;
@@ -160,8 +162,8 @@ static void conclude(struct comparison *comparison,
                 search_below(topic, source->partition, local->header.base_offset);
     }
     int64_t local_start = topic->local->partitions.items[source->partition].start;
-    known->lacks_comparison =
-        verdict == VERDICT_UNKNOWN && MIN(local_start, partition->start) < partition->position;
+    known->lacks_comparison = verdict == VERDICT_UNKNOWN &&
+                              MIN(local_start, partition->start) < partition->destination.position;
     known->gap_end = partition->start;
     if (source->state != PROBE_FOUND) return;
     known->gap_end = MIN(partition->start, source->header.base_offset);
@@ -185,13 +187,13 @@ static bool resume(const struct mirror *mirror,
     uint32_t index = (uint32_t)backup_index(topic->source, partition);
     if (previous == NULL || index >= previous->partitions.count) return false;
     const struct backup_partition *last = &previous->partitions.items[index];
-    if (last->producer_mask != partition->producer_mask) return false;
+    if (last->destination.producer_mask != partition->destination.producer_mask) return false;
     partition->since_ms = MAX(partition->since_ms, last->since_ms);
     partition->synced_ms = MAX(partition->synced_ms, last->synced_ms);
     partition->last_epoch = last->last_epoch;
     if (last->stop == BACKUP_DIVERGED || is_permanent(last->stop)) partition->stop = last->stop;
     if (last->stop != BACKUP_RUNNING || partition->stop != BACKUP_RUNNING ||
-        last->end != partition->end || partition->position != partition->end ||
+        last->end != partition->end || partition->destination.position != partition->end ||
         last->leader_epoch != partition->leader_epoch)
         return false;
     partition->last_crc = last->last_crc;
@@ -202,13 +204,13 @@ static void add_probes(struct comparison *comparison, struct mirror_topic *topic
 {
     struct arena *step = &comparison->mirror->to.talk.arena;
     const struct backup_partition *partition = &topic->source->partitions.items[index];
-    int64_t offset = MAX(partition->position - 1, partition->start);
-    bool is_local =
-        offset < partition->position && offset >= topic->local->partitions.items[index].start;
+    int64_t offset = MAX(partition->destination.position - 1, partition->start);
+    bool is_local = offset < partition->destination.position &&
+                    offset >= topic->local->partitions.items[index].start;
     *BACKUP_ADD(step, comparison->topics) = topic;
     *BACKUP_ADD(step, comparison->source) =
-        (struct probe){offset < partition->goal ? PROBE_WANTED : PROBE_UNUSED, topic->source->name,
-                       index, .offset = offset};
+        (struct probe){offset < partition->source.goal ? PROBE_WANTED : PROBE_UNUSED,
+                       topic->source->name, index, .offset = offset};
     *BACKUP_ADD(step, comparison->local) = (struct probe){is_local ? PROBE_WANTED : PROBE_UNUSED,
                                                           topic->name, index, .offset = offset};
 }
@@ -239,9 +241,9 @@ static bool plan(struct comparison *comparison, struct mirror_topic *topic, int3
         .leader_epoch = metadata == NULL ? -1 : metadata->leader_epoch,
         .last_epoch = stored->has_epochs ? stored->last_epoch : -1,
         .last_crc = -1,
-        .goal = source->end,
-        .position = local->end,
-        .producer_mask = mirror_producer_mask(topic->source->id, topic->local->id),
+        .source.goal = source->end,
+        .destination.position = local->end,
+        .destination.producer_mask = mirror_producer_mask(topic->source->id, topic->local->id),
         .stop = stored->stop == BACKUP_BLOCKED ? BACKUP_RUNNING : stored->stop,
     };
     bool resumed = resume(comparison->mirror, topic, partition);
@@ -383,7 +385,7 @@ enum copy_result mirror_check_rewrites(struct mirror *mirror)
             int32_t index = backup_index(topic->source, partition);
             struct mirror_partition *known = &topic->partitions[index];
             if (!known->needs_scan || partition->stop != BACKUP_RUNNING) continue;
-            struct scan scan = scan_of(search_below(topic, index, partition->position));
+            struct scan scan = scan_of(search_below(topic, index, partition->destination.position));
             warn_about_scan(mirror, &scan.range);
             enum copy_result result =
                 worst == COPY_FAILED ? worst : scan_until(mirror, &scan, VERDICT_DIFFERENT);
@@ -449,9 +451,10 @@ enum copy_result mirror_find_common(struct mirror *mirror)
             int32_t index = backup_index(topic->source, source);
             struct mirror_partition *known = &topic->partitions[index];
             enum copy_result result = find_common_end(
-                mirror, search_below(topic, index, MIN(source->goal, source->position)));
+                mirror,
+                search_below(topic, index, MIN(source->source.goal, source->destination.position)));
             if (result != COPY_OK) return result;
-            if (known->common_end < source->position) known->equal_ms = -1;
+            if (known->common_end < source->destination.position) known->equal_ms = -1;
             if (known->equal_ms >= 0)
                 source->last_epoch = known->source_epoch;
             else

@@ -25,8 +25,9 @@ static uint64_t select_offsets(const struct backup_state *copy, struct backup_gr
         const struct backup_partition *partition = &topic->partitions.items[offset->partition];
         offset->topic = topic->target;
         if (partition->stop != BACKUP_RUNNING) continue;
-        offset->offset = MIN(offset->offset, partition->position);
-        int64_t numbers[] = {(int64_t)partition->producer_mask, offset->partition, offset->offset};
+        offset->offset = MIN(offset->offset, partition->destination.position);
+        int64_t numbers[] = {(int64_t)partition->destination.producer_mask, offset->partition,
+                             offset->offset};
         hash = map_hash(hash, view_of(numbers, sizeof(numbers)));
         if (offset->metadata.size > 0) hash = map_hash(hash, offset->metadata);
         group->offsets.items[kept++] = *offset;

@@ -26,8 +26,9 @@ static enum copy_result check_source_ends(void *context)
         result = mirror_of_source(mirror, list_ends(&mirror->from, &mirror->copy, &rows));
     if (result != COPY_OK) return result;
     backup_foreach (row, rows) {
-        int64_t end =
-            backup_find_topic(&mirror->copy, row->topic)->partitions.items[row->partition].position;
+        int64_t end = backup_find_topic(&mirror->copy, row->topic)
+                          ->partitions.items[row->partition]
+                          .destination.position;
         if (row->end != end)
             (void)copy_fail(
                 mirror->job,

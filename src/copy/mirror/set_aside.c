@@ -270,8 +270,9 @@ static enum copy_result replace_topic(struct mirror *mirror,
     enum copy_result result = COPY_OK;
     if (metadata != NULL && !uuid_equal(metadata->topic_id, saved->id)) {
         backup_foreach (partition, kept->partitions)
-            partition->producer_mask = mirror_producer_mask(kept->id, saved->id) ^
-                                       mirror_producer_mask(kept->id, metadata->topic_id);
+            partition->destination.producer_mask =
+                mirror_producer_mask(kept->id, saved->id) ^
+                mirror_producer_mask(kept->id, metadata->topic_id);
         return check_successor(to, kept);
     }
     if (metadata != NULL && !kept->exists) {
@@ -325,12 +326,12 @@ static enum copy_result write_checkpoints(void *context)
         topic->local->id = metadata->topic_id;
         backup_foreach (source, topic->source->partitions) {
             int32_t index = backup_index(topic->source, source);
-            int64_t end = kept->partitions.items[index].position;
+            int64_t end = kept->partitions.items[index].destination.position;
             topic->partitions[index].stored.end = -1;
             *source =
                 (struct backup_partition){.leader_epoch = source->leader_epoch,
                                           .last_epoch = -1,
-                                          .position = end,
+                                          .destination.position = end,
                                           .stop = end > 0 ? BACKUP_RUNNING : BACKUP_UNCHECKED};
         }
     }

@@ -9,11 +9,12 @@ static enum copy_result read_first_missing(struct mirror *mirror)
     probe_list probes = {0};
     backup_foreach (topic, mirror->copy.topics)
         backup_foreach (partition, topic->partitions)
-            if (partition->stop == BACKUP_RUNNING && partition->position < partition->goal &&
-                partition->position >= partition->start)
+            if (partition->stop == BACKUP_RUNNING &&
+                partition->destination.position < partition->source.goal &&
+                partition->destination.position >= partition->start)
                 *BACKUP_ADD(&mirror->arena, probes) =
                     (struct probe){PROBE_WANTED, topic->name, backup_index(topic, partition),
-                                   .offset = partition->position};
+                                   .offset = partition->destination.position};
     enum copy_result result = probe_all(&mirror->from, &probes);
     backup_foreach (probe, probes) {
         struct backup_partition *partition =
@@ -44,8 +45,8 @@ struct status_lag status_lag_of(const struct mirror *mirror, const struct mirror
         synced_ms = MIN(now_ms, mirror_synced_ms(topic));
     } else {
         backup_foreach (partition, topic->source->partitions) {
-            records += partition->goal - partition->end;
-            if (partition->position < partition->goal)
+            records += partition->source.goal - partition->end;
+            if (partition->destination.position < partition->source.goal)
                 synced_ms = MIN(synced_ms, partition->synced_ms);
         }
     }

@@ -28,21 +28,22 @@ static enum copy_result enter_gap(struct mirror *mirror,
     int32_t index = backup_index(topic->source, partition);
     struct backup_partition *local = &topic->local->partitions.items[index];
     int64_t gap_end = topic->partitions[index].gap_end;
-    if (partition->stop != BACKUP_RUNNING || gap_end <= partition->position) return COPY_OK;
+    if (partition->stop != BACKUP_RUNNING || gap_end <= partition->destination.position)
+        return COPY_OK;
     if (!allows_deletion(topic->source) &&
         cluster_source_outlived_tombstones(mirror->job, topic->source, partition->since_ms)) {
         partition->stop = BACKUP_LOST_TOMBSTONES;
         return COPY_OK;
     }
     enum copy_result result = mirror_abort_open(mirror, topic->local, local, gap_end);
-    warn_about_gap(mirror,
-                   (struct backup_missing){topic->name, index, partition->position, gap_end});
+    warn_about_gap(mirror, (struct backup_missing){topic->name, index,
+                                                   partition->destination.position, gap_end});
     if (result != COPY_OK)
         partition->stop = BACKUP_UNCHECKED;
-    else if (local->position < local->end + local->open.count)
+    else if (local->destination.position < local->end + local->open.count)
         partition->stop = BACKUP_BLOCKED;
     else
-        partition->position = local->position;
+        partition->destination.position = local->destination.position;
     return result;
 }
 
@@ -59,7 +60,7 @@ static enum copy_result finish_copy(struct mirror *mirror,
 {
     backup_foreach (row, *rows) {
         const struct backup_partition *partition = partition_of(mirror, row);
-        if (partition->stop == BACKUP_RUNNING && partition->position < partition->end &&
+        if (partition->stop == BACKUP_RUNNING && partition->destination.position < partition->end &&
             cluster_destination_end(to, backup_find_topic(&mirror->copy, row->topic),
                                     row->partition, 0) == COPY_FAILED)
             return COPY_FAILED;
@@ -76,8 +77,8 @@ enum copy_result mirror_copy_records(struct mirror *mirror,
     struct cluster_destination to;
     backup_foreach (row, *changed) {
         struct backup_partition *partition = partition_of(mirror, row);
-        partition->compared = partition->last_crc < 0;
-        partition->fresh = partition->position == 0;
+        partition->source.state = partition->last_crc < 0 ? SOURCE_CONTINUOUS : SOURCE_UNCOMPARED;
+        partition->source.fresh = partition->destination.position == 0;
     }
     cluster_destination_init(&mirror->to, &mirror->copy, COPY_STOP_PARTITION, &to);
     mirror->copier.destination = &to.base;
@@ -104,7 +105,7 @@ static enum copy_result copy_all_partitions(struct mirror *mirror, int64_t began
     backup_foreach (row, rows) {
         const struct backup_partition *partition = partition_of(mirror, row);
         row->start = partition->start;
-        row->end = partition->goal;
+        row->end = partition->source.goal;
     }
     mirror->copier.offsets_total = mirror->copier.offsets_done;
     mirror->synced_ms = began_ms;
@@ -120,7 +121,7 @@ enum copy_result mirror_follow_log_starts(struct mirror *mirror)
         const struct backup_topic *local = backup_find_topic(&mirror->local, topic->target);
         backup_foreach (partition, topic->partitions) {
             int32_t index = backup_index(topic, partition);
-            int64_t start = MIN(partition->start, partition->position);
+            int64_t start = MIN(partition->start, partition->destination.position);
             if (partition->stop != BACKUP_RUNNING || !allows_deletion(local) ||
                 start <= local->partitions.items[index].start)
                 continue;
@@ -145,7 +146,7 @@ static void warn_about_new_partitions(const struct mirror *mirror)
             has_run |= partition->synced_ms > 0;
     backup_foreach (topic, mirror->copy.topics)
         backup_foreach (partition, topic->partitions) {
-            if (partition->stop != BACKUP_RUNNING || partition->position > 0 ||
+            if (partition->stop != BACKUP_RUNNING || partition->destination.position > 0 ||
                 partition->synced_ms > 0 || partition->start == 0)
                 continue;
             if (has_run)
@@ -169,7 +170,8 @@ static enum copy_result prepare_partitions(struct mirror *mirror)
     backup_foreach (topic, mirror->topics) {
         if (topic->state != MIRROR_FOLLOWING) continue;
         backup_foreach (partition, topic->source->partitions) {
-            if (partition->position == 0 && (partition->goal > 0 || partition->since_ms == 0))
+            if (partition->destination.position == 0 &&
+                (partition->source.goal > 0 || partition->since_ms == 0))
                 partition->since_ms = copy_wall_ms(mirror->job);
             result = copier_worse(result, enter_gap(mirror, topic, partition));
             int32_t index = backup_index(topic->source, partition);

@@ -145,7 +145,7 @@ static int configure_topics(struct restore *restore)
         if (restore_configure_topic(restore->job, &restore->arena, topic) != JOB_OK)
             return JOB_INVALID;
         backup_foreach (partition, topic->partitions)
-            partition->producer_shift = PRODUCER_ID_SHIFT;
+            partition->destination.producer_shift = PRODUCER_ID_SHIFT;
         backup_set(&restore->arena, &topic->configs, VIEW(RESTORE_CONFIG),
                    sasl_format(&restore->arena, "%s/%s/%x/%.*s", restore->option, manifest, crc,
                                BACKUP_TEXT(topic->name)));

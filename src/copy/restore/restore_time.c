@@ -39,8 +39,9 @@ static void add_new(struct extension *extension)
         while (uuid_equal(topic->id, next->id) &&
                topic->partitions.count < next->partitions.count) {
             const struct backup_partition *added = &next->partitions.items[topic->partitions.count];
-            *BACKUP_ADD(arena, topic->partitions) = (struct backup_partition){
-                added->generation, .start = added->start, .end = added->start, .fresh = true};
+            *BACKUP_ADD(arena, topic->partitions) =
+                (struct backup_partition){added->generation, .start = added->start,
+                                          .end = added->start, .source.fresh = true};
         }
     }
     sort_items(state->topics.items, state->topics.count, sizeof(struct backup_topic),
@@ -54,7 +55,7 @@ static void drop_unused(struct backup_state *state)
     backup_foreach (topic, state->topics) {
         uint32_t count = 0;
         backup_foreach (partition, topic->partitions) {
-            if (!partition->fresh)
+            if (!partition->source.fresh)
                 count++;
             else if (partition->end > partition->start)
                 count = topic->partitions.count;
@@ -75,7 +76,7 @@ static void plan_topic(struct extension *extension, const struct backup_topic *t
         struct backup_partition *next = later != NULL && index < later->partitions.count
                                             ? &later->partitions.items[index]
                                             : NULL;
-        partition->goal = INT64_MAX;
+        partition->source.goal = INT64_MAX;
         if (next == NULL || next->generation != partition->generation ||
             next->start > partition->end) {
             extension->lacks_records = true;
@@ -85,7 +86,7 @@ static void plan_topic(struct extension *extension, const struct backup_topic *t
                 BACKUP_TEXT(topic->name), index, (long long)restore->point->sequence);
             continue;
         }
-        next->position = partition->end;
+        next->destination.position = partition->end;
         partition->last_manifest = next->last_manifest;
         backup_foreach (marker, next->revoked)
             transactions_exclude(
@@ -108,17 +109,17 @@ static enum copy_result take_chunk(struct copier_destination *base,
     struct view batch;
     while (batch_next(&scan, &header, &batch)) {
         if (batch_last_offset(&header) < partition->end) continue;
-        if (partition->end < partition->goal && compacted &&
+        if (partition->end < partition->source.goal && compacted &&
             (header.base_offset > partition->end ||
              header.record_count <= header.last_offset_delta)) {
             copy_warn(
                 restore->job,
                 "%.*s-%d ends at offset %lld, because later records were compacted before the next backup",
                 BACKUP_TEXT(topic->name), (int)chunk->partition, (long long)partition->end);
-            partition->goal = partition->end;
+            partition->source.goal = partition->end;
         }
-        if (header.max_timestamp > restore->time_ms) partition->goal = partition->end;
-        if (partition->end < partition->goal) {
+        if (header.max_timestamp > restore->time_ms) partition->source.goal = partition->end;
+        if (partition->end < partition->source.goal) {
             transactions_extend(&restore->state, &restore->arena, partition, &header, batch);
             partition->end = batch_last_offset(&header) + 1;
         } else if ((header.attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL)) ==
@@ -169,7 +170,7 @@ int restore_extend(struct restore *restore, int64_t time_ms)
     add_new(&extension);
     backup_foreach (topic, extension.next.topics)
         backup_foreach (partition, topic->partitions)
-            partition->position = partition->end;
+            partition->destination.position = partition->end;
     backup_foreach (topic, restore->state.topics)
         plan_topic(&extension, topic);
     if (!archive_source_select(&from)) return JOB_FAILED;
