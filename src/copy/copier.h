@@ -5,8 +5,8 @@
  * cluster_destination.h). Both work on one struct backup_state. */
 #pragma once
 
+#include "copy/backup_model.h"
 #include "copy/job.h"
-#include "copy/model.h"
 
 enum copy_result {
     COPY_OK,

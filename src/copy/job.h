@@ -6,7 +6,7 @@
 
 #include <signal.h>
 
-#include "copy/model.h"
+#include "copy/backup_model.h"
 
 /* The values are also the exit codes of a command. The reason for a failure has been reported. */
 enum job_result { JOB_OK, JOB_FAILED, JOB_INVALID };

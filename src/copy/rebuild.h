@@ -4,7 +4,7 @@
  * never changed. docs/backup-reference.md says what is, and why. */
 #pragma once
 
-#include "copy/model.h"
+#include "copy/backup_model.h"
 #include "record/sink.h"
 
 enum rebuild_result {

@@ -1,8 +1,8 @@
 /* rename.h - the names of topics in the destination. The first --rename that matches applies. */
 #pragma once
 
+#include "copy/backup_model.h"
 #include "copy/job.h"
-#include "copy/model.h"
 
 /* Checks the form of each option. The other functions need that. */
 MUST_USE int rename_check(struct copy_job *job);

@@ -1,8 +1,8 @@
 /* selection.h - the options that choose what is backed up or restored. */
 #pragma once
 
+#include "copy/backup_model.h"
 #include "copy/job.h"
-#include "copy/model.h"
 
 #define SELECTION_NEVER_COPIED                                                                     \
     "passwords, delegation tokens, transactional ids, and the configs of brokers, groups and client metrics"

@@ -13,7 +13,7 @@
  * partition decides alone: its markers stay, and what is open is aborted. */
 #pragma once
 
-#include "copy/model.h"
+#include "copy/backup_model.h"
 #include "record/batch.h"
 
 /* Call it when the cuts are set: all that was copied before is below them. */

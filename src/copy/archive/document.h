@@ -1,7 +1,7 @@
 /* document.h - the JSON of an archive's manifests and states (docs/backup-format.md). No I/O. */
 #pragma once
 
-#include "copy/model.h"
+#include "copy/backup_model.h"
 #include "text/out.h"
 
 /* Raise it for any change that an earlier reader must not ignore. */

@@ -5,7 +5,7 @@
 #include <openssl/evp.h>
 
 #include "base/reader.h"
-#include "copy/model.h"
+#include "copy/backup_model.h"
 #include "sys/file.h"
 #include "tier/chunk.h"
 

@@ -1,5 +1,5 @@
-/* model.c - see model.h. */
-#include "copy/model.h"
+/* backup_model.c - see backup_model.h. */
+#include "copy/backup_model.h"
 
 #include <stdio.h>
 #include <stdlib.h>

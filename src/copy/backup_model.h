@@ -1,4 +1,4 @@
-/* model.h - what an archive says about a cluster. docs/backup-format.md explains the stored
+/* backup_model.h - what an archive says about a cluster. docs/backup-format.md explains the stored
  * members.
  *
  * Memory: an arena that the caller names. Without memory the program exits, which is as harmless to
