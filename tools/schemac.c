@@ -122,5 +122,6 @@ int main(int argc, char **argv)
     emit_index(messages, count, keep_format("%s/index.c", dir));
     emit_shared(messages, count, keep_format("%s/tables.c", dir));
     emit_errors(argv[1], dir);
+    emit_private(messages, count, argv[1], dir);
     return 0;
 }

@@ -184,3 +184,6 @@ extern const char span_macro[];
 
 /* Error codes: schema/errors.json -> DIR/errors.h and DIR/errors.c. */
 void emit_errors(const char *schema_dir, const char *dir);
+
+/* Private tagged fields: schema/tagged_fields.json -> DIR/tags/ and DIR/private_tables.c. */
+void emit_private(struct message **messages, int count, const char *schema_dir, const char *dir);
