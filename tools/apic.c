@@ -3,7 +3,8 @@
  *   apic SCHEMA_DIR OUTPUT_DIR
  *
  * Writes keys.h (enum api_key), handlers.h (their prototypes) and table.h (the rows of struct api,
- * for src/broker/node/api_table.c). Field names are checked when the table is compiled. */
+ * for src/broker/node/api_table.c). Field names are checked when the table is compiled.
+ * The operations of tagged_fields.json go into table.h and private_handlers.h. */
 #include <ctype.h>
 #include <json-c/json.h>
 #include <stdbool.h>
@@ -19,6 +20,7 @@
     "audit route controller "
 #define ROUTE_COLUMNS      " by topic key keysSince idsSince request partitions response results join "
 #define CONTROLLER_COLUMNS " step adapter forwardable useReserve errorsIn "
+#define OPERATION_COLUMNS  " permissions orClusterAction handler route order "
 #define GATE_COLUMNS       " feature enabled "
 
 struct name {
@@ -123,10 +125,9 @@ static void write_permission(FILE *out, struct json_object *row, const char *tex
                 snake(required(row, "name"), tolower).text, field);
 }
 
-static void write_checks(FILE *out, struct json_object *row)
+static void write_permissions(FILE *out, struct json_object *row)
 {
     struct json_object *list = json_object_object_get(row, "permissions");
-    struct json_object *gate = json_object_object_get(row, "gate");
     size_t count = permission_count(row);
     fprintf(out, "        .permission_count = %zu,\n", count);
     for (size_t i = 0; i < count; i++) {
@@ -134,6 +135,12 @@ static void write_checks(FILE *out, struct json_object *row)
         write_permission(out, row, json_object_get_string(json_object_array_get_idx(list, i)));
         fputc('\n', out);
     }
+}
+
+static void write_checks(FILE *out, struct json_object *row)
+{
+    struct json_object *gate = json_object_object_get(row, "gate");
+    write_permissions(out, row);
     fprintf(out, "        .error_in_items = %s,\n", optional(row, "errorInItems", "false"));
     if (gate == NULL) return;
     check_columns(gate, GATE_COLUMNS);
@@ -147,7 +154,8 @@ static void write_preamble(FILE *out, struct json_object *row)
     const char *step = optional(json_object_object_get(row, "controller"), "step", NULL);
     fprintf(out, "#include \"gen/%s_request.h\"\n#include \"gen/%s_response.h\"\n", name.text,
             name.text);
-    fprintf(out, "CHECKED_HANDLER(%s, %s, %d)\n", name.text, required(row, "handler"),
+    fprintf(out, "CHECKED_HANDLER(%s, API_%s, %s, %d)\n", name.text,
+            snake(required(row, "name"), toupper).text, required(row, "handler"),
             optional(row, "gate", NULL) != NULL);
     if (step != NULL) fprintf(out, "CLUSTER_STEP(%s, %s)\n", name.text, step);
 }
@@ -250,6 +258,131 @@ static void write_row(FILE *out, struct json_object *row)
     fputs("    },\n", out);
 }
 
+/* ---- private operations ---------------------------------------------------------------------- */
+
+#define list_foreach(item, list)                                                                   \
+    for (size_t item##_at = 0; ((item) = json_object_array_get_idx(list, item##_at)) != NULL;      \
+         item##_at++)
+
+/* Nothing checks the permissions of an operation without a handler of its own, but its API. */
+static void check_against_api(struct json_object *operation,
+                              struct json_object *apis,
+                              const char *name)
+{
+    struct json_object *api, *permission;
+    list_foreach (api, apis) {
+        if (strcmp(required(api, "name"), name) == 0) break;
+    }
+    if (api != NULL && strcmp(required(api, "handler"), required(operation, "handler")) != 0)
+        fail(operation, "expected a route, or the handler of", name);
+    if (permission_count(operation) == 0) return;
+    list_foreach (permission, json_object_object_get(operation, "permissions")) {
+        const char *quoted = json_object_to_json_string(permission);
+        if (strstr(quoted, " byHandler") == NULL &&
+            strstr(optional(api, "permissions", ""), quoted) == NULL)
+            fail(operation, "nothing checks the permission", json_object_get_string(permission));
+    }
+}
+
+/* Adds the value's operation to `rows` if it has its own handler, with the names of its API and of
+ * the value. */
+static void collect_operation(struct json_object *rows,
+                              struct json_object *value,
+                              struct json_object *apis)
+{
+    struct json_object *place, *operation = json_object_object_get(value, "operation");
+    if (operation == NULL) return;
+    check_columns(operation, OPERATION_COLUMNS);
+    list_foreach (place, json_object_object_get(value, "in")) {
+        struct name api;
+        (void)snprintf(api.text, sizeof(api.text), "%s", json_object_get_string(place));
+        char *suffix = strstr(api.text, "Request");
+        if (suffix == NULL) fail(operation, "not a request:", api.text);
+        bool is_nested = strchr(suffix, '.') != NULL;
+        *suffix = '\0';
+        if (strcmp(required(operation, "route"), "api") == 0) {
+            check_against_api(operation, apis, api.text);
+            continue;
+        }
+        if (is_nested || optional(operation, "name", NULL) != NULL)
+            fail(operation, "a route needs the top level of one request in", "in");
+        (void)required(operation, "order");
+        json_object_object_add(operation, "name", json_object_new_string(api.text));
+        json_object_object_add(operation, "value", json_object_new_string(required(value, "name")));
+        json_object_array_add(rows, operation);
+        json_object_get(operation);
+    }
+}
+
+static int by_api_and_order(const void *left, const void *right)
+{
+    struct json_object *a = *(struct json_object *const *)left;
+    struct json_object *b = *(struct json_object *const *)right;
+    int order = strcmp(required(a, "name"), required(b, "name"));
+    if (order == 0)
+        order = json_object_get_int(json_object_object_get(a, "order")) -
+                json_object_get_int(json_object_object_get(b, "order"));
+    if (order == 0 && a != b) fail(a, "the same order as", required(b, "value"));
+    return order;
+}
+
+static void write_operation(FILE *out, struct json_object *row)
+{
+    struct name name = snake(required(row, "name"), tolower);
+    fprintf(out, "    {\n        .value = &wire_private_%s,\n",
+            snake(required(row, "value"), tolower).text);
+    fprintf(out, "        .api_key = API_%s,\n", snake(required(row, "name"), toupper).text);
+    fprintf(out, "        .tags_at = offsetof(struct %s_request, tags),\n", name.text);
+    fprintf(out, "        .handle = %s,\n", required(row, "handler"));
+    fprintf(out, "        .or_cluster_action = %s,\n", optional(row, "orClusterAction", "false"));
+    write_permissions(out, row);
+    write_route(out, json_object_object_get(row, "route"), name.text);
+    fputs("    },\n", out);
+}
+
+/* schemac has checked the rest of the file. */
+static void write_operations(FILE *table,
+                             struct json_object *apis,
+                             const char *schema_dir,
+                             const char *output_dir)
+{
+    char path[4096];
+    (void)snprintf(path, sizeof(path), "%s/tagged_fields.json", schema_dir);
+    struct json_object *root = json_object_from_file(path), *rows = json_object_new_array();
+    struct json_object *tag, *row;
+    if (root == NULL) fail(NULL, "cannot read", path);
+    list_foreach (tag, json_object_object_get(root, "tags")) {
+        fprintf(table, "#include \"gen/tags/%s.h\"\n", snake(required(tag, "name"), tolower).text);
+        list_foreach (row, json_object_object_get(tag, "values")) {
+            collect_operation(rows, row, apis);
+        }
+    }
+    json_object_array_sort(rows, by_api_and_order);
+    struct output header = output_open("%s/private_handlers.h", output_dir);
+    fputs("/* Generated by tools/apic from schema/tagged_fields.json. */\n#pragma once\n\n",
+          header.file);
+    fputs("\nconst struct private_operation private_operations[] = {\n", table);
+    list_foreach (row, rows) {
+        const char *join = optional(json_object_object_get(row, "route"), "join", NULL);
+        write_operation(table, row);
+        fprintf(header.file, "api_handler %s;\n", required(row, "handler"));
+        if (join != NULL) fprintf(header.file, "void *%s(struct spread *spread);\n", join);
+    }
+    fputs("};\n", table);
+    fprintf(header.file, "\n#define PRIVATE_OPERATION_COUNT %zu\n", json_object_array_length(rows));
+    fputs("#define HAS_PRIVATE_OPERATIONS(key) (false", header.file);
+    const char *previous = "";
+    list_foreach (row, rows) {
+        if (strcmp(required(row, "name"), previous) == 0) continue;
+        previous = required(row, "name");
+        fprintf(header.file, " || (key) == API_%s", snake(previous, toupper).text);
+    }
+    fputs(")\n", header.file);
+    output_close(&header);
+    json_object_put(rows);
+    json_object_put(root);
+}
+
 int main(int argc, char **argv)
 {
     if (argc != 3) {
@@ -281,6 +414,7 @@ int main(int argc, char **argv)
     for (size_t i = 0; i < json_object_array_length(rows); i++)
         write_row(table.file, json_object_array_get_idx(rows, i));
     fputs("};\n", table.file);
+    write_operations(table.file, rows, argv[1], argv[2]);
     output_close(&keys);
     output_close(&handlers);
     output_close(&table);

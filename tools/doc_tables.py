@@ -172,13 +172,21 @@ def files() -> str:
 
 
 def tagged_fields() -> str:
-    return table(["Tag", "Messages", "Purpose"],
-                 ([str(field["tag"]), ", ".join(field["messages"]), field["purpose"]] for field in load(SCHEMA / "tagged_fields.json")))
+    rows = []
+    for tag in load(SCHEMA / "tagged_fields.json")["tags"]:
+        messages = dict.fromkeys(re.sub(r"(Request|Response).*", "", place) for value in tag["values"] for place in value["in"])
+        rows.append([str(tag["tag"]), ", ".join(messages), tag["purpose"]])
+    return table(["Tag", "Messages", "Purpose"], rows)
+
+
+def borrowed_fields() -> str:
+    return table(["Field", "Where", "Purpose"], ([row["field"], row["in"], row["purpose"]] for row in load(SCHEMA / "tagged_fields.json")["borrowed"]))
 
 
 BLOCKS = [
     ("docs/reference/files.md", "files", files),
     ("docs/reference/protocol-fields.md", "tagged fields", tagged_fields),
+    ("docs/reference/protocol-fields.md", "borrowed fields", borrowed_fields),
     ("docs/troubleshooting.md", "problem index", problem_index),
     ("docs/reference/problems.md", "problems", problems),
     ("docs/compatibility.md", "apis", apis),

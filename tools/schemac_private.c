@@ -19,25 +19,25 @@ struct private_type {
 };
 
 static const struct private_type types[] = {
-    {"int8", "int8_t", "FIXED", 1, 1},
-    {"uint8", "uint8_t", "FIXED", 1, 1},
-    {"int16", "int16_t", "FIXED", 2, 2},
-    {"int32", "int32_t", "FIXED", 4, 4},
-    {"uint32", "uint32_t", "FIXED", 4, 4},
-    {"int64", "int64_t", "FIXED", 8, 8},
-    {"uint64", "uint64_t", "FIXED", 8, 8},
-    {"varint", "int32_t", "VARINT", 4, 5},
-    {"varlong", "int64_t", "VARINT", 8, 10},
-    {"uvarlong", "uint64_t", "VARINT", 8, 10},
-    {"bool", "bool", "BOOL", 1, 1},
-    {"bit", "bool", "BIT", 1, 1},
-    {"present", "bool", "PRESENT", 1, 0},
-    {"uuid", "struct uuid", "UUID", 16, 16},
-    {"counters", "uint64_t", "COUNTERS", 8, UNBOUNDED},
-    {"string8", "struct view", "TEXT", 1, UNBOUNDED},
-    {"string", "struct view", "TEXT", 2, UNBOUNDED},
-    {"text", "struct view", "TEXT", 0, UNBOUNDED},
-    {"bytes", "struct view", "BYTES", 0, UNBOUNDED},
+    {"int8",     "int8_t",      "FIXED",    1,  1        },
+    {"uint8",    "uint8_t",     "FIXED",    1,  1        },
+    {"int16",    "int16_t",     "FIXED",    2,  2        },
+    {"int32",    "int32_t",     "FIXED",    4,  4        },
+    {"uint32",   "uint32_t",    "FIXED",    4,  4        },
+    {"int64",    "int64_t",     "FIXED",    8,  8        },
+    {"uint64",   "uint64_t",    "FIXED",    8,  8        },
+    {"varint",   "int32_t",     "VARINT",   4,  5        },
+    {"varlong",  "int64_t",     "VARINT",   8,  10       },
+    {"uvarlong", "uint64_t",    "VARINT",   8,  10       },
+    {"bool",     "bool",        "BOOL",     1,  1        },
+    {"bit",      "bool",        "BIT",      1,  1        },
+    {"present",  "bool",        "PRESENT",  1,  0        },
+    {"uuid",     "struct uuid", "UUID",     16, 16       },
+    {"counters", "uint64_t",    "COUNTERS", 8,  UNBOUNDED},
+    {"string8",  "struct view", "TEXT",     1,  UNBOUNDED},
+    {"string",   "struct view", "TEXT",     2,  UNBOUNDED},
+    {"text",     "struct view", "TEXT",     0,  UNBOUNDED},
+    {"bytes",    "struct view", "BYTES",    0,  UNBOUNDED},
 };
 static const struct private_type struct_type = {"", "struct view", "STRUCT", 2, UNBOUNDED};
 static const struct private_type list_type = {"", "struct view", "LIST", 0, UNBOUNDED};
@@ -158,31 +158,50 @@ static void emit_pattern(FILE *out, const struct layout *layout, const char *pat
 static void emit_readers(FILE *out, const struct layout *layout)
 {
     if (layout->tag == 0) {
-        emit_pattern(out, layout, FUNCTION("bool $n_next(struct reader *list, $t *out)", "wire_private_next($l, list, out)"));
+        emit_pattern(out, layout,
+                     FUNCTION("bool $n_next(struct reader *list, $t *out)",
+                              "wire_private_next($l, list, out)"));
         return;
     }
-    emit_pattern(out, layout, FUNCTION("bool $n_present(struct view tags)", "tags.size > 0 && wire_private_read($l, tags, NULL)"));
+    emit_pattern(out, layout,
+                 FUNCTION("bool $n_present(struct view tags)",
+                          "tags.size > 0 && wire_private_read($l, tags, NULL)"));
     if (layout->c_type != NULL)
-        emit_pattern(out, layout, FUNCTION("bool $n_read(struct view tags, $t *out)", "tags.size > 0 && wire_private_read($l, tags, out)"));
+        emit_pattern(out, layout,
+                     FUNCTION("bool $n_read(struct view tags, $t *out)",
+                              "tags.size > 0 && wire_private_read($l, tags, out)"));
     if (layout->sole == &list_type)
-        emit_pattern(out, layout, FUNCTION("bool $n_find(struct view tags, struct reader *list)", "reader_find_tag(tags, ($l)->tag, list)"));
+        emit_pattern(out, layout,
+                     FUNCTION("bool $n_find(struct view tags, struct reader *list)",
+                              "reader_find_tag(tags, ($l)->tag, list)"));
 }
 
 static void emit_writers(FILE *out, const struct layout *layout)
 {
     int tag = layout->tag;
     if (layout->c_type == NULL || (layout->sole != NULL && layout->sole->width == 0))
-        emit_pattern(out, layout, keep_format("#define $N VIEW(\"\\x%02x\\x%02x\\x00\") /* Empty. */\n", tag % 0x80 + 0x80, tag / 0x80));
+        emit_pattern(out, layout,
+                     keep_format("#define $N VIEW(\"\\x%02x\\x%02x\\x00\") /* Empty. */\n",
+                                 tag % 0x80 + 0x80, tag / 0x80));
     if (layout->c_type == NULL) return;
     if (tag == 0)
-        emit_pattern(out, layout, FUNCTION("struct view $n_list(struct arena *arena, $p, uint32_t count)", "wire_private_encode($l, arena, in, count)"));
+        emit_pattern(out, layout,
+                     FUNCTION("struct view $n_list(struct arena *arena, $p, uint32_t count)",
+                              "wire_private_encode($l, arena, in, count)"));
     else
-        emit_pattern(out, layout, FUNCTION("struct view $n_encode(struct arena *arena, $p)", "wire_private_encode($l, arena, $a, 1)"));
+        emit_pattern(out, layout,
+                     FUNCTION("struct view $n_encode(struct arena *arena, $p)",
+                              "wire_private_encode($l, arena, $a, 1)"));
     if (tag != 0 && layout->max_bytes < 0x80) {
-        emit_pattern(out, layout, keep_format("#define $N_TAGS_BYTES %dU\n", TAG_BYTES + 1 + layout->max_bytes));
-        emit_pattern(out, layout, FUNCTION("struct view $n_write($p, uint8_t out[$N_TAGS_BYTES])", "wire_private_write($l, $a, out, $N_TAGS_BYTES)"));
+        emit_pattern(out, layout,
+                     keep_format("#define $N_TAGS_BYTES %dU\n", TAG_BYTES + 1 + layout->max_bytes));
+        emit_pattern(out, layout,
+                     FUNCTION("struct view $n_write($p, uint8_t out[$N_TAGS_BYTES])",
+                              "wire_private_write($l, $a, out, $N_TAGS_BYTES)"));
     } else if (layout->sole == NULL) {
-        emit_pattern(out, layout, FUNCTION("struct view $n_put($p, uint8_t *out, size_t room_bytes)", "wire_private_write($l, in, out, room_bytes)"));
+        emit_pattern(out, layout,
+                     FUNCTION("struct view $n_put($p, uint8_t *out, size_t room_bytes)",
+                              "wire_private_write($l, in, out, room_bytes)"));
     }
 }
 
@@ -210,7 +229,10 @@ static int argument_of(struct json_object *field)
            number(field, "minBytes");
 }
 
-static void emit_field(struct compiler *c, struct layout *layout, struct json_object *field, int argument)
+static void emit_field(struct compiler *c,
+                       struct layout *layout,
+                       struct json_object *field,
+                       int argument)
 {
     const struct private_type *type = type_of(field);
     FILE *out = c->fields.file;
@@ -219,8 +241,10 @@ static void emit_field(struct compiler *c, struct layout *layout, struct json_ob
     emit_text(c, out, text(field, "name"));
     emit_text(c, out, text(field, "type"));
     emit_text(c, out, text(field, "about"));
-    const char *offset = keep_format("offsetof(%s, %s)", layout->c_type, snake_case(text(field, "name")));
-    fprintf(out, "%d, %s, WIRE_PRIVATE_%s, %d, 0", argument, layout->sole ? "0" : offset, type->encoding, type->width);
+    const char *offset =
+        keep_format("offsetof(%s, %s)", layout->c_type, snake_case(text(field, "name")));
+    fprintf(out, "%d, %s, WIRE_PRIVATE_%s, %d, 0", argument, layout->sole ? "0" : offset,
+            type->encoding, type->width);
     if (strncmp(type->c_type, "int", 3) == 0) fputs(" | WIRE_PRIVATE_SIGNED", out);
     if (number(field, "optional")) fputs(" | WIRE_PRIVATE_OPTIONAL", out);
     if (number(field, "nonNegative")) fputs(" | WIRE_PRIVATE_NON_NEGATIVE", out);
@@ -268,7 +292,8 @@ static int compile_layout(struct compiler *c, struct json_object *row, const cha
         layout.c_type = layout.sole ? layout.sole->c_type : keep_format("struct %s", layout.snake);
     compile_fields(c, &layout);
 
-    fprintf(c->header, "\n/* %s: %s */\nextern const struct wire_private %s;\n", name, text(row, "about"), layout.symbol);
+    fprintf(c->header, "\n/* %s: %s */\nextern const struct wire_private %s;\n", name,
+            text(row, "about"), layout.symbol);
     if (count > 0 && layout.sole == NULL) emit_struct(c->header, &layout);
     emit_readers(c->header, &layout);
     emit_writers(c->header, &layout);
@@ -279,7 +304,8 @@ static int compile_layout(struct compiler *c, struct json_object *row, const cha
     fprintf(c->source, "const struct wire_private %s = {%d, ", layout.symbol, tag);
     emit_text(c, c->source, name);
     emit_text(c, c->source, tag == 0 ? "" : text(row, "about"));
-    fprintf(c->source, "%d, %s, %d, %d};\n", c->fields.count - count, size, count, number(row, "exactSize"));
+    fprintf(c->source, "%d, %s, %d, %d};\n", c->fields.count - count, size, count,
+            number(row, "exactSize"));
     fprintf(c->layouts.file, "    &%s,\n", layout.symbol);
     return c->layouts.count++;
 }
@@ -308,7 +334,8 @@ static const char *permissions_of(struct json_object *operation)
         const char *permission = json_object_get_string(item(operation, "permissions", i));
         if (sscanf(permission, "%63s %63s", action, resource) != 2)
             fail(SOURCE, permission, "is no permission");
-        all = keep_format("%s%s on %s", i == 0 ? "" : keep_format("%s and ", all), action, resource);
+        all =
+            keep_format("%s%s on %s", i == 0 ? "" : keep_format("%s and ", all), action, resource);
     }
     if (!number(operation, "orClusterAction")) return all;
     return keep_format("%s, or ClusterAction on Cluster", all);
@@ -344,10 +371,10 @@ static void compile_tag(struct compiler *c, struct json_object *row, const char 
 
 void emit_private(struct message **messages, int count, const char *schema_dir, const char *dir)
 {
-    static const char *const declarations[] = {
-        "char wire_private_texts", "struct wire_private_field wire_private_fields",
-        "struct wire_private *const wire_private_layouts",
-        "struct wire_private_place wire_private_places"};
+    static const char *const declarations[] = {"char wire_private_texts",
+                                               "struct wire_private_field wire_private_fields",
+                                               "struct wire_private *const wire_private_layouts",
+                                               "struct wire_private_place wire_private_places"};
     struct json_object *root = json_object_from_file(keep_format("%s/" SOURCE, schema_dir));
     if (length(root, "tags") == 0) fail(SOURCE, NULL, "not a JSON object with tags");
     mkdir(keep_format("%s/tags", dir), 0777);

@@ -24,7 +24,7 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
     struct reader report;
     assert(api == API_DESCRIBE_CLUSTER);
     actor_pause(actor, 200);
-    if (!reader_find_tag(in->tags, ACTIVITY_TAG, &report) || reader_left(&report) == 0) {
+    if (!activity_entries_find(in->tags, &report) || reader_left(&report) == 0) {
         history_violation(history, "a broker sends no report of its activity");
         return;
     }

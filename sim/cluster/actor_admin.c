@@ -167,7 +167,7 @@ static void refetch(struct admin *admin)
     const struct world_partition *chosen = &actor->world->partitions[admin->refetched];
     int32_t id = __builtin_ctz(admin->refetchers), index = chosen->index;
     admin->refetchers &= ~(1U << id);
-    uint8_t tags[REPAIR_BYTE_TAGS_BYTES];
+    uint8_t tags[REPAIR_ACTION_TAGS_BYTES];
     struct alter_replica_log_dirs_request_alter_replica_log_dir_topic topic = {
         .name = view_of(chosen->ledger.name, (uint32_t)strcspn(chosen->ledger.name, "-")),
         .partitions.items = &index,
@@ -177,7 +177,7 @@ static void refetch(struct admin *admin)
     struct alter_replica_log_dirs_request request = {
         .dirs.items = &directory,
         .dirs.count = 1,
-        .tags = repair_byte_write(REPAIR_ACTION_REFETCH, tags)};
+        .tags = repair_action_write(REPAIR_ACTION_REFETCH, tags)};
     actor_send(actor, id, API_ALTER_REPLICA_LOG_DIRS, 2, &request);
 }
 

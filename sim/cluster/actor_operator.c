@@ -46,14 +46,14 @@ static void step(struct actor *actor)
     if (replica == NULL) return;
     int32_t last_leader = replica->node->options.node_id;
     int32_t partition = replica->partition;
-    uint8_t tags[LOG_DESIGNATED_TAGS_BYTES];
+    uint8_t tags[DESIGNATED_LEADER_TAGS_BYTES];
     struct elect_leaders_request_topic_partitions topic = {
         .topic = log_topic(replica->log), .partitions = {&partition, 1}
     };
     struct elect_leaders_request request = {
         .topic_partitions = {&topic, 1},
         .timeout_ms = ACTOR_TIMEOUT_MS,
-        .tags = log_designated_write(last_leader, tags)
+        .tags = designated_leader_write(last_leader, tags)
     };
     actor_send(actor, last_leader, API_ELECT_LEADERS, 2, &request);
     actor_pause(actor, PAUSE_MS);

@@ -4,23 +4,13 @@
  *
  *   say(to, SAY_ERROR, SAY_IN_LOG, "directory \"%s\" is full" SEE_DISK_FULL, path);
  *
- * A broker reports its present problems as a tagged field of DescribeLogDirs. A request of version
- * 2 or later asks for them with the empty tagged field 10030. The response has that field too, and
- * lists one partition for each problem, all under the first log directory. A problem of the whole
- * node has the empty topic and partition -1. The partition's tagged field 10030 has:
- *
- *   int8 severity, int16 length and the name, int16 length and the detail
- *
- * If that field is empty, the partition's log is not open yet, so its problems are unknown.
- *
- * The response's own field has an int32 count, and the int32 id of each node that the broker knows
- * to have the controller role. Release 0.4.0 leaves it empty.
- *
- * Apache Kafka and earlier releases ignore the request's field. Pure. */
+ * A broker reports its present problems in DescribeLogDirs (gen/tags/problem_list.h), as one
+ * partition for each problem, all under the first log directory. Pure. */
 #pragma once
 
 #include "base/arena.h"
 #include "gen/problems.h"
+#include "gen/tags/problem_list.h"
 
 /* The values are sent over the network. */
 enum problem_severity {
@@ -62,15 +52,6 @@ struct problem_report problem_report_of(enum problem problem, const char *detail
 struct problem_sink {
     void (*add)(struct problem_sink *sink, const struct problem_report *report);
 };
-
-/* The `tags` of a request that asks for the reports, and of a partition that is not open. */
-#define PROBLEM_REPORT_TAGS VIEW("\xae\x4e\x00")
-bool problem_report_is_tagged(struct view tags);
-
-/* The `tags` of a response, in `arena`. Null: out of memory. */
-MUST_USE struct view problem_controllers_encode(struct arena *arena,
-                                                const int32_t *ids,
-                                                uint32_t count);
 
 /* Whether the `tags` of a response have the list of controllers, and whether it has this node. */
 bool problem_controllers_are_listed(struct view tags);

@@ -160,7 +160,8 @@ static void put_varint(struct writer *out, uint64_t number)
 static void put_number(struct writer *out, const struct wire_private_field *field, uint64_t number)
 {
     if (field->encoding == WIRE_PRIVATE_VARINT)
-        put_varint(out, field->flags & WIRE_PRIVATE_SIGNED ? number << 1 ^ -(number >> 63) : number);
+        put_varint(out,
+                   field->flags & WIRE_PRIVATE_SIGNED ? number << 1 ^ -(number >> 63) : number);
     else if (field->encoding != WIRE_PRIVATE_BIT || field->argument == 0)
         put_fixed(out, number, field->width);
     else if (out->data != NULL)

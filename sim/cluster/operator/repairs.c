@@ -214,14 +214,14 @@ static void elect(struct world *world,
 {
     world_trace(world, "operator: elects %s for %s", leader->name,
                 directory_name(topic, index).text);
-    uint8_t tags[LOG_DESIGNATED_TAGS_BYTES];
+    uint8_t tags[DESIGNATED_LEADER_TAGS_BYTES];
     struct elect_leaders_request_topic_partitions partitions = {
         .topic = topic->name, .partitions = {&index, 1}
     };
     struct elect_leaders_request request = {
         .topic_partitions = {&partitions, 1},
         .timeout_ms = ACTOR_TIMEOUT_MS,
-        .tags = log_designated_write(leader->id, tags)
+        .tags = designated_leader_write(leader->id, tags)
     };
     operator_request(world, operator_any_broker(world, NULL), API_ELECT_LEADERS, 2, &request);
 }
@@ -238,14 +238,14 @@ static void send_action(struct world *world,
     world_trace(world, "operator: repair %s of %s on %s", options[action],
                 directory_name(topic, index).text, server->name);
     world->counts[COUNT_LOSSES_ACCEPTED] += action == REPAIR_ACTION_ACCEPT_LOSS;
-    uint8_t tags[REPAIR_BYTE_TAGS_BYTES];
+    uint8_t tags[REPAIR_ACTION_TAGS_BYTES];
     struct alter_replica_log_dirs_request_alter_replica_log_dir_topic partitions = {
         .name = topic->name, .partitions = {&index, 1}
     };
     struct alter_replica_log_dirs_request_alter_replica_log_dir directory = {
         .path = VIEW_EMPTY, .topics = {&partitions, 1}
     };
-    struct alter_replica_log_dirs_request request = {.tags = repair_byte_write(action, tags)};
+    struct alter_replica_log_dirs_request request = {.tags = repair_action_write(action, tags)};
     request.dirs.items = &directory;
     request.dirs.count = 1;
     operator_request(world, server, API_ALTER_REPLICA_LOG_DIRS, 2, &request);

@@ -172,7 +172,7 @@ static void apply_disk_limit(struct balance_broker *broker,
                              const struct describe_log_dirs_response *response)
 {
     int64_t limit_bytes;
-    if (replica_limit_decode(response->tags, &limit_bytes))
+    if (replica_limit_read(response->tags, &limit_bytes))
         balance_limit_broker(broker, limit_bytes, log_dirs_used_bytes(response));
 }
 

@@ -41,12 +41,12 @@ void log_dirs_each_damaged(struct talk *talk,
                            log_dirs_visitor *visit,
                            void *context)
 {
-    uint8_t tags[REPAIR_BYTE_TAGS_BYTES];
-    struct describe_log_dirs_request request = {.tags = repair_byte_write(0, tags)};
+    uint8_t tags[REPAIR_LIST_REQUEST_TAGS_BYTES];
+    struct describe_log_dirs_request request = {.tags = repair_list_request_write(false, tags)};
     struct talk_question question = {&wire_describe_log_dirs_request, &request, 5, NULL};
     struct dial *dial = talk_try_broker(talk, broker);
     const log_dirs *report = dial == NULL ? NULL : talk_try(talk, dial, &question);
-    if (report != NULL && report->results.count > 0 && repair_byte_read(report->tags) >= 0)
+    if (report != NULL && report->results.count > 0 && repair_list_present(report->tags))
         survey_each_copy(report, visit_copy, &(struct damage_search){broker, visit, context});
 }
 

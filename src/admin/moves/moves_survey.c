@@ -208,7 +208,7 @@ static void read_host(struct talk *talk,
 {
     const log_dirs *response = describe(talk, batch, host->id);
     int64_t limit_bytes;
-    if (response != NULL && replica_limit_decode(response->tags, &limit_bytes)) {
+    if (response != NULL && replica_limit_read(response->tags, &limit_bytes)) {
         response = log_dirs_try(talk, host->id, NULL, -1);
         if (response != NULL) host->limit_room_bytes = limit_bytes - log_dirs_used_bytes(response);
     }

@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "base/sort.h"
-#include "core/tagged_field.h"
 #include "gen/describe_cluster_request.h"
 #include "gen/describe_cluster_response.h"
 #include "gen/list_groups_request.h"
@@ -64,7 +63,7 @@ static struct activity_reading read_broker(struct talk *talk,
         sample->complete = false;
         return (struct activity_reading){ACTIVITY_NO_RESPONSE, VIEW_EMPTY};
     }
-    if (!reader_find_tag(response->tags, ACTIVITY_TAG, &report)) {
+    if (!activity_entries_find(response->tags, &report)) {
         sample->sees_cluster |=
             (response->cluster_authorized_operations & (1 << OPERATION_DESCRIBE)) != 0;
         return (struct activity_reading){ACTIVITY_LOGS, VIEW_EMPTY};
@@ -241,8 +240,7 @@ const struct activity_sample *activity_sample(struct talk *talk, unsigned parts,
                                        .wall_ms = clock_wall_ms(),
                                        .has_topic_clients = topic.size > 0,
                                        .complete = true};
-    sample->request_tags =
-        topic.size > 0 ? tagged_field_encode(&talk->arena, ACTIVITY_TAG, topic) : ACTIVITY_REQUEST;
+    sample->request_tags = activity_request_encode(&talk->arena, topic);
     if (sample->request_tags.null) return NULL;
     for (size_t i = 0; i < count; i++) {
         readings[i] = read_broker(talk, sample, metadata->brokers.items[i].node_id);

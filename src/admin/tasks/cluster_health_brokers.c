@@ -80,9 +80,9 @@ static void count_set_aside(void *context, const struct survey_set_aside *entry)
 /* As of the broker's last listing, so that this reads no disk. */
 static void sample_set_aside(struct health *health, struct health_broker *broker)
 {
-    uint8_t tags[REPAIR_BYTE_TAGS_BYTES];
+    uint8_t tags[REPAIR_LIST_REQUEST_TAGS_BYTES];
     struct reader unused;
-    struct describe_log_dirs_request request = {.tags = repair_byte_write(0, tags)};
+    struct describe_log_dirs_request request = {.tags = repair_list_request_write(false, tags)};
     struct dial_question question = {wire_api(wire_describe_log_dirs_request.api_key), &request, 4};
     const struct describe_log_dirs_response *response =
         find_reports(broker, &unused) ? ask(health, broker, &question) : NULL;
@@ -92,7 +92,7 @@ static void sample_set_aside(struct health *health, struct health_broker *broker
 static void sample_problems(struct health *health, struct health_broker *broker)
 {
     struct reader unused;
-    struct describe_log_dirs_request request = {.tags = PROBLEM_REPORT_TAGS};
+    struct describe_log_dirs_request request = {.tags = PROBLEM_LIST_REQUEST};
     struct dial_question question = {wire_api(wire_describe_log_dirs_request.api_key), &request, 4};
     /* A response without the reports of the disks shows why there are no others either. */
     const struct describe_log_dirs_response *response =

@@ -69,7 +69,7 @@ bool cluster_problems_add_response(struct talk *talk,
                          broker, kafka_error_name(response->error_code));
         return true;
     }
-    if (!problem_report_is_tagged(response->tags) || response->results.count <= 0) {
+    if (!problem_list_present(response->tags) || response->results.count <= 0) {
         coverage_add_other_server(list->coverage, broker);
         return true;
     }

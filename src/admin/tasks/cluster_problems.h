@@ -36,8 +36,8 @@ MUST_USE bool cluster_problems_add(struct talk *talk,
                                    int32_t broker,
                                    struct problem_report report);
 
-/* Add the reports in a broker's response to PROBLEM_REPORT_TAGS, except those about topics that the
- * user may not describe. What the response does not cover goes to `list->coverage`. False: no
+/* Add the reports in a broker's response to PROBLEM_LIST_REQUEST, except those about topics that
+ * the user may not describe. What the response does not cover goes to `list->coverage`. False: no
  * memory. */
 MUST_USE bool cluster_problems_add_response(struct talk *talk,
                                             struct cluster_problems *list,

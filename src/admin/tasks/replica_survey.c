@@ -30,9 +30,10 @@ static int16_t report_error(const void *response)
 /* The first request makes the broker list its directories again. False: it is not authorized. */
 static bool ask_broker(struct talk *talk, struct survey_broker *broker)
 {
-    uint8_t tags[REPAIR_BYTE_TAGS_BYTES];
+    uint8_t tags[REPAIR_LIST_REQUEST_TAGS_BYTES];
     for (int i = 0; i < LISTING_POLLS; i++) {
-        struct describe_log_dirs_request request = {.tags = repair_byte_write(i == 0, tags)};
+        struct describe_log_dirs_request request = {.tags =
+                                                        repair_list_request_write(i == 0, tags)};
         struct talk_question question = {&wire_describe_log_dirs_request, &request, VERSION_MAX,
                                          report_error};
         struct dial *dial = talk_try_broker(talk, broker->id);
@@ -40,11 +41,12 @@ static bool ask_broker(struct talk *talk, struct survey_broker *broker)
             dial == NULL ? NULL : talk_try(talk, dial, &question);
         if (response == NULL) break;
         if (response->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) return false;
-        int listing = repair_byte_read(response->tags);
+        bool outdated = false;
+        bool listed = repair_list_read(response->tags, &outdated);
         broker->reached = true;
         broker->connections = talk_broker_connections(talk, broker->id);
-        broker->report = listing < 0 || response->results.count <= 0 ? NULL : response;
-        if (listing <= 0) break;
+        broker->report = !listed || response->results.count <= 0 ? NULL : response;
+        if (!outdated) break;
         (void)usleep(POLL_US);
     }
     return true;
@@ -262,7 +264,7 @@ void survey_each_set_aside(const struct describe_log_dirs_response *report,
             struct survey_set_aside entry = {.directory = report->results.items[d].log_dir,
                                              .name = topic->name};
             if (topic->partitions.count < 1 ||
-                !repair_set_aside_read(topic->partitions.items->tags, &entry.offset_first))
+                !set_aside_entry_read(topic->partitions.items->tags, &entry.offset_first))
                 continue;
             entry.size_bytes = (uint64_t)MAX(topic->partitions.items->partition_size, 0);
             each(context, &entry);
@@ -322,7 +324,7 @@ bool survey_act_on_all(const struct survey *survey,
                     target->broker);
         return false;
     }
-    uint8_t tags[REPAIR_BYTE_TAGS_BYTES];
+    uint8_t tags[REPAIR_ACTION_TAGS_BYTES];
     struct alter_replica_log_dirs_request_alter_replica_log_dir_topic topic = {
         .name = target->topic, .partitions = {partitions, count}
     };
@@ -332,7 +334,7 @@ bool survey_act_on_all(const struct survey *survey,
     };
     struct alter_replica_log_dirs_request request = {
         .dirs = {&directory, 1},
-          .tags = repair_byte_write(action, tags)
+          .tags = repair_action_write(action, tags)
     };
     struct talk_question question = {&wire_alter_replica_log_dirs_request, &request, 2,
                                      action_error};

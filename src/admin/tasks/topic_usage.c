@@ -27,8 +27,7 @@ static void add_sizes(struct topic_usage *usage,
         usage->sizes[index].replicas++;
         if (usage->topic->partitions.items[index].leader_id != broker) continue;
         usage->sizes[index].leader_bytes = replica->partition_size;
-        usage->sizes[index].tiered =
-            remote_report_decode(replica->tags, &usage->sizes[index].remote);
+        usage->sizes[index].tiered = remote_report_read(replica->tags, &usage->sizes[index].remote);
     }
 }
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "admin/tasks/group.h"
-#include "core/tier/remote_report.h"
+#include "gen/tags/remote_report.h"
 
 struct topic_partition_size {
     int64_t leader_bytes; /* -1: unknown. */

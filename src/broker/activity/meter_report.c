@@ -1,16 +1,17 @@
-/* meter_report.c - see meter_report.h. */
-#include "broker/activity/meter_report.h"
-
+/* meter_report.c - responds to a DescribeCluster request for the report of core/activity.
+ *
+ * A principal gets the partitions of the topics that it may describe, and its own clients. With
+ * Describe on the cluster it also gets the other clients and the totals. */
 #include "broker/activity/meter.h"
+#include "broker/private_operation.h"
 #include "broker/security/auth.h"
 #include "broker/shard/spread.h"
 #include "core/join.h"
-#include "core/tagged_field.h"
 #include "gen/describe_cluster_request.h"
 #include "gen/describe_cluster_response.h"
 #include "log/sweep.h"
 
-/* One shard's part. Its response has the bare rows in `tags`. */
+/* One shard's part. */
 struct report {
     struct request *request;
     uint64_t meter_id;
@@ -29,12 +30,10 @@ static void put_row(struct report *report, const struct activity_row *row)
 static const struct meter_topic *watch_topic(struct request *request, struct node *node)
 {
     const struct describe_cluster_request *in = request->message;
-    struct reader field;
-    if (!reader_find_tag(in->tags, ACTIVITY_TAG, &field) || reader_left(&field) == 0 ||
-        reader_left(&field) > TOPIC_NAME_MAX)
+    struct view name;
+    if (!activity_request_read(in->tags, &name) || name.size == 0 || name.size > TOPIC_NAME_MAX)
         return NULL;
-    const struct image_topic *topic =
-        image_topic(node->image, view_of(field.at, (uint32_t)reader_left(&field)));
+    const struct image_topic *topic = image_topic(node->image, name);
     if (topic == NULL || !auth_probe(request, AUTH_DESCRIBE, AUTH_TOPIC, topic->name)) return NULL;
     return meter_watch_topic(node, topic->id);
 }
@@ -103,13 +102,14 @@ static void report_some(struct request *request)
         return;
     }
     struct describe_cluster_response *response = request_response(request);
-    if (response != NULL) response->tags = arena_copy(&request->arena, out_so_far(&report->rows));
-    bool made = response != NULL && !report->rows.failed;
+    if (response != NULL)
+        response->tags = activity_entries_encode(&request->arena, out_so_far(&report->rows));
+    bool made = response != NULL && !response->tags.null && !report->rows.failed;
     out_free(&report->rows);
     broker_answer(request, response, made);
 }
 
-static void report_shard(struct request *request)
+void handle_activity(struct shard *shard, struct request *request)
 {
     struct node *node = node_of(request->shard);
     struct report *report = broker_array(request, 1, sizeof(*report));
@@ -125,30 +125,18 @@ static void report_shard(struct request *request)
 }
 
 /* Any thread. */
-static void *join_reports(struct spread *spread)
+void *meter_report_join(struct spread *spread)
 {
     struct request *request = spread_request(spread);
     struct view parts[NET_SHARDS_MAX];
     uint32_t count = request->shard->count;
-    for (uint32_t i = 0; i < count; i++)
-        parts[i] = ((const struct describe_cluster_response *)spread_response(spread, i))->tags;
-    struct view rows = join_parts(&request->arena, parts, count);
     struct describe_cluster_response *response = request_response(request);
-    if (rows.null || response == NULL) return NULL;
-    response->tags = tagged_field_encode(&request->arena, ACTIVITY_TAG, rows);
-    return response->tags.null ? NULL : response;
-}
-
-bool meter_report_handle(struct request *request)
-{
-    static const struct spread_rule rule = {.by = ROUTE_ALL, .join = join_reports};
-    const struct describe_cluster_request *in = request->message;
-    struct reader unused;
-    if (request->listener->kind != WIRE_BROKER || !reader_find_tag(in->tags, ACTIVITY_TAG, &unused))
-        return false;
-    if (request->subrequest != NULL)
-        report_shard(request);
-    else
-        spread_all(request, &rule);
-    return true;
+    if (response == NULL) return NULL;
+    for (uint32_t i = 0; i < count; i++) {
+        *response = *(const struct describe_cluster_response *)spread_response(spread, i);
+        if (!activity_entries_read(response->tags, &parts[i])) return response; /* An error. */
+    }
+    response->tags =
+        activity_entries_encode(&request->arena, join_parts(&request->arena, parts, count));
+    return request->arena.failed ? NULL : response;
 }

@@ -48,13 +48,14 @@ void audit_alter_replica_log_dirs(struct audit_writer *w, const void *request, c
     static const char *const repairs[] = {"accept-loss", "put-back",    "refetch", "delete",
                                           "scrub",       "accept-loss", "invalid"};
     _Static_assert(ARRAY_SIZE(repairs) == REPAIR_ACTIONS + 1, "each repair has its name");
-    int action = repair_byte_read(in->tags);
+    uint8_t action = 0;
+    bool is_repair = repair_action_read(in->tags, &action);
     audit_foreach (topic, out->results)
         audit_foreach (result, topic->partitions)
             audit_result(w, topic->topic_name, result->partition_index, result->error_code);
     audit_foreach (directory, in->dirs) {
         audit_line_truncate(&w->context, 0);
-        if (action >= 0)
+        if (is_repair)
             audit_line_format(&w->context, " repair=%s", repairs[MIN(action, REPAIR_ACTIONS)]);
         if (directory->path.size > 0) audit_line_field(&w->context, "log-dir", directory->path);
         audit_foreach (topic, directory->topics)

@@ -13,6 +13,7 @@
 #include "gen/describe_quorum_request.h"
 #include "gen/describe_quorum_response.h"
 #include "gen/problems.h"
+#include "gen/tags/wall_clock.h"
 #include "log/retention/expiry_clock.h"
 
 #define RETRY_MS              1000 /* While no node has responded, or none agrees. */
@@ -108,15 +109,14 @@ static void broker_responded(struct rpc_call *call, enum kafka_error error, cons
 {
     struct clock_check *check = container_of(call, struct clock_check, broker_call);
     const struct api_versions_response *response = body;
-    struct reader value;
+    int64_t wall_ms;
     check->in_flight = false;
     if (error == KAFKA_NETWORK_EXCEPTION)
         note(check, FOUND_FAILURE);
-    else if (response == NULL || !reader_find_tag(response->tags, CLOCK_CHECK_TAG, &value) ||
-             reader_left(&value) < sizeof(int64_t))
+    else if (response == NULL || !wall_clock_read(response->tags, &wall_ms))
         note(check, FOUND_NO_CLOCK);
     else
-        compare(check, (int32_t)check->asked, (int64_t)reader_be64(&value));
+        compare(check, (int32_t)check->asked, wall_ms);
 }
 
 static void controller_responded(struct controller_call *call, int16_t error)
@@ -168,7 +168,7 @@ static void ask_broker(struct clock_check *check, int32_t id)
     wire_defaults(&wire_api_versions_request, &check->versions);
     check->versions.client_software_name = VIEW("dohle");
     check->versions.client_software_version = VIEW("1");
-    check->versions.tags = VIEW(CLOCK_CHECK_TAG_VARINT "\x00");
+    check->versions.tags = WALL_CLOCK_REQUEST;
     check->broker_call =
         (struct rpc_call){.type = &type, .request = &check->versions, .done = broker_responded};
     check->asked = id;
@@ -303,16 +303,9 @@ struct clock_difference clock_check_difference(const struct node *node)
 
 struct view clock_check_response_tags(struct request *request, struct view request_tags)
 {
-    static const uint8_t head[] = CLOCK_CHECK_TAG_VARINT "\x08";
-    const uint32_t head_bytes = sizeof(head) - 1, size_bytes = head_bytes + sizeof(int64_t);
-    struct reader value;
-    uint8_t *tags = reader_find_tag(request_tags, CLOCK_CHECK_TAG, &value)
-                        ? arena_get(&request->arena, size_bytes)
-                        : NULL;
-    if (tags == NULL) return VIEW_EMPTY;
-    memcpy(tags, head, head_bytes);
-    store_be64(tags + head_bytes, (uint64_t)io_wall_ms(request->shard->io));
-    return view_of(tags, size_bytes);
+    if (!wall_clock_request_present(request_tags)) return VIEW_EMPTY;
+    struct view tags = wall_clock_encode(&request->arena, io_wall_ms(request->shard->io));
+    return tags.null ? VIEW_EMPTY : tags;
 }
 
 int clock_check_open(struct node *node)

@@ -5,17 +5,14 @@
  * confirmed time then advances with the monotonic clock, so no other node has to stay up. The next
  * round starts only when the wall clock has jumped.
  *
- * An ApiVersions request with the empty tagged field 10007 gets that field back, with the wall
- * clock as an int64 of milliseconds. Apache Kafka and earlier releases ignore it. Every controller
- * tells its clock in DescribeQuorum, as the leader's last fetch time.
+ * Brokers give their time in ApiVersions (gen/tags/wall_clock.h), except those of Apache Kafka and
+ * of earlier releases. Every controller gives it in DescribeQuorum, as the leader's last fetch
+ * time.
  *
  * Thread: the first shard's, unless stated otherwise. */
 #pragma once
 
 #include "base/view.h"
-
-#define CLOCK_CHECK_TAG        10007U
-#define CLOCK_CHECK_TAG_VARINT "\x97\x4e"
 
 struct image_change;
 struct node;

@@ -2,8 +2,10 @@
  *
  * Only an open log knows its size, so the request opens the others, one at a time. */
 #include "base/utf8_repair.h"
+#include "broker/api_error.h"
 #include "broker/broker.h"
 #include "broker/disks.h"
+#include "broker/private_operation.h"
 #include "broker/problems/problems.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
@@ -11,18 +13,19 @@
 #include "broker/shard/log_dirs.h"
 #include "broker/tier/tier.h"
 #include "core/disk/replica_limit.h"
+#include "core/join.h"
 #include "core/metadata/feature.h"
 #include "core/names.h"
-#include "core/tier/remote_report.h"
 #include "gen/describe_log_dirs_request.h"
 #include "gen/describe_log_dirs_response.h"
+#include "gen/tags/remote_report.h"
 
 #define INLINE_BYTES (256u * 1024u) /* A larger response is sorted on a worker thread. */
 
 struct dir_list {
     struct request *request;
     struct describe_log_dirs_response *out;
-    bool with_remote;            /* The request asks for remote_report.h. */
+    bool with_remote;            /* The request has a RemoteReportRequest. */
     bool started;                /* `next` has been set. */
     struct replica_wait next;    /* For all topics: holds the next replica of replicas.all. */
     int32_t topic, partition;    /* For named topics: the next position in the request, */
@@ -226,73 +229,59 @@ static bool add_replica_limit(struct request *request, struct describe_log_dirs_
     }
     int64_t bytes =
         replica_limit_bytes(max_bytes, node_dir_count(&node->options), (int64_t)other_bytes);
-    out->tags = replica_limit_append(&request->arena, out->tags, bytes);
+    uint8_t limit[REPLICA_LIMIT_TAGS_BYTES];
+    out->tags = JOIN(&request->arena, out->tags, replica_limit_write(bytes, limit));
     return !out->tags.null;
 }
 
 /* False: no memory. */
 static bool add_disk_reports(struct request *request, struct describe_log_dirs_response *out)
 {
-    const struct describe_log_dirs_request *in = request->message;
     struct node *node = node_of(request->shard);
     struct disk_report reports[LOG_DIRS_MAX];
-    struct reader unused;
-    if (!disk_report_find(in->tags, &unused)) return true;
     uint32_t count = node_dir_count(&node->options);
     if (node->index == 0) disks_refresh(node);
     for (uint32_t i = 0; i < count; i++)
         reports[i] = disks_report(node, i);
-    uint32_t size = disk_report_size(reports, count);
-    uint8_t *tags = broker_array(request, size, 1);
-    if (tags == NULL) return false;
-    disk_report_write(reports, count, tags);
-    out->tags = view_of(tags, size);
-    return add_replica_limit(request, out);
+    out->tags =
+        disk_report_encode(&request->arena, disk_report_list(&request->arena, reports, count));
+    return !request->arena.failed && add_replica_limit(request, out);
 }
 
-/* Brokers need no permission beyond ClusterAction to compare their disks, or to heal. */
-static bool is_broker_asking_for_report(const struct request *request)
+/* A response with the log directories, and no partitions yet. NULL: the request has ended. */
+static struct describe_log_dirs_response *begin_response(struct request *request)
 {
-    const struct describe_log_dirs_request *in = request->message;
-    struct reader unused;
-    struct heal_wanted wanted;
-    return in->topics.count == 0 &&
-           (disk_report_find(in->tags, &unused) || heal_wanted_read(in->tags, &wanted)) &&
-           repair_byte_read(in->tags) < 0 && !problem_report_is_tagged(in->tags) &&
-           auth_probe(request, AUTH_CLUSTER_ACTION, AUTH_CLUSTER, AUTH_CLUSTER_NAME);
-}
-
-void handle_describe_log_dirs(struct shard *shard, struct request *request)
-{
-    const struct describe_log_dirs_request *in = request->message;
-    struct node *node = node_of(shard);
+    struct node *node = node_of(request->shard);
     struct describe_log_dirs_response *out = broker_response(request);
-    if (out == NULL) return;
-    if (!is_broker_asking_for_report(request) &&
-        !auth_allows(request, AUTH_DESCRIBE, AUTH_CLUSTER, VIEW("kafka-cluster"))) {
-        out->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
-        request_error(request, out->error_code);
-        request_reply(request, out);
-        return;
-    }
-    uint32_t count = logs_dir_count(node->logs), named = 0;
-    for (int32_t t = 0; t < in->topics.count; t++)
-        named += (uint32_t)MAX(in->topics.items[t].partitions.count, 0);
-    struct dir_list *list = broker_array(request, 1, sizeof(*list));
+    if (out == NULL) return NULL;
+    uint32_t count = logs_dir_count(node->logs);
     out->results.items = broker_array(request, count, sizeof(*out->results.items));
-    if (list == NULL || out->results.items == NULL || !add_disk_reports(request, out) ||
-        !names_init(&list->listed, &request->arena, named, io_random(node->io, IO_RANDOM_HASH))) {
+    if (out->results.items == NULL) {
         request_close(request, "not enough memory for the response");
-        return;
+        return NULL;
     }
     out->results.count = (int32_t)count;
     for (uint32_t i = 0; i < count; i++)
         dir_describe(node, &request->arena, i, &out->results.items[i]);
-    if (replica_damage_respond_if_requested(request, out)) return;
-    if (repair_list_if_requested(request, out) || problems_list_if_requested(request, out)) return;
+    return out;
+}
+
+static void list_logs(struct request *request, struct describe_log_dirs_response *out)
+{
+    const struct describe_log_dirs_request *in = request->message;
+    struct node *node = node_of(request->shard);
+    uint32_t named = 0;
+    for (int32_t t = 0; t < in->topics.count; t++)
+        named += (uint32_t)MAX(in->topics.items[t].partitions.count, 0);
+    struct dir_list *list = broker_array(request, 1, sizeof(*list));
+    if (list == NULL ||
+        !names_init(&list->listed, &request->arena, named, io_random(node->io, IO_RANDOM_HASH))) {
+        request_close(request, "not enough memory for the response");
+        return;
+    }
     list->request = request;
     list->out = out;
-    list->with_remote = remote_report_requested(in->tags);
+    list->with_remote = remote_report_request_present(in->tags);
     list->next.wake = next_changed;
     list_init(&list->next.link);
     list->current.wake = current_changed;
@@ -300,4 +289,51 @@ void handle_describe_log_dirs(struct shard *shard, struct request *request)
     request->parked = list;
     request->gone = list_gone;
     list_some(request);
+}
+
+/* False: the request has ended. */
+static bool may_list_logs(struct request *request)
+{
+    if (auth_allows(request, AUTH_DESCRIBE, AUTH_CLUSTER, AUTH_CLUSTER_NAME)) return true;
+    api_error_reply(request, KAFKA_CLUSTER_AUTHORIZATION_FAILED);
+    return false;
+}
+
+void handle_describe_log_dirs(struct shard *shard, struct request *request)
+{
+    if (!may_list_logs(request)) return;
+    struct describe_log_dirs_response *out = begin_response(request);
+    if (out != NULL) list_logs(request, out);
+}
+
+/* ---- private operations ---------------------------------------------------------------------- */
+
+void handle_disk_report(struct shard *shard, struct request *request)
+{
+    const struct describe_log_dirs_request *in = request->message;
+    if (in->topics.count != 0 && !may_list_logs(request)) return;
+    struct describe_log_dirs_response *out = begin_response(request);
+    if (out == NULL) return;
+    if (add_disk_reports(request, out))
+        list_logs(request, out);
+    else
+        request_close(request, "not enough memory for the response");
+}
+
+void handle_set_aside_read(struct shard *shard, struct request *request)
+{
+    struct describe_log_dirs_response *out = begin_response(request);
+    if (out != NULL) replica_damage_respond(request, out);
+}
+
+void handle_repair_list(struct shard *shard, struct request *request)
+{
+    struct describe_log_dirs_response *out = begin_response(request);
+    if (out != NULL) repair_list_respond(request, out);
+}
+
+void handle_problem_list(struct shard *shard, struct request *request)
+{
+    struct describe_log_dirs_response *out = begin_response(request);
+    if (out != NULL) problems_list_respond(request, out);
 }

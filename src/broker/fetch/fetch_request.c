@@ -7,8 +7,8 @@
 #include "broker/raft/raft.h"
 #include "broker/security/auth.h"
 #include "broker/shard/shards.h"
-#include "core/replication/fetch_ahead.h"
 #include "gen/fetch_response.h"
+#include "gen/tags/fetch_ahead.h"
 
 #define FETCH_SESSIONS_SINCE  7
 #define ROUTES_PER_SLICE_UNIT 8u
@@ -60,8 +60,11 @@ static void wanted_from(const struct fetch_request_fetch_topic *topic,
         .leader_epoch = in->current_leader_epoch,
         .last_fetched_epoch = in->last_fetched_epoch,
     };
-    if (in->tags.size == 0) return;
-    out->unstored = fetch_ahead_read(in->tags, in->fetch_offset);
+    uint32_t ahead;
+    if (!fetch_ahead_read(in->tags, &ahead) || in->fetch_offset < 0 ||
+        ahead > INT64_MAX - in->fetch_offset)
+        return;
+    out->unstored = ahead;
     out->fetch_offset += out->unstored;
 }
 
@@ -264,7 +267,7 @@ static void read_fields(struct fetch *fetch)
         .version = request->version,
         .by_topic_id = request->version >= 13,
         .read_committed = in->isolation_level == 1,
-        .heals = replica_id < 0 && heal_fetch_is_tagged(in->tags),
+        .heals = replica_id < 0 && heal_fetch_present(in->tags),
     };
     int64_t broker_max = broker_setting_kept(fetch->node, &fetch->node->fetches->max_bytes);
     int64_t max = request->version >= 3 ? MAX(in->max_bytes, 0) : INT32_MAX;

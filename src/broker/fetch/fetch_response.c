@@ -8,7 +8,7 @@
 #include "broker/fetch/fetch_old.h"
 #include "broker/quota/quotas.h"
 #include "broker/response_memory.h"
-#include "core/replication/fetch_ahead.h"
+#include "gen/tags/fetch_unsent.h"
 #include "log/format/scan.h"
 #include "net/connection/connection.h"
 
@@ -91,10 +91,9 @@ static void fill(struct fetch *fetch, uint32_t index, struct fetch_response_part
         out->diverging_epoch.end_offset = item->diverging_end;
     }
     fill_aborted(fetch, item, out);
-    if (fetch->reader.replica_id >= 0 && has_unsent(item, out->records))
-        out->tags = fetch_unsent_tags();
+    if (fetch->reader.replica_id >= 0 && has_unsent(item, out->records)) out->tags = FETCH_UNSENT;
     if (fetch->reader.heals || (item->peer.is_known && item->error == KAFKA_NONE))
-        out->tags = heal_peer_write(&fetch->request->arena, item->peer);
+        out->tags = heal_peer_encode(&fetch->request->arena, &item->peer);
     if (item->error == KAFKA_NONE) return;
     request_error(fetch->request, item->error);
     fetch_hint_leader(fetch, fetch_topic(fetch->node, &fetch->reader, &item->wanted), out);

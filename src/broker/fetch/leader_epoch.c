@@ -53,7 +53,7 @@ static int16_t epoch_locate(struct replica_item *base, void *state, int32_t p, s
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     const struct image_topic *known = image_topic(node->image, topic->in->topic);
     if (known == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    if (log_position_is_requested(item->in->tags)) {
+    if (log_position_request_present(item->in->tags)) {
         *out = replica_get(node, known, item->in->partition);
         if (*out == NULL) return KAFKA_NOT_LEADER_OR_FOLLOWER;
         return (*out)->log == NULL ? KAFKA_KAFKA_STORAGE_ERROR : KAFKA_NONE;
@@ -67,15 +67,15 @@ static enum replica_step epoch_step(struct replica_item *base)
 {
     struct epoch *item = container_of(base, struct epoch, base);
     const struct replica *replica = base->wait.replica;
-    if (log_position_is_requested(item->in->tags)) {
+    uint8_t scrub;
+    if (log_position_request_present(item->in->tags)) {
         struct log_position position = replica_position(replica);
         uint8_t *tags = broker_array(base->request, LOG_POSITION_TAGS_BYTES, 1);
         if (tags != NULL) item->out->tags = log_position_write(&position, tags);
     } else if (partition_role(replica->state) != PARTITION_LEADER) {
         return replica_item_fail(base, KAFKA_NOT_LEADER_OR_FOLLOWER);
-    } else if (repair_byte_read(item->in->tags) >= 0) {
-        if (repair_byte_read(item->in->tags) == 1 && auth_is_broker(base->request))
-            log_scrub(replica->log);
+    } else if (leader_check_read(item->in->tags, &scrub)) {
+        if (scrub == 1 && auth_is_broker(base->request)) log_scrub(replica->log);
         struct replica_copy copy = repair_copy_of(base->wait.replica);
         copy.scrub_left_bytes =
             MAX(log_scrub_left_bytes(replica->log), replica_damage_is_busy(replica));

@@ -11,11 +11,12 @@
 
 #include "broker/follower/follower_inside.h"
 #include "broker/outbound.h"
-#include "core/replication/fetch_ahead.h"
 #include "gen/api_versions_request.h"
 #include "gen/fetch_request.h"
 #include "gen/list_offsets_request.h"
 #include "gen/list_offsets_response.h"
+#include "gen/tags/fetch_ahead.h"
+#include "gen/tags/fetch_unsent.h"
 #include "log/directory/activity.h"
 
 #define FETCH_VERSION_MIN           13 /* Topic ids. */
@@ -173,7 +174,7 @@ static void add_partition(struct fetch_request *request,
     part->partition = replica->partition;
     part->current_leader_epoch = follower->leader_epoch;
     part->fetch_offset = follower->fetch_offset - unstored;
-    if (unstored > 0) part->tags = fetch_ahead_write(scratch, unstored);
+    if (unstored > 0) part->tags = fetch_ahead_encode(scratch, unstored);
     part->last_fetched_epoch = log_epoch_at(replica->log, end - 1);
     part->log_start_offset = log_start(replica->log);
     part->partition_max_bytes = follower_max_bytes(follower);
@@ -294,7 +295,7 @@ static void deliver(struct follower *follower,
                     struct buf *buf)
 {
     if (follower->fetcher->kind == FETCHER_IN_SYNC) {
-        follower->fetcher->has_unsent |= data->records.size > 0 && fetch_has_unsent(data->tags);
+        follower->fetcher->has_unsent |= data->records.size > 0 && fetch_unsent_present(data->tags);
         follower_fetched(follower, data, buf);
         return;
     }

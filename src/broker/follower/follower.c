@@ -6,8 +6,8 @@
 #include "broker/replica/replica.h"
 #include "broker/tier/tier.h"
 #include "broker/tier/tier_read.h"
-#include "core/replication/fetch_ahead.h"
 #include "core/tier/remote_record.h"
+#include "gen/tags/fetch_unsent.h"
 #include "log/compaction/deletions.h"
 #include "log/log_missing_head.h"
 #include "log/log_remote.h"
@@ -622,7 +622,7 @@ static void verify(struct follower *follower, const struct fetch_response_partit
     bool has_more = result.end < log_end_assigned(replica->log);
     bool is_uncommitted = has_more && result.end >= data->high_watermark;
     bool must_ask = is_uncommitted && !result.differs &&
-                    (data->records.size > 0 || fetch_has_unsent(data->tags));
+                    (data->records.size > 0 || fetch_unsent_present(data->tags));
     follower->fetcher->session_stale |= must_ask;
     if ((has_more && result.differs) || (is_uncommitted && !must_ask))
         truncate_to(follower, result.end,

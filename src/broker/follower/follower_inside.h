@@ -6,7 +6,7 @@
  *                            `----error, throttle--> DELAYED -> SYNCING
  *
  * The fetch offset tells the leader what this replica has stored, so SYNCING partitions leave the
- * session, unless the request fetches ahead (core/replication/fetch_ahead.h). A follower lives for
+ * session, unless the request fetches ahead (gen/tags/fetch_ahead.h). A follower lives for
  * one leader epoch.
  *
  * A replica that starts to follow outside the ISR and ELR first verifies its log: it fetches from

@@ -160,7 +160,7 @@ static bool describe_group_or_timeline(struct request *request,
 {
     const struct describe_groups_request *in = request->message;
     struct reader members;
-    if (!reader_find_tag(in->tags, GROUP_TIMELINE_TAG, &members))
+    if (!group_timeline_request_find(in->tags, &members))
         return classic_group_describe(groups, &request->arena, request->version, out);
     out->tags = group_timeline_describe(request, groups, out->group_id, members);
     return !out->tags.null;

@@ -3,13 +3,7 @@
 
 #include "broker/broker.h"
 #include "broker/group/group_events.h"
-#include "core/tagged_field.h"
 #include "text/json_writer.h"
-
-struct view group_timeline_tags(struct arena *arena, struct view value)
-{
-    return tagged_field_encode(arena, GROUP_TIMELINE_TAG, value);
-}
 
 static void put_event(struct json_writer *w, const struct group_event *event)
 {
@@ -38,17 +32,16 @@ struct view group_timeline_describe(struct request *request,
     for (uint32_t i = 0; i < of.event_count; i++)
         put_event(&w, group_event_at(groups, id, i));
     JSON_PUT(&w, JSON_END, JSON_ARRAY("contacts"));
-    for (uint32_t i = 0; i < GROUP_TIMELINE_MEMBERS_MAX && reader_left(&members) > 0; i++) {
-        uint16_t size = reader_be16(&members);
-        const uint8_t *member = reader_take(&members, size);
-        if (members.fault != READER_OK) break;
-        group_explain(groups, id, view_of(member, size), now, &of);
-        slice_spend(request->shard, 1 + size / 256u);
+    struct timeline_member member;
+    for (uint32_t i = 0; i < GROUP_TIMELINE_MEMBERS_MAX && timeline_member_next(&members, &member);
+         i++) {
+        group_explain(groups, id, member.id, now, &of);
+        slice_spend(request->shard, 1 + member.id.size / 256u);
         JSON_PUT(&w, JSON_INT(NULL, of.standing == GROUP_MEMBER ? of.contact_wall_ms : -1));
     }
     json_writer_end(&w);
     struct view tags =
-        out.failed ? VIEW_NULL : group_timeline_tags(&request->arena, out_so_far(&out));
+        out.failed ? VIEW_NULL : group_timeline_encode(&request->arena, out_so_far(&out));
     out_free(&out);
     return tags;
 }

@@ -39,7 +39,7 @@ static void notice_send(const struct replica *replica, int32_t broker)
     if (notice == NULL) return;
     notice->mem = replica->node->mem;
     arena_init(&notice->arena, notice->mem, 0);
-    notice->request.tags = heal_wanted_write(&notice->arena, &wanted);
+    notice->request.tags = heal_wanted_encode(&notice->arena, &wanted);
     notice->call =
         (struct rpc_call){.type = &type, .request = &notice->request, .done = notice_done};
     if (notice->request.tags.null ||

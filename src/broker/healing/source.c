@@ -162,7 +162,7 @@ static void ask_set_aside(struct source *source, const struct replica *replica, 
                                  log_epoch_at(replica->log, offset), offset};
     arena_init(&source->arena, replica->node->mem, 0);
     source->request =
-        (struct describe_log_dirs_request){.tags = heal_wanted_write(&source->arena, &wanted)};
+        (struct describe_log_dirs_request){.tags = heal_wanted_encode(&source->arena, &wanted)};
     source->call = (struct rpc_call){.type = &type, .request = &source->request, .done = searched};
     bool sent = !source->request.tags.null &&
                 rpc_send(replica->node, (struct rpc_target){source->broker, 0}, &source->call);

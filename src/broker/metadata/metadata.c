@@ -9,7 +9,6 @@
 #include "broker/metadata/metadata.h"
 #include "base/utf8_repair.h"
 #include "base/view_sort.h"
-#include "broker/activity/meter_report.h"
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
 #include "broker/metadata_listing.h"
@@ -445,7 +444,6 @@ static int16_t cluster_check(struct request *request, int8_t wanted, struct view
 void handle_describe_cluster(struct shard *shard, struct request *request)
 {
     const struct describe_cluster_request *in = request->message;
-    if (meter_report_handle(request)) return;
     struct describe_cluster_response *out = broker_response(request);
     if (out == NULL) return;
     out->controller_id = -1;

@@ -45,7 +45,7 @@ struct lifecycle {
     struct broker_registration_request_feature features[16];
     char inter_broker_feature[128];
     struct uuid directories[LOG_DIRS_MAX], offline[LOG_DIRS_MAX], cordoned[LOG_DIRS_MAX];
-    uint8_t heartbeat_tags[REACHABILITY_TAGS_BYTES + FAILOVER_REPORT_BYTES];
+    uint8_t heartbeat_tags[REACHABILITY_TAGS_BYTES + FAILOVER_REPORT_TAGS_BYTES];
     uint32_t online_at_start;
     int64_t watch_ms;         /* When the other shards are next asked to respond. */
     int16_t registered_level; /* The metadata.version at the last registration. */
@@ -266,9 +266,9 @@ static void send_heartbeat(struct lifecycle *life)
     out->cordoned_log_dirs.count = report->has_cordons ? cordoned : -1;
     out->tags = reachability_write(&report->reachability, life->heartbeat_tags);
     if (out->tags.size > 0) {
-        failover_report_write(peer_probes_report(&life->probes),
-                              life->heartbeat_tags + out->tags.size);
-        out->tags.size += FAILOVER_REPORT_BYTES;
+        struct failover_report failover = peer_probes_report(&life->probes);
+        out->tags.size +=
+            failover_report_write(&failover, life->heartbeat_tags + out->tags.size).size;
     }
     say(node->say, SAY_DEBUG, SAY_IN_BROKER,
         "sending a heartbeat: broker epoch %lld, metadata offset %lld, %d cordoned log directories",

@@ -8,7 +8,7 @@
 
 #include "base/list.h"
 #include "core/lifecycle/broker_lifecycle.h"
-#include "core/lifecycle/failover_report.h"
+#include "gen/tags/failover_report.h"
 
 struct node;
 

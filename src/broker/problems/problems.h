@@ -19,7 +19,5 @@ void problems_of_node(struct node *node, struct problem_sink *sink);
 /* Those of one replica, including its tiered storage. */
 void problems_of_replica(struct replica *replica, struct problem_sink *sink);
 
-/* If the DescribeLogDirs request asks for the problems, add this shard's to `out`, which has its
- * log directories, and send it. False: it does not ask. */
-MUST_USE bool problems_list_if_requested(struct request *request,
-                                         struct describe_log_dirs_response *out);
+/* Add this shard's problems to `out`, which has its log directories, and send it. */
+void problems_list_respond(struct request *request, struct describe_log_dirs_response *out);

@@ -3,7 +3,6 @@
 #include "broker/problems/problems.h"
 #include "broker/replica/replica_request.h"
 #include "broker/shard/log_dirs.h"
-#include "gen/describe_log_dirs_request.h"
 #include "gen/describe_log_dirs_response.h"
 
 #define DETAILS_MAX     1000U /* Later reports go without one, which bounds the response. */
@@ -47,29 +46,28 @@ static void add_if_unopened(struct listing *listing, struct replica *replica)
     if (replica->log == NULL || !log_has_files(replica->log) || replica_metadata(replica) == NULL ||
         repair_copy_of(replica).condition != COPY_OPENING)
         return;
-    add_entry(listing, log_topic(replica->log), replica->partition, PROBLEM_REPORT_TAGS);
+    add_entry(listing, log_topic(replica->log), replica->partition, UNOPENED_LOG);
 }
 
 /* A registration outlives the controller role, so each broker speaks only for itself and for the
  * nodes that are no brokers. */
 static struct view list_controllers(const struct node *node, struct arena *arena)
 {
-    int32_t ids[CONTROLLERS_MAX] = {node->options.node_id};
+    struct listed_controller ids[CONTROLLERS_MAX] = {{node->options.node_id}};
     uint32_t count = !node->options.broker_only;
     const struct image_object *object = NULL;
     while (count < CONTROLLERS_MAX &&
            (object = image_next(node->image, IMAGE_CONTROLLER, object)) != NULL) {
         int32_t id = ((const struct image_node *)object)->id;
-        if (image_broker(node->image, id) == NULL) ids[count++] = id;
+        if (image_broker(node->image, id) == NULL) ids[count++].id = id;
     }
-    return problem_controllers_encode(arena, ids, count);
+    struct problem_list list = {true, count, listed_controller_list(arena, ids, count)};
+    return problem_list_encode(arena, &list);
 }
 
-bool problems_list_if_requested(struct request *request, struct describe_log_dirs_response *out)
+void problems_list_respond(struct request *request, struct describe_log_dirs_response *out)
 {
-    const struct describe_log_dirs_request *in = request->message;
     struct node *node = node_of(request->shard);
-    if (!problem_report_is_tagged(in->tags)) return false;
     struct listing listing = {{add_report}, request, out->results.items};
     if (node->index == 0) problems_of_node(node, &listing.sink);
     list_foreach (link, &node->replicas->all)
@@ -81,5 +79,4 @@ bool problems_list_if_requested(struct request *request, struct describe_log_dir
     if (request->subrequest == NULL && !request->arena.failed)
         (void)!log_dirs_group(&request->arena, listing.directory);
     broker_answer(request, out, !request->arena.failed);
-    return true;
 }

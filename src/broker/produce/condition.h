@@ -4,16 +4,10 @@
  * would ignore it, so the batch also has a base offset that such a broker rejects. */
 #pragma once
 
-#include "base/arena.h"
 #include "gen/errors.h"
+#include "gen/tags/produce_condition.h"
 
-#define PRODUCE_CONDITION_TAG    10046u
 #define PRODUCE_CONDITION_FAILED KAFKA_OFFSET_OUT_OF_RANGE
-
-struct produce_condition {
-    int64_t end_offset; /* The log end offset; -1: there is no condition. */
-    int32_t leader_epoch;
-};
 
 /* Marks the batch, and returns the `tags` of its partition in the arena. Null: out of memory. */
 MUST_USE struct view produce_condition_attach(struct arena *arena,

@@ -42,7 +42,7 @@ struct produce_part {
     struct batch_prepared prepared;
     int64_t offset_end; /* Of its records, once appended. */
     enum produce_state state;
-    uint32_t restore_crc; /* With `keeps_offsets`: see RESTORE_TAG. */
+    uint32_t restore_crc; /* With `keeps_offsets`: see RestorePosition. */
     bool needs_frame;     /* Its records are neither written nor refused yet. */
     bool keeps_offsets;   /* It writes at given offsets. */
     bool stored;          /* It waits only for followers. */

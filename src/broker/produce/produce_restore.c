@@ -2,11 +2,11 @@
  *
  * The batches must continue the log without a gap, so a repeated request appends nothing. They are
  * checked as a follower checks them, and get this leader's epoch. */
-#include "base/reader.h"
 #include "broker/audit/audit_repeats.h"
 #include "broker/produce/produce_internal.h"
 #include "broker/security/auth.h"
 #include "core/restore.h"
+#include "gen/tags/restore_position.h"
 #include "record/crc.h"
 #include "security/sasl/text.h"
 
@@ -18,13 +18,12 @@ static uint8_t *writable(const struct produce_part *part, struct view batch)
 
 void produce_restore_detach(struct produce_part *part, struct view tags)
 {
-    struct reader field;
-    if (!reader_find_tag(tags, RESTORE_TAG, &field) || reader_left(&field) != RESTORE_TAG_BYTES ||
-        part->records.size < BATCH_HEADER_BYTES ||
+    struct restore_position position;
+    if (!restore_position_read(tags, &position) || part->records.size < BATCH_HEADER_BYTES ||
         load_be64(part->records.data) != RESTORE_MARKED_OFFSET)
         return;
-    store_be64(writable(part, part->records), reader_be64(&field));
-    part->restore_crc = reader_be32(&field);
+    store_be64(writable(part, part->records), (uint64_t)position.base_offset);
+    part->restore_crc = position.id_crc;
     part->keeps_offsets = true;
 }
 

@@ -15,6 +15,7 @@
 #include "gen/sasl_authenticate_response.h"
 #include "gen/sasl_handshake_request.h"
 #include "gen/sasl_handshake_response.h"
+#include "gen/tags/formation_member.h"
 #include "net/listener.h"
 #include "net/transport/transport.h"
 
@@ -145,8 +146,9 @@ static bool read_request(struct exchange *exchange, struct view frame, struct ar
                      arena, &exchange->header))
         return false;
     if (api->request == &wire_api_versions_request) {
-        if (wire_decode(&in, form, arena, &versions))
-            exchange->caller->member_id = formation_member_read(versions.tags);
+        if (wire_decode(&in, form, arena, &versions) &&
+            !formation_member_read(versions.tags, &exchange->caller->member_id))
+            exchange->caller->member_id = -1;
         answer_versions(exchange);
         return true;
     }

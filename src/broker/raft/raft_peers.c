@@ -5,8 +5,8 @@
 #include "broker/outbound.h"
 #include "broker/raft/raft_inside.h"
 #include "core/controller/suspicion.h"
-#include "core/raft/formation.h"
 #include "gen/problems.h"
+#include "gen/tags/formation_member.h"
 #include "net/client/client.h"
 
 #define PEERS_MAX                (4u * QUORUM_VOTERS_MAX)

@@ -19,7 +19,7 @@ struct assign_call {
     struct arena arena;
     struct assign_replicas_to_dirs_request in;
     struct assign_replicas_to_dirs_response out;
-    uint8_t condition_tags[REPAIR_BYTE_TAGS_BYTES];
+    uint8_t condition_tags[ASSIGNMENT_CONDITION_TAGS_BYTES];
 };
 
 void assignments_init(struct assignments *assignments)
@@ -177,7 +177,7 @@ static bool call_add(struct assign_call *call, const struct replica *replica, st
     topic->partitions.count = 1;
     part->partition_index = replica->partition;
     if (replacement_is_conditional(replica))
-        part->tags = repair_byte_write(1, call->condition_tags);
+        part->tags = assignment_condition_write(true, call->condition_tags);
     call->in.directories.count++;
     return true;
 }

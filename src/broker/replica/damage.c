@@ -3,7 +3,6 @@
 
 #include "broker/broker.h"
 #include "broker/replica/replica_inside.h"
-#include "broker/security/auth.h"
 #include "gen/describe_log_dirs_request.h"
 #include "gen/describe_log_dirs_response.h"
 #include "gen/fetch_response.h"
@@ -152,7 +151,7 @@ static void lookup_done(struct set_aside_read *read)
     struct request *request = lookup->request;
     if (request != NULL) {
         struct heal_found found = {read->next, sink_view(&read->batches)};
-        if (read->result == LOG_OK) lookup->out->tags = heal_found_write(&request->arena, &found);
+        if (read->result == LOG_OK) lookup->out->tags = heal_found_encode(&request->arena, &found);
         if (read->result != LOG_OK) lookup->out->error_code = KAFKA_UNKNOWN_SERVER_ERROR;
         request->gone = NULL;
         broker_answer(request, lookup->out, !request->arena.failed);
@@ -162,24 +161,22 @@ static void lookup_done(struct set_aside_read *read)
 }
 
 /* Every shard gets the request. The first reads, and the partition's keeps its old copies. */
-bool replica_damage_respond_if_requested(struct request *request,
-                                         struct describe_log_dirs_response *out)
+void replica_damage_respond(struct request *request, struct describe_log_dirs_response *out)
 {
     const struct describe_log_dirs_request *in = request->message;
     struct node *node = node_of(request->shard);
     struct heal_wanted wanted;
-    if (!heal_wanted_read(in->tags, &wanted)) return false;
-    if (!auth_is_broker(request)) out->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    bool is_valid = heal_wanted_read(in->tags, &wanted);
+    assert(is_valid);
     struct replica *replica = replica_find(node, wanted.topic_id, wanted.partition);
-    if (out->error_code == KAFKA_NONE && replica != NULL) replica_damage_lend(replica);
-    bool reads =
-        out->error_code == KAFKA_NONE && node->index == 0 && wanted.offset != HEAL_KEEP_ONLY;
+    if (replica != NULL) replica_damage_lend(replica);
+    bool reads = node->index == 0 && wanted.offset != HEAL_KEEP_ONLY;
     struct lookup *lookup =
         reads && !process_closing(node->process) ? mem_get(node->mem, sizeof(*lookup)) : NULL;
     if (lookup == NULL) {
         if (reads) out->error_code = KAFKA_UNKNOWN_SERVER_ERROR;
         request_reply(request, out);
-        return true;
+        return;
     }
     *lookup = (struct lookup){.mem = node->mem, .request = request, .out = out};
     lookup->read = (struct set_aside_read){.topic_id = wanted.topic_id,
@@ -190,5 +187,4 @@ bool replica_damage_respond_if_requested(struct request *request,
     request->parked = lookup;
     request->gone = lookup_gone;
     log_set_aside_read(node->logs, &lookup->read);
-    return true;
 }

@@ -71,7 +71,5 @@ void replica_damage_copied(struct replica *replica,
                            int64_t fetch_offset,
                            const struct fetch_response_partition_data *data);
 
-/* If the DescribeLogDirs request asks for batches that are set aside, add them to `out`, which has
- * its log directories, and send it. False: it does not ask. */
-MUST_USE bool replica_damage_respond_if_requested(struct request *request,
-                                                  struct describe_log_dirs_response *out);
+/* Add the set-aside batches that the request's HealWanted asks for to `out`, and send it. */
+void replica_damage_respond(struct request *request, struct describe_log_dirs_response *out);

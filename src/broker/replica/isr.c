@@ -130,7 +130,7 @@ static int16_t apply_result(const struct alter *alter, int32_t at)
         (out == NULL || !uuid_equal(out->topic_id, topic->topic_id) || out->partitions.count != 1 ||
          out->partitions.items->partition_index != sent->partition_index))
         error = KAFKA_UNKNOWN_SERVER_ERROR;
-    if (least_epoch_read(sent->tags) >= 0)
+    if (least_epoch_present(sent->tags))
         return apply_raise_result(replica,
                                   error == KAFKA_NONE ? out->partitions.items->error_code : error);
     if (error == KAFKA_NONE) {

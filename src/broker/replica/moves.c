@@ -204,8 +204,8 @@ static int16_t move_one(struct request *request, struct view path, struct view t
     if (!auth_allows(request, AUTH_ALTER, AUTH_CLUSTER, VIEW("kafka-cluster")))
         return KAFKA_CLUSTER_AUTHORIZATION_FAILED;
     const struct alter_replica_log_dirs_request *in = request->message;
-    int action = repair_byte_read(in->tags);
-    if (action >= 0) return repair_one(node, action, path, topic, index);
+    uint8_t action;
+    if (repair_action_read(in->tags, &action)) return repair_one(node, action, path, topic, index);
     if (!logs_move_name_fits(topic, index)) return KAFKA_INVALID_TOPIC_EXCEPTION;
     uint32_t directory = directory_of(node, path, &info);
     if (directory == LOG_DIRECTORY_ANY) return KAFKA_LOG_DIR_NOT_FOUND;

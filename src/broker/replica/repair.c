@@ -100,7 +100,7 @@ struct leader_check {
     struct offset_for_leader_epoch_request_offset_for_leader_topic topic;
     struct offset_for_leader_epoch_request_offset_for_leader_partition partition;
     uint8_t name[TOPIC_NAME_MAX];
-    uint8_t tags[REPAIR_BYTE_TAGS_BYTES];
+    uint8_t tags[LEADER_CHECK_TAGS_BYTES];
 };
 
 bool repair_leader_serves(const struct replica *replica)
@@ -141,7 +141,8 @@ static enum leader_scrub scrub_of(struct view tags, bool is_first_response)
 
 static void take_answer(struct replica *replica, const struct leader_check *check, struct view tags)
 {
-    bool began_scrub = repair_byte_read(check->partition.tags) > 0;
+    uint8_t scrub;
+    bool began_scrub = leader_check_read(check->partition.tags, &scrub) && scrub > 0;
     if (began_scrub || replacement_leader_scrub(replica) == LEADER_SCRUB_RUNNING)
         replacement_note_leader_scrub(replica, check->partition.current_leader_epoch,
                                       scrub_of(tags, began_scrub));
@@ -183,7 +184,7 @@ void repair_ask_leader(struct replica *replica, const struct image_partition *st
     check->key = replica->key;
     check->partition.partition = replica->partition;
     check->partition.tags =
-        repair_byte_write(replacement_leader_scrub(replica) == LEADER_SCRUB_WANTED, check->tags);
+        leader_check_write(replacement_leader_scrub(replica) == LEADER_SCRUB_WANTED, check->tags);
     check->partition.current_leader_epoch = check->partition.leader_epoch = state->leader_epoch;
     check->topic = (struct offset_for_leader_epoch_request_offset_for_leader_topic){
         .topic = view_of(check->name, name.size), .partitions = {&check->partition, 1}

@@ -77,7 +77,6 @@ struct replica_copy repair_copy_of(struct replica *replica);
  *   LOG_DIR_NOT_FOUND       there is nothing to put back */
 MUST_USE int16_t repair_act(struct replica *replica, enum repair_action action);
 
-/* repair_list.c: if the DescribeLogDirs request asks for the report of repair_report.h, add this
- * shard's part to `out`, which has its log directories, and send it. False: it does not ask. */
-MUST_USE bool repair_list_if_requested(struct request *request,
-                                       struct describe_log_dirs_response *out);
+/* repair_list.c: add this shard's part of the report of repair_report.h to `out`, which has its log
+ * directories, and send it. */
+void repair_list_respond(struct request *request, struct describe_log_dirs_response *out);

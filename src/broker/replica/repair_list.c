@@ -75,28 +75,26 @@ static bool add_set_aside(struct request *request, directory_result *directory, 
                   (partition_result){
                       .partition_index = -1,
                       .partition_size = (int64_t)entry->size_bytes,
-                      .tags = repair_set_aside_write(&request->arena, entry->offset_first)});
+                      .tags = set_aside_entry_encode(&request->arena, entry->offset_first)});
     }
     return list.outdated;
 }
 
-bool repair_list_if_requested(struct request *request, struct describe_log_dirs_response *out)
+void repair_list_respond(struct request *request, struct describe_log_dirs_response *out)
 {
     const struct describe_log_dirs_request *in = request->message;
     struct node *node = node_of(request->shard);
-    int refresh = repair_byte_read(in->tags);
-    if (refresh < 0) return false;
+    bool refresh = false;
+    (void)repair_list_request_read(in->tags, &refresh);
     bool outdated = false;
-    if (node->index == 0 && refresh > 0) logs_set_aside_refresh(node->logs);
+    if (node->index == 0 && refresh) logs_set_aside_refresh(node->logs);
     for (int32_t i = 0; node->index == 0 && i < out->results.count; i++)
         outdated |= add_set_aside(request, &out->results.items[i], (uint32_t)i);
     list_foreach (link, &node->replicas->all)
         add_replica(request, out->results.items, container_of(link, struct replica, link));
-    uint8_t *tags = broker_array(request, REPAIR_BYTE_TAGS_BYTES, 1);
-    if (tags != NULL) out->tags = repair_byte_write(outdated, tags);
+    out->tags = repair_list_encode(&request->arena, outdated);
     /* The responses of several shards are grouped when they are merged. */
     for (int32_t i = 0; request->subrequest == NULL && i < out->results.count; i++)
         if (!request->arena.failed) (void)!log_dirs_group(&request->arena, &out->results.items[i]);
     broker_answer(request, out, !request->arena.failed);
-    return true;
 }

@@ -10,3 +10,7 @@ int16_t api_checks_authorize(const struct api *api, const struct request *client
 /* May the handler run? False: the request has been ended with its error response. The permissions
  * of an API that the controller decides are left to the controller. */
 MUST_USE bool api_checks_pass(struct request *request);
+
+/* KAFKA_NONE if the principal has the permissions of every private operation in the request,
+ * whichever of them handles it. */
+MUST_USE int16_t api_checks_authorize_private(const struct request *request);

@@ -152,7 +152,7 @@ static void fetch(struct partition_reader *reader,
     wire_defaults(&wire_fetch_request, &reader->fetch);
     reader->fetch.topics.items = &reader->fetch_topic;
     reader->fetch.topics.count = 1;
-    if (at.broker_id != PARTITION_CLIENT_LEADER) reader->fetch.tags = HEAL_FETCH_TAGS;
+    if (at.broker_id != PARTITION_CLIENT_LEADER) reader->fetch.tags = HEAL_FETCH;
     reader->peer = (struct heal_peer){.damage_end = -1};
     reader->fetched = done;
     reader->rpc = (struct rpc_call){.type = uuid_is_zero(address->topic_id) ? &by_name : &by_id,

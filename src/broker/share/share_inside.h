@@ -56,7 +56,8 @@ void share_codec_store(enum share_operation operation,
                        const struct share_state *in,
                        void *item);
 /* `continues` and `confirmed` are a tagged field of the request, which Kafka ignores. */
-struct view share_codec_store_tags(const struct share_request *in, uint8_t out[SHARE_TAGS_BYTES]);
+struct view share_codec_store_tags(const struct share_request *in,
+                                   uint8_t out[SHARE_CONTINUATION_TAGS_BYTES]);
 void share_codec_load_tags(struct view tags, struct share_request *out);
 
 /* ---- share_persister.c */

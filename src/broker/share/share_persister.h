@@ -4,9 +4,8 @@
 
 #include "broker/shard/rpc.h"
 #include "core/share/share_state.h"
+#include "gen/tags/share_continuation.h"
 #include "gen/write_share_group_state_request.h"
-
-#define SHARE_TAGS_BYTES 15
 
 /* Embedded in the caller's state. It and what `request` points to are borrowed until `done`. */
 struct share_call {
@@ -24,7 +23,7 @@ struct share_call {
     struct write_share_group_state_request message;
     struct write_share_group_state_request_write_state_data topic;
     struct write_share_group_state_request_partition_data partition; /* The largest of the five. */
-    uint8_t tags[SHARE_TAGS_BYTES];
+    uint8_t tags[SHARE_CONTINUATION_TAGS_BYTES];
 };
 
 /* True: `done` is called once, never inside this call. Retriable errors are retried for 15 s.

@@ -96,24 +96,20 @@ void share_codec_store(enum share_operation operation,
         memcpy((uint8_t *)item + f->item_at, (const uint8_t *)in + f->state_at, f->bytes);
 }
 
-#define CONTINUES_TAG 10050u
-
-struct view share_codec_store_tags(const struct share_request *in, uint8_t out[SHARE_TAGS_BYTES])
+struct view share_codec_store_tags(const struct share_request *in,
+                                   uint8_t out[SHARE_CONTINUATION_TAGS_BYTES])
 {
     if (!in->continues) return VIEW_EMPTY;
-    out[0] = (CONTINUES_TAG & 0x7f) | 0x80;
-    out[1] = CONTINUES_TAG >> 7;
-    out[2] = SHARE_TAGS_BYTES - 3;
-    store_be64(out + 3, (uint64_t)in->confirmed.start_offset);
-    store_be32(out + 11, (uint32_t)in->confirmed.delivery_complete_count);
-    return view_of(out, SHARE_TAGS_BYTES);
+    struct share_continuation confirmed = {in->confirmed.start_offset,
+                                           in->confirmed.delivery_complete_count};
+    return share_continuation_write(&confirmed, out);
 }
 
 void share_codec_load_tags(struct view tags, struct share_request *out)
 {
-    struct reader value;
-    if (!reader_find_tag(tags, CONTINUES_TAG, &value)) return;
-    out->confirmed.start_offset = (int64_t)reader_be64(&value);
-    out->confirmed.delivery_complete_count = (int32_t)reader_be32(&value);
-    out->continues = value.fault == READER_OK;
+    struct share_continuation confirmed;
+    if (!share_continuation_read(tags, &confirmed)) return;
+    out->confirmed.start_offset = confirmed.start_offset;
+    out->confirmed.delivery_complete_count = confirmed.delivery_complete_count;
+    out->continues = true;
 }

@@ -264,8 +264,9 @@ static bool may_reorder(struct election *election)
  * sync. Its unclean election takes the first available replica, so the order changes meanwhile. */
 static bool elect_best(struct election *election)
 {
-    uint8_t tags[LOG_DESIGNATED_TAGS_BYTES];
-    if (!elect(election, PREFERRED, log_designated_write(election->best->id, tags))) return false;
+    uint8_t tags[DESIGNATED_LEADER_TAGS_BYTES];
+    if (!elect(election, PREFERRED, designated_leader_write(election->best->id, tags)))
+        return false;
     if (election->error != KAFKA_PREFERRED_LEADER_NOT_AVAILABLE) return true;
     const struct candidate *first = election->candidates;
     while (first != election->best && first->problem == broker_is_down)

@@ -3,12 +3,12 @@
 
 #include "admin/tasks/configs.h"
 #include "base/reader.h"
-#include "broker/clock/clock_check.h"
 #include "core/config.h"
 #include "gen/api_versions_request.h"
 #include "gen/api_versions_response.h"
 #include "gen/describe_configs_request.h"
 #include "gen/fetch_request.h"
+#include "gen/tags/wall_clock.h"
 #include "security/sasl/text.h"
 #include "sys/host_port.h"
 
@@ -135,11 +135,10 @@ static bool is_dohle(struct talk *talk, struct dial *dial)
     wire_defaults(&wire_api_versions_request, &request);
     request.client_software_name = VIEW("dohle");
     request.client_software_version = VIEW("1");
-    request.tags = VIEW(CLOCK_CHECK_TAG_VARINT "\x00");
+    request.tags = WALL_CLOCK_REQUEST;
     const struct api_versions_response *response = talk_try(
         talk, dial, &(struct talk_question){&wire_api_versions_request, &request, 3, NULL});
-    struct reader value;
-    return response != NULL && reader_find_tag(response->tags, CLOCK_CHECK_TAG, &value);
+    return response != NULL && wall_clock_present(response->tags);
 }
 
 static void note_distance(int fd, struct candidate *broker)

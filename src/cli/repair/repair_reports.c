@@ -17,7 +17,7 @@ static bool ask_brokers(struct repair_run *run,
                         const struct survey *survey,
                         struct cluster_problems *list)
 {
-    struct describe_log_dirs_request request = {.tags = PROBLEM_REPORT_TAGS};
+    struct describe_log_dirs_request request = {.tags = PROBLEM_LIST_REQUEST};
     struct talk_question question = {&wire_describe_log_dirs_request, &request, VERSION_MAX, NULL};
     bool restricted = run->topic.null && coverage_may_be_restricted(survey->talk);
     for (int32_t i = 0; i < survey->broker_count; i++) {
@@ -41,7 +41,7 @@ static bool ask_brokers(struct repair_run *run,
             coverage_add_down_broker(&run->coverage, id);
             continue;
         }
-        if (!problem_report_is_tagged(response->tags))
+        if (!problem_list_present(response->tags))
             findings_note(
                 run,
                 "Broker %d runs an earlier release, so its disks and its tiered storage are not covered.",

@@ -111,21 +111,14 @@ static bool route_to_coordinator(struct web_call *call, struct view group)
 static struct view timeline_request_tags(struct web_call *call)
 {
     struct reading reading = {.call = call};
-    struct out members;
+    struct timeline_member members[LANES_MAX] = {0};
     read_ids(&reading);
-    out_init(&members, &call->http->mem);
     for (size_t i = 0; i < reading.id_count; i++) {
         struct view id = id_at(&reading, i);
-        uint8_t length[2];
-        if (id.size > INT16_MAX) id.size = 0; /* No member has such an id. */
-        store_be16(length, (uint16_t)id.size);
-        out_bytes(&members, length, sizeof(length));
-        out_view(&members, id);
+        if (id.size <= INT16_MAX) members[i].id = id; /* No member has a longer id. */
     }
-    struct view tags =
-        members.failed ? VIEW_NULL : group_timeline_tags(&call->arena, out_so_far(&members));
-    out_free(&members);
-    return tags;
+    struct view list = timeline_member_list(&call->arena, members, (uint32_t)reading.id_count);
+    return list.null ? list : group_timeline_request_encode(&call->arena, list);
 }
 
 bool web_group_timeline(struct web_call *call)
@@ -133,7 +126,7 @@ bool web_group_timeline(struct web_call *call)
     struct view group = web_text(call->input, "group");
     struct describe_groups_request request = {
         .groups.items = &group, .groups.count = 1, .tags = timeline_request_tags(call)};
-    struct reader timeline;
+    struct view timeline;
     if (group.null || group.size > INT16_MAX)
         return console_fail(call->http, 400, "invalid group id");
     if (request.tags.null) return console_fail(call->http, 500, "out of memory");
@@ -143,9 +136,8 @@ bool web_group_timeline(struct web_call *call)
     if (response == NULL) return false;
     if (response->groups.count != 1) return check_group(call, KAFKA_UNKNOWN_SERVER_ERROR);
     if (!check_group(call, response->groups.items->error_code)) return false;
-    if (reader_find_tag(response->groups.items->tags, GROUP_TIMELINE_TAG, &timeline)) {
-        size_t size = reader_left(&timeline);
-        out_bytes(call->out, reader_take(&timeline, size), size);
+    if (group_timeline_read(response->groups.items->tags, &timeline)) {
+        out_view(call->out, timeline);
     } else {
         JSON_ELEMENT(&(struct json_writer){.out = call->out}, JSON_INT("now", clock_wall_ms()));
     }

@@ -4,9 +4,9 @@
 #include "base/sort.h"
 #include "copy/rebuild.h"
 #include "core/restore.h"
-#include "core/tagged_field.h"
 #include "gen/produce_request.h"
 #include "gen/produce_response.h"
+#include "gen/tags/restore_position.h"
 #include "record/crc.h"
 
 #define BUFFER_BYTES    (2U << 20)
@@ -69,12 +69,10 @@ static struct brokers_call produce(struct cluster_destination *to,
         uint8_t *batches = appends[i].borrowed != NULL ? appends[i].borrowed
                                                        : to->batches.data + appends[i].at_bytes;
         struct view id = backup_config(appends[i].topic, RESTORE_CONFIG);
-        uint8_t tag[RESTORE_TAG_BYTES];
-        memcpy(tag, batches, sizeof(int64_t));
-        store_be32(tag + sizeof(int64_t), crc_32c(id.data, id.size));
+        struct restore_position position = {(int64_t)load_be64(batches), crc_32c(id.data, id.size)};
         partitions[i] = (struct produce_request_partition_produce_data){
             appends[i].index, view_of(batches, appends[i].size_bytes),
-            tagged_field_encode(&tags, RESTORE_TAG, view_of(tag, sizeof(tag)))};
+            restore_position_encode(&tags, &position)};
         partitions[i].records.external = appends[i].size_bytes >= EXTERNAL_BYTES;
         store_be64(batches, RESTORE_MARKED_OFFSET);
         if (i == 0 || appends[i].topic != appends[i - 1].topic)

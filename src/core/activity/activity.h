@@ -1,22 +1,11 @@
 /* activity.h - what `dohle top` counts, and the report in which a broker sends it.
  *
- * A DescribeCluster request with the empty tagged field 10006 asks for the report. Apache Kafka and
- * earlier releases of Dohle ignore the field. The response has the same field, whose value is a
- * sequence of rows. Each shard's rows start with one of the kind ACTIVITY_SHARD. If the request's
- * field holds a topic name, the broker also counts and reports that topic's clients.
- *
- *   int8 kind, int16 length of the rest,
- *   varlong serial, varlong number, int8 count of counters, varlong for each counter,
- *   then three texts, each with an int8 length
- *
+ * The report is a sequence of rows in a DescribeCluster response (gen/tags/activity.h).
  * A reader skips unknown kinds, counters and trailing bytes. Counters only grow, so rates come from
  * two reports (activity_rates.h). Pure. */
 #pragma once
 
-#include "base/reader.h"
-
-#define ACTIVITY_TAG     10006U
-#define ACTIVITY_REQUEST VIEW("\x96\x4e\x00") /* The `tags` of a request for the report. */
+#include "gen/tags/activity.h"
 
 /* A broker counts for this long after the last request for its report. */
 #define ACTIVITY_WATCH_MS        90000

@@ -220,7 +220,7 @@ enum step_result cluster_elect_leaders(struct cluster *cluster,
         return elect_refuse(step, in, out, KAFKA_INVALID_REQUEST);
     if (all) return elect_all(cluster, step, type, out);
     struct election election = {type, -1};
-    if (log_designated_read(in->tags, &election.designated) && election.designated >= 0)
+    if (designated_leader_read(in->tags, &election.designated) && election.designated >= 0)
         election.type = ELECT_UNCLEAN;
     for (size_t i = 0; i < count; i++) {
         struct elect_leaders_response_replica_election_result *item =

@@ -83,9 +83,9 @@ static int16_t assign(struct cluster_rig *rig,
                       bool conditional)
 {
     const struct image *image = cluster_image(rig->cluster);
-    uint8_t tags[REPAIR_BYTE_TAGS_BYTES];
+    uint8_t tags[ASSIGNMENT_CONDITION_TAGS_BYTES];
     struct assign_replicas_to_dirs_request_partition_data partition = {0};
-    if (conditional) partition.tags = repair_byte_write(1, tags);
+    if (conditional) partition.tags = assignment_condition_write(true, tags);
     struct assign_replicas_to_dirs_request_topic_data topic = {
         .topic_id = image_topic(image, view_of_string(name))->id, .partitions = {&partition, 1}
     };

@@ -147,8 +147,8 @@ static bool altering_run(struct altering *altering,
         out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         return true;
     }
-    int32_t least_epoch = least_epoch_read(altering->in->tags);
-    if (least_epoch >= 0) {
+    int32_t least_epoch;
+    if (least_epoch_read(altering->in->tags, &least_epoch)) {
         out->error_code = KAFKA_FENCED_LEADER_EPOCH;
         return altering_raise_epoch(altering, topic, least_epoch);
     }
@@ -254,7 +254,9 @@ static int16_t assigning_check(const struct assigning *assigning,
     const struct image_partition *partition = image_partition(topic, index);
     if (partition == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     if (assigning_replica(assigning, partition) == UINT32_MAX) return KAFKA_NOT_LEADER_OR_FOLLOWER;
-    if (repair_byte_read(tags) > 0 && isr_history_is_candidate(partition, assigning->broker) &&
+    bool if_spared;
+    if (assignment_condition_read(tags, &if_spared) && if_spared &&
+        isr_history_is_candidate(partition, assigning->broker) &&
         !replacement_plan_can_spare(cluster->image, partition, assigning->broker,
                                     cluster_topic_min_insync(cluster, topic->name)))
         return KAFKA_NOT_ENOUGH_REPLICAS;

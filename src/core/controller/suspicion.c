@@ -2,8 +2,8 @@
 #include "core/controller/suspicion.h"
 
 #include "core/controller/change.h"
-#include "core/lifecycle/failover_report.h"
 #include "gen/broker_registration_request.h"
+#include "gen/tags/failover_report.h"
 
 #define INTERVAL_MAX_MS       250
 #define INTERVALS_PER_SESSION 8
@@ -190,7 +190,8 @@ void suspicion_read_report(struct cluster *cluster,
                            struct view tags,
                            int64_t now_ms)
 {
-    struct failover_report report = failover_report_read(tags);
+    struct failover_report report = {.silent_id = -1};
+    (void)failover_report_read(tags, &report);
     sender->min_insync = report.min_insync;
     sender->silent_id = report.silent_id;
     sender->silent_since_ms = now_ms - report.silent_ms;

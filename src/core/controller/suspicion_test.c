@@ -3,7 +3,7 @@
 #include "core/controller/suspicion.h"
 
 #include "core/controller/cluster_internal.h"
-#include "core/lifecycle/failover_report.h"
+#include "gen/tags/failover_report.h"
 #include "test/rig/controller.h"
 
 #define INTERVAL_MS INT64_C(250)
@@ -202,8 +202,8 @@ static void the_previous_controllers_silence_counts_if_the_others_are_heard(void
 
 static void report_silence(struct cluster_rig *rig, int32_t sender, int32_t id)
 {
-    uint8_t tags[FAILOVER_REPORT_BYTES];
-    failover_report_write((struct failover_report){2, id, INT32_MAX}, tags);
+    uint8_t tags[FAILOVER_REPORT_TAGS_BYTES];
+    failover_report_write(&(struct failover_report){2, id, INT32_MAX}, tags);
     suspicion_read_report(rig->cluster, cluster_soft_find(rig->cluster, sender),
                           view_of(tags, sizeof(tags)), rig->now_ms);
 }

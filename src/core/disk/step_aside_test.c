@@ -199,8 +199,11 @@ static void test_report(void **state)
                                       .has_metadata = true,
                                       .untested = true};
     uint8_t tags[300] = {5, 1, 0}; /* Another tagged field comes first. */
-    uint32_t size = 3 + disk_report_size(reports, 2);
-    disk_report_write(reports, 2, tags + 3);
+    uint8_t bytes[sizeof(tags)];
+    struct view list = disk_report_put(&reports[0], bytes, sizeof(bytes));
+    list.size += disk_report_put(&reports[1], bytes + list.size, sizeof(bytes) - list.size).size;
+    uint32_t size =
+        3 + wire_private_write(&wire_private_disk_report, &list, tags + 3, sizeof(tags) - 3).size;
     struct reader entries;
     struct disk_report read;
     assert_true(disk_report_find(view_of(tags, size), &entries));

@@ -1,13 +1,7 @@
 /* reachability.c - see reachability.h. */
 #include "core/lifecycle/reachability.h"
 
-#include "base/bytes.h"
-#include "base/reader.h"
-
-#define TAG        10027U
-#define HEAD_BYTES 3U /* The tag and the size, as varints. */
-
-_Static_assert(REACHABILITY_TAGS_BYTES - HEAD_BYTES < 128, "the size takes one byte");
+#include "gen/tags/unreached_peers.h"
 
 void reachability_add(struct reachability *report, int32_t id, enum peer_state state)
 {
@@ -36,31 +30,28 @@ struct view reachability_write(const struct reachability *report,
                                uint8_t out[REACHABILITY_TAGS_BYTES])
 {
     if (report->newest_epoch == 0) return VIEW_EMPTY;
-    uint32_t size = HEAD_BYTES + sizeof(int64_t);
-    store_be64(out + HEAD_BYTES, (uint64_t)report->newest_epoch);
+    uint8_t peers[REACHABILITY_TAGS_BYTES];
+    uint32_t size = 0;
     for (uint32_t i = 0; i < report->count; i++) {
-        store_be32(out + size, (uint32_t)report->ids[i]);
-        size += sizeof(int32_t);
-        out[size++] = report->states[i];
+        struct unreached_peer peer = {report->ids[i], report->states[i]};
+        size += unreached_peer_put(&peer, peers + size, sizeof(peers) - size).size;
     }
-    out[0] = (TAG & 0x7f) | 0x80;
-    out[1] = TAG >> 7;
-    out[2] = (uint8_t)(size - HEAD_BYTES);
-    return view_of(out, size);
+    struct unreached_peers value = {report->newest_epoch,
+                                    size > 0 ? view_of(peers, size) : VIEW_EMPTY};
+    return unreached_peers_put(&value, out, REACHABILITY_TAGS_BYTES);
 }
 
 struct reachability reachability_read(struct view tags)
 {
-    struct reader value;
-    struct reachability report = {0};
-    if (!reader_find_tag(tags, TAG, &value)) return report;
-    report.newest_epoch = (int64_t)reader_be64(&value);
-    while (value.fault == READER_OK && reader_left(&value) > 0) {
-        int32_t id = (int32_t)reader_be32(&value);
-        uint8_t state = reader_u8(&value);
-        reachability_add(&report, id, state <= PEER_SILENT ? state : PEER_UNCONFIRMED);
-    }
-    return value.fault == READER_OK ? report : (struct reachability){0};
+    struct unreached_peers value;
+    struct unreached_peer peer;
+    if (!unreached_peers_read(tags, &value)) return (struct reachability){0};
+    struct reachability report = {.newest_epoch = value.newest_epoch};
+    struct reader peers = reader_of(value.peers);
+    while (unreached_peer_next(&peers, &peer))
+        reachability_add(&report, peer.id,
+                         peer.state <= PEER_SILENT ? peer.state : PEER_UNCONFIRMED);
+    return peers.fault == READER_OK ? report : (struct reachability){0};
 }
 
 enum isolation_level reachability_isolation(const struct peer_summary *peers)

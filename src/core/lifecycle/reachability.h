@@ -1,17 +1,14 @@
 /* reachability.h - which other brokers a broker reaches, and whether it is isolated.
  *
- * A broker reports the peers that it does not reach in tagged field 10027 of BrokerHeartbeat:
- *
- *   int64   the highest broker epoch in its metadata; it has not probed later registrations
- *   then, for each such peer: int32 broker id, int8 enum peer_state
+ * A broker reports the peers that it does not reach in the UnreachedPeers of BrokerHeartbeat.
  *
  * Pure; allocates nothing. */
 #pragma once
 
 #include "base/view.h"
 
-#define REACHABILITY_PEERS_MAX  16U /* Of a report. Further peers count as reached. */
-#define REACHABILITY_TAGS_BYTES (3 + 8 + 5 * REACHABILITY_PEERS_MAX)
+#define REACHABILITY_PEERS_MAX  16U  /* Of a report. Further peers count as reached. */
+#define REACHABILITY_TAGS_BYTES 128U /* Enough for that many. */
 
 /* The kernel accepts connections for a paused or overloaded broker, which is thus UNCONFIRMED. */
 enum peer_state {

@@ -1,10 +1,6 @@
 /* formation.c - see formation.h. */
 #include "core/raft/formation.h"
 
-#include "base/reader.h"
-
-#define MEMBER_TAG 10009U
-
 static uint32_t count_voters(const struct formation_facts *facts, enum formation_voter state)
 {
     uint32_t count = 0;
@@ -26,20 +22,4 @@ enum formation_decision formation_decide(const struct formation_facts *facts)
         return FORMATION_WAIT;
     if (facts->voter_count > 0 && !facts->agreed) return FORMATION_AGREE;
     return count_voters(facts, FORMATION_EMPTY) > 0 ? FORMATION_WAIT : FORMATION_FORMAT;
-}
-
-struct view formation_member_write(int32_t node_id, uint8_t out[FORMATION_MEMBER_TAGS_BYTES])
-{
-    static const uint8_t head[] = {0x80 | (MEMBER_TAG & 0x7f), MEMBER_TAG >> 7, sizeof(node_id)};
-    memcpy(out, head, sizeof(head));
-    store_be32(out + sizeof(head), (uint32_t)node_id);
-    return view_of(out, FORMATION_MEMBER_TAGS_BYTES);
-}
-
-int32_t formation_member_read(struct view tags)
-{
-    struct reader value;
-    if (!reader_find_tag(tags, MEMBER_TAG, &value)) return -1;
-    int32_t node_id = (int32_t)reader_be32(&value);
-    return value.fault == READER_OK ? node_id : -1;
 }

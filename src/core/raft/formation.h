@@ -48,14 +48,3 @@ enum formation_decision {
 };
 
 enum formation_decision formation_decide(const struct formation_facts *facts);
-
-/* An empty voter cannot complete a SCRAM or Kerberos login, so it never sees such a node's Fetch.
- * A node that has a metadata log therefore says so before the login, in tagged field 10009 of its
- * ApiVersions request. The value is its node id as an int32. */
-#define FORMATION_MEMBER_TAGS_BYTES 7U
-
-/* Returns a view of `out`. */
-struct view formation_member_write(int32_t node_id, uint8_t out[FORMATION_MEMBER_TAGS_BYTES]);
-
-/* The node id; negative if the field is missing or invalid. */
-int32_t formation_member_read(struct view tags);

@@ -5,21 +5,11 @@
  * and a Dohle controller names the same leader again until the epoch is that high. It answers
  * FENCED_LEADER_EPOCH. Apache Kafka ignores the field.
  *
- *   AlterPartition request, partition, tag 10005    int32: the least leader epoch
- *
  * Pure. */
 #pragma once
 
-#include "base/view.h"
-
-#define LEAST_EPOCH_TAGS_BYTES 7U
+#include "gen/tags/least_epoch.h"
 
 /* A log that is further ahead of the metadata is taken for corrupt, because no CRC covers a batch's
  * epoch, and each epoch costs a metadata record. The replica then takes its role as in Kafka. */
 #define LEAST_EPOCH_GAP_MAX 10000
-
-/* Returns a view of `out`, for a struct's `tags`. */
-struct view least_epoch_write(int32_t epoch, uint8_t out[LEAST_EPOCH_TAGS_BYTES]);
-
-/* -1: the field is missing or too short. */
-int32_t least_epoch_read(struct view tags);

@@ -1,11 +1,8 @@
 /* log_comparison.c - see log_comparison.h. */
 #include "core/replication/log_comparison.h"
 
-#include "base/reader.h"
 #include "core/metadata/feature.h"
 
-#define TAG              10001U
-#define TAG_HEAD_BYTES   3U
 #define STARTING_WAIT_MS 300000
 
 bool log_comparison_supported(const struct image *image, int32_t broker)
@@ -175,54 +172,4 @@ struct log_choice log_comparison_choose(const struct log_comparison *comparison)
     if (best == NULL) return (struct log_choice){LOG_CHOICE_ELECT, c->id};
     return (struct log_choice){best_verdict == PEER_WINS ? LOG_CHOICE_ELECT : LOG_CHOICE_DIVERGED,
                                best->id};
-}
-
-/* ---- the tagged fields ----------------------------------------------------------------------- */
-
-static uint8_t *put_head(uint8_t *out, uint32_t tags_bytes)
-{
-    memcpy(out, LOG_POSITION_REQUEST.data, TAG_HEAD_BYTES);
-    out[TAG_HEAD_BYTES - 1] = (uint8_t)(tags_bytes - TAG_HEAD_BYTES);
-    return out + TAG_HEAD_BYTES;
-}
-
-bool log_position_is_requested(struct view tags)
-{
-    struct reader value;
-    return reader_find_tag(tags, TAG, &value);
-}
-
-struct view log_position_write(const struct log_position *position,
-                               uint8_t out[LOG_POSITION_TAGS_BYTES])
-{
-    uint8_t *at = put_head(out, LOG_POSITION_TAGS_BYTES);
-    store_be32(at, (uint32_t)position->last_epoch);
-    store_be64(at + sizeof(int32_t), (uint64_t)position->end);
-    store_be64(at + sizeof(int32_t) + sizeof(int64_t), (uint64_t)position->high_watermark);
-    return view_of(out, LOG_POSITION_TAGS_BYTES);
-}
-
-bool log_position_read(struct view tags, struct log_position *out)
-{
-    struct reader value;
-    if (!reader_find_tag(tags, TAG, &value)) return false;
-    out->last_epoch = (int32_t)reader_be32(&value);
-    out->end = (int64_t)reader_be64(&value);
-    out->high_watermark = (int64_t)reader_be64(&value);
-    return value.fault == READER_OK;
-}
-
-struct view log_designated_write(int32_t broker, uint8_t out[LOG_DESIGNATED_TAGS_BYTES])
-{
-    store_be32(put_head(out, LOG_DESIGNATED_TAGS_BYTES), (uint32_t)broker);
-    return view_of(out, LOG_DESIGNATED_TAGS_BYTES);
-}
-
-bool log_designated_read(struct view tags, int32_t *broker)
-{
-    struct reader value;
-    if (!reader_find_tag(tags, TAG, &value)) return false;
-    int32_t id = (int32_t)reader_be32(&value);
-    if (value.fault == READER_OK) *broker = id;
-    return value.fault == READER_OK;
 }

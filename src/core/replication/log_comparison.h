@@ -5,16 +5,11 @@
  * leader's broker has registered LOG_COMPARISON_FEATURE. That broker asks the other replicas for
  * their positions and names the leader in an AlterPartition whose ISR is that replica alone.
  *
- * Two tagged fields, both numbered 10001, extend Kafka's protocol. Apache Kafka ignores them.
- *
- *   OffsetForLeaderEpoch request, partition    empty: any replica responds, with its position
- *   OffsetForLeaderEpoch response, partition   int32 last epoch, int64 end, int64 high watermark
- *   ElectLeaders request                       int32: the broker to elect, even if it is unclean
- *
  * Pure. */
 #pragma once
 
 #include "core/metadata/image.h"
+#include "gen/tags/log_position.h"
 
 #define LOG_COMPARISON_FEATURE "dohle.log.comparison"
 
@@ -23,11 +18,6 @@ int32_t log_comparison_broker(const struct image *image, const struct image_part
 
 /* Whether this broker, as the last leader, would. */
 bool log_comparison_supported(const struct image *image, int32_t broker);
-
-struct log_position {
-    int32_t last_epoch; /* Of the last record; -1: unknown, or the log is empty. */
-    int64_t end, high_watermark;
-};
 
 /* Whether `a` has later records than `b`. */
 bool log_position_is_later(const struct log_position *a, const struct log_position *b);
@@ -84,19 +74,3 @@ struct log_choice {
 };
 
 struct log_choice log_comparison_choose(const struct log_comparison *comparison);
-
-/* ---- the tagged fields ----------------------------------------------------------------------- */
-
-#define LOG_POSITION_REQUEST      VIEW("\x91\x4e\x00")
-#define LOG_POSITION_TAGS_BYTES   23U
-#define LOG_DESIGNATED_TAGS_BYTES 7U
-
-bool log_position_is_requested(struct view tags);
-
-/* Each writer returns a view of `out`, for a struct's `tags`. Each reader returns false if the
- * field is missing or too short. */
-struct view log_position_write(const struct log_position *position,
-                               uint8_t out[LOG_POSITION_TAGS_BYTES]);
-bool log_position_read(struct view tags, struct log_position *out);
-struct view log_designated_write(int32_t broker, uint8_t out[LOG_DESIGNATED_TAGS_BYTES]);
-bool log_designated_read(struct view tags, int32_t *broker);

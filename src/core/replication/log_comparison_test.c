@@ -206,11 +206,11 @@ static void test_tagged_fields(void **state)
     assert_true(read.last_epoch == -1 && read.end == position.end && read.high_watermark == 7);
     for (uint32_t size = 0; size < tags.size; size++)
         assert_false(log_position_read(view_of(bytes, size), &read));
-    assert_true(log_position_is_requested(LOG_POSITION_REQUEST));
-    assert_false(log_position_is_requested(VIEW("\x90\x4e\x00")));
+    assert_true(log_position_request_present(LOG_POSITION_REQUEST));
+    assert_false(log_position_request_present(VIEW("\x90\x4e\x00")));
     int32_t broker = -1;
-    assert_false(log_designated_read(LOG_POSITION_REQUEST, &broker));
-    assert_true(log_designated_read(log_designated_write(5, bytes), &broker));
+    assert_false(designated_leader_read(LOG_POSITION_REQUEST, &broker));
+    assert_true(designated_leader_read(designated_leader_write(5, bytes), &broker));
     assert_int_equal(broker, 5);
 }
 

@@ -164,10 +164,12 @@ static void an_accepted_loss_makes_every_open_log_electable(void **state)
 
 static void the_field_of_one_byte_is_read_back(void **state)
 {
-    uint8_t tags[REPAIR_BYTE_TAGS_BYTES];
-    assert_int_equal(repair_byte_read(repair_byte_write(3, tags)), 3);
-    assert_int_equal(repair_byte_read(view_of(tags, sizeof(tags) - 1)), -1);
-    assert_int_equal(repair_byte_read(VIEW_EMPTY), -1);
+    uint8_t tags[REPAIR_ACTION_TAGS_BYTES];
+    uint8_t action = 0;
+    assert_true(repair_action_read(repair_action_write(3, tags), &action));
+    assert_int_equal(action, 3);
+    assert_false(repair_action_read(view_of(tags, sizeof(tags) - 1), &action));
+    assert_false(repair_action_read(VIEW_EMPTY, &action));
 }
 
 int main(void)

@@ -4,34 +4,29 @@
 #include "base/bytes.h"
 #include "base/sort.h"
 #include "core/join.h"
-#include "core/tagged_field.h"
 #include "gen/remote_log_segment_metadata_record.h"
 #include "gen/remote_log_segment_metadata_update_record.h"
+#include "gen/tags/stored_defaults.h"
+#include "gen/tags/stored_stamp.h"
 
 enum { FRAME_VERSION = 1, TYPE_SEGMENT = 0, TYPE_UPDATE = 1, HEADER_BYTES = 3 };
-
-#define STAMP_TAG    10004U
-#define DEFAULTS_TAG 10010U
 
 /* A segment's first record may have its content_crc after the stamp; `first` is NULL
  * for other records. Readers ignore what follows the fields that they know. */
 static struct remote_stamp decode_stamp(struct view tags, struct remote_segment *first)
 {
-    struct remote_stamp stamp = {0};
-    struct reader in;
-    if (!reader_find_tag(tags, STAMP_TAG, &in)) return stamp;
-    stamp.flags = reader_u8(&in) | REMOTE_STAMP_PRESENT;
-    stamp.leader_epoch = reader_varint(&in);
-    stamp.metadata_offset = reader_varlong(&in);
-    stamp.retention.ms = reader_varlong(&in);
-    stamp.retention.bytes = reader_varlong(&in);
-    if (in.fault != READER_OK) return (struct remote_stamp){0};
-    if (first != NULL && reader_left(&in) >= 4) first->content_crc = reader_be32(&in);
-    if (reader_find_tag(tags, DEFAULTS_TAG, &in) && reader_left(&in) >= 2 * sizeof(int64_t)) {
-        stamp.defaults.ms = (int64_t)reader_be64(&in);
-        stamp.defaults.bytes = (int64_t)reader_be64(&in);
-    }
-    return stamp;
+    struct stored_stamp stored;
+    struct stored_defaults defaults = {0};
+    if (!stored_stamp_read(tags, &stored)) return (struct remote_stamp){0};
+    if (first != NULL && stored.has_crc) first->content_crc = stored.content_crc;
+    (void)stored_defaults_read(tags, &defaults);
+    return (struct remote_stamp){.flags = stored.flags | REMOTE_STAMP_PRESENT,
+                                 .leader_epoch = stored.leader_epoch,
+                                 .metadata_offset = stored.metadata_offset,
+                                 .retention.ms = stored.retention_ms,
+                                 .retention.bytes = stored.retention_bytes,
+                                 .defaults.ms = defaults.retention_ms,
+                                 .defaults.bytes = defaults.retention_bytes};
 }
 
 /* Null: no memory. */
@@ -39,27 +34,18 @@ static struct view encode_stamp(const struct remote_stamp *stamp,
                                 const struct remote_segment *first,
                                 struct arena *arena)
 {
-    const int64_t numbers[] = {stamp->leader_epoch, stamp->metadata_offset, stamp->retention.ms,
-                               stamp->retention.bytes};
-    uint8_t value[1 + 10 * ARRAY_SIZE(numbers) + 4] = {stamp->flags};
-    uint32_t size = 1;
     if (stamp->flags == 0) return VIEW_EMPTY;
-    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
-        uint64_t rest = (uint64_t)numbers[i] << 1 ^ (numbers[i] < 0 ? UINT64_MAX : 0);
-        for (; rest >= 128; rest >>= 7)
-            value[size++] = (uint8_t)(rest | 128);
-        value[size++] = (uint8_t)rest;
-    }
-    if (first != NULL) {
-        store_be32(value + size, first->content_crc);
-        size += 4;
-    }
-    struct view tags = tagged_field_encode(arena, STAMP_TAG, view_of(value, size));
+    struct stored_stamp stored = {.flags = stamp->flags,
+                                  .leader_epoch = stamp->leader_epoch,
+                                  .metadata_offset = stamp->metadata_offset,
+                                  .retention_ms = stamp->retention.ms,
+                                  .retention_bytes = stamp->retention.bytes,
+                                  .has_crc = first != NULL,
+                                  .content_crc = first != NULL ? first->content_crc : 0};
+    struct view tags = stored_stamp_encode(arena, &stored);
     if (tags.null || (stamp->defaults.ms == 0 && stamp->defaults.bytes == 0)) return tags;
-    store_be64(value, (uint64_t)stamp->defaults.ms);
-    store_be64(value + sizeof(int64_t), (uint64_t)stamp->defaults.bytes);
-    struct view defaults =
-        tagged_field_encode(arena, DEFAULTS_TAG, view_of(value, 2 * sizeof(int64_t)));
+    struct view defaults = stored_defaults_encode(
+        arena, &(struct stored_defaults){stamp->defaults.ms, stamp->defaults.bytes});
     return defaults.null ? defaults : JOIN(arena, tags, defaults);
 }
 

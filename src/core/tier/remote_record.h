@@ -5,9 +5,7 @@
  * invalid value stops the metadata consumer of a Kafka broker for good, so encoding asserts what
  * decoding checks.
  *
- * The stamp is tagged field 10004 of either record: one byte of flags, and as zigzag varints the
- * leader epoch, the metadata offset, retention.ms and retention.bytes. Further bytes are ignored.
- * Unless both are 0, the stamp's defaults follow in tagged field 10010, as two int64.
+ * The stamp is in the tagged fields StoredStamp and StoredDefaults of either record.
  *
  * Pure. Thread: any. */
 #pragma once
