@@ -4,6 +4,7 @@
 #include "gen/request_header.h"
 #include "gen/response_header.h"
 #include "text/json_writer.h"
+#include "text/private_value.h"
 
 enum { PRETTY_COLUMNS = 80 };
 
@@ -58,14 +59,18 @@ static void enter(struct writer *w, const struct wire_event *event)
 }
 
 /* "_unknownTaggedFields" of the open struct, in the order of the wire. */
-static void put_unknown(struct writer *w)
+static void put_unknown(struct writer *w, const struct wire_struct *shape)
 {
     struct unknown *last = w->unknown[w->json.depth], *one = last;
     if (last == NULL) return;
     JSON_PUT(&w->json, JSON_ARRAY("_unknownTaggedFields"));
     do {
         one = one->next;
-        JSON_ELEMENT(&w->json, JSON_UINT("tag", one->tag), JSON_BASE64("data", one->bytes));
+        const struct wire_private *layout = private_value_layout(shape, one->tag, one->bytes);
+        JSON_PUT(&w->json, JSON_OBJECT(NULL), JSON_UINT("tag", one->tag),
+                 JSON_BASE64("data", one->bytes));
+        if (layout != NULL) private_value_json(&w->json, layout, one->bytes);
+        JSON_PUT(&w->json, JSON_END);
     } while (one != last);
     JSON_PUT(&w->json, JSON_END);
 }
@@ -73,7 +78,7 @@ static void put_unknown(struct writer *w)
 static void leave(struct writer *w, const struct wire_event *event)
 {
     if (event->null) return;
-    if (!event->is_array) put_unknown(w);
+    if (!event->is_array) put_unknown(w, event->shape);
     JSON_PUT(&w->json, JSON_END);
 }
 

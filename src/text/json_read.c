@@ -2,6 +2,7 @@
 #include "base/view_sort.h"
 #include "text/json.h"
 #include "text/nearest.h"
+#include "text/private_value.h"
 
 #include <json-c/json.h>
 
@@ -284,10 +285,13 @@ static bool read_unknown(struct json_reader *r,
     json_object *number = json_object_object_get(json, "tag");
     json_object *data = json_object_object_get(json, "data");
     struct view bytes = VIEW_NULL;
-    uint32_t tag;
+    const char *name = json_object_get_string(json_object_object_get(json, "name"));
+    const struct wire_private *named = name == NULL ? NULL : private_value_named(shape, name);
+    uint32_t tag = named == NULL ? 0 : named->tag;
 
-    if (number == NULL || data == NULL) return fail(r, path, "needs \"tag\" and \"data\"");
-    if (!read_integer(r, number, WIRE_UINT32, &tag, path)) return false;
+    if ((number == NULL && named == NULL) || data == NULL)
+        return fail(r, path, "needs \"tag\" and \"data\"");
+    if (number != NULL && !read_integer(r, number, WIRE_UINT32, &tag, path)) return false;
     if (!read_bytes(r, data, WIRE_BYTES, &bytes, path)) return false;
     if (is_known_tag(r, shape, tag)) return fail(r, path, "is a tag that the schema defines");
     put_uvarint(tags, tag);

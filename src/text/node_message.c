@@ -2,6 +2,7 @@
 #include "text/node.h"
 
 #include "gen/errors.h"
+#include "text/private_value.h"
 
 /* Structs, arrays and tagged fields that can be open at once: the deepest schema has 6 levels, and
  * each may add an array, a tagged section and a tag. */
@@ -13,6 +14,7 @@ struct open_node {
     const struct wire_field *field;
     int32_t index;
     uint32_t tag;
+    const struct wire_struct *shape;
 };
 
 struct builder {
@@ -203,8 +205,8 @@ static struct node node_of(struct builder *b, const struct wire_event *event)
 static void open_one(struct builder *b, const struct wire_event *event, const struct node *node)
 {
     assert(event->depth < OPEN_MAX - 1);
-    b->open[event->depth] = (struct open_node){node_add(b->list, node), event->kind, event->field,
-                                               event->index, event->tag};
+    b->open[event->depth] = (struct open_node){
+        node_add(b->list, node), event->kind, event->field, event->index, event->tag, event->shape};
     b->open_count = event->depth + 1;
 }
 
@@ -258,10 +260,14 @@ static void visit_tags(struct builder *b, const struct wire_event *event)
 static void visit_tag(struct builder *b, const struct wire_event *event)
 {
     struct node node = node_of(b, event);
+    const struct wire_struct *owner = b->open[event->depth - 2].shape; /* Of the tagged section. */
+    const struct wire_private *layout =
+        event->bytes.data == NULL ? NULL : private_value_layout(owner, event->tag, event->bytes);
+    const char *name = layout == NULL ? "unknown" : &wire_private_texts[layout->name];
     node.name = "tag";
     node.type = "uvarint";
     node.value = node_format(b->list, "%u (%s), size %lld", event->tag,
-                             event->field == NULL ? "unknown" : wire_text(event->field->name),
+                             event->field == NULL ? name : wire_text(event->field->name),
                              (long long)event->integer);
     node.about = "a tagged field: tag, size and value";
     node.field = NULL;
@@ -277,7 +283,9 @@ static void visit_tag(struct builder *b, const struct wire_event *event)
                          .length = event->bytes.size,
                          .depth = (uint16_t)(node.depth + 1),
                          .part = NODE_TAGS};
+    if (layout != NULL) bytes.about = &wire_private_texts[layout->about];
     node_add(b->list, &bytes);
+    if (layout != NULL) private_value_nodes(b->list, &bytes, layout, event->bytes);
 }
 
 static void visit_fault(struct builder *b, const struct wire_event *event)

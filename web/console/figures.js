@@ -1,5 +1,5 @@
 // Replication state and lag, which the node computes with the code of the commands, and sizes.
-import { brokerIds, bytesOf, flatten, gather, groupBy, kafka, sum, task } from "./api.js";
+import { brokerIds, flatten, gather, groupBy, kafka, sum, task } from "./api.js";
 /** @import {Message, Partition, Topic} from "./api.js" */
 /** @typedef {Partition & {errorCode: number, committed: number, start: number, end: number, target: number, lag: number}} Row -1 is unknown. */
 /**
@@ -10,7 +10,6 @@ import { brokerIds, bytesOf, flatten, gather, groupBy, kafka, sum, task } from "
 /** @typedef {{remoteBytes: number, lagBytes: number, failing: boolean, copyProblem: string, deleteProblem: string}} Remote NaN is unknown. */
 
 const GROUPS_PER_CALL = 1000;
-const REMOTE_TAG = 10003; // src/core/tier/remote_report.h has its format.
 
 /** @param {Message} partition */
 export const nameOf = (partition) => `${partition.topic}-${partition.partitionIndex}`;
@@ -31,15 +30,9 @@ export const healthOf = (partitions) => ["Offline", "Under-replicated"].find((st
 
 /** @param {Message} [replica] Of DescribeLogDirs. @returns {Remote | null} */
 function remoteReport(replica) {
-  const data = replica?._unknownTaggedFields?.find((/** @type {Message} */ field) => field.tag === REMOTE_TAG)?.data;
-  if (!data) return null;
-  const bytes = bytesOf(data);
-  const view = new DataView(bytes.buffer);
-  /** @param {number} at */
-  const number = (at) => (bytes[16] & 1 ? Number(view.getBigInt64(at)) : NaN);
-  /** @param {number} at */
-  const text = (at) => new TextDecoder().decode(bytes.subarray(at + 2, at + 2 + view.getInt16(at)));
-  return { remoteBytes: number(0), lagBytes: number(8), failing: Boolean(bytes[16] & 2), copyProblem: text(17), deleteProblem: text(19 + view.getInt16(17)) };
+  const report = replica?._unknownTaggedFields?.find((/** @type {Message} */ field) => field.name === "RemoteReport")?.value;
+  if (!report) return null;
+  return report.loaded ? report : { ...report, remoteBytes: NaN, lagBytes: NaN };
 }
 
 /** Bytes on the leader and on all replicas, for each partition; NaN if a replica is missing. @param {Topic} topic */
@@ -48,7 +41,7 @@ export async function sizes(topic) {
   const holders = (await brokerIds()).filter((id) => topic.partitions.some((p) => p.replicaNodes.includes(id)));
   const replicas = new Map(groupBy(await gather(holders.map(async (broker) => {
     /** @type {Message[]} */
-    const directories = (await kafka("DescribeLogDirs", { topics, _unknownTaggedFields: [{ tag: REMOTE_TAG, data: "" }] }, broker)).results;
+    const directories = (await kafka("DescribeLogDirs", { topics, _unknownTaggedFields: [{ name: "RemoteReportRequest", data: "" }] }, broker)).results;
     return directories.flatMap((directory) => flatten(directory.topics)).map((replica) => Object.assign(replica, { broker }));
   })), nameOf));
   /** @param {Partition} p */

@@ -92,6 +92,7 @@ extern const struct cli_command command_wire_decode;
 extern const struct cli_command command_wire_encode;
 extern const struct cli_command command_wire_diff;
 extern const struct cli_command command_wire_list;
+extern const struct cli_command command_wire_private;
 extern const struct cli_command command_wire_page;
 extern const struct cli_command command_wire_show;
 extern const struct cli_command command_wire_site;
@@ -180,6 +181,7 @@ const struct cli_command *const cli_commands[] = {
     &command_wire_decode,
     &command_wire_encode,
     &command_wire_diff,
+    &command_wire_private,
     &command_wire_tap,
     &command_wire_site,
     &command_doctor,

@@ -265,6 +265,7 @@ def the_protocol():
         shell.example("wire decode", "ApiVersions.*app", "ApiVersions")
         shell.example("wire list", "Produce")
         shell.example("wire show", "HeartbeatResponse")
+        shell.example("wire private", "10000 DiskReport")
         shell.example("wire page", "Fetch")
         shell.example("wire encode", " ?".join(f"{byte:02x}" for byte in b"billing"))
         shell.example("wire diff", "(?i)topic_?id")

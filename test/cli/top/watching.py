@@ -17,7 +17,7 @@ import topic_calls
 from batches import batch
 from dohle import DEADLINE_SECONDS, DOHLE, check_dohle
 
-TAG = 10006  # src/core/activity/activity.h has the format.
+TAG = 10006  # schema/tagged_fields.json has the format.
 COUNTERS = ("bytes in", "records in", "bytes out", "records out", "requests", "cpu", "throttle")
 
 
