@@ -4,6 +4,7 @@
     answer = decode("BrokerHeartbeatResponse", 2, data)
 
 Fields that are not given have their schema's default. Uuids are 16 bytes. Frames: Connection below.
+A struct's "_tags" maps the tags that its schema lacks to their bytes. Decoding keeps them only in a Form with `keeps_unknown_tags`.
 """
 import functools
 import json
@@ -55,6 +56,8 @@ def read_uvarint(take):
 
 class Form:
     """One version of one message."""
+
+    keeps_unknown_tags = False
 
     def __init__(self, name, version):
         self.schema = schema(name)
@@ -127,13 +130,13 @@ class Form:
 
     def body(self, fields, values):
         plain, tagged = self.fields(fields)
-        known = {f["name"] for f in fields}
+        known = {f["name"] for f in fields} | {"_tags"}
         assert set(values) <= known, f"no such field: {set(values) - known}"
         out = b"".join(self.put(f, f["type"], values.get(f["name"], self.default(f))) for f in plain)
         if not self.flexible:
             return out
         tags = [(f["tag"], self.put(f, f["type"], values[f["name"]])) for f in tagged
-                if f["name"] in values and values[f["name"]] != self.default(f)]
+                if f["name"] in values and values[f["name"]] != self.default(f)] + sorted(values.get("_tags", {}).items())
         return out + uvarint(len(tags)) + b"".join(uvarint(tag) + uvarint(len(data)) + data for tag, data in tags)
 
     # ---- decoding
@@ -188,6 +191,8 @@ class Form:
                     out[by_tag[tag]["name"]] = None  # A tagged struct is null after a varint 0.
                 elif tag in by_tag:
                     out[by_tag[tag]["name"]] = self.get(by_tag[tag], by_tag[tag]["type"])
+                elif self.keeps_unknown_tags:
+                    out.setdefault("_tags", {})[tag] = self.take(size)
                 self.at = end
         return out
 
