@@ -7,6 +7,7 @@
 
 #include "core/replication/directory_choice.h"
 #include "core/replication/repair_report.h"
+#include "sys/memory.h"
 
 #define REPLICAS_MAX 3U
 #define RECORDS      10
@@ -172,6 +173,21 @@ static void the_field_of_one_byte_is_read_back(void **state)
     assert_false(repair_action_read(VIEW_EMPTY, &action));
 }
 
+/* Followers of every release trust no record of a leader that lacks its oldest ones. */
+static void a_copy_without_a_known_end_confirms_no_record(void **state)
+{
+    struct mem mem;
+    struct arena arena;
+    struct replica_copy sent = {.end = -1, .hole_start = 5, .hole_end = 6, .known_end = 9}, read;
+    uint64_t eligible;
+    memory_init(&mem, 0);
+    arena_init(&arena, &mem, 0);
+    assert_true(repair_copy_read(repair_copy_write(&arena, &sent, 0), &read, &eligible));
+    assert_int_equal(read.end, read.start);
+    assert_true(read.known_start < read.start);
+    arena_free(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -181,6 +197,7 @@ int main(void)
         cmocka_unit_test(retention_is_no_loss),
         cmocka_unit_test(an_accepted_loss_makes_every_open_log_electable),
         cmocka_unit_test(the_field_of_one_byte_is_read_back),
+        cmocka_unit_test(a_copy_without_a_known_end_confirms_no_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -21,6 +21,13 @@ struct view repair_copy_write(struct arena *arena,
         .healed_ranges = copy->healed_ranges,
         .has_unaccepted_loss = copy->has_unaccepted_loss,
     };
+    /* A negative end confirms no record, but readers take it for the largest offset. So it is sent
+     * as an empty log that has lost its oldest records, which followers of all releases distrust.
+     */
+    if (copy->end < 0) {
+        report.known_start = 0;
+        report.start = report.end = 1;
+    }
     return replica_report_encode(arena, &report);
 }
 
