@@ -17,26 +17,3 @@ struct private_operation {
     api_handler *handle;
     struct spread_rule route;
 };
-
-/* Sorted by their `order`. */
-extern const struct private_operation private_operations[PRIVATE_OPERATION_COUNT];
-
-static inline bool private_operation_is_requested(const struct private_operation *operation,
-                                                  const struct request *request)
-{
-    struct view tags;
-    if (operation->api_key != request->api->key || request->listener->kind != WIRE_BROKER)
-        return false;
-    memcpy(&tags, (const uint8_t *)request->message + operation->tags_at, sizeof(tags));
-    return wire_private_read(operation->value, tags, NULL);
-}
-
-/* The operation that handles the request. NULL: the API's own handler does. */
-static inline const struct private_operation *private_operation_of(const struct request *request)
-{
-    if (!HAS_PRIVATE_OPERATIONS(request->api->key)) return NULL;
-    for (size_t i = 0; i < PRIVATE_OPERATION_COUNT; i++)
-        if (private_operation_is_requested(&private_operations[i], request))
-            return &private_operations[i];
-    return NULL;
-}

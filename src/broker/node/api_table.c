@@ -28,18 +28,7 @@
 /* The offset of a field that must be a string. */
 #define STRING_AT(type, field) _Generic(((type *)NULL)->field, struct view : offsetof(type, field))
 
-/* False: the request has no private operation, and has not ended. */
-static bool handle_private(struct shard *shard, struct request *request)
-{
-    const struct private_operation *operation = private_operation_of(request);
-    if (operation == NULL) return false;
-    int16_t error = api_checks_authorize_private(request);
-    if (error == KAFKA_NONE)
-        operation->handle(shard, request);
-    else
-        api_error_reply(request, error);
-    return true;
-}
+static bool handle_private(struct shard *shard, struct request *request);
 
 /* Runs the row's feature gate and permission checks before its handler. */
 #define CHECKED_HANDLER(name, key, handler, gated)                                                 \
@@ -51,3 +40,42 @@ static bool handle_private(struct shard *shard, struct request *request)
     }
 
 #include "gen/api/table.h"
+
+static bool is_requested(const struct private_operation *operation, const struct request *request)
+{
+    struct view tags;
+    if (operation->api_key != request->api->key || request->listener->kind != WIRE_BROKER)
+        return false;
+    memcpy(&tags, (const uint8_t *)request->message + operation->tags_at, sizeof(tags));
+    return wire_private_read(operation->value, tags, NULL);
+}
+
+static int16_t authorize(const struct private_operation *operation, const struct request *request)
+{
+    if (operation->or_cluster_action &&
+        auth_probe(request, AUTH_CLUSTER_ACTION, AUTH_CLUSTER, AUTH_CLUSTER_NAME))
+        return KAFKA_NONE;
+    return api_checks_permissions(operation->permissions, operation->permission_count, request,
+                                  request->message);
+}
+
+/* The first of the request's private operations runs, if the principal has the permissions of all.
+ * False: the request has none, and has not ended. */
+static bool handle_private(struct shard *shard, struct request *request)
+{
+    const struct private_operation *first = NULL;
+    int16_t error = KAFKA_NONE;
+    for (size_t i = 0; i < PRIVATE_OPERATION_COUNT && error == KAFKA_NONE; i++) {
+        if (!is_requested(&private_operations[i], request)) continue;
+        if (first == NULL) first = &private_operations[i];
+        error = authorize(&private_operations[i], request);
+    }
+    if (first == NULL) return false;
+    if (error != KAFKA_NONE)
+        api_error_reply(request, error);
+    else if (request->subrequest == NULL && shard->count > 1)
+        spread_all(request, &first->route);
+    else
+        first->handle(shard, request);
+    return true;
+}

@@ -2,7 +2,6 @@
 #include "broker/security/api_checks.h"
 
 #include "broker/api_error.h"
-#include "broker/private_operation.h"
 #include "broker/security/auth.h"
 #include "broker/security/authorizer_inside.h"
 
@@ -24,10 +23,10 @@ static bool must_wait_for_acls(const struct api *api, const struct request *clie
            !authorizer_is_super_user(node, client->principal.type, client->principal.name);
 }
 
-static int16_t check_permissions(const struct api_permission *permissions,
-                                 uint32_t count,
-                                 const struct request *client,
-                                 const void *in)
+int16_t api_checks_permissions(const struct api_permission *permissions,
+                               uint32_t count,
+                               const struct request *client,
+                               const void *in)
 {
     for (uint32_t i = 0; i < count; i++) {
         const struct api_permission *needed = &permissions[i];
@@ -48,7 +47,7 @@ int16_t api_checks_authorize(const struct api *api, const struct request *client
         audit_not_ready(&node_of(client->shard)->authorizer->audit, client);
         return KAFKA_UNKNOWN_SERVER_ERROR;
     }
-    return check_permissions(api->permissions, api->permission_count, client, in);
+    return api_checks_permissions(api->permissions, api->permission_count, client, in);
 }
 
 static bool gate_open(const struct node *node, const struct api *api)
@@ -74,19 +73,4 @@ bool api_checks_pass(struct request *request)
         error = api_checks_authorize(api, request, request->message);
     if (error != KAFKA_NONE) api_error_reply(request, error);
     return error == KAFKA_NONE;
-}
-
-int16_t api_checks_authorize_private(const struct request *request)
-{
-    int16_t error = KAFKA_NONE;
-    for (size_t i = 0; i < PRIVATE_OPERATION_COUNT && error == KAFKA_NONE; i++) {
-        const struct private_operation *operation = &private_operations[i];
-        if (!private_operation_is_requested(operation, request)) continue;
-        if (operation->or_cluster_action &&
-            auth_probe(request, AUTH_CLUSTER_ACTION, AUTH_CLUSTER, AUTH_CLUSTER_NAME))
-            continue;
-        error = check_permissions(operation->permissions, operation->permission_count, request,
-                                  request->message);
-    }
-    return error;
 }

@@ -11,6 +11,9 @@ int16_t api_checks_authorize(const struct api *api, const struct request *client
  * of an API that the controller decides are left to the controller. */
 MUST_USE bool api_checks_pass(struct request *request);
 
-/* KAFKA_NONE if the principal has the permissions of every private operation in the request,
- * whichever of them handles it. */
-MUST_USE int16_t api_checks_authorize_private(const struct request *request);
+/* The error of the first permission that the client lacks for the request `in`, or KAFKA_NONE. It
+ * skips those that the handler checks. */
+MUST_USE int16_t api_checks_permissions(const struct api_permission *permissions,
+                                        uint32_t count,
+                                        const struct request *client,
+                                        const void *in);

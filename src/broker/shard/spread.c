@@ -2,7 +2,6 @@
  * splitting and joining is in spread_split.c. */
 #include "broker/shard/spread.h"
 
-#include "broker/private_operation.h"
 #include "broker/shard/shards.h"
 #include "broker/shard/spread_inside.h"
 #include "net/connection/connection.h"
@@ -168,9 +167,7 @@ void spread_all(struct request *request, const struct spread_rule *rule)
 
 static void spread_handle(struct shard *shard, struct request *request)
 {
-    const struct private_operation *operation = private_operation_of(request);
-    const struct spread_rule *rule =
-        operation != NULL ? &operation->route : &api_of(request)->route;
+    const struct spread_rule *rule = &api_of(request)->route;
     struct node *node = node_of(shard);
     struct view group;
     if (request->listener->kind == WIRE_CONTROLLER) {
@@ -194,8 +191,7 @@ static void spread_handle(struct shard *shard, struct request *request)
 
 api_handler *spread_handler(const struct api *api, uint32_t shard_count)
 {
-    bool is_routed = api->route.by != ROUTE_LOCAL || HAS_PRIVATE_OPERATIONS(api->net.api_key);
-    return shard_count > 1 && is_routed ? spread_handle : api->net.handle;
+    return shard_count > 1 && api->route.by != ROUTE_LOCAL ? spread_handle : api->net.handle;
 }
 
 uint32_t spread_handlers(const struct api *apis, uint32_t shard_count, struct net_handler *out)

@@ -172,10 +172,10 @@ def have_run(response, names):
 
 
 def activity_kinds(response):
-    rows, kinds = response["_tags"][VALUES["ActivityEntries"]["tag"]], set()
+    rows, kinds = response["_tags"][VALUES["ActivityEntries"]["tag"]], []
     while rows:
         kind, size = struct.unpack_from(">bH", rows)
-        kinds.add(kind)
+        kinds.append(kind)
         rows = rows[3 + size:]
     return kinds
 
@@ -199,6 +199,15 @@ def test_activity_is_filtered_instead_of_denied(ask):
     for user, grants in USERS.items():
         kinds = activity_kinds(ask(user, "DescribeClusterRequest", ["ActivityRequest"]))
         assert {permission for permission, kind in shown_by.items() if kind in kinds} == implied(grants) & shown_by.keys()
+
+
+def test_activity_has_every_shard(ask, request):
+    assert activity_kinds(ask("admin", "DescribeClusterRequest", ["ActivityRequest"])).count(0) == request.node.callspec.params["ask"]
+
+
+def test_a_consumer_that_fetches_ahead_needs_read(ask):
+    for user, grants in USERS.items():
+        assert is_denied(ask(user, "FetchRequest.FetchPartition", ["FetchAhead"], ReplicaId=-1)) != ("Read Topic" in grants)
 
 
 def combinations(place):
