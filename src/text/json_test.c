@@ -1,4 +1,5 @@
 /* json_test.c - every message round through JSON; bad JSON told with its path. */
+#include "gen/describe_log_dirs_request.h"
 #include "test/rig/text.h"
 #include "text/json.h"
 
@@ -69,6 +70,29 @@ static void test_unknown_tags_survive(void **state)
         "{\"groupId\":\"g\",\"generationId\":7,\"memberId\":\"\",\"groupInstanceId\":null,"
         "\"_unknownTaggedFields\":[{\"tag\":5,\"data\":\"AQID\"},{\"tag\":99,\"data\":\"\"}]}");
     check_round(named("HeartbeatRequest"), 4, view);
+}
+
+static void test_private_fields_are_decoded(void **state)
+{
+    /* ProblemList has one controller and a stray byte. ReplicaLimit is too short. */
+    struct view bytes = VIEW("\0\0\0\0\1\2\x9c\x4e\1\0\xae\x4e\x09\0\0\0\1\xff\xff\xff\xfe\0");
+    expect_json("DescribeLogDirsResponse", 2, bytes,
+                "{\"throttleTimeMs\":0,\"results\":[],\"_unknownTaggedFields\":["
+                "{\"tag\":10012,\"data\":\"AA==\"},"
+                "{\"tag\":10030,\"data\":\"AAAAAf////4A\",\"name\":\"ProblemList\","
+                "\"value\":{\"controllerCount\":1,\"controllers\":[{\"id\":-2}]}}]}");
+    check_round(named("DescribeLogDirsResponse"), 2, bytes);
+}
+
+static void test_a_private_field_is_read_by_name(void **state)
+{
+    struct json_fault fault;
+    struct view text =
+        VIEW("{\"_unknownTaggedFields\":[{\"name\":\"RemoteReportRequest\",\"data\":\"\"}]}");
+    const struct describe_log_dirs_request *request =
+        json_read(text, &wire_describe_log_dirs_request, 2, &arena, &fault);
+    assert_true(request != NULL && view_equal(request->tags, VIEW("\x93\x4e\0")));
+    assert_null(json_read(text, named("HeartbeatRequest"), 4, &arena, &fault));
 }
 
 static void test_damage_stays_well_formed(void **state)
@@ -158,6 +182,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_sample),
         cmocka_unit_test(test_unknown_tags_survive),
+        cmocka_unit_test(test_private_fields_are_decoded),
+        cmocka_unit_test(test_a_private_field_is_read_by_name),
         cmocka_unit_test(test_damage_stays_well_formed),
         cmocka_unit_test(test_bad_json),
         cmocka_unit_test(test_left_out_is_default),
