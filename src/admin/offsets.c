@@ -126,15 +126,15 @@ static int16_t fetch_error(const void *body)
             row->error = in->error_code;                                                           \
         }
 
-bool offsets_fetch_committed(struct talk *talk,
-                             struct dial *coordinator,
-                             const char *group,
-                             struct offset_rows *out)
+bool offsets_fetch_committed(struct talk *talk, const char *group, struct offset_rows *out)
 {
     struct offset_fetch_request_offset_fetch_request_group one;
     struct offset_fetch_request request;
     wire_defaults(&wire_offset_fetch_request, &request);
     wire_struct_defaults(&wire_offset_fetch_request_offset_fetch_request_group_shape, &one);
+    struct talk_destination to = TALK_GROUP(view_of_string(group));
+    const struct dial *coordinator = talk_reach(talk, to);
+    if (coordinator == NULL) return false;
     if (coordinator->apis[wire_offset_fetch_request.api_key].max >= 8) {
         one.group_id = view_of_string(group);
         one.topics.count = -1;
@@ -145,7 +145,7 @@ bool offsets_fetch_committed(struct talk *talk,
         request.topics.count = -1;
     }
     const struct offset_fetch_response *response =
-        talk_ask(talk, coordinator,
+        talk_ask(talk, to,
                  &(struct talk_question){&wire_offset_fetch_request, &request, OFFSET_FETCH_VERSION,
                                          fetch_error});
     if (response == NULL) return false;
@@ -172,6 +172,13 @@ static int16_t no_error(const void *body)
     return KAFKA_NONE;
 }
 
+static bool fetch_one_group(struct talk *talk, struct offsets_group *group)
+{
+    char *name = talk_get(talk, group->id.size + 1U);
+    if (name != NULL && group->id.size > 0) memcpy(name, group->id.data, group->id.size);
+    return name != NULL && offsets_fetch_committed(talk, name, &group->rows);
+}
+
 /* `groups` is sorted. */
 static bool take_groups(struct talk *talk,
                         const struct offset_fetch_response *response,
@@ -187,6 +194,10 @@ static bool take_groups(struct talk *talk,
         if (group == NULL || one->error_code == KAFKA_GROUP_AUTHORIZATION_FAILED ||
             one->error_code == KAFKA_GROUP_ID_NOT_FOUND)
             continue;
+        if (talk_is_retriable(one->error_code)) { /* Its coordinator has moved. */
+            if (!fetch_one_group(talk, group)) return false;
+            continue;
+        }
         if (one->error_code != KAFKA_NONE) error = one->error_code;
         ADD_COMMITTED(talk, &group->rows, one->topics)
         offsets_sort(&group->rows);
@@ -196,18 +207,14 @@ static bool take_groups(struct talk *talk,
 }
 
 bool offsets_fetch_groups(struct talk *talk,
-                          struct dial *coordinator,
+                          int32_t coordinator,
                           struct offsets_group *groups,
                           uint32_t count)
 {
-    bool batched = coordinator->apis[wire_offset_fetch_request.api_key].max >= 8;
-    for (uint32_t i = 0; i < count && !batched; i++) {
-        char *name = talk_get(talk, groups[i].id.size + 1U);
-        if (name != NULL && groups[i].id.size > 0)
-            memcpy(name, groups[i].id.data, groups[i].id.size);
-        if (name == NULL || !offsets_fetch_committed(talk, coordinator, name, &groups[i].rows))
-            return false;
-    }
+    struct talk_destination to = TALK_BROKER(coordinator);
+    bool batched = talk_versions(talk, to, &wire_offset_fetch_request).max >= 8;
+    for (uint32_t i = 0; i < count && !batched; i++)
+        if (!fetch_one_group(talk, &groups[i])) return false;
     if (!batched || count == 0) return true;
     struct offset_fetch_request request;
     wire_defaults(&wire_offset_fetch_request, &request);
@@ -222,7 +229,7 @@ bool offsets_fetch_groups(struct talk *talk,
         one->topics.count = -1;
     }
     const struct offset_fetch_response *response =
-        talk_ask(talk, coordinator,
+        talk_ask(talk, to,
                  &(struct talk_question){&wire_offset_fetch_request, &request, OFFSET_FETCH_VERSION,
                                          no_error});
     return response != NULL && take_groups(talk, response, groups, count);

@@ -57,7 +57,6 @@ struct offset_row *offsets_row_of(const struct offset_rows *rows,
 
 /* Fills `out` with the group's committed offsets, sorted. */
 MUST_USE bool offsets_fetch_committed(struct talk *talk,
-                                      struct dial *coordinator,
                                       const char *group,
                                       struct offset_rows *out);
 
@@ -68,7 +67,7 @@ struct offsets_group {
     struct offset_rows rows;
 };
 MUST_USE bool offsets_fetch_groups(struct talk *talk,
-                                   struct dial *coordinator,
+                                   int32_t coordinator,
                                    struct offsets_group *groups,
                                    uint32_t count);
 

@@ -17,8 +17,10 @@
 struct leader_call {
     struct talk *talk;
     struct offset_rows *rows;
+    /* For `batch`, in the client's arena. False: out of memory. */
+    bool (*build)(struct leader_call *call, struct talk_question *out);
     /* Sets the error of each row in the response. */
-    void (*send)(struct leader_call *call, struct dial *leader);
+    void (*take)(struct leader_call *call, const void *response);
     int64_t time_ms;
     int8_t isolation_level;
     size_t field; /* The offset in a row of what ListOffsets sets. */
@@ -45,34 +47,37 @@ static void set_result(struct leader_call *call,
     if (error == KAFKA_NONE) memcpy((char *)row + call->field, &offset, sizeof(offset));
 }
 
-static void send_list(struct leader_call *call, struct dial *leader)
+static bool build_list(struct leader_call *call, struct talk_question *out)
 {
-    struct list_offsets_request request;
+    struct list_offsets_request *request = talk_new(call->talk, &wire_list_offsets_request);
     struct list_offsets_request_list_offsets_partition *partitions =
         talk_get(call->talk, call->batch_count * sizeof(*partitions));
     struct list_offsets_request_list_offsets_topic *topics =
         talk_get(call->talk, call->batch_count * sizeof(*topics));
-    if (partitions == NULL || topics == NULL) return;
-    wire_defaults(&wire_list_offsets_request, &request);
-    request.replica_id = -1;
-    request.isolation_level = call->isolation_level;
-    request.topics.items = topics;
+    if (partitions == NULL || topics == NULL || request == NULL) return false;
+    request->replica_id = -1;
+    request->isolation_level = call->isolation_level;
+    request->topics.items = topics;
     for (uint32_t i = 0; i < call->batch_count; i++) {
         wire_struct_defaults(&wire_list_offsets_request_list_offsets_partition_shape,
                              &partitions[i]);
         partitions[i].partition_index = call->batch[i]->partition;
         partitions[i].timestamp = call->time_ms;
         if (begins_topic(call, i)) {
-            topics[request.topics.count].name = call->batch[i]->topic;
-            topics[request.topics.count++].partitions.items = &partitions[i];
+            topics[request->topics.count].name = call->batch[i]->topic;
+            topics[request->topics.count++].partitions.items = &partitions[i];
         }
-        topics[request.topics.count - 1].partitions.count++;
+        topics[request->topics.count - 1].partitions.count++;
     }
     int16_t version = call->time_ms <= TIME_EARLIEST_LOCAL ? TIERED_VERSION : LIST_OFFSETS_VERSION;
-    const struct list_offsets_response *response =
-        talk_try(call->talk, leader,
-                 &(struct talk_question){&wire_list_offsets_request, &request, version, NULL});
-    for (int32_t t = 0; response != NULL && t < response->topics.count; t++)
+    *out = (struct talk_question){&wire_list_offsets_request, request, version, NULL};
+    return true;
+}
+
+static void take_list(struct leader_call *call, const void *body)
+{
+    const struct list_offsets_response *response = body;
+    for (int32_t t = 0; t < response->topics.count; t++)
         for (int32_t p = 0; p < response->topics.items[t].partitions.count; p++) {
             const struct list_offsets_response_list_offsets_partition_response *in =
                 &response->topics.items[t].partitions.items[p];
@@ -81,29 +86,34 @@ static void send_list(struct leader_call *call, struct dial *leader)
         }
 }
 
-static void send_delete(struct leader_call *call, struct dial *leader)
+static bool build_delete(struct leader_call *call, struct talk_question *out)
 {
     struct delete_records_request_delete_records_partition *partitions =
         talk_get(call->talk, call->batch_count * sizeof(*partitions));
     struct delete_records_request_delete_records_topic *topics =
         talk_get(call->talk, call->batch_count * sizeof(*topics));
-    struct delete_records_request request = {
-        .topics.items = topics, .timeout_ms = talk_server_timeout_ms(call->talk, leader)};
-    if (partitions == NULL || topics == NULL) return;
+    struct delete_records_request *request = talk_new(call->talk, &wire_delete_records_request);
+    if (partitions == NULL || topics == NULL || request == NULL) return false;
+    request->topics.items = topics;
+    request->timeout_ms = talk_server_timeout_ms(call->talk, TALK_BROKER(call->batch[0]->leader));
     for (uint32_t i = 0; i < call->batch_count; i++) {
         assert(call->batch[i]->target >= 0); /* -1 would delete everything. */
         partitions[i].partition_index = call->batch[i]->partition;
         partitions[i].offset = call->batch[i]->target;
         if (begins_topic(call, i)) {
-            topics[request.topics.count].name = call->batch[i]->topic;
-            topics[request.topics.count++].partitions.items = &partitions[i];
+            topics[request->topics.count].name = call->batch[i]->topic;
+            topics[request->topics.count++].partitions.items = &partitions[i];
         }
-        topics[request.topics.count - 1].partitions.count++;
+        topics[request->topics.count - 1].partitions.count++;
     }
-    const struct delete_records_response *response =
-        talk_try(call->talk, leader,
-                 &(struct talk_question){&wire_delete_records_request, &request, 2, NULL});
-    for (int32_t t = 0; response != NULL && t < response->topics.count; t++)
+    *out = (struct talk_question){&wire_delete_records_request, request, 2, NULL};
+    return true;
+}
+
+static void take_delete(struct leader_call *call, const void *body)
+{
+    const struct delete_records_response *response = body;
+    for (int32_t t = 0; t < response->topics.count; t++)
         for (int32_t p = 0; p < response->topics.items[t].partitions.count; p++) {
             const struct delete_records_response_delete_records_partition_result *in =
                 &response->topics.items[t].partitions.items[p];
@@ -141,10 +151,16 @@ static void assign_leaders(struct leader_call *call)
     }
 }
 
-/* One request to each leader. True: some rows are worth another attempt. */
+struct leader_request {
+    struct leader_request *next;
+    struct talk_call call;
+};
+
+/* One request to each leader, all at once. True: some rows are worth another attempt. */
 static bool send_round(struct leader_call *call)
 {
     struct offset_row *rows = call->rows->items;
+    struct leader_request *requests = NULL;
     bool again = false;
     assign_leaders(call);
     for (uint32_t first = 0; first < call->rows->count; first++) {
@@ -155,13 +171,21 @@ static bool send_round(struct leader_call *call)
                 rows[i].error = KAFKA_NETWORK_EXCEPTION;
                 call->batch[call->batch_count++] = &rows[i];
             }
-        struct dial *leader = talk_try_broker(call->talk, rows[first].leader);
-        if (leader != NULL) call->send(call, leader);
-        for (uint32_t i = 0; i < call->batch_count; i++) {
-            bool retry = follows_leader_change(call->batch[i]->error);
-            call->pending[call->batch[i] - rows] = retry;
-            again = again || retry;
-        }
+        struct leader_request *request = talk_get(call->talk, sizeof(*request));
+        if (request == NULL || !call->build(call, &request->call.question)) continue;
+        request->call.to = TALK_BROKER(rows[first].leader);
+        /* The next round finds the new leaders, but the console has only one. */
+        request->call.attempts_max = call->talk->locate != NULL ? 0 : 1;
+        request->next = requests;
+        requests = request;
+        talk_start(call->talk, &request->call);
+    }
+    for (; requests != NULL; requests = requests->next)
+        if (talk_finish(call->talk, &requests->call) != NULL)
+            call->take(call, requests->call.response);
+    for (uint32_t i = 0; i < call->rows->count; i++) {
+        call->pending[i] = call->pending[i] && follows_leader_change(rows[i].error);
+        again = again || call->pending[i];
     }
     return again;
 }
@@ -194,7 +218,8 @@ bool offsets_list(struct talk *talk, struct offset_rows *rows, enum offsets_fiel
     return run_call((struct leader_call){
         .talk = talk,
         .rows = rows,
-        .send = send_list,
+        .build = build_list,
+        .take = take_list,
         .time_ms = fields[field].time_ms,
         .isolation_level = field == OFFSETS_STABLE ? READ_COMMITTED : 0,
         .field = fields[field].at,
@@ -206,7 +231,8 @@ bool offsets_list_time(struct talk *talk, struct offset_rows *rows, int64_t time
     assert(time_ms >= 0);
     bool done = run_call((struct leader_call){.talk = talk,
                                               .rows = rows,
-                                              .send = send_list,
+                                              .build = build_list,
+                                              .take = take_list,
                                               .time_ms = time_ms,
                                               .field = offsetof(struct offset_row, target)});
     for (uint32_t i = 0; i < rows->count; i++)
@@ -235,6 +261,7 @@ bool offsets_delete_records(struct talk *talk, struct offset_rows *rows)
 {
     return run_call((struct leader_call){.talk = talk,
                                          .rows = rows,
-                                         .send = send_delete,
+                                         .build = build_delete,
+                                         .take = take_delete,
                                          .field = offsetof(struct offset_row, start)});
 }

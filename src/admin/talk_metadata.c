@@ -1,11 +1,9 @@
 /* talk_metadata.c - the cluster's metadata, sorted for lookups. See talk.h. */
 #include <stdlib.h>
 
-#include "admin/talk.h"
+#include "admin/route.h"
 #include "gen/metadata_request.h"
 #include "text/nearest.h"
-
-#define METADATA_VERSION 12
 
 static int compare_topics(const void *a, const void *b)
 {
@@ -21,12 +19,18 @@ static int compare_partitions(const void *a, const void *b)
 
 bool talk_try_metadata(struct talk *talk)
 {
+    return talk_try_metadata_call(talk, &(struct talk_call){.fail_fast = true});
+}
+
+bool talk_try_metadata_call(struct talk *talk, struct talk_call *call)
+{
     struct metadata_request request;
     wire_defaults(&wire_metadata_request, &request);
     request.topics.count = -1;
-    const struct metadata_response *metadata =
-        talk_try(talk, &talk->boot,
-                 &(struct talk_question){&wire_metadata_request, &request, METADATA_VERSION, NULL});
+    call->question =
+        (struct talk_question){&wire_metadata_request, &request, TALK_METADATA_VERSION, NULL};
+    const struct metadata_response *metadata = talk_try_call(talk, call);
+    call->question.body = NULL;
     if (metadata == NULL) return false;
     topic_metadata *topics = metadata->topics.items;
     if (metadata->topics.count > 1)
@@ -36,6 +40,7 @@ bool talk_try_metadata(struct talk *talk)
             qsort(topics[i].partitions.items, (size_t)topics[i].partitions.count,
                   sizeof(partition_metadata), compare_partitions);
     talk->metadata = metadata;
+    route_take_metadata(talk);
     return true;
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/arena.h"
 #include "base/view.h"
+#include "client/transport.h"
 #include "security/tls/tls.h"
 #include "wire/wire.h"
 
@@ -88,16 +89,19 @@ enum dial_result {
     DIAL_SASL_UNUSED,    /* The listener has no SASL. */
     DIAL_SASL_MECHANISM, /* The listener does not offer the mechanism. */
     DIAL_SASL_FAILED,
+    DIAL_PENDING, /* Only in dial_step.h. */
 };
 
 struct dial {
     int fd;              /* -1: not connected. */
     int timeout_ms;      /* Of each step. */
-    int64_t deadline_ms; /* No step waits beyond this clock_now_ms(). 0: no such bound. */
+    int64_t deadline_ms; /* No step waits beyond this dial_now_ms(). 0: no such bound. */
     int32_t correlation_id;
-    /* Kept by a caller that pipelines: the requests in flight, without one whose response it is
-     * reading. Re-authentication waits until there is none. */
-    int32_t unread_count;
+    const struct client_transport *transport; /* Borrowed. NULL: the system's. */
+    short events;                             /* Of poll(), that the pending steps wait for. */
+    uint64_t moved_bytes;                     /* Sent and received. */
+    struct dial_setup *setup;                 /* During dial_reach(). */
+    struct dial_login *login;                 /* During SASL. */
     struct mem *mem;
     const char *client_id;                 /* Borrowed. NULL: "dohle". */
     uint32_t frame_max;                    /* The largest response in bytes. 0: DIAL_FRAME_MAX. */
@@ -108,6 +112,7 @@ struct dial {
 
     const struct client_security *security; /* Borrowed. NULL: plaintext. */
     struct dial_tls *tls;
+    const char *server_name; /* Borrowed. For TLS and Kerberos. NULL: the name that was resolved. */
     char host[256];
     int64_t authenticate_ms;      /* When SASL is next due. */
     enum tls_problem tls_problem; /* With DIAL_TLS_FAILED. */
@@ -115,10 +120,20 @@ struct dial {
     enum dial_result failure; /* Why dial_reach() failed. */
 };
 
+static inline const struct client_transport *dial_transport(const struct dial *dial)
+{
+    return dial->transport != NULL ? dial->transport : &client_transport_system;
+}
+
+static inline int64_t dial_now_ms(const struct dial *dial)
+{
+    return TRANSPORT(dial_transport(dial), now_ms);
+}
+
 /* What a result means, for a person, lower case, no full stop. May point into `dial`. */
 const char *dial_result_text(const struct dial *dial, enum dial_result result);
 
-/* The clock_now_ms() at which a step that starts now times out. */
+/* The dial_now_ms() at which a step that starts now times out. */
 int64_t dial_limit_ms(const struct dial *dial);
 
 /* Connect `dial` (its fd is -1). 0 or -errno. */
@@ -147,14 +162,13 @@ MUST_USE enum dial_result dial_start_tls(struct dial *dial);
 MUST_USE enum dial_result dial_authenticate(struct dial *dial);
 const struct tls_session *dial_tls_session(const struct dial *dial); /* NULL: plaintext. */
 
-/* Bytes, until a deadline of clock_now_ms(). `*got` is set in any case. */
+/* Bytes, until a deadline of dial_now_ms(). `*got` is set in any case. */
 MUST_USE enum dial_result dial_send(struct dial *dial, struct view bytes, int64_t limit_ms);
 MUST_USE enum dial_result dial_receive(struct dial *dial,
                                        uint8_t *out,
                                        uint32_t size,
                                        int64_t limit_ms,
                                        uint32_t *got);
-MUST_USE bool dial_wait(int fd, short events, int64_t limit_ms); /* False: timed out. */
 
 /* Ask for the server's versions (ApiVersions v4, or v0 where that is too new) and keep them for
  * dial_ask. `out`, a struct api_versions_response, is in the arena. */
@@ -164,8 +178,8 @@ MUST_USE enum dial_result dial_versions(struct dial *dial,
                                         struct api_versions_response *out);
 
 /* Send a request in the highest version that both sides know and that is at most `version_max`, and
- * wait for its answer, whose arrays and views are in the arena. With a NULL `response` it only
- * sends, for Produce with acks=0. Records that are `external` are sent without a copy. */
+ * wait for its answer, whose arrays and views are in the arena. Records that are `external` are
+ * sent without a copy. */
 struct dial_question {
     const struct wire_api *api;
     const void *request; /* The message's struct. */
@@ -175,12 +189,6 @@ MUST_USE enum dial_result dial_ask(struct dial *dial,
                                    const struct dial_question *question,
                                    struct arena *arena,
                                    void *response);
-
-/* Waits for the response to the last request, which dial_ask() has only sent. */
-MUST_USE enum dial_result dial_read_response(struct dial *dial,
-                                             const struct dial_question *question,
-                                             struct arena *arena,
-                                             void *response);
 
 /* What else listens there, by what it says to a ClientHello of TLS or by `first`. */
 enum dial_smell { DIAL_SMELLS_NOT, DIAL_SMELLS_TLS, DIAL_SMELLS_HTTP };

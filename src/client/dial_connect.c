@@ -1,116 +1,152 @@
-/* dial_connect.c - connects to whichever of several addresses accepts first. It blocks, and
- * otherwise follows the rules of io/connector.h. */
+/* dial_connect.c - connects to whichever of several addresses accepts first. It follows the rules
+ * of io/connector.h. */
 #include "client/dial_connect.h"
 
 #include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <unistd.h>
-
-#include "sys/clock.h"
-#include "sys/platform/platform.h"
+#include <stdio.h>
 
 #define FIRST_CONNECT_MS 2500
 
-struct attempts {
-    const struct dial_address *addresses;
-    uint32_t count;
-    struct pollfd sockets[DIAL_ADDRESSES_MAX]; /* By address; -1: no attempt is pending. */
-    uint32_t pending;
-    uint32_t next; /* The index of the next address, modulo their count. */
-    int64_t next_ms;
-    int error; /* The errno of the first refusal, or else of the last failure. */
-    struct dial_report *report;
-};
-
-static void note_failure(struct attempts *all, uint32_t index, int error)
+static void note_failure(struct dial_connector *all, uint32_t index, int error)
 {
     if (all->next < all->count) all->next_ms = 0;
-    all->report->errors[index] = error;
+    all->report.errors[index] = error;
     if (all->error == ECONNREFUSED) return;
     all->error = error;
-    all->report->index = index;
+    all->report.index = index;
 }
 
-static void start_attempt(struct attempts *all, uint32_t index)
+static void start_attempt(struct dial_connector *all, uint32_t index, int64_t now_ms)
 {
-    const struct dial_address *address = &all->addresses[index];
-    all->next_ms = clock_now_ms() + DIAL_NEXT_ADDRESS_MS;
-    if (all->sockets[index].fd >= 0) return;
-    int fd = platform_socket(address->at.ss_family, SOCK_STREAM, PLATFORM_NONBLOCKING);
-    if (fd < 0 || (connect(fd, (const struct sockaddr *)&address->at, address->size) != 0 &&
-                   errno != EINPROGRESS)) {
-        note_failure(all, index, errno);
-        if (fd >= 0) close(fd);
+    all->next_ms = now_ms + DIAL_NEXT_ADDRESS_MS;
+    if (all->sockets[index] >= 0) return;
+    int fd = TRANSPORT(all->transport, connect, &all->addresses[index]);
+    if (fd < 0) {
+        note_failure(all, index, -fd);
         return;
     }
-    all->sockets[index].fd = fd;
+    all->sockets[index] = fd;
     all->pending++;
 }
 
-/* Waits for attempts to end. Returns a connected socket, or -1. */
-static int await_attempts(struct attempts *all, int64_t until_ms)
+/* A connected socket, or -1. */
+static int collect_attempts(struct dial_connector *all)
 {
-    int64_t wait_ms = until_ms - clock_now_ms();
-    if (platform_poll(all->sockets, all->count, (int)MAX(wait_ms, 0)) <= 0) return -1;
     for (uint32_t i = 0; i < all->count; i++) {
-        int fd = all->sockets[i].fd, error = 0;
-        socklen_t size = sizeof(error);
-        if (fd < 0 || all->sockets[i].revents == 0) continue;
-        all->sockets[i].fd = -1;
+        int fd = all->sockets[i];
+        int code = fd < 0 ? -EINPROGRESS : TRANSPORT(all->transport, connect_result, fd);
+        if (code == -EINPROGRESS) continue;
+        all->sockets[i] = -1;
         all->pending--;
-        (void)getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size);
-        if (error == 0) {
-            all->report->index = i;
+        if (code == 0) {
+            all->report.index = i;
             return fd;
         }
-        close(fd);
-        note_failure(all, i, error);
+        TRANSPORT(all->transport, close, fd);
+        note_failure(all, i, -code);
     }
     return -1;
 }
 
-static bool has_failed(const struct attempts *all)
+void dial_connector_cancel(struct dial_connector *all)
 {
-    return all->next >= all->count && all->pending == 0;
+    for (uint32_t i = 0; i < all->count; i++) {
+        if (all->sockets[i] >= 0) TRANSPORT(all->transport, close, all->sockets[i]);
+        all->sockets[i] = -1;
+    }
+    all->pending = 0;
 }
 
-static int connect_until(struct attempts *all, int64_t limit_ms)
+int dial_connector_time_out(struct dial_connector *all)
 {
-    int fd = -1;
-    for (uint32_t i = 0; i < all->count; i++)
-        all->sockets[i] = (struct pollfd){.fd = -1, .events = POLLOUT};
-    do {
-        if (clock_now_ms() >= all->next_ms) start_attempt(all, all->next++ % all->count);
-        if (all->pending > 0) fd = await_attempts(all, MIN(all->next_ms, limit_ms));
-    } while (fd < 0 && !has_failed(all) && clock_now_ms() < limit_ms);
-    for (uint32_t i = 0; i < all->count; i++)
-        if (all->sockets[i].fd >= 0) close(all->sockets[i].fd);
-    if (fd < 0) return has_failed(all) ? -all->error : -ETIMEDOUT;
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
-    platform_keep_alive(fd);
-    return fd;
+    dial_connector_cancel(all);
+    /* A refusal says more than the silence of another address. */
+    return all->error == ECONNREFUSED ? -ECONNREFUSED : -ETIMEDOUT;
 }
 
-/* A load balancer sends each retransmission to the same server, even if that one is gone. A new
- * socket may reach another. */
-int dial_connect_reporting(const struct dial_address *addresses,
-                           uint32_t count,
-                           int timeout_ms,
-                           struct dial_report *report)
+static void begin_round(struct dial_connector *all, int64_t round_ms)
+{
+    all->next = 0;
+    all->next_ms = 0;
+    all->round_ms = round_ms;
+    all->round_end_ms = TRANSPORT(all->transport, now_ms) + round_ms +
+                        (int64_t)(all->count - 1) * DIAL_NEXT_ADDRESS_MS;
+}
+
+void dial_connector_begin(const struct client_transport *transport,
+                          const struct dial_address *addresses,
+                          uint32_t count,
+                          struct dial_connector *out)
 {
     assert(count > 0 && count <= DIAL_ADDRESSES_MAX);
-    *report = (struct dial_report){0};
-    int64_t limit_ms = clock_now_ms() + timeout_ms;
-    for (int64_t wait_ms = FIRST_CONNECT_MS;; wait_ms = MIN(2 * wait_ms, timeout_ms)) {
-        struct attempts all = {.addresses = addresses, .count = count, .report = report};
-        int64_t until_ms = clock_now_ms() + wait_ms + (int64_t)(count - 1) * DIAL_NEXT_ADDRESS_MS;
-        int fd = connect_until(&all, MIN(until_ms, limit_ms));
-        if (fd != -ETIMEDOUT) return fd;
-        /* A refusal says more than the silence of another address. */
-        if (all.error == ECONNREFUSED) return -ECONNREFUSED;
-        if (clock_now_ms() >= limit_ms) return fd;
+    *out = (struct dial_connector){.transport = transport, .addresses = addresses, .count = count};
+    for (uint32_t i = 0; i < count; i++)
+        out->sockets[i] = -1;
+    begin_round(out, FIRST_CONNECT_MS);
+}
+
+int dial_connector_step(struct dial_connector *all)
+{
+    int64_t now_ms = TRANSPORT(all->transport, now_ms);
+    if (now_ms >= all->next_ms) start_attempt(all, all->next++ % all->count, now_ms);
+    int fd = collect_attempts(all);
+    if (fd >= 0) {
+        dial_connector_cancel(all);
+        return fd;
     }
+    if (all->next >= all->count && all->pending == 0) return -all->error;
+    if (now_ms < all->round_end_ms) return -EINPROGRESS;
+    if (dial_connector_time_out(all) == -ECONNREFUSED) return -ECONNREFUSED;
+    /* A load balancer sends each retransmission to the same server, even if that one is gone. A new
+     * socket may reach another. */
+    begin_round(all, 2 * all->round_ms);
+    return -EINPROGRESS;
+}
+
+uint32_t dial_connector_sockets(const struct dial_connector *all,
+                                struct pollfd out[DIAL_ADDRESSES_MAX],
+                                int64_t *until_ms)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < all->count; i++)
+        if (all->sockets[i] >= 0) out[count++] = (struct pollfd){all->sockets[i], POLLOUT, 0};
+    *until_ms = MIN(*until_ms, MIN(all->next_ms, all->round_end_ms));
+    return count;
+}
+
+void dial_adopt(struct dial *dial, int fd, const struct dial_address *address)
+{
+    assert(dial->fd < 0);
+    dial->fd = fd;
+    dial->first_size = 0;
+    dial->authenticate_ms = 0;
+    (void)snprintf(dial->host, sizeof(dial->host), "%s",
+                   dial->server_name != NULL ? dial->server_name : address->host);
+    for (uint32_t i = 0; i < DIAL_APIS_MAX; i++)
+        dial->apis[i] = (struct dial_range){0, -1};
+}
+
+int dial_open_reporting(struct dial *dial,
+                        const struct dial_address *addresses,
+                        uint32_t count,
+                        int timeout_ms,
+                        struct dial_report *report)
+{
+    struct dial_connector all;
+    dial->timeout_ms = timeout_ms;
+    int64_t limit_ms = dial_limit_ms(dial);
+    dial_connector_begin(dial_transport(dial), addresses, count, &all);
+    int fd;
+    while ((fd = dial_connector_step(&all)) == -EINPROGRESS && dial_now_ms(dial) < limit_ms) {
+        struct pollfd sockets[DIAL_ADDRESSES_MAX];
+        int64_t until_ms = limit_ms;
+        uint32_t pending = dial_connector_sockets(&all, sockets, &until_ms);
+        TRANSPORT(all.transport, wait, sockets, pending, until_ms);
+    }
+    if (fd == -EINPROGRESS) fd = dial_connector_time_out(&all);
+    *report = all.report;
+    if (fd >= 0) dial_adopt(dial, fd, &addresses[report->index]);
+    return MIN(fd, 0);
 }
 
 int dial_connect_any(const struct dial_address *addresses,
@@ -118,10 +154,11 @@ int dial_connect_any(const struct dial_address *addresses,
                      int timeout_ms,
                      uint32_t *index)
 {
+    struct dial dial = {.fd = -1};
     struct dial_report report;
-    int fd = dial_connect_reporting(addresses, count, timeout_ms, &report);
+    int code = dial_open_reporting(&dial, addresses, count, timeout_ms, &report);
     *index = report.index;
-    return fd;
+    return code == 0 ? dial.fd : code;
 }
 
 int dial_connect(const struct dial_address *address, int timeout_ms)

@@ -1,12 +1,8 @@
 /* job.c - see job.h. */
 #include "copy/job.h"
 
-#include <unistd.h>
-
 #include "admin/message.h"
-#include "sys/clock.h"
-
-#define SIGNAL_CHECK_MS 200
+#include "client/transport.h"
 
 PRINTF(3, 0)
 static void report(struct copy_job *job,
@@ -78,23 +74,23 @@ void copy_hide_progress(struct copy_job *job)
 
 int64_t copy_now_ms(const struct copy_job *job)
 {
-    return clock_now_ms();
+    return TRANSPORT(job->transport, now_ms);
 }
 
 int64_t copy_wall_ms(const struct copy_job *job)
 {
-    return clock_wall_ms();
+    return TRANSPORT(job->transport, wall_ms);
 }
 
 bool copy_is_stopping(const struct copy_job *job)
 {
-    return *job->stop_signal != 0;
+    return TRANSPORT(job->transport, is_stopping);
 }
 
 bool copy_sleep(const struct copy_job *job, int64_t duration_ms)
 {
-    int64_t until_ms = clock_now_ms() + duration_ms;
-    for (; duration_ms > 0 && !copy_is_stopping(job); duration_ms = clock_left_ms(until_ms))
-        (void)usleep((useconds_t)MIN(duration_ms, SIGNAL_CHECK_MS) * 1000);
+    int64_t until_ms = copy_now_ms(job) + duration_ms;
+    while (!copy_is_stopping(job) && copy_now_ms(job) < until_ms)
+        TRANSPORT(job->transport, wait, NULL, 0, until_ms);
     return !copy_is_stopping(job);
 }

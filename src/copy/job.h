@@ -4,8 +4,6 @@
  * the functions here, so the simulator can run them. */
 #pragma once
 
-#include <signal.h>
-
 #include "copy/backup_model.h"
 
 /* The values are also the exit codes of a command. The reason for a failure has been reported. */
@@ -46,7 +44,7 @@ struct copy_job {
     struct mem *mem;
     struct arena arena; /* For small values that last as long as the job. */
     struct io *io;      /* For an archive's objects and their random names. NULL without one. */
-    const volatile sig_atomic_t *stop_signal;
+    const struct client_transport *transport; /* For time, sleep and the stop signal. */
 
     /* Takes one line for the user, without its line break. */
     void (*report)(struct copy_job *job, enum copy_message kind, const char *text);

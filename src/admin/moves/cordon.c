@@ -2,27 +2,24 @@
 #include "admin/moves/cordon.h"
 
 #include <stdio.h>
-#include <unistd.h>
 
 #include "admin/tasks/configs.h"
 #include "core/metadata/feature.h"
 #include "gen/api_versions_response.h"
 #include "gen/create_topics_request.h"
 #include "gen/create_topics_response.h"
-#include "sys/clock.h"
 
 #define CONFIG_NAME       "cordoned.log.dirs"
-#define POLL_US           100000
+#define POLL_MS           100
 #define HEARTBEAT_WAIT_MS 5000
 
 bool cordon_is_supported(struct talk *talk)
 {
-    struct api_versions_response versions;
-    talk->boot.deadline_ms = talk_request_deadline_ms(talk);
-    if (dial_versions(&talk->boot, &talk->arena, &versions) != DIAL_OK) return true;
-    for (int32_t i = 0; i < versions.finalized_features.count; i++)
-        if (view_is(versions.finalized_features.items[i].name, FEATURE_METADATA))
-            return versions.finalized_features.items[i].max_version_level >=
+    const struct api_versions_response *versions = talk_try_features(talk);
+    if (versions == NULL) return true;
+    for (int32_t i = 0; i < versions->finalized_features.count; i++)
+        if (view_is(versions->finalized_features.items[i].name, FEATURE_METADATA))
+            return versions->finalized_features.items[i].max_version_level >=
                    FEATURE_METADATA_CORDON;
     return false;
 }
@@ -63,7 +60,7 @@ static bool controller_refuses(struct talk *talk, int32_t broker)
                                             .timeout_ms = talk->timeout_ms,
                                             .validate_only = true};
     struct talk_question question = {&wire_create_topics_request, &request, 7, NULL};
-    const void *response = talk_try(talk, &talk->boot, &question);
+    const void *response = talk_try(talk, TALK_ANY, &question);
     return response != NULL && talk_error(&question, response) == KAFKA_INVALID_REPLICA_ASSIGNMENT;
 }
 
@@ -71,9 +68,9 @@ static bool controller_refuses(struct talk *talk, int32_t broker)
  * and waits for longer than it usually takes. */
 static void await_controller(struct talk *talk, int32_t broker, bool cordoned)
 {
-    int64_t deadline_ms = clock_now_ms() + HEARTBEAT_WAIT_MS;
-    while (controller_refuses(talk, broker) != cordoned && clock_now_ms() < deadline_ms)
-        (void)usleep(POLL_US);
+    int64_t deadline_ms = talk_now_ms(talk) + HEARTBEAT_WAIT_MS;
+    while (controller_refuses(talk, broker) != cordoned && talk_now_ms(talk) < deadline_ms)
+        talk_pause(talk, POLL_MS);
 }
 
 bool cordon_set(struct talk *talk, struct saved_configs *saved, int32_t broker)

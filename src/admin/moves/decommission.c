@@ -1,17 +1,14 @@
 /* decommission.c - see decommission.h. */
 #include "admin/moves/decommission.h"
 
-#include <unistd.h>
-
 #include "admin/moves/cordon.h"
 #include "admin/tasks/membership.h"
 #include "gen/unregister_controller_request.h"
-#include "sys/clock.h"
 
 #define ROUNDS_MAX                                                                                 \
     5 /* Of planning again, around brokers that fail and topics that are created.                  \
        */
-#define POLL_US 200000
+#define POLL_MS 200
 
 #define NAME_OF(p) (int)(p)->topic.size, (const char *)(p)->topic.data, (p)->index
 
@@ -77,16 +74,16 @@ static bool check_quorum(struct decommission *d, const quorum_replica **voter)
 static bool await_response_or_fencing(struct decommission *d)
 {
     struct talk *talk = d->moves->talk;
-    int64_t deadline_ms = clock_now_ms() + d->moves->patience_ms;
-    while (talk_has_broker(talk, d->id) && talk_try_broker(talk, d->id) == NULL) {
-        if (clock_now_ms() >= deadline_ms || *d->moves->interrupted) {
+    int64_t deadline_ms = talk_now_ms(talk) + d->moves->patience_ms;
+    while (talk_has_broker(talk, d->id) && talk_try_reach(talk, TALK_BROKER(d->id)) == NULL) {
+        if (talk_now_ms(talk) >= deadline_ms || *d->moves->interrupted) {
             talk_report(
                 talk, TALK_ERROR,
                 "%s; it is not fenced yet. If it has stopped, run this command again in a few seconds. Otherwise make it reachable, or stop it",
                 talk->problem);
             return false;
         }
-        (void)usleep(POLL_US);
+        talk_pause(talk, POLL_MS);
         if (!talk_renew(talk) || !moves_keep_lock(d->moves)) return false;
     }
     return true;
@@ -189,7 +186,7 @@ static bool remove_voter(struct decommission *d)
 static bool unregister(struct decommission *d)
 {
     struct talk *talk = d->moves->talk;
-    if (talk_offers(&talk->boot, &wire_unregister_controller_request)) {
+    if (talk_offers(talk, &wire_unregister_controller_request)) {
         struct membership_answer answer = membership_unregister_controller(talk, d->id);
         bool needless = answer.error == KAFKA_CONTROLLER_ID_NOT_REGISTERED ||
                         answer.error == KAFKA_UNSUPPORTED_VERSION;
@@ -205,9 +202,9 @@ static bool drain_latecomers(struct decommission *d)
 {
     struct talk *talk = d->moves->talk;
     int32_t accepted = d->offline;
-    int64_t deadline_ms = clock_now_ms() + talk->timeout_ms;
-    while (talk_renew(talk) && talk_has_broker(talk, d->id) && clock_now_ms() < deadline_ms)
-        (void)usleep(POLL_US / 4);
+    int64_t deadline_ms = talk_now_ms(talk) + talk->timeout_ms;
+    while (talk_renew(talk) && talk_has_broker(talk, d->id) && talk_now_ms(talk) < deadline_ms)
+        talk_pause(talk, POLL_MS / 4);
     if (!drain(d, false)) return false;
     if (d->offline <= accepted) return true;
     talk_report(

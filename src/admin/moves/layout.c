@@ -71,9 +71,8 @@ static void add_brokers(struct talk *talk, struct layout *layout)
     struct describe_cluster_request request;
     wire_defaults(&wire_describe_cluster_request, &request);
     request.include_fenced_brokers = true;
-    const struct describe_cluster_response *cluster =
-        talk_try(talk, &talk->boot,
-                 &(struct talk_question){&wire_describe_cluster_request, &request, 2, NULL});
+    const struct describe_cluster_response *cluster = talk_try(
+        talk, TALK_ANY, &(struct talk_question){&wire_describe_cluster_request, &request, 2, NULL});
     for (int32_t i = 0; cluster != NULL && i < cluster->brokers.count; i++)
         add_broker(layout, cluster->brokers.items[i].broker_id, cluster->brokers.items[i].rack,
                    BALANCE_DOWN);
@@ -223,6 +222,7 @@ bool layout_read(struct talk *talk, struct layout *layout)
         talk_report(talk, TALK_ERROR, "out of memory");
         return false;
     }
+    talk_reach_all(talk);
     for (int32_t i = 0; i < layout->plan.broker_count; i++)
         if (layout->plan.brokers[i].state == BALANCE_OPEN)
             read_disks(talk, layout, &layout->plan.brokers[i]);
@@ -253,7 +253,7 @@ static bool check_access(struct talk *talk,
     *hidden = false;
     if (request.topics.count == 0) return true;
     const struct metadata_response *response = talk_ask(
-        talk, &talk->boot, &(struct talk_question){&wire_metadata_request, &request, 9, NULL});
+        talk, TALK_ANY, &(struct talk_question){&wire_metadata_request, &request, 9, NULL});
     for (int32_t i = 0; response != NULL && i < response->topics.count; i++)
         *hidden |= response->topics.items[i].error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED;
     return response != NULL;

@@ -17,8 +17,7 @@ const log_dirs *log_dirs_try(struct talk *talk,
     struct describe_log_dirs_request request = {
         .topics.items = topics, .topics.count = count, .tags = DISK_REPORT_REQUEST};
     struct talk_question question = {&wire_describe_log_dirs_request, &request, 5, NULL};
-    struct dial *dial = talk_try_broker(talk, broker);
-    return dial == NULL ? NULL : talk_try(talk, dial, &question);
+    return talk_try(talk, TALK_BROKER(broker), &question);
 }
 
 struct damage_search {
@@ -44,8 +43,7 @@ void log_dirs_each_damaged(struct talk *talk,
     uint8_t tags[REPAIR_LIST_REQUEST_TAGS_BYTES];
     struct describe_log_dirs_request request = {.tags = repair_list_request_write(false, tags)};
     struct talk_question question = {&wire_describe_log_dirs_request, &request, 5, NULL};
-    struct dial *dial = talk_try_broker(talk, broker);
-    const log_dirs *report = dial == NULL ? NULL : talk_try(talk, dial, &question);
+    const log_dirs *report = talk_try(talk, TALK_BROKER(broker), &question);
     if (report != NULL && report->results.count > 0 && repair_list_present(report->tags))
         survey_each_copy(report, visit_copy, &(struct damage_search){broker, visit, context});
 }

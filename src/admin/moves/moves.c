@@ -1,14 +1,12 @@
 /* moves.c - see moves.h. */
 #include "admin/moves/moves.h"
 
-#include <unistd.h>
-
 #include "admin/moves/moves_batch.h"
 #include "admin/moves/reassignments.h"
 #include "admin/moves/throttles.h"
 
 #define CONFIG_TRIES    3 /* A broker or the controller may fail in between. */
-#define CONFIG_RETRY_US 500000
+#define CONFIG_RETRY_MS 500
 
 /* ---- throttles ------------------------------------------------------------------------------- */
 
@@ -90,7 +88,7 @@ static bool with_retries(struct moves *moves,
                          bool (*change)(struct moves *, struct moves_batch *))
 {
     for (int i = 0; i < CONFIG_TRIES; i++) {
-        if (i > 0) (void)usleep(CONFIG_RETRY_US);
+        if (i > 0) talk_pause(moves->talk, CONFIG_RETRY_MS);
         if (talk_renew(moves->talk) && change(moves, batch)) return true;
     }
     return false;
@@ -280,7 +278,7 @@ static int32_t stop_commands(struct moves *moves, bool all)
     for (struct saved_config *entry = moves->saved.first; entry != NULL; entry = entry->next) {
         if (!moves_lock_holder(entry, &holder)) continue;
         moves->cut_short = true;
-        if (!all && !is_own(moves, entry) && !moves_lock_holder_is_gone(&holder))
+        if (!all && !is_own(moves, entry) && !moves_lock_holder_is_gone(moves->talk, &holder))
             others++;
         else if (!saved_configs_store(moves->talk, &moves->saved, entry, false))
             return -1;

@@ -2,11 +2,9 @@
 #include "admin/moves/moves_batch.h"
 
 #include <stdio.h>
-#include <unistd.h>
 
 #include "admin/moves/moves_survey.h"
 #include "admin/moves/throttles.h"
-#include "sys/clock.h"
 
 #define POLL_MIN_MS 100
 #define POLL_MAX_MS 1000
@@ -113,7 +111,7 @@ static struct backlog backlog_of(const struct moves_batch *batch, const struct b
 /* Warns once for each period without progress. */
 static void watch_progress(struct moves_batch *batch, struct backlog backlog)
 {
-    int64_t now_ms = clock_now_ms();
+    int64_t now_ms = talk_now_ms(batch->moves->talk);
     int64_t limit_ms = MIN(MAX(batch->moves->patience_ms, STALL_MIN_MS), STALL_MAX_MS);
     bool stalled = backlog.worst != NULL && backlog.remaining >= batch->remaining;
     if (stalled && now_ms - batch->progress_ms < limit_ms) return;
@@ -128,7 +126,7 @@ static void watch_progress(struct moves_batch *batch, struct backlog backlog)
  * False: an error was reported. */
 static bool check_stall_timeout(struct moves_batch *batch, struct backlog backlog)
 {
-    int64_t now_ms = clock_now_ms(), timeout_ms = batch->moves->stall_timeout_ms;
+    int64_t now_ms = talk_now_ms(batch->moves->talk), timeout_ms = batch->moves->stall_timeout_ms;
     if (timeout_ms > 0 && backlog.worst != NULL && batch->period_remaining > 0) {
         if (now_ms - batch->period_ms < timeout_ms) return true;
         if (backlog.remaining >= batch->period_remaining) {
@@ -190,7 +188,7 @@ static void watch_brokers(struct moves_batch *batch, struct move *move, int32_t 
     if (blocker == BALANCE_NO_BROKER) {
         move->blocked_ms = 0;
     } else if (move->blocked_ms == 0) {
-        move->blocked_ms = clock_now_ms();
+        move->blocked_ms = talk_now_ms(batch->moves->talk);
         if (blocker != BALANCE_NO_LEADER)
             talk_report(talk, TALK_WARNING,
                         "broker %d %s; the move of %.*s-%d waits up to %lld s for it", blocker,
@@ -199,7 +197,7 @@ static void watch_brokers(struct moves_batch *batch, struct move *move, int32_t 
             talk_report(talk, TALK_WARNING,
                         "%.*s-%d has no leader; its move waits up to %lld s for one",
                         NAME_OF(move->partition), seconds);
-    } else if (clock_now_ms() - move->blocked_ms >= batch->moves->patience_ms) {
+    } else if (talk_now_ms(batch->moves->talk) - move->blocked_ms >= batch->moves->patience_ms) {
         give_up(batch, move, blocker);
     }
 }
@@ -224,9 +222,10 @@ static void watch_damage(struct moves_batch *batch,
     if (!now->source_damaged) {
         move->damaged_ms = 0;
     } else if (move->damaged_ms == 0 || bytes != move->damaged_bytes) {
-        move->damaged_ms = clock_now_ms();
+        move->damaged_ms = talk_now_ms(batch->moves->talk);
         move->damaged_bytes = bytes;
-    } else if (clock_now_ms() - move->damaged_ms >= MAX(batch->moves->patience_ms, STALL_MIN_MS)) {
+    } else if (talk_now_ms(batch->moves->talk) - move->damaged_ms >=
+               MAX(batch->moves->patience_ms, STALL_MIN_MS)) {
         refuse_as_damaged(batch, move, "the copy has stopped, and its leader has a damaged range");
     }
 }
@@ -277,8 +276,8 @@ static void proceed(struct moves_batch *batch, struct move *move, const struct b
 /* False: somebody else has ended it. The broker's metadata may lag behind the list. */
 static bool await_metadata(struct talk *talk, struct move *move)
 {
-    if (move->unlisted_ms == 0) move->unlisted_ms = clock_now_ms();
-    if (clock_now_ms() - move->unlisted_ms < talk->timeout_ms) return true;
+    if (move->unlisted_ms == 0) move->unlisted_ms = talk_now_ms(talk);
+    if (talk_now_ms(talk) - move->unlisted_ms < talk->timeout_ms) return true;
     talk_report(
         talk, TALK_ERROR,
         "%.*s-%d does not have the planned replicas; its reassignment may have been cancelled",
@@ -408,20 +407,20 @@ static bool shows_cancelled_move(const struct moves_batch *batch)
 static void await_cancellations(const struct moves_batch *batch)
 {
     struct talk *talk = batch->moves->talk;
-    int64_t deadline_ms = clock_now_ms() + talk->timeout_ms;
+    int64_t deadline_ms = talk_now_ms(batch->moves->talk) + talk->timeout_ms;
     while (!batch->moves->left_running && shows_cancelled_move(batch) &&
-           clock_now_ms() < deadline_ms && talk_renew(talk))
-        (void)usleep(POLL_MIN_MS * 1000);
+           talk_now_ms(batch->moves->talk) < deadline_ms && talk_renew(talk))
+        talk_pause(batch->moves->talk, POLL_MIN_MS);
 }
 
 bool moves_batch_run(struct moves_batch *batch)
 {
     struct moves *moves = batch->moves;
-    int64_t began_ms = clock_now_ms(), answered_ms = began_ms;
+    int64_t began_ms = talk_now_ms(batch->moves->talk), answered_ms = began_ms;
     batch->remaining = INT64_MAX;
     while (!*moves->interrupted) {
         enum poll_result result = poll_once(batch);
-        int64_t now_ms = clock_now_ms();
+        int64_t now_ms = talk_now_ms(batch->moves->talk);
         if (result == POLL_STOP) return false;
         if (result == POLL_ANSWERED) {
             struct moves_progress progress = moves_batch_progress(batch);
@@ -436,7 +435,7 @@ bool moves_batch_run(struct moves_batch *batch)
             return false;
         }
         int64_t pause_ms = result == POLL_ANSWERED ? (now_ms - began_ms) / 10 : POLL_MAX_MS;
-        (void)usleep((useconds_t)MIN(MAX(pause_ms, POLL_MIN_MS), POLL_MAX_MS) * 1000);
+        talk_pause(batch->moves->talk, MIN(MAX(pause_ms, POLL_MIN_MS), POLL_MAX_MS));
     }
     return false;
 }

@@ -2,32 +2,21 @@
  * "PROCESS,LEASE_MS,HOST". */
 #include "admin/moves/moves_lock.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #include "admin/moves/reassignments.h"
 #include "core/config.h"
-#include "sys/clock.h"
-#include "sys/platform/platform.h"
 
 #define KIND          "lock"
 #define TOKEN_DIGITS  16
-#define HOST_BYTES    256
 #define RENEW_MS      5000
 #define LEASE_MS      15000 /* Plus the holder's timeout and its planned pause. */
 #define FAILURES_MAX  3
-#define CLAIM_POLL_US 20000
-#define WAIT_POLL_US  300000 /* And up to as much again, so that two commands stop colliding. */
+#define CLAIM_POLL_MS 20
+#define WAIT_POLL_MS  300 /* And up to as much again, so that two commands stop colliding. */
 
 static const struct saved_configs in_cluster = {.supported = true};
-
-static const char *host_name(char out[HOST_BYTES])
-{
-    out[HOST_BYTES - 1] = '\0';
-    return gethostname(out, HOST_BYTES - 1) == 0 ? out : "";
-}
 
 bool moves_lock_holder(const struct saved_config *entry, struct moves_holder *out)
 {
@@ -42,11 +31,12 @@ bool moves_lock_holder(const struct saved_config *entry, struct moves_holder *ou
     return true;
 }
 
-bool moves_lock_holder_is_gone(const struct moves_holder *holder)
+bool moves_lock_holder_is_gone(const struct talk *talk, const struct moves_holder *holder)
 {
-    char host[HOST_BYTES];
-    return holder->host.size > 0 && view_is(holder->host, host_name(host)) && holder->process > 0 &&
-           holder->process <= INT32_MAX && kill((pid_t)holder->process, 0) != 0 && errno == ESRCH;
+    struct client_process own;
+    TRANSPORT(talk->transport, identify, &own);
+    return holder->host.size > 0 && view_is(holder->host, own.host) &&
+           TRANSPORT(talk->transport, has_exited, holder->process);
 }
 
 /* An entry of another command, or NULL. */
@@ -86,18 +76,21 @@ struct waiter {
 static bool claim(struct waiter *waiter)
 {
     struct moves_lock *lock = waiter->lock;
-    char host[HOST_BYTES], holder[HOST_BYTES + 48];
+    struct talk *talk = waiter->talk;
+    struct client_process own;
+    char holder[sizeof(own.host) + 48];
+    TRANSPORT(talk->transport, identify, &own);
     (void)snprintf(lock->name, sizeof(lock->name), "%016" PRIx64 "-%" PRIu32, lock->token,
                    ++lock->attempt);
-    (void)snprintf(holder, sizeof(holder), "%ld,%" PRId64 ",%s", (long)getpid(),
-                   lock->pause_ms + LEASE_MS + waiter->talk->timeout_ms, host_name(host));
+    (void)snprintf(holder, sizeof(holder), "%ld,%" PRId64 ",%s", (long)own.pid,
+                   lock->pause_ms + LEASE_MS + waiter->talk->timeout_ms, own.host);
     struct saved_config entry = {.kind = KIND, .name = lock->name};
     entry.values[0] = view_of_string(waiter->command);
     entry.values[1] = view_of_string(holder);
     lock->state = MOVES_LOCK_CLAIMED;
     waiter->claimed_ms = 0; /* After a failure, the entry is not waited for. */
     if (!saved_configs_store(waiter->talk, &in_cluster, &entry, true)) return false;
-    waiter->claimed_ms = lock->renewed_ms = clock_now_ms();
+    waiter->claimed_ms = lock->renewed_ms = talk_now_ms(talk);
     return true;
 }
 
@@ -106,7 +99,7 @@ static bool watch(struct waiter *waiter,
                   const struct moves_holder *holder)
 {
     struct talk *talk = waiter->talk;
-    if (moves_lock_holder_is_gone(holder))
+    if (moves_lock_holder_is_gone(talk, holder))
         return saved_configs_store(talk, &in_cluster, entry, false);
     bool is_new = strncmp(waiter->watched, entry->name, sizeof(waiter->watched) - 1) != 0;
     if (strncmp(waiter->watched, entry->name, TOKEN_DIGITS) != 0)
@@ -116,10 +109,10 @@ static bool watch(struct waiter *waiter,
                     (int)holder->command.size, (const char *)holder->command.data, holder->process,
                     (int)holder->host.size, (const char *)holder->host.data);
     (void)snprintf(waiter->watched, sizeof(waiter->watched), "%s", entry->name);
-    int64_t read_ms = clock_now_ms();
+    int64_t read_ms = talk_now_ms(talk);
     /* Nobody can renew while the controller does not respond. */
     if (is_new || entry->renewal != waiter->renewal || reassignments_list(talk) == NULL)
-        waiter->seen_ms = clock_now_ms();
+        waiter->seen_ms = talk_now_ms(talk);
     waiter->renewal = entry->renewal;
     return read_ms - waiter->seen_ms < holder->lease_ms ||
            saved_configs_store(talk, &in_cluster, entry, false);
@@ -137,7 +130,7 @@ static bool advance(struct waiter *waiter, const struct saved_configs *saved)
         return moves_lock_release(talk, lock) && claim(waiter);
     if (saved_configs_find(saved, KIND, lock->name) != NULL) {
         lock->state = MOVES_LOCK_HELD;
-    } else if (clock_now_ms() - waiter->claimed_ms >= talk->timeout_ms) {
+    } else if (talk_now_ms(talk) - waiter->claimed_ms >= talk->timeout_ms) {
         talk_report(
             talk, TALK_ERROR,
             "the broker's metadata lags behind the controller's; see `dohle cluster health`");
@@ -153,7 +146,7 @@ bool moves_lock_acquire(struct talk *talk,
 {
     struct waiter waiter = {.talk = talk, .lock = lock, .command = command};
     assert(lock->state == MOVES_LOCK_NONE);
-    if (!platform_random(&lock->token, sizeof(lock->token))) {
+    if (!talk_random(talk, &lock->token, sizeof(lock->token))) {
         talk_report(talk, TALK_ERROR, "could not get random bytes");
         return false;
     }
@@ -165,10 +158,10 @@ bool moves_lock_acquire(struct talk *talk,
         if (lock->state == MOVES_LOCK_HELD) return talk_renew(talk);
         failures = advanced ? 0 : failures + 1;
         if (failures == FAILURES_MAX) return false;
-        uint64_t jitter_us = (lock->token >> (lock->attempt % 32)) % WAIT_POLL_US;
-        (void)usleep(advanced && lock->state == MOVES_LOCK_CLAIMED
-                         ? CLAIM_POLL_US
-                         : (useconds_t)(WAIT_POLL_US + jitter_us));
+        uint64_t jitter_ms = (lock->token >> (lock->attempt % 32)) % WAIT_POLL_MS;
+        talk_pause(talk, advanced && lock->state == MOVES_LOCK_CLAIMED
+                             ? CLAIM_POLL_MS
+                             : (int64_t)(WAIT_POLL_MS + jitter_ms));
     }
     talk_report(talk, TALK_ERROR, "interrupted; nothing was moved");
     return false;
@@ -196,8 +189,8 @@ bool moves_lock_keep(struct talk *talk, struct moves_lock *lock)
 {
     if (lock->state != MOVES_LOCK_HELD) return lock->state == MOVES_LOCK_NONE;
     struct saved_config entry = {.kind = KIND, .name = lock->name};
-    if (!saved_configs_peek(talk, &talk->boot, &in_cluster, &entry)) return true;
-    entry.renewal = clock_now_ms();
+    if (!saved_configs_peek(talk, TALK_ANY, &in_cluster, &entry)) return true;
+    entry.renewal = talk_now_ms(talk);
     if (!entry.stored)
         confirm_loss(talk, lock);
     else if (entry.renewal - lock->renewed_ms >= RENEW_MS && saved_configs_renew(talk, &entry))

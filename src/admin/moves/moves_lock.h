@@ -29,7 +29,7 @@ struct moves_lock {
     char name[32]; /* Of its entry: the token and the attempt. */
     uint64_t token;
     uint32_t attempt;
-    int64_t renewed_ms; /* clock_now_ms() */
+    int64_t renewed_ms; /* talk_now_ms() */
 };
 
 /* Its views are of the entry. */
@@ -42,7 +42,7 @@ struct moves_holder {
 bool moves_lock_holder(const struct saved_config *entry, struct moves_holder *out);
 
 /* Whether it ran on a host of this name, and there is no such process here. */
-bool moves_lock_holder_is_gone(const struct moves_holder *holder);
+bool moves_lock_holder_is_gone(const struct talk *talk, const struct moves_holder *holder);
 
 /* Waits for the lock, and names its holder in a warning. Calls talk_renew(). False: an error or the
  * interruption was reported. moves_lock_release() must follow in either case. */

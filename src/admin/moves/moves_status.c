@@ -23,7 +23,8 @@ static bool read_command(struct talk *talk, struct moves_status *out)
         out->holder.command = command->values[0];
     }
     for (const struct saved_config *entry = saved.first; entry != NULL; entry = entry->next) {
-        if (!moves_lock_holder(entry, &holder) || moves_lock_holder_is_gone(&holder)) continue;
+        if (!moves_lock_holder(entry, &holder) || moves_lock_holder_is_gone(talk, &holder))
+            continue;
         out->activity = MOVES_RUNNING;
         out->holder = holder;
     }
@@ -80,9 +81,8 @@ static bool read_topics(struct reading *reading)
             .resource_name = talk->metadata->topics.items[i].name,
             .configuration_keys.items = keys,
             .configuration_keys.count = ARRAY_SIZE(keys)};
-    const struct describe_configs_response *response =
-        talk_ask(talk, &talk->boot,
-                 &(struct talk_question){&wire_describe_configs_request, &request, 4, NULL});
+    const struct describe_configs_response *response = talk_ask(
+        talk, TALK_ANY, &(struct talk_question){&wire_describe_configs_request, &request, 4, NULL});
     for (int32_t t = 0; response != NULL && t < response->results.count; t++)
         for (int32_t i = 0; i < response->results.items[t].configs.count; i++)
             add_setting(reading, "topic", response->results.items[t].resource_name,

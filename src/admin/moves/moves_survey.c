@@ -4,7 +4,6 @@
 #include "admin/moves/log_dirs.h"
 #include "base/sort.h"
 #include "core/disk/replica_limit.h"
-#include "sys/clock.h"
 
 #define IDS(array) ((struct balance_ids){(array).items, MAX((array).count, 0)})
 
@@ -224,11 +223,11 @@ static void read_host(struct talk *talk,
         if (!is_open(response, &directories[i])) add_directory(batch, host, &directories[i]);
 }
 
-static void update_growth(struct move *own, struct balance_move *move)
+static void update_growth(const struct talk *talk, struct move *own, struct balance_move *move)
 {
     if (move->bytes >= 0)
         balance_growth_add(&own->growth,
-                           (struct balance_size){move->leader, move->bytes, clock_now_ms()});
+                           (struct balance_size){move->leader, move->bytes, talk_now_ms(talk)});
     move->bytes = own->growth.last.now_ms != 0 ? own->growth.last.bytes : own->partition->bytes;
     move->growth_per_s = own->growth.bytes_per_s;
 }
@@ -250,10 +249,11 @@ bool moves_survey(struct talk *talk,
     for (int32_t i = 0; i < out->host_count; i++)
         out->hosts[i] = (struct balance_host){.id = talk->metadata->brokers.items[i].node_id,
                                               .limit_room_bytes = BALANCE_NO_LIMIT};
+    talk_reach_all(talk);
     for (int32_t i = 0; i < out->host_count; i++)
         read_host(talk, out, &out->hosts[i]);
     for (int32_t i = 0; i < count; i++)
-        update_growth(&moves[i], &out->moves[i]);
+        update_growth(talk, &moves[i], &out->moves[i]);
     if (talk->arena.failed) talk_report(talk, TALK_ERROR, "out of memory");
     return !talk->arena.failed;
 }

@@ -22,7 +22,7 @@ const reassignments *reassignments_list(struct talk *talk)
     struct list_partition_reassignments_request request = {.timeout_ms = talk->timeout_ms,
                                                            .topics.count = -1};
     const reassignments *response = talk_try(
-        talk, &talk->boot,
+        talk, TALK_ANY,
         &(struct talk_question){&wire_list_partition_reassignments_request, &request, 0, NULL});
     if (response == NULL || response->error_code == KAFKA_NONE) return response;
     set_problem(talk, "ListPartitionReassignments", response->error_code, response->error_message);
@@ -92,7 +92,7 @@ static enum reassignments_result alter(struct talk *talk, const struct balance_p
                                                             .topics.items = &changes,
                                                             .topics.count = 1};
     const struct alter_partition_reassignments_response *response = talk_try(
-        talk, &talk->boot,
+        talk, TALK_ANY,
         &(struct talk_question){&wire_alter_partition_reassignments_request, &request, 1, NULL});
     if (response == NULL) return REASSIGNMENTS_UNKNOWN;
     int16_t error = response->error_code;
@@ -144,9 +144,8 @@ bool reassignments_prefer_directory(struct talk *talk,
         .path = path, .topics.items = &wanted, .topics.count = 1};
     struct alter_replica_log_dirs_request request = {.dirs.items = &directory, .dirs.count = 1};
     struct talk_question question = {&wire_alter_replica_log_dirs_request, &request, 2, NULL};
-    struct dial *dial = talk_try_broker(talk, broker);
     const struct alter_replica_log_dirs_response *response =
-        dial == NULL ? NULL : talk_try(talk, dial, &question);
+        talk_try(talk, TALK_BROKER(broker), &question);
     if (response == NULL) return false;
     int16_t error = KAFKA_UNKNOWN_SERVER_ERROR;
     if (response->results.count == 1 && response->results.items->partitions.count == 1)
@@ -167,6 +166,6 @@ void reassignments_elect(struct talk *talk, struct view topic, int32_t partition
                                             .topic_partitions.items = &wanted,
                                             .topic_partitions.count = 1,
                                             .timeout_ms = talk->timeout_ms};
-    (void)!talk_try(talk, &talk->boot,
+    (void)!talk_try(talk, TALK_ANY,
                     &(struct talk_question){&wire_elect_leaders_request, &request, 2, NULL});
 }

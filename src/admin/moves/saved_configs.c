@@ -6,7 +6,6 @@
 #include "admin/moves/saved_configs.h"
 
 #include <stdio.h>
-#include <unistd.h>
 
 #include "admin/tasks/configs.h"
 #include "core/config.h"
@@ -14,12 +13,11 @@
 #include "gen/incremental_alter_configs_response.h"
 #include "gen/list_config_resources_request.h"
 #include "gen/list_config_resources_response.h"
-#include "sys/clock.h"
 #include "text/out.h"
 
 #define PREFIX     "dohle-saved."
 #define NO_CLIENT  "client_instance_id=none"
-#define POLL_US    20000
+#define POLL_MS    20
 #define NAME_BYTES 320
 
 /* A NUL-terminated copy, in which `from` is replaced by `to`. */
@@ -123,8 +121,8 @@ bool saved_configs_load(struct talk *talk, struct saved_configs *out)
     struct talk_question question = {&wire_list_config_resources_request, &request, 0, NULL};
     *out = (struct saved_configs){0};
     arena_init(&out->arena, talk->mem, 0);
-    if (!talk_offers(&talk->boot, question.request)) return true;
-    const struct list_config_resources_response *response = talk_ask(talk, &talk->boot, &question);
+    if (!talk_offers(talk, question.request)) return true;
+    const struct list_config_resources_response *response = talk_ask(talk, TALK_ANY, &question);
     if (response == NULL) return false;
     /* Such a user cannot set throttles either, but may reassign without them. */
     if (response->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) return true;
@@ -139,7 +137,7 @@ bool saved_configs_load(struct talk *talk, struct saved_configs *out)
 }
 
 bool saved_configs_peek(struct talk *talk,
-                        struct dial *dial,
+                        struct talk_destination to,
                         const struct saved_configs *saved,
                         struct saved_config *wanted)
 {
@@ -152,7 +150,7 @@ bool saved_configs_peek(struct talk *talk,
         .configuration_keys.count = -1};
     struct describe_configs_request request = {.resources.items = &resource, .resources.count = 1};
     const struct describe_configs_response *response = talk_ask(
-        talk, dial, &(struct talk_question){&wire_describe_configs_request, &request, 4, NULL});
+        talk, to, &(struct talk_question){&wire_describe_configs_request, &request, 4, NULL});
     if (response == NULL) return false;
     for (int32_t i = 0; response->results.count == 1 && i < response->results.items->configs.count;
          i++) {
@@ -174,7 +172,7 @@ bool saved_configs_may_store(struct talk *talk, const struct saved_configs *save
     struct incremental_alter_configs_request request = {
         .resources.items = &resource, .resources.count = 1, .validate_only = true};
     const struct incremental_alter_configs_response *response = talk_try(
-        talk, &talk->boot,
+        talk, TALK_ANY,
         &(struct talk_question){&wire_incremental_alter_configs_request, &request, 1, NULL});
     return response == NULL || response->responses.count != 1 ||
            response->responses.items->error_code != KAFKA_CLUSTER_AUTHORIZATION_FAILED;
@@ -239,19 +237,21 @@ bool saved_configs_renew(struct talk *talk, const struct saved_config *entry)
 bool saved_configs_catch_up(struct talk *talk, const struct saved_configs *saved)
 {
     char name[48];
-    (void)snprintf(name, sizeof(name), "%ld-%lld", (long)getpid(), (long long)clock_now_ms());
+    struct client_process own;
+    TRANSPORT(talk->transport, identify, &own);
+    (void)snprintf(name, sizeof(name), "%ld-%lld", (long)own.pid, (long long)talk_now_ms(talk));
     struct saved_config written = {.kind = "barrier", .name = name}, seen = written;
     written.values[0] = written.values[1] = VIEW_NULL;
     if (!saved_configs_store(talk, saved, &written, true)) return false;
-    int64_t deadline_ms = clock_now_ms() + talk->timeout_ms;
-    while (saved_configs_peek(talk, &talk->boot, saved, &seen) && !seen.stored) {
-        if (clock_now_ms() >= deadline_ms) {
+    int64_t deadline_ms = talk_now_ms(talk) + talk->timeout_ms;
+    while (saved_configs_peek(talk, TALK_ANY, saved, &seen) && !seen.stored) {
+        if (talk_now_ms(talk) >= deadline_ms) {
             talk_report(
                 talk, TALK_ERROR,
                 "the broker's metadata lags behind the controller's; see `dohle cluster health`");
             break;
         }
-        (void)usleep(POLL_US);
+        talk_pause(talk, POLL_MS);
     }
     return saved_configs_store(talk, saved, &written, false) && seen.stored;
 }

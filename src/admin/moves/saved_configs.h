@@ -48,10 +48,10 @@ struct saved_config *saved_configs_find(const struct saved_configs *saved,
                                         const char *kind,
                                         const char *name);
 
-/* Sets `stored` and `values` if the broker at `dial` has an entry of this kind and name now. The
+/* Sets `stored` and `values` if the broker at `to` has an entry of this kind and name now. The
  * values are in the client's arena. False: an error was reported. */
 MUST_USE bool saved_configs_peek(struct talk *talk,
-                                 struct dial *dial,
+                                 struct talk_destination to,
                                  const struct saved_configs *saved,
                                  struct saved_config *wanted);
 

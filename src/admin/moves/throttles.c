@@ -55,12 +55,11 @@ static struct saved_config *read_original(struct talk *talk,
     struct saved_config found = {
         .kind = kind_of(resource), .name = resource.name, .values = {VIEW_NULL, VIEW_NULL}
     };
-    struct dial *dial =
-        resource.type == CONFIGS_BROKER ? talk_broker(talk, broker_of(&found)) : &talk->boot;
+    struct talk_destination to =
+        resource.type == CONFIGS_BROKER ? TALK_BROKER(broker_of(&found)) : TALK_ANY;
     struct configs configs;
-    if (dial == NULL || !saved_configs_peek(talk, dial, saved, &found) ||
-        !configs_describe(talk, resource, &configs) ||
-        !saved_configs_peek(talk, dial, saved, &found))
+    if (!saved_configs_peek(talk, to, saved, &found) ||
+        !configs_describe(talk, resource, &configs) || !saved_configs_peek(talk, to, saved, &found))
         return NULL;
     for (size_t i = 0; !found.stored && i < configs.count; i++)
         for (int side = 0; side < SIDES; side++)
@@ -91,7 +90,7 @@ bool throttles_limit_brokers(struct talk *talk, struct saved_configs *saved, int
         (void)snprintf(name, sizeof(name), "%d", id);
         struct saved_config *entry = saved_configs_find(saved, kind_of(resource), name);
         if (entry != NULL && entry->applied) continue;
-        if (talk_try_broker(talk, id) == NULL) {
+        if (talk_try_reach(talk, TALK_BROKER(id)) == NULL) {
             talk_report(talk, TALK_WARNING, "no throttle is set on %s", talk->problem);
             continue;
         }
@@ -121,7 +120,7 @@ void throttles_allow_traffic(struct talk *talk,
         (void)snprintf(texts[side], sizeof(texts[side]), "%lld", (long long)rates[side]);
         values[side] = view_of_string(texts[side]);
     }
-    if (differs && talk_try_broker(talk, host->id) != NULL &&
+    if (differs && talk_try_reach(talk, TALK_BROKER(host->id)) != NULL &&
         set(talk, (struct configs_resource){CONFIGS_BROKER, name}, values))
         memcpy(entry->rates, rates, sizeof(rates));
 }
@@ -206,7 +205,7 @@ bool throttles_restore_brokers(struct talk *talk, struct saved_configs *saved)
     for (struct saved_config *entry = saved->first; entry != NULL; entry = entry->next) {
         if (!is_pending(entry, "broker")) continue;
         if (talk_has_broker(talk, broker_of(entry)) &&
-            talk_try_broker(talk, broker_of(entry)) != NULL) {
+            talk_try_reach(talk, TALK_BROKER(broker_of(entry))) != NULL) {
             if (!set(talk, (struct configs_resource){CONFIGS_BROKER, entry->name}, entry->values) ||
                 !saved_configs_store(talk, saved, entry, false))
                 return false;

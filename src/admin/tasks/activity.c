@@ -2,11 +2,9 @@
 #include <inttypes.h>
 #include <math.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "admin/tasks/activity_sample.h"
 #include "base/sort.h"
-#include "sys/clock.h"
 
 struct comparison {
     struct talk *talk;
@@ -323,8 +321,7 @@ bool activity_measure(struct talk *talk, int64_t interval_ms, unsigned parts, st
     const struct activity_sample *before =
         activity_sample(talk, parts & ACTIVITY_WITH_GROUPS, VIEW_EMPTY);
     if (before == NULL) return false;
-    struct timespec pause = {interval_ms / 1000, interval_ms % 1000 * 1000000};
-    (void)nanosleep(&pause, NULL);
+    (void)talk_sleep(talk, interval_ms);
     const struct activity_sample *after = activity_sample(talk, parts, VIEW_EMPTY);
     return after != NULL && activity_compare(talk, before, after, out);
 }

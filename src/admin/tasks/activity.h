@@ -67,7 +67,7 @@ struct activity_group {
 struct activity_groups {
     struct activity_group *items; /* Sorted by id; those with committed offsets. */
     uint32_t count;
-    int64_t time_ms; /* clock_now_ms() */
+    int64_t time_ms; /* talk_now_ms() */
 };
 
 /* Topics and partitions are all those of the metadata, in its order. */

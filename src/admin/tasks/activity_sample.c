@@ -8,7 +8,6 @@
 #include "gen/describe_cluster_request.h"
 #include "gen/describe_cluster_response.h"
 #include "gen/list_groups_request.h"
-#include "sys/clock.h"
 
 #define OPERATION_DESCRIBE 8
 
@@ -40,26 +39,30 @@ static bool lacks_topic_clients(struct activity_reading reading)
     return counts[ACTIVITY_TOPIC] < counts[ACTIVITY_SHARD];
 }
 
-static struct activity_reading read_broker(struct talk *talk,
-                                           struct activity_sample *sample,
-                                           int32_t broker)
+static const struct talk_call *ask_for_reports(struct talk *talk,
+                                               const struct activity_sample *sample)
 {
     struct describe_cluster_request request;
-    struct reader report;
     wire_defaults(&wire_describe_cluster_request, &request);
     request.include_cluster_authorized_operations = true;
     request.tags = sample->request_tags;
-    struct talk_question question = {&wire_describe_cluster_request, &request, 0, NULL};
-    struct dial *dial = talk_try_broker(talk, broker);
-    if (dial != NULL && !talk_offers(dial, question.request)) {
+    return talk_try_all(talk,
+                        &(struct talk_question){&wire_describe_cluster_request, &request, 0, NULL});
+}
+
+static struct activity_reading read_broker(struct talk *talk,
+                                           struct activity_sample *sample,
+                                           const struct talk_call *call)
+{
+    struct reader report;
+    if (call->failure == DIAL_LACKING) {
         sample->sees_cluster = true; /* Before Kafka 2.8 there is no way to ask. */
         return (struct activity_reading){ACTIVITY_LOGS, VIEW_EMPTY};
     }
-    const struct describe_cluster_response *response =
-        dial == NULL ? NULL : talk_try(talk, dial, &question);
+    const struct describe_cluster_response *response = call->response;
     if (response == NULL) {
-        talk_report(talk, TALK_ERROR, "the load of broker %d is missing: %s", broker,
-                    talk->problem);
+        talk_report(talk, TALK_ERROR, "the load of broker %d is missing: %s", call->to.number,
+                    call->problem);
         sample->complete = false;
         return (struct activity_reading){ACTIVITY_NO_RESPONSE, VIEW_EMPTY};
     }
@@ -87,10 +90,9 @@ static bool fetch_offsets(struct talk *talk,
                           struct coordinated all,
                           uint32_t share_count)
 {
-    struct dial *dial = talk_broker(talk, broker);
     uint32_t first_share = all.count - share_count;
-    bool complete = dial != NULL && offsets_fetch_groups(talk, dial, all.groups, first_share);
-    for (uint32_t i = first_share; dial != NULL && i < all.count; i++) {
+    bool complete = offsets_fetch_groups(talk, broker, all.groups, first_share);
+    for (uint32_t i = first_share; i < all.count; i++) {
         struct group_description group = {.type = VIEW("share"), .coordinator = broker};
         const char *name = group_name(talk, all.groups[i].id);
         complete = name != NULL && group_fetch_offsets(talk, name, &group) && complete;
@@ -107,7 +109,7 @@ static bool read_groups(struct talk *talk, int32_t broker, struct coordinated *o
     char what[64];
     (void)snprintf(what, sizeof(what), "the groups of broker %d are missing", broker);
     const struct list_groups_response *response =
-        talk_call(talk, talk_broker(talk, broker), what, &question);
+        talk_require(talk, TALK_BROKER(broker), what, &question);
     if (response == NULL) return false;
     uint32_t count = (uint32_t)MAX(response->groups.count, 0);
     out->groups = talk_get(talk, count * sizeof(*out->groups));
@@ -205,9 +207,9 @@ static bool read_ends(struct talk *talk, struct activity_sample *sample)
         }
     }
     offsets_sort(&sample->ends);
-    int64_t start_ms = clock_now_ms();
+    int64_t start_ms = talk_now_ms(talk);
     bool listed = offsets_list(talk, &sample->ends, OFFSETS_END);
-    sample->ends_ms = (start_ms + clock_now_ms()) / 2;
+    sample->ends_ms = (start_ms + talk_now_ms(talk)) / 2;
     return listed;
 }
 
@@ -218,9 +220,9 @@ static bool read_sizes(struct talk *talk, struct activity_sample *sample)
     if (sample->usages == NULL) return false;
     for (size_t i = 0; i < count; i++)
         sample->usages[i].topic = &sample->metadata->topics.items[i];
-    int64_t start_ms = clock_now_ms();
+    int64_t start_ms = talk_now_ms(talk);
     bool read = topic_usage_try_sizes(talk, sample->usages, count);
-    sample->sizes_ms = (start_ms + clock_now_ms()) / 2;
+    sample->sizes_ms = (start_ms + talk_now_ms(talk)) / 2;
     return read;
 }
 
@@ -236,14 +238,16 @@ const struct activity_sample *activity_sample(struct talk *talk, unsigned parts,
     if (sample == NULL || readings == NULL || groups == NULL) return NULL;
     *sample = (struct activity_sample){.metadata = metadata,
                                        .readings = readings,
-                                       .start_ms = clock_now_ms(),
-                                       .wall_ms = clock_wall_ms(),
+                                       .start_ms = talk_now_ms(talk),
+                                       .wall_ms = talk_wall_ms(talk),
                                        .has_topic_clients = topic.size > 0,
                                        .complete = true};
     sample->request_tags = activity_request_encode(&talk->arena, topic);
     if (sample->request_tags.null) return NULL;
+    const struct talk_call *calls = ask_for_reports(talk, sample);
+    if (calls == NULL) return NULL;
     for (size_t i = 0; i < count; i++) {
-        readings[i] = read_broker(talk, sample, metadata->brokers.items[i].node_id);
+        readings[i] = read_broker(talk, sample, &calls[i]);
         if (readings[i].source == ACTIVITY_LOGS) parts |= ACTIVITY_WITH_SIZES;
         sample->has_topic_clients = sample->has_topic_clients && !lacks_topic_clients(readings[i]);
     }

@@ -4,12 +4,10 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "gen/describe_configs_request.h"
 #include "gen/describe_configs_response.h"
 #include "gen/metadata_response.h"
-#include "sys/clock.h"
 #include "text/json_writer.h"
 
 #define OBSERVE_MS     3000          /* An idle voter fetches twice a second. */
@@ -293,7 +291,7 @@ static const struct describe_configs_response *ask_min_isr(struct talk *talk)
                     .configuration_keys = {&key, 1}
             };
     if (request.resources.count == 0) return NULL;
-    return talk_ask(talk, &talk->boot,
+    return talk_ask(talk, TALK_ANY,
                     &(struct talk_question){&wire_describe_configs_request, &request, 4, NULL});
 }
 
@@ -358,14 +356,15 @@ static void report_topic(struct health *health,
 /* Poll until nothing is in doubt or the time is up. Returns the milliseconds that it took. */
 static int64_t observe(struct health *health, struct quorum_samples *quorum)
 {
-    int64_t began_ms = clock_now_ms();
-    int64_t until_ms = MIN(began_ms + OBSERVE_MS, talk_request_deadline_ms(health->talk));
+    struct talk *talk = health->talk;
+    int64_t began_ms = talk_now_ms(talk), share_ms = talk_share_ms(talk, TALK_TO_BROKER);
+    int64_t until_ms = began_ms + MIN(OBSERVE_MS, share_ms);
     for (int64_t pause_ms = POLL_FIRST_MS;; pause_ms = MIN(2 * pause_ms, POLL_MAX_MS)) {
-        bool last = clock_now_ms() >= until_ms;
+        bool last = talk_now_ms(talk) >= until_ms;
         bool in_doubt = cluster_health_brokers_poll(health);
         if (quorum_in_doubt(quorum)) sample_quorum(health, quorum);
-        if (last || (!in_doubt && !quorum_in_doubt(quorum))) return clock_now_ms() - began_ms;
-        (void)usleep((useconds_t)MIN(pause_ms, clock_left_ms(until_ms)) * 1000);
+        if (last || (!in_doubt && !quorum_in_doubt(quorum))) return talk_now_ms(talk) - began_ms;
+        talk_pause(talk, MIN(pause_ms, until_ms - talk_now_ms(talk)));
     }
 }
 
@@ -396,7 +395,6 @@ bool cluster_health_check(struct talk *talk, int32_t only_broker, struct health 
     *out = (struct health){.talk = talk, .only_broker = only_broker, .replication.talk = talk};
     out->reported.coverage = &out->coverage;
     (only_broker < 0 ? examine : examine_disks)(out);
-    cluster_health_brokers_close(out);
     return out->problems == 0;
 }
 
@@ -412,15 +410,15 @@ bool cluster_health_check_quorum(struct talk *talk, struct cluster_problems *lis
     if (health == NULL) return false;
     *health = (struct health){.talk = talk, .only_broker = -1};
     talk->budget_ms = MIN(talk->budget_ms, 2 * ELECTION_MS); /* A request gets half of it. */
-    int64_t until_ms = clock_now_ms() + ELECTION_MS;
+    int64_t until_ms = talk_now_ms(talk) + ELECTION_MS;
     for (sample_quorum(health, &quorum); quorum.last == NULL; sample_quorum(health, &quorum)) {
         if (says_nothing_of_the_leader(quorum.error)) {
             coverage_add_gap(list->coverage, "the quorum, because DescribeQuorum returns %s",
                              kafka_error_name(quorum.error));
             return true;
         }
-        if (clock_now_ms() >= until_ms) break;
-        (void)usleep(POLL_MAX_MS * 1000);
+        if (talk_now_ms(talk) >= until_ms) break;
+        talk_pause(talk, POLL_MAX_MS);
     }
     if (quorum.last == NULL)
         return cluster_problems_add(

@@ -66,7 +66,5 @@ bool cluster_health_brokers_is_gone(const struct health *health, int32_t id);
 /* Has this node, as a broker, reported the condition of its directories? */
 bool cluster_health_brokers_know_disks(const struct health *health, int32_t node_id);
 
-void cluster_health_brokers_close(struct health *health);
-
 /* A problem that has been counted has this name. */
 void cluster_health_name(struct health *health, enum problem problem);

@@ -11,11 +11,10 @@
 #include "gen/list_offsets_request.h"
 #include "gen/list_offsets_response.h"
 #include "gen/metadata_response.h"
-#include "sys/clock.h"
 
 #define LATEST_OFFSET  (-1)
 #define CONSUMER_ID    (-1)
-#define FENCED_WAIT_MS 1000 /* A fenced broker is a problem already, and probably down. */
+#define FENCED_WAIT_MS 500  /* A fenced broker is a problem already, and probably down. */
 #define STALLED_MS     2000 /* A sync that takes this long holds up acks=all noticeably. */
 #define NO_SPACE_BYTES 65536
 
@@ -28,29 +27,35 @@ struct led_partition {
 struct health_broker {
     int32_t id;
     bool fenced;
-    struct dial dial; /* Closed after a failure. */
+    struct talk_call call; /* The last. After a failure, the broker gets no other. */
     const struct describe_log_dirs_response *directories;
     struct list_offsets_request request;
     struct led_partition **led; /* By the positions of topic and partition in `request`. */
     int32_t uncommitted;
 };
 
+static bool responds(const struct health_broker *broker)
+{
+    return broker->call.state == TALK_RESPONDED;
+}
+
 /* NULL: the broker is not connected, or has failed now, which is reported. */
 static const void *ask(struct health *health,
                        struct health_broker *broker,
-                       const struct dial_question *question)
+                       const struct talk_question *question)
 {
-    struct talk *talk = health->talk;
-    if (broker->dial.fd < 0) return NULL;
-    void *response = talk_new(talk, question->api->response);
-    broker->dial.deadline_ms = talk_request_deadline_ms(talk);
-    enum dial_result result =
-        response == NULL ? DIAL_DAMAGED : talk_exchange(talk, &broker->dial, question, response);
-    if (result == DIAL_OK) return response;
-    cluster_health_problem(health, "broker %d does not respond to %s: it %s", broker->id,
-                           question->api->name, dial_result_text(&broker->dial, result));
+    struct talk_call *call = &broker->call;
+    if (!responds(broker)) return NULL;
+    *call =
+        (struct talk_call){.to = TALK_BROKER(broker->id), .question = *question, .attempts_max = 2};
+    if (talk_try_call(health->talk, call) != NULL) return call->response;
+    const char *reason = call->failure == DIAL_SILENT ? "it timed out"
+                         : call->failure == DIAL_CLOSED
+                             ? "it closed the connection without a response"
+                             : call->problem;
+    cluster_health_problem(health, "broker %d does not respond to %s: %s", broker->id,
+                           wire_api(question->request->api_key)->name, reason);
     cluster_health_name(health, PROBLEM_BROKER_DOWN);
-    dial_close(&broker->dial);
     return NULL;
 }
 
@@ -60,7 +65,7 @@ static const void *ask(struct health *health,
 static void sample_disks(struct health *health, struct health_broker *broker)
 {
     struct describe_log_dirs_request request = {.tags = DISK_REPORT_REQUEST};
-    struct dial_question question = {wire_api(wire_describe_log_dirs_request.api_key), &request, 4};
+    struct talk_question question = {&wire_describe_log_dirs_request, &request, 4, NULL};
     const struct describe_log_dirs_response *response = ask(health, broker, &question);
     if (response != NULL) broker->directories = response;
 }
@@ -83,7 +88,7 @@ static void sample_set_aside(struct health *health, struct health_broker *broker
     uint8_t tags[REPAIR_LIST_REQUEST_TAGS_BYTES];
     struct reader unused;
     struct describe_log_dirs_request request = {.tags = repair_list_request_write(false, tags)};
-    struct dial_question question = {wire_api(wire_describe_log_dirs_request.api_key), &request, 4};
+    struct talk_question question = {&wire_describe_log_dirs_request, &request, 4, NULL};
     const struct describe_log_dirs_response *response =
         find_reports(broker, &unused) ? ask(health, broker, &question) : NULL;
     if (response != NULL) survey_each_set_aside(response, count_set_aside, health);
@@ -93,7 +98,7 @@ static void sample_problems(struct health *health, struct health_broker *broker)
 {
     struct reader unused;
     struct describe_log_dirs_request request = {.tags = PROBLEM_LIST_REQUEST};
-    struct dial_question question = {wire_api(wire_describe_log_dirs_request.api_key), &request, 4};
+    struct talk_question question = {&wire_describe_log_dirs_request, &request, 4, NULL};
     /* A response without the reports of the disks shows why there are no others either. */
     const struct describe_log_dirs_response *response =
         find_reports(broker, &unused) ? ask(health, broker, &question) : broker->directories;
@@ -115,7 +120,7 @@ static bool disks_in_doubt(const struct health_broker *broker)
 {
     struct reader entries;
     struct disk_report disk;
-    bool found = broker->dial.fd >= 0 && find_reports(broker, &entries);
+    bool found = responds(broker) && find_reports(broker, &entries);
     while (found && disk_report_next(&entries, &disk))
         if (disk.has_replicas && disk.condition == DISK_HEALTHY &&
             (disk.probing || disk.latency_ms == DISK_LATENCY_UNKNOWN) &&
@@ -281,8 +286,7 @@ static void take_offset(struct health_broker *broker,
  * without ClusterAction for a consumer, so that only errors show. */
 static void sample_offsets(struct health *health, struct health_broker *broker, int32_t replica_id)
 {
-    struct dial_question question = {wire_api(wire_list_offsets_request.api_key), &broker->request,
-                                     7};
+    struct talk_question question = {&wire_list_offsets_request, &broker->request, 7, NULL};
     broker->request.replica_id = replica_id;
     const struct list_offsets_response *response =
         broker->uncommitted > 0 ? ask(health, broker, &question) : NULL;
@@ -313,7 +317,7 @@ static void report_topic(struct health *health,
         if (led->error != KAFKA_NONE)
             cluster_health_problem(health, "%.*s-%d is unavailable: its leader %d returns %s", size,
                                    name, index, broker->id, kafka_error_name(led->error));
-        else if (!led->committed && broker->dial.fd >= 0)
+        else if (!led->committed && responds(broker))
             cluster_health_problem(
                 health,
                 "%.*s-%d is stalled: leader %d has not committed its records for %lld ms, so acks=all writes wait",
@@ -330,26 +334,30 @@ void cluster_health_brokers_report_partitions(struct health *health, int64_t obs
 
 /* ---- all brokers ----------------------------------------------------------------------------- */
 
-static void reach(struct health *health,
-                  struct health_broker *broker,
-                  const struct describe_cluster_response_describe_cluster_broker *listed)
+static void connect_all(struct health *health, const struct describe_cluster_response *cluster)
 {
-    struct talk *talk = health->talk;
-    struct dial_host host = {.port = (uint16_t)listed->port};
-    int64_t deadline_ms = talk->deadline_ms;
-    (void)snprintf(host.name, sizeof(host.name), "%.*s", (int)listed->host.size,
-                   (const char *)listed->host.data);
-    if (listed->is_fenced) talk->deadline_ms = MIN(deadline_ms, clock_now_ms() + FENCED_WAIT_MS);
-    const char *error = talk_reach(talk, listed->broker_id, &host, &broker->dial);
-    talk->deadline_ms = deadline_ms;
-    broker->id = listed->broker_id;
-    broker->fenced = listed->is_fenced;
-    if (listed->is_fenced || error != NULL) cluster_health_name(health, PROBLEM_BROKER_DOWN);
-    if (listed->is_fenced) {
+    for (int32_t i = 0; i < cluster->brokers.count; i++) {
+        const struct describe_cluster_response_describe_cluster_broker *listed =
+            &cluster->brokers.items[i];
+        if (health->only_broker >= 0 && health->only_broker != listed->broker_id) continue;
+        struct health_broker *broker = &health->brokers[health->broker_count++];
+        broker->id = listed->broker_id;
+        broker->fenced = listed->is_fenced;
+        broker->call.to = TALK_BROKER(broker->id);
+        if (broker->fenced) broker->call.timeout_ms = FENCED_WAIT_MS;
+        talk_learn_broker(health->talk, broker->id, listed->host, listed->port);
+        talk_start(health->talk, &broker->call);
+    }
+}
+
+static void await_connection(struct health *health, struct health_broker *broker)
+{
+    (void)talk_finish(health->talk, &broker->call);
+    if (broker->fenced || !responds(broker)) cluster_health_name(health, PROBLEM_BROKER_DOWN);
+    if (broker->fenced) {
         cluster_health_problem(health, "broker %d is fenced", broker->id);
-    } else if (error != NULL) {
-        talk_report(talk, TALK_ERROR, "broker %d at %s:%d: %s", broker->id, host.name, listed->port,
-                    error);
+    } else if (!responds(broker)) {
+        talk_report(health->talk, TALK_ERROR, "%s", broker->call.problem);
         cluster_health_problem(health, "broker %d is not reachable", broker->id);
     }
 }
@@ -369,11 +377,10 @@ void cluster_health_brokers_sample(struct health *health)
         coverage_add_gap(
             &health->coverage,
             "stalled partitions, because this user lacks the ClusterAction permission");
-    for (int32_t i = 0; i < count; i++) {
-        if (health->only_broker >= 0 && health->only_broker != cluster->brokers.items[i].broker_id)
-            continue;
-        struct health_broker *broker = &health->brokers[health->broker_count++];
-        reach(health, broker, &cluster->brokers.items[i]);
+    connect_all(health, cluster);
+    for (int32_t i = 0; i < health->broker_count; i++) {
+        struct health_broker *broker = &health->brokers[i];
+        await_connection(health, broker);
         sample_disks(health, broker);
         if (health->only_broker >= 0) return;
         sample_set_aside(health, broker);
@@ -382,7 +389,7 @@ void cluster_health_brokers_sample(struct health *health)
                                    broker->id);
         sample_offsets(health, broker, broker->id);
         sample_problems(health, broker); /* After the logs that it leads were opened. */
-        if (restricted && broker->dial.fd >= 0 && !broker->fenced)
+        if (restricted && responds(broker) && !broker->fenced)
             coverage_find_hidden_topics(&health->coverage, talk, broker->id);
     }
 }
@@ -393,7 +400,7 @@ bool cluster_health_brokers_poll(struct health *health)
     for (int32_t i = 0; i < health->broker_count; i++) {
         struct health_broker *broker = &health->brokers[i];
         sample_offsets(health, broker, CONSUMER_ID);
-        in_doubt |= broker->dial.fd >= 0 && broker->uncommitted > 0;
+        in_doubt |= responds(broker) && broker->uncommitted > 0;
     }
     /* A stalled partition may be waiting for the disk of any of its replicas. */
     bool stalled = in_doubt;
@@ -409,12 +416,6 @@ bool cluster_health_brokers_is_gone(const struct health *health, int32_t id)
 {
     for (int32_t i = 0; i < health->broker_count; i++)
         if (health->brokers[i].id == id)
-            return health->brokers[i].fenced || health->brokers[i].dial.fd < 0;
+            return health->brokers[i].fenced || !responds(&health->brokers[i]);
     return health->broker_count > 0;
-}
-
-void cluster_health_brokers_close(struct health *health)
-{
-    for (int32_t i = 0; i < health->broker_count; i++)
-        if (health->brokers[i].dial.fd >= 0) dial_close(&health->brokers[i].dial);
 }

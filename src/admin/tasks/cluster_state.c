@@ -10,7 +10,7 @@ const struct describe_cluster_response *cluster_state_brokers(struct talk *talk)
     if (ask == NULL) return NULL;
     ask->include_fenced_brokers = true; /* Version 2; an older server tells of the others only. */
     const struct describe_cluster_response *answer = talk_ask(
-        talk, &talk->boot, &(struct talk_question){&wire_describe_cluster_request, ask, 2, NULL});
+        talk, TALK_ANY, &(struct talk_question){&wire_describe_cluster_request, ask, 2, NULL});
     if (answer == NULL) return NULL;
     if (answer->error_code == KAFKA_NONE) return answer;
     (void)talk_fail(talk, "DescribeCluster", answer->error_code);
@@ -26,9 +26,8 @@ static const struct describe_quorum_response_partition_data *ask_quorum(struct t
         .topic_name = VIEW("__cluster_metadata"), .partitions = {&partition, 1}
     };
     struct describe_quorum_request request = {.topics.items = &topic, .topics.count = 1};
-    const struct describe_quorum_response *answer =
-        send(talk, &talk->boot,
-             &(struct talk_question){&wire_describe_quorum_request, &request, 2, NULL});
+    const struct describe_quorum_response *answer = send(
+        talk, TALK_ANY, &(struct talk_question){&wire_describe_quorum_request, &request, 2, NULL});
     *error = KAFKA_NETWORK_EXCEPTION;
     if (answer == NULL) return NULL;
     *error = answer->error_code;
@@ -43,9 +42,8 @@ const struct describe_quorum_response_partition_data *cluster_state_try_quorum(s
                                                                                int16_t *error)
 {
     *error = KAFKA_UNSUPPORTED_VERSION;
-    return talk_offers(&talk->boot, &wire_describe_quorum_request)
-               ? ask_quorum(talk, talk_try, error)
-               : NULL;
+    return talk_offers(talk, &wire_describe_quorum_request) ? ask_quorum(talk, talk_try, error)
+                                                            : NULL;
 }
 
 const struct describe_quorum_response_partition_data *cluster_state_quorum(struct talk *talk)
@@ -53,6 +51,9 @@ const struct describe_quorum_response_partition_data *cluster_state_quorum(struc
     int16_t error;
     const struct describe_quorum_response_partition_data *quorum =
         ask_quorum(talk, talk_ask, &error);
+    for (uint32_t i = 0;
+         error == KAFKA_NOT_LEADER_OR_FOLLOWER && talk_spend(talk, talk_backoff_ms(i), 0); i++)
+        quorum = ask_quorum(talk, talk_ask, &error);
     if (quorum == NULL && error != KAFKA_NETWORK_EXCEPTION)
         (void)talk_fail(talk, "DescribeQuorum", error);
     return quorum;

@@ -50,10 +50,10 @@ static void name_resource(struct configs_resource resource,
 }
 
 /* Only a broker itself knows its configs. */
-static struct dial *connection_for(struct talk *talk, struct configs_resource resource)
+static struct talk_destination destination_of(struct configs_resource resource)
 {
-    if (resource.type != CONFIGS_BROKER || *resource.name == '\0') return &talk->boot;
-    return talk_broker(talk, (int32_t)strtol(resource.name, NULL, 10));
+    if (resource.type != CONFIGS_BROKER || *resource.name == '\0') return TALK_ANY;
+    return TALK_BROKER((int32_t)strtol(resource.name, NULL, 10));
 }
 
 static int compare_entries(const void *a, const void *b)
@@ -68,14 +68,11 @@ bool configs_describe(struct talk *talk, struct configs_resource resource, struc
         .resource_name = view_of_string(resource.name),
         .configuration_keys.count = -1};
     struct describe_configs_request request = {.resources.items = &wanted, .resources.count = 1};
-    struct dial *dial = connection_for(talk, resource);
     char what[340];
     *out = (struct configs){0};
     const struct describe_configs_response *response =
-        dial == NULL
-            ? NULL
-            : talk_ask(talk, dial,
-                       &(struct talk_question){&wire_describe_configs_request, &request, 4, NULL});
+        talk_ask(talk, destination_of(resource),
+                 &(struct talk_question){&wire_describe_configs_request, &request, 4, NULL});
     if (response == NULL) return false;
     const struct describe_configs_response_describe_configs_result *result =
         response->results.items;
@@ -126,10 +123,9 @@ bool configs_alter(struct talk *talk,
     struct incremental_alter_configs_request request = {.resources.items = &altered,
                                                         .resources.count = 1};
     struct talk_question question = {&wire_incremental_alter_configs_request, &request, 1, NULL};
-    struct dial *dial = connection_for(talk, resource);
     char what[340];
     const struct incremental_alter_configs_response *response =
-        dial == NULL ? NULL : talk_ask(talk, dial, &question);
+        talk_ask(talk, destination_of(resource), &question);
     if (response == NULL) return false;
     name_resource(resource, "", what, sizeof(what));
     if (response->responses.count != 1) {

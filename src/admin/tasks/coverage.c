@@ -55,9 +55,9 @@ bool coverage_may_be_restricted(struct talk *talk)
         .operation = ACL_ANY,
         .permission_type = ACL_ANY,
     };
-    if (!talk_offers(&talk->boot, &wire_describe_acls_request)) return true;
+    if (!talk_offers(talk, &wire_describe_acls_request)) return true;
     const struct describe_acls_response *response = talk_try(
-        talk, &talk->boot, &(struct talk_question){&wire_describe_acls_request, &request, 3, NULL});
+        talk, TALK_ANY, &(struct talk_question){&wire_describe_acls_request, &request, 3, NULL});
     return response == NULL || response->error_code != KAFKA_SECURITY_DISABLED;
 }
 
@@ -75,7 +75,7 @@ static bool has_denied_topic(struct talk *talk, const struct describe_log_dirs_r
         }
     if (request.topics.count == 0) return false;
     const struct metadata_response *response = talk_try(
-        talk, &talk->boot, &(struct talk_question){&wire_metadata_request, &request, 9, NULL});
+        talk, TALK_ANY, &(struct talk_question){&wire_metadata_request, &request, 9, NULL});
     for (int32_t i = 0; response != NULL && i < response->topics.count; i++)
         if (response->topics.items[i].error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED) return true;
     return response == NULL;
@@ -95,8 +95,7 @@ void coverage_find_hidden_topics(struct coverage *coverage, struct talk *talk, i
     if (coverage->has_hidden_topics) return;
     struct describe_log_dirs_request request = {.topics.count = -1};
     struct talk_question question = {&wire_describe_log_dirs_request, &request, 4, NULL};
-    struct dial *dial = talk_try_broker(talk, broker);
-    const void *listing = dial == NULL ? NULL : talk_try(talk, dial, &question);
+    const void *listing = talk_try(talk, TALK_BROKER(broker), &question);
     if (listing != NULL)
         coverage_examine_listing(coverage, talk, listing);
     else
@@ -109,9 +108,8 @@ bool coverage_lacks_cluster_action(struct talk *talk)
     struct describe_cluster_request *request = talk_new(talk, &wire_describe_cluster_request);
     if (request == NULL) return false;
     request->include_cluster_authorized_operations = true;
-    const struct describe_cluster_response *response =
-        talk_try(talk, &talk->boot,
-                 &(struct talk_question){&wire_describe_cluster_request, request, 1, NULL});
+    const struct describe_cluster_response *response = talk_try(
+        talk, TALK_ANY, &(struct talk_question){&wire_describe_cluster_request, request, 1, NULL});
     return response != NULL && response->error_code == KAFKA_NONE &&
            ((uint32_t)response->cluster_authorized_operations & 1U << ACL_CLUSTER_ACTION) == 0;
 }

@@ -14,7 +14,7 @@
 
 /* 1: described, 0: not of this kind, -1: an error was reported. */
 static int describe_classic(struct talk *talk,
-                            struct dial *dial,
+                            struct talk_destination to,
                             const char *group,
                             struct group_description *out)
 {
@@ -24,7 +24,7 @@ static int describe_classic(struct talk *talk,
     ask->groups.items = &name;
     ask->groups.count = 1;
     const struct describe_groups_response *answer =
-        talk_ask(talk, dial, &(struct talk_question){&wire_describe_groups_request, ask, 6, NULL});
+        talk_ask(talk, to, &(struct talk_question){&wire_describe_groups_request, ask, 6, NULL});
     if (answer == NULL || answer->groups.count != 1) return -1;
     const struct describe_groups_response_described_group *found = &answer->groups.items[0];
     if (found->error_code == KAFKA_GROUP_ID_NOT_FOUND || view_is(found->group_state, "Dead"))
@@ -58,13 +58,13 @@ static int describe_classic(struct talk *talk,
 /* The response of a group type's describe API. Otherwise NULL, and `*result` is 0 or -1 as above.
  */
 static const void *request_typed(struct talk *talk,
-                                 struct dial *dial,
+                                 struct talk_destination to,
                                  const struct talk_question *question,
                                  int *result)
 {
-    int16_t key = question->request->api_key;
-    bool served = dial->apis[key].max >= MAX(dial->apis[key].min, question->request->version_min);
-    const void *response = served ? talk_ask(talk, dial, question) : NULL;
+    struct dial_range range = talk_versions(talk, to, question->request);
+    bool served = range.max >= MAX(range.min, question->request->version_min);
+    const void *response = served ? talk_ask(talk, to, question) : NULL;
     *result = served ? -1 : 0;
     if (response == NULL || talk_error(question, response) == KAFKA_NONE) return response;
     int16_t error = talk_error(question, response);
@@ -89,14 +89,14 @@ static const void *request_typed(struct talk *talk,
     .id = (of)->member_id, .client_id = (of)->client_id, .host = (of)->client_host
 
 static int describe_consumer(struct talk *talk,
-                             struct dial *dial,
+                             struct talk_destination to,
                              struct view id,
                              struct group_description *out)
 {
     struct consumer_group_describe_request in = {.group_ids.items = &id, .group_ids.count = 1};
     int result;
     const struct consumer_group_describe_response *response = request_typed(
-        talk, dial, &(struct talk_question){&wire_consumer_group_describe_request, &in, 1, NULL},
+        talk, to, &(struct talk_question){&wire_consumer_group_describe_request, &in, 1, NULL},
         &result);
     if (response == NULL || response->groups.count != 1) return result;
     const struct consumer_group_describe_response_described_group *found = response->groups.items;
@@ -110,14 +110,14 @@ static int describe_consumer(struct talk *talk,
 }
 
 static int describe_share(struct talk *talk,
-                          struct dial *dial,
+                          struct talk_destination to,
                           struct view id,
                           struct group_description *out)
 {
     struct share_group_describe_request in = {.group_ids.items = &id, .group_ids.count = 1};
     int result;
     const struct share_group_describe_response *response = request_typed(
-        talk, dial, &(struct talk_question){&wire_share_group_describe_request, &in, 1, NULL},
+        talk, to, &(struct talk_question){&wire_share_group_describe_request, &in, 1, NULL},
         &result);
     if (response == NULL || response->groups.count != 1) return result;
     const struct share_group_describe_response_described_group *found = response->groups.items;
@@ -131,14 +131,14 @@ static int describe_share(struct talk *talk,
 }
 
 static int describe_streams(struct talk *talk,
-                            struct dial *dial,
+                            struct talk_destination to,
                             struct view id,
                             struct group_description *out)
 {
     struct streams_group_describe_request in = {.group_ids.items = &id, .group_ids.count = 1};
     int result;
     const struct streams_group_describe_response *response = request_typed(
-        talk, dial, &(struct talk_question){&wire_streams_group_describe_request, &in, 1, NULL},
+        talk, to, &(struct talk_question){&wire_streams_group_describe_request, &in, 1, NULL},
         &result);
     if (response == NULL || response->groups.count != 1) return result;
     const struct streams_group_describe_response_described_group *found = response->groups.items;
@@ -154,15 +154,13 @@ static int describe_streams(struct talk *talk,
 
 bool group_load(struct talk *talk, const char *group, struct group_description *out)
 {
-    int32_t coordinator;
-    struct dial *dial = talk_coordinator(talk, group, &coordinator);
-    if (dial == NULL) return false;
-    int found = describe_classic(talk, dial, group, out);
-    if (found == 0) found = describe_consumer(talk, dial, view_of_string(group), out);
-    if (found == 0) found = describe_share(talk, dial, view_of_string(group), out);
-    if (found == 0) found = describe_streams(talk, dial, view_of_string(group), out);
+    struct talk_destination to = TALK_GROUP(view_of_string(group));
+    int found = describe_classic(talk, to, group, out);
+    if (found == 0) found = describe_consumer(talk, to, view_of_string(group), out);
+    if (found == 0) found = describe_share(talk, to, view_of_string(group), out);
+    if (found == 0) found = describe_streams(talk, to, view_of_string(group), out);
     if (found == 0) talk_report(talk, TALK_ERROR, "consumer group \"%s\" does not exist", group);
-    out->coordinator = coordinator;
+    out->coordinator = talk_route(talk, to);
     return found > 0;
 }
 

@@ -48,12 +48,11 @@ static void forget_deleted_topics(struct offset_rows *rows)
 
 bool group_fetch_offsets(struct talk *talk, const char *group, struct group_description *d)
 {
-    struct dial *coordinator = talk_broker(talk, d->coordinator);
+    talk_learn_route(talk, TALK_GROUP(view_of_string(group)), d->coordinator);
     struct offset_rows *rows = &d->offsets;
     bool share = view_is(d->type, "share");
-    bool loaded = coordinator != NULL &&
-                  (share ? group_share_offsets_fetch(talk, coordinator, group, rows)
-                         : offsets_fetch_committed(talk, coordinator, group, rows)) &&
+    bool loaded = (share ? group_share_offsets_fetch(talk, group, rows)
+                         : offsets_fetch_committed(talk, group, rows)) &&
                   walk_assignments(talk, d, add_row);
     offsets_sort(rows);
     d->owners = loaded ? talk_get(talk, rows->count * sizeof(const struct group_member *)) : NULL;
@@ -124,17 +123,13 @@ static int compare_groups(const void *a, const void *b)
     return view_compare(one->group_id, two->group_id);
 }
 
-static bool add_groups_of(struct talk *talk, int32_t broker, struct group_list *list)
+static bool add_groups_of(struct talk *talk, const struct talk_call *call, struct group_list *list)
 {
-    struct list_groups_request request = {0};
-    struct talk_question question = {&wire_list_groups_request, &request, 5, NULL};
-    struct dial *dial = talk_try_broker(talk, broker);
-    const struct list_groups_response *response =
-        dial == NULL ? NULL : talk_try(talk, dial, &question);
+    const struct list_groups_response *response = call->response;
     char what[64];
-    (void)snprintf(what, sizeof(what), "the groups of broker %d are missing", broker);
+    (void)snprintf(what, sizeof(what), "the groups of broker %d are missing", call->to.number);
     if (response == NULL) {
-        talk_report(talk, TALK_ERROR, "%s: %s", what, talk->problem);
+        talk_report(talk, TALK_ERROR, "%s: %s", what, call->problem);
         return false;
     }
     size_t more = (size_t)MAX(response->groups.count, 0);
@@ -152,8 +147,12 @@ bool group_list(struct talk *talk, struct group_list *out)
 {
     bool complete = talk_coordinators_online(talk, "__consumer_offsets", "groups");
     *out = (struct group_list){0};
+    struct list_groups_request request = {0};
+    const struct talk_call *calls =
+        talk_try_all(talk, &(struct talk_question){&wire_list_groups_request, &request, 5, NULL});
+    if (calls == NULL) return false;
     for (int32_t i = 0; i < talk->metadata->brokers.count; i++)
-        complete = add_groups_of(talk, talk->metadata->brokers.items[i].node_id, out) && complete;
+        complete = add_groups_of(talk, &calls[i], out) && complete;
     if (out->count > 0) qsort(out->items, out->count, sizeof(*out->items), compare_groups);
     return complete;
 }

@@ -15,15 +15,14 @@
 
 bool group_offsets_open(struct talk *talk, const char *group, struct group_offsets *out)
 {
-    int32_t id;
-    *out =
-        (struct group_offsets){.group = group, .coordinator = talk_coordinator(talk, group, &id)};
+
+    *out = (struct group_offsets){.group = group, .coordinator = TALK_GROUP(view_of_string(group))};
     int share =
-        out->coordinator == NULL ? -1 : group_share_offsets_used(talk, out->coordinator, group);
+        talk_reach(talk, out->coordinator) == NULL ? -1 : group_share_offsets_used(talk, group);
     out->share = share > 0;
     if (share < 0) return false;
-    return out->share ? group_share_offsets_fetch(talk, out->coordinator, group, &out->committed)
-                      : offsets_fetch_committed(talk, out->coordinator, group, &out->committed);
+    return out->share ? group_share_offsets_fetch(talk, group, &out->committed)
+                      : offsets_fetch_committed(talk, group, &out->committed);
 }
 
 /* ---- planning -------------------------------------------------------------------------------- */
@@ -96,8 +95,7 @@ bool group_offsets_commit(struct talk *talk,
                           const struct group_offsets *group,
                           struct offset_rows *rows)
 {
-    if (group->share)
-        return group_share_offsets_alter(talk, group->coordinator, group->group, rows);
+    if (group->share) return group_share_offsets_alter(talk, group->group, rows);
     struct offset_commit_request request;
     struct offset_commit_request_offset_commit_request_topic *topics =
         talk_get(talk, rows->count * sizeof(*topics));
@@ -141,7 +139,7 @@ static const void *ask_group(struct talk *talk,
 {
     char what[320];
     (void)snprintf(what, sizeof(what), "group \"%.300s\"", group->group);
-    return talk_call(talk, group->coordinator, what, question);
+    return talk_require(talk, group->coordinator, what, question);
 }
 
 static bool delete_share_offsets(struct talk *talk,

@@ -8,7 +8,7 @@
 
 struct group_offsets {
     const char *group; /* Borrowed. */
-    struct dial *coordinator;
+    struct talk_destination coordinator;
     bool share;
     struct offset_rows committed;
 };

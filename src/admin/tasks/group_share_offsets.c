@@ -13,26 +13,26 @@ typedef struct describe_share_group_offsets_request_describe_share_group_offsets
 typedef struct describe_share_group_offsets_response_describe_share_group_offsets_response_topic
     described_topic;
 
-int group_share_offsets_used(struct talk *talk, struct dial *coordinator, const char *group)
+int group_share_offsets_used(struct talk *talk, const char *group)
 {
     const struct wire_message *message = &wire_share_group_describe_request;
     struct view id = view_of_string(group);
     struct share_group_describe_request in = {.group_ids.items = &id, .group_ids.count = 1};
-    if (coordinator->apis[message->api_key].max < message->version_min) return 0;
+    if (talk_versions(talk, TALK_GROUP(id), message).max < message->version_min) return 0;
     struct talk_question question = {message, &in, 1, NULL};
-    const void *out = talk_ask(talk, coordinator, &question);
+    const void *out = talk_ask(talk, TALK_GROUP(view_of_string(group)), &question);
     return out == NULL ? -1 : talk_error(&question, out) == KAFKA_NONE;
 }
 
 bool group_share_offsets_fetch(struct talk *talk,
-                               struct dial *coordinator,
+
                                const char *group,
                                struct offset_rows *out)
 {
     wanted_group wanted = {.group_id = view_of_string(group), .topics.count = -1};
     struct describe_share_group_offsets_request in = {.groups.items = &wanted, .groups.count = 1};
-    const struct describe_share_group_offsets_response *response = talk_call(
-        talk, coordinator, NULL,
+    const struct describe_share_group_offsets_response *response = talk_require(
+        talk, TALK_GROUP(view_of_string(group)), NULL,
         &(struct talk_question){&wire_describe_share_group_offsets_request, &in, 1, NULL});
     if (response == NULL) return false;
     const described_topic *topics = response->groups.items[0].topics.items;
@@ -53,7 +53,7 @@ bool group_share_offsets_fetch(struct talk *talk,
 
 /* The offsets are of one topic. */
 static bool alter_topic(struct talk *talk,
-                        struct dial *coordinator,
+
                         const char *group,
                         struct offset_rows offsets)
 {
@@ -68,9 +68,9 @@ static bool alter_topic(struct talk *talk,
         topic.partitions.items[i].start_offset = offsets.items[i].target;
         offsets.items[i].error = KAFKA_UNKNOWN_SERVER_ERROR;
     }
-    const struct alter_share_group_offsets_response *out =
-        talk_call(talk, coordinator, NULL,
-                  &(struct talk_question){&wire_alter_share_group_offsets_request, &in, 0, NULL});
+    const struct alter_share_group_offsets_response *out = talk_require(
+        talk, TALK_GROUP(view_of_string(group)), NULL,
+        &(struct talk_question){&wire_alter_share_group_offsets_request, &in, 0, NULL});
     if (out == NULL) return false;
     for (int32_t p = 0; out->responses.count == 1 && p < out->responses.items[0].partitions.count;
          p++)
@@ -82,7 +82,7 @@ static bool alter_topic(struct talk *talk,
 }
 
 bool group_share_offsets_alter(struct talk *talk,
-                               struct dial *coordinator,
+
                                const char *group,
                                struct offset_rows *offsets)
 {
@@ -90,8 +90,7 @@ bool group_share_offsets_alter(struct talk *talk,
         while (end < offsets->count &&
                view_equal(offsets->items[end].topic, offsets->items[first].topic))
             end++;
-        if (!alter_topic(talk, coordinator, group,
-                         (struct offset_rows){offsets->items + first, end - first, 0}))
+        if (!alter_topic(talk, group, (struct offset_rows){offsets->items + first, end - first, 0}))
             return false;
     }
     return true;

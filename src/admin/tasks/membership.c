@@ -1,17 +1,14 @@
 /* membership.c - see membership.h. */
 #include "admin/tasks/membership.h"
 
-#include <unistd.h>
-
 #include "gen/remove_raft_voter_request.h"
 #include "gen/remove_raft_voter_response.h"
 #include "gen/unregister_broker_request.h"
 #include "gen/unregister_broker_response.h"
 #include "gen/unregister_controller_request.h"
 #include "gen/unregister_controller_response.h"
-#include "sys/clock.h"
 
-#define RETRY_US 200000
+#define RETRY_MS 200
 
 const quorum_replica *membership_find(const quorum_replica *items, int32_t count, int32_t id)
 {
@@ -27,7 +24,7 @@ const quorum_replica *membership_find(const quorum_replica *items, int32_t count
  * until a majority of them has fetched since `quorum` was described. */
 static bool await_remaining_voters(struct talk *talk, const quorum_description *quorum, int32_t id)
 {
-    int64_t deadline_ms = clock_now_ms() + talk->timeout_ms;
+    int64_t deadline_ms = talk_now_ms(talk) + talk->timeout_ms;
     int64_t since_ms = 0; /* The leader reports its own clock. */
     for (int32_t i = 0; i < quorum->current_voters.count; i++)
         since_ms = MAX(since_ms, quorum->current_voters.items[i].last_caught_up_timestamp);
@@ -41,14 +38,14 @@ static bool await_remaining_voters(struct talk *talk, const quorum_description *
         }
         /* The leader itself refuses to remove the last voter. */
         if (remaining == 0 || running > remaining / 2) return true;
-        if (clock_now_ms() >= deadline_ms) {
+        if (talk_now_ms(talk) >= deadline_ms) {
             talk_report(
                 talk, TALK_ERROR,
                 "without node %d the quorum would have no majority (running: %d of %d voters); see `dohle cluster quorum`, and start or remove the stopped voters first",
                 id, running, remaining);
             return false;
         }
-        (void)usleep(RETRY_US);
+        talk_pause(talk, RETRY_MS);
     }
     return false;
 }
@@ -67,7 +64,7 @@ bool membership_can_spare(struct talk *talk,
 
 static const void *send_request(struct talk *talk, const struct wire_message *type, const void *in)
 {
-    return talk_ask(talk, &talk->boot, &(struct talk_question){type, in, INT16_MAX, NULL});
+    return talk_ask(talk, TALK_ANY, &(struct talk_question){type, in, INT16_MAX, NULL});
 }
 
 struct membership_answer membership_remove_voter(struct talk *talk, const quorum_replica *voter)
@@ -84,14 +81,13 @@ struct membership_answer membership_remove_voter(struct talk *talk, const quorum
 struct membership_answer membership_unregister_controller(struct talk *talk, int32_t id)
 {
     struct unregister_controller_request in = {.controller_id = id};
-    for (int64_t deadline_ms = clock_now_ms() + talk->timeout_ms;; (void)usleep(RETRY_US)) {
+    for (int64_t deadline_ms = talk_now_ms(talk) + talk->timeout_ms;; talk_pause(talk, RETRY_MS)) {
         const struct unregister_controller_response *out =
             send_request(talk, &wire_unregister_controller_request, &in);
         if (out == NULL) return (struct membership_answer){0};
         /* A leader that has removed itself refuses this until another one is elected. */
-        bool electing =
-            out->error_code == KAFKA_NOT_CONTROLLER || out->error_code == KAFKA_INVALID_REQUEST;
-        if (!electing || clock_now_ms() >= deadline_ms)
+        bool electing = out->error_code == KAFKA_INVALID_REQUEST;
+        if (!electing || talk_now_ms(talk) >= deadline_ms)
             return (struct membership_answer){true, out->error_code, out->error_message};
     }
 }
@@ -99,11 +95,8 @@ struct membership_answer membership_unregister_controller(struct talk *talk, int
 struct membership_answer membership_unregister_broker(struct talk *talk, int32_t id)
 {
     struct unregister_broker_request in = {.broker_id = id};
-    for (int64_t deadline_ms = clock_now_ms() + talk->timeout_ms;; (void)usleep(RETRY_US)) {
-        const struct unregister_broker_response *out =
-            send_request(talk, &wire_unregister_broker_request, &in);
-        if (out == NULL) return (struct membership_answer){0};
-        if (out->error_code != KAFKA_NOT_CONTROLLER || clock_now_ms() >= deadline_ms)
-            return (struct membership_answer){true, out->error_code, out->error_message};
-    }
+    const struct unregister_broker_response *out =
+        send_request(talk, &wire_unregister_broker_request, &in);
+    if (out == NULL) return (struct membership_answer){0};
+    return (struct membership_answer){true, out->error_code, out->error_message};
 }

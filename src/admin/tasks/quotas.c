@@ -49,7 +49,7 @@ bool quotas_describe(struct talk *talk,
         components[i].match_type = components[i].match.null ? MATCH_DEFAULT : MATCH_NAME;
     }
     const struct describe_client_quotas_response *response =
-        talk_ask(talk, &talk->boot,
+        talk_ask(talk, TALK_ANY,
                  &(struct talk_question){&wire_describe_client_quotas_request, &request, 1, NULL});
     if (response == NULL) return false;
     if (response->error_code != KAFKA_NONE) {
@@ -82,7 +82,7 @@ bool quotas_alter(struct talk *talk,
                                                            .ops.count = count};
     struct alter_client_quotas_request request = {.entries.items = &entry, .entries.count = 1};
     const struct alter_client_quotas_response *response =
-        talk_ask(talk, &talk->boot,
+        talk_ask(talk, TALK_ANY,
                  &(struct talk_question){&wire_alter_client_quotas_request, &request, 1, NULL});
     if (response == NULL) return false;
     const char *what = "could not change the quotas";

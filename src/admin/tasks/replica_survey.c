@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "gen/alter_replica_log_dirs_request.h"
 #include "gen/alter_replica_log_dirs_response.h"
@@ -15,7 +14,7 @@
 
 #define VERSION_MAX   4
 #define LISTING_POLLS 100
-#define POLL_US       20000
+#define POLL_MS       20
 
 enum { DEBUGGING_REPLICA_ID = -2, LATEST = -1, LIST_OFFSETS_VERSION_MAX = 7 };
 
@@ -36,9 +35,8 @@ static bool ask_broker(struct talk *talk, struct survey_broker *broker)
                                                         repair_list_request_write(i == 0, tags)};
         struct talk_question question = {&wire_describe_log_dirs_request, &request, VERSION_MAX,
                                          report_error};
-        struct dial *dial = talk_try_broker(talk, broker->id);
         const struct describe_log_dirs_response *response =
-            dial == NULL ? NULL : talk_try(talk, dial, &question);
+            talk_try(talk, TALK_BROKER(broker->id), &question);
         if (response == NULL) break;
         if (response->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) return false;
         bool outdated = false;
@@ -47,7 +45,7 @@ static bool ask_broker(struct talk *talk, struct survey_broker *broker)
         broker->connections = talk_broker_connections(talk, broker->id);
         broker->report = !listed || response->results.count <= 0 ? NULL : response;
         if (!outdated) break;
-        (void)usleep(POLL_US);
+        talk_pause(talk, POLL_MS);
     }
     return true;
 }
@@ -62,6 +60,7 @@ bool survey_take(struct talk *talk, struct survey *out)
     }
     for (int32_t i = 0; i < count; i++)
         out->brokers[i].id = talk->metadata->brokers.items[i].node_id;
+    talk_reach_all(talk);
     for (int32_t i = 0; i < count; i++) {
         if (ask_broker(talk, &out->brokers[i])) continue;
         (void)snprintf(talk->problem, sizeof(talk->problem),
@@ -74,7 +73,7 @@ bool survey_take(struct talk *talk, struct survey *out)
 /* ---- partitions ------------------------------------------------------------------------------ */
 
 static bool ask_position(struct talk *talk,
-                         struct dial *dial,
+                         struct talk_destination to,
                          const struct survey_target *replica,
                          struct log_position *out)
 {
@@ -90,7 +89,7 @@ static bool ask_position(struct talk *talk,
         .replica_id = DEBUGGING_REPLICA_ID, .topics = {&topic, 1}
     };
     const struct offset_for_leader_epoch_response *response = talk_ask(
-        talk, dial,
+        talk, to,
         &(struct talk_question){&wire_offset_for_leader_epoch_request, &in, INT16_MAX, NULL});
     return response != NULL && response->topics.count == 1 &&
            response->topics.items->partitions.count == 1 &&
@@ -99,7 +98,7 @@ static bool ask_position(struct talk *talk,
 
 /* An Apache Kafka replica that does not lead tells only its end offset. */
 static bool ask_end(struct talk *talk,
-                    struct dial *dial,
+                    struct talk_destination to,
                     const struct survey_target *replica,
                     struct log_position *out)
 {
@@ -112,7 +111,7 @@ static bool ask_end(struct talk *talk,
         .replica_id = DEBUGGING_REPLICA_ID, .topics = {&topic, 1}
     };
     const struct list_offsets_response *response = talk_ask(
-        talk, dial,
+        talk, to,
         &(struct talk_question){&wire_list_offsets_request, &in, LIST_OFFSETS_VERSION_MAX, NULL});
     if (response == NULL || response->topics.count != 1 ||
         response->topics.items->partitions.count != 1 ||
@@ -123,12 +122,12 @@ static bool ask_end(struct talk *talk,
 }
 
 bool survey_position(struct talk *talk,
-                     struct dial *dial,
+                     struct talk_destination to,
                      const struct survey_target *replica,
                      struct log_position *out)
 {
-    return dial != NULL &&
-           (ask_position(talk, dial, replica, out) || ask_end(talk, dial, replica, out));
+    return talk_reach(talk, to) != NULL &&
+           (ask_position(talk, to, replica, out) || ask_end(talk, to, replica, out));
 }
 
 static const struct survey_broker *find_broker(const struct survey *survey, int32_t id)
@@ -197,8 +196,7 @@ static uint64_t examine_copy(const struct survey *survey,
     } else if (state->leader_id >= 0) {
         copy->condition = is_offline(state, copy->broker) ? COPY_FAILED : COPY_INTACT;
     } else if (!is_offline(state, copy->broker) &&
-               survey_position(survey->talk, talk_broker(survey->talk, copy->broker), &replica,
-                               &position)) {
+               survey_position(survey->talk, TALK_BROKER(copy->broker), &replica, &position)) {
         copy->last_epoch = position.last_epoch;
         copy->end = copy->known_end = position.end;
     } else {
@@ -340,8 +338,7 @@ bool survey_act_on_all(const struct survey *survey,
                                      action_error};
     int16_t error = KAFKA_NONE;
     do {
-        struct dial *dial = talk_broker(talk, target->broker);
-        const void *response = dial == NULL ? NULL : talk_ask(talk, dial, &question);
+        const void *response = talk_ask(talk, TALK_BROKER(target->broker), &question);
         if (response == NULL) return false;
         error = action_error(response);
     } while (error == KAFKA_REPLICA_NOT_AVAILABLE && talk_backoff(talk, 0));

@@ -60,7 +60,7 @@ MUST_USE bool survey_partition(const struct survey *survey,
 
 /* Where the log of a broker's replica ends, also on Apache Kafka. False: it does not say. */
 MUST_USE bool survey_position(struct talk *talk,
-                              struct dial *dial,
+                              struct talk_destination to,
                               const struct survey_target *replica,
                               struct log_position *out);
 

@@ -51,7 +51,7 @@ static const struct guarded_topic *find(struct view topic, struct view registry)
 struct view topic_guard_registry_topic(struct talk *talk)
 {
     struct view key = VIEW("dohle.registry.topic");
-    struct dial_range fetch = talk->boot.apis[wire_fetch_request.api_key];
+    struct dial_range fetch = talk->apis[wire_fetch_request.api_key];
     int32_t count = talk->metadata->brokers.count;
     /* No Kafka offers both versions. It would log a request that the user never asked for. */
     if (fetch.min >= 4 || fetch.max < 18 || count <= 0) return VIEW_NULL;

@@ -31,40 +31,25 @@ static void add_sizes(struct topic_usage *usage,
     }
 }
 
-/* The response, or NULL with talk->problem. Its sizes are added to `usages`. */
-static const struct describe_log_dirs_response *ask_broker(
-    struct talk *talk,
-    int32_t broker,
-    const struct describe_log_dirs_request *request,
-    struct topic_usage *usages,
-    size_t count)
+static void add_response(const struct talk_call *call, struct topic_usage *usages, size_t count)
 {
-    struct talk_question question = {&wire_describe_log_dirs_request, request, 4, NULL};
-    struct dial *dial = talk_try_broker(talk, broker);
-    const struct describe_log_dirs_response *response =
-        dial == NULL ? NULL : talk_try(talk, dial, &question);
-    for (int32_t d = 0; response != NULL && d < response->results.count; d++)
+    const struct describe_log_dirs_response *response = call->response;
+    for (int32_t d = 0; d < response->results.count; d++)
         for (int32_t t = 0; t < response->results.items[d].topics.count; t++) {
             const struct describe_log_dirs_response_describe_log_dirs_topic *topic =
                 &response->results.items[d].topics.items[t];
             struct topic_usage *usage =
                 bsearch(&topic->name, usages, count, sizeof(*usages), compare_name);
-            if (usage != NULL) add_sizes(usage, broker, topic);
+            if (usage != NULL) add_sizes(usage, call->broker, topic);
         }
-    return response;
 }
 
-static bool add_broker(struct talk *talk,
-                       int32_t broker,
-                       const struct describe_log_dirs_request *request,
-                       struct topic_usage *usages,
-                       size_t count)
+static bool check_response(struct talk *talk, const struct talk_call *call)
 {
-    const struct describe_log_dirs_response *response =
-        ask_broker(talk, broker, request, usages, count);
+    const struct describe_log_dirs_response *response = call->response;
     char what[64];
-    (void)snprintf(what, sizeof(what), "the sizes on broker %d are missing", broker);
-    if (response == NULL) talk_report(talk, TALK_ERROR, "%s: %s", what, talk->problem);
+    (void)snprintf(what, sizeof(what), "the sizes on broker %d are missing", call->to.number);
+    if (response == NULL) talk_report(talk, TALK_ERROR, "%s: %s", what, call->problem);
     if (response != NULL && response->error_code != KAFKA_NONE)
         (void)talk_fail(talk, what, response->error_code);
     return response != NULL && response->error_code == KAFKA_NONE;
@@ -110,38 +95,52 @@ static bool prepare_request(struct talk *talk,
     return true;
 }
 
-bool topic_usage_leader_sizes(struct talk *talk, struct topic_usage *usage)
+static bool leads(const topic_metadata *topic, int32_t broker)
+{
+    for (int32_t i = 0; i < topic->partitions.count; i++)
+        if (topic->partitions.items[i].leader_id == broker) return true;
+    return false;
+}
+
+/* Asks the leaders of `only`, or else all brokers. Returns a call for each broker of the metadata.
+ * NULL: out of memory. */
+static const struct talk_call *ask_brokers(struct talk *talk,
+                                           struct topic_usage *usages,
+                                           size_t count,
+                                           const topic_metadata *only)
 {
     struct describe_log_dirs_request request;
-    if (!prepare_request(talk, usage, 1, &request)) return false;
-    for (int32_t b = 0; b < talk->metadata->brokers.count; b++) {
-        int32_t broker = talk->metadata->brokers.items[b].node_id;
-        bool leads = false;
-        for (int32_t i = 0; i < usage->topic->partitions.count && !leads; i++)
-            leads = usage->topic->partitions.items[i].leader_id == broker;
-        if (leads) (void)ask_broker(talk, broker, &request, usage, 1);
+    size_t broker_count = (size_t)MAX(talk->metadata->brokers.count, 0);
+    struct talk_call *calls = talk_get(talk, broker_count * sizeof(*calls));
+    if (calls == NULL || !prepare_request(talk, usages, count, &request)) return NULL;
+    for (size_t i = 0; i < broker_count; i++) {
+        calls[i].to = TALK_BROKER(talk->metadata->brokers.items[i].node_id);
+        calls[i].question =
+            (struct talk_question){&wire_describe_log_dirs_request, &request, 4, NULL};
+        if (only == NULL || leads(only, calls[i].to.number)) talk_start(talk, &calls[i]);
     }
-    return true;
+    for (size_t i = 0; i < broker_count; i++)
+        if (talk_finish(talk, &calls[i]) != NULL) add_response(&calls[i], usages, count);
+    return calls;
+}
+
+bool topic_usage_leader_sizes(struct talk *talk, struct topic_usage *usage)
+{
+    return ask_brokers(talk, usage, 1, usage->topic) != NULL;
 }
 
 bool topic_usage_try_sizes(struct talk *talk, struct topic_usage *usages, size_t count)
 {
-    struct describe_log_dirs_request request;
-    if (!prepare_request(talk, usages, count, &request)) return false;
-    for (int32_t i = 0; i < talk->metadata->brokers.count; i++)
-        (void)ask_broker(talk, talk->metadata->brokers.items[i].node_id, &request, usages, count);
-    return true;
+    return ask_brokers(talk, usages, count, NULL) != NULL;
 }
 
 bool topic_usage_sizes(struct talk *talk, struct topic_usage *usages, size_t count)
 {
-    struct describe_log_dirs_request request;
-    if (!prepare_request(talk, usages, count, &request)) return false;
+    const struct talk_call *calls = ask_brokers(talk, usages, count, NULL);
+    if (calls == NULL) return false;
     bool complete = true;
     for (int32_t i = 0; i < talk->metadata->brokers.count; i++)
-        complete =
-            add_broker(talk, talk->metadata->brokers.items[i].node_id, &request, usages, count) &&
-            complete;
+        complete = check_response(talk, &calls[i]) && complete;
     for (size_t t = 0; t < count; t++)
         complete = check_replicas(talk, &usages[t]) && complete;
     return complete;

@@ -154,7 +154,7 @@ static int add(struct talk *talk, const struct acls *acls)
         };
     }
     const struct create_acls_response *response =
-        talk_ask(talk, &talk->boot,
+        talk_ask(talk, TALK_ANY,
                  &(struct talk_question){&wire_create_acls_request, &request, API_VERSION, NULL});
     if (response == NULL) return CLI_FAILED;
     if (response->results.count != acls->count)
@@ -204,7 +204,7 @@ static int remove_acls(struct talk *talk, const struct acls *acls)
             .permission_type = acls->items[i].permission_type,
         };
     const struct delete_acls_response *response =
-        talk_ask(talk, &talk->boot,
+        talk_ask(talk, TALK_ANY,
                  &(struct talk_question){&wire_delete_acls_request, &request, API_VERSION, NULL});
     if (response == NULL) return CLI_FAILED;
     if (response->filter_results.count != acls->count)
@@ -283,7 +283,7 @@ static void print_resource(struct cli *cli,
 static int list(struct talk *talk, const struct describe_acls_request *request)
 {
     const struct describe_acls_response *response =
-        talk_ask(talk, &talk->boot,
+        talk_ask(talk, TALK_ANY,
                  &(struct talk_question){&wire_describe_acls_request, request, API_VERSION, NULL});
     if (response == NULL) return CLI_FAILED;
     if (response->error_code != KAFKA_NONE)

@@ -36,7 +36,7 @@ struct change {
 
 static const void *send_request(struct talk *talk, const struct wire_message *type, const void *in)
 {
-    return talk_ask(talk, &talk->boot, &(struct talk_question){type, in, INT16_MAX, NULL});
+    return talk_ask(talk, TALK_ANY, &(struct talk_question){type, in, INT16_MAX, NULL});
 }
 
 static int finish(struct talk *talk, int16_t error, struct view message, const char *done)
@@ -208,18 +208,15 @@ static int list_features(struct change *change)
 {
     struct talk *talk = &change->talk;
     struct out *out = &talk->cli->out;
-    struct api_versions_response versions;
-    enum dial_result result = dial_versions(&talk->boot, &talk->arena, &versions);
-    if (result != DIAL_OK)
-        return cli_fail(talk->cli, CLI_FAILED, "ApiVersions: %s",
-                        dial_result_text(&talk->boot, result));
+    const struct api_versions_response *versions = talk_try_features(talk);
+    if (versions == NULL) return cli_fail(talk->cli, CLI_FAILED, "%s", talk->problem);
     bool json = cli_has(talk->cli, "json");
     struct json_writer w = {.out = out};
     if (json) JSON_PUT(&w, JSON_OBJECT(NULL));
-    for (int32_t i = 0; i < versions.supported_features.count; i++) {
+    for (int32_t i = 0; i < versions->supported_features.count; i++) {
         const struct api_versions_response_supported_feature_key *feature =
-            &versions.supported_features.items[i];
-        int level = finalized_level(&versions, feature->name);
+            &versions->supported_features.items[i];
+        int level = finalized_level(versions, feature->name);
         if (json) {
             JSON_PUT(&w, JSON_KEY(feature->name), JSON_OBJECT(NULL), JSON_INT("level", level),
                      JSON_INT("min", feature->min_version), JSON_INT("max", feature->max_version),
@@ -284,7 +281,7 @@ static bool has_listener(struct view list, struct view wanted)
 
 /* Brokers accept any listener prefix, so a certificate renewal with a wrong one seems to work. */
 static void warn_if_unknown_listener(struct talk *talk,
-                                     struct dial *broker,
+                                     struct talk_destination broker,
                                      struct view id,
                                      struct view config)
 {
@@ -347,8 +344,8 @@ static int set_configs(struct change *change)
 {
     struct talk *talk = &change->talk;
     bool defaults = change->id < 0;
-    struct dial *broker = defaults ? &talk->boot : talk_broker(talk, change->id);
-    if (broker == NULL) return CLI_FAILED;
+    struct talk_destination broker = defaults ? TALK_ANY : TALK_BROKER(change->id);
+    if (talk_reach(talk, broker) == NULL) return CLI_FAILED;
     char name[12] = "";
     if (!defaults) (void)snprintf(name, sizeof(name), "%d", change->id);
     for (int i = 0; !defaults && i < talk->cli->word_count; i++)

@@ -42,11 +42,11 @@ struct election {
 };
 
 static const void *ask(struct election *election,
-                       struct dial *dial,
+
                        const struct wire_message *type,
                        const void *body)
 {
-    return talk_ask(election->talk, dial, &(struct talk_question){type, body, INT16_MAX, NULL});
+    return talk_ask(election->talk, TALK_ANY, &(struct talk_question){type, body, INT16_MAX, NULL});
 }
 
 static void find_state(struct election *election)
@@ -93,22 +93,15 @@ static void add_doubtful(struct election *election)
     }
 }
 
-static bool is_listed(const struct talk *talk, int32_t broker)
-{
-    for (int32_t i = 0; i < talk->metadata->brokers.count; i++)
-        if (talk->metadata->brokers.items[i].node_id == broker) return true;
-    return false;
-}
-
 static void examine(struct election *election, struct candidate *candidate)
 {
-    bool listed = is_listed(election->talk, candidate->id);
+    bool listed = talk_has_broker(election->talk, candidate->id);
     candidate->problem = broker_is_down;
-    struct dial *dial = listed ? talk_broker(election->talk, candidate->id) : NULL;
-    if (listed) candidate->problem = "it did not report its log";
-    if (dial == NULL) return;
+    if (!listed) return;
+    candidate->problem = "it did not report its log";
     struct survey_target replica = {.topic = election->topic, .partition = election->partition};
-    candidate->known = survey_position(election->talk, dial, &replica, &candidate->position);
+    candidate->known =
+        survey_position(election->talk, TALK_BROKER(candidate->id), &replica, &candidate->position);
     if (candidate->known) candidate->problem = NULL;
     struct image_ids offline = {election->state->offline_replicas.items,
                                 (uint32_t)MAX(election->state->offline_replicas.count, 0)};
@@ -190,8 +183,7 @@ static bool elect(struct election *election, int8_t type, struct view tags)
         .timeout_ms = talk->timeout_ms,
         .tags = tags
     };
-    const struct elect_leaders_response *out =
-        ask(election, &talk->boot, &wire_elect_leaders_request, &in);
+    const struct elect_leaders_response *out = ask(election, &wire_elect_leaders_request, &in);
     if (out == NULL) return false;
     election->error = out->error_code;
     election->message = VIEW_NULL;
@@ -228,7 +220,7 @@ static bool reorder(struct election *election, int32_t first)
         .topics = {&topic, 1}
     };
     const struct alter_partition_reassignments_response *out =
-        ask(election, &talk->boot, &wire_alter_partition_reassignments_request, &in);
+        ask(election, &wire_alter_partition_reassignments_request, &in);
     if (out == NULL) return false;
     int16_t error = out->error_code;
     if (error == KAFKA_NONE && out->responses.count == 1 &&
@@ -248,7 +240,7 @@ static bool may_reorder(struct election *election)
         .timeout_ms = talk->timeout_ms, .topics = {&topic, 1}
     };
     const struct list_partition_reassignments_response *out =
-        ask(election, &talk->boot, &wire_list_partition_reassignments_request, &in);
+        ask(election, &wire_list_partition_reassignments_request, &in);
     if (out == NULL) return false;
     if (out->error_code != KAFKA_NONE)
         (void)talk_fail(talk, "ListPartitionReassignments", out->error_code);
@@ -287,7 +279,7 @@ bool cluster_elect_broker(struct talk *talk, struct view topic, int32_t partitio
     for (int32_t i = 0; election.candidates != NULL && i < count; i++) {
         struct candidate *candidate = &election.candidates[election.candidate_count++];
         candidate->id = election.state->replica_nodes.items[i];
-        if (!is_listed(talk, candidate->id)) candidate->problem = broker_is_down;
+        if (!talk_has_broker(talk, candidate->id)) candidate->problem = broker_is_down;
         if (candidate->id == broker) election.best = candidate;
     }
     election.error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;

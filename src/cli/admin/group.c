@@ -69,15 +69,14 @@ static int run_list(struct cli *cli)
 static int delete_one(struct talk *talk, const char *name)
 {
     char what[320];
-    int32_t id;
     struct view names = view_of_string(name);
-    struct dial *dial = talk_coordinator(talk, name, &id);
     struct delete_groups_request *ask = talk_new(talk, &wire_delete_groups_request);
-    if (dial == NULL || ask == NULL) return CLI_FAILED;
+    if (ask == NULL) return CLI_FAILED;
     ask->groups_names.items = &names;
     ask->groups_names.count = 1;
     const struct delete_groups_response *answer =
-        talk_ask(talk, dial, &(struct talk_question){&wire_delete_groups_request, ask, 2, NULL});
+        talk_ask(talk, TALK_GROUP(names),
+                 &(struct talk_question){&wire_delete_groups_request, ask, 2, NULL});
     if (answer == NULL || answer->results.count != 1) return CLI_FAILED;
     (void)snprintf(what, sizeof(what), "group \"%s\"", name);
     if (answer->results.items[0].error_code != KAFKA_NONE)

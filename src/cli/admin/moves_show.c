@@ -5,6 +5,7 @@
 
 #include "admin/moves/moves_status.h"
 #include "cli/client/progress.h"
+#include "cli/stop.h"
 #include "sys/clock.h"
 #include "text/table.h"
 
@@ -231,11 +232,9 @@ static void show_progress(struct moves *moves, const struct moves_progress *prog
 
 /* ---- options --------------------------------------------------------------------------------- */
 
-static volatile sig_atomic_t interrupted;
-
 static void interrupt(int number)
 {
-    interrupted = 1;
+    cli_stop_signal = SIGINT; /* After any other number, the program would die of that signal. */
     (void)signal(number, SIG_DFL);
 }
 
@@ -270,7 +269,7 @@ enum cli_exit moves_command_open(struct cli *cli, struct moves_command *out)
                                 .bytes_per_s = throttle_mib * MIB,
                                 .patience_ms = wait_s * 1000,
                                 .stall_timeout_ms = stall_s * 1000,
-                                .interrupted = &interrupted,
+                                .interrupted = &cli_stop_signal,
                                 .show = show_progress};
     out->print_message = out->talk.report;
     out->talk.report = print_above_bar;

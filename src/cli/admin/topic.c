@@ -230,9 +230,9 @@ static int create_topics(struct talk *talk, void *context)
         struct create_topics_request request = {.topics.items = topics + at,
                                                 .topics.count = size,
                                                 .timeout_ms =
-                                                    talk_server_timeout_ms(talk, &talk->boot)};
+                                                    talk_server_timeout_ms(talk, TALK_ANY)};
         const struct create_topics_response *response =
-            talk_ask(talk, &talk->boot,
+            talk_ask(talk, TALK_ANY,
                      &(struct talk_question){&wire_create_topics_request, &request,
                                              CREATE_TOPICS_VERSION, NULL});
         if (response == NULL) code = CLI_FAILED;
@@ -262,10 +262,9 @@ static bool delete_some(struct talk *talk, struct view *names, int32_t count, in
 {
     struct delete_topics_request request = {.topic_names.items = names,
                                             .topic_names.count = count,
-                                            .timeout_ms =
-                                                talk_server_timeout_ms(talk, &talk->boot)};
+                                            .timeout_ms = talk_server_timeout_ms(talk, TALK_ANY)};
     const struct delete_topics_response *response =
-        talk_ask(talk, &talk->boot,
+        talk_ask(talk, TALK_ANY,
                  &(struct talk_question){&wire_delete_topics_request, &request,
                                          DELETE_TOPICS_VERSION, NULL});
     for (int32_t i = 0; response != NULL && i < response->responses.count; i++) {
@@ -314,9 +313,9 @@ static bool add_partitions(struct talk *talk, struct view name, int32_t total)
     struct create_partitions_request request = {.topics.items = &topic,
                                                 .topics.count = 1,
                                                 .timeout_ms =
-                                                    talk_server_timeout_ms(talk, &talk->boot)};
+                                                    talk_server_timeout_ms(talk, TALK_ANY)};
     const struct create_partitions_response *response =
-        talk_ask(talk, &talk->boot,
+        talk_ask(talk, TALK_ANY,
                  &(struct talk_question){&wire_create_partitions_request, &request,
                                          CREATE_PARTITIONS_VERSION, NULL});
     if (response == NULL) return false;

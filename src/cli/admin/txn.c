@@ -6,8 +6,6 @@
 #include "gen/describe_producers_response.h"
 #include "gen/describe_transactions_request.h"
 #include "gen/describe_transactions_response.h"
-#include "gen/find_coordinator_request.h"
-#include "gen/find_coordinator_response.h"
 #include "gen/init_producer_id_request.h"
 #include "gen/init_producer_id_response.h"
 #include "gen/list_transactions_request.h"
@@ -18,8 +16,6 @@
 #include "sys/clock.h"
 #include "text/json_writer.h"
 #include "text/table.h"
-
-#define KEY_TYPE_TRANSACTION 1
 
 typedef struct list_transactions_response_transaction_state listed_transaction;
 typedef struct describe_transactions_response_transaction_state described_transaction;
@@ -58,14 +54,15 @@ static listed_transaction *list_all(struct talk *talk,
         .producer_id_filters.items = &producer_id,
         .producer_id_filters.count = producer_id >= 0,
     };
-    listed_transaction *all = talk_get(talk, 0);
+    const struct talk_call *calls = talk_try_all(
+        talk, &(struct talk_question){&wire_list_transactions_request, &request, 0, NULL});
+    listed_transaction *all = calls == NULL ? NULL : talk_get(talk, 0);
     *count = 0;
     for (int32_t i = 0; all != NULL && i < talk->metadata->brokers.count; i++) {
-        const struct list_transactions_response *response =
-            talk_call(talk, talk_broker(talk, talk->metadata->brokers.items[i].node_id), NULL,
-                      &(struct talk_question){&wire_list_transactions_request, &request, 0, NULL});
-        if (response == NULL && complete == NULL) return NULL;
-        if (response == NULL) {
+        const struct list_transactions_response *response = calls[i].response;
+        if (calls[i].error != KAFKA_NONE) {
+            talk_fail_call(talk, "ListTransactions", &calls[i]);
+            if (complete == NULL) return NULL;
             *complete = false;
             continue;
         }
@@ -118,21 +115,16 @@ static const described_transaction *describe_one(struct talk *talk,
                                                  struct view id,
                                                  int32_t *coordinator)
 {
-    struct find_coordinator_request find = {.key = id, .key_type = KEY_TYPE_TRANSACTION};
     struct describe_transactions_request request = {.transactional_ids.items = &id,
                                                     .transactional_ids.count = 1};
     if (id.size == 0 || id.size > INT16_MAX) {
         (void)cli_fail(talk->cli, CLI_FAILED, "a transactional id has 1 to %d bytes", INT16_MAX);
         return NULL;
     }
-    const struct find_coordinator_response *found =
-        talk_call(talk, &talk->boot, NULL,
-                  &(struct talk_question){&wire_find_coordinator_request, &find, 3, NULL});
-    if (found == NULL) return NULL;
-    *coordinator = found->node_id;
-    const struct describe_transactions_response *response =
-        talk_call(talk, talk_broker(talk, *coordinator), NULL,
-                  &(struct talk_question){&wire_describe_transactions_request, &request, 0, NULL});
+    const struct describe_transactions_response *response = talk_require(
+        talk, TALK_TRANSACTION(id), NULL,
+        &(struct talk_question){&wire_describe_transactions_request, &request, 0, NULL});
+    *coordinator = talk_route(talk, TALK_TRANSACTION(id));
     return response == NULL ? NULL : response->transaction_states.items;
 }
 
@@ -198,14 +190,6 @@ static void print_aborted(struct cli *cli, int64_t producer_id)
         out_format(&cli->out, "aborted the transaction of producer %lld\n", (long long)producer_id);
 }
 
-static int16_t init_error(const void *response)
-{
-    const struct init_producer_id_response *in = response;
-    /* The abort is in progress: have talk_ask() retry. */
-    if (in->error_code == KAFKA_CONCURRENT_TRANSACTIONS) return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
-    return in->error_code;
-}
-
 static bool abort_by_id(struct talk *talk, void *unused)
 {
     int32_t coordinator;
@@ -222,9 +206,9 @@ static bool abort_by_id(struct talk *talk, void *unused)
                                                .transaction_timeout_ms = 1,
                                                .producer_id = -1,
                                                .producer_epoch = -1};
-    if (talk_call(talk, talk_broker(talk, coordinator), NULL,
-                  &(struct talk_question){&wire_init_producer_id_request, &request, 4,
-                                          init_error}) == NULL)
+    if (talk_require(talk, TALK_TRANSACTION(found->transactional_id), NULL,
+                     &(struct talk_question){&wire_init_producer_id_request, &request, 4, NULL}) ==
+        NULL)
         return false;
     print_aborted(talk->cli, found->producer_id);
     return true;
@@ -236,25 +220,10 @@ struct hanging {
     long long start_offset;
 };
 
-static struct dial *leader_of(struct talk *talk, const struct hanging *where)
-{
-    for (int32_t t = 0; t < talk->metadata->topics.count; t++) {
-        const struct metadata_response_metadata_response_topic *topic =
-            &talk->metadata->topics.items[t];
-        for (int32_t p = 0; view_equal(topic->name, where->topic) && p < topic->partitions.count;
-             p++)
-            if (topic->partitions.items[p].partition_index == where->partition &&
-                topic->partitions.items[p].leader_id >= 0)
-                return talk_broker(talk, topic->partitions.items[p].leader_id);
-    }
-    (void)cli_fail(talk->cli, CLI_FAILED,
-                   "the partition does not exist or has no leader; see `dohle topic describe`");
-    return NULL;
-}
-
-static const struct describe_producers_response_producer_state *producer_at(struct talk *talk,
-                                                                            struct dial *leader,
-                                                                            struct hanging *where)
+static const struct describe_producers_response_producer_state *producer_at(
+    struct talk *talk,
+    struct talk_destination leader,
+    struct hanging *where)
 {
     struct describe_producers_request_topic_request topic = {.name = where->topic,
                                                              .partition_indexes.items =
@@ -262,8 +231,8 @@ static const struct describe_producers_response_producer_state *producer_at(stru
                                                              .partition_indexes.count = 1};
     struct describe_producers_request request = {.topics.items = &topic, .topics.count = 1};
     const struct describe_producers_response *response =
-        talk_call(talk, leader, NULL,
-                  &(struct talk_question){&wire_describe_producers_request, &request, 0, NULL});
+        talk_require(talk, leader, NULL,
+                     &(struct talk_question){&wire_describe_producers_request, &request, 0, NULL});
     if (response == NULL) return NULL;
     const struct describe_producers_response_partition_response *in =
         response->topics.items->partitions.items;
@@ -304,7 +273,12 @@ static bool is_hanging(struct talk *talk, const struct hanging *where, int64_t p
 static bool abort_hanging(struct talk *talk, void *argument)
 {
     struct hanging *where = argument;
-    struct dial *leader = leader_of(talk, where);
+    struct talk_destination leader = TALK_LEADER(where->topic, where->partition);
+    if (talk_route(talk, leader) < 0) {
+        (void)cli_fail(talk->cli, CLI_FAILED,
+                       "the partition does not exist or has no leader; see `dohle topic describe`");
+        return false;
+    }
     const struct describe_producers_response_producer_state *producer =
         producer_at(talk, leader, where);
     /* The second lookup excludes a transaction that completed during the check. */
@@ -323,8 +297,8 @@ static bool abort_hanging(struct talk *talk, void *argument)
         .topics.count = 1,
     };
     struct write_txn_markers_request request = {.markers.items = &marker, .markers.count = 1};
-    if (talk_call(talk, leader, NULL,
-                  &(struct talk_question){&wire_write_txn_markers_request, &request, 1, NULL}) ==
+    if (talk_require(talk, leader, NULL,
+                     &(struct talk_question){&wire_write_txn_markers_request, &request, 1, NULL}) ==
         NULL)
         return false;
     print_aborted(talk->cli, producer->producer_id);

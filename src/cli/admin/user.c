@@ -56,7 +56,7 @@ static bool alter(struct talk *talk,
                   int16_t *error)
 {
     const struct alter_user_scram_credentials_response *response = talk_ask(
-        talk, &talk->boot,
+        talk, TALK_ANY,
         &(struct talk_question){&wire_alter_user_scram_credentials_request, request, 0, NULL});
     if (response == NULL) return false;
     *error = KAFKA_UNKNOWN_SERVER_ERROR;
@@ -194,7 +194,7 @@ static int list_users(struct talk *talk)
 {
     struct describe_user_scram_credentials_request request = {.users.count = -1};
     const struct describe_user_scram_credentials_response *response = talk_ask(
-        talk, &talk->boot,
+        talk, TALK_ANY,
         &(struct talk_question){&wire_describe_user_scram_credentials_request, &request, 0, NULL});
     if (response == NULL) return CLI_FAILED;
     if (response->error_code != KAFKA_NONE)

@@ -123,7 +123,7 @@ int copy_command_open(struct cli *cli, struct copy_command *out)
 {
     *out = (struct copy_command){.cli = cli};
     out->job = (struct copy_job){.mem = cli->mem,
-                                 .stop_signal = &cli_stop_signal,
+                                 .transport = talk_cli_transport(),
                                  .report = report,
                                  .connect = connect_cluster,
                                  .show_progress = show_progress};

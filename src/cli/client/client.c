@@ -365,3 +365,23 @@ int client_fail(struct client *client,
     return cli_fail(client->cli, CLI_FAILED, "%s: %s", what,
                     detail != NULL && *detail != '\0' ? detail : client->rd.err2str(error));
 }
+
+struct talk_call client_call(struct client *client, struct arena *arena)
+{
+    int64_t socket_ms = client_number(client, "socket.timeout.ms");
+    arena_reset(arena);
+    client->talk.frame_max = (uint32_t)client_number(client, "receive.message.max.bytes");
+    return (struct talk_call){.arena = arena,
+                              .timeout_ms = MIN(socket_ms, client->talk.timeout_ms),
+                              .retry_ms = client->talk.timeout_ms,
+                              .backoff_ms = (int32_t)client_number(client, "retry.backoff.ms")};
+}
+
+rd_kafka_resp_err_t client_call_error(struct client *client, const struct talk_call *call)
+{
+    if (call->failure == DIAL_LACKING) return RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE;
+    if (call->state == TALK_RESPONDED || call->error != KAFKA_NETWORK_EXCEPTION)
+        return (rd_kafka_resp_err_t)call->error;
+    (void)snprintf(client->reason, sizeof(client->reason), "%.500s", call->problem);
+    return RD_KAFKA_RESP_ERR__TRANSPORT;
+}

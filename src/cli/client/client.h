@@ -133,3 +133,10 @@ int client_fail(struct client *client,
                 const char *what,
                 rd_kafka_resp_err_t error,
                 const char *detail);
+
+/* The options of a call of the admin client, from the library's settings and --timeout. `arena` is
+ * reset, and gets the response. */
+struct talk_call client_call(struct client *client, struct arena *arena);
+
+/* The result of that call, for client_fail(). */
+MUST_USE rd_kafka_resp_err_t client_call_error(struct client *client, const struct talk_call *call);

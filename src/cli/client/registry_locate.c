@@ -115,29 +115,30 @@ static struct registry_location locate_in(struct talk *talk, const struct candid
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
-static bool may_be_dohle(const struct dial *dial)
+static bool may_be_dohle(const struct dial_range *apis)
 {
-    return dial->apis[wire_fetch_request.api_key].max >= 18;
+    return apis[wire_fetch_request.api_key].max >= 18;
 }
 
 /* Kafka 4.0 removed Fetch v0 to v3, and v18 came later, so no Kafka offers both. */
-static bool has_dohle_versions(const struct dial *dial)
+static bool has_dohle_versions(const struct dial_range *apis)
 {
-    return may_be_dohle(dial) && dial->apis[wire_fetch_request.api_key].min < 4;
+    return may_be_dohle(apis) && apis[wire_fetch_request.api_key].min < 4;
 }
 
 /* With dohle.legacy.protocols=false, the versions are Kafka's. But only Dohle returns its time. */
-static bool is_dohle(struct talk *talk, struct dial *dial)
+static bool is_dohle(struct talk *talk, int32_t broker, const struct dial_range *apis)
 {
-    if (!may_be_dohle(dial)) return false;
-    if (has_dohle_versions(dial)) return true;
+    if (!may_be_dohle(apis)) return false;
+    if (has_dohle_versions(apis)) return true;
     struct api_versions_request request;
     wire_defaults(&wire_api_versions_request, &request);
     request.client_software_name = VIEW("dohle");
     request.client_software_version = VIEW("1");
     request.tags = WALL_CLOCK_REQUEST;
-    const struct api_versions_response *response = talk_try(
-        talk, dial, &(struct talk_question){&wire_api_versions_request, &request, 3, NULL});
+    const struct api_versions_response *response =
+        talk_try(talk, TALK_BROKER(broker),
+                 &(struct talk_question){&wire_api_versions_request, &request, 3, NULL});
     return response != NULL && wall_clock_present(response->tags);
 }
 
@@ -152,7 +153,7 @@ static void note_distance(int fd, struct candidate *broker)
 }
 
 /* Returns NULL, or the error. A broker leaves out the names that it does not know. */
-static const char *read_settings(struct talk *talk, struct dial *dial, struct candidate *broker)
+static const char *read_settings(struct talk *talk, struct candidate *broker)
 {
     struct view keys[SETTING_COUNT];
     for (int i = 0; i < SETTING_COUNT; i++)
@@ -164,8 +165,8 @@ static const char *read_settings(struct talk *talk, struct dial *dial, struct ca
         .configuration_keys.count = SETTING_COUNT};
     struct describe_configs_request request = {.resources.items = &wanted, .resources.count = 1};
     struct talk_question question = {&wire_describe_configs_request, &request, 4, NULL};
-    note_distance(dial->fd, broker);
-    const struct describe_configs_response *response = talk_try(talk, dial, &question);
+    const struct describe_configs_response *response =
+        talk_try(talk, TALK_BROKER(broker->id), &question);
     if (response == NULL) return talk->problem;
     int16_t error = talk_error(&question, response);
     if (error == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
@@ -180,22 +181,21 @@ static const char *read_settings(struct talk *talk, struct dial *dial, struct ca
     return NULL;
 }
 
-/* On a connection of its own: the command's may have been idle for long, and must not fail. */
 static struct registry_location ask(struct talk *talk,
                                     const struct metadata_response_metadata_response_broker *row,
                                     enum registry_search search)
 {
     struct candidate broker = {.id = row->node_id, .host.port = (uint16_t)row->port};
     struct registry_location location = {.state = REGISTRY_ABSENT};
-    struct dial dial;
     (void)snprintf(broker.host.name, sizeof(broker.host.name), "%.*s", SASL_ARG(row->host));
-    const char *problem = talk_reach(talk, broker.id, &broker.host, &dial);
-    bool like_kafka = problem == NULL
-                          ? !is_dohle(talk, &dial)
-                          : search == REGISTRY_ASK_ONE && !has_dohle_versions(&talk->boot);
+    const struct dial *dial = talk_try_reach(talk, TALK_BROKER(broker.id));
+    const char *problem = dial == NULL ? talk->problem : NULL;
+    if (dial != NULL) note_distance(dial->fd, &broker);
+    bool like_kafka = dial != NULL ? !is_dohle(talk, broker.id, dial->apis)
+                                   : search == REGISTRY_ASK_ONE && !has_dohle_versions(talk->apis);
     /* Kafka would log a denied request that the user never asked for. */
     if (problem == NULL && (!like_kafka || search == REGISTRY_ASK_ALL))
-        problem = read_settings(talk, &dial, &broker);
+        problem = read_settings(talk, &broker);
     if (problem != NULL && !like_kafka)
         location =
             failure(talk, REGISTRY_UNKNOWN,
@@ -204,7 +204,6 @@ static struct registry_location ask(struct talk *talk,
                                 broker.id, problem));
     else if (broker.settings[ADDRESS].size > 0)
         location = locate_in(talk, &broker);
-    if (dial.fd >= 0) dial_close(&dial);
     return location;
 }
 
@@ -230,7 +229,7 @@ struct registry_location registry_locate(struct talk *talk, enum registry_search
     struct registry_location best = {.state = REGISTRY_ABSENT};
     int32_t first = bootstrap_index(talk), count = talk->metadata->brokers.count;
     int32_t limit = search == REGISTRY_ASK_ONE ? MIN(count, 1) : count;
-    if (search == REGISTRY_ASK_ONE && !may_be_dohle(&talk->boot)) return best;
+    if (search == REGISTRY_ASK_ONE && !may_be_dohle(talk->apis)) return best;
     int64_t budget_ms = talk->budget_ms;
     for (int32_t i = 0; i < limit && best.state != REGISTRY_FOUND; i++) {
         struct registry_location next =

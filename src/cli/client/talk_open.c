@@ -1,7 +1,8 @@
 /* talk_open.c - see talk_open.h. */
 #include "cli/client/talk_open.h"
 
-#include "sys/clock.h"
+#include "cli/stop.h"
+#include "cli/system.h"
 
 #define TIMEOUT_DEFAULT_S 10
 
@@ -18,12 +19,27 @@ static void print_message(struct talk *talk, enum talk_message kind, const char 
     }
 }
 
+static bool is_stopping(void *unused)
+{
+    return cli_stop_signal != 0;
+}
+
+const struct client_transport *talk_cli_transport(void)
+{
+    static struct client_transport own;
+    if (cli_system != NULL) return cli_system->transport;
+    own = client_transport_system;
+    own.is_stopping = is_stopping;
+    return &own;
+}
+
 enum cli_exit talk_configure(struct cli *cli, struct talk *out)
 {
     long long seconds = TIMEOUT_DEFAULT_S;
     enum cli_exit code = cli_integer(cli, "timeout", (struct cli_range){1, 3600}, &seconds);
     talk_init(out, cli->mem, print_message, (int)seconds * 1000);
     out->cli = cli;
+    out->transport = talk_cli_transport();
     if (code == CLI_OK) code = client_config_read(cli, &out->arena, &out->config);
     if (code != CLI_OK) return code;
     if (!talk_has_address(out))
@@ -35,7 +51,7 @@ enum cli_exit talk_configure(struct cli *cli, struct talk *out)
 enum cli_exit talk_open_bounded(struct cli *cli, struct talk *out, int64_t latest_ms)
 {
     enum cli_exit code = talk_configure(cli, out);
-    out->deadline_ms = MIN(latest_ms, clock_now_ms() + out->timeout_ms);
+    out->deadline_ms = MIN(latest_ms, talk_now_ms(out) + out->timeout_ms);
     if (code == CLI_OK) code = client_config_check(cli, &out->config, false);
     return code == CLI_OK ? (enum cli_exit)talk_connect(out, false) : code;
 }

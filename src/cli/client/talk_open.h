@@ -29,3 +29,6 @@ MUST_USE int talk_run(struct cli *cli, int (*run)(struct talk *talk, void *conte
 MUST_USE enum cli_exit offsets_add_chosen(struct talk *talk,
                                           struct offset_rows *rows,
                                           const char *topic);
+
+/* The transport of the commands: the system's with cli_stop_signal, or the simulator's. */
+const struct client_transport *talk_cli_transport(void);

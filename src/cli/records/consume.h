@@ -64,15 +64,7 @@ MUST_USE bool consume_decode(struct consume_printer *printer, const rd_kafka_mes
 /* Prints a summary. False: a registry or a library was unavailable. */
 MUST_USE bool consume_decode_report(struct consume_printer *printer);
 
-/* Sends a Fetch from `offset`. After success, the response has exactly this partition, with at
- * least one batch, and is valid until the next request (consume_fetch.c). */
-struct leaders;
-struct fetch_response_partition_data;
-MUST_USE rd_kafka_resp_err_t consume_fetch(struct leaders *leaders,
-                                           int32_t partition,
-                                           int64_t offset,
-                                           bool committed,
-                                           struct fetch_response_partition_data **out);
+#define CONSUME_FETCH_BYTES (256 * 1024) /* Of a Fetch for what librdkafka's API does not show. */
 
 /* Sets `headers`, which are valid until the next call or the message's end. Errors are printed. */
 MUST_USE bool consume_headers_load(struct consume_printer *printer,

@@ -5,7 +5,7 @@
  */
 #include <inttypes.h>
 
-#include "cli/client/leaders.h"
+#include "admin/partition_io.h"
 #include "cli/records/consume.h"
 #include "gen/fetch_response.h"
 #include "record/batch.h"
@@ -14,7 +14,8 @@
 
 /* A position in the last Fetch response. */
 struct consume_refetch {
-    struct leaders leaders;
+    char topic[UINT8_MAX + 1];
+    struct arena response;
     struct compress_work work;
     int32_t partition;
     struct batch_scan scan;
@@ -50,15 +51,17 @@ static rd_kafka_resp_err_t fetch_from(struct consume_printer *printer,
                                       const rd_kafka_message_t *message)
 {
     struct consume_refetch *refetch = printer->refetch;
-    struct fetch_response_partition_data *data;
     end_batch(refetch);
     refetch->partition = -1;
-    rd_kafka_resp_err_t error =
-        consume_fetch(&refetch->leaders, message->partition, message->offset, false, &data);
-    if (error != RD_KAFKA_RESP_ERR_NO_ERROR) return error;
+    struct talk_call call = client_call(printer->client, &refetch->response);
+    struct partition_read read = {view_of_string(refetch->topic), message->partition,
+                                  message->offset, .max_bytes = CONSUME_FETCH_BYTES};
+    const struct fetch_response_partition_data *data =
+        partition_io_read(&printer->client->talk, &call, &read);
+    if (data == NULL) return client_call_error(printer->client, &call);
     refetch->partition = message->partition;
     refetch->scan = batch_scan_of(data->records);
-    return error;
+    return RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
 static void *allocate(struct consume_printer *printer, struct arena *arena, size_t size_bytes)
@@ -74,15 +77,16 @@ static bool find_record(struct consume_printer *printer,
 {
     struct client *client = printer->client;
     char what[400];
-    if (printer->refetch == NULL ||
-        strcmp(client->rd.topic_name(printer->refetch->leaders.topic), printer->topic) != 0) {
+    if (printer->refetch == NULL || strcmp(printer->refetch->topic, printer->topic) != 0) {
         consume_headers_close(printer);
         if (printer->refetch == NULL)
             printer->refetch = allocate(printer, &client->arena, sizeof(*printer->refetch));
         if (printer->refetch == NULL) return false;
         *printer->refetch = (struct consume_refetch){.partition = -1};
         compress_work_init(&printer->refetch->work, client->cli->mem);
-        if (!leaders_open(client, printer->topic, &printer->refetch->leaders)) return false;
+        arena_init(&printer->refetch->response, client->cli->mem, 0);
+        (void)snprintf(printer->refetch->topic, sizeof(printer->refetch->topic), "%s",
+                       printer->topic);
     }
     if (printer->refetch->partition == message->partition &&
         advance(printer->refetch, message->offset, out))
@@ -155,5 +159,5 @@ void consume_headers_close(struct consume_printer *printer)
     if (printer->refetch == NULL) return;
     end_batch(printer->refetch);
     compress_work_free(&printer->refetch->work);
-    leaders_close(&printer->refetch->leaders);
+    arena_free(&printer->refetch->response);
 }

@@ -19,14 +19,12 @@ static const struct metadata_response *describe_topics(struct talk *talk)
     for (int i = 0; i < cli->word_count; i++)
         request.topics.items[i].name = view_of_string(cli->words[i]);
     /* Before version 4, asking for a topic by name could create it. */
-    if (talk->boot.apis[wire_metadata_request.api_key].max < 4) request.topics.count = -1;
+    if (talk->apis[wire_metadata_request.api_key].max < 4) request.topics.count = -1;
     struct talk_question question = {&wire_metadata_request, &request, METADATA_VERSION, NULL};
-    talk->budget_ms = WAIT_MS;
-    const struct metadata_response *response = talk_try(talk, &talk->boot, &question);
-    talk->budget_ms = WAIT_MS;
-    if (response == NULL && talk_reconnect(talk)) response = talk_try(talk, &talk->boot, &question);
+    struct talk_call call = {
+        .question = question, .timeout_ms = WAIT_MS, .retry_ms = INT32_MAX, .attempts_max = 2};
     talk->budget_ms = talk->timeout_ms;
-    return response;
+    return talk_try_call(talk, &call);
 }
 
 /* False: the topic that was being read is gone, which is printed. */

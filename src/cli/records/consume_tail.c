@@ -2,14 +2,16 @@
  *
  * Transaction markers, aborted records and compacted ones have offsets too. So the records are
  * counted, backwards in ranges of offsets that double in size. */
-#include "cli/client/leaders.h"
+#include "admin/partition_io.h"
 #include "cli/records/consume.h"
 #include "client/aborted.h"
 #include "record/batch.h"
 #include "record/legacy.h"
 
 struct search {
-    struct leaders leaders;
+    struct client *client;
+    struct arena response;
+    struct view topic;
     struct compress_work work;
     bool committed;
     int32_t partition;
@@ -65,13 +67,15 @@ static bool scan(struct search *s, int64_t first, int64_t end, int64_t wanted)
     s->count = 0;
     s->found = -1;
     for (s->next = first; s->next < end && s->found < 0;) {
-        struct fetch_response_partition_data *data;
         struct batch_header header;
         struct view batch;
         int64_t asked = s->next;
-        if (consume_fetch(&s->leaders, s->partition, asked, s->committed, &data) !=
-            RD_KAFKA_RESP_ERR_NO_ERROR)
-            return false;
+        struct talk_call call = client_call(s->client, &s->response);
+        struct partition_read read = {s->topic, s->partition, asked, CONSUME_FETCH_BYTES,
+                                      s->committed};
+        struct fetch_response_partition_data *data =
+            partition_io_read(&s->client->talk, &call, &read);
+        if (data == NULL) return false;
         struct batch_scan batches = batch_scan_of(data->records);
         while (s->next < end && s->found < 0 && batch_next(&batches, &header, &batch)) {
             if (!batch_crc_valid(&header, batch)) return false;
@@ -86,6 +90,7 @@ static bool scan(struct search *s, int64_t first, int64_t end, int64_t wanted)
 static bool find_target(struct search *s, struct offset_row *row, int64_t count)
 {
     int64_t end = row->stable >= 0 ? row->stable : row->end;
+    s->topic = row->topic;
     s->partition = row->partition;
     for (int64_t size = count; count > 0 && end - count > row->start;
          size = 2 * MIN(size, INT64_MAX / 2)) {
@@ -105,8 +110,8 @@ static bool find_target(struct search *s, struct offset_row *row, int64_t count)
 
 void consume_tail(struct consume *consume, int64_t count)
 {
-    struct search s = {.committed = consume_reads_committed(consume)};
-    struct view topic = VIEW_NULL; /* Of `leaders`. */
+    struct search s = {.client = &consume->client, .committed = consume_reads_committed(consume)};
+    arena_init(&s.response, consume->client.cli->mem, 0);
     bool counted = true;
     compress_work_init(&s.work, consume->client.cli->mem);
     for (uint32_t i = 0; counted && count > 0 && i < consume->rows.count; i++) {
@@ -115,18 +120,13 @@ void consume_tail(struct consume *consume, int64_t count)
         if (row->error != KAFKA_NONE || row->target <= row->start) continue;
         (void)snprintf(name, sizeof(name), "%.*s", (int)row->topic.size,
                        (const char *)row->topic.data);
-        if (topic.null || !view_equal(topic, row->topic)) {
-            if (!topic.null) leaders_close(&s.leaders);
-            topic = row->topic;
-            counted = leaders_open(&consume->client, name, &s.leaders);
-        }
-        counted = counted && find_target(&s, row, count);
+        counted = find_target(&s, row, count);
         if (!counted)
             cli_warn(consume->client.cli,
                      "could not count the records of %s-%d; the last %lld offsets are read, "
                      "which may hold fewer records",
                      name, row->partition, (long long)count);
     }
-    if (!topic.null) leaders_close(&s.leaders);
+    arena_free(&s.response);
     compress_work_free(&s.work);
 }

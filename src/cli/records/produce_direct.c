@@ -3,17 +3,14 @@
  *
  * Records are buffered up to one batch's limits, then sent with one request at a time, which keeps
  * their order. Nothing is sent after a failure. */
-#include "cli/client/leaders.h"
+#include "admin/partition_io.h"
 #include "cli/records/produce.h"
 #include "gen/errors.h"
 #include "gen/init_producer_id_request.h"
 #include "gen/init_producer_id_response.h"
-#include "gen/produce_request.h"
-#include "gen/produce_response.h"
+#include "gen/metadata_request.h"
 #include "record/batch_build.h"
 #include "sys/clock.h"
-
-#define PRODUCE_VERSION 12 /* The last with topic names. */
 
 #define RECOUNT_MS 30000 /* Each lookup closes the connections. */
 
@@ -29,7 +26,10 @@ struct partition_buffer {
 };
 
 struct produce_direct {
-    struct leaders leaders;
+    struct client *client;
+    rd_kafka_topic_t *topic; /* For the partitioners. */
+    struct arena response;
+    int64_t retries, timeout_ms; /* For each batch. */
     struct batch_build_options options;
     struct compress_work work;
     struct partition_buffer *partitions; /* In the client's arena. */
@@ -50,12 +50,40 @@ static bool check(struct produce *produce, rd_kafka_resp_err_t error)
     return false;
 }
 
+/* A topic that is being created has no partitions yet, and asking again helps. */
+static int16_t topic_error(const void *body)
+{
+    const struct metadata_response *response = body;
+    if (response->topics.count != 1) return KAFKA_UNKNOWN_SERVER_ERROR;
+    const topic_metadata *topic = response->topics.items;
+    if (topic->error_code == KAFKA_NONE && topic->partitions.count <= 0)
+        return KAFKA_LEADER_NOT_AVAILABLE;
+    return topic->error_code;
+}
+
+static rd_kafka_resp_err_t describe_topic(struct produce *produce, int32_t *count)
+{
+    struct client *client = &produce->client;
+    char text[CLIENT_SETTING_BYTES];
+    struct metadata_request_metadata_request_topic topic = {.name = view_of_string(produce->topic)};
+    struct metadata_request request = {.topics.items = &topic, .topics.count = 1};
+    request.allow_auto_topic_creation =
+        strcmp(client_setting(client, "allow.auto.create.topics", text), "true") == 0;
+    struct talk_call call = client_call(client, &produce->direct->response);
+    call.question = (struct talk_question){&wire_metadata_request, &request, TALK_METADATA_VERSION,
+                                           topic_error};
+    call.retries_errors = true;
+    const struct metadata_response *response = talk_try_call(&client->talk, &call);
+    if (call.error == KAFKA_NONE) *count = response->topics.items->partitions.count;
+    return client_call_error(client, &call);
+}
+
 /* Makes room for partitions that the topic has gained. */
 static bool count_partitions(struct produce *produce)
 {
     struct produce_direct *direct = produce->direct;
     int32_t count = 0;
-    if (!check(produce, leaders_count(&direct->leaders, &count))) return false;
+    if (!check(produce, describe_topic(produce, &count))) return false;
     direct->counted_ms = clock_now_ms();
     if (count <= direct->partition_count) return true;
     struct partition_buffer *grown =
@@ -83,8 +111,8 @@ static void read_settings(struct produce_direct *direct, const struct client *cl
         MIN(client_number(client, "batch.size"), direct->record_max) - BATCH_HEADER_BYTES;
     direct->count_max = client_number(client, "batch.num.messages");
     direct->linger_ms = client_number(client, "queue.buffering.max.ms");
-    direct->leaders.retries = client_number(client, "message.send.max.retries");
-    direct->leaders.timeout_ms = timeout_ms == 0 ? INT64_MAX / 2 : timeout_ms;
+    direct->retries = client_number(client, "message.send.max.retries");
+    direct->timeout_ms = timeout_ms == 0 ? INT64_MAX / 2 : timeout_ms;
 }
 
 bool produce_direct_open(struct produce *produce)
@@ -97,76 +125,71 @@ bool produce_direct_open(struct produce *produce)
     direct->sticky = (uint32_t)clock_now_ms();
     arena_init(&direct->buffer, client->cli->mem, 0);
     compress_work_init(&direct->work, client->cli->mem);
-    if (!leaders_open(client, produce->topic, &direct->leaders) || !count_partitions(produce))
-        return false;
+    arena_init(&direct->response, client->cli->mem, 0);
+    direct->client = client;
+    direct->topic = client->rd.topic_new(client->handle, produce->topic, NULL);
+    if (direct->topic == NULL)
+        (void)client_fail(client, produce->topic, client->rd.last_error(), NULL);
+    if (direct->topic == NULL || !count_partitions(produce)) return false;
     read_settings(direct, client);
-    if (produce->ack_timeout_ms > 0) direct->leaders.timeout_ms = produce->ack_timeout_ms;
+    if (produce->ack_timeout_ms > 0) direct->timeout_ms = produce->ack_timeout_ms;
     return true;
 }
 
 void produce_direct_close(struct produce_direct *direct)
 {
     if (direct == NULL) return;
-    leaders_close(&direct->leaders);
+    if (direct->topic != NULL) direct->client->rd.topic_destroy(direct->topic);
+    arena_free(&direct->response);
     compress_work_free(&direct->work);
     arena_free(&direct->buffer);
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
-static int16_t producer_id_error(const void *response)
+/* As in the library, `retries` decides about a second copy, and idempotence makes it harmless. */
+static struct talk_call producer_call(struct produce_direct *direct)
 {
-    return ((const struct init_producer_id_response *)response)->error_code;
+    struct talk_call call = client_call(direct->client, &direct->response);
+    int64_t socket_ms = client_number(direct->client, "socket.timeout.ms");
+    call.timeout_ms = MIN(socket_ms, direct->timeout_ms);
+    call.retry_ms = direct->timeout_ms;
+    call.attempts_max = (uint32_t)direct->retries + 1;
+    call.repeat = TALK_REPEAT_ALWAYS;
+    return call;
 }
 
-static rd_kafka_resp_err_t acquire_producer_id(struct produce_direct *direct, int32_t partition)
+static rd_kafka_resp_err_t acquire_producer_id(struct produce_direct *direct,
+                                               struct talk_destination leader)
 {
     struct init_producer_id_request body;
-    struct init_producer_id_response response;
     char text[CLIENT_SETTING_BYTES];
     if (direct->options.producer_id != BATCH_NO_PRODUCER ||
-        strcmp(client_setting(direct->leaders.client, "enable.idempotence", text), "true") != 0)
+        strcmp(client_setting(direct->client, "enable.idempotence", text), "true") != 0)
         return RD_KAFKA_RESP_ERR_NO_ERROR;
     wire_defaults(&wire_init_producer_id_request, &body);
     body.transactional_id = VIEW_NULL;
-    struct dial_question question = {wire_api(wire_init_producer_id_request.api_key), &body,
-                                     INT16_MAX};
-    rd_kafka_resp_err_t error =
-        leaders_send(&direct->leaders,
-                     &(struct leaders_request){partition, question, &response, producer_id_error});
+    struct talk_call call = producer_call(direct);
+    call.to = leader;
+    call.question = (struct talk_question){&wire_init_producer_id_request, &body, INT16_MAX, NULL};
+    const struct init_producer_id_response *response = talk_try_call(&direct->client->talk, &call);
+    rd_kafka_resp_err_t error = client_call_error(direct->client, &call);
     if (error != RD_KAFKA_RESP_ERR_NO_ERROR) return error;
-    direct->options.producer_id = response.producer_id;
-    direct->options.producer_epoch = response.producer_epoch;
+    direct->options.producer_id = response->producer_id;
+    direct->options.producer_epoch = response->producer_epoch;
     return error;
-}
-
-static int16_t batch_error(const void *body)
-{
-    const struct produce_response *response = body;
-    if (response->responses.count != 1 || response->responses.items->partition_responses.count != 1)
-        return KAFKA_UNKNOWN_SERVER_ERROR;
-    return response->responses.items->partition_responses.items->error_code;
 }
 
 static rd_kafka_resp_err_t send_batch(struct produce *produce, int32_t index, struct view batch)
 {
-    struct produce_request_partition_produce_data partition = {.index = index, .records = batch};
-    struct produce_request_topic_produce_data topic = {
-        .name = view_of_string(produce->topic),
-        .partition_data = {.items = &partition, .count = 1}
-    };
-    struct produce_request body = {
-        .transactional_id = VIEW_NULL,
-        .acks = (int16_t)client_number(&produce->client, "request.required.acks"),
-        .timeout_ms = (int32_t)client_number(&produce->client, "request.timeout.ms"),
-        .topic_data = {.items = &topic, .count = 1}
-    };
-    struct produce_response response;
-    struct dial_question question = {wire_api(wire_produce_request.api_key), &body,
-                                     PRODUCE_VERSION};
-    return leaders_send(
-        &produce->direct->leaders,
-        &(struct leaders_request){index, question, body.acks == 0 ? NULL : &response, batch_error});
+    struct client *client = &produce->client;
+    struct talk_call call = producer_call(produce->direct);
+    struct partition_write write = {view_of_string(produce->topic), index, batch,
+                                    .acks = (int16_t)client_number(client, "request.required.acks"),
+                                    .timeout_ms =
+                                        (int32_t)client_number(client, "request.timeout.ms")};
+    return partition_io_write(&client->talk, &call, &write) ? RD_KAFKA_RESP_ERR_NO_ERROR
+                                                            : client_call_error(client, &call);
 }
 
 static rd_kafka_resp_err_t send_partition(struct produce *produce, int32_t index)
@@ -176,7 +199,8 @@ static rd_kafka_resp_err_t send_partition(struct produce *produce, int32_t index
     struct batch_build build;
     struct sink sink;
     struct view batch;
-    rd_kafka_resp_err_t error = acquire_producer_id(direct, index);
+    rd_kafka_resp_err_t error =
+        acquire_producer_id(direct, TALK_LEADER(view_of_string(produce->topic), index));
     if (error != RD_KAFKA_RESP_ERR_NO_ERROR) return error;
     if (direct->options.producer_id != BATCH_NO_PRODUCER)
         direct->options.base_sequence = partition->sequence;
@@ -229,7 +253,7 @@ int produce_direct_linger_ms(const struct produce_direct *direct)
 /* librdkafka's random partitioners may only be called from its own callback. */
 static int32_t choose_partition(const struct produce_direct *direct, struct produce_bytes key)
 {
-    const struct client_library *rd = &direct->leaders.client->rd;
+    const struct client_library *rd = &direct->client->rd;
     const char *name = direct->partitioner;
     bool consistent = strstr(name, "consistent") != NULL;
     bool keyless = consistent ? key.size == 0 : key.ptr == NULL;
@@ -238,7 +262,7 @@ static int32_t choose_partition(const struct produce_direct *direct, struct prod
     __typeof__(&rd_kafka_msg_partitioner_murmur2) hash = rd->msg_partitioner_murmur2;
     if (consistent) hash = rd->msg_partitioner_consistent;
     if (strstr(name, "fnv1a") != NULL) hash = rd->msg_partitioner_fnv1a;
-    return hash(direct->leaders.topic, key.ptr, key.size, direct->partition_count, NULL, NULL);
+    return hash(direct->topic, key.ptr, key.size, direct->partition_count, NULL, NULL);
 }
 
 /* NULL: out of memory. */
@@ -273,7 +297,6 @@ bool produce_direct_add(struct produce *produce, const struct produce_record *re
     if (produce->failed > 0) return check(produce, produce->first_error);
     if (record->partition >= direct->partition_count ||
         (direct->count == 0 && clock_now_ms() - direct->counted_ms >= RECOUNT_MS)) {
-        leaders_forget(&direct->leaders);
         if (!count_partitions(produce)) return false;
     }
     int32_t index = record->partition == RD_KAFKA_PARTITION_UA

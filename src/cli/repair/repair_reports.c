@@ -32,9 +32,8 @@ static bool ask_brokers(struct repair_run *run,
             coverage_add_other_server(&run->coverage, id);
             continue;
         }
-        struct dial *dial = talk_try_broker(survey->talk, id);
         const struct describe_log_dirs_response *response =
-            dial == NULL ? NULL : talk_try(survey->talk, dial, &question);
+            talk_try(survey->talk, TALK_BROKER(id), &question);
         if (response == NULL) {
             findings_name(run, PROBLEM_BROKER_DOWN);
             findings_problem(run, "Broker %d does not respond: %s", id, survey->talk->problem);

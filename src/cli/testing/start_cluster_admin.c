@@ -1,52 +1,66 @@
 /* start_cluster_admin.c - the admin requests of a test cluster; see start_cluster.h. */
+#include "admin/talk.h"
 #include "cli/testing/start_cluster.h"
-#include "client/dial.h"
 #include "gen/alter_partition_reassignments_request.h"
 #include "gen/alter_partition_reassignments_response.h"
-#include "gen/api_versions_response.h"
 #include "gen/create_topics_request.h"
 #include "gen/create_topics_response.h"
 #include "gen/elect_leaders_request.h"
 #include "gen/elect_leaders_response.h"
 #include "gen/errors.h"
-#include "gen/find_coordinator_request.h"
-#include "gen/find_coordinator_response.h"
 #include "gen/metadata_request.h"
 #include "gen/metadata_response.h"
 
 #define REQUEST_MS 15000
 
-/* A connection to one node. A response is valid until the next request. */
+/* A response is valid until the next request. */
 struct admin {
     struct start_cluster *cluster;
-    struct dial dial;
-    struct arena arena;
+    struct talk talk;
+    struct arena response;
+    int32_t node; /* Gets the requests. */
 };
 
 struct goal {
     struct view topic; /* Null: the goal is that all brokers are listed. */
     int32_t partition;
-    int32_t leader; /* -1: any. */
-    bool in_sync;   /* With a null topic: all replicas must be in sync too. */
-    struct find_coordinator_request *find; /* Only for find_coordinator(). */
+    int32_t leader;                      /* -1: any. */
+    bool in_sync;                        /* With a null topic: all replicas must be in sync too. */
+    struct talk_destination coordinator; /* Only for find_coordinator(). */
 };
+
+static const char *locate(struct talk *talk, int32_t id, struct talk_endpoint *out)
+{
+    struct admin *admin = container_of(talk, struct admin, talk);
+    const struct start_member *member =
+        start_cluster_member(admin->cluster, id < 0 ? admin->node : id);
+    if (member == NULL || (id >= 0 && id != admin->node)) return "this node is not asked";
+    out->host = (struct dial_host){"127.0.0.1", member->ports[0]};
+    out->security = &admin->cluster->security;
+    out->client_id = FAULT_CONTROL_CLIENT;
+    return NULL;
+}
 
 static bool admin_connect(struct admin *admin, int32_t id)
 {
-    struct dial_host host = {"127.0.0.1", start_cluster_member(admin->cluster, id)->ports[0]};
-    struct dial_addresses addresses;
-    struct api_versions_response versions;
-    dial_close(&admin->dial);
-    return dial_resolve(&host, &addresses) == 0 &&
-           dial_open(&admin->dial, &addresses.items[0], REQUEST_MS) == 0 &&
-           dial_versions(&admin->dial, &admin->arena, &versions) == DIAL_OK;
+    struct talk_call call = {.to = TALK_BROKER(id), .timeout_ms = REQUEST_MS};
+    admin->node = id;
+    (void)talk_try_call(&admin->talk, &call);
+    return call.state == TALK_RESPONDED;
 }
 
+/* One attempt, because start_cluster_retry() must look after the nodes between two. */
 static bool admin_request(struct admin *admin, int16_t key, const void *in, void *out)
 {
-    struct dial_question question = {wire_api(key), in, INT16_MAX};
-    arena_reset(&admin->arena);
-    return dial_ask(&admin->dial, &question, &admin->arena, out) == DIAL_OK;
+    struct talk_call call = {.to = TALK_BROKER(admin->node),
+                             .arena = &admin->response,
+                             .timeout_ms = REQUEST_MS,
+                             .attempts_max = 1};
+    call.question = (struct talk_question){wire_api(key)->request, in, INT16_MAX, NULL};
+    arena_reset(&admin->response);
+    if (talk_try_call(&admin->talk, &call) == NULL) return false;
+    memcpy(out, call.response, wire_api(key)->response->size_bytes);
+    return true;
 }
 
 static bool describe(struct admin *admin, const struct goal *goal, struct metadata_response *out)
@@ -183,12 +197,14 @@ static const char *move_leader(struct admin *admin, const struct goal *goal)
 
 static const char *find_coordinator(struct admin *admin, const struct goal *goal)
 {
-    struct find_coordinator_response out;
-    for (int i = 0; i < admin->cluster->count; i++)
-        if (start_cluster_responds(admin->cluster, &admin->cluster->members[i]) &&
-            admin_connect(admin, admin->cluster->members[i].id) &&
-            admin_request(admin, API_FIND_COORDINATOR, goal->find, &out))
-            break;
+    for (int i = 0; i < admin->cluster->count; i++) {
+        if (!start_cluster_responds(admin->cluster, &admin->cluster->members[i]) ||
+            !admin_connect(admin, admin->cluster->members[i].id))
+            continue;
+        (void)talk_try_call(&admin->talk,
+                            &(struct talk_call){.to = goal->coordinator, .attempts_max = 1});
+        break;
+    }
     return NULL;
 }
 
@@ -196,17 +212,13 @@ static const char *with_admin(struct start_cluster *cluster,
                               const char *(*work)(struct admin *admin, const struct goal *goal),
                               struct goal goal)
 {
-    struct admin admin = {
-        .cluster = cluster,
-        .dial = {.fd = -1,
-                 .mem = cluster->cli->mem,
-                 .client_id = FAULT_CONTROL_CLIENT,
-                 .security = &cluster->security}
-    };
-    arena_init(&admin.arena, cluster->cli->mem, 0);
+    struct admin admin = {.cluster = cluster};
+    talk_init(&admin.talk, cluster->cli->mem, NULL, REQUEST_MS);
+    admin.talk.locate = locate;
+    arena_init(&admin.response, cluster->cli->mem, 0);
     const char *error = work(&admin, &goal);
-    dial_close(&admin.dial);
-    arena_free(&admin.arena);
+    talk_close(&admin.talk);
+    arena_free(&admin.response);
     return error;
 }
 
@@ -232,8 +244,6 @@ const char *start_cluster_move_leader(struct start_cluster *cluster,
 
 void start_cluster_find_coordinator(struct start_cluster *cluster, struct view key, bool group)
 {
-    struct find_coordinator_request in = {
-        .key_type = group ? 0 : 1, .coordinator_keys = {&key, 1}
-    };
-    (void)with_admin(cluster, find_coordinator, (struct goal){.find = &in});
+    (void)with_admin(cluster, find_coordinator,
+                     (struct goal){.coordinator = group ? TALK_GROUP(key) : TALK_TRANSACTION(key)});
 }

@@ -1,12 +1,10 @@
 /* catalog.c - see catalog.h. */
 #include "cli/tier/catalog.h"
 
-#include "gen/fetch_request.h"
-#include "gen/fetch_response.h"
+#include "admin/partition_io.h"
 #include "gen/metadata_request.h"
 #include "record/batch.h"
 
-#define FETCH_VERSION_MAX    12 /* The last one with topic names. */
 #define METADATA_VERSION_MAX 12
 #define FETCH_BYTES          (4 * 1024 * 1024)
 
@@ -139,47 +137,16 @@ static bool fetch(struct catalog *catalog,
                   const struct offset_row *row,
                   int64_t *position)
 {
-    struct fetch_request request;
-    struct fetch_request_fetch_topic topic;
-    struct fetch_request_fetch_partition partition;
-    wire_defaults(&wire_fetch_request, &request);
-    wire_struct_defaults(&wire_fetch_request_fetch_topic_shape, &topic);
-    wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, &partition);
-    partition.partition = row->partition;
-    partition.fetch_offset = *position;
-    partition.partition_max_bytes = request.max_bytes = FETCH_BYTES;
-    topic.topic = row->topic;
-    topic.partitions.items = &partition;
-    topic.partitions.count = 1;
-    request.replica_id = -1;
-    request.min_bytes = 1;
-    request.max_wait_ms = 500;
-    request.session_epoch = -1;
-    request.topics.items = &topic;
-    request.topics.count = 1;
-    struct dial *leader = talk_broker(talk, row->leader);
-    const struct fetch_response *response =
-        leader == NULL ? NULL
-                       : talk_ask(talk, leader,
-                                  &(struct talk_question){&wire_fetch_request, &request,
-                                                          FETCH_VERSION_MAX, NULL});
-    if (response == NULL) return false;
-    const struct fetch_response_partition_data *data =
-        response->responses.count == 1 && response->responses.items[0].partitions.count == 1
-            ? response->responses.items[0].partitions.items
-            : NULL;
-    int16_t error = data != NULL ? data->error_code : response->error_code;
-    int64_t before = *position;
-    if (error == KAFKA_CORRUPT_MESSAGE) {
+    struct talk_call call = {0};
+    struct partition_read read = {row->topic, row->partition, *position, .max_bytes = FETCH_BYTES};
+    const struct fetch_response_partition_data *data = partition_io_read(talk, &call, &read);
+    if (data != NULL && !apply_batches(catalog, talk->cli, row->partition, data->records, position))
+        return false;
+    if (*position > read.offset) return true;
+    if (data != NULL || call.error == KAFKA_CORRUPT_MESSAGE)
         report_corrupt(talk->cli, row->partition, *position);
-        return false;
-    }
-    if (error == 0 && data != NULL &&
-        !apply_batches(catalog, talk->cli, row->partition, data->records, position))
-        return false;
-    if (*position > before || (error == 0 && talk_backoff(talk, 0))) return true;
-    (void)talk_fail(talk, "reading " REMOTE_METADATA_TOPIC,
-                    error != 0 ? error : KAFKA_REQUEST_TIMED_OUT);
+    else
+        talk_fail_call(talk, "reading " REMOTE_METADATA_TOPIC, &call);
     return false;
 }
 
@@ -191,7 +158,7 @@ bool catalog_topic_error(struct talk *talk, struct view topic, int16_t *out)
           .allow_auto_topic_creation = false
     };
     const struct metadata_response *response = talk_ask(
-        talk, &talk->boot,
+        talk, TALK_ANY,
         &(struct talk_question){&wire_metadata_request, &request, METADATA_VERSION_MAX, NULL});
     if (response == NULL) return false;
     *out = KAFKA_UNKNOWN_SERVER_ERROR;

@@ -80,18 +80,12 @@ static int16_t ask_epoch_end(struct survey *s, int32_t epoch)
     struct offset_for_leader_epoch_request request = {
         .replica_id = -1, .topics = {&topic, 1}
     };
-    const partition_metadata *now = talk_find_partition(s->talk, s->row->topic, s->row->partition);
-    if (now == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    s->row->leader = now->leader_id;
-    if (now->leader_id < 0) return KAFKA_LEADER_NOT_AVAILABLE;
-    struct dial *leader = talk_try_broker(s->talk, now->leader_id);
-    struct talk_question question = {&wire_offset_for_leader_epoch_request, &request,
-                                     EPOCH_REQUEST_VERSION_MAX, NULL};
-    const struct offset_for_leader_epoch_response *response =
-        leader == NULL ? NULL : talk_try(s->talk, leader, &question);
-    if (response == NULL || response->topics.count != 1 ||
-        response->topics.items[0].partitions.count != 1)
-        return KAFKA_NETWORK_EXCEPTION;
+    struct talk_call call = {.to = TALK_LEADER(s->row->topic, s->row->partition)};
+    call.question = (struct talk_question){&wire_offset_for_leader_epoch_request, &request,
+                                           EPOCH_REQUEST_VERSION_MAX, NULL};
+    const struct offset_for_leader_epoch_response *response = talk_try_call(s->talk, &call);
+    s->row->leader = call.broker;
+    if (call.error != KAFKA_NONE) return call.error;
     const struct offset_for_leader_epoch_response_epoch_end_offset *end =
         response->topics.items[0].partitions.items;
     s->asked_epoch_end = end->leader_epoch == epoch ? end->end_offset : -1;
@@ -103,11 +97,7 @@ static int64_t epoch_end(struct survey *s, int32_t epoch)
 {
     if (s->row->error == KAFKA_NONE && epoch != s->asked_epoch) {
         s->asked_epoch = epoch;
-        int64_t reserve_ms = talk_left_ms(s->talk) / 2;
-        do
-            s->row->error = ask_epoch_end(s, epoch);
-        while (s->row->error != KAFKA_NONE && s->row->error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
-               talk_backoff(s->talk, reserve_ms));
+        s->row->error = ask_epoch_end(s, epoch);
     }
     return s->row->error == KAFKA_NONE ? s->asked_epoch_end : -1;
 }

@@ -1,15 +1,12 @@
 /* tier_decide.c - `dohle tier confirm` and `dohle tier delete`. Each writes an operator's decision
  * to __remote_log_metadata, as the stamp of one record per partition. The brokers carry it out. */
+#include "admin/partition_io.h"
 #include "base/uuid.h"
 #include "cli/tier/catalog.h"
-#include "gen/produce_request.h"
-#include "gen/produce_response.h"
 #include "record/batch_build.h"
 #include "record/murmur.h"
 #include "sys/clock.h"
 #include "text/json_writer.h"
-
-#define PRODUCE_VERSION_MAX 11 /* Topic names are valid up to 12. */
 
 /* The null view without memory. */
 static struct view build_batch(struct talk *talk, const struct remote_record *record)
@@ -33,31 +30,15 @@ static struct view build_batch(struct talk *talk, const struct remote_record *re
 /* False: an error was printed. */
 static bool produce(struct talk *talk, int32_t index, struct view batch)
 {
-    struct produce_request_partition_produce_data partition = {.index = index, .records = batch};
-    struct produce_request_topic_produce_data topic = {.name = VIEW(REMOTE_METADATA_TOPIC),
-                                                       .partition_data.items = &partition,
-                                                       .partition_data.count = 1};
-    struct produce_request request = {.transactional_id = VIEW_NULL,
-                                      .acks = -1,
-                                      .topic_data.items = &topic,
-                                      .topic_data.count = 1};
-    const partition_metadata *state = talk_find_partition(talk, topic.name, index);
-    int16_t error = KAFKA_LEADER_NOT_AVAILABLE;
-    if (state != NULL && state->leader_id >= 0) {
-        struct dial *leader = talk_broker(talk, state->leader_id);
-        if (leader == NULL) return false;
-        request.timeout_ms = talk_server_timeout_ms(talk, leader);
-        const struct produce_response *response = talk_ask(
-            talk, leader,
-            &(struct talk_question){&wire_produce_request, &request, PRODUCE_VERSION_MAX, NULL});
-        if (response == NULL) return false;
-        error = KAFKA_UNKNOWN_SERVER_ERROR;
-        if (response->responses.count == 1 &&
-            response->responses.items->partition_responses.count == 1)
-            error = response->responses.items->partition_responses.items->error_code;
-    }
-    if (error != KAFKA_NONE) (void)talk_fail(talk, "writing to " REMOTE_METADATA_TOPIC, error);
-    return error == KAFKA_NONE;
+    struct talk_call call = {0};
+    struct partition_write write = {VIEW(REMOTE_METADATA_TOPIC), index, batch, .acks = -1};
+    write.timeout_ms = talk_server_timeout_ms(talk, TALK_LEADER(write.topic, index));
+    if (partition_io_write(talk, &call, &write)) return true;
+    talk_fail_call(talk, "writing to " REMOTE_METADATA_TOPIC, &call);
+    if (call.state == TALK_LOST)
+        talk_report(talk, TALK_HINT,
+                    "the change may or may not have been made; see `dohle tier check`");
+    return false;
 }
 
 /* Of the partition's segments in a state from `least` to `most`, the last; or NULL. */

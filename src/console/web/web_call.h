@@ -85,9 +85,8 @@ MUST_USE bool web_session_resume(struct web_call *call);
 /* Connects to the route's broker as the user, and closes the call's previous connection. */
 MUST_USE bool web_connect(struct web_call *call);
 
-/* The same for another `dial`, which is closed and has its `mem` and perhaps a deadline. The caller
- * closes it in any case. Its socket stays watched. */
-MUST_USE bool web_dial(struct web_call *call, struct dial *dial);
+/* Sets `security` for the route. */
+MUST_USE bool web_secure(struct web_call *call);
 
 /* Connects and sends one request. The response is in the arena. */
 MUST_USE void *web_exchange(struct web_call *call,

@@ -61,20 +61,20 @@ static bool check(struct web_call *call, struct dial *dial, enum dial_result res
                         call->route.broker_id, dial_result_text(dial, result));
 }
 
-bool web_connect(struct web_call *call)
+bool web_secure(struct web_call *call)
 {
-    console_watch(call->http, -1);
-    dial_close(&call->dial);
-    call->dial = (struct dial){.fd = -1, .mem = call->dial.mem};
-    return web_dial(call, &call->dial);
+    if (call->route.sasl) call->security.login = &call->login;
+    return !call->route.tls || call->security.tls != NULL || open_tls(call);
 }
 
-bool web_dial(struct web_call *call, struct dial *dial)
+bool web_connect(struct web_call *call)
 {
+    struct dial *dial = &call->dial;
     struct api_versions_response versions;
-    dial->security = &call->security;
-    if (call->route.tls && call->security.tls == NULL && !open_tls(call)) return false;
-    if (call->route.sasl) call->security.login = &call->login;
+    console_watch(call->http, -1);
+    dial_close(dial);
+    *dial = (struct dial){.fd = -1, .mem = dial->mem, .security = &call->security};
+    if (!web_secure(call)) return false;
     const char *error = dial_open_host(dial, &call->route.address, CONNECT_TIMEOUT_MS);
     if (error != NULL)
         return console_fail(call->http, 502, "could not connect to broker %d: %s",

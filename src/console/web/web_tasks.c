@@ -1,6 +1,7 @@
 /* web_tasks.c - the `task` call: health, lag and previews, by the code that the commands use. No
  * task changes anything. README.md lists them. */
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "admin/moves/moves_status.h"
 #include "admin/tasks/activity.h"
@@ -14,6 +15,7 @@
 #include "gen/list_partition_reassignments_response.h"
 #include "sys/clock.h"
 #include "sys/descriptors.h"
+#include "sys/platform/platform.h"
 #include "text/json_writer.h"
 
 #define TIMEOUT_MS       15000
@@ -26,7 +28,8 @@ struct task {
     struct talk talk;
     struct web_call *call;
     struct json_writer result;
-    FILE *errors; /* In memory. */
+    char problem[512]; /* Of locate(). */
+    FILE *errors;      /* In memory. */
 };
 
 /* ---- input ----------------------------------------------------------------------------------- */
@@ -304,25 +307,50 @@ static bool load(struct task *task)
 
 /* ---- running a task -------------------------------------------------------------------------- */
 
-static const char *connect_broker(struct talk *talk, int32_t id, struct dial *dial)
+/* A call has descriptors reserved for one connection only. A high number shows that few are left,
+ * and storage needs those. */
+static bool can_spare_descriptor(struct web_call *call)
 {
-    struct web_call *call = container_of(talk, struct task, talk)->call;
-    bool connected = web_route(call, id) && web_dial(call, dial);
-    console_watch(call->http, -1);
-    /* A call has descriptors reserved for one connection only. A high number shows that few are
-     * left, and storage needs those. */
-    if (connected && id >= 0 && (uint32_t)dial->fd >= descriptors_limit() / 8 * 7)
-        connected = console_fail(call->http, 503, "this node is short of file descriptors");
-    if (connected) return NULL;
-    dial_close(dial);
-    (void)snprintf(dial->reason, sizeof(dial->reason), "%.*s",
-                   (int)MAX(call->out->size_bytes, 1u) - 1, call->out->text);
-    return dial->reason;
+    int fd = platform_socket(AF_UNIX, SOCK_STREAM, PLATFORM_NONBLOCKING);
+    if (fd >= 0) close(fd);
+    return (fd >= 0 && (uint32_t)fd < descriptors_limit() / 8 * 7) ||
+           console_fail(call->http, 503, "this node is short of file descriptors");
 }
 
-static void watch_socket(struct talk *talk, int fd)
+static const char *locate(struct talk *talk, int32_t id, struct talk_endpoint *out)
 {
-    console_watch(container_of(talk, struct task, talk)->call->http, fd);
+    struct task *task = container_of(talk, struct task, talk);
+    struct web_call *call = task->call;
+    if (!web_route(call, id) || !web_secure(call) || (id >= 0 && !can_spare_descriptor(call))) {
+        (void)snprintf(task->problem, sizeof(task->problem), "%.*s",
+                       (int)MAX(call->out->size_bytes, 1U) - 1, call->out->text);
+        return task->problem;
+    }
+    out->host = call->route.address;
+    out->security = &call->security;
+    memcpy(out->server_name, call->route.name, sizeof(out->server_name));
+    return NULL;
+}
+
+/* A node that stops shuts the watched socket down, and so each of them in turn. */
+static void wait_watched(void *http, struct pollfd *sockets, uint32_t count, int64_t until_ms)
+{
+    console_watch(http, count > 0 ? sockets[0].fd : -1);
+    client_transport_system.wait(NULL, sockets, count, until_ms);
+    console_watch(http, -1);
+}
+
+static bool load_metadata(struct task *task)
+{
+    struct talk_call call = {0};
+    if (talk_try_metadata_call(&task->talk, &call)) return true;
+    talk_report(&task->talk, TALK_ERROR, "%s", call.problem);
+    if (call.failure == DIAL_SASL_FAILED) task->call->http->status = 401;
+    /* This tells a listener that requires a client certificate from other TLS failures. */
+    if (call.failure == DIAL_TLS_FAILED && !web_connect(task->call))
+        talk_report(&task->talk, TALK_ERROR, "%.*s", (int)MAX(task->call->out->size_bytes, 1U) - 1,
+                    task->call->out->text);
+    return false;
 }
 
 static void keep_message(struct talk *talk, enum talk_message kind, const char *text)
@@ -336,7 +364,7 @@ static void keep_message(struct talk *talk, enum talk_message kind, const char *
 
 static bool run(struct web_call *call, bool (*body)(struct task *task))
 {
-    static const struct talk_transport transport = {connect_broker, watch_socket};
+    struct client_transport transport = client_transport_system;
     struct console_request *http = call->http;
     const char *type = http->type;
     char *errors = NULL;
@@ -346,7 +374,11 @@ static bool run(struct web_call *call, bool (*body)(struct task *task))
         .call = call, .result.out = &result, .errors = open_memstream(&errors, &errors_bytes)};
     if (task.errors == NULL) return console_fail(http, 500, "out of memory");
     talk_init(&task.talk, &http->mem, keep_message, TIMEOUT_MS);
-    bool opened = talk_open_transport(&task.talk, &transport);
+    transport.context = http;
+    transport.wait = wait_watched;
+    task.talk.transport = &transport;
+    task.talk.locate = locate;
+    bool opened = load_metadata(&task);
     bool done = opened && body(&task);
     json_writer_end(&task.result);
     talk_close(&task.talk);

@@ -6,8 +6,6 @@
 
 #include "core/restore.h"
 #include "gen/describe_configs_request.h"
-#include "gen/find_coordinator_request.h"
-#include "gen/find_coordinator_response.h"
 #include "gen/incremental_alter_configs_request.h"
 #include "gen/incremental_alter_configs_response.h"
 
@@ -18,6 +16,13 @@
 #define PAUSE_MAX_MS    2000
 #define WARN_AFTER_MS   10000
 #define FRAME_BYTES_MAX (512U << 20) /* A Fetch response has at least one batch of any size. */
+
+struct brokers_request {
+    struct brokers_request *next;
+    struct brokers *brokers;
+    struct talk_call call;
+    struct arena response;
+};
 
 /* An error of the admin client is printed only if the last attempt has it too. */
 static void keep_error(struct talk *talk, enum talk_message kind, const char *text)
@@ -37,12 +42,15 @@ int brokers_open(struct copy_job *job, enum brokers_role role, struct brokers *o
     int code = job->connect(job, role, &out->talk);
     out->print = out->talk.report;
     out->talk.report = keep_error;
+    out->talk.frame_max = FRAME_BYTES_MAX;
     return code;
 }
 
 void brokers_close(struct brokers *brokers)
 {
     if (brokers->job == NULL) return;
+    while (brokers->requests != NULL)
+        brokers_cancel(&(struct brokers_call){brokers->requests});
     talk_close(&brokers->talk);
     arena_free(&brokers->response);
     frame_memory_free(&brokers->frames);
@@ -80,26 +88,33 @@ bool brokers_retry(struct brokers *brokers, enum copy_result (*step)(void *conte
     return false;
 }
 
+int16_t brokers_ask_at(struct brokers *brokers,
+                       struct talk_destination to,
+                       struct talk_question question,
+                       const void **response)
+{
+    struct talk *talk = &brokers->talk;
+    struct talk_call call = {.to = to,
+                             .question = question,
+                             .arena = &brokers->response,
+                             .fail_fast = true,
+                             .timeout_ms = to.target == TALK_TO_ANY ? talk->timeout_ms
+                                                                    : talk->timeout_ms / 2};
+    arena_reset(&brokers->response);
+    *response = talk_try_call(talk, &call);
+    if (*response == NULL) (void)brokers_later(brokers, "%s", call.problem);
+    return call.error;
+}
+
 const void *brokers_ask(struct brokers *brokers,
                         int32_t broker,
                         const struct wire_message *request,
                         const void *body,
                         int16_t version_max)
 {
-    struct talk *talk = &brokers->talk;
-    struct dial *dial = broker < 0 ? &talk->boot : talk_try_broker(talk, broker);
-    const void *response = NULL;
-    if (dial != NULL) {
-        struct arena lasting = talk->arena;
-        arena_reset(&brokers->response);
-        talk->arena = brokers->response;
-        talk->budget_ms = talk->timeout_ms;
-        dial->frame_max = FRAME_BYTES_MAX;
-        response = talk_try(talk, dial, &(struct talk_question){request, body, version_max, NULL});
-        brokers->response = talk->arena;
-        talk->arena = lasting;
-    }
-    if (response == NULL) (void)brokers_later(brokers, "%s", talk->problem);
+    const void *response;
+    (void)!brokers_ask_at(brokers, broker < 0 ? TALK_ANY : TALK_BROKER(broker),
+                          (struct talk_question){request, body, version_max, NULL}, &response);
     return response;
 }
 
@@ -109,50 +124,49 @@ struct brokers_call brokers_send(struct brokers *brokers,
                                  const void *body,
                                  int16_t version_max)
 {
-    struct talk *talk = &brokers->talk;
-    struct arena frame;
-    talk->budget_ms = talk->timeout_ms;
-    struct brokers_call call = {.dial = talk_try_broker(talk, broker)};
-    call.question = (struct dial_question){wire_api(request->api_key), body, version_max};
-    arena_init(&frame, &brokers->frames.mem, 0);
-    if (call.dial == NULL || !talk_try_send(talk, call.dial, &call.question, &frame)) {
-        (void)brokers_later(brokers, "%s", talk->problem);
-        call.dial = NULL;
-    } else {
-        call.dial->unread_count++;
-    }
-    arena_free(&frame);
-    call.question.request = NULL;
-    return call;
+    /* On a new connection, this request would overtake one that has failed. */
+    for (const struct brokers_request *at = brokers->requests; at != NULL; at = at->next)
+        if (at->call.to.number == broker && at->call.state > TALK_RESPONDED)
+            return (struct brokers_call){NULL};
+    struct brokers_request *sent = mem_get(brokers->talk.mem, sizeof(*sent));
+    if (sent == NULL) backup_out_of_memory();
+    *sent = (struct brokers_request){.next = brokers->requests, .brokers = brokers};
+    brokers->requests = sent;
+    arena_init(&sent->response, &brokers->frames.mem, 0);
+    sent->call = (struct talk_call){.to = TALK_BROKER(broker),
+                                    .arena = &sent->response,
+                                    .timeout_ms = brokers->talk.timeout_ms / 2,
+                                    .attempts_max = 1};
+    sent->call.question = (struct talk_question){request, body, version_max, NULL};
+    talk_start(&brokers->talk, &sent->call);
+    talk_flush(&brokers->talk, &sent->call);
+    return (struct brokers_call){sent};
 }
 
 const void *brokers_receive(struct brokers *brokers, struct brokers_call *call)
 {
-    struct talk *talk = &brokers->talk;
-    if (call->dial != NULL && call->dial->fd < 0) call->dial = NULL; /* Another call has failed. */
-    if (call->dial == NULL) return NULL;
-    assert(call->dial->unread_count > 0);
-    call->dial->unread_count--;
-    arena_reset(&brokers->response);
-    talk->budget_ms = talk->timeout_ms;
-    call->dial->frame_max = FRAME_BYTES_MAX;
-    const void *response = talk_try_receive(talk, call->dial, &call->question, &brokers->response);
-    call->dial = NULL;
-    if (response == NULL) (void)brokers_later(brokers, "%s", talk->problem);
+    struct brokers_request *sent = call->request;
+    if (sent == NULL) return NULL;
+    arena_free(&brokers->response);
+    const void *response = talk_finish(&brokers->talk, &sent->call);
+    if (response == NULL) (void)brokers_later(brokers, "%s", sent->call.problem);
+    brokers->response = sent->response;
+    arena_init(&sent->response, &brokers->frames.mem, 0);
+    brokers_cancel(call);
     return response;
-}
-
-bool brokers_can_pipeline(const struct brokers *brokers, const struct brokers_call *call)
-{
-    const struct dial *dial = call->dial;
-    return dial != NULL && dial->fd >= 0 &&
-           (dial->authenticate_ms == 0 || copy_now_ms(brokers->job) < dial->authenticate_ms);
 }
 
 void brokers_cancel(struct brokers_call *call)
 {
-    if (call->dial != NULL) dial_close(call->dial);
-    call->dial = NULL;
+    struct brokers_request *sent = call->request;
+    if (sent == NULL) return;
+    struct brokers_request **at = &sent->brokers->requests;
+    while (*at != sent)
+        at = &(*at)->next;
+    *at = sent->next;
+    talk_cancel(&sent->brokers->talk, &sent->call);
+    arena_free(&sent->response);
+    call->request = mem_put(sent->brokers->talk.mem, sent, sizeof(*sent));
 }
 
 enum copy_result brokers_later(struct brokers *brokers, const char *format, ...)
@@ -223,6 +237,7 @@ void brokers_list_offsets(struct brokers *brokers,
     struct talk *talk = &brokers->talk;
     const struct metadata_response *metadata = talk->metadata;
     struct arena lasting = talk->arena;
+    talk->budget_ms = talk->timeout_ms;
     arena_init(&talk->arena, lasting.mem, 0);
     if (!offsets_list(talk, rows, field)) backup_out_of_memory();
     bool reloaded = talk->metadata != metadata; /* After a leader change. */
@@ -354,14 +369,4 @@ enum copy_result brokers_set_restore_id(struct brokers *brokers,
             result =
                 wait_for_restore_id(brokers, broker->node_id, &state->topics.items[count - 1], id);
     return result;
-}
-
-int16_t brokers_coordinator(struct brokers *brokers, struct view group, int32_t *out)
-{
-    struct find_coordinator_request request = {.key = group};
-    const struct find_coordinator_response *found =
-        brokers_ask(brokers, -1, &wire_find_coordinator_request, &request, 3);
-    if (found == NULL) return KAFKA_NETWORK_EXCEPTION;
-    *out = found->node_id;
-    return found->error_code;
 }

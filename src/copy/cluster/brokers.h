@@ -18,6 +18,7 @@ struct brokers {
     struct arena response; /* Of the last brokers_ask(). */
     char problem[1200];    /* The reason for the last COPY_RETRY. */
     talk_reporter print;
+    struct brokers_request *requests; /* Of brokers_send(), until they are received. */
     struct frame_memory frames;
 };
 
@@ -43,12 +44,15 @@ MUST_USE const void *brokers_ask(struct brokers *brokers,
                                  const void *body,
                                  int16_t version_max);
 
-/* A request whose response is read later. Until then, its broker takes another brokers_send() only
- * if brokers_can_pipeline(const struct brokers *brokers, ) says so. Receive the calls in their
- * order. */
+/* The same for any destination. Returns talk_call's `error`, and sets `*response`. */
+MUST_USE int16_t brokers_ask_at(struct brokers *brokers,
+                                struct talk_destination to,
+                                struct talk_question question,
+                                const void **response);
+
+/* A request whose response is read later. Receive the calls of one broker in their order. */
 struct brokers_call {
-    struct dial *dial; /* NULL: it is not in flight. */
-    struct dial_question question;
+    struct brokers_request *request; /* NULL: it is not in flight. */
 };
 
 /* The halves of brokers_ask(). Sending keeps the last response valid; if it fails, so does the
@@ -60,9 +64,6 @@ MUST_USE struct brokers_call brokers_send(struct brokers *brokers,
                                           int16_t version_max);
 MUST_USE const void *brokers_receive(struct brokers *brokers, struct brokers_call *call);
 void brokers_cancel(struct brokers_call *call);
-
-/* False: the call's connection has failed, or is due for re-authentication. */
-bool brokers_can_pipeline(const struct brokers *brokers, const struct brokers_call *call);
 
 /* Notes the reason, and returns COPY_RETRY. */
 PRINTF(2, 3) enum copy_result brokers_later(struct brokers *brokers, const char *format, ...);
@@ -112,6 +113,3 @@ MUST_USE enum copy_result brokers_alter(struct brokers *brokers,
 MUST_USE enum copy_result brokers_set_restore_id(struct brokers *brokers,
                                                  const struct backup_state *state,
                                                  struct view id);
-
-/* Finds the id of the group's coordinator. Returns Kafka's error code. */
-MUST_USE int16_t brokers_coordinator(struct brokers *brokers, struct view group, int32_t *out);

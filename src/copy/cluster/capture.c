@@ -117,7 +117,7 @@ enum copy_result capture_keep_hidden(struct brokers *brokers, struct backup_stat
     const struct backup_state all = *unlisted;
     memset(&unlisted->topics, 0, sizeof(unlisted->topics));
     if (all.topics.count == 0 ||
-        brokers->talk.boot.apis[wire_metadata_request.api_key].max < METADATA_NO_CREATE)
+        brokers->talk.apis[wire_metadata_request.api_key].max < METADATA_NO_CREATE)
         return COPY_OK;
     BACKUP_ARRAY(&brokers->talk.arena, request.topics.items, all.topics.count);
     backup_foreach (topic, all.topics)
@@ -210,7 +210,7 @@ enum copy_result capture_acls(struct brokers *brokers,
 {
     state->acls.count = 0;
     if (selection_skips(brokers->job, "acls") ||
-        !talk_offers(&brokers->talk.boot, &wire_describe_acls_request))
+        !talk_offers(&brokers->talk, &wire_describe_acls_request))
         return COPY_OK;
     const struct describe_acls_response *response = capture_describe_acls(brokers);
     if (response == NULL) return COPY_RETRY;
@@ -238,7 +238,7 @@ enum copy_result capture_quotas(struct brokers *brokers,
     struct describe_client_quotas_request request = {0};
     state->quotas.count = 0;
     if (selection_skips(brokers->job, "quotas") ||
-        !talk_offers(&brokers->talk.boot, &wire_describe_client_quotas_request))
+        !talk_offers(&brokers->talk, &wire_describe_client_quotas_request))
         return COPY_OK;
     const struct describe_client_quotas_response *response =
         brokers_ask(brokers, -1, &wire_describe_client_quotas_request, &request, 1);

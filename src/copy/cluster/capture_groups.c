@@ -143,7 +143,7 @@ static enum copy_result read_offsets(const struct coordinator *at, const group_l
 {
     struct offset_fetch_request_offset_fetch_request_group wanted[GROUPS_PER_REQUEST];
     struct offset_fetch_request request = {.groups.items = wanted};
-    const struct dial *dial = talk_try_broker(&at->brokers->talk, at->id);
+    const struct dial *dial = talk_try_reach(&at->brokers->talk, TALK_BROKER(at->id));
     bool batched =
         dial != NULL && dial->apis[wire_offset_fetch_request.api_key].max >= OFFSET_FETCH_BATCHED;
     backup_foreach (group, *groups) {
@@ -189,7 +189,7 @@ static enum copy_result wait_for_commits(struct brokers *brokers, int32_t broker
     struct list_transactions_request request = {.state_filters.items = &committing,
                                                 .state_filters.count = 1};
     int64_t until_ms = copy_now_ms(brokers->job) + brokers->talk.timeout_ms;
-    if (!talk_offers(&brokers->talk.boot, &wire_list_transactions_request)) return COPY_OK;
+    if (!talk_offers(&brokers->talk, &wire_list_transactions_request)) return COPY_OK;
     while (copy_now_ms(brokers->job) < until_ms) {
         const struct list_transactions_response *response =
             brokers_ask(brokers, broker, &wire_list_transactions_request, &request, 0);

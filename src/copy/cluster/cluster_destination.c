@@ -117,22 +117,11 @@ static enum copy_result receive_all(struct cluster_destination *to)
     return result;
 }
 
-static bool can_pipeline(const struct cluster_destination *to)
-{
-    for (uint32_t i = 0; i < ARRAY_SIZE(to->sent); i++)
-        backup_foreach (append, to->sent[i])
-            if (begins_request(&to->sent[i], append) &&
-                !brokers_can_pipeline(to->brokers, &append->call))
-                return false;
-    return true;
-}
-
 static enum copy_result send_buffered(struct cluster_destination *to)
 {
     struct cluster_requests *sent = &to->sent[to->oldest];
     enum copy_result result = receive_responses(to, sent);
     uint32_t first = 0;
-    if (result == COPY_OK && !can_pipeline(to)) result = receive_all(to);
     if (result != COPY_OK) return result;
     to->oldest = (to->oldest + 1) % CLUSTER_DESTINATION_IN_FLIGHT;
     sent->count = to->append_count;

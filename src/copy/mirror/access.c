@@ -189,7 +189,7 @@ static enum copy_result handle_extra_quotas(struct mirror *mirror)
 static enum copy_result copy_quotas(struct mirror *mirror)
 {
     if (selection_skips(mirror->job, "quotas") ||
-        !talk_offers(&mirror->from.talk.boot, &wire_describe_client_quotas_request))
+        !talk_offers(&mirror->from.talk, &wire_describe_client_quotas_request))
         return COPY_OK;
     enum copy_result result =
         mirror_of_source(mirror, capture_quotas(&mirror->from, &mirror->arena, &mirror->source));

@@ -97,12 +97,12 @@ static void take_response(struct mirror *mirror, const struct offset_fetch_respo
 static int16_t fetch_offsets(struct brokers *brokers, const struct offset_fetch_response **out)
 {
     struct offset_fetch_request request = {.group_id = VIEW(GROUP), .topics.count = -1};
-    int32_t coordinator = -1;
-    int16_t error = brokers_coordinator(brokers, request.group_id, &coordinator);
-    if (error != KAFKA_NONE) return error;
-    *out = brokers_ask(brokers, coordinator, &wire_offset_fetch_request, &request, 7);
-    if (*out == NULL) return KAFKA_NETWORK_EXCEPTION;
-    return (*out)->error_code;
+    const void *response;
+    int16_t error = brokers_ask_at(
+        brokers, TALK_GROUP(request.group_id),
+        (struct talk_question){&wire_offset_fetch_request, &request, 7, NULL}, &response);
+    *out = response;
+    return error;
 }
 
 enum copy_result mirror_read_checkpoints(struct mirror *mirror)

@@ -44,7 +44,7 @@ static bool begins_topic(const struct backup_group *group, const struct backup_o
 
 /* These two return Kafka's error code. The source's leader epochs mean nothing here. */
 static int16_t commit(struct brokers *brokers,
-                      int32_t coordinator,
+
                       const struct backup_group *group)
 {
     struct offset_commit_request request;
@@ -63,9 +63,12 @@ static int16_t commit(struct brokers *brokers,
             (int32_t)offset->partition, offset->offset, -1, -1,
             .committed_metadata = offset->metadata};
     }
-    const struct offset_commit_response *response =
-        brokers_ask(brokers, coordinator, &wire_offset_commit_request, &request, 9);
-    if (response == NULL) return KAFKA_NETWORK_EXCEPTION;
+    const void *body;
+    int16_t error = brokers_ask_at(
+        brokers, TALK_GROUP(group->id),
+        (struct talk_question){&wire_offset_commit_request, &request, 9, NULL}, &body);
+    const struct offset_commit_response *response = body;
+    if (response == NULL) return error;
     backup_foreach (topic, response->topics)
         backup_foreach (result, topic->partitions)
             if (result->error_code != KAFKA_NONE) return result->error_code;
@@ -73,7 +76,7 @@ static int16_t commit(struct brokers *brokers,
 }
 
 static int16_t set_share_offsets(struct brokers *brokers,
-                                 int32_t coordinator,
+
                                  const struct backup_group *group)
 {
     struct alter_share_group_offsets_request request = {.group_id = group->id};
@@ -90,9 +93,12 @@ static int16_t set_share_offsets(struct brokers *brokers,
         partition->partition_index = (int32_t)offset->partition;
         partition++->start_offset = offset->offset;
     }
-    const struct alter_share_group_offsets_response *response =
-        brokers_ask(brokers, coordinator, &wire_alter_share_group_offsets_request, &request, 0);
-    if (response == NULL) return KAFKA_NETWORK_EXCEPTION;
+    const void *body;
+    int16_t error = brokers_ask_at(
+        brokers, TALK_GROUP(group->id),
+        (struct talk_question){&wire_alter_share_group_offsets_request, &request, 0, NULL}, &body);
+    const struct alter_share_group_offsets_response *response = body;
+    if (response == NULL) return error;
     backup_foreach (topic, response->responses)
         backup_foreach (result, topic->partitions)
             if (result->error_code != KAFKA_NONE) return result->error_code;
@@ -101,8 +107,7 @@ static int16_t set_share_offsets(struct brokers *brokers,
 
 int16_t restore_group(struct brokers *brokers, const struct backup_group *group)
 {
-    int32_t coordinator = -1;
-    int16_t error = brokers_coordinator(brokers, group->id, &coordinator);
+    int16_t error = KAFKA_NONE;
     for (uint32_t next = 0; next < group->offsets.count && error == KAFKA_NONE;) {
         struct backup_group part = {group->id, .offsets.items = &group->offsets.items[next]};
         for (size_t bytes = 0; next < group->offsets.count && bytes < COMMIT_BYTES; next++) {
@@ -110,9 +115,9 @@ int16_t restore_group(struct brokers *brokers, const struct backup_group *group)
             bytes += OFFSET_BYTES + group->id.size + offset->topic.size + offset->metadata.size;
         }
         if (view_is(group->type, "share"))
-            error = set_share_offsets(brokers, coordinator, &part);
+            error = set_share_offsets(brokers, &part);
         else
-            error = commit(brokers, coordinator, &part);
+            error = commit(brokers, &part);
     }
     return error;
 }
