@@ -14,20 +14,54 @@
 #define YEAR_1971_MS  31536000000
 #define YEAR_10000_MS 253402300800000
 
+#define DAY_MS 86400000LL
+
+/* By falling length, which also puts "mo" before "m". */
+static const struct unit {
+    const char *symbol, *word;
+    int64_t ms;
+} units[] = {
+    {"y",  "year",   365 * DAY_MS},
+    {"mo", "month",  30 * DAY_MS },
+    {"w",  "week",   7 * DAY_MS  },
+    {"d",  "day",    DAY_MS      },
+    {"h",  "hour",   3600000     },
+    {"m",  "minute", 60000       },
+    {"s",  "second", 1000        }
+};
+
 /* "10m", "1h30m". */
 static bool parse_duration(const char *text, int64_t *out_ms)
 {
-    static const char units[] = "smhdw";
-    static const int64_t unit_ms[] = {1000, 60000, 3600000, 86400000, 604800000};
     *out_ms = 0;
     do {
         size_t digits = strspn(text, DIGITS);
-        const char *unit = memchr(units, text[digits], ARRAY_SIZE(unit_ms));
-        if (digits == 0 || digits > 9 || unit == NULL || *out_ms > INT64_MAX / 2) return false;
-        *out_ms += strtoll(text, NULL, 10) * unit_ms[unit - units];
-        text += digits + 1;
+        const struct unit *unit = units;
+        while (strncmp(text + digits, unit->symbol, strlen(unit->symbol)) != 0)
+            if (++unit == units + ARRAY_SIZE(units)) return false;
+        int64_t count = strtoll(text, NULL, 10);
+        if (digits == 0 || digits > 9 || count > INT64_MAX / 4 / unit->ms ||
+            *out_ms > INT64_MAX / 2)
+            return false;
+        *out_ms += count * unit->ms;
+        text += digits + strlen(unit->symbol);
     } while (*text != '\0');
     return true;
+}
+
+const char *timestamp_duration_words(int64_t duration_ms, char out[TIMESTAMP_WORDS_BYTES])
+{
+    size_t size = 0;
+    (void)snprintf(out, TIMESTAMP_WORDS_BYTES, "0 seconds");
+    for (size_t i = 0, used = 0; i < ARRAY_SIZE(units) && used < 2; i++) {
+        long long count = duration_ms / units[i].ms;
+        if (count <= 0) continue;
+        size +=
+            (size_t)snprintf(out + size, TIMESTAMP_WORDS_BYTES - size, "%s%lld %s%s",
+                             used++ > 0 ? " and " : "", count, units[i].word, count > 1 ? "s" : "");
+        duration_ms %= units[i].ms;
+    }
+    return out;
 }
 
 /* Java and Go print the zone's name after its offset: "[Europe/Paris]", " CET". */

@@ -23,5 +23,9 @@ MUST_USE bool timestamp_parse_iso_duration(const char *text, int64_t *out_ms);
 /* timestamp_parse without earliest and latest. A time before 1970 is negative. */
 MUST_USE bool timestamp_parse_instant(const char *text, int64_t now_ms, int64_t *out_ms);
 
+/* A duration in its two largest units, such as "6 minutes" or "1 year and 2 months", in `out`. */
+#define TIMESTAMP_WORDS_BYTES 64
+const char *timestamp_duration_words(int64_t duration_ms, char out[TIMESTAMP_WORDS_BYTES]);
+
 /* Warn if seconds, microseconds or YYYYMMDD were probably meant. True: it did. */
 bool timestamp_warn_about_unit(struct cli *cli, int64_t time_ms);
