@@ -203,7 +203,8 @@ static bool is_directory(DIR *directory, const struct dirent *entry)
            S_ISDIR(status.st_mode);
 }
 
-static int read_names(const char *path, struct names *names)
+/* Leaves out the names whose keys all sort before `after`, which is relative to the directory. */
+static int read_names(const char *path, const char *after, struct names *names)
 {
     DIR *directory;
     do
@@ -222,6 +223,7 @@ static int read_names(const char *path, struct names *names)
         const char *name = entry->d_name;
         if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || strcmp(name, "lost+found") == 0)
             continue;
+        if (strncmp(name, after, strlen(name)) < 0) continue;
         if (names->count == names->capacity) {
             names->capacity = MAX(64u, names->capacity * 2);
             char **grown = realloc(names->items, names->capacity * sizeof(*grown));
@@ -264,7 +266,9 @@ static int list_directory(struct folder *folder)
     const char *key = folder->path + folder->root_size + 1, *prefix = call->request.key;
     size_t end = strlen(folder->path);
     struct names names = {0};
-    int error = read_names(folder->path, &names);
+    const char *after = call->request.after;
+    after = strncmp(after, key, strlen(key)) == 0 ? after + strlen(key) : "";
+    int error = read_names(folder->path, after, &names);
     int result = error == 0 ? 0 : fail_unless_missing(folder, "list a directory", error);
     for (size_t i = 0; i < names.count && result == 0 && !call->more; i++) {
         (void)snprintf(folder->path + end, sizeof(folder->path) - end, "%s", names.items[i]);
