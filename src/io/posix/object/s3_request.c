@@ -330,7 +330,7 @@ static int store_error(struct attempt *a)
     } else if ((status >= 500 && status != 501) || status == 408 || status == 429 ||
                is_one_of(code, transient)) {
         a->retry = RETRY_PATIENTLY;
-        error = -EIO;
+        error = status == 507 ? -ENOSPC : -EIO;
     }
     if (repeats_secret(a, message)) message = "";
     return object_fail(a->call, error,
