@@ -81,18 +81,30 @@ enum source_state { SOURCE_UNCOMPARED, SOURCE_NEW, SOURCE_CONTINUOUS };
 /* What each end of a copy keeps for a partition. None of it is stored. */
 struct source_cursor {
     enum source_state state;
-    int64_t cut, goal; /* See transactions.h. */
-    bool fresh;        /* The generation began in this run. */
+    int64_t cut, goal;      /* See transactions.h. */
+    bool fresh;             /* The generation began in this run. */
+    bool is_due;            /* It is to begin a new generation; see backup/renewal.h. */
+    int64_t size_bytes;     /* Of the leader's log. 0: unknown. */
+    int64_t unbroken_epoch; /* The leader of this epoch has not truncated the copy's log; or 0. */
 };
 
 struct archive_cursor {
     struct archive_buffer *buffer; /* That takes its chunks, or NULL. */
     int64_t covered;               /* The chunks that were read reach from `start` to here. */
+    bool is_damaged;               /* An object of the generation is known to be lost or corrupt. */
 };
 
 struct destination_cursor {
     int64_t position;                       /* The destination has the offsets below this one. */
     uint64_t producer_shift, producer_mask; /* Added to, and XORed with, each producer id. */
+};
+
+/* Counters of a generation's chunks from offset `start` on. Release 0.4.0 leaves them zeroed. */
+struct backup_chain {
+    int64_t start, size_bytes;
+    int64_t links;       /* The number of their manifests. */
+    int64_t anchor;      /* The sequence number of one of these, some links back. */
+    int64_t first_bytes; /* Of a compacted topic: the size at the generation's first point. */
 };
 
 struct backup_partition {
@@ -105,6 +117,17 @@ struct backup_partition {
     int64_t last_manifest; /* The sequence number of the one with its last chunk. 0: unknown. */
     BACKUP_LIST(struct backup_transaction) open;
     BACKUP_LIST(struct backup_marker) revoked;
+    struct backup_chain chain;
+    int64_t lineage;     /* See backup_lineage(). 0: this generation renews none. */
+    int64_t renew_after; /* No manifest below this sequence number renews it. */
+    /* Only from a renewal to the next restore point: the old generation, and its end. */
+    BACKUP_LIST(struct backup_partition) previous;
+    int64_t copied_end;
+
+    /* For a restore to a time: the generation, unless 0, that has the offsets from `start` on. */
+    struct backup_successor {
+        int64_t generation, start, last_manifest;
+    } successor;
 
     struct source_cursor source;
     struct archive_cursor archive;
@@ -121,11 +144,24 @@ struct backup_topic {
     backup_pairs configs;
     backup_pairs defaults; /* Inherited configs that decide which records are kept. */
     BACKUP_LIST(struct backup_partition) partitions; /* By index. */
+    int64_t kept_ms; /* Unless 0, it was not selected, and is that of the point with this time. */
+    bool
+        is_unfinished; /* It is kept, and also has records of a later backup that did not finish. */
 
     /* Not stored. */
     struct view target; /* Its name in the destination. */
     bool exists;        /* This restore has created it there. */
+    int64_t covered_ms; /* The time of the last restore point that selected its name, or 0. */
 };
+
+/* A topic that the restore point `last_point` has, and `next_point` no longer. */
+struct backup_departed {
+    struct view name;
+    struct uuid id;
+    int64_t last_point, next_point; /* Sequence numbers. */
+    int64_t time_ms, offsets;       /* When it was last copied, and backup_offset_count() then. */
+};
+typedef BACKUP_LIST(struct backup_departed) backup_departures;
 
 struct backup_offset {
     struct view topic, metadata;
@@ -156,7 +192,10 @@ struct backup_state {
     BACKUP_LIST(struct backup_group) groups;
     BACKUP_LIST(struct backup_acl) acls;
     BACKUP_LIST(struct backup_quota) quotas;
-    bool has_authorizer; /* Not stored: the ACLs were read from one. */
+    backup_pairs selection;     /* The options of the run, such as "topic", and their values. */
+    backup_departures departed; /* In order. */
+    int64_t departed_since; /* The list has each `last_point` from here on. 0: there is no list. */
+    bool has_authorizer;    /* Not stored: the ACLs were read from one. */
 };
 
 /* All batches that a partition had from offset `start` to below `end`. */
@@ -165,11 +204,14 @@ struct backup_chunk {
     int64_t partition, generation, start, end, records;
     int64_t position, size, crc; /* In its data object; bytes. */
     int64_t previous_manifest;   /* The `last_manifest` of its partition before it. */
+    int64_t anchor_manifest;     /* An earlier one of its generation, or 0. */
+    struct view batches;         /* Not stored; see archive_read_chunks(). */
 };
 
 struct backup_object {
     struct view name;
     BACKUP_LIST(struct backup_chunk) chunks;
+    int64_t size_bytes; /* Not stored: of all chunks in the manifest that was read. */
 };
 
 /* Offsets that the source deleted before they were copied. */
@@ -182,7 +224,11 @@ struct backup_manifest {
     struct view name, parent, state; /* Names of objects. The first parent is empty. */
     struct view state_base;          /* The state that `state` is a difference to; or empty. */
     int64_t state_crc;
-    int64_t point_ms; /* The time of the latest restore point up to this manifest, or 0. */
+    int64_t point_ms;        /* When all topics were last up to date, or 0. */
+    int64_t review_manifest; /* The sequence number at which a review is due (backup/review.h). */
+    int64_t held_bytes; /* That the state needed at the last review, and that were added since. */
+    backup_pairs selection;     /* The state's. */
+    backup_departures departed; /* Since the previous restore point. */
     BACKUP_LIST(struct backup_object) objects;
     BACKUP_LIST(struct backup_missing) missing;
 };
@@ -208,6 +254,30 @@ void backup_set(struct arena *arena, backup_pairs *pairs, struct view name, stru
 
 /* The topic's own or inherited value, or the null view. */
 struct view backup_config(const struct backup_topic *topic, const char *name);
+
+/* Whether its cleanup.policy has "compact" or "delete". */
+bool backup_has_policy(const struct backup_topic *topic, const char *policy);
+
+/* Whether it is a repartition topic, whose records Kafka Streams deletes once they are processed.
+ */
+bool backup_is_purged(const struct backup_topic *topic);
+
+int64_t backup_offset_count(const struct backup_topic *topic);
+
+/* Equal for generations that are copies of the same log, without a truncation in between. */
+static inline int64_t backup_lineage(const struct backup_partition *partition)
+{
+    return partition->lineage > 0 ? partition->lineage : partition->generation + 1;
+}
+
+/* Adds the topics of `other`, which have other names, and its groups' offsets. It changes no list,
+ * but gives `state` new ones in the arena, which share the partitions. */
+void backup_merge(struct backup_state *state,
+                  const struct backup_state *other,
+                  struct arena *arena);
+
+/* Gives the state new groups in the arena, which have only the offsets of its topics. */
+void backup_drop_foreign_offsets(struct backup_state *state, struct arena *arena);
 
 /* NULL if there is none. O(log n). */
 struct backup_topic *backup_find_topic(const struct backup_state *state, struct view name);

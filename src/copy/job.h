@@ -14,6 +14,7 @@ typedef BACKUP_LIST(const char *) copy_strings;
 /* Each member stands for the command-line option of that name. Zero: the option was not given. */
 struct copy_options {
     copy_strings topic, exclude_topic, group, exclude_group, exclude_user; /* NAME or PREFIX* */
+    copy_strings forget_topic;       /* Each is also in `exclude_topic`. */
     copy_strings skip, delete_extra; /* "groups", "acls" or "quotas" */
     copy_strings rename;             /* OLD=NEW or OLD*=NEW* */
     copy_strings topic_config;       /* NAME=VALUE */

@@ -36,6 +36,31 @@ bool selection_skips(const struct copy_job *job, const char *what)
     return selection_matches(&job->options.skip, view_of_string(what));
 }
 
+backup_pairs selection_describe(const struct copy_job *job, struct arena *arena)
+{
+    static const char *const names[] = {"topic", "exclude-topic", "group", "exclude-group", "skip"};
+    const struct copy_options *options = &job->options;
+    const copy_strings *values[] = {&options->topic, &options->exclude_topic, &options->group,
+                                    &options->exclude_group, &options->skip};
+    backup_pairs pairs = {0};
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        backup_foreach (value, *values[i])
+            *BACKUP_ADD(arena, pairs) =
+                (struct backup_pair){view_of_string(names[i]), view_of_string(*value)};
+    return pairs;
+}
+
+bool selection_covers(const backup_pairs *selection, struct view topic)
+{
+    bool is_included = backup_value(selection, VIEW("topic")).null;
+    backup_foreach (pair, *selection) {
+        if (pair->value.null || !matches((const char *)pair->value.data, topic)) continue;
+        if (view_is(pair->name, "exclude-topic")) return false;
+        is_included |= view_is(pair->name, "topic");
+    }
+    return is_included;
+}
+
 void selection_apply(const struct copy_job *job, struct backup_state *state)
 {
     uint32_t kept = 0;

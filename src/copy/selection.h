@@ -14,6 +14,12 @@ bool selection_has_topic(const struct copy_job *job, struct view name);
 bool selection_has_group(const struct copy_job *job, struct view id);
 bool selection_skips(const struct copy_job *job, const char *what);
 
+/* The options as a state stores them. The list is in the arena, and borrows the job's texts. */
+backup_pairs selection_describe(const struct copy_job *job, struct arena *arena);
+
+/* Whether such a list selects the topic. */
+bool selection_covers(const backup_pairs *selection, struct view topic);
+
 /* Removes the topics that are not selected. */
 void selection_apply(const struct copy_job *job, struct backup_state *state);
 

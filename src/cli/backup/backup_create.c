@@ -28,7 +28,10 @@ static void print_point(struct cli *cli, struct backup *backup)
                   JSON_UINT("addedRecords", copied->records),
                   JSON_UINT("addedBytes", copied->bytes), JSON_UINT("topics", state->topics.count),
                   JSON_UINT("groups", state->groups.count), JSON_UINT("acls", state->acls.count),
-                  JSON_UINT("quotas", state->quotas.count));
+                  JSON_UINT("quotas", state->quotas.count),
+                  JSON_UINT("keptTopics", backup->coverage.kept.topics.count),
+                  JSON_UINT("renewedPartitions", backup->renewed_count),
+                  JSON_BOOL("newArchive", backup->coverage.sequence == 0));
         return;
     }
     out_format(
@@ -37,6 +40,15 @@ static void print_point(struct cli *cli, struct backup *backup)
         (long long)backup->to.sequence, backup_time_text(backup->to.point_ms, time),
         client_count_text(copied->records, records), client_bytes_text(copied->bytes, bytes),
         state->topics.count, state->groups.count, state->acls.count, state->quotas.count);
+    if (backup->coverage.sequence == 0)
+        out_format(&cli->out, "started a new archive: %s had no restore point\n",
+                   backup->archive->location);
+    if (backup->renewed_count > 0)
+        out_format(&cli->out, "the new records include whole copies: partitions %u\n",
+                   backup->renewed_count);
+    if (backup->point_count == 1 && backup->coverage.kept.topics.count > 0)
+        out_format(&cli->out, "not selected, and kept from earlier points: topics %u\n",
+                   backup->coverage.kept.topics.count);
     if (backup->point_count == 1) out_text(&cli->out, "not copied: " SELECTION_NEVER_COPIED "\n");
 }
 
@@ -44,6 +56,7 @@ static bool add_point(struct cli *cli, struct backup *backup)
 {
     bool added = backup_add_point(backup, cli_has(cli, "full") ? BACKUP_FULL : BACKUP_INCREMENTAL);
     if (added) print_point(cli, backup);
+    if (added && cli_flush(cli) == CLI_OK) backup_warn_about_topics(backup);
     return added;
 }
 
@@ -94,7 +107,7 @@ static int run(struct cli *cli)
         return CLI_USAGE;
     if (cli_has(cli, "interval") && !cli_has(cli, "follow"))
         return cli_fail(cli, CLI_USAGE, "--interval needs --follow");
-    return copy_command_run(cli, ARCHIVE_APPEND, run_on);
+    return copy_command_run(cli, ARCHIVE_CREATE, run_on);
 }
 
 static const struct cli_option options[] = {
@@ -102,6 +115,7 @@ static const struct cli_option options[] = {
     CLI_OPTION("interval", 0, "SECONDS", "The interval of --follow (default: 60)."),
     CLI_FLAG("full", 0, "Copy all records again, so that the new point needs no earlier one."),
     SELECTION_OPTIONS,
+    CLI_OPTION("forget-topic", 0, "NAME", "As --exclude-topic, and do not keep its earlier copy."),
     COPIER_OPTIONS,
     METRICS_FILE_OPTION,
     ARCHIVE_OPTIONS,
@@ -117,8 +131,8 @@ const struct cli_command command_backup_create = {
     .arguments = "ARCHIVE [--follow] [--topic NAME]",
     .about =
         "Adds a restore point with the cluster's records, topic configs, schemas, group offsets, "
-        "ACLs and quotas. ARCHIVE is a directory or s3://BUCKET/PREFIX. Each run copies only "
-        "the new records, and never changes or deletes an object. See docs/backup.md.",
+        "ACLs and quotas. ARCHIVE is a directory or s3://BUCKET/PREFIX. Each run copies the "
+        "new records, and never changes or deletes an object. See docs/backup.md.",
     .options = options,
     .words_min = 1,
     .words_max = 1,

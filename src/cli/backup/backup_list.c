@@ -1,6 +1,8 @@
 /* backup_list.c - `dohle backup list`: an archive's restore points, or the partitions of one. */
+#include "base/uuid.h"
 #include "cli/backup/copy_command.h"
 #include "cli/client/progress.h"
+#include "copy/archive/scan.h"
 #include "sys/clock.h"
 #include "text/json_writer.h"
 #include "text/table.h"
@@ -17,28 +19,53 @@ struct added {
     BACKUP_LIST(struct backup_missing) missing;
 };
 
-static bool add_manifest(struct archive *archive,
-                         struct view name,
-                         struct arena *arena,
-                         struct added *added)
+struct point_list {
+    struct archive_scan scan;
+    struct cli *cli;
+    struct added added;
+    struct out selection; /* Of the previous row, as text. */
+    bool met_damage;
+};
+
+static void format_selection(struct out *out, const backup_pairs *selection)
 {
-    struct backup_manifest manifest;
-    arena_reset(arena);
-    if (archive_read_manifest(archive, name, arena, &manifest) != ARCHIVE_OK) return false;
-    backup_foreach (object, manifest.objects)
-        backup_foreach (chunk, object->chunks) {
-            added->records += (uint64_t)chunk->records;
-            added->bytes += (uint64_t)chunk->size;
-        }
-    backup_foreach (missing, manifest.missing) {
-        missing->topic = backup_copy(&archive->job->arena, missing->topic);
-        *BACKUP_ADD(&archive->job->arena, added->missing) = *missing;
+    backup_foreach (option, *selection) {
+        out_text(out, " --");
+        out_escaped(out, option->name);
+        out_text(out, " ");
+        out_escaped(out, option->value);
     }
-    return true;
+}
+
+static void print_departed(struct out *out, const backup_departures *topics, int64_t pruned)
+{
+    backup_foreach (topic, *topics) {
+        char id[UUID_BASE64_BYTES + 1] = "";
+        if (topic->last_point < pruned) continue;
+        uuid_to_base64(topic->id, id);
+        out_text(out, "  gone: topic ");
+        out_escaped(out, topic->name);
+        out_format(out, " with id %s, last in point %lld\n", id, (long long)topic->last_point);
+    }
+}
+
+/* It shows the selection where that changes. */
+static void print_coverage(struct point_list *list, const struct backup_manifest *manifest)
+{
+    struct out previous = list->selection;
+    out_init(&list->selection, previous.mem);
+    format_selection(&list->selection, &manifest->selection);
+    struct view text = out_so_far(&list->selection);
+    if (!view_equal(text, out_so_far(&previous)))
+        out_format(&list->cli->out, "  selection from here on:%.*s\n",
+                   BACKUP_TEXT(text.size > 0 ? text : VIEW(" everything")));
+    out_free(&previous);
+    print_departed(&list->cli->out, &manifest->departed, list->scan.archive->pruned);
 }
 
 static void print_point(struct cli *cli,
                         const struct archive_entry *point,
+                        const struct backup_manifest *manifest,
                         const struct added *added)
 {
     char time[BACKUP_TIME_BYTES];
@@ -53,6 +80,14 @@ static void print_point(struct cli *cli,
             JSON_ELEMENT(&w, JSON_STRING("topic", missing->topic),
                          JSON_INT("partition", missing->partition),
                          JSON_INT("start", missing->start), JSON_INT("end", missing->end));
+        JSON_PUT(&w, JSON_END, JSON_ARRAY("selection"));
+        backup_foreach (option, manifest->selection)
+            JSON_ELEMENT(&w, JSON_STRING("option", option->name),
+                         JSON_STRING("value", option->value));
+        JSON_PUT(&w, JSON_END, JSON_ARRAY("departed"));
+        backup_foreach (topic, manifest->departed)
+            JSON_ELEMENT(&w, JSON_STRING("topic", topic->name), JSON_UUID("topicId", topic->id),
+                         JSON_INT("lastPoint", topic->last_point));
         json_writer_end_line(&w);
         return;
     }
@@ -68,21 +103,51 @@ static void print_point(struct cli *cli,
     }
 }
 
+static bool add_manifest(struct archive_scan *scan,
+                         const struct archive_entry *entry,
+                         const struct backup_manifest *manifest)
+{
+    struct point_list *list = container_of(scan, struct point_list, scan);
+    struct cli *cli = list->cli;
+    list->met_damage |= manifest == NULL;
+    if (manifest == NULL) return true;
+    backup_foreach (object, manifest->objects)
+        backup_foreach (chunk, object->chunks) {
+            list->added.records += (uint64_t)chunk->records;
+            list->added.bytes += (uint64_t)chunk->size;
+        }
+    backup_foreach (missing, manifest->missing) {
+        missing->topic = backup_copy(&cli->lists, missing->topic);
+        *BACKUP_ADD(&cli->lists, list->added.missing) = *missing;
+    }
+    if (!entry->is_point) return true;
+    print_point(cli, entry, manifest, &list->added);
+    if (!cli_has(cli, "json")) print_coverage(list, manifest);
+    list->added = (struct added){0};
+    return cli_flush(cli) == CLI_OK;
+}
+
 static int list_points(struct cli *cli, struct archive *archive, struct arena *arena)
 {
-    struct added added = {0};
-    int code = CLI_OK;
+    struct point_list list = {.scan.archive = archive, .scan.finish = add_manifest, .cli = cli};
+    archive_entries entries = {0};
+    out_init(&list.selection, cli->mem);
     if (!cli_has(cli, "json")) TABLE_HEADINGS(&cli->out, point_columns);
-    backup_foreach (entry, archive->entries) {
-        if (!add_manifest(archive, entry->name, arena, &added)) {
-            code = CLI_FAILED;
-        } else if (entry->is_point) {
-            print_point(cli, entry, &added);
-            added = (struct added){0};
-        }
-        if (cli_flush(cli) != CLI_OK) return CLI_FAILED;
+    bool listed =
+        archive_entries_from(archive, 0, arena, &entries) && archive_scan_run(&list.scan, &entries);
+    out_free(&list.selection);
+    return listed && !list.met_damage ? CLI_OK : CLI_FAILED;
+}
+
+static void print_kept(struct out *out, const struct backup_state *state)
+{
+    backup_foreach (topic, state->topics) {
+        char time[BACKUP_TIME_BYTES];
+        if (topic->kept_ms == 0) continue;
+        out_text(out, "  not selected: topic ");
+        out_escaped(out, topic->name);
+        out_format(out, ", kept as of %s\n", backup_time_text(topic->kept_ms, time));
     }
-    return code;
 }
 
 static int list_partitions(struct cli *cli,
@@ -92,6 +157,7 @@ static int list_partitions(struct cli *cli,
 {
     const struct archive_entry *point = archive_point(archive, number);
     struct backup_state state;
+    if (archive->lookup_failed) return CLI_FAILED;
     if (point == NULL)
         return cli_fail(cli, CLI_FAILED,
                         "there is no restore point %lld; see `dohle backup list %s`", number,
@@ -104,12 +170,16 @@ static int list_partitions(struct cli *cli,
             if (cli_has(cli, "json"))
                 JSON_LINE(&cli->out, JSON_STRING("topic", topic->name),
                           JSON_INT("partition", index), JSON_INT("start", partition->start),
-                          JSON_INT("end", partition->end));
+                          JSON_INT("end", partition->end), JSON_UUID("topicId", topic->id),
+                          JSON_INT("timeMs", topic->kept_ms > 0 ? topic->kept_ms : point->time_ms));
             else
                 TABLE_ROW(&cli->out, partition_columns, TABLE_PARTITION(topic->name, index),
                           TABLE_CELL("%lld", (long long)partition->start),
                           TABLE_CELL("%lld", (long long)partition->end));
         }
+    if (cli_has(cli, "json")) return CLI_OK;
+    print_kept(&cli->out, &state);
+    print_departed(&cli->out, &state.departed, archive->pruned);
     return CLI_OK;
 }
 

@@ -100,6 +100,7 @@ static bool read_options(struct cli *cli, struct copy_options *out)
     *out = (struct copy_options){
         .topic = values_of(cli, "topic"),
         .exclude_topic = values_of(cli, "exclude-topic"),
+        .forget_topic = values_of(cli, "forget-topic"),
         .group = values_of(cli, "group"),
         .exclude_group = values_of(cli, "exclude-group"),
         .exclude_user = values_of(cli, "exclude-user"),
@@ -114,6 +115,8 @@ static bool read_options(struct cli *cli, struct copy_options *out)
         .key_file = value_of(cli, "key-file"),
         .s3_instance_metadata = value_of(cli, "s3-instance-metadata") != NULL,
     };
+    backup_foreach (pattern, out->forget_topic)
+        *BACKUP_ADD(&cli->lists, out->exclude_topic) = *pattern;
     return read_number(cli, "rate", (struct cli_range){1, INT64_MAX}, &out->rate) &&
            read_number(cli, "replication-factor", (struct cli_range){1, INT16_MAX},
                        &out->replication_factor);

@@ -1,98 +1,92 @@
-/* archive.h - the objects of an archive in a directory or S3, and the list of its manifests.
+/* archive.h - finds and reads an archive's manifests, states and chunks (docs/backup-format.md).
  *
- * A name is relative to the archive, and has NUL after it. Every failure is printed. Blocking. */
+ * Failures are reported to the job. Blocking. */
 #pragma once
 
+#include "copy/archive/store.h"
 #include "copy/copier.h"
-#include "copy/job.h"
-#include "io/object.h"
 
-#define ARCHIVE_NAME_BYTES 96
-
-enum archive_result {
-    ARCHIVE_OK,
-    ARCHIVE_DAMAGED, /* This object is missing or corrupt; others may be intact. */
-    ARCHIVE_FAILED,
-};
-
+/* A manifest that no simultaneous backup has superseded. */
 struct archive_entry {
-    struct view name;
+    struct view name; /* With NUL after it. */
     int64_t sequence, time_ms;
-    bool is_point;    /* It is a restore point, and has not been pruned. */
-    bool is_unneeded; /* Set by a command: archive_source_copy() leaves it out. */
-};
+    bool is_point; /* It is a restore point, and has not been pruned. */
 
-enum archive_mode {
-    ARCHIVE_EXISTING,
-    ARCHIVE_CREATE, /* It may be new. */
-    ARCHIVE_APPEND, /* The same, and `entries` has only the latest manifests. */
+    /* Private. */
+    uint32_t size_bytes;
+    struct view *cached; /* Its zstd frame, or an empty view. */
+};
+typedef BACKUP_LIST(const struct archive_entry *) archive_entries;
+
+struct archive_span {
+    int64_t start, end;
 };
 
 struct archive {
     struct copy_job *job;
     const char *location; /* As the user gave it. */
-    struct io *io;
-    /* The manifests in order, without those that a simultaneous backup has superseded. */
-    BACKUP_LIST(struct archive_entry) entries;
-    int64_t pruned; /* Manifests below this sequence number are no restore points any more. */
+    struct archive_store store;
+    const struct archive_entry *latest; /* NULL: the archive is empty. */
+    int64_t pruned;     /* Manifests below this sequence number are no restore points any more. */
+    bool lookup_failed; /* Since the last refresh, a lookup has returned NULL for a failure. */
 
     /* Private. */
-    enum archive_mode mode;
-    struct arena arena, entries_arena;
-    struct io_object_config config;
-    struct io_object_store *store;
-    struct io_object_op op;
-    const char *prefix;
-    struct encryption *encryption; /* Or NULL. */
-    struct archive_listing *listing;
+    struct arena index;      /* Of the next two lists, the entries and their frames. */
+    archive_entries entries; /* In order; those in `listed`. */
+    BACKUP_LIST(struct archive_span) listed; /* Sequence numbers. */
+    int64_t shortcut;                        /* The highest sequence number in "latest/". */
+    size_t cached_bytes;
+    struct arena base; /* Of the last base state that was read. */
+    struct view base_name, base_text;
 };
 
-/* `out` must not move, and needs archive_close() in any case. Returns an enum job_result. */
+/* `out` must not move, and needs archive_close() in any case. With ARCHIVE_EXISTING, it has a
+ * restore point. Returns an enum job_result. */
 MUST_USE int archive_open(struct copy_job *job,
                           const char *location,
                           enum archive_mode mode,
                           struct archive *out);
 void archive_close(struct archive *archive);
 
-/* Adds the manifests that were written since. Pointers to entries become invalid. */
+/* ---- archive_index.c ------------------------------------------------------------------------- */
+
+/* Updates `latest` and `pruned`. Pointers to entries become invalid. */
 MUST_USE bool archive_refresh(struct archive *archive);
 
-/* The latest restore point at or before the time, or with this number. NULL is not printed. */
-const struct archive_entry *archive_point_at(const struct archive *archive, int64_t time_ms);
-const struct archive_entry *archive_point(const struct archive *archive, int64_t sequence);
+/* Lookups list only the names that they need. NULL: there is no such entry, which is not reported,
+ * or `lookup_failed`. */
+const struct archive_entry *archive_find(struct archive *archive, int64_t sequence);
+const struct archive_entry *archive_point(struct archive *archive, int64_t sequence);
+const struct archive_entry *archive_point_before(struct archive *archive, int64_t sequence);
+const struct archive_entry *archive_point_after(struct archive *archive, int64_t sequence);
+/* The latest restore point at or before the wall-clock time. */
+const struct archive_entry *archive_point_at(struct archive *archive, int64_t time_ms);
 
-/* The sequence number in an object's name, or -1 if that is no name of this format. */
+/* Appends all entries from this sequence number on. */
+MUST_USE bool archive_entries_from(struct archive *archive,
+                                   int64_t sequence,
+                                   struct arena *arena,
+                                   archive_entries *out);
+
+/* Adds an object to "latest/" if the last one is far behind. A failure only slows readers down. */
+void archive_update_shortcut(struct archive *archive);
+
+/* The number in an object's name, which has NUL after it. -1: that is no name of this format. */
 int64_t archive_sequence(struct view name);
 
-struct archive_listing {
-    struct arena *arena; /* Set by the caller; the rest starts zeroed. */
-    BACKUP_LIST(struct archive_object {
-        struct view name;
-        uint64_t size_bytes;
-    })
-    objects;
-};
-
-/* Appends the objects in `directory` ("data/") from this sequence number on, in order. */
-MUST_USE bool archive_list(struct archive *archive,
-                           const char *directory,
-                           int64_t from,
-                           struct archive_listing *out);
-
-MUST_USE bool archive_put(struct archive *archive, struct view name, struct view bytes);
-MUST_USE bool archive_delete(struct archive *archive, struct view name);
+/* ---- archive.c ------------------------------------------------------------------------------- */
 
 /* A zstd frame in the arena. Unless `base` is empty, it has only the difference to that text. */
 struct view archive_compress(struct view text, struct view base, struct arena *arena);
 
-/* The results of these are in the arena. */
-MUST_USE enum archive_result archive_read_text(struct archive *archive,
+/* The JSON of a state without a base. It is valid until another state is read, or a refresh. */
+MUST_USE enum archive_result archive_read_base(struct archive *archive,
                                                struct view name,
-                                               struct view base,
-                                               struct arena *arena,
                                                struct view *out);
+
+/* The results of these three are in the arena. */
 MUST_USE enum archive_result archive_read_manifest(struct archive *archive,
-                                                   struct view name,
+                                                   const struct archive_entry *entry,
                                                    struct arena *arena,
                                                    struct backup_manifest *out);
 MUST_USE enum archive_result archive_read_state(struct archive *archive,
@@ -104,9 +98,18 @@ MUST_USE enum archive_result archive_read_point(struct archive *archive,
                                                 struct arena *arena,
                                                 struct backup_state *out);
 
-/* Reads the object's chunks, which may be a selection, and checks their CRCs. Each begins at
- * `*out` plus its position. */
+/* Reads the latest restore point whose state is intact, and reports no damage. ARCHIVE_DAMAGED:
+ * there is none. */
+MUST_USE enum archive_result archive_read_intact_point(struct archive *archive,
+                                                       struct arena *arena,
+                                                       const struct archive_entry **point,
+                                                       struct backup_state *out);
+
+/* Sets `batches` of the object's chunks, which may be a selection; to the null view for each that
+ * is damaged. They are valid until the next read from the archive. */
 MUST_USE enum archive_result archive_read_chunks(struct archive *archive,
-                                                 const struct backup_object *object,
-                                                 struct arena *arena,
-                                                 uint8_t **out);
+                                                 struct backup_object *object);
+
+/* As archive_store_prefetch(). */
+bool archive_prefetch_manifest(struct archive *archive, const struct archive_entry *entry);
+bool archive_prefetch_chunks(struct archive *archive, const struct backup_object *object);

@@ -3,14 +3,18 @@
 
 #include <stdio.h>
 
+#include "base/map.h"
 #include "copy/archive/document.h"
-#include "core/config.h"
 #include "record/crc.h"
 
 #define OBJECT_BYTES      (8U << 20)
-#define SMALL_STATE_BYTES 16384 /* Of JSON. A smaller state is always stored whole. */
+#define BUFFERED_BYTES    (16U << 20) /* In the buffers that are not being written to. */
+#define SMALL_STATE_BYTES 16384       /* Of JSON. A smaller state is always stored whole. */
 #define CHECKPOINT_MS     30000
-#define CHECKPOINT_CHUNKS 20000 /* Bounds the memory for a manifest. */
+#define CHECKPOINT_CHUNKS 20000     /* Bounds the memory for a manifest. */
+#define LOST_GENERATIONS  (1 << 22) /* More than damaged states can have given out. */
+
+/* ---- data objects ---------------------------------------------------------------------------- */
 
 static bool put_data(struct archive_destination *to, struct archive_buffer *buffer)
 {
@@ -19,14 +23,48 @@ static bool put_data(struct archive_destination *to, struct archive_buffer *buff
     (void)snprintf(name, sizeof(name), "data/%012lld-%016llx-%06u", (long long)to->sequence + 1,
                    to->id, to->manifest.objects.count);
     buffer->object.name = backup_copy(&to->arena, view_of_string(name));
-    if (buffer->data.size_bytes > 0 &&
-        !archive_put(to->archive, buffer->object.name, sink_view(&buffer->data)))
-        return false;
     *BACKUP_ADD(&to->arena, to->manifest.objects) = buffer->object;
     buffer->object = (struct backup_object){0};
-    sink_reset(&buffer->data);
-    return true;
+    return buffer->data.size_bytes == 0 ||
+           archive_store_upload(&to->archive->store, view_of_string(name), &buffer->data);
 }
+
+static struct archive_buffer *buffer_for(struct archive_destination *to,
+                                         const struct backup_topic *topic)
+{
+    uint64_t retention = backup_has_policy(topic, "compact") + 2U * backup_is_purged(topic);
+    if (backup_has_policy(topic, "delete"))
+        retention = map_hash(map_hash(retention, backup_config(topic, "retention.ms")),
+                             backup_config(topic, "retention.bytes"));
+    backup_foreach (buffer, to->buffers)
+        if ((*buffer)->retention == retention) return *buffer;
+    struct archive_buffer *added = backup_get(to->state_arena, sizeof(*added));
+    added->retention = retention;
+    sink_init(&added->data, to->arena.mem, INT32_MAX);
+    *BACKUP_ADD(to->state_arena, to->buffers) = added;
+    return added;
+}
+
+static bool make_room(struct archive_destination *to,
+                      struct archive_buffer *buffer,
+                      uint32_t size_bytes)
+{
+    struct archive_buffer *largest = NULL;
+    uint64_t other_bytes = 0;
+    backup_foreach (other, to->buffers) {
+        if (*other == buffer) continue;
+        other_bytes += (*other)->data.capacity_bytes;
+        if (largest == NULL || (*other)->data.capacity_bytes > largest->data.capacity_bytes)
+            largest = *other;
+    }
+    if (other_bytes > BUFFERED_BYTES) {
+        if (!put_data(to, largest)) return false;
+        sink_free(&largest->data);
+    }
+    return buffer->data.size_bytes + size_bytes <= OBJECT_BYTES || put_data(to, buffer);
+}
+
+/* ---- states and manifests -------------------------------------------------------------------- */
 
 /* The difference to the base, or else the whole state, which becomes the base. Differences grow, so
  * the base is replaced when their sum is about its own size. */
@@ -36,7 +74,7 @@ static struct view compress_state(struct archive_destination *to, struct view te
     struct view name = view_of_string(to->base_name);
     struct view base;
     if (text.size >= SMALL_STATE_BYTES && name.size > 0 &&
-        archive_read_text(to->archive, name, VIEW_EMPTY, &to->arena, &base) == ARCHIVE_OK) {
+        archive_read_base(to->archive, name, &base) == ARCHIVE_OK) {
         struct view difference = archive_compress(text, base, &to->arena);
         int64_t age = to->sequence + 1 - archive_sequence(name);
         if (difference.size < 2 * (int64_t)whole.size / MAX(age, 4)) return difference;
@@ -46,11 +84,11 @@ static struct view compress_state(struct archive_destination *to, struct view te
 }
 
 /* An unchanged state is not written again. */
-static bool put_state(struct archive_destination *to)
+static bool put_state(struct archive_destination *to, const struct backup_state *state)
 {
     struct out previous = to->state_text;
     out_init(&to->state_text, previous.mem);
-    document_write_state(&to->state_text, to->state);
+    document_write_state(&to->state_text, state);
     struct view text = out_so_far(&to->state_text);
     bool unchanged = view_equal(text, out_so_far(&previous));
     out_free(&previous);
@@ -58,15 +96,15 @@ static bool put_state(struct archive_destination *to)
     (void)snprintf(to->state_name, sizeof(to->state_name), "states/%012lld-%016llx",
                    (long long)to->sequence + 1, to->id);
     to->state_crc = crc_32c(text.data, text.size);
-    return archive_put(to->archive, view_of_string(to->state_name), compress_state(to, text));
+    return archive_store_put(&to->archive->store, view_of_string(to->state_name),
+                             compress_state(to, text));
 }
 
 static bool is_only_writer(struct archive_destination *to)
 {
     struct archive *archive = to->archive;
     if (!archive_refresh(archive)) return false;
-    uint32_t count = archive->entries.count;
-    if (view_is(count == 0 ? VIEW_EMPTY : archive->entries.items[count - 1].name, to->parent))
+    if (view_is(archive->latest == NULL ? VIEW_EMPTY : archive->latest->name, to->parent))
         return true;
     to->superseded = true;
     (void)copy_fail(
@@ -76,41 +114,73 @@ static bool is_only_writer(struct archive_destination *to)
     return false;
 }
 
+/* Writes all that the next manifest names, and completes that except for its name. */
+static bool put_content(struct archive_destination *to)
+{
+    struct backup_manifest *manifest = &to->manifest;
+    struct backup_state state = *to->state;
+    if (to->kept != NULL) backup_merge(&state, to->kept, &to->arena);
+    backup_foreach (buffer, to->buffers)
+        if (!put_data(to, *buffer)) return false;
+    if (!put_state(to, &state)) return false;
+    manifest->parent = view_of_string(to->parent);
+    manifest->state = view_of_string(to->state_name);
+    manifest->state_base =
+        view_of_string(view_is(manifest->state, to->base_name) ? "" : to->base_name);
+    manifest->state_crc = to->state_crc;
+    manifest->review_manifest = to->review_manifest;
+    manifest->held_bytes = to->held_bytes;
+    manifest->selection = state.selection;
+    backup_foreach (departed, state.departed)
+        if (departed->next_point > to->sequence)
+            *BACKUP_ADD(&to->arena, manifest->departed) = *departed;
+    /* Release 0.4.0 decides by this time alone whether it may have missed tombstones. */
+    manifest->point_ms = to->point_ms;
+    backup_foreach (topic, state.topics)
+        if (topic->kept_ms > 0) manifest->point_ms = MIN(manifest->point_ms, topic->kept_ms);
+    return archive_store_flush(&to->archive->store);
+}
+
 static bool put_manifest(struct archive_destination *to, const char *kind, int64_t time_ms)
 {
+    struct archive_store *store = &to->archive->store;
     char name[ARCHIVE_NAME_BYTES];
     struct out text;
-    if (!put_data(to, &to->expiring) || !put_data(to, &to->lasting) || !put_state(to) ||
-        !is_only_writer(to))
-        return false;
+    if (!put_content(to) || !is_only_writer(to)) return false;
     (void)snprintf(name, sizeof(name), "manifests/%012lld-%016llx-%lld.%s",
                    (long long)++to->sequence, to->id, (long long)time_ms, kind);
-    struct backup_manifest manifest = to->manifest;
-    manifest.name = view_of_string(name);
-    manifest.parent = view_of_string(to->parent);
-    manifest.state = view_of_string(to->state_name);
-    manifest.state_base =
-        view_of_string(view_is(manifest.state, to->base_name) ? "" : to->base_name);
-    manifest.state_crc = to->state_crc;
-    manifest.point_ms = to->point_ms;
+    to->manifest.name = view_of_string(name);
     out_init(&text, to->arena.mem);
-    document_write_manifest(&text, &manifest);
-    bool written = archive_put(to->archive, manifest.name,
-                               archive_compress(out_so_far(&text), VIEW_EMPTY, &to->arena));
+    document_write_manifest(&text, &to->manifest);
+    bool started = archive_store_put(store, to->manifest.name,
+                                     archive_compress(out_so_far(&text), VIEW_EMPTY, &to->arena));
     out_free(&text);
     memcpy(to->parent, name, sizeof(name));
     to->manifest = (struct backup_manifest){0};
     to->chunk_count = 0;
     to->checkpoint_ms = copy_now_ms(to->archive->job) + CHECKPOINT_MS;
     arena_reset(&to->arena);
-    return written && is_only_writer(to);
+    if (!started || !archive_store_flush(store) || !is_only_writer(to)) return false;
+    archive_update_shortcut(to->archive);
+    return true;
 }
 
-static bool expires(const struct backup_topic *topic)
+/* ---- the destination ------------------------------------------------------------------------- */
+
+/* Appends the chunk, which is in the manifest `sequence`, to the partition's chain. */
+static void link_chunk(struct backup_partition *partition,
+                       struct backup_chunk *chunk,
+                       int64_t sequence)
 {
-    return config_list_has(backup_config(topic, "cleanup.policy"), VIEW("delete")) &&
-           !(view_is(backup_config(topic, "retention.ms"), "-1") &&
-             view_is(backup_config(topic, "retention.bytes"), "-1"));
+    struct backup_chain *chain = &partition->chain;
+    if (chain->links == 0) chain->start = chunk->start;
+    if (partition->last_manifest != sequence) {
+        if (chain->links++ % ARCHIVE_READ_AHEAD == 0) chain->anchor = partition->last_manifest;
+        chunk->anchor_manifest = chain->anchor;
+    }
+    chain->size_bytes += chunk->size;
+    chunk->previous_manifest = partition->last_manifest;
+    partition->last_manifest = sequence;
 }
 
 static enum copy_result write_chunk(struct copier_destination *base,
@@ -118,27 +188,26 @@ static enum copy_result write_chunk(struct copier_destination *base,
                                     struct view batches)
 {
     struct archive_destination *to = container_of(base, struct archive_destination, base);
+    const struct copy_job *job = to->archive->job;
     const struct backup_topic *topic = backup_find_topic(to->state, chunk->topic);
     struct backup_partition *partition = &topic->partitions.items[chunk->partition];
     /* It keeps its buffer even if its configs change, so that its chunks stay in order. */
-    if (partition->archive.buffer == NULL)
-        partition->archive.buffer = expires(topic) ? &to->expiring : &to->lasting;
+    if (partition->archive.buffer == NULL) partition->archive.buffer = buffer_for(to, topic);
     struct archive_buffer *buffer = partition->archive.buffer;
+    to->failed = to->failed || !make_room(to, buffer, batches.size);
+    if (to->failed) return COPY_FAILED;
     struct backup_chunk *stored = BACKUP_ADD(&to->arena, buffer->object.chunks);
     *stored = *chunk;
-    stored->previous_manifest = partition->last_manifest;
-    partition->last_manifest = to->sequence + 1;
     stored->topic = backup_copy(&to->arena, chunk->topic);
     stored->position = buffer->data.size_bytes;
     stored->size = batches.size;
     stored->crc = crc_32c(batches.data, batches.size);
-    if (batches.size > 0) sink_put(&buffer->data, batches.data, batches.size);
+    link_chunk(partition, stored, to->sequence + 1);
+    to->held_bytes += batches.size;
+    sink_put(&buffer->data, batches.data, batches.size);
     if (buffer->data.fault != SINK_OK) backup_out_of_memory();
-    if (++to->chunk_count >= CHECKPOINT_CHUNKS ||
-        copy_now_ms(to->archive->job) >= to->checkpoint_ms)
-        to->failed = !put_manifest(to, "checkpoint", copy_wall_ms(to->archive->job));
-    else if (buffer->data.size_bytes >= OBJECT_BYTES)
-        to->failed = !put_data(to, buffer);
+    if (++to->chunk_count >= CHECKPOINT_CHUNKS || copy_now_ms(job) >= to->checkpoint_ms)
+        to->failed = !put_manifest(to, "checkpoint", copy_wall_ms(job));
     return to->failed ? COPY_FAILED : COPY_OK;
 }
 
@@ -150,36 +219,55 @@ static void skip(struct copier_destination *base, const struct backup_missing *m
     stored->topic = backup_copy(&to->arena, missing->topic);
 }
 
+/* Only an intact state shows that the archive belongs to the cluster. */
+static bool replace_lost_state(struct archive_destination *to)
+{
+    struct archive *archive = to->archive;
+    const struct archive_entry *point = NULL;
+    enum archive_result result =
+        archive_read_intact_point(archive, to->state_arena, &point, to->state);
+    if (result == ARCHIVE_FAILED) return false;
+    if (result == ARCHIVE_DAMAGED ||
+        to->state->next_generation > INT32_MAX - 2 * LOST_GENERATIONS) {
+        copy_hint(archive->job, "run `dohle backup create` with a new directory or prefix");
+        return false;
+    }
+    copy_warn(archive->job, "copying all records again, because the latest backup is damaged");
+    /* The random part keeps the numbers apart if this run's state is lost too. */
+    to->state->next_generation += LOST_GENERATIONS / 2 + (int64_t)(to->id % LOST_GENERATIONS);
+    to->state->topics.count = 0;
+    to->lost_state = true;
+    return true;
+}
+
 bool archive_destination_open(struct archive *archive,
                               struct arena *arena,
                               struct backup_state *state,
                               struct archive_destination *out)
 {
+    struct backup_manifest manifest;
     *state = (struct backup_state){0};
     *out = (struct archive_destination){.archive = archive,
                                         .state = state,
-                                        .id = io_random(archive->io, IO_RANDOM_IDS),
+                                        .state_arena = arena,
+                                        .id = io_random(archive->job->io, IO_RANDOM_IDS),
                                         .checkpoint_ms = copy_now_ms(archive->job) + CHECKPOINT_MS};
     out->base = (struct copier_destination){write_chunk, skip};
     arena_init(&out->arena, arena->mem, 0);
-    sink_init(&out->expiring.data, arena->mem, INT32_MAX);
-    sink_init(&out->lasting.data, arena->mem, INT32_MAX);
     out_init(&out->state_text, arena->mem);
     if (!archive_refresh(archive)) return false;
-    if (archive->entries.count == 0) return true;
+    const struct archive_entry *latest = archive->latest;
+    if (latest == NULL) return true;
 
-    const struct archive_entry *latest = &archive->entries.items[archive->entries.count - 1];
-    struct backup_manifest manifest;
-    enum archive_result result =
-        archive_read_manifest(archive, latest->name, &out->arena, &manifest);
-    if (result == ARCHIVE_OK) result = archive_read_state(archive, &manifest, arena, state);
-    if (result == ARCHIVE_DAMAGED)
-        copy_hint(archive->job, "run `dohle backup create` with a new directory or prefix");
-    if (result != ARCHIVE_OK) return false;
     out->sequence = latest->sequence;
+    (void)snprintf(out->parent, sizeof(out->parent), "%.*s", BACKUP_TEXT(latest->name));
+    enum archive_result result = archive_read_manifest(archive, latest, &out->arena, &manifest);
+    if (result == ARCHIVE_OK) result = archive_read_state(archive, &manifest, arena, state);
+    if (result != ARCHIVE_OK) return result == ARCHIVE_DAMAGED && replace_lost_state(out);
     out->point_ms = manifest.point_ms;
     out->state_crc = manifest.state_crc;
-    (void)snprintf(out->parent, sizeof(out->parent), "%.*s", BACKUP_TEXT(latest->name));
+    out->review_manifest = manifest.review_manifest;
+    out->held_bytes = manifest.held_bytes;
     (void)snprintf(out->state_name, sizeof(out->state_name), "%.*s", BACKUP_TEXT(manifest.state));
     struct view base = manifest.state_base.size > 0 ? manifest.state_base : manifest.state;
     (void)snprintf(out->base_name, sizeof(out->base_name), "%.*s", BACKUP_TEXT(base));
@@ -192,6 +280,7 @@ void archive_destination_start_over(struct archive_destination *to)
 {
     to->state->topics.count = 0;
     to->base_name[0] = '\0';
+    to->review_manifest = 0;
     out_free(&to->state_text);
     out_init(&to->state_text, to->arena.mem);
 }
@@ -199,16 +288,17 @@ void archive_destination_start_over(struct archive_destination *to)
 bool archive_destination_add_point(struct archive_destination *to, int64_t time_ms)
 {
     to->point_ms = time_ms;
-    to->failed = !put_manifest(to, "point", time_ms);
+    to->failed = to->failed || !put_manifest(to, "point", time_ms);
     return !to->failed;
 }
 
 void archive_destination_close(struct archive_destination *to)
 {
     if (!to->failed && to->chunk_count > 0)
-        (void)put_manifest(to, "checkpoint", copy_wall_ms(to->archive->job));
+        to->failed = !put_manifest(to, "checkpoint", copy_wall_ms(to->archive->job));
+    to->failed |= !archive_store_flush(&to->archive->store);
+    backup_foreach (buffer, to->buffers)
+        sink_free(&(*buffer)->data);
     arena_free(&to->arena);
-    sink_free(&to->expiring.data);
-    sink_free(&to->lasting.data);
     out_free(&to->state_text);
 }

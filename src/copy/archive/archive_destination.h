@@ -5,12 +5,11 @@
 #pragma once
 
 #include "copy/archive/archive.h"
-#include "copy/copier.h"
-#include "record/sink.h"
 #include "text/out.h"
 
-/* A data object that is being filled. */
+/* A data object that is being filled, with records that expire together. */
 struct archive_buffer {
+    uint64_t retention; /* A hash of what decides when they expire. */
     struct backup_object object;
     struct sink data;
 };
@@ -18,33 +17,37 @@ struct archive_buffer {
 struct archive_destination {
     struct copier_destination base;
     struct backup_state *state;
-    int64_t point_ms; /* Of the latest restore point, or 0. */
-    int64_t sequence; /* Of the latest manifest, or 0. */
-    bool superseded;  /* Another backup has written to the archive. */
+    /* Other topics and their groups' offsets, which each written state also gets. May be NULL. */
+    const struct backup_state *kept;
+    int64_t point_ms;                    /* Of the latest restore point, or 0. */
+    int64_t sequence;                    /* Of the latest manifest, or 0. */
+    int64_t review_manifest, held_bytes; /* For the next manifest. */
+    bool lost_state; /* The latest state was damaged, so `state` began without topics. */
+    bool superseded; /* Another backup has written to the archive. */
+    bool failed;
 
     /* Private. */
     struct archive *archive;
     unsigned long long id;
-    struct arena arena; /* Of `manifest` and the buffers' objects. */
+    struct arena *state_arena; /* Also of the buffers. */
+    struct arena arena;        /* Of `manifest` and the buffers' objects. */
     struct backup_manifest manifest;
-    /* Records that never expire are kept apart, so that a prune can delete the other objects. */
-    struct archive_buffer expiring, lasting;
+    BACKUP_LIST(struct archive_buffer *) buffers;
     struct out state_text;
     char parent[ARCHIVE_NAME_BYTES], state_name[ARCHIVE_NAME_BYTES];
     char base_name[ARCHIVE_NAME_BYTES]; /* The latest whole state; or empty. */
     int64_t state_crc, checkpoint_ms;
     uint32_t chunk_count;
-    bool failed;
 };
 
 /* Reads the archive's latest state, if any, into `state` and the arena. False: the reason was
- * printed. Close it in any case. */
+ * reported. Close it in any case, before the arena is freed. */
 MUST_USE bool archive_destination_open(struct archive *archive,
                                        struct arena *arena,
                                        struct backup_state *state,
                                        struct archive_destination *out);
 
-/* Forgets the topics, so that the next restore point needs no earlier object. */
+/* Forgets the topics of `state`, so that their next restore point needs no earlier object. */
 void archive_destination_start_over(struct archive_destination *to);
 
 /* Makes the state a restore point with this wall-clock time. */

@@ -1,19 +1,17 @@
-/* archive_source.h - reads the chunks of a restore point, one manifest and data object at a time.
- */
+/* archive_source.h - reads the chunks of a restore point. */
 #pragma once
 
 #include "copy/archive/archive.h"
-#include "copy/copier.h"
 
 struct archive_source {
     struct archive *archive;
     const struct archive_entry *point;
     struct backup_state *state; /* The point's, or a selection of its topics. */
     uint64_t size_bytes;        /* Of the chunks that the last call needed. */
+    archive_entries manifests;  /* That have the state's chunks; in the job's arena. */
 };
 
-/* Sets `is_unneeded` of the archive's entries, by following each partition's chunks backwards.
- * False: the store has failed, which was printed. */
+/* Sets `manifests`. False: the store has failed, which was reported. */
 MUST_USE bool archive_source_select(struct archive_source *from);
 
 /* Passes on the chunks that end above their partition's `position`. It fails before it would leave

@@ -27,7 +27,7 @@ struct member {
     const char *name; /* NULL ends a table. */
     size_t offset;
     enum kind kind;
-    bool optional; /* Without it, the field stays zeroed. */
+    bool optional; /* It is left out for a zeroed field. */
     int64_t min, max;
     const struct member *item;
     size_t item_bytes;
@@ -45,7 +45,7 @@ typedef BACKUP_LIST(char) any_list;
     }
 #define OPTIONAL(name, type, field, how)                                                           \
     {                                                                                              \
-        name, offsetof(struct backup_##type, field), KIND_##how, true, .max = INT64_MAX            \
+        name, offsetof(struct backup_##type, field), KIND_##how, true, .max = OFFSET_MAX           \
     }
 #define LIST(name, type, field, of)                                                                \
     {                                                                                              \
@@ -84,6 +84,15 @@ static const struct member partition_members[] = {
     OPTIONAL("lastManifest", partition, last_manifest, INTEGER),
     LIST("open", partition, open, transaction),
     LIST("revoked", partition, revoked, marker),
+    OPTIONAL("chainStart", partition, chain.start, INTEGER),
+    OPTIONAL("chainBytes", partition, chain.size_bytes, INTEGER),
+    OPTIONAL("chainLinks", partition, chain.links, INTEGER),
+    OPTIONAL("anchorManifest", partition, chain.anchor, INTEGER),
+    OPTIONAL("firstBytes", partition, chain.first_bytes, INTEGER),
+    OPTIONAL("lineage", partition, lineage, INTEGER),
+    OPTIONAL("renewAfter", partition, renew_after, INTEGER),
+    OPTIONAL("copiedEnd", partition, copied_end, INTEGER),
+    LIST("previous", partition, previous, partition),
     {0}};
 static const struct member topic_members[] = {
     PLAIN("name", topic, name, TEXT),
@@ -92,6 +101,16 @@ static const struct member topic_members[] = {
     LIST("configs", topic, configs, pair),
     LIST("defaults", topic, defaults, pair),
     LIST("partitions", topic, partitions, partition),
+    OPTIONAL("keptMs", topic, kept_ms, INTEGER),
+    OPTIONAL("unfinished", topic, is_unfinished, BOOLEAN),
+    {0}};
+static const struct member departed_members[] = {
+    PLAIN("name", departed, name, TEXT),
+    PLAIN("id", departed, id, UUID),
+    INTEGER("lastPoint", departed, last_point, 0, INT64_MAX),
+    INTEGER("nextPoint", departed, next_point, 0, INT64_MAX),
+    INTEGER("timeMs", departed, time_ms, 0, INT64_MAX),
+    INTEGER("offsets", departed, offsets, 0, INT64_MAX),
     {0}};
 static const struct member offset_members[] = {
     PLAIN("topic", offset, topic, TEXT),
@@ -126,6 +145,9 @@ static const struct member state_members[] = {
     LIST("groups", state, groups, group),
     LIST("acls", state, acls, acl),
     LIST("quotas", state, quotas, quota),
+    LIST("selection", state, selection, pair),
+    LIST("departed", state, departed, departed),
+    OPTIONAL("departedSince", state, departed_since, INTEGER),
     {0}};
 static const struct member chunk_members[] = {
     PLAIN("topic", chunk, topic, TEXT),
@@ -138,6 +160,7 @@ static const struct member chunk_members[] = {
     INTEGER("size", chunk, size, 0, INT32_MAX),
     INTEGER("crc", chunk, crc, 0, UINT32_MAX),
     OPTIONAL("previousManifest", chunk, previous_manifest, INTEGER),
+    OPTIONAL("anchorManifest", chunk, anchor_manifest, INTEGER),
     {0}};
 static const struct member object_members[] = {
     PLAIN("name", object, name, TEXT),
@@ -158,6 +181,10 @@ static const struct member manifest_members[] = {
     INTEGER("pointMs", manifest, point_ms, 0, INT64_MAX),
     LIST("objects", manifest, objects, object),
     LIST("missing", manifest, missing, missing),
+    LIST("selection", manifest, selection, pair),
+    LIST("departed", manifest, departed, departed),
+    OPTIONAL("reviewManifest", manifest, review_manifest, INTEGER),
+    OPTIONAL("heldBytes", manifest, held_bytes, INTEGER),
     {0}};
 /* clang-format on */
 
@@ -181,6 +208,9 @@ static void write_members(struct json_writer *w, const struct member *member, co
 {
     for (; member->name != NULL; member++) {
         const void *at = (const char *)in + member->offset;
+        if (member->optional && ((member->kind == KIND_INTEGER && *(const int64_t *)at == 0) ||
+                                 (member->kind == KIND_BOOLEAN && !*(const bool *)at)))
+            continue;
         switch (member->kind) {
         case KIND_INTEGER: JSON_PUT(w, JSON_INT(member->name, *(const int64_t *)at)); break;
         case KIND_BOOLEAN: JSON_PUT(w, JSON_BOOL(member->name, *(const bool *)at)); break;
@@ -323,6 +353,7 @@ enum document_result document_read_manifest(struct view text,
             if (chunk->position != position || chunk->end <= chunk->start) return DOCUMENT_INVALID;
             position += chunk->size;
         }
+        object->size_bytes = position;
     }
     return result;
 }

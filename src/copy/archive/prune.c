@@ -4,6 +4,7 @@
  * later restore points need only those that the oldest remaining one needs. */
 #include "copy/archive/prune.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -22,114 +23,138 @@ static void keep(struct prune *prune, struct view name)
     *BACKUP_ADD(&prune->arena, prune->needed) = name;
 }
 
-static void keep_data(struct prune *prune,
-                      const struct backup_state *state,
-                      const struct backup_manifest *manifest)
+static void keep_data(struct chain *chain, const struct backup_manifest *manifest)
 {
-    uint32_t before = prune->needed.count;
+    struct prune *prune = container_of(chain, struct prune, chain);
+    keep(prune, manifest->name);
     backup_foreach (object, manifest->objects)
         backup_foreach (chunk, object->chunks) {
-            if (backup_chunk_owner(state, chunk) == NULL) continue;
+            if (backup_chunk_owner(chain->state, chunk) == NULL) continue;
             keep(prune, object->name);
             break;
         }
-    if (prune->needed.count > before) keep(prune, manifest->name);
 }
 
 /* Fails unless the manifests that stay cover all of the oldest restore point. */
 static bool find_needed(struct prune *prune)
 {
     struct archive *archive = prune->archive;
+    struct archive_source source = {archive, prune->oldest, .state = &prune->state};
     struct backup_manifest manifest;
-    struct backup_state state;
-    if (archive_read_manifest(archive, prune->oldest->name, &prune->scratch, &manifest) !=
-            ARCHIVE_OK ||
-        archive_read_state(archive, &manifest, &prune->arena, &state) != ARCHIVE_OK)
+    prune->chain = (struct chain){archive, &prune->state, prune->oldest->sequence, keep_data};
+    if (archive_read_manifest(archive, prune->oldest, &prune->arena, &manifest) != ARCHIVE_OK ||
+        archive_read_state(archive, &manifest, &prune->arena, &prune->state) != ARCHIVE_OK ||
+        !chain_find(&prune->chain, &prune->arena, &source.manifests))
         return false;
     keep(prune, manifest.state);
     keep(prune, manifest.state_base);
-    for (struct archive_entry *entry = archive->entries.items; entry < prune->oldest; entry++) {
-        arena_reset(&prune->scratch);
-        enum archive_result result =
-            archive_read_manifest(archive, entry->name, &prune->scratch, &manifest);
-        if (result == ARCHIVE_FAILED) return false;
-        uint32_t before = prune->needed.count;
-        if (result == ARCHIVE_OK) keep_data(prune, &state, &manifest);
-        entry->is_unneeded = prune->needed.count == before;
-    }
     sort_items(prune->needed.items, prune->needed.count, sizeof(struct view), compare_names);
-    return archive_source_copy(&(struct archive_source){archive, prune->oldest, .state = &state},
-                               NULL) == COPY_OK;
+    /* A manifest that was unreadable in the search may be readable in the check. */
+    backup_foreach (entry, source.manifests)
+        if (bsearch(&(*entry)->name, prune->needed.items, prune->needed.count, sizeof(struct view),
+                    compare_names) == NULL) {
+            (void)archive_store_damaged(&archive->store, (*entry)->name, "cannot be read");
+            return false;
+        }
+    return archive_source_copy(&source, NULL) == COPY_OK;
+}
+
+static bool is_needed(const struct prune *prune, const char *directory, struct view name)
+{
+    int64_t number = archive_sequence(name);
+    if (number < 0) return true;
+    if (strcmp(directory, "damaged/") != 0)
+        return number >= prune->oldest->sequence ||
+               bsearch(&name, prune->needed.items, prune->needed.count, sizeof(struct view),
+                       compare_names) != NULL;
+    backup_foreach (topic, prune->state.topics)
+        backup_foreach (partition, topic->partitions)
+            if (partition->generation == number) return true;
+    return number >= prune->state.next_generation;
 }
 
 static bool find_unneeded(struct prune *prune)
 {
-    static const char *const directories[] = {"manifests/", "states/", "data/", "pruned/"};
-    struct archive_listing *listing = &prune->unneeded;
-    uint32_t count = 0;
-    listing->arena = &prune->arena;
-    for (size_t i = 0; i < ARRAY_SIZE(directories); i++)
-        if (!archive_list(prune->archive, directories[i], 0, listing)) return false;
-    backup_foreach (object, listing->objects) {
-        int64_t sequence = archive_sequence(object->name);
-        if (sequence < 0 || sequence >= prune->oldest->sequence ||
-            bsearch(&object->name, prune->needed.items, prune->needed.count, sizeof(struct view),
-                    compare_names) != NULL)
-            continue;
-        prune->size_bytes += object->size_bytes;
-        listing->objects.items[count++] = *object;
-    }
-    listing->objects.count = count;
+    static const char *const directories[] = {"data/",   "states/",  "manifests/",
+                                              "latest/", "damaged/", "pruned/"};
+    struct archive_listing listings[ARRAY_SIZE(directories)];
+    for (size_t i = 0; i < ARRAY_SIZE(listings); i++)
+        listings[i] = (struct archive_listing){&prune->arena, .directory = directories[i]};
+    if (!archive_store_list(&prune->archive->store, listings, ARRAY_SIZE(listings))) return false;
+    for (size_t i = 0; i < ARRAY_SIZE(listings); i++)
+        backup_foreach (object, listings[i].objects) {
+            if (is_needed(prune, directories[i], object->name)) continue;
+            prune->size_bytes += object->size_bytes;
+            *BACKUP_ADD(&prune->arena, prune->unneeded) = object->name;
+        }
     return true;
 }
 
-static int compare_entry(const void *name, const void *entry)
+/* Current manifests follow the superseded ones, which would otherwise take their place. An earlier
+ * prune's mark stays until the new one is written. */
+enum stage { STAGE_CONTENT, STAGE_CURRENT_MANIFESTS, STAGE_MARKS };
+
+static enum stage stage_of(struct archive *archive, struct view name)
 {
-    return view_compare(*(const struct view *)name, ((const struct archive_entry *)entry)->name);
+    const struct archive_entry *entry = archive_find(archive, archive_sequence(name));
+    if (entry != NULL && view_equal(entry->name, name)) return STAGE_CURRENT_MANIFESTS;
+    bool is_mark = strncmp((const char *)name.data, "pruned/", strlen("pruned/")) == 0;
+    return is_mark ? STAGE_MARKS : STAGE_CONTENT;
 }
 
-static bool is_current(const struct archive *archive, struct view name)
+static bool delete_stage(struct prune *prune, enum stage stage)
 {
-    return bsearch(&name, archive->entries.items, archive->entries.count,
-                   sizeof(struct archive_entry), compare_entry) != NULL;
+    struct archive *archive = prune->archive;
+    backup_foreach (name, prune->unneeded)
+        if (stage_of(archive, *name) == stage && !archive_store_delete(&archive->store, *name))
+            break;
+    return archive_store_flush(&archive->store);
 }
 
-/* The mark comes first, so that an interrupted prune leaves no incomplete restore point. Current
- * manifests come last, so that a superseded one never takes the place of one of them. */
+/* The mark comes first, so that an interrupted prune leaves no incomplete restore point. Only a
+ * full store gets it later, when deletions have made room. */
 static bool delete_unneeded(struct prune *prune)
 {
     struct archive *archive = prune->archive;
     char mark[ARCHIVE_NAME_BYTES];
+    char reason[IO_OBJECT_ERROR_BYTES];
+    bool is_marked = prune->oldest->sequence <= archive->pruned;
     (void)snprintf(mark, sizeof(mark), "pruned/%012lld-%016llx", (long long)prune->oldest->sequence,
-                   (unsigned long long)io_random(archive->io, IO_RANDOM_IDS));
-    if (prune->oldest->sequence > archive->pruned &&
-        !archive_put(archive, view_of_string(mark), VIEW("\n")))
-        return false;
-    backup_foreach (object, prune->unneeded.objects)
-        if (!is_current(archive, object->name) && !archive_delete(archive, object->name))
+                   (unsigned long long)io_random(archive->job->io, IO_RANDOM_IDS));
+    for (enum stage stage = STAGE_CONTENT; stage <= STAGE_MARKS; stage++) {
+        int error =
+            is_marked ? 0 : archive_store_mark(&archive->store, view_of_string(mark), reason);
+        is_marked = error == 0;
+        if (!is_marked && (stage == STAGE_MARKS || (error != -ENOSPC && error != -EDQUOT))) {
+            (void)copy_fail(archive->job, "could not write %s in %s: %s", mark, archive->location,
+                            reason);
             return false;
-    backup_foreach (object, prune->unneeded.objects)
-        if (is_current(archive, object->name) && !archive_delete(archive, object->name))
-            return false;
+        }
+        if (!delete_stage(prune, stage)) return false;
+    }
     return true;
 }
 
 int prune_plan(struct archive *archive, int64_t time_ms, struct prune *out)
 {
+    archive_entries entries = {0};
     *out = (struct prune){.archive = archive};
     arena_init(&out->arena, archive->job->mem, 0);
-    arena_init(&out->scratch, archive->job->mem, 0);
+    if (!archive_entries_from(archive, 0, &out->arena, &entries))
+        return copy_fail(archive->job, "nothing was deleted");
     /* It stops at the first later point, in case a clock was wrong. */
-    backup_foreach (entry, archive->entries) {
-        if (!entry->is_point) continue;
-        if (out->oldest == NULL || entry->time_ms <= time_ms) out->oldest = entry;
-        if (entry->time_ms > time_ms) break;
+    backup_foreach (entry, entries) {
+        if (!(*entry)->is_point) continue;
+        if (out->oldest == NULL || (*entry)->time_ms <= time_ms) out->oldest = *entry;
+        if ((*entry)->time_ms > time_ms) break;
     }
     assert(out->oldest != NULL);
     if (!find_needed(out) || !find_unneeded(out))
         return copy_fail(archive->job, "nothing was deleted");
-    backup_foreach (entry, archive->entries)
-        out->point_count += entry < out->oldest && entry->is_point;
+    backup_foreach (entry, entries) {
+        out->point_count += (*entry)->is_point && (*entry)->sequence < out->oldest->sequence;
+        out->kept_count += (*entry)->is_point && (*entry)->sequence >= out->oldest->sequence;
+    }
     return JOB_OK;
 }
 
@@ -148,5 +173,4 @@ int prune_execute(struct prune *prune, enum prune_check check)
 void prune_free(struct prune *prune)
 {
     arena_free(&prune->arena);
-    arena_free(&prune->scratch);
 }

@@ -1,16 +1,20 @@
 /* prune.h - deletes old restore points, and the objects that only they need. */
 #pragma once
 
-#include "copy/archive/archive.h"
+#include "copy/archive/chain.h"
 
 struct prune {
     struct archive *archive;
-    struct arena arena, scratch;
     const struct archive_entry *oldest; /* That remains. */
-    BACKUP_LIST(struct view) needed;    /* Names. */
-    struct archive_listing unneeded;
-    uint64_t size_bytes;
-    uint32_t point_count; /* To delete. */
+    BACKUP_LIST(struct view) unneeded;  /* Names. */
+    uint64_t size_bytes;                /* Of these. */
+    uint32_t point_count, kept_count;   /* To delete, and to keep. */
+
+    /* Private. */
+    struct arena arena;
+    struct backup_state state; /* Of `oldest`. */
+    struct chain chain;
+    BACKUP_LIST(struct view) needed;
 };
 
 /* Plans to keep this wall-clock time restorable, and changes nothing. `out` must not move, and

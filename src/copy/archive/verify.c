@@ -1,29 +1,32 @@
 /* verify.c - see verify.h. */
 #include "copy/archive/verify.h"
 
-#include "base/map.h"
+#include <stdio.h>
 
-/* The latest run of intact chunks without a gap. */
-struct range {
-    int64_t start, end;
-};
+#include "base/map.h"
+#include "copy/archive/chain.h"
+#include "copy/archive/scan.h"
 
 struct generation {
     struct map_node node;
     int64_t number;
-    struct range range;
+    struct archive_span run;      /* The offsets of the latest intact chunks without a gap. */
+    struct archive_span verified; /* The run with which a restore point was last complete. */
 };
 
 struct verify {
-    struct archive *archive;
-    struct arena arena, scratch;
+    struct archive_scan scan;
+    struct arena arena, state_arena;
+    int64_t first;                     /* Manifests below this sequence number count as pruned. */
     const struct backup_state *oldest; /* After a prune: it says which earlier chunks remain. */
+    struct backup_state state;         /* The last that was read; empty if that is damaged. */
+    struct view state_name, parent;
+    int64_t state_crc;
     struct map generations;
     struct copy_progress progress;
     enum archive_result worst;
     uint32_t point_count, broken_count;
     int64_t latest_intact;
-    int64_t first; /* Manifests below this sequence number count as pruned. */
 };
 
 static bool succeeded(struct verify *verify, enum archive_result result)
@@ -32,140 +35,199 @@ static bool succeeded(struct verify *verify, enum archive_result result)
     return result == ARCHIVE_OK;
 }
 
-static struct range *range_of(struct verify *verify, int64_t generation)
+static struct generation *generation_of(struct verify *verify, int64_t number)
 {
-    struct map_node *node =
-        map_find(&verify->generations, view_of(&generation, sizeof(generation)));
-    if (node != NULL) return &container_of(node, struct generation, node)->range;
+    struct map_node *node = map_find(&verify->generations, view_of(&number, sizeof(number)));
+    if (node != NULL) return container_of(node, struct generation, node);
     struct generation *added = backup_get(&verify->arena, sizeof(*added));
-    added->number = generation;
+    added->number = number;
     added->node.key = view_of(&added->number, sizeof(added->number));
     if (!map_insert(&verify->generations, &added->node)) backup_out_of_memory();
-    return &added->range;
+    return added;
 }
 
-static void check_object(struct verify *verify,
-                         struct backup_object *object,
-                         const struct backup_state *filter)
+static bool select_chunks(struct archive_scan *scan,
+                          const struct archive_entry *entry,
+                          struct backup_manifest *manifest)
 {
-    struct arena arena;
-    uint8_t *bytes = NULL;
-    uint32_t kept = 0;
-    backup_foreach (chunk, object->chunks)
-        if (filter == NULL || backup_chunk_owner(filter, chunk) != NULL)
-            object->chunks.items[kept++] = *chunk;
-    object->chunks.count = kept;
-    arena_init(&arena, verify->arena.mem, 0);
-    bool intact = succeeded(verify, archive_read_chunks(verify->archive, object, &arena, &bytes));
-    arena_free(&arena);
-    if (!intact) return;
-    backup_foreach (chunk, object->chunks) {
-        struct range *range = range_of(verify, chunk->generation);
-        *range =
-            (struct range){range->end == chunk->start ? range->start : chunk->start, chunk->end};
-        verify->progress.records += (uint64_t)chunk->records;
-        verify->progress.bytes += (uint64_t)chunk->size;
+    struct verify *verify = container_of(scan, struct verify, scan);
+    if (entry->sequence > verify->first && archive_sequence(manifest->state) == entry->sequence)
+        (void)archive_store_prefetch(&scan->archive->store,
+                                     (struct archive_range){.name = manifest->state});
+    if (entry->sequence >= verify->first || verify->oldest == NULL) return true;
+    backup_foreach (object, manifest->objects) {
+        uint32_t kept = 0;
+        backup_foreach (chunk, object->chunks)
+            if (backup_chunk_owner(verify->oldest, chunk) != NULL)
+                object->chunks.items[kept++] = *chunk;
+        object->chunks.count = kept;
     }
-    copy_show_progress(verify->archive->job, &verify->progress);
-}
-
-static bool is_complete(struct verify *verify, int64_t point, const struct backup_state *state)
-{
-    backup_foreach (topic, state->topics)
-        backup_foreach (partition, topic->partitions) {
-            const struct range *range = range_of(verify, partition->generation);
-            if (partition->start == partition->end ||
-                (range->start <= partition->start && range->end == partition->end))
-                continue;
-            (void)copy_fail(verify->archive->job,
-                            "restore point %lld needs a damaged or missing object for %.*s-%d",
-                            (long long)point, BACKUP_TEXT(topic->name),
-                            backup_index(topic, partition));
-            return succeeded(verify, ARCHIVE_DAMAGED);
-        }
     return true;
 }
 
-static bool check_manifest(struct verify *verify, const struct archive_entry *entry)
+static bool take_object(struct archive_scan *scan, const struct backup_object *object)
 {
-    struct archive *archive = verify->archive;
-    struct backup_manifest manifest;
-    struct backup_state state;
-    bool pruned = entry->sequence < verify->first;
-    arena_reset(&verify->scratch);
-    if (!succeeded(verify,
-                   archive_read_manifest(archive, entry->name, &verify->scratch, &manifest)))
-        return false;
-    if (entry->sequence > verify->first &&
-        !view_equal(manifest.parent,
-                    entry == archive->entries.items ? VIEW_EMPTY : entry[-1].name)) {
-        (void)copy_fail(archive->job, "the archive is damaged: %.*s is missing",
-                        BACKUP_TEXT(manifest.parent));
-        (void)succeeded(verify, ARCHIVE_DAMAGED);
+    struct verify *verify = container_of(scan, struct verify, scan);
+    backup_foreach (chunk, object->chunks) {
+        if (!succeeded(verify, chunk->batches.null ? ARCHIVE_DAMAGED : ARCHIVE_OK)) continue;
+        struct archive_span *run = &generation_of(verify, chunk->generation)->run;
+        if (run->end != chunk->start) run->start = chunk->start;
+        run->end = chunk->end;
+        verify->progress.records += (uint64_t)chunk->records;
+        verify->progress.bytes += (uint64_t)chunk->size;
     }
-    backup_foreach (object, manifest.objects)
-        if (verify->worst != ARCHIVE_FAILED)
-            check_object(verify, object, pruned ? verify->oldest : NULL);
-    if (pruned || verify->worst == ARCHIVE_FAILED ||
-        !succeeded(verify, archive_read_state(archive, &manifest, &verify->scratch, &state)))
-        return false;
-    return entry->is_point && is_complete(verify, entry->sequence, &state);
+    copy_show_progress(scan->archive->job, &verify->progress);
+    return true;
 }
 
-static int report(const struct verify *verify)
+static bool covers(struct archive_span run, const struct backup_partition *partition)
 {
-    struct copy_job *job = verify->archive->job;
-    if (verify->worst == ARCHIVE_OK) return JOB_OK;
-    if (verify->worst == ARCHIVE_FAILED) return JOB_FAILED;
-    (void)copy_fail(job, "the damage affects %u of %u restore points", verify->broken_count,
-                    verify->point_count);
-    if (verify->latest_intact > 0)
-        copy_hint(job, "the latest intact restore point is %lld", (long long)verify->latest_intact);
-    copy_hint(job,
-              "`dohle backup create %s --full` adds a restore point that needs no earlier object",
-              verify->archive->location);
-    return JOB_FAILED;
+    return run.start <= partition->start && run.end >= partition->end;
 }
 
-static void check_archive(struct verify *verify)
+/* A topic that is kept from an earlier point may have later chunks, which it does not need. */
+static bool is_intact(struct verify *verify, const struct backup_partition *partition)
 {
-    struct archive *archive = verify->archive;
-    struct backup_state oldest;
-    const struct archive_entry *first = archive_point(archive, verify->first);
-    arena_init(&verify->arena, archive->job->mem, 0);
-    arena_init(&verify->scratch, archive->job->mem, 0);
-    map_init(&verify->generations, archive->job->mem, io_random(archive->io, IO_RANDOM_IDS));
-    copy_begin_progress(archive->job, &verify->progress);
-    if (first != NULL &&
-        succeeded(verify, archive_read_point(archive, first, &verify->arena, &oldest)))
-        verify->oldest = &oldest;
-    backup_foreach (entry, archive->entries) {
-        if (verify->worst == ARCHIVE_FAILED || entry->is_unneeded) continue;
-        bool restorable = check_manifest(verify, entry);
-        if (!entry->is_point || entry->sequence < verify->first) continue;
+    if (partition->start == partition->end) return true;
+    struct generation *generation = generation_of(verify, partition->generation);
+    if (covers(generation->run, partition)) generation->verified = generation->run;
+    return covers(generation->verified, partition);
+}
+
+static bool is_complete(struct verify *verify, int64_t point)
+{
+    bool complete = true;
+    backup_foreach (topic, verify->state.topics)
+        backup_foreach (partition, topic->partitions) {
+            if (is_intact(verify, partition) || !complete) continue;
+            (void)copy_fail(verify->scan.archive->job,
+                            "restore point %lld needs a damaged or missing object for %.*s-%d",
+                            (long long)point, BACKUP_TEXT(topic->name),
+                            backup_index(topic, partition));
+            complete = succeeded(verify, ARCHIVE_DAMAGED);
+        }
+    return complete;
+}
+
+static bool read_state(struct verify *verify, const struct backup_manifest *manifest)
+{
+    if (verify->state_name.size > 0 && view_equal(manifest->state, verify->state_name) &&
+        manifest->state_crc == verify->state_crc)
+        return true;
+    arena_reset(&verify->state_arena);
+    bool intact = succeeded(verify, archive_read_state(verify->scan.archive, manifest,
+                                                       &verify->state_arena, &verify->state));
+    if (!intact) verify->state = (struct backup_state){0};
+    verify->state_name = intact ? backup_copy(&verify->state_arena, manifest->state) : VIEW_EMPTY;
+    verify->state_crc = manifest->state_crc;
+    return intact;
+}
+
+static bool check_manifest(struct archive_scan *scan,
+                           const struct archive_entry *entry,
+                           const struct backup_manifest *manifest)
+{
+    struct verify *verify = container_of(scan, struct verify, scan);
+    if (manifest == NULL)
+        (void)succeeded(verify, ARCHIVE_DAMAGED);
+    else if (entry->sequence > verify->first && !view_equal(manifest->parent, verify->parent))
+        (void)succeeded(
+            verify, archive_store_damaged(&scan->archive->store, manifest->parent, "is missing"));
+    verify->parent = entry->name;
+    if (entry->sequence < verify->first) return true;
+    bool has_state = manifest != NULL && read_state(verify, manifest);
+    if (entry->is_point) {
+        bool restorable = has_state && is_complete(verify, entry->sequence);
         verify->point_count++;
         verify->broken_count += !restorable;
         if (restorable) verify->latest_intact = entry->sequence;
     }
-    verify->oldest = NULL;
-    copy_hide_progress(archive->job);
-    map_free(&verify->generations);
-    arena_free(&verify->arena);
-    arena_free(&verify->scratch);
+    return verify->worst != ARCHIVE_FAILED;
+}
+
+/* The archive may be read-only, so a failure is only a warning. */
+static void mark_damaged(struct verify *verify)
+{
+    struct archive *archive = verify->scan.archive;
+    uint32_t count = 0;
+    backup_foreach (topic, verify->state.topics)
+        backup_foreach (partition, topic->partitions) {
+            char name[ARCHIVE_NAME_BYTES];
+            char error[IO_OBJECT_ERROR_BYTES];
+            if (is_intact(verify, partition)) continue;
+            (void)snprintf(name, sizeof(name), "damaged/%012lld-%016llx",
+                           (long long)partition->generation,
+                           (unsigned long long)io_random(archive->job->io, IO_RANDOM_IDS));
+            if (archive_store_mark(&archive->store, view_of_string(name), error) != 0) {
+                copy_warn(archive->job, "could not mark the damage for the next backup: %s", error);
+                return;
+            }
+            count++;
+        }
+    if (count > 0)
+        copy_hint(archive->job, "the next backup copies the damaged partitions (%u) again", count);
+}
+
+static void report_damage(struct verify *verify)
+{
+    struct copy_job *job = verify->scan.archive->job;
+    (void)copy_fail(job, "the damage affects %u of %u restore points", verify->broken_count,
+                    verify->point_count);
+    if (verify->latest_intact > 0)
+        copy_hint(job, "the latest intact restore point is %lld", (long long)verify->latest_intact);
+    mark_damaged(verify);
+    copy_hint(job,
+              "`dohle backup create %s --full` adds a restore point that needs no earlier object",
+              verify->scan.archive->location);
+}
+
+static bool scan_archive(struct verify *verify)
+{
+    struct archive *archive = verify->scan.archive;
+    struct backup_state *oldest = backup_get(&verify->arena, sizeof(*oldest));
+    const struct archive_entry *first = archive_point(archive, verify->first);
+    archive_entries entries = {0};
+    int64_t rest = 0;
+    if (first != NULL &&
+        succeeded(verify, archive_read_point(archive, first, &verify->arena, oldest))) {
+        struct chain chain = {archive, oldest, .sequence = first->sequence};
+        if (!chain_find(&chain, &verify->arena, &entries)) return false;
+        entries.count -= entries.count > 0 && entries.items[entries.count - 1] == first;
+        verify->oldest = oldest;
+        rest = first->sequence;
+    }
+    return verify->worst != ARCHIVE_FAILED &&
+           archive_entries_from(archive, rest, &verify->arena, &entries) &&
+           archive_scan_run(&verify->scan, &entries);
+}
+
+static bool check_archive(struct archive *archive, int64_t first, struct verify_totals *out)
+{
+    struct copy_job *job = archive->job;
+    struct verify verify = {.first = first, .parent = VIEW_EMPTY};
+    verify.scan = (struct archive_scan){archive, select_chunks, take_object, check_manifest};
+    arena_init(&verify.arena, job->mem, 0);
+    arena_init(&verify.state_arena, job->mem, 0);
+    map_init(&verify.generations, job->mem, io_random(job->io, IO_RANDOM_IDS));
+    copy_begin_progress(job, &verify.progress);
+    if (!scan_archive(&verify)) verify.worst = ARCHIVE_FAILED;
+    copy_hide_progress(job);
+    if (verify.worst == ARCHIVE_DAMAGED) report_damage(&verify);
+    *out =
+        (struct verify_totals){verify.point_count, verify.progress.records, verify.progress.bytes};
+    map_free(&verify.generations);
+    arena_free(&verify.arena);
+    arena_free(&verify.state_arena);
+    return verify.worst == ARCHIVE_OK;
 }
 
 bool verify_from(struct archive *archive, const struct archive_entry *oldest)
 {
-    struct verify verify = {.archive = archive, .first = oldest->sequence};
-    check_archive(&verify);
-    return report(&verify) == JOB_OK;
+    struct verify_totals totals;
+    return check_archive(archive, oldest->sequence, &totals);
 }
 
 int verify_archive(struct archive *archive, struct verify_totals *out)
 {
-    struct verify verify = {.archive = archive, .first = archive->pruned};
-    check_archive(&verify);
-    *out =
-        (struct verify_totals){verify.point_count, verify.progress.records, verify.progress.bytes};
-    return report(&verify);
+    return check_archive(archive, archive->pruned, out) ? JOB_OK : JOB_FAILED;
 }

@@ -1,10 +1,13 @@
-/* verify.h - reads an archive once, and checks every restore point. */
+/* verify.h - reads an archive once, and checks every restore point.
+ *
+ * It marks the damaged generations of the latest state in "damaged/", so that the next backup
+ * copies their partitions again. */
 #pragma once
 
 #include "copy/archive/archive.h"
 
-/* Checks what would remain after a prune that keeps `oldest`, without the entries that are marked
- * as unneeded. False: the damage or failure was printed. */
+/* Checks what would remain after a prune that keeps `oldest`. False: the damage or failure was
+ * reported. */
 MUST_USE bool verify_from(struct archive *archive, const struct archive_entry *oldest);
 
 struct verify_totals {

@@ -5,10 +5,107 @@
  * there is nothing to catch up with. */
 #include "copy/backup/backup.h"
 
+#include "copy/backup/renewal.h"
+#include "copy/backup/review.h"
+#include "copy/backup/survey.h"
 #include "copy/cluster/capture.h"
 #include "copy/cluster/cluster_source.h"
 #include "copy/selection.h"
 #include "copy/transactions.h"
+
+#define HIDDEN_TOPICS_POINTS 60 /* Between two searches for them. */
+
+static void replace_damaged(struct backup *backup)
+{
+    struct copy_job *job = backup->archive->job;
+    backup_foreach (topic, backup->state.topics)
+        backup_foreach (partition, topic->partitions) {
+            const struct backup_partition old = *partition;
+            if (!old.archive.is_damaged) continue;
+            copy_warn(
+                job,
+                "copying %.*s-%d again from its start, because its copy in the archive is damaged",
+                BACKUP_TEXT(topic->name), backup_index(topic, partition));
+            cluster_source_new_generation(job, &backup->state, partition);
+            partition->copied_end = MAX(old.end, old.copied_end);
+        }
+    backup_foreach (topic, backup->coverage.kept.topics)
+        backup_foreach (partition, topic->partitions)
+            if (partition->archive.is_damaged)
+                copy_warn(
+                    job,
+                    "the archive's copy of %.*s-%d is damaged; select its topic, or drop it with --forget-topic",
+                    BACKUP_TEXT(topic->name), backup_index(topic, partition));
+}
+
+static void apply_rules(struct backup *backup)
+{
+    renewal_check_links(&backup->state);
+    backup_foreach (topic, backup->state.topics)
+        if (backup_has_policy(topic, "compact"))
+            backup_foreach (partition, topic->partitions)
+                partition->source.is_due |= renewal_outgrows_source(partition);
+    renewal_restrict(&backup->state, backup->to.sequence + 1);
+}
+
+static void plan_renewals(struct backup *backup)
+{
+    backup->phase = BACKUP_PLANNED;
+    if (backup->to.sequence > 0) {
+        survey_starts(&backup->brokers, &backup->state);
+        survey_sizes(&backup->brokers, &backup->state);
+        review_damage_marks(&backup->to);
+    }
+    apply_rules(backup);
+    if (review_is_due(&backup->to)) {
+        review_chains(&backup->to);
+        apply_rules(backup);
+    }
+    replace_damaged(backup);
+}
+
+/* The new records may have taken a copy beyond retention.bytes. True: a renewal is due. */
+static bool replan_renewals(struct backup *backup)
+{
+    backup->phase = BACKUP_REPLANNED;
+    backup_foreach (topic, backup->state.topics)
+        if (backup_has_policy(topic, "compact"))
+            backup_foreach (partition, topic->partitions)
+                partition->source.is_due |= renewal_outgrows_retention(topic, partition);
+    renewal_restrict(&backup->state, backup->to.sequence + 1);
+    return renewal_progress(&backup->state) >= 0;
+}
+
+/* Old records that the source cannot serve must not stop the backup of new ones. */
+static enum copy_result copy_or_abandon(struct backup *backup)
+{
+    struct copy_job *job = backup->archive->job;
+    int64_t before = renewal_progress(&backup->state);
+    enum copy_result result = cluster_source_copy(&backup->from);
+    int64_t after = renewal_progress(&backup->state);
+    if (result == COPY_OK || after < 0 || (result == COPY_RETRY && after != before) ||
+        backup->to.failed || copy_is_stopping(job))
+        return result;
+    backup_foreach (topic, backup->state.topics)
+        backup_foreach (partition, topic->partitions)
+            if (renewal_abandon(partition, backup->to.sequence))
+                copy_warn(
+                    job,
+                    "could not copy %.*s-%d again, so its earlier copy is continued; see `dohle cluster health`",
+                    BACKUP_TEXT(topic->name), backup_index(topic, partition));
+    return cluster_source_copy(&backup->from);
+}
+
+static enum copy_result copy_records(struct backup *backup)
+{
+    if (backup->kind == BACKUP_INCREMENTAL) coverage_update(&backup->coverage, &backup->state);
+    if (backup->phase == BACKUP_UNPLANNED) plan_renewals(backup);
+    enum copy_result result = survey_epochs(&backup->brokers, &backup->state);
+    if (result == COPY_OK) result = copy_or_abandon(backup);
+    if (result == COPY_OK && backup->phase == BACKUP_PLANNED && replan_renewals(backup))
+        result = copy_or_abandon(backup);
+    return result;
+}
 
 static enum copy_result catch_up(void *context)
 {
@@ -17,7 +114,7 @@ static enum copy_result catch_up(void *context)
     enum copy_result result = capture_topics(&backup->brokers, &backup->arena, &backup->state);
     if (result != COPY_OK) return result;
     const char *unmatched = selection_unmatched_topic(job, &backup->state);
-    if (unmatched == NULL || backup->to.sequence > 0) return cluster_source_copy(&backup->from);
+    if (unmatched == NULL || backup->to.sequence > 0) return copy_records(backup);
     (void)copy_fail(job, "--topic %s matches no topic that can be copied; see `dohle topic list`",
                     unmatched);
     return COPY_FAILED;
@@ -32,7 +129,7 @@ static enum copy_result reach_point(void *context)
     if (result == COPY_OK) result = capture_acls(brokers, &backup->arena, &backup->state);
     if (result == COPY_OK) result = capture_quotas(brokers, &backup->arena, &backup->state);
     if (result == COPY_OK) result = capture_groups(brokers, &backup->arena, &backup->state);
-    if (result == COPY_OK) result = cluster_source_copy(&backup->from);
+    if (result == COPY_OK) result = copy_records(backup);
     if (result != COPY_OK) return result;
     if (backup->from.met_compaction)
         return brokers_later(brokers, "compaction keeps overtaking the backup");
@@ -57,6 +154,8 @@ static bool copy_cluster(struct backup *backup)
         !brokers_retry(brokers, reach_point, backup))
         return false;
     transactions_decide(&backup->state, &backup->arena);
+    backup->renewed_count = renewal_finish(&backup->state, backup->to.sequence);
+    coverage_finish(&backup->coverage, &backup->to, &backup->arena);
     return true;
 }
 
@@ -67,11 +166,13 @@ bool backup_add_point(struct backup *backup, enum backup_kind kind)
     backup->copier.offsets_done = 0;
     arena_free(&backup->arena);
     bool added =
-        archive_destination_open(backup->archive, &backup->arena, &backup->state, &backup->to);
-    if (kind == BACKUP_FULL) archive_destination_start_over(&backup->to);
-    backup->from =
-        (struct cluster_source){&backup->brokers, &backup->copier, &backup->state, &backup->arena,
-                                .point_ms = kind == BACKUP_FULL ? 0 : backup->to.point_ms};
+        archive_destination_open(backup->archive, &backup->arena, &backup->state, &backup->to) &&
+        coverage_begin(&backup->to, &backup->arena, &backup->coverage);
+    backup->kind = backup->to.lost_state ? BACKUP_FULL : kind;
+    backup->phase = BACKUP_UNPLANNED;
+    if (backup->kind == BACKUP_FULL) archive_destination_start_over(&backup->to);
+    backup->from = (struct cluster_source){&backup->brokers, &backup->copier, &backup->state,
+                                           .arena = &backup->arena};
     added = added && copy_cluster(backup) &&
             archive_destination_add_point(&backup->to, backup->from.goal_ms);
     copy_hide_progress(backup->archive->job);
@@ -79,6 +180,17 @@ bool backup_add_point(struct backup *backup, enum backup_kind kind)
     backup->was_idle = added && backup->copier.offsets_done == 0;
     archive_destination_close(&backup->to);
     return added;
+}
+
+void backup_warn_about_topics(struct backup *backup)
+{
+    bool had_topics = backup->coverage.point.topics.count > backup->coverage.kept.topics.count;
+    bool is_due = backup->point_count % HIDDEN_TOPICS_POINTS == 1;
+    if (backup->state.topics.count == 0 && (is_due || had_topics))
+        copy_warn(
+            backup->archive->job,
+            "this run copied no topic; check the cluster's address, the selection and this user's permissions with `dohle topic list`");
+    if (is_due) survey_hidden_topics(&backup->brokers);
 }
 
 int backup_open(struct archive *archive, struct backup *out)

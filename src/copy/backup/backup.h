@@ -1,8 +1,11 @@
 /* backup.h - adds restore points of a cluster to an archive. */
 #pragma once
 
-#include "copy/archive/archive_destination.h"
+#include "copy/backup/coverage.h"
 #include "copy/cluster/cluster_source.h"
+
+/* BACKUP_FULL copies all records of the selected topics again. */
+enum backup_kind { BACKUP_INCREMENTAL, BACKUP_FULL };
 
 struct backup {
     struct archive *archive;
@@ -12,8 +15,13 @@ struct backup {
     struct backup_state state;
     struct cluster_source from;
     struct archive_destination to;
-    uint64_t point_count; /* Added by this process. */
-    bool was_idle;        /* Its last attempt added a restore point without new records. */
+    struct coverage coverage;
+    enum backup_kind kind;
+    /* Renewals are planned before the new records are copied, and once more after that. */
+    enum { BACKUP_UNPLANNED, BACKUP_PLANNED, BACKUP_REPLANNED } phase;
+    uint32_t renewed_count; /* Partitions that were copied again for this point. */
+    uint64_t point_count;   /* Added by this process. */
+    bool was_idle;          /* Its last attempt added a restore point without new records. */
 };
 
 /* Connects to the source. `out` must not move, and needs backup_close() in any case. Returns an
@@ -21,8 +29,9 @@ struct backup {
 MUST_USE int backup_open(struct archive *archive, struct backup *out);
 void backup_close(struct backup *backup);
 
-enum backup_kind { BACKUP_INCREMENTAL, BACKUP_FULL };
-
 /* Until the next call, `state`, `to.sequence` and `to.point_ms` describe the new point. False: the
  * failure was reported, and another call continues the copy. */
 MUST_USE bool backup_add_point(struct backup *backup, enum backup_kind kind);
+
+/* Warns if the new point has no topic, or if the user may not read some. */
+void backup_warn_about_topics(struct backup *backup);

@@ -89,6 +89,24 @@ static void copy_again(struct cluster_source *from, const struct task *task, con
     mark_compared(task);
 }
 
+/* The copy was compared with the source, so the new generation has the same log. */
+static void renew(struct cluster_source *from, const struct task *task)
+{
+    struct backup_partition *partition = task->partition;
+    assert(partition->source.state == SOURCE_CONTINUOUS && partition->previous.count == 0);
+    partition->source.is_due = false;
+    const struct backup_partition old = *partition;
+    if (old.start == old.end) return;
+    cluster_source_new_generation(from->brokers->job, from->state, partition);
+    partition->start = partition->end = task->log_start;
+    partition->lineage = backup_lineage(&old);
+    partition->copied_end = old.end;
+    partition->source.size_bytes = old.source.size_bytes;
+    *BACKUP_ADD(from->arena, partition->previous) = old;
+    from->copier->offsets_total += old.end - partition->end;
+    mark_compared(task);
+}
+
 static bool is_compacted(const struct backup_topic *topic)
 {
     return config_list_has(backup_config(topic, "cleanup.policy"), VIEW("compact"));
@@ -113,7 +131,8 @@ static bool continues_copy(const struct task *task, const struct batch_header *h
                 (is_compacted(task->topic) && cluster_source_was_cleaned(header)));
     return header->base_offset >= partition->end && is_compacted(task->topic) &&
            (header->leader_epoch == partition->last_epoch ||
-            task->leader_epoch == partition->leader_epoch);
+            task->leader_epoch == partition->leader_epoch ||
+            (task->leader_epoch > 0 && task->leader_epoch == partition->source.unbroken_epoch));
 }
 
 bool cluster_source_outlived_tombstones(const struct copy_job *job,
@@ -128,8 +147,9 @@ bool cluster_source_outlived_tombstones(const struct copy_job *job,
 static bool may_have_lost_tombstones(const struct cluster_source *from, const struct task *task)
 {
     return !task->partition->source.fresh &&
-           cluster_source_outlived_tombstones(from->brokers->job, task->topic,
-                                              MAX(from->point_ms, task->partition->since_ms));
+           cluster_source_outlived_tombstones(
+               from->brokers->job, task->topic,
+               MAX(task->topic->covered_ms, task->partition->since_ms));
 }
 
 /* The batches of a response that lie between a partition's end and its goal. */
@@ -211,6 +231,10 @@ static enum copy_result take_records(struct cluster_source *from,
             return COPY_OK;
         }
         mark_compared(task);
+        if (partition->source.is_due) {
+            renew(from, task);
+            return COPY_OK;
+        }
     }
     struct span span = find_span(partition, records);
     if (span.is_corrupt)
@@ -234,7 +258,7 @@ static bool is_pending(const struct task *task)
     const struct backup_partition *partition = task->partition;
     return !task->failed && partition->stop == BACKUP_RUNNING &&
            (partition->end < partition->source.goal ||
-            partition->leader_epoch != task->leader_epoch);
+            partition->leader_epoch != task->leader_epoch || partition->source.is_due);
 }
 
 static int64_t next_offset(const struct task *task)
@@ -408,11 +432,12 @@ static void follow_log_start(struct cluster_source *from, const struct task *tas
 {
     struct backup_partition *partition = task->partition;
     struct copier_destination *destination = from->copier->destination;
-    struct backup_missing missing = {task->topic->name, task->index, partition->end,
-                                     task->log_start};
+    struct backup_missing missing = {task->topic->name, task->index,
+                                     MAX(partition->end, partition->copied_end), task->log_start};
     partition->start = MAX(partition->start, task->log_start);
     if (partition->start <= partition->end || try_stop(from, task, BACKUP_UNCHECKED)) return;
-    if (partition->source.state != SOURCE_NEW || from->point_ms > 0) {
+    if ((partition->source.state != SOURCE_NEW || task->topic->covered_ms > 0) &&
+        missing.start < missing.end && !backup_is_purged(task->topic)) {
         copy_warn(
             from->brokers->job,
             "offsets %lld to %lld of %.*s-%d are missing: the source deleted them before they were copied",
@@ -446,6 +471,7 @@ static void plan_task(struct cluster_source *from, struct task *task, const stru
     if (partition->leader_epoch != task->leader_epoch) partition->source.state = SOURCE_UNCOMPARED;
     if (partition->start == partition->end) mark_compared(task);
     from->copier->offsets_total += partition->source.goal - partition->end;
+    if (partition->source.is_due && partition->source.state == SOURCE_CONTINUOUS) renew(from, task);
 }
 
 /* Sets each row's `start`, its `target` to the cut, and its `end` to the goal. */

@@ -11,7 +11,6 @@ struct cluster_source {
     struct copier *copier;
     struct backup_state *state;
     struct arena *arena; /* The state's. */
-    int64_t point_ms;    /* When all partitions were last up to date, or 0; wall clock. */
     /* Transactions are tracked (transactions.h) only with COPY_WHOLE_STATE. */
     enum copy_policy policy;
     /* Set by cluster_source_copy(): */

@@ -72,6 +72,7 @@ static bool read_earlier_topics(struct set_aside *aside)
     struct archive *archive = aside->from.archive;
     const struct archive_entry *latest = archive_point_at(archive, INT64_MAX);
     uint32_t count = 0;
+    if (archive->lookup_failed) return false;
     if (latest != NULL &&
         archive_read_point(archive, latest, &aside->mirror->arena, &aside->point) != ARCHIVE_OK)
         return false;
@@ -91,54 +92,12 @@ static bool read_earlier_topics(struct set_aside *aside)
     return true;
 }
 
-static int compare_saved(const void *a, const void *b)
-{
-    return view_compare(((const struct backup_topic *)a)->name,
-                        ((const struct backup_topic *)b)->name);
-}
-
-static int compare_offsets(const void *first, const void *second)
-{
-    const struct backup_offset *a = first;
-    const struct backup_offset *b = second;
-    int order = view_compare(a->topic, b->topic);
-    return order != 0 ? order : (a->partition > b->partition) - (a->partition < b->partition);
-}
-
-static void add_earlier_offsets(struct set_aside *aside, const struct backup_group *earlier)
-{
-    struct arena *arena = &aside->mirror->arena;
-    struct backup_group *group = NULL;
-    backup_foreach (each, aside->saved.groups)
-        if (view_equal(each->id, earlier->id) && view_equal(each->type, earlier->type))
-            group = each;
-    backup_foreach (offset, earlier->offsets) {
-        if (backup_find_topic(&aside->point, offset->topic) == NULL) continue;
-        if (group == NULL) {
-            group = BACKUP_ADD(arena, aside->saved.groups);
-            *group = (struct backup_group){earlier->id, .type = earlier->type};
-        }
-        *BACKUP_ADD(arena, group->offsets) = *offset;
-    }
-    if (group != NULL)
-        sort_items(group->offsets.items, group->offsets.count, sizeof(struct backup_offset),
-                   compare_offsets);
-}
-
 /* The new point also has the topics of earlier runs, so a restore finds them and a prune keeps
  * them. */
 static bool add_point(struct set_aside *aside, struct archive_destination *to)
 {
-    struct backup_state *point = &aside->point;
-    backup_foreach (group, point->groups)
-        add_earlier_offsets(aside, group);
-    __typeof__(point->topics) topics = point->topics;
-    backup_foreach (topic, aside->saved.topics)
-        *BACKUP_ADD(&aside->mirror->arena, topics) = *topic;
-    sort_items(topics.items, topics.count, sizeof(struct backup_topic), compare_saved);
-    *point = aside->saved;
-    point->topics = topics;
-    to->state = point;
+    backup_drop_foreign_offsets(&aside->point, &aside->mirror->arena);
+    to->kept = &aside->point;
     return archive_destination_add_point(to, aside->saved_ms);
 }
 

@@ -38,6 +38,10 @@ void restore_close(struct restore *restore);
 /* restore_plan.c: reads the restore point and applies the options. Returns an enum job_result. */
 MUST_USE int restore_plan(struct restore *restore);
 
+/* restore_departed.c: warns about earlier topics with the selected names, and names their points.
+ */
+void restore_name_departed(struct restore *restore);
+
 /* restore_time.c: adds the records up to this time to the state. Returns an enum job_result. */
 MUST_USE int restore_extend(struct restore *restore, int64_t time_ms);
 

@@ -22,6 +22,7 @@ static int choose_point(struct restore *restore)
     int64_t time_ms = at != NULL ? restore->choice.at_ms : INT64_MAX;
     restore->point =
         number > 0 ? archive_point(archive, number) : archive_point_at(archive, time_ms);
+    if (archive->lookup_failed) return JOB_FAILED;
     if (restore->point == NULL && at != NULL)
         return copy_fail(job, "there is no restore point for --at %s; see `dohle backup list %s`",
                          at, archive->location);
@@ -41,23 +42,16 @@ static int choose_point(struct restore *restore)
     return JOB_OK;
 }
 
-static void hint_at_earlier_point(struct restore *restore)
+static void warn_about_kept(struct restore *restore)
 {
-    struct archive *archive = restore->from.archive;
-    struct arena arena;
-    struct backup_state state;
-    arena_init(&arena, restore->job->mem, 0);
-    for (const struct archive_entry *entry = restore->point; entry > archive->entries.items;) {
-        char time[BACKUP_TIME_BYTES];
-        arena_reset(&arena);
-        if (!(--entry)->is_point) continue;
-        if (archive_read_point(archive, entry, &arena, &state) != ARCHIVE_OK) break;
-        if (selection_unmatched_topic(restore->job, &state) != NULL) continue;
-        copy_hint(restore->job, "it was last backed up at %s; use --point %lld",
-                  backup_time_text(entry->time_ms, time), (long long)entry->sequence);
-        break;
-    }
-    arena_free(&arena);
+    char time[BACKUP_TIME_BYTES];
+    backup_foreach (topic, restore->state.topics)
+        if (topic->kept_ms > 0)
+            copy_warn(restore->job,
+                      "restore point %lld did not select topic \"%.*s\", and has it as of %s%s",
+                      (long long)restore->point->sequence, BACKUP_TEXT(topic->name),
+                      backup_time_text(topic->kept_ms, time),
+                      topic->is_unfinished ? ", with later records of an unfinished backup" : "");
 }
 
 static int select_topics(struct restore *restore)
@@ -65,13 +59,13 @@ static int select_topics(struct restore *restore)
     struct copy_job *job = restore->job;
     struct backup_state *state = &restore->state;
     const char *unmatched = selection_unmatched_topic(job, state);
-    if (unmatched != NULL) {
+    if (unmatched != NULL)
         (void)copy_fail(job, "restore point %lld has no topic \"%s\"",
                         (long long)restore->point->sequence, unmatched);
-        hint_at_earlier_point(restore);
-        return JOB_FAILED;
-    }
+    restore_name_departed(restore);
+    if (unmatched != NULL) return JOB_FAILED;
     selection_apply(job, state);
+    warn_about_kept(restore);
     if (job->options.topic.count > 0 || selection_skips(job, "acls")) state->acls.count = 0;
     if (job->options.topic.count > 0 || selection_skips(job, "quotas")) state->quotas.count = 0;
     return JOB_OK;

@@ -14,6 +14,12 @@ struct extension {
     struct restore *restore;
     struct backup_state next;
     bool lacks_records; /* Any transaction may have written to a partition that is gone. */
+    /* Partitions that end at the point, and whose open transactions say nothing about others. */
+    BACKUP_LIST(struct detached {
+        struct backup_partition *partition;
+        uint32_t open_count;
+    })
+    detached;
 };
 
 static int compare_topics(const void *a, const void *b)
@@ -39,9 +45,9 @@ static void add_new(struct extension *extension)
         while (uuid_equal(topic->id, next->id) &&
                topic->partitions.count < next->partitions.count) {
             const struct backup_partition *added = &next->partitions.items[topic->partitions.count];
-            *BACKUP_ADD(arena, topic->partitions) =
-                (struct backup_partition){added->generation, .start = added->start,
-                                          .end = added->start, .source.fresh = true};
+            *BACKUP_ADD(arena, topic->partitions) = (struct backup_partition){
+                added->generation, .lineage = added->lineage, .start = added->start,
+                .end = added->start, .source.fresh = true};
         }
     }
     sort_items(state->topics.items, state->topics.count, sizeof(struct backup_topic),
@@ -77,17 +83,28 @@ static void plan_topic(struct extension *extension, const struct backup_topic *t
                                             ? &later->partitions.items[index]
                                             : NULL;
         partition->source.goal = INT64_MAX;
-        if (next == NULL || next->generation != partition->generation ||
-            next->start > partition->end) {
+        bool is_kept = later != NULL && later->kept_ms > 0;
+        bool continues = next != NULL && !is_kept && next->start <= partition->end &&
+                         backup_lineage(next) == backup_lineage(partition);
+        if (!continues && (is_kept ? topic->kept_ms > 0 : backup_is_purged(topic))) {
+            *BACKUP_ADD(&restore->arena, extension->detached) =
+                (struct detached){partition, partition->open.count};
+            continue;
+        }
+        if (!continues) {
             extension->lacks_records = true;
-            copy_warn(
-                restore->job,
-                "%.*s-%u ends at restore point %lld, because the source deleted any later records before the next backup",
-                BACKUP_TEXT(topic->name), index, (long long)restore->point->sequence);
+            copy_warn(restore->job, "%.*s-%u ends at restore point %lld, because %s",
+                      BACKUP_TEXT(topic->name), index, (long long)restore->point->sequence,
+                      is_kept ? "the next backup did not select it"
+                              : "the source deleted any later records before the next backup");
             continue;
         }
         next->destination.position = partition->end;
-        partition->last_manifest = next->last_manifest;
+        if (next->generation == partition->generation)
+            partition->last_manifest = next->last_manifest;
+        else
+            partition->successor =
+                (struct backup_successor){next->generation, partition->end, next->last_manifest};
         backup_foreach (marker, next->revoked)
             transactions_exclude(
                 &restore->state, &restore->arena,
@@ -141,7 +158,11 @@ static void decide_transactions(const struct extension *extension)
 {
     struct restore *restore = extension->restore;
     bool revokes = false;
+    backup_foreach (each, extension->detached)
+        each->partition->open.count = 0;
     if (!extension->lacks_records) transactions_decide_extension(&restore->state, &restore->arena);
+    backup_foreach (each, extension->detached)
+        each->partition->open.count = each->open_count;
     backup_foreach (topic, restore->state.topics)
         backup_foreach (partition, topic->partitions)
             revokes |= partition->revoked.count > 0;
@@ -150,6 +171,20 @@ static void decide_transactions(const struct extension *extension)
             restore->job,
             "some transactions after restore point %lld are aborted, because they may be incomplete",
             (long long)restore->point->sequence);
+    if (revokes && extension->lacks_records)
+        copy_hint(restore->job,
+                  "to keep them, leave out the topics that end early with --exclude-topic");
+}
+
+static void warn_about_late_time(const struct restore *restore, int64_t time_ms)
+{
+    char wanted[BACKUP_TIME_BYTES];
+    char latest[BACKUP_TIME_BYTES];
+    copy_warn(restore->job, "--at %s is %s, which is %s; the archive ends at %s",
+              restore->choice.at, backup_time_text(time_ms, wanted),
+              time_ms > copy_wall_ms(restore->job) ? "in the future"
+                                                   : "after the latest restore point",
+              backup_time_text(restore->time_ms, latest));
 }
 
 int restore_extend(struct restore *restore, int64_t time_ms)
@@ -158,8 +193,9 @@ int restore_extend(struct restore *restore, int64_t time_ms)
     struct extension extension = {.base.write = take_chunk, .restore = restore};
     struct archive_source from = {archive, .state = &extension.next};
     struct copier copier = restore->copier;
-    backup_foreach (entry, archive->entries)
-        if (from.point == NULL && entry->is_point && entry > restore->point) from.point = entry;
+    from.point = archive_point_after(archive, restore->point->sequence);
+    if (archive->lookup_failed) return JOB_FAILED;
+    if (from.point == NULL && time_ms > restore->time_ms) warn_about_late_time(restore, time_ms);
     if (from.point == NULL || time_ms == restore->time_ms) return JOB_OK;
     if (archive_read_point(archive, from.point, &restore->arena, &extension.next) != ARCHIVE_OK)
         return JOB_FAILED;
