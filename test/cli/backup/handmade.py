@@ -27,7 +27,7 @@ def put_json(archive, name, document):
     return crc32c(text)
 
 
-def add_point(archive, topic, data, start, end, sequence=1, writer=1, parent="", partition=None, **state):
+def add_point(archive, topic, data, start, end, sequence=1, writer=1, parent="", partition=None, previous=0, **state):
     """A restore point that adds one chunk to partition 0. Returns the manifest's name."""
     stem = f"{sequence:012}-{writer:016x}"
     name = f"manifests/{stem}-{TIME_MS + sequence}.point"
@@ -35,8 +35,32 @@ def add_point(archive, topic, data, start, end, sequence=1, writer=1, parent="",
     topics = [{"name": topic, "id": "A" * 22, "replicationFactor": 1, "partitions": [partition], "defaults": [{"name": "retention.ms", "value": "-1"}],
                "configs": [{"name": "vendor.only", "value": "1"}]}]
     chunk = {"topic": topic, "partition": 0, "generation": 0, "start": start, "end": end, "records": 0, "position": 0, "size": len(data), "crc": crc32c(data)}
+    if previous:
+        chunk["previousManifest"] = previous
     put(archive, f"data/{stem}-000000", data)
     crc = put_json(archive, f"states/{stem}", {"clusterId": None, "nextGeneration": 1, "topics": topics, **state})
     put_json(archive, name, {"name": name, "parent": parent, "state": f"states/{stem}", "stateCrc": crc, "pointMs": TIME_MS + sequence,
                              "objects": [{"name": f"data/{stem}-000000", "chunks": [chunk]}]})
     return name
+
+
+def add_idle_points(archive, last):
+    """Repeats the latest restore point, a millisecond apart, up to the sequence number `last`."""
+    latest = max((archive / "manifests").iterdir())
+    manifest = {**json.loads(decompress(latest.read_bytes())), "objects": []}
+    for sequence in range(int(latest.name[:12]) + 1, last + 1):
+        manifest |= {"parent": manifest["name"], "pointMs": manifest["pointMs"] + 1}
+        manifest["name"] = f"manifests/{sequence:012}-{1:016x}-{manifest['pointMs']}.point"
+        put_json(archive, manifest["name"], manifest)
+
+
+def strip_optional_members(archive):
+    """Leaves only the members that release 0.4.0 writes. No state may have a base."""
+    later = {"chainStart", "chainBytes", "chainLinks", "anchorManifest", "firstBytes", "lineage", "selection", "departed", "departedSince",
+             "reviewManifest", "heldBytes"}
+
+    def read(path):
+        return json.loads(decompress(path.read_bytes()), object_hook=lambda members: {name: members[name] for name in members if name not in later})
+    crcs = {f"states/{path.name}": put_json(archive, f"states/{path.name}", read(path)) for path in archive.glob("states/*")}
+    for manifest in map(read, archive.glob("manifests/*")):
+        put_json(archive, manifest["name"], {**manifest, "stateCrc": crcs[manifest["state"]]})

@@ -140,3 +140,21 @@ class Producer:
         self.epoch = accepted(self.server, "EndTxn", 5, request)["ProducerEpoch"]
         until(lambda: values_of(ask(self.server, "DescribeTransactions", 0, {"TransactionalIds": [self.name]}), "TransactionState")[0].startswith("Complete"),
               "the markers")
+
+
+def objects_of(archive):
+    """The content of a directory's objects by name, as S3Mock holds them."""
+    return {str(path.relative_to(archive)): path.read_bytes() for path in archive.rglob("*") if path.is_file()}
+
+
+def prune_to_one_point(archive):
+    """Returns the bytes that remain."""
+    dohle("backup", "prune", archive, "--before", "now", "--yes")
+    return sum(map(len, objects_of(archive).values()))
+
+
+def moment():
+    """A time in milliseconds that is later than all so far, and has passed."""
+    time_ms = int(time.time() * 1000) + 20
+    until(lambda: time.time() * 1000 > time_ms + 20, "a later time")
+    return time_ms
