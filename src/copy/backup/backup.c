@@ -52,7 +52,7 @@ static void plan_renewals(struct backup *backup)
 {
     backup->phase = BACKUP_PLANNED;
     if (backup->to.sequence > 0) {
-        survey_starts(&backup->brokers, &backup->state);
+        if (!backup->was_idle) survey_starts(&backup->brokers, &backup->state);
         survey_sizes(&backup->brokers, &backup->state);
         review_damage_marks(&backup->to);
     }
