@@ -91,14 +91,13 @@ enum metadata_replacement_result metadata_replacement_copy(struct metadata_repla
     return result;
 }
 
-static bool is_sole_voter(const struct node_options *options, const struct voter_log *log)
+static bool is_sole_voter(const struct node_options *options,
+                          const struct voter_log *log,
+                          struct view quorum_state)
 {
     if (options->broker_only || metadata_loss_was_refused(options->io, log->dir.text)) return false;
     /* With --data alone, only quorum-state shows the other voters of a static quorum. */
-    char state[QUORUM_STATE_BYTES] = "";
-    if (metadata_quorum_read(options->io, log->dir.text, state, sizeof(state)) == 0 &&
-        quorum_stored_has_other_voter(view_of_string(state), options->node_id))
-        return false;
+    if (quorum_stored_has_other_voter(quorum_state, options->node_id)) return false;
     if (log->voters != NULL)
         return log->voters->count == 1 && log->voters->voters[0].id == options->node_id;
     return !directories_joins_quorum(options);
@@ -115,9 +114,12 @@ bool metadata_replacement_find_lost_end(const struct node_options *options,
     struct acknowledged file;
     (void)!acknowledged_file_read(io, log.dir.text, &file); /* A sole voter starts without it. */
     bool readable = MAX(synced_end, file.end) > 0 && voter_log_read(&log) == 0;
-    synced_end = MAX(synced_end, acknowledged_file_required_end(&file, log.last_epoch));
+    char state[QUORUM_STATE_BYTES] = "";
+    if (metadata_quorum_read(io, log.dir.text, state, sizeof(state)) != 0) state[0] = '\0';
+    struct acknowledged_evidence seen = {view_of_string(state), log.last_epoch, log.torn_bytes > 0};
+    synced_end = MAX(synced_end, acknowledged_file_required_end(&file, &seen));
     bool lost = readable && log.last_segment[0] != '\0' && log.end < synced_end &&
-                is_sole_voter(options, &log);
+                is_sole_voter(options, &log, seen.quorum_state);
     *out = (struct metadata_lost_end){log.end, synced_end, log.torn_bytes > 0};
     voter_log_free(&log);
     return lost;

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 
+#include "core/raft/quorum.h"
 #include "record/crc.h"
 
 #define CRC_AT     32U
@@ -51,4 +52,19 @@ int acknowledged_file_write(struct io *io, const char *dir, const struct acknowl
     if (result >= 0) result = io_disk_sync(io, file);
     io_disk_close(io, file);
     return (int)MIN(result, 0);
+}
+
+/* Only the leader of a later epoch causes a truncation, and every server stores that leader in
+ * quorum-state first. The servers that ignore this file end quorum-state without a newline. */
+int64_t acknowledged_file_required_end(const struct acknowledged *file,
+                                       const struct acknowledged_evidence *seen)
+{
+    struct view text = seen->quorum_state;
+    struct quorum_stored stored;
+    if (seen->last_epoch > file->epoch) return 0;
+    if (!quorum_stored_read(text, &stored) || stored.leader_epoch <= file->epoch) return file->end;
+    if (text.data[text.size - 1] == '}') return 0;
+    /* An earlier release can go on following the stored leader without writing quorum-state. */
+    bool follows = stored.leader_id >= 0 && stored.leader_id != file->node_id;
+    return follows && !seen->has_invalid_tail ? 0 : file->end;
 }

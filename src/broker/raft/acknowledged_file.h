@@ -4,7 +4,7 @@
  *
  *   int64 end, int32 epoch, int32 node id, 16 bytes of directory id, CRC-32C of those 32 bytes
  *
- * `dir` is the path of __cluster_metadata-0. All calls block. */
+ * `dir` is the path of __cluster_metadata-0. Reading and writing block. */
 #pragma once
 
 #include "log/format/disk.h"
@@ -25,10 +25,14 @@ MUST_USE int acknowledged_file_read(struct io *io, const char *dir, struct ackno
 /* Overwrites and syncs the file, but does not sync `dir`. 0 or -errno. */
 MUST_USE int acknowledged_file_write(struct io *io, const char *dir, const struct acknowledged *in);
 
-/* The offset that a log must reach whose last record has `last_epoch`. Apache Kafka and earlier
- * releases truncate without updating the file, so it says nothing once a later epoch follows. */
-static inline int64_t acknowledged_file_required_end(const struct acknowledged *file,
-                                                     int32_t last_epoch)
-{
-    return last_epoch > file->epoch ? 0 : file->end;
-}
+/* What a start finds beside the file. */
+struct acknowledged_evidence {
+    struct view quorum_state; /* The text of that file; empty if it is missing. */
+    int32_t last_epoch;       /* Of the log's last record. */
+    bool has_invalid_tail;    /* Invalid bytes follow that record, or did at a refused start. */
+};
+
+/* The offset that the log must reach. 0 if Apache Kafka or a release up to 0.4.0 may have truncated
+ * the log, which they do without updating the file. Pure. */
+int64_t acknowledged_file_required_end(const struct acknowledged *file,
+                                       const struct acknowledged_evidence *seen);

@@ -51,12 +51,33 @@ static void a_torn_write_leaves_the_old_or_the_new_offset(void **state)
     }
 }
 
+#define STATE(leader, epoch)                                                                       \
+    "{\"leaderId\":" #leader ",\"leaderEpoch\":" #epoch ",\"votedId\":-1,\"data_version\":0}"
+
+static int64_t required_end(const char *quorum_state, int32_t last_epoch, bool has_invalid_tail)
+{
+    const struct acknowledged file = {.end = 48, .epoch = 3, .node_id = 1};
+    struct acknowledged_evidence seen = {view_of_string(quorum_state), last_epoch,
+                                         has_invalid_tail};
+    return acknowledged_file_required_end(&file, &seen);
+}
+
 static void another_program_may_have_truncated_for_a_later_leader(void **state)
 {
-    const struct acknowledged file = {.end = 48, .epoch = 3};
-    assert_int_equal(acknowledged_file_required_end(&file, 2), 48);
-    assert_int_equal(acknowledged_file_required_end(&file, 3), 48);
-    assert_int_equal(acknowledged_file_required_end(&file, 4), 0);
+    assert_int_equal(required_end("", 4, false), 0);
+    assert_int_equal(required_end(STATE(2, 4), 3, true), 0);
+    assert_int_equal(required_end(STATE(-1, 5), 2, false), 0);
+    assert_int_equal(required_end(STATE(2, 4) "\n", 3, false), 0);
+}
+
+static void nothing_else_excuses_a_shorter_log(void **state)
+{
+    assert_int_equal(required_end("", 2, false), 48);
+    assert_int_equal(required_end("", 3, false), 48);
+    assert_int_equal(required_end(STATE(2, 3), 3, false), 48);
+    assert_int_equal(required_end(STATE(-1, 4) "\n", 3, false), 48);
+    assert_int_equal(required_end(STATE(1, 4) "\n", 3, false), 48);
+    assert_int_equal(required_end(STATE(2, 4) "\n", 3, true), 48);
 }
 
 int main(void)
@@ -66,6 +87,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_torn_write_leaves_the_old_or_the_new_offset, rig_open,
                                         rig_close),
         cmocka_unit_test(another_program_may_have_truncated_for_a_later_leader),
+        cmocka_unit_test(nothing_else_excuses_a_shorter_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

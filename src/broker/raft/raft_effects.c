@@ -38,12 +38,13 @@ static void persist_start(struct raft *raft)
     assert(persist->text == NULL);
     arena_reset(&raft->arena);
     struct view text = quorum_stored_write(raft->quorum, &persist->stored, &raft->arena);
-    if (!text.null) persist->text = buf_new(raft->node->mem, text.size);
+    if (!text.null) persist->text = buf_new(raft->node->mem, text.size + 1);
     if (persist->text == NULL) {
         persist_failed(raft, -ENOMEM);
         return;
     }
     memcpy(persist->text->data, text.data, text.size);
+    persist->text->data[text.size] = '\n'; /* See acknowledged_file_required_end(). */
     persist->due_ms = INT64_MAX;
     persist->spare = raft->listener != NULL && !quorum_sole_voter(raft->quorum);
     persist->op.done = persist_done;

@@ -362,16 +362,42 @@ static const char *admit_controller(struct raft *raft)
     return NULL;
 }
 
+/* Reads how far dohle-acknowledged requires the log to reach. The results are those of
+ * acknowledged_file_read(). */
+static int read_acknowledged_end(struct raft *raft, int64_t *end)
+{
+    struct io *io = raft->node->io;
+    struct raft_event storage;
+    struct acknowledged file;
+    char state[QUORUM_STATE_BYTES] = "";
+    int result = acknowledged_file_read(io, raft->dir, &file);
+    *end = file.end;
+    if (file.end <= raft->scan_offset) return result;
+    result = metadata_quorum_read(io, raft->dir, state, sizeof(state));
+    if (result != 0 && result != -ENOENT) return result;
+    struct acknowledged_evidence seen = {
+        .quorum_state = view_of_string(state),
+        .last_epoch = raft_event(raft, &storage)->log->last_epoch,
+        .has_invalid_tail =
+            log_recovered(raft->log)->cut_bytes > 0 || metadata_loss_was_refused(io, raft->dir),
+    };
+    *end = acknowledged_file_required_end(&file, &seen);
+    if (*end > 0) return 0;
+    /* The next write of quorum-state would make the outdated offset count again. */
+    file.end = 0;
+    result = acknowledged_file_write(io, raft->dir, &file);
+    return disk_is_full(result)
+               ? disk_unlink_if_there(io, disk_join(raft->dir, ACKNOWLEDGED_FILE).text)
+               : result;
+}
+
 /* Stops a controller that has too little of its former state to vote. Returns whether it did. */
 static bool refuse_loss(struct raft *raft)
 {
     bool sole = quorum_sole_voter(raft->quorum);
     raft->history.synced_end = metadata_loss_read_synced_end(raft->node->io, raft->dir);
-    struct raft_event storage;
-    struct acknowledged file;
-    int result = acknowledged_file_read(raft->node->io, raft->dir, &file);
-    int64_t acknowledged_end =
-        acknowledged_file_required_end(&file, raft_event(raft, &storage)->log->last_epoch);
+    int64_t acknowledged_end = 0;
+    int result = read_acknowledged_end(raft, &acknowledged_end);
     if (raft->stored_invalid && !sole)
         refuse_log(raft, CORRUPT_VOTE FETCH_AGAIN);
     else if (result == -EBADMSG && !sole)

@@ -1,8 +1,10 @@
 """What a controller has acknowledged, and under which directory id, outlasts damage to its files."""
+import json
 import shutil
 
 import pytest
 
+from batches import split
 from dohle import check_dohle, run_dohle
 from nodes import FAST_FAILOVER, Cluster, wait_for
 
@@ -47,6 +49,48 @@ def test_a_voter_does_not_start_without_the_last_batch_that_it_acknowledged(dama
         node.format("--ignore-formatted")
         node.start()
         assert cluster.partitions("latest", node)
+
+
+def kill_right_after_the_commit_of_a_topic(node, name):
+    """Returns the log before the topic's batch, and that batch."""
+    synced = node.directory / METADATA / "dohle-synced"
+    earlier = wait_for("the synced offset", lambda: synced.exists() and synced.read_bytes())
+    node.cluster.create_topic(name, replicas=1)
+    wait_caught_up(node.cluster, len(node.cluster.nodes))
+    node.kill()
+    synced.write_bytes(earlier)
+    data = segment_of(node).read_bytes()
+    batch = next(each for each in split(data) if name.encode() in each)
+    return data[:data.index(batch)], batch
+
+
+def elect_after(cluster, epoch):
+    """Returns the quorum's description in a later epoch."""
+    while (quorum := wait_for("a leader", cluster.quorum))["LeaderEpoch"] <= epoch:
+        cluster[quorum["LeaderId"]].kill()
+        cluster[quorum["LeaderId"]].launch()
+    return quorum
+
+
+@pytest.mark.parametrize(("writer", "torn_bytes", "starts"), [("other", 0, True), ("other", 30, True), ("self", 0, True), ("self", 30, False)])
+def test_a_voter_starts_if_another_server_can_have_truncated_its_log_for_a_new_leader(writer, torn_bytes, starts):
+    with Cluster(combined=["dohle"] * 3, settings=QUICK) as cluster:
+        node = cluster.start()[3]
+        head, batch = kill_right_after_the_commit_of_a_topic(node, "latest")
+        segment_of(node).write_bytes(head + batch[:torn_bytes])
+        path = node.directory / METADATA / "quorum-state"
+        text = path.read_text()
+        state = json.loads(text)
+        quorum = elect_after(cluster, state["leaderEpoch"])
+        state.update(leaderId=quorum["LeaderId"], leaderEpoch=quorum["LeaderEpoch"], votedId=-1)
+        path.write_text(json.dumps(state, separators=(",", ":")) + (text.rpartition("}")[2] if writer == "self" else ""))
+        if starts:
+            node.start()
+            assert cluster.partitions("latest", node)
+            return
+        for _ in range(2):
+            done = run_dohle("start", node.config)
+            assert done.returncode == 1 and "has lost committed records" in done.stderr, done
 
 
 def test_voters_elect_a_leader_after_a_torn_write_on_all_of_them():
