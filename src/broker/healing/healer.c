@@ -109,6 +109,9 @@ static int64_t end_round(struct node *node, struct replica *replica)
         rounds_leave(rounds, &replica->damage.healing->round);
     else
         rounds_end_pass(rounds, &replica->damage.healing->round);
+    int64_t until_hand_over_ms = replica->damage.healing->hand_over_ms - io_now_ms(node->io);
+    if (until_hand_over_ms > 0 && replica_leads(replica))
+        delay_ms = MIN(delay_ms, until_hand_over_ms);
     replica->damage.healing->search_ms = io_now_ms(node->io) + delay_ms;
     replica->damage.healing->attempts++;
     if (healer->search.must_wait)
@@ -144,6 +147,16 @@ static int64_t poll_or_end(struct replica *replica)
 
 /* ---- leadership ------------------------------------------------------------------------------ */
 
+/* Whether a follower cannot join the ISR without the current range. */
+static bool holds_follower_back(const struct replica *replica)
+{
+    int64_t end = replica->node->replicas->healer->range.end;
+    const struct partition_member *member = NULL;
+    for (uint32_t i = 0; (member = partition_member(replica->state, i)) != NULL; i++)
+        if (!member->in_isr && member->end >= 0 && member->end < end) return true;
+    return false;
+}
+
 static void hand_over_if_due(struct replica *replica)
 {
     struct node *node = replica->node;
@@ -151,6 +164,9 @@ static void hand_over_if_due(struct replica *replica)
     int64_t now_ms = io_now_ms(node->io);
     if (!node->replicas->healer->has_intact_peer || !replica_leads(replica)) return;
     if (healing->hand_over_ms == 0) healing->hand_over_ms = now_ms + HAND_OVER_WAIT_MS;
+    /* The pause is for damaged replicas that elect each other. Here the intact one is next. */
+    if (replica_metadata(replica)->counts[IMAGE_ISR] == 2 && holds_follower_back(replica))
+        healing->hand_over_ms = MIN(healing->hand_over_ms, now_ms + HAND_OVER_WAIT_MS);
     if (now_ms < healing->hand_over_ms || !repair_hand_over(replica)) return;
     healing->hand_over_ms = now_ms + HAND_OVER_PAUSE_MS;
     struct view topic = log_topic(replica->log);
