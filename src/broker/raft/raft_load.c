@@ -413,6 +413,19 @@ static bool refuse_loss(struct raft *raft)
     return true;
 }
 
+/* Only dohle-acknowledged can show that invalid bytes were a torn write. A sole voter does not
+ * write that file, and a full disk leaves it outdated without a trace. */
+static void report_invalid_tail(const struct raft *raft)
+{
+    if (raft->listener == NULL || log_recovered(raft->log)->cut_bytes == 0) return;
+    say(raft->node->say, SAY_WARN, SAY_IN_CONTROLLER,
+        "the metadata log in \"%s\" had an invalid batch at offset %lld, and now ends there. A crash during a write explains that, but %s committed metadata may be lost: check the last changes of topics, configs, ACLs and users before the node stopped",
+        raft->dir, (long long)raft->scan_offset,
+        quorum_sole_voter(raft->quorum) ? "so does a corrupt disk. This node is the only voter, so"
+                                        : "if the node could not write " ACKNOWLEDGED_FILE
+                                          " or ran another version,");
+}
+
 static void finish_scan(struct raft *raft)
 {
     const char *reason = raft->listener != NULL ? admit_controller(raft) : NULL;
@@ -425,6 +438,7 @@ static void finish_scan(struct raft *raft)
         raft_fail(raft, reason);
         return;
     }
+    report_invalid_tail(raft);
     /* No other leader can truncate a sole voter's log. */
     if (quorum_sole_voter(raft->quorum)) raft->committed = raft->scan_offset;
     quorum_committed(raft->quorum, MAX(raft->committed, raft->history.committed.end));

@@ -21,7 +21,7 @@ static const struct {
     [LOG_REMOVAL_MOVE_ENDED] = {"move-ended",       "they are the copy made by an unfinished move"     },
     [LOG_REMOVAL_FETCHED_AGAIN] = {"fetched-again",    "the leader's log replaces them"                   },
     [LOG_REMOVAL_UNCOMMITTED] = {"uncommitted",      "they were never committed"                        },
-    [LOG_REMOVAL_TORN_WRITE] = {"torn-write",       "their write was interrupted"                      },
+    [LOG_REMOVAL_TORN_WRITE] = {"torn-write",       "they look like an interrupted write"              },
     [LOG_REMOVAL_OUTDATED] = {"outdated",         "the log is being fetched again"                   },
     [LOG_REMOVAL_DIVERGED] = {"diverged",         "the leader lacks them, and they may be committed" },
     [LOG_REMOVAL_DAMAGED] = {"damaged",          "the log is corrupt or incomplete"                 },

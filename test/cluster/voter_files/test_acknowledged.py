@@ -93,6 +93,18 @@ def test_a_voter_starts_if_another_server_can_have_truncated_its_log_for_a_new_l
             assert done.returncode == 1 and "has lost committed records" in done.stderr, done
 
 
+@pytest.mark.parametrize("voters", [1, 3])
+def test_a_voter_without_evidence_says_that_an_invalid_last_batch_may_be_committed(voters):
+    with Cluster(combined=["dohle"] * voters, settings=QUICK) as cluster:
+        node = cluster.start()[1]
+        head, batch = kill_right_after_the_commit_of_a_topic(node, "latest")
+        (node.directory / METADATA / "dohle-acknowledged").unlink(missing_ok=True)
+        segment_of(node).write_bytes(head + batch.replace(b"latest", b"matest"))
+        node.start()
+        wait_for("the warning", lambda: "committed metadata may be lost" in node.output(100000))
+        assert f"had an invalid batch at offset {int.from_bytes(batch[:8], 'big')}," in node.output(100000)
+
+
 def test_voters_elect_a_leader_after_a_torn_write_on_all_of_them():
     with Cluster(controllers=["dohle"] * 3, settings=QUICK) as cluster:
         end = wait_caught_up(cluster.start(), 3)
