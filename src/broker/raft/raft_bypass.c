@@ -5,12 +5,14 @@
  * it works again it fetches them as usual, and raft_publish() skips them. */
 #include <errno.h>
 
+#include "broker/raft/batch_epochs.h"
 #include "broker/raft/raft_inside.h"
 
 /* Copy the leading batches that are committed and continue the image. 1, 0 if none, or -errno. */
 static int take_batches(struct raft *raft, const struct quorum_update *update)
 {
-    struct batch_scan scan = batch_scan_of(update->bytes);
+    struct batch_scan scan =
+        batch_scan_of(batch_epochs_confirmed(update->bytes, quorum_epoch(raft->quorum)));
     struct batch_header header;
     struct view batch;
     int64_t end = raft->node->image_offset;

@@ -4,7 +4,9 @@
  * A snapshot is durable before the log is discarded, so that startup can finish the job. */
 #include <errno.h>
 
+#include "broker/raft/batch_epochs.h"
 #include "broker/raft/raft_inside.h"
+#include "gen/problems.h"
 
 /* Invalid data is dropped and fetched again. */
 static void update_failed(struct raft *raft, const char *action, int result)
@@ -15,8 +17,8 @@ static void update_failed(struct raft *raft, const char *action, int result)
         raft_retry_or_fail(raft, action, result);
     else if (raft_may_warn(raft))
         say(raft->node->say, SAY_WARN, SAY_IN_CONTROLLER,
-            "could not %s: node %d sent corrupt data; retrying", action,
-            quorum_leader(raft->quorum));
+            "could not %s: node %d sent corrupt data; retrying. If that repeats, the metadata log of that node is damaged" SEE_METADATA_LOG_DAMAGED,
+            action, quorum_leader(raft->quorum));
 }
 
 /* ---- appending ------------------------------------------------------------------------------- */
@@ -286,7 +288,7 @@ void raft_follow(struct raft *raft, const struct quorum_update *update)
     }
     drop_download(raft);
     if (update->kind == QUORUM_UPDATE_APPEND)
-        append_fetched(raft, update->bytes);
+        append_fetched(raft, batch_epochs_confirmed(update->bytes, quorum_epoch(raft->quorum)));
     else
         truncate_log(raft, update->offset);
 }

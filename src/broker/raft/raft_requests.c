@@ -10,6 +10,7 @@
 #include <errno.h>
 
 #include "broker/fetch_records.h"
+#include "broker/raft/batch_epochs.h"
 #include "broker/raft/raft_inside.h"
 #include "broker/security/auth.h"
 #include "core/raft/quorum_answer.h"
@@ -90,6 +91,19 @@ static void resign_if_damaged(struct raft *raft,
     io_wake(raft->node->io);
 }
 
+/* As fetch_records(). A first batch whose leader epoch needs a correction is sent alone. */
+static struct view records_of(struct raft *raft, struct request *request, struct log_range *range)
+{
+    struct view batch =
+        batch_epochs_correct_first(raft->node->io, raft->log, range, &request->arena);
+    if (batch.null) return fetch_records(request, range);
+    if (raft_may_warn(raft))
+        say(raft->node->say, SAY_WARN, SAY_IN_CONTROLLER,
+            "the metadata log in \"%s\" has a corrupt leader epoch at offset %lld; other nodes get the right one, but check the disk",
+            raft->log_dir, (long long)range->offset_first);
+    return batch;
+}
+
 /* Answer if there is something to say, or if it is the last time. False: it waits on. */
 static bool raft_fetch_try(struct raft_fetch *fetch, bool last)
 {
@@ -120,7 +134,7 @@ static bool raft_fetch_try(struct raft_fetch *fetch, bool last)
         return true;
     }
     if (!empty) {
-        struct view records = fetch_records(request, &range);
+        struct view records = records_of(raft, request, &range);
         /* log_read() leaves the CRCs of a range that is copied to its caller. */
         if (!records.external && records.size > 0 && scan_intact_bytes(records, &range) == 0)
             resign_if_damaged(raft, &moment.event, read.offset, LOG_E_DAMAGED);

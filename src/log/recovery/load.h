@@ -81,6 +81,7 @@ struct load_replay {
     int64_t epochs_from;  /* While the epochs are extended: where the file's first entry starts. */
     int64_t skipped_end;  /* See log_unreplayed_end(). */
     int64_t unstable_end; /* For the log's field of that name. */
+    int32_t least_epoch;  /* The lower epoch of the last two batches; 0: none. */
     int32_t previous_epoch;  /* Of the batch that was replayed last; 0: none. */
     uint32_t resume_bytes;   /* Where recovery begins in its first segment. */
     bool gap_in_transaction; /* It has passed removed batches with a transaction open. */

@@ -134,7 +134,10 @@ static int load_feed_epoch(struct load *load)
     const struct batch_header *header = &load->scan.header;
     bool rises =
         load->replay.previous_epoch > 0 && header->leader_epoch > load->replay.previous_epoch;
+    bool falls = header->leader_epoch < load->replay.least_epoch;
+    load->replay.least_epoch = MIN(load->replay.previous_epoch, header->leader_epoch);
     load->replay.previous_epoch = header->leader_epoch;
+    if (falls && load->log->kind == LOG_KIND_METADATA) return 0; /* Two batches contradict it. */
     if (rises && load->log->kind == LOG_KIND_METADATA && (header->attributes & BATCH_CONTROL) == 0)
         return 0;
     /* An epoch that a batch has added to the checkpoint's may be corrupt: no CRC covers it. The
@@ -396,6 +399,7 @@ static int each_batch(struct load *load,
 
 int load_each(struct load *load, int64_t from, int64_t to, int (*feed)(struct load *load))
 {
+    load->replay.least_epoch = load->replay.previous_epoch = 0;
     return each_batch(load, (struct offset_span){from, to}, HEADERS, feed);
 }
 
