@@ -140,6 +140,7 @@ struct raft {
     bool stored_as_leader; /* What quorum-state said at startup. */
     bool stored_with_others;
     bool stored_invalid;
+    int32_t stored_epoch_max; /* INT32_MAX unless this version has written the file. */
 
     struct log *log;
     struct log_watch watch;

@@ -25,6 +25,9 @@
 #define CORRUPT_LOG                                                                                \
     "a segment or snapshot is corrupt or missing; see `dohle log check`. Restore the file"
 
+#define CORRUPT_EPOCH                                                                              \
+    "its last batch has a higher leader epoch than quorum-state, so one of the two is corrupt; restore the file"
+
 #define CORRUPT_VOTE "quorum-state is corrupt, so this node could vote twice; restore the file"
 
 #define CORRUPT_ACKNOWLEDGED                                                                       \
@@ -141,6 +144,8 @@ static int open_quorum(struct raft *raft)
             raft->dir);
     bool known = quorum_stored_read(view_of_string(text), &stored);
     raft->stored_invalid = result == 0 && !known;
+    raft->stored_epoch_max =
+        known && text[strlen(text) - 1] == '\n' ? stored.leader_epoch : INT32_MAX;
     raft->stored_as_leader = known && stored.leader_id == self.voter.id;
     raft->stored_with_others = quorum_stored_has_other_voter(view_of_string(text), self.voter.id) ||
                                (known && stored.leader_id >= 0 && !raft->stored_as_leader);
@@ -426,10 +431,27 @@ static void report_invalid_tail(const struct raft *raft)
                                           " or ran another version,");
 }
 
+/* No CRC and no later batch confirms the epoch of a final control batch. With a higher one, a voter
+ * could win an election without the committed records, and a broker could not fetch. An epoch is in
+ * quorum-state before it is in the log, unless `dohle cluster rewrite-voters` has left one voter.
+ */
+static bool ends_in_unknown_epoch(const struct raft *raft)
+{
+    const struct quorum_batch *start = &raft->history.epoch_start;
+    if (is_only_copy(raft) || (voter_count(raft) == 1 && quorum_kraft_version(raft->quorum) > 0))
+        return false;
+    return start->end == raft->scan_offset &&
+           log_epoch_at(raft->log, start->offset) > raft->stored_epoch_max;
+}
+
 static void finish_scan(struct raft *raft)
 {
     const char *reason = raft->listener != NULL ? admit_controller(raft) : NULL;
     if (reason == NULL && raft->listener != NULL && refuse_loss(raft)) return;
+    if (reason == NULL && ends_in_unknown_epoch(raft)) {
+        refuse_log(raft, CORRUPT_EPOCH FETCH_AGAIN);
+        return;
+    }
     int result = reason == NULL ? raft_history_take_broker_epoch(raft) : 0;
     if (reason == NULL && result == 0 && metadata_loss_was_refused(raft->node->io, raft->dir))
         result = metadata_loss_set_refused(raft->node->io, raft->dir, false);
