@@ -7,6 +7,9 @@
 /* How its value begins for a mirror topic. */
 #define RESTORE_MIRROR_PREFIX "mirror/"
 
+/* Its value during a promotion. The controller removes no other value of a mirror. */
+#define RESTORE_PROMOTING_ID RESTORE_MIRROR_PREFIX "promoting"
+
 /* The base offset with which the first batch of a RestorePosition is sent. A broker rejects it if
  * it does not know that tagged field. */
 #define RESTORE_MARKED_OFFSET 1U

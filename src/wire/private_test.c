@@ -9,15 +9,18 @@
 
 #include "gen/tags/activity.h"
 #include "gen/tags/disk_report.h"
+#include "gen/tags/expected_offset.h"
 #include "gen/tags/failover_report.h"
 #include "gen/tags/fetch_ahead.h"
 #include "gen/tags/fetch_unsent.h"
 #include "gen/tags/formation_member.h"
+#include "gen/tags/from_config_tool.h"
 #include "gen/tags/group_timeline.h"
 #include "gen/tags/heal_fetch.h"
 #include "gen/tags/heal_set_aside.h"
 #include "gen/tags/least_epoch.h"
 #include "gen/tags/log_position.h"
+#include "gen/tags/mirrored.h"
 #include "gen/tags/problem_list.h"
 #include "gen/tags/produce_condition.h"
 #include "gen/tags/remote_report.h"
@@ -26,6 +29,7 @@
 #include "gen/tags/restore_position.h"
 #include "gen/tags/set_aside_entry.h"
 #include "gen/tags/share_continuation.h"
+#include "gen/tags/source_epoch.h"
 #include "gen/tags/stored_defaults.h"
 #include "gen/tags/stored_stamp.h"
 #include "gen/tags/unreached_peers.h"
@@ -110,6 +114,13 @@ static void small_values_have_the_released_bytes(void **state)
     check(&wire_private_activity_entries, &VIEW("ab"), "964e02 6162", "0+");
     check(&wire_private_designated_leader, &(int32_t){258}, "914e04 00000102", "4+");
     check(&wire_private_least_epoch, &(int32_t){258}, "954e04 00000102", "4+");
+    check(&wire_private_source_epoch, &(int32_t){258}, "dc4e04 00000102", "4+");
+    check(&wire_private_source_epoch_at_creation, &(int32_t){258}, "dc4e04 00000102", "4+");
+    check(&wire_private_mirrored_commit, NULL, "dd4e00", "0+");
+    check(&wire_private_mirrored_share_offsets, NULL, "dd4e00", "0+");
+    check(&wire_private_mirrored_deletion, NULL, "dd4e00", "0+");
+    check(&wire_private_expected_offset, &(int64_t){258}, "de4e08 0000000000000102", "8+");
+    check(&wire_private_from_config_tool, NULL, "df4e00", "0+");
     check(&wire_private_formation_member, &(int32_t){258}, "994e04 00000102", "4+");
     check(&wire_private_fetch_ahead, &(uint32_t){UINT32_MAX}, "a94e04 ffffffff", "4+");
     check(&wire_private_wall_clock, &(int64_t){258}, "974e08 0000000000000102", "8+");

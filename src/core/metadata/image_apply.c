@@ -253,8 +253,16 @@ static enum image_result image_apply_partition(struct image *image,
         return image_faulty(image, "a partition index out of range");
     if (record->replicas.count > INT16_MAX)
         return image_faulty(image, "a partition with too many replicas");
-    return image_set_partition(image, topic, record->partition_id,
-                               image_partition_new(image, record));
+    const struct image_partition *before = image_partition(topic, record->partition_id);
+    struct image_partition *now = image_partition_new(image, record);
+    /* A move to another range of epochs (base/copy_ranges.h) is no election. */
+    if (now != NULL && before != NULL && now->leader == before->leader &&
+        now->recovery == IMAGE_RECOVERED && now->partition_epoch - 1LL == before->partition_epoch &&
+        now->leader_epoch > before->leader_epoch && now->leader_epoch < INT32_MAX)
+        now->unclean_epoch_max = before->unclean_epoch_max > before->leader_epoch
+                                     ? now->leader_epoch + 1
+                                     : before->unclean_epoch_max;
+    return image_set_partition(image, topic, record->partition_id, now);
 }
 
 static enum image_result image_apply_partition_change(struct image *image,

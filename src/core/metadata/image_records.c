@@ -2,6 +2,7 @@
 #include "core/metadata/feature.h"
 #include "core/metadata/image_internal.h"
 
+#include "core/metadata/image_records.h"
 #include "gen/config_record.h"
 #include "gen/feature_level_record.h"
 #include "gen/partition_record.h"
@@ -138,12 +139,12 @@ static void image_list_out(const struct image_partition *partition, enum image_l
     array->count = (int32_t)ids.count;
 }
 
-static bool image_record_of_partition(int16_t metadata_version,
-                                      const struct image_partition *partition,
-                                      const struct image_topic *topic,
-                                      int32_t index,
-                                      struct arena *arena,
-                                      struct step_record *out)
+bool image_record_of_partition(int16_t metadata_version,
+                               const struct image_partition *partition,
+                               const struct image_topic *topic,
+                               int32_t index,
+                               struct arena *arena,
+                               struct step_record *out)
 {
     int16_t version = feature_partition_version(metadata_version);
     struct partition_record *record = image_record(arena, &wire_partition_record, version, out);

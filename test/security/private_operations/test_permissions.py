@@ -21,8 +21,8 @@ VALUES = {value["name"]: {**value, "tag": row["tag"]} for row in TAGS for value 
 OPERATIONS = {name: value for name, value in VALUES.items() if "operation" in value}
 
 DENIALS = {29, 30, 31}
-RESOURCES = {"Topic": (2, "t"), "Group": (3, "g"), "Cluster": (4, "kafka-cluster")}
-ACTIONS = {"Read": 3, "Write": 4, "Delete": 6, "Alter": 7, "Describe": 8, "ClusterAction": 9}
+RESOURCES = {"Topic": (2, "t"), "Group": (3, "*"), "Cluster": (4, "kafka-cluster")}
+ACTIONS = {"Read": 3, "Write": 4, "Create": 5, "Delete": 6, "Alter": 7, "Describe": 8, "ClusterAction": 9, "AlterConfigs": 11}
 BROKER = "ClusterAction Cluster"
 
 
@@ -42,16 +42,23 @@ SHARE_STATE = top_level(GroupId="g", Topics=[{"Partitions": [{}]}])
 CARRIERS = {
     "AlterPartitionRequest.PartitionData": Carrier(3, lambda tags: {"BrokerId": 9, "Topics": [{"Partitions": [{"_tags": tags}]}]}, to_controller=True),
     "AlterReplicaLogDirsRequest": Carrier(2, top_level(Dirs=[{"Topics": [{"Name": "t", "Partitions": [0]}]}])),
+    "AlterShareGroupOffsetsRequest": Carrier(0, top_level(GroupId="j", Topics=[{"TopicName": "t", "Partitions": [{}]}])),
     "ApiVersionsRequest": Carrier(3, top_level(ClientSoftwareName="test", ClientSoftwareVersion="1")),
     "AssignReplicasToDirsRequest.PartitionData": Carrier(
         0, lambda tags: {"BrokerId": 9, "Directories": [{"Topics": [{"Partitions": [{"_tags": tags}]}]}]}, to_controller=True),
     "BrokerHeartbeatRequest": Carrier(1, top_level(BrokerId=9), to_controller=True),
+    "CreateTopicsRequest.CreatableTopicConfig": Carrier(7, lambda tags: {"Topics": [{"Name": "t", "Configs": [{"_tags": tags}]}]}),
+    "DeleteRecordsRequest": Carrier(2, top_level(Topics=[{"Name": "t", "Partitions": [{}]}])),
     "DescribeClusterRequest": Carrier(0, top_level()),
     "DescribeGroupsRequest": Carrier(5, top_level(Groups=["g"])),
     "DescribeLogDirsRequest": Carrier(4, top_level(Topics=[])),
     "ElectLeadersRequest": Carrier(2, top_level(TopicPartitions=[{"Topic": "t", "Partitions": [0]}])),
     "FetchRequest": Carrier(12, top_level(Topics=[{"Topic": "t", "Partitions": [{}]}])),
     "FetchRequest.FetchPartition": Carrier(12, lambda tags: {"ReplicaId": 9, "Topics": [{"Topic": "t", "Partitions": [{"_tags": tags}]}]}),
+    "IncrementalAlterConfigsRequest.AlterableConfig": Carrier(
+        1, lambda tags: {"Resources": [{"ResourceType": 2, "ResourceName": "t", "Configs": [{"Name": "dohle.restore.id", "ConfigOperation": 1, "_tags": tags}]}]}),
+    "OffsetCommitRequest": Carrier(9, top_level(GroupId="g", Topics=[{"Name": "t", "Partitions": [{}]}])),
+    "OffsetCommitRequest.OffsetCommitRequestPartition": Carrier(9, lambda tags: {"GroupId": "g", "Topics": [{"Name": "t", "Partitions": [{"_tags": tags}]}]}),
     "OffsetForLeaderEpochRequest.OffsetForLeaderPartition": Carrier(4, lambda tags: {"Topics": [{"Topic": "t", "Partitions": [{"_tags": tags}]}]}),
     "ProduceRequest.PartitionProduceData": Carrier(
         9, lambda tags: {"Acks": -1, "TimeoutMs": 60000, "TopicData": [{"Name": "t", "PartitionData": [{"Records": batch(base=1), "_tags": tags}]}]}),
@@ -65,15 +72,20 @@ CASES = {
     "AssignmentCondition": (b"\1", None),
     "DesignatedLeader": (struct.pack(">i", 1), None),
     "DiskReportRequest": (b"", "DiskReport"),
+    "ExpectedOffset": (bytes(8), None),
     "FailoverReport": (bytes(12), None),
     "FetchAhead": (bytes(4), None),
     "FormationMember": (bytes(4), None),
+    "FromConfigTool": (b"", None),
     "GroupTimelineRequest": (b"\0\1m", "GroupTimeline"),
     "HealFetch": (b"", "HealPeer"),
     "HealWanted": (bytes(32), "HealFound"),
     "LeaderCheck": (b"\0", "ReplicaReport"),
     "LeastEpoch": (bytes(4), None),
     "LogPositionRequest": (b"", "LogPosition"),
+    "MirroredCommit": (b"", None),
+    "MirroredDeletion": (b"", None),
+    "MirroredShareOffsets": (b"", None),
     "ProblemListRequest": (b"", "ProblemList"),
     "ProduceCondition": (struct.pack(">qi", 99, 0), None),
     "RemoteReportRequest": (b"", None),
@@ -81,6 +93,8 @@ CASES = {
     "RepairListRequest": (b"\0", "RepairList"),
     "RestorePosition": (bytes(12), None),
     "ShareContinuation": (bytes(12), None),
+    "SourceEpoch": (bytes(4), None),
+    "SourceEpochAtCreation": (bytes(4), None),
     "UnreachedPeers": (bytes(8), None),
     "WallClockRequest": (b"", "WallClock"),
 }
@@ -91,7 +105,7 @@ def needed(name):
 
 
 def implied(grants):
-    return grants | {"Describe " + grant.split()[1] for grant in grants if grant != BROKER}
+    return grants | {"Describe " + grant.split()[1] for grant in grants if grant.split()[0] in {"Read", "Write", "Delete", "Alter"}}
 
 
 def may(grants, name):
@@ -136,7 +150,7 @@ def ask(request):
         created = node.request("CreateAcls", 3, {"Creations": [acl(user, grant) for user, grants in USERS.items() for grant in grants]})
         assert set(find(created, "ErrorCode")) == {0}
         until(lambda: node.request("FindCoordinator", 3, {"Key": "g"})["ErrorCode"] == 0, "a coordinator")
-        until(lambda: not any(find(node.request("DescribeGroups", 5, {"Groups": ["g"]}), "ErrorCode")), "the coordinator to load")
+        until(lambda: not any(find(node.request("DescribeGroups", 5, {"Groups": ["g", "j"]}), "ErrorCode")), "the coordinator to load")
         cluster.settle()
         stack.enter_context(patch.object(kmsg.Form, "keeps_unknown_tags", new=True))
         connections = {}
