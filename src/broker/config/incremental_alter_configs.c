@@ -2,6 +2,7 @@
  * this node, all others by the controller; the response keeps the order of the request. */
 #include "broker/config/loggers.h"
 #include "broker/controller/controller.h"
+#include "broker/shard/config_origin.h"
 #include "core/names.h"
 #include "gen/incremental_alter_configs_request.h"
 #include "gen/incremental_alter_configs_response.h"
@@ -59,6 +60,7 @@ void handle_incremental_alter_configs(struct shard *shard, struct request *reque
     const struct incremental_alter_configs_request *in = request->message;
     struct incremental_alter_configs_request *others;
     int32_t loggers = 0;
+    config_origin_mark(request);
     for (int32_t i = 0; i < in->resources.count; i++)
         loggers += is_loggers(&in->resources.items[i]);
     if (loggers == 0) {

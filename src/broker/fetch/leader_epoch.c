@@ -1,5 +1,6 @@
 /* leader_epoch.c - OffsetForLeaderEpoch. It uses the log end offset, so it does not wait for a
  * sync. Only the leader responds, unless a replica's position is requested (log_comparison.h). */
+#include "base/copy_ranges.h"
 #include "broker/broker.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
@@ -63,6 +64,29 @@ static int16_t epoch_locate(struct replica_item *base, void *state, int32_t p, s
     return error == KAFKA_NONE && current < -1 ? KAFKA_FENCED_LEADER_EPOCH : error;
 }
 
+/* Before version 3 there is no replica id. Tools that inspect a log name no current epoch. */
+static bool is_from_consumer(const struct epoch *item)
+{
+    const struct offset_for_leader_epoch_request *in = item->base.request->message;
+    if (in->replica_id >= 0 || item->in->tags.size > 0) return false;
+    return in->replica_id == -1 || item->in->current_leader_epoch >= 0;
+}
+
+/* A consumer with an epoch of an earlier range has read the source's records, there or here. This
+ * log has the same records up to its next promotion (base/copy_ranges.h). */
+static struct log_epoch_end end_for_consumer(const struct log *log, int32_t epoch)
+{
+    int32_t range = copy_range_of(epoch);
+    int32_t latest = copy_range_of(log_epoch_latest(log));
+    if (epoch < 0 || range >= latest) return log_epoch_end(log, epoch);
+    while (range < latest) {
+        int64_t end = log_epoch_end(log, (range + 1) * COPY_RANGE_EPOCHS - 1).end;
+        range = MAX(copy_range_of(log_epoch_at(log, end)), range + 1);
+        if (copy_range_is_writable(range)) return (struct log_epoch_end){epoch, end};
+    }
+    return (struct log_epoch_end){epoch, log_end_assigned(log)};
+}
+
 static enum replica_step epoch_step(struct replica_item *base)
 {
     struct epoch *item = container_of(base, struct epoch, base);
@@ -83,7 +107,9 @@ static enum replica_step epoch_step(struct replica_item *base)
         struct view tags = repair_copy_write(&base->request->arena, &copy, 0);
         if (!tags.null) item->out->tags = tags;
     }
-    struct log_epoch_end end = log_epoch_end(replica->log, item->in->leader_epoch);
+    struct log_epoch_end end = is_from_consumer(item)
+                                   ? end_for_consumer(replica->log, item->in->leader_epoch)
+                                   : log_epoch_end(replica->log, item->in->leader_epoch);
     item->out->leader_epoch = end.epoch;
     item->out->end_offset = end.end;
     return REPLICA_STEP_DONE;

@@ -75,6 +75,7 @@ static bool is_ahead_of_metadata(const struct replica *replica)
         !log_is_ready(replica->log) || replica->node->replicas->isr.epochs_stay)
         return false;
     int32_t latest = log_epoch_latest(replica->log);
+    if (least_epoch_is_in_later_range(latest, state->leader_epoch)) return true;
     int64_t gap = (int64_t)latest - state->leader_epoch;
     return gap > 0 && gap <= LEAST_EPOCH_GAP_MAX && latest < INT32_MAX;
 }

@@ -78,7 +78,7 @@ static int16_t ask_epoch_end(struct survey *s, int32_t epoch)
         .topic = s->row->topic, .partitions = {&partition, 1}
     };
     struct offset_for_leader_epoch_request request = {
-        .replica_id = -1, .topics = {&topic, 1}
+        .replica_id = -2  /* Not a consumer. */, .topics = {&topic, 1}
     };
     struct talk_call call = {.to = TALK_LEADER(s->row->topic, s->row->partition)};
     call.question = (struct talk_question){&wire_offset_for_leader_epoch_request, &request,

@@ -6,6 +6,7 @@
 #include "core/controller/cluster_internal.h"
 
 #include "core/controller/change.h"
+#include "core/controller/cluster_copy.h"
 #include "gen/abort_transaction_record.h"
 #include "gen/allocate_producer_ids_request.h"
 #include "gen/allocate_producer_ids_response.h"
@@ -204,6 +205,7 @@ void cluster_refused(struct cluster *cluster, const struct step *step)
     cluster->ending = NULL;
     cluster_undo(cluster, step->offset_next);
     cluster->elect_due = cluster->active;
+    cluster->copies_due = cluster_copy_exists(cluster);
     cluster->session_check_ms = MIN(cluster->session_check_ms, step->now_ms);
 }
 
@@ -499,6 +501,7 @@ enum step_result cluster_activate(struct cluster *cluster,
     image_keep_undo(cluster->image);
     /* The previous controller may have failed between the batches of an unfencing. */
     cluster->elect_due = image_leaderless(cluster->image) > 0;
+    cluster->copies_due = cluster_copy_exists(cluster);
     cluster->idle_ms =
         options->idle_interval_ms > 0 ? step->now_ms + options->idle_interval_ms : INT64_MAX;
     cluster->preferred_ms =
@@ -551,6 +554,9 @@ enum step_result cluster_tick(struct cluster *cluster, struct step *step)
     } else if (cluster->handover_due) {
         result = cluster_hand_over(cluster, step);
         cluster->handover_due = result != STEP_DONE;
+    } else if (cluster->copies_due) {
+        result = cluster_copy_upgrade(cluster, step);
+        cluster->copies_due = result != STEP_DONE;
     } else if (cluster->idle_ms <= step->now_ms) {
         if (step_add(step, &wire_no_op_record, 0) == NULL) return STEP_E_MEMORY;
         cluster->idle_ms = step->now_ms + cluster->options.idle_interval_ms;
@@ -573,7 +579,7 @@ enum step_result cluster_tick(struct cluster *cluster, struct step *step)
 int64_t cluster_deadline(const struct cluster *cluster)
 {
     if (!cluster->active) return INT64_MAX;
-    if (cluster->elect_due || cluster->handover_due) return 0;
+    if (cluster->elect_due || cluster->handover_due || cluster->copies_due) return 0;
     int64_t check_ms = MIN(cluster->session_check_ms, cluster->suspicion_check_ms);
     return MIN(MIN(check_ms, cluster->idle_ms), MIN(cluster->preferred_ms, cluster->unclean_ms));
 }

@@ -5,13 +5,17 @@
  * or none. */
 #include "core/controller/cluster_internal.h"
 
+#include "core/controller/cluster_copy.h"
 #include "core/controller/cluster_precheck.h"
 #include "core/controller/group_config.h"
 #include "core/names.h"
+#include "core/restore.h"
 #include "gen/alter_configs_request.h"
 #include "gen/alter_configs_response.h"
 #include "gen/incremental_alter_configs_request.h"
 #include "gen/incremental_alter_configs_response.h"
+#include "gen/tags/from_config_tool.h"
+#include "gen/tags/source_epoch.h"
 
 #define ALTER_CORDONED VIEW("cordoned.log.dirs")
 
@@ -28,6 +32,7 @@ struct alter {
     struct view name;
     struct cluster_override *overrides;
     uint32_t count;
+    struct cluster_copy_request copy;
     bool validate_only;
     int16_t error;
     struct view message;
@@ -299,6 +304,19 @@ static bool alter_exists(struct alter *alter)
            alter_fail(alter, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, VIEW("the topic does not exist"));
 }
 
+static bool alter_is_copy_state(const struct alter *alter, struct view name)
+{
+    return alter->type == IMAGE_RESOURCE_TOPIC && view_is(name, RESTORE_CONFIG);
+}
+
+static bool alter_check_copy(struct alter *alter)
+{
+    if (alter->copy.origin == COPY_NOT_REQUESTED) return true;
+    alter->error = (int16_t)cluster_copy_check(alter->cluster, alter->step, alter->name,
+                                               &alter->copy, &alter->message);
+    return alter->error == KAFKA_NONE;
+}
+
 /* A broker's settings are written even if they stay the same: it reads its files again then. */
 static bool alter_differs(const struct alter *alter, const struct cluster_override *override)
 {
@@ -312,15 +330,22 @@ static bool alter_differs(const struct alter *alter, const struct cluster_overri
 static enum step_result alter_resource(struct alter *alter)
 {
     if (!alter_allowed(alter) || !alter_names_one(alter) || !alter_check(alter) ||
-        !alter_exists(alter))
+        !alter_exists(alter) || !alter_check_copy(alter))
         return cluster_done(alter->step);
     if (alter->validate_only) return cluster_done(alter->step);
-    if (step_room(alter->step) < 2 * alter->count + 1) {
+    uint32_t records_before = alter->step->record_count;
+    uint32_t room = 2 * alter->count + 1;
+    if (alter->copy.origin != COPY_NOT_REQUESTED && room + 1 < STEP_RECORDS_MAX) {
+        const struct image_topic *copy = image_topic(alter->cluster->image, alter->name);
+        enum step_result changed =
+            cluster_copy_change(alter->cluster, alter->step, copy, &alter->copy, room);
+        if (changed != STEP_DONE) return changed;
+    }
+    if (step_room(alter->step) < room) {
         (void)alter_fail(alter, KAFKA_POLICY_VIOLATION,
                          VIEW("too many config changes; split the request"));
         return STEP_DONE;
     }
-    uint32_t records_before = alter->step->record_count;
     bool min_insync = false;
     for (uint32_t i = 0; i < alter->count; i++) {
         if (!alter_differs(alter, &alter->overrides[i])) continue;
@@ -508,6 +533,16 @@ static bool alter_read_op(struct alter *alter,
     return in->config_operation == ALTER_SET || alter_merge_list(alter, in, out);
 }
 
+/* The commands send version 1, which has tagged fields. */
+static void alter_read_copy(struct alter *alter, struct view id, struct view tags)
+{
+    bool by_command =
+        alter->count == 1 && alter->step->caller.version >= 1 && !from_config_tool_present(tags);
+    alter->copy = (struct cluster_copy_request){
+        by_command ? COPY_FROM_COMMAND : COPY_FROM_CONFIG_TOOL, id, -1};
+    (void)source_epoch_read(tags, &alter->copy.source_epoch);
+}
+
 static bool alter_read_ops(struct alter *alter, const void *resource)
 {
     const struct incremental_alter_configs_request_alter_configs_resource *in = resource;
@@ -522,6 +557,8 @@ static bool alter_read_ops(struct alter *alter, const void *resource)
             return alter_fail(alter, KAFKA_INVALID_REQUEST,
                               VIEW("duplicate config name in the request"));
         if (!alter_read_op(alter, &in->configs.items[i], &alter->overrides[i])) return false;
+        if (alter_is_copy_state(alter, in->configs.items[i].name))
+            alter_read_copy(alter, alter->overrides[i].value, in->configs.items[i].tags);
     }
     return true;
 }
@@ -530,7 +567,7 @@ ALTER_HANDLER(cluster_incremental_alter_configs, incremental_alter_configs, alte
 
 /* ---- AlterConfigs ---------------------------------------------------------------------------- */
 
-/* The whole new set: what is there and not named goes. */
+/* The whole new set: what is there and not named goes, except for a copy's state. */
 static bool alter_read_set(struct alter *alter, const void *resource)
 {
     const struct alter_configs_request_alter_configs_resource *in = resource;
@@ -553,9 +590,12 @@ static bool alter_read_set(struct alter *alter, const void *resource)
                 alter, KAFKA_INVALID_REQUEST,
                 JOIN(alter->step->arena, VIEW("missing value for config "), config->name));
         alter->overrides[alter->count++] = (struct cluster_override){config->name, config->value};
+        if (alter_is_copy_state(alter, config->name))
+            alter->copy = (struct cluster_copy_request){COPY_FROM_CONFIG_TOOL, config->value, -1};
     }
     for (uint32_t i = 0; before != NULL && i < before->count; i++) {
-        if (names_seen(&names, before->items[i].name) == 0)
+        if (names_seen(&names, before->items[i].name) == 0 &&
+            !alter_is_copy_state(alter, before->items[i].name))
             alter->overrides[alter->count++] =
                 (struct cluster_override){before->items[i].name, VIEW_NULL};
     }

@@ -163,7 +163,6 @@ static bool assign_add_partition(const struct cluster *cluster,
     record->isr.items = isr;
     record->isr.count = in_sync;
     record->leader = assign_leader(cluster, isr, in_sync);
-    record->leader_epoch = 0;
     record->partition_epoch = 0;
     if (image_metadata_version(cluster->image) >= FEATURE_METADATA_DIRECTORIES) {
         record->directories.items = directories;
@@ -184,6 +183,7 @@ bool cluster_assign_add(const struct cluster *cluster,
         if (record == NULL) return false;
         record->topic_id = topic_id;
         record->partition_id = first + (int32_t)i;
+        record->leader_epoch = partitions->leader_epoch;
         if (!assign_add_partition(cluster, step, record, partitions->items[i])) return false;
     }
     return true;

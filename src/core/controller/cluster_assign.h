@@ -9,6 +9,7 @@
 struct cluster_assigned {
     struct image_ids *items;
     uint32_t count;
+    int32_t leader_epoch; /* The first one of each partition. */
 };
 
 /* What is wrong with an assignment by hand in which each partition must have `factor` replicas; the

@@ -67,6 +67,7 @@ struct cluster {
     bool fast_failover;    /* dohle.fast.failover.enable; set at the activation. */
     bool handover_due;     /* A member of some ELR has reported an unreachable peer. */
     bool elect_due;        /* Leaderless partitions are left over from an unfencing. */
+    bool copies_due;       /* cluster_copy_upgrade() may have work. */
     int16_t kraft_version; /* Finalized level of kraft.version: of the quorum. */
     int64_t
         session_check_ms; /* When the sessions are looked at next, and each periodic task runs. */

@@ -2,6 +2,8 @@
  * replicas. The checks stand in Kafka's order. */
 #include "core/controller/change.h"
 
+#include "base/copy_ranges.h"
+#include "core/controller/cluster_copy.h"
 #include "core/replication/isr_history.h"
 #include "core/replication/least_epoch.h"
 #include "core/replication/log_comparison.h"
@@ -118,6 +120,11 @@ static bool altering_raise_epoch(const struct altering *altering,
     if (partition->leader == IMAGE_NO_LEADER ||
         !image_ids_have(image_list(partition, IMAGE_REPLICAS), altering->request->broker_id))
         return true;
+    if (least_epoch_is_in_later_range(least, partition->leader_epoch))
+        return step_room(altering->step) == 0 ||
+               cluster_copy_enter_range(altering->cluster, altering->step,
+                                        (struct change_place){topic, altering->in->partition_index},
+                                        copy_range_of(least));
     int16_t version = feature_partition_version(image_metadata_version(altering->cluster->image));
     int64_t count = MIN((int64_t)least - partition->leader_epoch, EPOCH_RAISES_MAX);
     for (; count > 0 && step_room(altering->step) > 0; count--) {

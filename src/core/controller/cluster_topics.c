@@ -5,8 +5,11 @@
  * or taken off again. */
 #include "core/controller/cluster_assign.h"
 
+#include "base/copy_ranges.h"
+#include "core/controller/cluster_copy.h"
 #include "core/names.h"
 #include "core/protected_topics.h"
+#include "core/restore.h"
 #include "gen/create_partitions_request.h"
 #include "gen/create_partitions_response.h"
 #include "gen/create_topics_request.h"
@@ -14,6 +17,7 @@
 #include "gen/delete_topics_request.h"
 #include "gen/delete_topics_response.h"
 #include "gen/remove_topic_record.h"
+#include "gen/tags/source_epoch.h"
 #include "gen/topic_record.h"
 
 #define TOPICS_PARTITIONS_MAX 10000 /* Of one CreateTopics request, as in Kafka. */
@@ -166,11 +170,27 @@ static bool creation_clears_elr(const struct creation *creation)
     return false;
 }
 
+/* Above 0 exactly if the topic is a copy. */
+static int32_t creation_leader_epoch(const struct create_topics_request_creatable_topic *in)
+{
+    for (int32_t i = in->configs.count - 1; i >= 0; i--) {
+        const struct create_topics_request_creatable_topic_config *config = &in->configs.items[i];
+        if (!view_is(config->name, RESTORE_CONFIG)) continue;
+        if (config->value.size == 0) break;
+        int32_t source_epoch = -1;
+        (void)source_epoch_at_creation_read(config->tags, &source_epoch);
+        return cluster_copy_first_epoch(source_epoch);
+    }
+    return 0;
+}
+
 static bool creation_add_records(struct creation *creation,
                                  const struct cluster_assigned *partitions,
                                  struct uuid id)
 {
     struct step *step = creation->step;
+    if (partitions->leader_epoch > 0 && !cluster_copy_move_producer_ids(creation->cluster, step))
+        return false;
     struct topic_record *topic = step_add(step, &wire_topic_record, 0);
     if (topic == NULL) return false;
     topic->name = creation->in->name;
@@ -241,8 +261,9 @@ static bool creation_run(struct creation *creation, bool validate_only)
               (creation->in->assignments.count > 0 ? creation_assigned(creation, &partitions)
                                                    : creation_placed(creation, &partitions));
     if (!ok || creation->step->arena->failed) return false;
-    uint32_t records =
-        1 + creation->config_count + creation_clears_elr(creation) + partitions.count;
+    partitions.leader_epoch = creation_leader_epoch(creation->in);
+    uint32_t records = 1 + creation->config_count + creation_clears_elr(creation) +
+                       partitions.count + (partitions.leader_epoch > 0);
     if (records > step_room(creation->step))
         return creation_fail(
             creation, KAFKA_POLICY_VIOLATION,
@@ -585,6 +606,8 @@ static bool growth_run(struct growth *growth, bool validate_only)
     if (!cluster_charge(growth->step, partitions.count))
         return growth_fail(growth, KAFKA_THROTTLING_QUOTA_EXCEEDED, CLUSTER_QUOTA_USED_UP);
     if (validate_only) return true;
+    if (first != NULL)
+        partitions.leader_epoch = copy_range_of(first->leader_epoch) * COPY_RANGE_EPOCHS;
     return cluster_assign_add(growth->cluster, growth->step, growth->topic->id,
                               growth->topic->partition_count, &partitions);
 }
