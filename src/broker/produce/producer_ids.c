@@ -7,6 +7,7 @@
 #include "broker/produce/produce.h"
 #include "broker/security/auth.h"
 #include "broker/shard/rpc.h"
+#include "core/metadata/copies.h"
 #include "gen/allocate_producer_ids_request.h"
 #include "gen/allocate_producer_ids_response.h"
 #include "gen/init_producer_id_request.h"
@@ -128,7 +129,8 @@ void producer_ids_allocate(struct request *request)
         request_reply(request, out);
         return;
     }
-    if (node->produces->ids.next < node->produces->ids.end) {
+    if (node->produces->ids.next < node->produces->ids.end &&
+        node->produces->ids.next >= copies_producer_id_min(node->image)) {
         id_give(node, wait);
         return;
     }

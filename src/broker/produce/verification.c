@@ -1,8 +1,10 @@
 /* verification.c - see verification.h. */
 #include "broker/produce/verification.h"
 
+#include "broker/metadata/metadata.h"
 #include "broker/produce/produce.h"
 #include "broker/replica/replica.h"
+#include "core/metadata/copies.h"
 #include "gen/add_partitions_to_txn_request.h"
 #include "gen/add_partitions_to_txn_response.h"
 #include "log/partition/producers_query.h"
@@ -374,6 +376,10 @@ static void call_done(struct rpc_call *call, enum kafka_error error, const void 
 static bool call_send(struct verification *verification)
 {
     struct node *node = node_of(verification->request->shard);
+    /* A producer from the source of a copy retries forever, and sends no FindCoordinator. */
+    if (copies_have_existed(node->image) &&
+        image_topic(node->image, VIEW(TRANSACTION_TOPIC)) == NULL)
+        metadata_auto_create(node, VIEW(TRANSACTION_TOPIC), NULL);
     return rpc_send_to_coordinator(node, VIEW(TRANSACTION_TOPIC), verification->transactional_id,
                                    &verification->call);
 }

@@ -1,5 +1,6 @@
 /* transaction_operation.c - runs one decision for a request; see transaction_inside.h. */
 #include "broker/transaction/transaction_inside.h"
+#include "core/metadata/copies.h"
 
 #define OPERATION_UNITS      4u
 #define METADATA_VERSION_4_2 28
@@ -52,6 +53,7 @@ static void run(struct transaction_operation *operation)
     }
     struct transaction_machine *m = coordinator_machine(part);
     coordinator_step(part, &step, operation->request);
+    m->all.producer_id_min = copies_producer_id_min(node->image);
     operation->error = operation->decide(operation, &m->all, &step);
     error = coordinator_commit(part, &step);
     if (error != KAFKA_NONE) {

@@ -12,7 +12,7 @@ void transactions_supply_producer_id(struct transactions *all, int64_t id)
 
 static bool take_producer_id(struct transactions *all, int64_t *out)
 {
-    *out = all->spare_producer_id;
+    *out = all->spare_producer_id < all->producer_id_min ? -1 : all->spare_producer_id;
     all->spare_producer_id = -1;
     all->producer_id_wanted = *out < 0;
     return *out >= 0;
@@ -166,7 +166,8 @@ enum kafka_error transaction_init(struct transactions *all,
     next.start_wall_ms = -1;
     next.last_epoch = from.epoch;
     if (from.id == -1 || from.epoch == now->producer.epoch) bump_epoch(&next);
-    if (transaction == NULL || next.producer.epoch > EPOCH_LAST) {
+    bool is_retired = from.id == -1 && now->producer.id < all->producer_id_min;
+    if (transaction == NULL || next.producer.epoch > EPOCH_LAST || is_retired) {
         if (!take_producer_id(all, &next.producer.id)) return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
         next.producer.epoch = 0;
     }

@@ -117,6 +117,7 @@ struct transactions {
     int64_t abort_at_ms, expire_at_ms; /* The next checks, on the monotonic clock. */
     uint32_t unchecked;                /* Of `ongoing`, in the check in progress. */
     int64_t spare_producer_id;         /* -1: none. */
+    int64_t producer_id_min;           /* Set by the owner. No new producer gets a lower id. */
     bool producer_id_wanted;
 };
 

@@ -6,10 +6,12 @@
  *    batches, and apply them to the log (update.h). */
 #include <errno.h>
 
+#include "base/copy_ranges.h"
 #include "log/format/scan.h"
 #include "log/partition/journaling.h"
 #include "log/partition/loss/damage.h"
 #include "log/partition/partition_dir.h"
+#include "log/partition/producers_promoted.h"
 #include "log/partition/roll.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"
@@ -70,10 +72,11 @@ void log_batch_rules(const struct log *log, const struct log_append *in, struct 
 
 /* May the batch's producer write it? Fills `out` for a duplicate. */
 static int append_producer(const struct append *append,
-                           const struct batch_header *header,
+                           const struct batch_verdict *verdict,
                            struct log_appended *out)
 {
     const struct log *log = append->log;
+    const struct batch_header *header = &verdict->header;
     struct producer_marker marker;
     struct view batch = view_of(append_bytes(append), append->size_bytes);
     if (!producers_marker(header, batch, &marker)) {
@@ -82,7 +85,14 @@ static int append_producer(const struct append *append,
     }
     marker.txn_version = append->in->marker_txn_version;
     struct producer_batch first_time;
-    int result = producers_check(&log->producers, header, &marker, append->in->origin, &first_time);
+    bool may_be_from_source = append->in->leader_epoch >= COPY_RANGE_EPOCHS &&
+                              append->in->origin == LOG_CLIENT && header->producer_id >= 0 &&
+                              (header->attributes & BATCH_TRANSACTIONAL) == 0;
+    int64_t create_ms = verdict->append_time ? -1 : verdict->max_timestamp_ms;
+    int result = may_be_from_source ? producers_check_promoted(&log->producers, &log->epochs,
+                                                               header, create_ms, &first_time)
+                                    : producers_check(&log->producers, header, &marker,
+                                                      append->in->origin, &first_time);
     if (result == LOG_DUPLICATE) {
         out->offset_first = first_time.offset_last - first_time.offset_delta;
         out->offset_end = first_time.offset_last + 1;
@@ -111,7 +121,7 @@ static int append_check_prepared(struct append *append,
     }
     if (append->size_bytes > log->config.segment_bytes) return LOG_E_SEGMENT;
 
-    int result = append_producer(append, &verdict->header, out);
+    int result = append_producer(append, verdict, out);
     if (result != LOG_OK) return result;
     append->batch_count = 1;
     append->offset_first = log->end;
