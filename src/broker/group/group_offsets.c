@@ -6,12 +6,14 @@
 #include "broker/group/group_coordinator.h"
 #include "broker/security/auth.h"
 #include "core/group/offsets.h"
+#include "core/metadata/copies.h"
 #include "gen/offset_commit_request.h"
 #include "gen/offset_commit_response.h"
 #include "gen/offset_delete_request.h"
 #include "gen/offset_delete_response.h"
 #include "gen/offset_fetch_request.h"
 #include "gen/offset_fetch_response.h"
+#include "gen/tags/expected_offset.h"
 #include "net/subrequest.h"
 
 #define OFFSETS_BY_ID_FROM 10
@@ -115,6 +117,22 @@ static bool commit_answers(struct commit *commit, bool *left)
     return true;
 }
 
+/* A mirror's commit is conditional. The groups also have the commits that are not yet replicated.
+ */
+static enum kafka_error commit_check_expected(const struct commit *commit,
+                                              const struct groups *groups,
+                                              const struct offsets_put *put)
+{
+    const struct offset_commit_request *in = commit->request->message;
+    int64_t expected;
+    if (!expected_offset_read(put->in->tags, &expected)) return KAFKA_NONE;
+    enum copies_state state = copies_state(node_of(commit->request->shard)->image, put->topic);
+    if (state == COPIES_WRITABLE || state == COPIES_PROMOTING) return KAFKA_POLICY_VIOLATION;
+    struct offsets_found found =
+        offsets_find(groups, in->group_id, put->topic, put->in->partition_index, put->topic_id);
+    return found.unstable || found.offset != expected ? KAFKA_STALE_MEMBER_EPOCH : KAFKA_NONE;
+}
+
 /* The records of what is left. The error of the whole, if the step cannot hold them. */
 static enum kafka_error commit_puts(struct commit *commit,
                                     struct coordinator_part *part,
@@ -132,6 +150,8 @@ static enum kafka_error commit_puts(struct commit *commit,
                 .topic_id = topic->id,
                 .in = &in->topics.items[t].partitions.items[p],
             };
+            *error = (int16_t)commit_check_expected(commit, group_coordinator_groups(part), &put);
+            if (*error != KAFKA_NONE) continue;
             *error = (int16_t)offsets_commit_put(group_coordinator_groups(part), step, by, &put);
             if (*error != KAFKA_NONE && *error != KAFKA_OFFSET_METADATA_TOO_LARGE)
                 return (enum kafka_error) * error; /* One that is not the member's fails all. */

@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "core/group/offsets_internal.h"
+#include "core/metadata/copies.h"
 #include "gen/offset_commit_key.h"
 #include "gen/offset_commit_request.h"
 #include "gen/offset_commit_value.h"
@@ -450,6 +451,8 @@ enum kafka_error offsets_commit_check(struct groups *groups,
     if (group != NULL && group->status == GROUP_UNLOADED) return KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (group != NULL) return group->type->check_commit(group, in, step->caller.version);
     if (in->generation < 0) return KAFKA_NONE; /* The first offset creates the group. */
+    /* A member from the source of a copy must join again. GROUP_ID_NOT_FOUND would be fatal. */
+    if (groups->image != NULL && copies_have_existed(groups->image)) return KAFKA_UNKNOWN_MEMBER_ID;
     return in->transactional || step->caller.version >= 9 ? KAFKA_GROUP_ID_NOT_FOUND
                                                           : KAFKA_ILLEGAL_GENERATION;
 }

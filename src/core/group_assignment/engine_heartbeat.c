@@ -2,6 +2,7 @@
 #include "core/config.h"
 #include "core/group_assignment/engine_internal.h"
 #include "core/join.h"
+#include "core/metadata/copies.h"
 
 bool engine_heartbeat_fail(struct engine_heartbeat *h, enum kafka_error error, struct view message)
 {
@@ -33,6 +34,11 @@ bool engine_heartbeat_find_group(struct engine_heartbeat *h)
     bool available =
         other == NULL || (h->type->replaces_classic && other->type == h->groups->types->initial &&
                           group_usage(other) != GROUP_IN_USE);
+    /* A member from the source of a copy must join again. GROUP_ID_NOT_FOUND would be fatal. */
+    if (h->member_epoch > 0 && available && h->groups->image != NULL &&
+        copies_have_existed(h->groups->image))
+        return engine_heartbeat_fail(h, KAFKA_UNKNOWN_MEMBER_ID,
+                                     VIEW("the group has no members in this cluster"));
     if (h->member_epoch != 0 || !available)
         return engine_heartbeat_fail(
             h, KAFKA_GROUP_ID_NOT_FOUND,
