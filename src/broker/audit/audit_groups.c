@@ -10,6 +10,7 @@
 #include "gen/offset_commit_response.h"
 #include "gen/offset_delete_request.h"
 #include "gen/offset_delete_response.h"
+#include "gen/tags/mirrored.h"
 
 /* An administrator commits without being a member. So does a consumer that assigns its partitions
  * itself, and only the frequency tells the two apart. */
@@ -17,7 +18,9 @@ void audit_offset_commit(struct audit_writer *w, const void *request, const void
 {
     const struct offset_commit_request *in = request;
     const struct offset_commit_response *out = response;
-    if (in->generation_id_or_member_epoch >= 0 || audit_count_commit(w, in->group_id)) return;
+    if (in->generation_id_or_member_epoch >= 0) return;
+    if (mirrored_commit_present(in->tags)) audit_note_mirror(w);
+    if (audit_count_commit(w, in->group_id)) return;
     audit_line_field(&w->context, "group", in->group_id);
     bool by_id = false; /* Then the response's names are not sent, and need not be valid. */
     audit_foreach (topic, in->topics)
@@ -66,6 +69,7 @@ void audit_alter_share_group_offsets(struct audit_writer *w,
 {
     const struct alter_share_group_offsets_request *in = request;
     const struct alter_share_group_offsets_response *out = response;
+    if (mirrored_share_offsets_present(in->tags)) audit_note_mirror(w);
     w->error = out->error_code;
     audit_line_field(&w->context, "group", in->group_id);
     audit_foreach (topic, out->responses)

@@ -12,6 +12,7 @@ static const uint32_t lines_max[] = {
     [AUDIT_REPEAT_FAILURE] = 100,
     [AUDIT_REPEAT_COMMIT] = 10,
     [AUDIT_REPEAT_MARKER] = 0,
+    [AUDIT_REPEAT_MIRROR] = 0,
 };
 
 struct repeat {

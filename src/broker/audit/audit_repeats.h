@@ -11,6 +11,7 @@ enum audit_repeat_kind {
     AUDIT_REPEAT_FAILURE, /* The first 100 of each minute are logged. */
     AUDIT_REPEAT_COMMIT,  /* The first 10 of a minute are; after more, none until a quiet minute. */
     AUDIT_REPEAT_MARKER,  /* None is. */
+    AUDIT_REPEAT_MIRROR,  /* None is. */
 };
 
 /* NULL: log the event, also if there is no room for its key. Otherwise the caller adds the event to

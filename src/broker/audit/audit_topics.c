@@ -8,6 +8,7 @@
 #include "gen/delete_records_response.h"
 #include "gen/delete_topics_request.h"
 #include "gen/delete_topics_response.h"
+#include "gen/tags/mirrored.h"
 #include "gen/write_txn_markers_request.h"
 #include "gen/write_txn_markers_response.h"
 
@@ -70,6 +71,7 @@ void audit_delete_records(struct audit_writer *w, const void *request, const voi
 {
     const struct delete_records_request *in = request;
     const struct delete_records_response *out = response;
+    if (mirrored_deletion_present(in->tags)) audit_note_mirror(w);
     audit_foreach (topic, out->topics)
         audit_foreach (result, topic->partitions)
             audit_result(w, topic->name, result->partition_index, result->error_code);

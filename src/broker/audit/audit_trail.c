@@ -3,6 +3,7 @@
 #include "broker/audit/audit_repeats.h"
 #include "broker/audit/audit_writer.h"
 #include "broker/security/auth.h"
+#include "core/metadata/copies.h"
 #include "security/sasl/text.h"
 #include "text/out.h"
 
@@ -135,9 +136,33 @@ void audit_detail(struct audit_writer *w)
     }
 }
 
+void audit_note_mirror(struct audit_writer *w)
+{
+    w->from_mirror = w->event->client != NULL &&
+                     auth_probe(w->event->client, AUTH_ALTER, AUTH_CLUSTER, AUTH_CLUSTER_NAME);
+}
+
+/* The key has neither group nor topic, so that the number of lines does not grow with theirs. */
+static bool count_mirrored(struct audit_writer *w, struct view topic, int16_t outcome)
+{
+    if (!w->from_mirror || image_topic(w->node->image, topic) == NULL ||
+        copies_state(w->node->image, topic) != COPIES_MIRRORING)
+        return false;
+    end_line(w);
+    put_request(w);
+    audit_line_format(&w->line, " outcome=%s", outcome_name(outcome));
+    audit_line_field(&w->line, "client", w->event->client_id);
+    audit_line_format(&w->line, " mirror=true");
+    uint64_t *counter = audit_repeats_counter(w->node, AUDIT_REPEAT_MIRROR, &w->line);
+    audit_line_truncate(&w->line, 0);
+    if (counter != NULL) ++*counter;
+    return counter != NULL;
+}
+
 bool audit_partition(struct audit_writer *w, struct view topic, int32_t partition, const char *list)
 {
     int16_t outcome = audit_outcome(w, topic, partition);
+    if (count_mirrored(w, topic, outcome)) return false;
     if (w->topic != NULL && w->topic == topic.data && w->outcome == outcome && !is_full(w)) {
         audit_line_format(&w->line, ",%d", partition);
         return true;
@@ -152,6 +177,7 @@ bool audit_partition(struct audit_writer *w, struct view topic, int32_t partitio
 bool audit_count_commit(struct audit_writer *w, struct view group)
 {
     assert(w->line.size_bytes == 0);
+    if (w->from_mirror) return false;
     put_request(w);
     audit_line_field(&w->line, "client", w->event->client_id);
     audit_line_field(&w->line, "group", group);
@@ -221,9 +247,12 @@ static bool count_markers(struct node *node, const struct request *request)
 void audit_respond(struct shard *shard, struct request *request, const void *response)
 {
     /* After a failed allocation, the response may be incomplete. */
-    struct audit_event event = {&request->principal, request->client_id, request->api,
+    struct audit_event event = {&request->principal,
+                                request->client_id,
+                                request->api,
                                 request->message,
-                                .response = request->arena.failed ? NULL : response};
+                                .response = request->arena.failed ? NULL : response,
+                                .client = request};
     if (request->message != NULL && !count_markers(node_of(shard), request))
         audit_log(node_of(shard), &event);
 }

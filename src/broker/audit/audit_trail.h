@@ -9,8 +9,9 @@ struct audit_event {
     struct view client_id;
     const struct wire_api *api;
     const void *request;
-    const void *response;        /* NULL: the outcome is unknown. */
-    const struct principal *via; /* The broker that has forwarded it, or NULL. */
+    const void *response;         /* NULL: the outcome is unknown. */
+    const struct principal *via;  /* The broker that has forwarded it, or NULL. */
+    const struct request *client; /* For its permissions; NULL if it was forwarded. */
 };
 
 /* O(n log n) in the items of the request. Without memory, it logs outcomes as unknown. */

@@ -26,6 +26,7 @@ struct audit_writer {
     struct audit_result *results;
     uint32_t result_count, result_room, next_result;
     bool sorted;
+    bool from_mirror;     /* See audit_note_mirror(). */
     uint32_t head_bytes;  /* Of what a continuation of `line` repeats; 0: it has no detail yet. */
     int16_t outcome;      /* Of `line` or `counter`. */
     uint64_t *counter;    /* Of failures that are no longer logged, or NULL. */
@@ -51,6 +52,10 @@ bool audit_partition(struct audit_writer *w,
                      struct view topic,
                      int32_t partition,
                      const char *list);
+
+/* Call it first if the request says that it is a mirror's. If the user is an administrator,
+ * audit_partition() then only counts the partitions of mirror topics. */
+void audit_note_mirror(struct audit_writer *w);
 
 /* True: this client commits to the group so often that the request was only counted. */
 bool audit_count_commit(struct audit_writer *w, struct view group);

@@ -122,7 +122,7 @@ static void envelope_done(struct controller_call *call, int16_t error)
         audit_log(node_of(request->shard),
                   &(struct audit_event){&client->principal, client->client_id, client->api,
                                         client->message, request->arena.failed ? NULL : call->out,
-                                        &envelope->broker.principal});
+                                        .via = &envelope->broker.principal});
     const struct wire_form *head =
         wire_form(&wire_response_header,
                   wire_response_header_version(envelope->client.api, envelope->client.version));

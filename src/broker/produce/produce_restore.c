@@ -5,10 +5,10 @@
 #include "broker/audit/audit_repeats.h"
 #include "broker/produce/produce_internal.h"
 #include "broker/security/auth.h"
+#include "core/metadata/copies.h"
 #include "core/restore.h"
 #include "gen/tags/restore_position.h"
 #include "record/crc.h"
-#include "security/sasl/text.h"
 
 static uint8_t *writable(const struct produce_part *part, struct view batch)
 {
@@ -39,8 +39,13 @@ static void audit(const struct produce_part *part, struct view topic, int16_t er
     uint64_t *counter =
         error == KAFKA_NONE ? NULL : audit_repeats_counter(node, AUDIT_REPEAT_FAILURE, &line);
     audit_line_field(&line, "client", request->client_id);
+    if (error == KAFKA_NONE && copies_state(node->image, topic) == COPIES_MIRRORING) {
+        audit_line_format(&line, " mirror=true");
+        counter = audit_repeats_counter(node, AUDIT_REPEAT_MIRROR, &line);
+    }
     audit_line_field(&line, "topic", topic);
-    if (error == KAFKA_NONE) counter = audit_repeats_counter(node, AUDIT_REPEAT_COMMIT, &line);
+    if (error == KAFKA_NONE && counter == NULL)
+        counter = audit_repeats_counter(node, AUDIT_REPEAT_COMMIT, &line);
     if (counter != NULL)
         ++*counter;
     else
@@ -117,13 +122,11 @@ bool produce_restore_admit(struct produce_part *part)
     struct replica *replica = part->wait.replica;
     if (!replica_is_restoring(replica))
         return refuse(part, KAFKA_POLICY_VIOLATION, "the topic is not being restored or mirrored");
-    struct view id = image_config(
-        image_configs(replica->node->image, IMAGE_RESOURCE_TOPIC, log_topic(replica->log)),
-        VIEW(RESTORE_CONFIG));
+    struct view id = copies_id(replica->node->image, log_topic(replica->log));
     if (!part->keeps_offsets)
         return refuse(
             part, KAFKA_POLICY_VIOLATION,
-            sasl_skip(&id, RESTORE_MIRROR_PREFIX)
+            copies_state_of_id(id) != COPIES_RESTORING
                 ? "the topic is a read-only mirror; `dohle mirror promote` makes it writable"
                 : "the topic is being restored; if `dohle restore` has stopped, run it again");
     if (crc_32c(id.data, id.size) != part->restore_crc)
