@@ -150,15 +150,18 @@ static void creation_of_internal_topic(struct creation *creation,
     }
 }
 
+int16_t metadata_registry_replication_factor(const struct node *node)
+{
+    static const char setting[] = "offsets.topic.replication.factor";
+    bool alone = channel_standalone(node) && !is_set(node, setting);
+    return (int16_t)(alone ? 1 : broker_setting_number(node, setting));
+}
+
 /* Also when a client asks for it first: with the broker's defaults it would lose schemas. */
 static void creation_of_registry_topic(struct creation *creation)
 {
-    static const char setting[] = "offsets.topic.replication.factor";
-    struct node *node = creation->node;
-    bool alone = channel_standalone(node) && !is_set(node, setting);
     creation->topic.num_partitions = 1;
-    creation->topic.replication_factor =
-        (int16_t)(alone ? 1 : broker_setting_number(node, setting));
+    creation->topic.replication_factor = metadata_registry_replication_factor(creation->node);
     creation->topic.configs.count = 0;
     creation_set_config(creation, VIEW("cleanup.policy"), VIEW("compact"));
     creation_set_config(creation, VIEW("unclean.leader.election.enable"), VIEW("false"));

@@ -30,3 +30,6 @@ void metadata_auto_create_reporting(struct node *node,
                                     const struct create_topics_request_creatable_topic *topic,
                                     const struct request *client,
                                     metadata_creation_failed *failed);
+
+/* With which the schema registry's topic is created. First shard. */
+int16_t metadata_registry_replication_factor(const struct node *node);

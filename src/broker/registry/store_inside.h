@@ -6,9 +6,12 @@
 
 #include <pthread.h>
 
+#include "broker/controller/controller.h"
 #include "broker/registry/image_memory.h"
 #include "broker/registry/store.h"
 #include "broker/shard/partition_client.h"
+#include "gen/create_topics_request.h"
+#include "gen/create_topics_response.h"
 #include "gen/list_groups_request.h"
 
 #define STORE_LANE IO_COMPUTE_REMOTE
@@ -47,6 +50,15 @@ struct store_load {
     int64_t skipped_offset;
 };
 
+/* The request that asks the controller whether the topic exists. */
+struct store_probe {
+    struct controller_call call;
+    struct arena arena;
+    struct create_topics_request_creatable_topic topic;
+    struct create_topics_request in;
+    struct create_topics_response out;
+};
+
 enum reader_state {
     READER_IDLE,
     READER_BACKING_OFF,
@@ -69,6 +81,7 @@ struct store_reader {
     const char *logged; /* The problem that was last logged since then. */
     struct say_limit skipped_log;
     struct store_load load;
+    struct store_probe probe;
     struct partition_reader client;
     int32_t asked_follower; /* The broker that was last asked to confirm the leader. */
 };

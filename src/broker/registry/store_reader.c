@@ -6,6 +6,7 @@
 
 #define FETCH_BYTES  (512 * 1024)
 #define POLL_MS      1000
+#define PROBE_MS     2000
 #define RETRY_MIN_MS 5
 #define RETRY_MAX_MS 250
 #define LOG_AFTER_MS 5000 /* Shorter failures are elections and restarts. */
@@ -239,6 +240,13 @@ static void advance(struct registry_store *store)
 {
     struct store_reader *reader = &store->reader;
     const struct store_position *position = &reader->position;
+    if (uuid_is_zero(reader->load.target.topic_id)) { /* There is no topic. */
+        if (position->loaded)
+            complete(store);
+        else
+            load_submit(store);
+        return;
+    }
     if (position->loaded && position->next_offset >= reader->load.end_offset &&
         position->leader_epoch == reader->load.target.leader_epoch) {
         confirm_leader(store, -1);
@@ -248,16 +256,57 @@ static void advance(struct registry_store *store)
     partition_client_fetch(&reader->client, position->next_offset, position->batch_epoch, fetched);
 }
 
+/* ---- a registry without a topic -------------------------------------------------------------- */
+
+static void probed(struct controller_call *call, int16_t error)
+{
+    struct registry_store *store = container_of(call, struct registry_store, reader.probe.call);
+    struct store_probe *probe = &store->reader.probe;
+    bool is_absent = error == KAFKA_NONE && probe->out.topics.count == 1 &&
+                     probe->out.topics.items->error_code == KAFKA_NONE;
+    arena_free(&probe->arena);
+    store->reader.load.target = (struct store_position){.leader_epoch = -1};
+    end_listed(&store->reader.client, is_absent ? KAFKA_NONE : KAFKA_UNKNOWN_TOPIC_OR_PARTITION, 0);
+}
+
+/* This node's metadata may lack a topic to which another node has already written. So the registry
+ * is empty only if the controller would create the topic. */
+static void probe_topic(struct registry_store *store)
+{
+    struct store_probe *probe = &store->reader.probe;
+    *probe = (struct store_probe){
+        .call = {.api_key = wire_create_topics_request.api_key,
+                 .version = wire_create_topics_request.version_max,
+                 .in = &probe->in,
+                 .out = &probe->out,
+                 .arena = &probe->arena,
+                 .arrived_ms = io_now_ms(store->node->io),
+                 .timeout_ms = PROBE_MS,
+                 .done = probed},
+    };
+    probe->topic.name = store->topic;
+    probe->topic.num_partitions = 1;
+    probe->topic.replication_factor = metadata_registry_replication_factor(store->node);
+    probe->in.topics.items = &probe->topic;
+    probe->in.topics.count = 1;
+    probe->in.timeout_ms = PROBE_MS;
+    probe->in.validate_only = true;
+    wire_defaults(&wire_create_topics_response, &probe->out);
+    arena_init(&probe->arena, store->node->mem, 0);
+    controller_submit(store->node, &probe->call);
+}
+
 /* ---- syncs ----------------------------------------------------------------------------------- */
 
-/* The first request creates the topic. After a deletion that would end the lookups that this node
+/* The first write creates the topic. After a deletion that would end the lookups that this node
  * can still answer, so it is left to the operator. */
 static enum kafka_error find_topic(struct registry_store *store)
 {
     struct node *node = store->node;
     const struct image_topic *topic = image_topic(node->image, store->topic);
     if (topic == NULL && store->stats.schemas > 0) return STORE_TOPIC_DELETED;
-    if (topic == NULL && is_awaited(store)) metadata_auto_create(node, store->topic, NULL);
+    if (topic == NULL && store->writer.state == WRITER_SYNCING)
+        metadata_auto_create(node, store->topic, NULL);
     if (topic == NULL || image_partition(topic, 0) == NULL) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     if (topic->partition_count != 1) return KAFKA_INVALID_PARTITIONS;
     if (!view_is(topic_setting(node, store->topic, VIEW("cleanup.policy")), "compact"))
@@ -277,7 +326,10 @@ static void begin(struct registry_store *store)
     reader->wanted = false;
     reader->started++;
     enum kafka_error error = find_topic(store);
-    if (error != KAFKA_NONE)
+    if (error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && !list_empty(&reader->waiting) &&
+        store->writer.state != WRITER_SYNCING)
+        probe_topic(store);
+    else if (error != KAFKA_NONE)
         retry(store, (int16_t)error);
     else
         partition_client_list(&reader->client, PARTITION_CLIENT_LEADER, PARTITION_CLIENT_LATEST,

@@ -8,6 +8,7 @@
 #include "broker/registry/record_json.h"
 #include "broker/registry/store_inside.h"
 #include "core/join.h"
+#include "core/metadata/copies.h"
 #include "record/batch_build.h"
 
 #define RETRY_MS   50
@@ -130,6 +131,21 @@ static void conclude(struct registry_store *store)
 
 /* ---- appending ------------------------------------------------------------------------------- */
 
+/* This node and the topic's leader may see a promotion at different times. */
+static void refused_by_copy(struct registry_store *store)
+{
+    enum copies_state state = copies_state(store->node->image, store->topic);
+    if (state == COPIES_WRITABLE)
+        pause_for(store, RETRY_MS);
+    else if (state == COPIES_RESTORING)
+        refuse(store, REGISTRY_E_NOT_PERMITTED,
+               "is being restored; if `dohle restore` has stopped, run it again");
+    else
+        refuse(
+            store, REGISTRY_E_NOT_PERMITTED,
+            "is a read-only mirror; change schemas in the source cluster, or run `dohle mirror promote`");
+}
+
 static void produced(struct partition_writer *client, int16_t code)
 {
     struct registry_store *store = container_of(client, struct registry_store, writer.client);
@@ -147,6 +163,8 @@ static void produced(struct partition_writer *client, int16_t code)
         refuse(store, REGISTRY_E_TOO_LARGE,
                "does not take a record of this size; split the schema with references, or raise "
                "the topic's max.message.bytes");
+    } else if (code == KAFKA_POLICY_VIOLATION) {
+        refused_by_copy(store);
     } else if (final) {
         refuse(store, REGISTRY_E_STORE, problem);
     } else if (code == PRODUCE_CONDITION_FAILED) {
