@@ -10,6 +10,7 @@
 #include "broker/raft/raft.h"
 #include "broker/tier/tier.h"
 #include "broker/tier_options.h"
+#include "core/metadata/copies.h"
 #include "log/log_damage.h"
 #include "log/log_set_aside.h"
 #include "log/log_unaccepted.h"
@@ -226,6 +227,8 @@ static void check_min_isr(struct subject subject,
 static void check_transactions(struct subject subject, const struct replica *replica)
 {
     if (replica->log == NULL || !log_is_ready(replica->log)) return;
+    /* The marker comes from the source, or from the promotion. */
+    if (copies_state(replica->node->image, subject.topic) != COPIES_WRITABLE) return;
     int64_t age_ms = log_oldest_transaction_ms(replica->log);
     if (age_ms > 0 && age_ms > broker_setting_number(replica->node, "transaction.max.timeout.ms"))
         report(subject, PROBLEM_TRANSACTION_HANGING,
