@@ -98,6 +98,9 @@ MUST_USE bool offsets_plan_deletion(struct talk *talk,
 /* Deletes the records before each row's `target`, and updates `start`. */
 MUST_USE bool offsets_delete_records(struct talk *talk, struct offset_rows *rows);
 
+/* The same for records that a copy's source has deleted. A mirror's audit trail only counts it. */
+MUST_USE bool offsets_copy_deletions(struct talk *talk, struct offset_rows *rows);
+
 /* Reports the partitions that have failed and why, each only once. False: there are such rows. */
 bool offsets_report(struct talk *talk, struct offset_rows *rows);
 

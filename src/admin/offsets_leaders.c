@@ -4,6 +4,7 @@
 #include "gen/delete_records_response.h"
 #include "gen/list_offsets_request.h"
 #include "gen/list_offsets_response.h"
+#include "gen/tags/mirrored.h"
 
 #define LIST_OFFSETS_VERSION 7
 #define TIME_LATEST          (-1)
@@ -24,6 +25,7 @@ struct leader_call {
     int64_t time_ms;
     int8_t isolation_level;
     size_t field; /* The offset in a row of what ListOffsets sets. */
+    struct view delete_tags;
 
     struct offset_row **batch;
     uint32_t batch_count;
@@ -96,6 +98,7 @@ static bool build_delete(struct leader_call *call, struct talk_question *out)
     if (partitions == NULL || topics == NULL || request == NULL) return false;
     request->topics.items = topics;
     request->timeout_ms = talk_server_timeout_ms(call->talk, TALK_BROKER(call->batch[0]->leader));
+    request->tags = call->delete_tags;
     for (uint32_t i = 0; i < call->batch_count; i++) {
         assert(call->batch[i]->target >= 0); /* -1 would delete everything. */
         partitions[i].partition_index = call->batch[i]->partition;
@@ -264,4 +267,14 @@ bool offsets_delete_records(struct talk *talk, struct offset_rows *rows)
                                          .build = build_delete,
                                          .take = take_delete,
                                          .field = offsetof(struct offset_row, start)});
+}
+
+bool offsets_copy_deletions(struct talk *talk, struct offset_rows *rows)
+{
+    return run_call((struct leader_call){.talk = talk,
+                                         .rows = rows,
+                                         .build = build_delete,
+                                         .take = take_delete,
+                                         .field = offsetof(struct offset_row, start),
+                                         .delete_tags = MIRRORED_DELETION});
 }

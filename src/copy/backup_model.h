@@ -149,9 +149,10 @@ struct backup_topic {
         is_unfinished; /* It is kept, and also has records of a later backup that did not finish. */
 
     /* Not stored. */
-    struct view target; /* Its name in the destination. */
-    bool exists;        /* This restore has created it there. */
-    int64_t covered_ms; /* The time of the last restore point that selected its name, or 0. */
+    struct view target;   /* Its name in the destination. */
+    bool exists;          /* This restore has created it there. */
+    int64_t covered_ms;   /* The time of the last restore point that selected its name, or 0. */
+    int32_t source_epoch; /* The highest leader epoch that its source is known to have had. */
 };
 
 /* A topic that the restore point `last_point` has, and `next_point` no longer. */

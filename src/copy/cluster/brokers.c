@@ -8,6 +8,7 @@
 #include "gen/describe_configs_request.h"
 #include "gen/incremental_alter_configs_request.h"
 #include "gen/incremental_alter_configs_response.h"
+#include "gen/tags/source_epoch.h"
 
 #define CONFIG_SET      0
 #define CONFIG_DELETE   1
@@ -303,6 +304,19 @@ struct view brokers_config(const topic_configs *configs, struct view name)
     return VIEW_NULL;
 }
 
+/* Gives the resource its own entry for RESTORE_CONFIG. */
+static void add_source_epoch(struct arena *arena,
+                             const struct backup_topic *topic,
+                             struct incremental_alter_configs_request_alter_configs_resource *out)
+{
+    if (out->configs.count != 1 || !view_is(out->configs.items->name, RESTORE_CONFIG)) return;
+    struct incremental_alter_configs_request_alterable_config config = *out->configs.items;
+    config.tags =
+        source_epoch_write(topic->source_epoch, backup_get(arena, SOURCE_EPOCH_TAGS_BYTES));
+    BACKUP_ARRAY(arena, out->configs.items, 1);
+    *out->configs.items = config;
+}
+
 enum copy_result brokers_alter(struct brokers *brokers,
                                const struct backup_topic *topics,
                                uint32_t count,
@@ -321,6 +335,7 @@ enum copy_result brokers_alter(struct brokers *brokers,
     for (uint32_t i = 0; i < count; i++) {
         resource.resource_name = topics[i].target;
         request.resources.items[i] = resource;
+        add_source_epoch(&brokers->talk.arena, &topics[i], &request.resources.items[i]);
     }
     const struct incremental_alter_configs_response *response =
         brokers_ask(brokers, -1, &wire_incremental_alter_configs_request, &request, 1);

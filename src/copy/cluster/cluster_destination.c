@@ -278,7 +278,7 @@ enum copy_result cluster_destination_set_starts(struct brokers *brokers, struct 
     backup_foreach (row, *rows)
         if (row->target > 0) rows->items[kept++] = *row;
     rows->count = kept;
-    if (!offsets_delete_records(&brokers->talk, rows)) backup_out_of_memory();
+    if (!offsets_copy_deletions(&brokers->talk, rows)) backup_out_of_memory();
     backup_foreach (row, *rows)
         if (row->error == KAFKA_POLICY_VIOLATION) row->error = KAFKA_NONE;
     return brokers_check_rows(brokers, rows);

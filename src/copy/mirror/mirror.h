@@ -8,7 +8,7 @@
 #include "copy/selection.h"
 #include "core/restore.h"
 
-#define MIRROR_PROMOTING_ID RESTORE_MIRROR_PREFIX "promoting"
+#define MIRROR_PROMOTING_ID RESTORE_PROMOTING_ID
 #define MIRROR_DEMOTING_ID  RESTORE_MIRROR_PREFIX "demoting"
 
 enum mirror_state {

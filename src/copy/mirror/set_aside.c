@@ -140,8 +140,9 @@ static void add_kept(struct set_aside *aside, const struct mirror_topic *topic)
     const struct backup_topic *saved = backup_find_topic(&aside->saved, topic->name);
     bool compacted = config_list_has(backup_config(saved, "cleanup.policy"), VIEW("compact"));
     struct backup_topic *kept = BACKUP_ADD(arena, aside->kept.topics);
-    *kept = (struct backup_topic){saved->name, topic->source->id, saved->replication_factor,
-                                  .target = saved->name};
+    *kept =
+        (struct backup_topic){saved->name, topic->source->id, saved->replication_factor,
+                              .target = saved->name, .source_epoch = topic->source->source_epoch};
     backup_foreach (config, saved->configs)
         if (restore_config_applies(config)) *BACKUP_ADD(arena, kept->configs) = *config;
     backup_set(arena, &kept->configs, VIEW(RESTORE_CONFIG),

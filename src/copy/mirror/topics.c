@@ -137,6 +137,21 @@ static enum copy_result find_hidden(struct mirror *mirror)
     return mirror_of_source(mirror, result);
 }
 
+/* Without the source, the checkpoints have its last known leader epochs. */
+static void note_source_epoch(struct mirror *mirror, const struct mirror_topic *topic)
+{
+    int32_t epoch = 0;
+    for (uint32_t i = 0; topic->local != NULL && i < topic->local->partitions.count; i++)
+        epoch = MAX(epoch, (int32_t)topic->partitions[i].stored.leader_epoch);
+    if (topic->source != NULL) {
+        const topic_metadata *metadata = talk_find_topic(&mirror->from.talk, topic->source->name);
+        for (int32_t i = 0; metadata != NULL && i < metadata->partitions.count; i++)
+            epoch = MAX(epoch, metadata->partitions.items[i].leader_epoch);
+        topic->source->source_epoch = epoch;
+    }
+    if (topic->local != NULL) topic->local->source_epoch = epoch;
+}
+
 enum copy_result mirror_survey(struct mirror *mirror)
 {
     forget_survey(mirror);
@@ -153,8 +168,11 @@ enum copy_result mirror_survey(struct mirror *mirror)
         !pair_topics(mirror) || !has_same_names(mirror))
         return COPY_FAILED;
     result = find_hidden(mirror);
-    return result != COPY_OK || mirror->topics.count == 0 ? result
-                                                          : mirror_read_checkpoints(mirror);
+    if (result == COPY_OK && mirror->topics.count > 0) result = mirror_read_checkpoints(mirror);
+    if (result != COPY_OK) return result;
+    backup_foreach (topic, mirror->topics)
+        note_source_epoch(mirror, topic);
+    return COPY_OK;
 }
 
 /* The source's topic with the options applied. Only a new one warns of configs that are left out.

@@ -6,6 +6,7 @@
 #include "gen/list_groups_response.h"
 #include "gen/offset_commit_request.h"
 #include "gen/offset_commit_response.h"
+#include "gen/tags/mirrored.h"
 
 #define COMMIT_BYTES (128U << 10) /* A coordinator writes one commit as one batch. */
 #define OFFSET_BYTES 64U          /* Of an offset's record, without its strings. */
@@ -51,6 +52,7 @@ static int16_t commit(struct brokers *brokers,
     struct offset_commit_request_offset_commit_request_partition *partition = NULL;
     wire_defaults(&wire_offset_commit_request, &request);
     request.group_id = group->id;
+    request.tags = MIRRORED_COMMIT;
     BACKUP_ARRAY(&brokers->talk.arena, request.topics.items, group->offsets.count);
     BACKUP_ARRAY(&brokers->talk.arena, partition, group->offsets.count);
     backup_foreach (offset, group->offsets) {
@@ -79,7 +81,8 @@ static int16_t set_share_offsets(struct brokers *brokers,
 
                                  const struct backup_group *group)
 {
-    struct alter_share_group_offsets_request request = {.group_id = group->id};
+    struct alter_share_group_offsets_request request = {.group_id = group->id,
+                                                        .tags = MIRRORED_SHARE_OFFSETS};
     struct alter_share_group_offsets_request_alter_share_group_offsets_request_partition
         *partition = NULL;
     BACKUP_ARRAY(&brokers->talk.arena, request.topics.items, group->offsets.count);

@@ -140,6 +140,8 @@ static int configure_topics(struct restore *restore)
             return JOB_INVALID;
         backup_foreach (partition, topic->partitions)
             partition->destination.producer_shift = PRODUCER_ID_SHIFT;
+        backup_foreach (partition, topic->partitions)
+            topic->source_epoch = MAX(topic->source_epoch, (int32_t)partition->leader_epoch);
         backup_set(&restore->arena, &topic->configs, VIEW(RESTORE_CONFIG),
                    sasl_format(&restore->arena, "%s/%s/%x/%.*s", restore->option, manifest, crc,
                                BACKUP_TEXT(topic->name)));

@@ -3,6 +3,7 @@
 #include "core/restore.h"
 #include "gen/create_topics_request.h"
 #include "gen/create_topics_response.h"
+#include "gen/tags/source_epoch.h"
 #include "security/sasl/text.h"
 
 struct survey {
@@ -88,6 +89,10 @@ static enum copy_result create(struct brokers *brokers,
         wanted.configs.items[wanted.configs.count++] =
             (struct create_topics_request_creatable_topic_config){config->name,
                                                                   .value = config->value};
+    uint8_t tags[SOURCE_EPOCH_AT_CREATION_TAGS_BYTES];
+    backup_foreach (config, wanted.configs)
+        if (view_is(config->name, RESTORE_CONFIG))
+            config->tags = source_epoch_at_creation_write(topic->source_epoch, tags);
     const struct create_topics_response *response =
         brokers_ask(brokers, -1, &wire_create_topics_request, &request, 7);
     if (response == NULL || response->topics.count != 1) return COPY_RETRY;
