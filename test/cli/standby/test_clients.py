@@ -1,0 +1,109 @@
+"""The requests of clients that have outlived a failover or a restore."""
+import time
+
+import pytest
+from copies import GROUP_ID_NOT_FOUND, OUT_OF_ORDER_SEQUENCE_NUMBER, OWN_IDS, RANGE, UNKNOWN_MEMBER_ID, epoch_end, leader_epoch, producer_id, promote
+from dohle import Node
+from support import SMALL, Producer, backup, batch, commit, dohle, mirror, new_archive, offset, restore, write
+from topic_calls import errors_of
+from topic_client import ask, create, produce_errors
+
+INVALID_PRODUCER_ID_MAPPING = 49
+NOW_MS = int(time.time() * 1000)
+
+
+@pytest.fixture(name="nodes")
+def two_nodes():
+    with Node(SMALL) as prod, Node(SMALL) as standby:
+        create(prod, "t")
+        yield prod, standby
+
+
+def fail_over(source, target):
+    mirror("run", source, target, "--once")
+    promote(target)
+
+
+def back_up_and_restore(source, target):
+    backup(archive := new_archive(), source)
+    restore(archive, target)
+
+
+def send(server, producer, sequence):
+    """The same arguments give the same batch."""
+    return write(server, "t", b"v", pid=producer, producer_epoch=0, sequence=sequence, first_ms=NOW_MS + sequence)
+
+
+@pytest.mark.parametrize("move", [fail_over, back_up_and_restore])
+def test_producers_and_consumers_continue(nodes, move):
+    prod, standby = nodes
+    old = producer_id(prod)
+    assert producer_id(standby) == old and Producer(standby, "local").id < OWN_IDS
+    assert [send(prod, old, sequence) for sequence in range(3)] == [0, 1, 2]
+    move(prod, standby)
+    assert min(producer_id(standby), Producer(standby, "local").id, Producer(standby, "new").id) >= OWN_IDS
+    assert [send(standby, old, sequence) for sequence in (1, 2, 3, 3)] == [1, 2, 3, 3]
+    same_id = batch(b"other", pid=old, producer_epoch=0, sequence=3, first_ms=NOW_MS - 1)
+    assert produce_errors(standby, "t", same_id) == [OUT_OF_ORDER_SEQUENCE_NUMBER]
+    assert {epoch_end(standby, epoch, version) for epoch in (0, 57, RANGE) for version in (2, 4)} == {3}
+    with Node(SMALL) as third:
+        move(standby, third)
+        write(third, "t", b"new")
+        assert leader_epoch(third) > leader_epoch(standby) > leader_epoch(prod)
+        assert epoch_end(third, leader_epoch(standby)) == 4
+        assert abs(producer_id(third) - producer_id(standby)) > 10000
+
+
+def test_a_transactional_producer_is_refused_by_a_cluster_that_had_no_transactions(nodes):
+    prod, standby = nodes
+    producer = Producer(prod, "old")
+    fail_over(prod, standby)
+    producer.server = standby
+    producer.write("t", b"v", error=INVALID_PRODUCER_ID_MAPPING)
+
+
+def test_elections_in_the_standby_rewind_no_consumer(nodes):
+    prod, standby = nodes
+    for end in (1, 2):
+        write(prod, "t", b"v")
+        mirror("run", prod, standby, "--once")
+        assert (epoch_end(standby, 0), epoch_end(standby, 57)) == (end, end)
+        assert standby.stop() == 0
+        standby.start()
+    promote(standby)
+    write(standby, "t", b"new")
+    standby.kill()
+    standby.start()
+    assert (epoch_end(standby, 0), epoch_end(standby, 2 * RANGE), epoch_end(standby, 0, replica=2)) == (2, 3, 0)
+    dohle("topic", "alter", "t", "--partitions", 2, "-b", standby.address)
+    assert leader_epoch(standby) == 2 * RANGE
+
+
+@pytest.mark.parametrize("diverges", [False, True])
+def test_clients_return_to_the_first_cluster(nodes, diverges):
+    prod, standby = nodes
+    old = producer_id(prod)
+    send(prod, old, 0)
+    fail_over(prod, standby)
+    if diverges:
+        write(prod, "t", b"diverged")
+    send(standby, old, 1)
+    mirror("demote", standby, prod, "--set-aside", new_archive(), "--yes")
+    assert leader_epoch(prod) > leader_epoch(standby)
+    fail_over(standby, prod)
+    assert [send(prod, old, sequence) for sequence in (1, 2)] == [1, 2]
+    assert (epoch_end(prod, leader_epoch(standby)), offset(prod, "t")) == (2, 3)
+
+
+def test_members_of_the_source_are_told_to_join_again(nodes):
+    def errors(server, group):
+        member = {"GroupId": group, "MemberId": "from-the-source"}
+        topics = [{"Name": "t", "Partitions": [{"PartitionIndex": 0}]}]
+        return errors_of([ask(server, "ConsumerGroupHeartbeat", 1, {**member, "MemberEpoch": 3}),
+                          ask(server, "OffsetCommit", 9, {**member, "GenerationIdOrMemberEpoch": 3, "Topics": topics})])
+
+    prod, standby = nodes
+    commit(prod, "copied", "t", 0)
+    fail_over(prod, standby)
+    assert errors(standby, "copied") == errors(standby, "unknown") == {UNKNOWN_MEMBER_ID}
+    assert errors(prod, "unknown") == {GROUP_ID_NOT_FOUND}
