@@ -6,6 +6,7 @@
 #include "broker/raft/raft.h"
 #include "broker/replica/replica.h"
 #include "log/log_damage.h"
+#include "log/log_heal.h"
 #include "log/partition/partition_dir.h"
 #include "log/replica/replica.h"
 #include "sim/cluster/disks/bit_rot.h"
@@ -48,6 +49,19 @@ static bool is_deleted_damage(const struct world *world,
            end <= (log >= 0 ? world->history.logs[log].deletable : partition->start);
 }
 
+/* In place of such records it writes their markers, and empty batches with their sequences. The log
+ * has no leader epoch for those offsets any more. */
+static bool replaces_deleted_damage(const struct world *world,
+                                    const struct world_partition *partition,
+                                    const struct batch_header *header,
+                                    struct view batch)
+{
+    bool has_records = header->record_count > 0 && (header->attributes & BATCH_CONTROL) == 0;
+    return header->leader_epoch == -1 && !has_records && !log_heal_is_filler(header) &&
+           is_deleted_damage(world, partition, batch_last_offset(header) + 1) &&
+           batch_crc_valid(header, batch);
+}
+
 static void verify_segment(struct world *world,
                            const struct server *server,
                            struct world_partition *partition,
@@ -66,7 +80,8 @@ static void verify_segment(struct world *world,
         if (header.base_offset > replica->verified && !ledger->compacted &&
             !is_deleted_damage(world, partition, header.base_offset))
             return;
-        if (world->bit_rot == NULL || !replica_files_is_placeholder(&header, batch))
+        if ((world->bit_rot == NULL || !replica_files_is_placeholder(&header, batch)) &&
+            !replaces_deleted_damage(world, partition, &header, batch))
             ledger_batch(ledger, server->name, &header, batch);
         world->counts[COUNT_BATCHES_COMPARED]++;
         replica->verified = batch_last_offset(&header) + 1;
