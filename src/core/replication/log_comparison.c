@@ -140,6 +140,30 @@ static enum verdict judge(const struct log_comparison *c, const struct log_peer 
     return c->disk_in_sync ? PEER_LOSES : PEER_MAY_WIN;
 }
 
+/* An epoch that has had no leader yet is corrupt, for no CRC covers it, or the metadata was
+ * restored from an older copy. So it cannot decide against a longer log. */
+static bool wins_by_unknown_epoch(const struct log_comparison *c,
+                                  const struct log_position *winner,
+                                  const struct log_position *loser)
+{
+    return winner->last_epoch >= c->offline_epoch && loser->last_epoch >= 0 &&
+           loser->last_epoch < c->offline_epoch && loser->end > winner->end;
+}
+
+/* `best` is NULL if the last leader has won. */
+static struct log_choice elect(const struct log_comparison *c, const struct log_peer *best)
+{
+    const struct log_position *winner = best != NULL ? &best->position : &c->own;
+    if (best != NULL && wins_by_unknown_epoch(c, winner, &c->own))
+        return (struct log_choice){LOG_CHOICE_DIVERGED, best->id};
+    for (uint32_t i = 0; i < c->peer_count && (best != NULL || !c->trusted); i++) {
+        const struct log_peer *peer = &c->peers[i];
+        if (peer->state == LOG_PEER_ANSWERED && wins_by_unknown_epoch(c, winner, &peer->position))
+            return (struct log_choice){LOG_CHOICE_DIVERGED, peer->id};
+    }
+    return (struct log_choice){LOG_CHOICE_ELECT, best != NULL ? best->id : c->id};
+}
+
 struct log_choice log_comparison_choose(const struct log_comparison *comparison)
 {
     const struct log_comparison *c = comparison;
@@ -169,7 +193,6 @@ struct log_choice log_comparison_choose(const struct log_comparison *comparison)
     for (uint32_t i = 0; i < c->peer_count && c->may_lack_tail && !vouched && best == NULL; i++)
         if (c->peers[i].state == LOG_PEER_DAMAGED && c->peers[i].witness)
             return (struct log_choice){LOG_CHOICE_DIVERGED, c->peers[i].id};
-    if (best == NULL) return (struct log_choice){LOG_CHOICE_ELECT, c->id};
-    return (struct log_choice){best_verdict == PEER_WINS ? LOG_CHOICE_ELECT : LOG_CHOICE_DIVERGED,
-                               best->id};
+    if (best == NULL || best_verdict == PEER_WINS) return elect(c, best);
+    return (struct log_choice){LOG_CHOICE_DIVERGED, best->id};
 }

@@ -292,6 +292,26 @@ static void test_a_corrupt_only_batch_does_not_win_as_a_torn_write(void **state)
     assert_int_equal(choose(comparison), LAST_LEADER);
 }
 
+static void test_an_epoch_that_had_no_leader_does_not_defeat_a_longer_log(void **state)
+{
+    struct log_peer peers[] = {answered(2, (struct log_position){66, 7, 7}, 6),
+                               answered(3, (struct log_position){2, 25, 25}, 25)};
+    struct log_comparison comparison = with_peers(peers, 1);
+    comparison.offline_epoch = 5;
+    assert_int_equal(choose(comparison), UNDECIDED);
+
+    peers[0] = answered(2, (struct log_position){66, 12, 12}, 11);
+    assert_int_equal(choose(comparison), 2);
+    comparison.peer_count = 2;
+    assert_int_equal(choose(comparison), UNDECIDED);
+
+    peers[0] = answered(2, (struct log_position){2, 10, 10}, -1);
+    comparison.own.last_epoch = comparison.own_latest_epoch = 66;
+    assert_int_equal(choose(comparison), UNDECIDED);
+    comparison.peer_count = 1;
+    assert_int_equal(choose(comparison), LAST_LEADER);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -313,6 +333,7 @@ int main(void)
         cmocka_unit_test(test_a_longer_log_wins_if_the_last_leader_has_only_a_gap),
         cmocka_unit_test(test_tagged_fields),
         cmocka_unit_test(test_a_log_that_recovery_has_cut_does_not_replace_a_damaged_witness),
+        cmocka_unit_test(test_an_epoch_that_had_no_leader_does_not_defeat_a_longer_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

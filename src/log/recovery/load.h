@@ -81,10 +81,9 @@ struct load_replay {
     int64_t epochs_from;  /* While the epochs are extended: where the file's first entry starts. */
     int64_t skipped_end;  /* See log_unreplayed_end(). */
     int64_t unstable_end; /* For the log's field of that name. */
-    int32_t least_epoch;  /* The lower epoch of the last two batches; 0: none. */
-    int32_t previous_epoch;  /* Of the batch that was replayed last; 0: none. */
-    uint32_t resume_bytes;   /* Where recovery begins in its first segment. */
-    bool gap_in_transaction; /* It has passed removed batches with a transaction open. */
+    int32_t previous_epochs[2]; /* Of the last batch and the one before it; 0: none. */
+    uint32_t resume_bytes;      /* Where recovery begins in its first segment. */
+    bool gap_in_transaction;    /* It has passed removed batches with a transaction open. */
 };
 
 /* The segment that recovery has read last. The bytes between the two positions may not be synced.

@@ -127,23 +127,34 @@ static int block_replay(struct load *load, struct log_obstacle damage)
 
 /* ---- replay ---------------------------------------------------------------------------------- */
 
-/* Each epoch of the metadata log begins with a control batch. A node that believed another batch
- * would claim a later log than it has, in elections too. */
+/* Whether leader-epoch-checkpoint was complete when the log ended with this batch. The recovery
+ * point alone can date from before a lost tail, but loading removes the snapshots above the log's
+ * end. */
+static bool ends_checkpointed_log(const struct load *load, const struct batch_header *header)
+{
+    int64_t end = batch_last_offset(header) + 1;
+    if (end != load->seen.recovery_point || load->seen.epochs_invalid || load->log->epochs.dirty ||
+        load->log->kind == LOG_KIND_METADATA || log_epoch_at(load->log, header->base_offset) < 0)
+        return false;
+    const struct load_base *at = load_base_at(load, end);
+    return at != NULL && (at->kinds & LOAD_SNAPSHOT) != 0;
+}
+
+/* No CRC covers a batch's epoch, and a wrong one could decide an election. */
 static int load_feed_epoch(struct load *load)
 {
     const struct batch_header *header = &load->scan.header;
-    bool rises =
-        load->replay.previous_epoch > 0 && header->leader_epoch > load->replay.previous_epoch;
-    bool falls = header->leader_epoch < load->replay.least_epoch;
-    load->replay.least_epoch = MIN(load->replay.previous_epoch, header->leader_epoch);
-    load->replay.previous_epoch = header->leader_epoch;
-    if (falls && load->log->kind == LOG_KIND_METADATA) return 0; /* Two batches contradict it. */
+    int32_t *previous = load->replay.previous_epochs;
+    bool rises = previous[0] > 0 && header->leader_epoch > previous[0];
+    bool falls_below_both = header->leader_epoch < MIN(previous[0], previous[1]);
+    previous[1] = previous[0];
+    previous[0] = header->leader_epoch;
+    if (falls_below_both || ends_checkpointed_log(load, header)) return 0;
+    /* Each epoch of the metadata log begins with a control batch. */
     if (rises && load->log->kind == LOG_KIND_METADATA && (header->attributes & BATCH_CONTROL) == 0)
         return 0;
-    /* An epoch that a batch has added to the checkpoint's may be corrupt: no CRC covers it. The
-     * following batches must be able to correct it, also below the recovery point. */
-    bool amended =
-        load->log->epochs.dirty && !load->seen.epochs_invalid && load->replay.epochs_from == 0;
+    /* Later batches can correct an epoch that a batch has added, also below the recovery point. */
+    bool amended = load->log->epochs.dirty && load->replay.epochs_from == 0;
     return log_replay_epoch(load->log, &load->scan, amended ? 0 : load->seen.recovery_point);
 }
 
@@ -399,7 +410,7 @@ static int each_batch(struct load *load,
 
 int load_each(struct load *load, int64_t from, int64_t to, int (*feed)(struct load *load))
 {
-    load->replay.least_epoch = load->replay.previous_epoch = 0;
+    load->replay.previous_epochs[0] = load->replay.previous_epochs[1] = 0;
     return each_batch(load, (struct offset_span){from, to}, HEADERS, feed);
 }
 
