@@ -116,6 +116,31 @@ def a_broker_refuses_a_controller_that_was_formatted_again():
         assert cluster.kcat("-Ceqt", "t") == b"kept\n"
 
 
+def a_broker_with_a_corrupt_tail_fetches_the_snapshot():
+    with Cluster(controllers=["dohle"], brokers=["dohle"], settings=QUICK) as cluster:
+        controller, broker = cluster[101], cluster[1]
+        cluster.start().create_topic("damaged", replicas=1)
+        assert broker.stop() == 0
+        (segment,) = (broker.directory / METADATA).glob("*.log")
+        (broker.directory / METADATA / "dohle-committed").unlink(missing_ok=True)  # The topic's record becomes part of the tail.
+        controller.stop()
+        controller.settings["metadata.log.max.record.bytes.between.snapshots"] = 1
+        controller.start()
+        cluster.add().start()
+        end = view(controller)["logEndOffset"]
+        while snapshots(controller)[0] <= end:
+            create(cluster, f"more-{view(controller)['logEndOffset']}", 1)
+        controller.pause()
+        broker.launch()
+        wait_for("the metadata log to be loaded", lambda: view(broker).get("logEndOffset"))
+        with segment.open("r+b") as file:
+            file.seek(file.read().index(b"damaged"))
+            file.write(b"e")
+        controller.resume()
+        broker.wait_ready()
+        assert "damaged" in topics(broker) and snapshots(broker)[-1] > end
+
+
 def keep_only_the_snapshot(node):
     for path in (node.directory / METADATA).iterdir():
         if path.suffix in (".log", ".index", ".timeindex", ".snapshot") or path.name in ("dohle-committed", "leader-epoch-checkpoint"):
@@ -248,4 +273,5 @@ TESTS = (standalone_is_refused_where_other_controllers_are_named, a_voter_that_l
          so_is_one_with_its_former_directory_id, a_broker_refuses_a_controller_that_was_formatted_again,
          nodes_refuse_controllers_that_were_restored_from_a_backup, voters_that_have_all_moved_find_each_other,
          so_do_voters_that_have_swapped_addresses, a_broker_reports_a_controller_whose_epoch_stays_lower,
-         a_log_that_ends_at_a_snapshot_is_compared_too, a_snapshot_from_a_slow_clock_does_not_refuse_the_leader)
+         a_log_that_ends_at_a_snapshot_is_compared_too, a_snapshot_from_a_slow_clock_does_not_refuse_the_leader,
+         a_broker_with_a_corrupt_tail_fetches_the_snapshot)
