@@ -60,6 +60,15 @@ static bool has_blamed_only_batch(const struct segment_check *check)
            range->end == check->walk.end;
 }
 
+static bool has_unreadable_range(const struct log *log, int64_t base)
+{
+    for (uint32_t i = 0; log->losses != NULL && i < log->losses->list.count; i++) {
+        const struct log_loss *range = &log->losses->list.items[i];
+        if (range->unreadable && log_range_is_in(log, range, base)) return true;
+    }
+    return false;
+}
+
 static void describe(struct segment_check *check, const struct segment *segment)
 {
     const struct log *log = segment->log;
@@ -82,6 +91,8 @@ static void describe(struct segment_check *check, const struct segment *segment)
     };
     check->epoch_before = log_epoch_at(log, MAX(segment->base, log->start));
     check->trusts_epochs = segment->epochs == SEGMENT_EPOCHS_AGREE || has_blamed_only_batch(check);
+    check->collects_producers = has_unreadable_range(log, segment->base);
+    producers_init(&check->producers, &check->memory.mem, log->producers.map.seed);
     check->max_timestamp_ms = -1;
     check->offsets = index_new(INDEX_OFFSET_BYTES);
     check->times = index_new(INDEX_TIME_BYTES);
@@ -133,6 +144,7 @@ struct segment_check *segment_check_free(struct segment_check *check)
     index_unload(mem, &check->times);
     index_unload(mem, &check->txns);
     epochs_free(mem, &check->epochs);
+    producers_free(&check->producers);
     loss_list_free(mem, &check->found);
     check->log->holds--;
     return mem_put(logs->mem, check, sizeof(*check));
@@ -249,13 +261,14 @@ static void note_epochs(const struct segment_check *check, struct segment *segme
         segment->epochs = SEGMENT_EPOCHS_AGREE;
 }
 
-/* False: no memory, and nothing has changed. */
+/* False: no memory, and the log's ranges have not changed. */
 static bool adopt(struct segment_check *check, struct segment *segment)
 {
     struct log *log = check->log;
     sift(check);
     bool intact = check->found.count == 0;
     if (!intact && !log_losses_reserve(log, check->found.count)) return false;
+    if (!log_merge_producers(log, &check->producers)) return false;
     note_epochs(check, segment);
     if (intact && check->index_bad && segment->sealed) {
         log_report(log, "rebuilds the damaged indexes of \"%s\"", segment_path(segment).text);

@@ -42,6 +42,8 @@ struct segment_check {
     struct index txns;    /* A copy of the transaction index in memory. */
     struct epochs epochs; /* The same of the leader epochs. */
     bool trusts_epochs;   /* The segment has SEGMENT_EPOCHS_AGREE. */
+    /* The segment had unreadable batches, which loading may have skipped. */
+    bool collects_producers;
     uint32_t slice_bytes; /* The limit of the next slice, and then what it has read. */
 
     /* Progress of the job. */
@@ -56,6 +58,7 @@ struct segment_check {
 
     /* Its findings. */
     struct loss_list found;
+    struct producers producers; /* See `collects_producers`. Without transactional batches. */
     bool index_bad, txns_bad;
     bool epochs_differ; /* A batch contradicts `epochs`. */
     /* The first offsets whose batches agree on an epoch that `epochs` does not have for them. */

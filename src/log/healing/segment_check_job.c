@@ -6,6 +6,7 @@
 #include "log/format/names.h"
 #include "log/healing/segment_check.h"
 #include "log/log_heal.h"
+#include "log/partition/replay.h"
 
 #define FILE_BYTES_MAX (512U * 1024U * 1024U)
 
@@ -52,8 +53,8 @@ static int check_snapshot(struct segment_check *check)
     struct disk_bytes bytes;
     struct disk_path path = path_of(check, ".snapshot");
     int error = disk_read_whole(check->scan.io, check->scan.mem, path.text, FILE_BYTES_MAX, &bytes);
-    if (error < 0 && !disk_is_unreadable(error)) return io_is_shortage(error) ? error : 0;
-    bool valid = error == 0 && producers_snapshot_is_valid(view_of(bytes.data, bytes.size_bytes));
+    if (error < 0) return io_is_shortage(error) ? error : 0;
+    bool valid = producers_snapshot_is_valid(view_of(bytes.data, bytes.size_bytes));
     disk_free(check->scan.mem, &bytes);
     if (!valid) (void)io_disk_unlink(check->scan.io, path.text);
     return 0;
@@ -198,6 +199,8 @@ static int note_batch(struct segment_check *check, int64_t expected)
     if (error == 0 && differs && check->trusts_epochs) error = add(check, check->previous);
     if (differs && !check->trusts_epochs) note_lone_epoch(check);
     compare_indexes(check, header, at_bytes);
+    if (error == 0 && check->collects_producers && (header->attributes & BATCH_TRANSACTIONAL) == 0)
+        error = replay_batch(&check->scan, &check->producers, NULL);
     return error < 0 ? error : note_marker(check);
 }
 

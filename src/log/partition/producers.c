@@ -288,8 +288,11 @@ void producers_restore_batch(struct producers *producers, const struct batch_hea
 {
     struct producer *producer = producer_get(producers, header->producer_id);
     if ((header->attributes & (BATCH_CONTROL | BATCH_TRANSACTIONAL)) != 0 || producer == NULL ||
-        producer->batch_count == 0 || header->producer_epoch < producer->epoch ||
-        producer->batches[producer->batch_count - 1].offset_last >= header->base_offset)
+        header->producer_epoch < producer->epoch)
+        return;
+    if (producer->epoch >= 0 && /* Otherwise it is only reserved. */
+        (producer->batch_count == 0 ||
+         producer->batches[producer->batch_count - 1].offset_last >= header->base_offset))
         return;
     snapshot_visit(producers, &producer->node);
     producer_set_epoch(producer, header->producer_epoch);

@@ -59,6 +59,17 @@ int log_replay_producer(struct log *log, struct scan *scan, struct index *txns)
     return replay_batch(scan, &log->producers, txns);
 }
 
+/* False: no memory. */
+static bool restore_batch(struct log *log, const struct batch_header *header)
+{
+    int64_t expired_ms = io_wall_ms(log->logs->io) - log->config.producer_id_expiration_ms;
+    bool reserved = header->max_timestamp <= expired_ms ||
+                    producers_reserve(&log->producers, header->producer_id);
+    producers_restore_batch(&log->producers, header);
+    producers_trim(&log->producers);
+    return reserved;
+}
+
 void log_restore_producers(struct log *log, struct view batches)
 {
     struct batch_scan scan = batch_scan_of(batches);
@@ -66,6 +77,27 @@ void log_restore_producers(struct log *log, struct view batches)
     struct view batch;
     while (batch_next(&scan, &header, &batch))
         producers_restore_batch(&log->producers, &header);
+}
+
+bool log_merge_producers(struct log *log, const struct producers *replayed)
+{
+    map_foreach (node, &replayed->map) {
+        const struct producer *producer = container_of(node, struct producer, node);
+        for (uint8_t i = 0; i < producer->batch_count; i++) {
+            const struct producer_batch *batch = &producer->batches[i];
+            struct batch_header header = {
+                .magic = 2,
+                .base_offset = batch->offset_last - batch->offset_delta,
+                .last_offset_delta = batch->offset_delta,
+                .max_timestamp = batch->timestamp_ms,
+                .producer_id = producer->id,
+                .producer_epoch = producer->epoch,
+                .base_sequence = (batch->sequence_last - batch->offset_delta) & INT32_MAX,
+            };
+            if (!restore_batch(log, &header)) return false;
+        }
+    }
+    return true;
 }
 
 void log_replayed_to(struct log *log, int64_t offset)

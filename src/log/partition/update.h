@@ -25,6 +25,10 @@ MUST_USE int log_replay_producer(struct log *log, struct scan *scan, struct inde
 /* Give the producers the verified batches of a damaged range, which recovery may have skipped. */
 void log_restore_producers(struct log *log, struct view batches);
 
+/* The same for the state that a replay of batches outside transactions has given. Later state
+ * stays, and expired producers do not return. False: no memory; the call can be repeated. */
+MUST_USE bool log_merge_producers(struct log *log, const struct producers *replayed);
+
 /* The producers reflect all batches below `offset`. */
 void log_replayed_to(struct log *log, int64_t offset);
 

@@ -506,7 +506,7 @@ int load_producers_snapshot(struct load *load, int64_t at_most)
         if (result == LOG_E_MEMORY) return -ENOMEM;
         if (result == LOG_OK) return 0;
         log->recovery.index_errors++;
-        load_discard(at, LOAD_SNAPSHOT);
+        if (!disk_is_unreadable(error)) load_discard(at, LOAD_SNAPSHOT); /* The error may pass. */
     }
     return load_check_replay(load);
 }
