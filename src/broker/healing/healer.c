@@ -308,6 +308,15 @@ static bool limit_age(struct healer *healer, struct replica *replica)
     return result != LOG_LATER;
 }
 
+static const char *risk_of(const struct heal_splice *splice)
+{
+    if (splice->may_be_uncommitted)
+        return "their only copy may never have been committed; "
+               "`dohle repair TOPIC PARTITION --accept-loss` takes it all the same";
+    return "their only copy could bring a deleted key back or split a transaction; "
+           "`dohle repair TOPIC PARTITION --accept-loss` takes it all the same";
+}
+
 /* The search has reached the end of the range. */
 static int64_t end_range(struct healer *healer,
                          struct replica *replica,
@@ -321,9 +330,7 @@ static int64_t end_range(struct healer *healer,
     healer->needs_replacement |= replaces;
     if (replaces || (!fits && !healer->search.accepted)) {
         healer->obstacle =
-            replaces ? "the whole log must be fetched again"
-                     : "their only copy could bring a deleted key back or split a transaction; "
-                       "`dohle repair TOPIC PARTITION --accept-loss` takes it all the same";
+            replaces ? "the whole log must be fetched again" : risk_of(&healer->splice);
         log_heal_end(replica->node->logs);
         healer->state = HEALER_CHOOSING;
         return GO_ON;
@@ -482,7 +489,7 @@ static int64_t reject_patch(struct healer *healer)
 static bool may_be_uncommitted(const struct healer *healer, const struct replica *replica)
 {
     const struct source *source = &healer->source;
-    return healer->patch.may_diverge && healer->splice.fetched_bytes != healer->splice.had_bytes &&
+    return healer->patch.may_diverge &&
            (source->kind == SOURCE_SET_ASIDE ||
             (source->kind == SOURCE_REPLICA && !is_in_isr(replica, source->broker)));
 }
@@ -504,8 +511,7 @@ static int64_t put_patch(struct healer *healer,
     patch->found.buf = healer->source.buf;
     log_heal_put(logs, &patch->found);
     healer->splice.fetched_bytes += patch->found.batches.size;
-    /* Being recent then does not make a copy of another size safe. */
-    if (may_be_uncommitted(healer, replica)) healer->splice.delete_retention_ms = 0;
+    healer->splice.may_be_uncommitted |= may_be_uncommitted(healer, replica);
     healer->splice.transactional |= patch->transactional;
     healer->splice.compacted |= patch->compacted;
     healer->splice.source_behind |=

@@ -65,6 +65,20 @@ static bool is_original(const struct log_loss *range, struct view batches)
            load_be32(batches.data + BATCH_AT_CRC) == range->batch.crc;
 }
 
+/* Whether the range may have had other batches than these, from a leader epoch whose start this log
+ * has not seen: it may lie in a gap that compaction left, or in bytes that recovery has skipped. */
+static bool may_have_had_others(const struct patch_request *request, struct view batches)
+{
+    const struct log_loss *range = request->range;
+    if (range->batch.end == 0)
+        return range->sparse || (range->place == LOG_LOSS_CORRUPT &&
+                                 range->start < log_unreplayed_end(request->log));
+    /* The damage may be in the stored CRC itself, so one matching half identifies the batch. */
+    uint32_t difference = load_be32(batches.data + BATCH_AT_CRC) ^ range->batch.crc;
+    return (difference > UINT16_MAX && (difference & UINT16_MAX) != 0) ||
+           (range->sparse && batches.size != range->end_bytes - range->at_bytes);
+}
+
 struct patch patch_of(const struct patch_request *request, struct view batches)
 {
     struct patch patch = {
@@ -91,6 +105,7 @@ struct patch patch_of(const struct patch_request *request, struct view batches)
         patch.compacted |= header.magic >= 2 && header.record_count <= header.last_offset_delta;
         patch.transactional |= header.magic >= 2 && (header.attributes & BATCH_TRANSACTIONAL) != 0;
     }
+    patch.may_diverge = patch.may_diverge && may_have_had_others(request, patch.found.batches);
     bool adds_nothing =
         patch.found.batches.size == 0 || is_original(request->range, patch.found.batches);
     patch.found.cleaned_end = adds_nothing ? INT64_MAX : request->cleaned_end;
@@ -104,6 +119,7 @@ struct patch patch_of_original(const struct patch_request *request, struct view 
     struct patch patch = patch_of(&(struct patch_request){request->log, &batch, batch.start,
                                                           batch.start, request->in_sync, INT64_MAX},
                                   batches);
+    patch.may_diverge = false;
     patch.found.start = range->start;
     patch.found.end = is_original(range, patch.found.batches) ? range->end : range->start;
     return patch;

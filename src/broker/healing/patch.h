@@ -19,9 +19,8 @@ struct patch {
     struct log_patch found; /* Without its `buf`. Its offsets are empty if no batch fits. */
     int64_t next;           /* Then: the source lacks the offsets up to this one. */
     bool corrupt;           /* Or its first batch is corrupt, so that it may still find out more. */
-    /* The batches end in an earlier leader epoch than the range. A follower of a compacted log sees
-     * an epoch begin only after a gap, in which the source may have records that never committed.
-     */
+    /* The batches end in an earlier leader epoch than the range, and nothing shows that they are
+     * the ones that it had. They may be a former leader's records that were never committed. */
     bool may_diverge;
     bool transactional;
     bool compacted;   /* Compaction has removed records from one of the batches. */

@@ -37,10 +37,35 @@ static void a_source_that_lacks_the_next_epoch_may_have_diverged(void **state)
     assert_false(may_diverge(rig, 1, 3));
 }
 
+static void the_stored_crc_identifies_the_last_batch_of_an_epoch(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    for (int32_t epoch = 3; epoch <= 4; epoch++) {
+        assert_int_equal(log_epoch_begin(log, epoch), LOG_OK);
+        (void)rig_append(rig, log, &(struct rig_batch){.count = 1});
+    }
+    struct buf *batch = rig_batch(rig, &(struct rig_batch){.count = 1});
+    batch_stamp(batch->data, 0, 3);
+    struct view bytes = view_of(batch->data, batch->size_bytes);
+    struct log_loss range = {.end = 1, .place = LOG_LOSS_CORRUPT, .end_bytes = bytes.size};
+    range.batch = (struct log_corrupt_batch){0, 1, load_be32(batch->data + BATCH_AT_CRC)};
+    struct patch_request request = {.log = log, .range = &range};
+
+    assert_false(patch_of(&request, bytes).may_diverge);
+    range.batch.crc ^= 0xffU;
+    assert_false(patch_of(&request, bytes).may_diverge);
+    range.batch.crc ^= 0xff0000U;
+    assert_true(patch_of(&request, bytes).may_diverge);
+    buf_release(batch);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_source_that_lacks_the_next_epoch_may_have_diverged,
+                                        rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(the_stored_crc_identifies_the_last_batch_of_an_epoch,
                                         rig_open, rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -33,7 +33,7 @@ static bool may_have_deleted_key(const struct heal_splice *splice)
 bool heal_splice_is_safe(const struct heal_splice *splice)
 {
     if (splice->unreplayed && splice->transactional) return false;
-    if (may_have_deleted_key(splice)) return false;
+    if (splice->may_be_uncommitted || may_have_deleted_key(splice)) return false;
     if (splice->fetched_bytes == splice->had_bytes) return true;
     if (!splice->compacted)
         return !splice->may_hide_gap || splice->fetched_bytes < splice->had_bytes;
@@ -44,6 +44,7 @@ bool heal_splice_is_safe(const struct heal_splice *splice)
 
 bool heal_partial_splice_is_safe(const struct heal_splice *splice)
 {
+    if (splice->may_be_uncommitted) return false;
     return heal_splice_is_safe(splice) ||
            (splice->fetched_bytes <= splice->had_bytes && !may_have_deleted_key(splice));
 }

@@ -37,6 +37,8 @@ struct heal_splice {
     bool unreplayed;    /* The log's producer state may lack the range. */
     bool transactional; /* One of the batches is. */
     bool source_behind; /* One of them is from a copy that may be less compacted than this log. */
+    /* One of them is from outside the ISR, and a later leader may have replaced it. */
+    bool may_be_uncommitted;
     uint64_t had_bytes, fetched_bytes;
     int64_t age_ms;       /* No record of the range is older; INT64_MAX: unknown. */
     int64_t clock_lag_ms; /* How far this node's clock is behind a source's; not negative. */
