@@ -299,6 +299,16 @@ static void a_previous_copy_is_deleted_with_its_topic(void **state)
     assert_string_equal(find(rig, "t-0.*-stray").text, "");
 }
 
+static void a_previous_copy_stays_under_a_disk_limit(void **state)
+{
+    struct rig *rig = *state;
+    rig->logs->space.max = INT32_MAX;
+    logs_replace(rig->logs, three_segments(rig), LOG_REMOVAL_OUTDATED);
+    rig_settle(rig);
+    assert_string_not_equal(find(rig, "t-0.*-stray/" SEGMENT_20).text, "");
+    assert_true(log_has_replaced_copy(rig_log(rig)));
+}
+
 /* A quota or the released ballast can make a full file system report free space. */
 static void a_full_directory_has_no_room_for_a_copy(void **state)
 {
@@ -330,6 +340,7 @@ int main(void)
         TEST(a_second_future_replica_is_kept),
         TEST(a_previous_copy_stays_if_its_topic_is_unknown),
         TEST(a_previous_copy_is_deleted_with_its_topic),
+        TEST(a_previous_copy_stays_under_a_disk_limit),
         TEST(a_full_directory_has_no_room_for_a_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,6 +2,7 @@
 #include "broker/replica/recopy.h"
 
 #include "broker/broker.h"
+#include "broker/replica/replica_inside.h"
 #include "broker/shard/shards.h"
 #include "log/compaction/deletions.h"
 #include "log/replica/strays.h"
@@ -25,7 +26,7 @@ void recopy_protect(struct replica *replica)
 }
 
 /* After an unclean election the replica is in the ISR with less than it had. A full disk is
- * relieved only while another broker leads: otherwise this may be the last copy of its records. */
+ * relieved only after the leader's scrub: otherwise this may be the last copy of its records. */
 static enum log_stray_verdict judge_copy(void *context,
                                          const struct log_stray *copy,
                                          bool disk_full)
@@ -38,10 +39,11 @@ static enum log_stray_verdict judge_copy(void *context,
     if (state == NULL || !image_ids_have(image_list(state, IMAGE_REPLICAS), id) ||
         shards_owner(node, topic->name, copy->partition) != node->index)
         return LOG_STRAY_UNCLAIMED;
-    const struct replica *replica = replica_find(node, topic->id, copy->partition);
+    struct replica *replica = replica_find(node, topic->id, copy->partition);
     if (replica != NULL && replica->repair.fetched_gap) return LOG_STRAY_KEPT;
     if (replica != NULL && replica_damage_is_lending(replica)) return LOG_STRAY_NEEDED;
-    if (disk_full && state->leader != IMAGE_NO_LEADER && state->leader != id)
+    if (replica != NULL && (disk_full || replica->replacement.wait == AWAITS_DISK_SPACE) &&
+        replacement_verify_leader(replica, state))
         return LOG_STRAY_REPLACED;
     bool replaced = replica != NULL && replica->log != NULL && log_is_ready(replica->log) &&
                     image_ids_have(image_list(state, IMAGE_ISR), id) &&

@@ -322,7 +322,22 @@ void replacement_note_leader_scrub(struct replica *replica,
         progress->leader_scrub = scrub;
 }
 
-/* A deferrable replacement has reserved its room. See logs_replace() for an outdated log. */
+bool replacement_verify_leader(struct replica *replica, const struct image_partition *state)
+{
+    struct replacement_progress *progress = replica->replacement.progress;
+    if (replica->replacement.state != REPLACEMENT_COPYING || state->leader == IMAGE_NO_LEADER ||
+        state->leader == replica->node->options.node_id)
+        return false;
+    if (replacement_leader_scrub(replica) == LEADER_SCRUB_NONE) {
+        progress->leader_scrub = LEADER_SCRUB_WANTED;
+        progress->leader_scrub_epoch = state->leader_epoch;
+    }
+    if (progress->leader_scrub <= LEADER_SCRUB_RUNNING) repair_ask_leader(replica, state);
+    return progress->leader_scrub == LEADER_SCRUB_PASSED;
+}
+
+/* A deferrable replacement has reserved its room. dohle.disk.max.bytes has none for an outdated
+ * log. */
 static bool lacks_room_for_old_files(struct replica *replica)
 {
     uint32_t causes = replica->replacement.causes;

@@ -58,6 +58,10 @@ int64_t replicas_review_some(struct node *node);
 
 /* ---- replacement.c --------------------------------------------------------------------------- */
 
+/* During a new copy: whether another broker leads and has scrubbed its log without finding damage.
+ * The first call in a leader epoch requests that scrub, and later ones ask for its result. */
+bool replacement_verify_leader(struct replica *replica, const struct image_partition *state);
+
 /* A new leader epoch resets it. The second call records a response of that epoch's leader. */
 enum leader_scrub replacement_leader_scrub(const struct replica *replica);
 void replacement_note_leader_scrub(struct replica *replica,

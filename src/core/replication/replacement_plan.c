@@ -74,9 +74,8 @@ enum replacement_disposal replacement_plan_disposal(const struct disposal_facts 
     bool is_outdated = facts->causes == CAUSE_OUTDATED;
     if (!is_outdated && facts->causes != CAUSE_LOG_OFFLINE) return DISPOSAL_KEEP;
     if (!facts->lacks_room) return is_outdated ? DISPOSAL_KEEP_UNTIL_COPIED : DISPOSAL_KEEP;
-    /* Neither of these follows any damage, so they must end without an operator. */
-    if (is_outdated && (facts->is_abandoned_copy || facts->scrub == LEADER_SCRUB_UNSUPPORTED))
-        return DISPOSAL_DELETE;
+    if (is_outdated && facts->is_abandoned_copy) return DISPOSAL_DELETE; /* It was never in sync. */
+    if (is_outdated && facts->scrub == LEADER_SCRUB_UNSUPPORTED) return DISPOSAL_KEEP_UNTIL_COPIED;
     if (facts->scrub == LEADER_SCRUB_RUNNING) return DISPOSAL_AWAIT_SCRUB; /* It may heal. */
     if (!is_outdated && !facts->leader_has_records) return DISPOSAL_KEEP;
     if (facts->scrub < LEADER_SCRUB_RUNNING) return DISPOSAL_AWAIT_SCRUB;

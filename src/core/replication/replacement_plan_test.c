@@ -141,12 +141,12 @@ static void no_log_is_given_up_while_it_is_needed_or_electable(void **state)
 static void old_files_are_deleted_for_room_only_after_a_scrub(void **state)
 {
     static const enum replacement_disposal expected[][2] = {
-        [LEADER_SCRUB_NONE] = {DISPOSAL_AWAIT_SCRUB, DISPOSAL_AWAIT_SCRUB},
-        [LEADER_SCRUB_WANTED] = {DISPOSAL_AWAIT_SCRUB, DISPOSAL_AWAIT_SCRUB},
-        [LEADER_SCRUB_RUNNING] = {DISPOSAL_AWAIT_SCRUB, DISPOSAL_AWAIT_SCRUB},
-        [LEADER_SCRUB_PASSED] = {DISPOSAL_DELETE,      DISPOSAL_DELETE     },
-        [LEADER_SCRUB_FAILED] = {DISPOSAL_KEEP,        DISPOSAL_KEEP       },
-        [LEADER_SCRUB_UNSUPPORTED] = {DISPOSAL_KEEP,        DISPOSAL_DELETE     },
+        [LEADER_SCRUB_NONE] = {DISPOSAL_AWAIT_SCRUB, DISPOSAL_AWAIT_SCRUB      },
+        [LEADER_SCRUB_WANTED] = {DISPOSAL_AWAIT_SCRUB, DISPOSAL_AWAIT_SCRUB      },
+        [LEADER_SCRUB_RUNNING] = {DISPOSAL_AWAIT_SCRUB, DISPOSAL_AWAIT_SCRUB      },
+        [LEADER_SCRUB_PASSED] = {DISPOSAL_DELETE,      DISPOSAL_DELETE           },
+        [LEADER_SCRUB_FAILED] = {DISPOSAL_KEEP,        DISPOSAL_KEEP             },
+        [LEADER_SCRUB_UNSUPPORTED] = {DISPOSAL_KEEP,        DISPOSAL_KEEP_UNTIL_COPIED},
     };
     for (uint32_t scrub = 0; scrub < ARRAY_SIZE(expected); scrub++)
         for (uint32_t causes = 1; causes < CAUSE_INCOMPLETE_LEADER * 2; causes++) {

@@ -218,7 +218,7 @@ void logs_replace(struct logs *logs, struct log *log, enum log_removal_reason re
     struct log_directory *directory;
     log->config.file_delete_delay_ms = 0; /* The new copy needs the space. */
     if (reason == LOG_REMOVAL_OUTDATED &&
-        (log->size_bytes == 0 || logs_counts_space(logs) || outdated_find(log, &directory) != NULL))
+        (log->size_bytes == 0 || outdated_find(log, &directory) != NULL))
         reason = LOG_REMOVAL_FETCHED_AGAIN;
     logs_remove(logs, log, reason, NULL);
 }
@@ -256,7 +256,7 @@ uint64_t log_measure_bytes(const struct log *log)
 
 static bool is_replaced_copy(const struct stray *stray, const struct log *log)
 {
-    return stray->kind == STRAY_REPLACED && stray_is_of(stray, log->topic_id, log->partition);
+    return stray->kind != STRAY_UNASSIGNED && stray_is_of(stray, log->topic_id, log->partition);
 }
 
 bool log_has_replaced_copy(const struct log *log)
@@ -265,7 +265,9 @@ bool log_has_replaced_copy(const struct log *log)
     if (removed != NULL) {
         enum log_removal_reason reason =
             log_replica_of(container_of(removed, struct log, node))->deletion.reason;
-        if (reason == LOG_REMOVAL_DAMAGED || reason == LOG_REMOVAL_DIVERGED) return true;
+        if (reason == LOG_REMOVAL_DAMAGED || reason == LOG_REMOVAL_DIVERGED ||
+            reason == LOG_REMOVAL_OUTDATED)
+            return true;
     }
     list_foreach (link, &log->directory->strays) {
         const struct stray *stray = container_of(link, struct stray, link);

@@ -31,14 +31,14 @@ enum log_stray_verdict {
 };
 
 /* logs_remove() for a log that is fetched again. An outdated one must be open. It is kept only
- * until the new copy is complete, and not at all under dohle.disk.max.bytes or beside an earlier
- * copy. */
+ * until the new copy is complete, and not at all beside an earlier copy. */
 void logs_replace(struct logs *logs, struct log *log, enum log_removal_reason reason);
 
 /* The size of the log's segments. Blocks if the log is empty, or could not be loaded. */
 uint64_t log_measure_bytes(const struct log *log);
 
-/* Whether a "replcd" directory of the partition lies beside the log, or is about to. Blocks. */
+/* Whether a "replcd" or "oldlog" directory of the partition lies beside the log, or is about to.
+ * Blocks. */
 bool log_has_replaced_copy(const struct log *log);
 
 /* The size of the segments in the largest of those directories, or 0. Blocks if there is one. */

@@ -7,7 +7,7 @@ import shutil
 import holds
 import pytest
 from batches import batch, record
-from disks import Disks
+from disks import FAST_DETECTION, Disks
 from dohle import check_dohle, run_dohle
 from nodes import TIMEOUTS_ONLY, Cluster, wait_for
 from replicas import BROKER, STEADY, TOPIC, Partition, configure, records
@@ -257,6 +257,65 @@ def test_an_outdated_copy_is_not_deleted_for_a_leader_with_undetected_damage():
         cluster.wait_in_sync()
         assert "has yet to verify" in cluster[2].output(10**6)
         assert cluster.kcat("-Ceq", "-t", "t").split() == [b"precious", b"last"]
+
+
+def test_a_full_disk_does_not_delete_an_outdated_copy_for_a_leader_with_undetected_damage():
+    settings = {**SETTINGS, **FAST_DETECTION, "broker.session.timeout.ms": 3000, "dohle.scrub.max.bytes.per.second": 100 * MIB}
+    with Cluster(combined=["dohle"], brokers=["dohle"], settings=settings) as cluster, Disks(cluster, 128, [cluster[2]]) as disks:
+        partition = Partition(cluster.start(), "t", [1, 2], {"segment.bytes": MIB})
+        fill(partition, 8)
+        partition.produce(1, records(b"precious"))
+        fill(partition, 2)
+        partition.wait_identical(1, 2)
+        throttle(partition, 1, "1")
+        cluster[2].kill()
+        partition.wait_state(1, 1, {1})
+        partition.delete_records(1, 1)
+        assert cluster[1].stop() == 0
+        corrupt(partition, 1, b"precious")
+        cluster[1].start()
+        (cluster[2].directory / "replication-offset-checkpoint").unlink(missing_ok=True)
+        cluster[2].start()
+        wait_for("the old copy", lambda: old_copies(partition, 2))
+        other = Partition(cluster, "other", [2])
+        disks[cluster[2]].fill()
+        other.try_produce(2, records(b"finds the disk full"), acks=1)
+        wait_for("the leader's healing", lambda: "t-0 has healed" in cluster[1].output(10**6))
+        assert b"precious" in partition.stored(1)
+        disks[cluster[2]].heal()
+
+
+def test_healing_refuses_a_diverged_batch_of_the_same_size():
+    with Cluster(controllers=["dohle"], brokers=["dohle"] * 2, settings=SETTINGS) as cluster:
+        partition = Partition(cluster.start(), "t", [1, 2])
+        partition.produce(1, records(b"first"))
+        assert cluster[2].stop() == 0
+        partition.wait_state(1, 1, {1})
+        partition.produce(1, records(b"wrong"))
+        assert cluster[1].stop() == 0
+        cluster[2].start()
+        assert partition.elect(2, unclean=True) == 0
+        for value in (b"right", b"last"):
+            partition.produce(2, records(value))
+        cluster[1].start()
+        partition.wait_state(2, 2, {1, 2})
+        assert old_copies(partition, 1)
+        partition.reassign(2, [2])
+        wait_for("the reassignment", lambda: not partition.directory(1).exists())
+        assert cluster[2].stop() == 0
+        corrupt(partition, 2, b"right")
+        # A recovery that skips the first batch of a leader epoch lets that epoch begin at the next one.
+        epochs = partition.directory(2) / "leader-epoch-checkpoint"
+        epochs.write_text(epochs.read_text().replace(" 1\n", " 2\n"))
+        cluster[2].start()
+
+        def decided():
+            partition.fetch(2, 1)
+            return "t-0 has healed" in cluster[2].output(10**6) or "may never have been committed" in listing(partition)
+        wait_for("the healer's decision", decided)
+        assert b"wrong" not in partition.stored(2)
+        run_dohle("repair", "t", 0, "--accept-loss", "-b", cluster.bootstrap)
+        wait_for("the accepted copy", lambda: b"wrong" in partition.fetch(2, 1)["Records"])
 
 
 def test_repair_advises_waiting_for_an_election_before_accepting_a_loss():
