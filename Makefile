@@ -303,8 +303,8 @@ $(B)/posix/platform_test $(B)/posix/rules: $(PLATFORM_posix:%.c=$(B)/%.o) $(B)/l
 	$(call step,LINK)$(CC) $(LDFLAGS) $(DARWIN_RULES) $(filter %.o,$^) $(B)/libdohle.a -Wl,--no-as-needed $(call libs,cmocka) -o $@
 
 # ---- the simulator: make sim ARGS="FIRST COUNT [--world=controller] [--trace] [--twice]" -----------
-$(B)/sim/seeds: $(B)/sim/seeds.o $(B)/libsim.a $(B)/libdohle.a $(B)/libgen.a
-	$(call step,LINK)$(CC) $(LDFLAGS) $< -Wl,--start-group $(B)/libsim.a $(B)/libdohle.a $(B)/libgen.a -Wl,--end-group $(LIBS) -o $@
+$(B)/sim/seeds: $(B)/sim/seeds.o $(B)/libsim.a $(B)/libcli.a $(B)/libdohle.a $(B)/libgen.a
+	$(call step,LINK)$(CC) $(LDFLAGS) $< -Wl,--start-group $(B)/libsim.a $(B)/libcli.a $(B)/libdohle.a $(B)/libgen.a -Wl,--end-group $(LIBS) -o $@
 
 sim: $(B)/sim/seeds
 	@$< $(ARGS)

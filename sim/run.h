@@ -1,5 +1,6 @@
 /* run.h - the options and the result of one seed. cluster/world.h runs a single node or a cluster
- * with their clients; controller/run.c runs a controller with scripted brokers. */
+ * with their clients; controller/run.c runs a controller with scripted brokers;
+ * commands/drill.h runs the commands that copy and move data. */
 #pragma once
 
 #include "sim/cluster/counts.h"
@@ -26,7 +27,9 @@ enum run_fault {
     RUN_FAULTS
 };
 
-enum run_world { RUN_CLUSTER, RUN_SINGLE, RUN_CONTROLLER };
+enum run_world { RUN_CLUSTER, RUN_SINGLE, RUN_CONTROLLER, RUN_BACKUP, RUN_MIRROR, RUN_MOVES };
+
+#define RUN_DRILL_COUNTS_MAX 32U
 
 struct run_result {
     uint64_t trace_hash;
@@ -35,8 +38,9 @@ struct run_result {
     struct population_told population;
     uint32_t faults[RUN_FAULTS]; /* That struck. */
     uint64_t counts[COUNTS];     /* Of the other worlds. */
-    uint32_t unavailable;        /* Bit mask; see sick_disk_series(). */
-    char violation[256];         /* Empty: none. */
+    uint64_t drill_counts[RUN_DRILL_COUNTS_MAX];
+    uint32_t unavailable; /* Bit mask; see sick_disk_series(). */
+    char violation[256];  /* Empty: none. */
 };
 
 const char *run_fault_name(enum run_fault fault);

@@ -1,4 +1,4 @@
-/* seeds.c - `seeds FIRST COUNT [--world=controller|cluster] [--trace] [--twice] [--lax]
+/* seeds.c - `seeds FIRST COUNT [--world=NAME] [--trace] [--twice] [--lax]
  * [--shards=1..8] [--voters=1|3|5] [--with=FEATURE,...] [--without=FEATURE,...] [--jobs=N]
  * [--stop]`: run seeds and tell what they found. Without
  * --world: a broker and its clients.
@@ -19,17 +19,35 @@
 #include <unistd.h>
 
 #include "sim/cluster/world.h"
+#include "sim/commands/drill.h"
 
 #define SEEDS_JOBS_MAX  64u
 #define SEEDS_AHEAD_MAX 256u /* Results that wait for an earlier seed's. */
 #define SEEDS_ALARM_S   300u /* Of one seed: it takes less than a second. */
+
+static const struct {
+    const char *flag;
+    void (*run)(const struct run_options *options, struct run_result *result);
+} worlds[] = {
+    [RUN_SINGLE] = {"",                   world_run},
+    [RUN_CLUSTER] = {"--world=cluster",    world_run},
+    [RUN_CONTROLLER] = {"--world=controller", run_seed },
+    [RUN_BACKUP] = {"--world=backup",     drill_run},
+    [RUN_MIRROR] = {"--world=mirror",     drill_run},
+    [RUN_MOVES] = {"--world=moves",      drill_run},
+};
+
+static bool is_drill(const struct run_options *options)
+{
+    return worlds[options->world].run == drill_run;
+}
 
 struct totals {
     uint32_t passed, failed;
     uint64_t events;
     int64_t simulated_us, used_us; /* The second: of the cores. */
     struct population_told population;
-    uint64_t faults[RUN_FAULTS], counts[COUNTS];
+    uint64_t faults[RUN_FAULTS], counts[COUNTS], drill_counts[DRILL_COUNTS];
 };
 
 /* A seed that runs or has run. */
@@ -62,8 +80,7 @@ static int64_t clock_us(void)
 
 static void seed_compute(const struct run_options *options, bool twice, struct run_result *result)
 {
-    void (*run)(const struct run_options *, struct run_result *) =
-        options->world == RUN_CONTROLLER ? run_seed : world_run;
+    void (*run)(const struct run_options *, struct run_result *) = worlds[options->world].run;
     run(options, result);
     if (!twice || result->violation[0] != '\0') return;
     struct run_options quiet = *options;
@@ -148,11 +165,12 @@ static void totals_add(struct totals *totals, const struct run_result *result)
         totals->faults[i] += result->faults[i];
     for (uint32_t i = 0; i < COUNTS; i++)
         totals->counts[i] += result->counts[i];
+    for (uint32_t i = 0; i < DRILL_COUNTS; i++)
+        totals->drill_counts[i] += result->drill_counts[i];
 }
 
 static void seed_tell(const struct seed *seed)
 {
-    static const char *const worlds[] = {" --world=cluster", "", " --world=controller"};
     const struct run_options *options = &seed->options;
     const struct run_result *result = &seed->result;
     unsigned long long number = options->seed;
@@ -162,8 +180,9 @@ static void seed_tell(const struct seed *seed)
         printf("\n");
         return;
     }
-    printf("seed %llu: VIOLATION %s; run again with: make sim ARGS=\"%llu 1 --trace%s", number,
-           result->violation, number, worlds[options->world]);
+    printf("seed %llu: VIOLATION %s; run again with: make sim ARGS=\"%llu 1 --trace", number,
+           result->violation, number);
+    if (options->world != RUN_SINGLE) printf(" %s", worlds[options->world].flag);
     if (options->shards != 0) printf(" --shards=%u", options->shards);
     if (options->voters != 0) printf(" --voters=%u", options->voters);
     if (options->with != NULL) printf(" --with=%s", options->with);
@@ -194,13 +213,21 @@ static void print_controller(const struct totals *totals)
                (unsigned long long)totals->faults[i]);
 }
 
-static void print_cluster(const struct totals *totals)
+static void print_cluster(const struct totals *totals, enum count first)
 {
-    for (uint32_t i = 0; i < COUNTS; i++) {
+    for (uint32_t i = first; i < COUNTS; i++) {
         const char *before = i == COUNT_FIRST_FAULT ? "\nfaults:" : ",";
         printf("%s %s %llu", i == 0 ? "operations:" : before, counts_name((enum count)i),
                (unsigned long long)totals->counts[i]);
     }
+}
+
+static void print_drill(const struct totals *totals)
+{
+    for (uint32_t i = 0; i < DRILL_COUNTS; i++)
+        printf("%s %s %llu", i == 0 ? "operations:" : ",", drill_count_name(i),
+               (unsigned long long)totals->drill_counts[i]);
+    print_cluster(totals, COUNT_FIRST_FAULT);
 }
 
 static void print_totals(const struct seeds *seeds, int64_t took_us)
@@ -214,8 +241,10 @@ static void print_totals(const struct seeds *seeds, int64_t took_us)
            (double)totals->events / used, (double)totals->simulated_us / 1e6);
     if (seeds->options.world == RUN_CONTROLLER)
         print_controller(totals);
+    else if (is_drill(&seeds->options))
+        print_drill(totals);
     else
-        print_cluster(totals);
+        print_cluster(totals, 0);
     printf("; violations %u\n%u passed, %u failed\n", totals->failed, totals->passed,
            totals->failed);
 }
@@ -276,16 +305,17 @@ static void seeds_run(struct seeds *seeds)
 static bool seeds_flag(struct seeds *seeds, const char *flag)
 {
     char *end;
+    for (uint32_t i = 0; i < ARRAY_SIZE(worlds); i++) {
+        if (i == RUN_SINGLE || strcmp(flag, worlds[i].flag) != 0) continue;
+        seeds->options.world = i;
+        return true;
+    }
     if (strcmp(flag, "--trace") == 0)
         seeds->options.trace = true;
     else if (strcmp(flag, "--stop") == 0)
         seeds->stop = true;
     else if (strcmp(flag, "--lax") == 0)
         seeds->options.lax = true;
-    else if (strcmp(flag, "--world=controller") == 0)
-        seeds->options.world = RUN_CONTROLLER;
-    else if (strcmp(flag, "--world=cluster") == 0)
-        seeds->options.world = RUN_CLUSTER;
     else if (strncmp(flag, "--voters=", 9) == 0 && strlen(flag) == 10 && strchr("135", flag[9]))
         seeds->options.voters = (uint32_t)(flag[9] - '0');
     else if (strcmp(flag, "--twice") == 0)
@@ -293,9 +323,9 @@ static bool seeds_flag(struct seeds *seeds, const char *flag)
     else if (strncmp(flag, "--shards=", 9) == 0 && strlen(flag) == 10 &&
              strchr("12345678", flag[9]))
         seeds->options.shards = (uint32_t)(flag[9] - '0');
-    else if (strncmp(flag, "--with=", 7) == 0 && features_valid(flag + 7, false))
+    else if (strncmp(flag, "--with=", 7) == 0)
         seeds->options.with = flag + 7;
-    else if (strncmp(flag, "--without=", 10) == 0 && features_valid(flag + 10, false))
+    else if (strncmp(flag, "--without=", 10) == 0)
         seeds->options.without = flag + 10;
     else if (strncmp(flag, "--jobs=", 7) == 0)
         seeds->jobs = (uint32_t)strtoul(flag + 7, &end, 10);
@@ -304,14 +334,22 @@ static bool seeds_flag(struct seeds *seeds, const char *flag)
     return true;
 }
 
-static void print_usage(void)
+static bool has_known_features(const struct run_options *options)
+{
+    if (is_drill(options)) return drill_features_valid(options);
+    return features_valid(options->with, false) && features_valid(options->without, false);
+}
+
+static void print_usage(const struct run_options *options)
 {
     fputs(
-        "usage: seeds FIRST COUNT [--world=controller|cluster] [--trace] [--twice] [--lax] "
+        "usage: seeds FIRST COUNT [--world=controller|cluster|backup|mirror|moves] [--trace] "
+        "[--twice] [--lax] "
         "[--shards=1..8] [--voters=1|3|5] [--with=FEATURE,...] [--without=FEATURE,...] [--jobs=N] "
         "[--stop]\nfeatures:",
         stderr);
-    for (uint32_t i = 0; i < FEATURES; i++)
+    if (is_drill(options)) drill_features_print(options->world, stderr);
+    for (uint32_t i = 0; i < FEATURES && !is_drill(options); i++)
         fprintf(stderr, " %s", features_name(i));
     fputs("\n", stderr);
 }
@@ -330,11 +368,11 @@ int main(int argc, char **argv)
         if (count < 2) numbers[count] = strtoull(argv[i], &end, 10);
         count = end != argv[i] && *end == '\0' ? count + 1 : 3;
     }
-    if (count > 2) {
-        print_usage();
+    if (count > 2 || !has_known_features(&seeds.options)) {
+        print_usage(&seeds.options);
         return 2;
     }
-    if (!features_valid(seeds.options.with, seeds.options.world == RUN_SINGLE)) {
+    if (seeds.options.world == RUN_SINGLE && !features_valid(seeds.options.with, true)) {
         fprintf(stderr, "seeds: a feature in --with=%s needs --world=cluster\n",
                 seeds.options.with);
         return 2;

@@ -189,7 +189,7 @@ void contents_add(struct contents *contents, const struct batch_header *header, 
     while (record_next(&iter, &record))
         add_record(contents, header, &record);
     if (record_iter_end(&iter) != RECORD_OK ||
-        header->record_count != header->last_offset_delta + 1)
+        (header->record_count != header->last_offset_delta + 1 && !contents->may_be_copy))
         history_violation(contents->history, "I4: %s: the new batch at offset %lld lacks records",
                           contents->name, (long long)header->base_offset);
 }

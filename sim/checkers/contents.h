@@ -46,6 +46,7 @@ struct contents {
     uint32_t record_count, key_count, transaction_count;
     uint32_t pass;
     bool keeps_tombstones; /* delete.retention.ms is longer than the run. */
+    bool may_be_copy;      /* A new batch may be empty, or compacted in another cluster. */
     struct mem mem;
     struct compress_work work;
 };

@@ -197,15 +197,20 @@ void ledger_batch(struct ledger *ledger,
 
 bool ledger_leader(struct ledger *ledger, int32_t epoch, int32_t node_id)
 {
-    if (epoch < 0 || epoch >= LEDGER_EPOCHS_MAX) {
+    if (ledger->may_be_copy && epoch < ledger->first_epoch) return false;
+    if (ledger->may_be_copy && epoch - ledger->leader_epoch >= LEDGER_EPOCHS_MAX) {
+        ledger->first_epoch = epoch;
+        memset(ledger->leaders, 0, sizeof(ledger->leaders));
+    }
+    if (epoch < 0 || epoch - ledger->first_epoch >= LEDGER_EPOCHS_MAX) {
         history_violation(ledger->history, "I23: %s has reached epoch %d", ledger->name, epoch);
         return false;
     }
-    int32_t known = ledger->leaders[epoch];
+    int32_t known = ledger->leaders[epoch - ledger->first_epoch];
     if (known != 0 && known != node_id)
         history_violation(ledger->history, "I5: %s: nodes %d and %d both lead epoch %d",
                           ledger->name, known, node_id, epoch);
-    ledger->leaders[epoch] = (int8_t)node_id;
+    ledger->leaders[epoch - ledger->first_epoch] = (int8_t)node_id;
     ledger->leader_epoch = MAX(ledger->leader_epoch, epoch);
     return known == 0;
 }

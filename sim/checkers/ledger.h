@@ -27,6 +27,7 @@ struct ledger {
     char name[48];             /* Of the partition's directory. */
     int32_t log;               /* In the history; -1 if the records are not the workload's. */
     bool compacted;            /* Replicas may lack records. */
+    bool may_be_copy;          /* Of a partition of another cluster. Its leader epoch may jump. */
     struct ledger_entry *entries;
     uint32_t count, capacity;
     int64_t end;
@@ -36,7 +37,8 @@ struct ledger {
         int64_t from, to;
     } gaps[LEDGER_GAPS_MAX];
     uint32_t gap_count;
-    int8_t leaders[LEDGER_EPOCHS_MAX];    /* Node id by epoch; 0: none seen. */
+    int8_t leaders[LEDGER_EPOCHS_MAX]; /* Node id by epoch, from `first_epoch`; 0: none seen. */
+    int32_t first_epoch;
     int32_t leader_epoch;                 /* The highest that had a leader. */
     uint32_t next[HISTORY_PRODUCERS_MAX]; /* Record number, for idempotent producers. */
     /* The offset, plus one, from which a new replica can still rebuild the producer's state. */
@@ -68,7 +70,7 @@ bool ledger_leader(struct ledger *ledger, int32_t epoch, int32_t node_id);
 /* Whether the node has led the newest epoch that any node has led. */
 static inline bool ledger_is_leader(const struct ledger *ledger, int32_t node_id)
 {
-    return ledger->leaders[ledger->leader_epoch] == node_id;
+    return ledger->leaders[ledger->leader_epoch - ledger->first_epoch] == node_id;
 }
 
 /* The offset below which records can be deleted without weakening idempotence. */

@@ -173,6 +173,7 @@ static void inspect_replica(struct world *world,
                           "I8: %s: %s is in the ISR or ELR with offset %lld, but %lld is committed",
                           ledger->name, server->name, (long long)kept, (long long)ledger->end);
     if (ledger->log >= 0) history_log_start(&world->history, (uint32_t)ledger->log, log->start, 0);
+    if (world->plan != NULL) partition->start = MAX(partition->start, log->start);
     storage_inspect(world, server, partition, replica);
 }
 
@@ -225,6 +226,10 @@ static struct world_partition *add_partition(struct world *world,
     partition->contents.keeps_tombstones = partition->keyed && world->keyed.keeps_tombstones;
     (void)snprintf(ledger->name, sizeof(ledger->name), "%.*s-%d", (int)topic->name.size,
                    (const char *)topic->name.data, index);
+    if (world->plan != NULL && !topic_is_internal(topic->name)) {
+        partition->recreated = ledger->may_be_copy = partition->contents.may_be_copy = true;
+        ledger->compacted = strstr(ledger->name, WORLD_COMPACTED_NAME) != NULL;
+    }
     return partition;
 }
 

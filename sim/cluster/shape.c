@@ -89,10 +89,16 @@ static void choose_roles(struct world *world,
     while (voters != 0 && layout->controllers != voters);
     static const struct layout single = {1, 1, 0};
     if (options->world == RUN_SINGLE) layout = &single;
+    struct layout planned;
+    if (world->plan != NULL) {
+        planned = (struct layout){world->plan->nodes, world->plan->controllers, 0};
+        layout = &planned;
+    }
     world->server_count = layout->nodes;
     world->controller_count = layout->controllers;
     world->first_broker = layout->first_broker;
     world->replication_factor = (int16_t)MIN(layout->nodes - layout->first_broker, 3U);
+    if (world->plan != NULL) world->replication_factor = world->plan->replication_factor;
     world->log_dir_count = world->features[FEATURE_LOG_DIRS] ? 2 + chance_percent(chance, 25) : 1;
     world->dynamic_quorum = world->features[FEATURE_DYNAMIC_QUORUM];
     world->removes_voters = world->features[FEATURE_VOTER_REMOVAL];
@@ -115,10 +121,12 @@ static void add_server(struct world *world, uint32_t index, uint32_t shards, boo
 {
     struct server *server = &world->servers[index];
     server->id = (int32_t)index + 1;
-    (void)snprintf(server->name, sizeof(server->name), "node%u", index + 1);
+    (void)snprintf(server->name, sizeof(server->name), "%s%u",
+                   world->plan != NULL ? world->plan->name : "node", index + 1);
     server->base.print = world->trace;
     server->base.shape = (struct cluster_shape){
         .name = server->name,
+        .cluster_id = world->plan != NULL ? world->plan->cluster_id : NULL,
         .node_id = server->id,
         .shards = shards,
         .log_dir_count = index < world->first_broker ? 1 : world->log_dir_count,
@@ -248,13 +256,16 @@ static void trace_choices(const struct world *world)
 void shape_world(struct world *world, const struct run_options *options)
 {
     struct chance chance = chance_of(world->seed, 1);
-    features_draw(world->features, options);
+    if (world->plan != NULL)
+        memcpy(world->features, world->plan->features, sizeof(world->features));
+    else
+        features_draw(world->features, options);
     choose_roles(world, &chance, options);
     choose_transaction_version(world);
     bool sharded = world->features[FEATURE_SHARDS];
     for (uint32_t i = 0; i < world->server_count; i++) {
         uint32_t shards = sharded ? 1 + chance_below(&chance, CLUSTER_SHARDS_DRAWN) : 1;
-        if (world_is_single(world)) shards = world->seed % 2 == 0 ? CLUSTER_SHARDS_DRAWN : 1;
+        if (options->world == RUN_SINGLE) shards = world->seed % 2 == 0 ? CLUSTER_SHARDS_DRAWN : 1;
         add_server(world, i, options->shards != 0 ? options->shards : shards, options->lax);
     }
     if (world->dynamic_quorum) choose_initial_voters(world, &chance);
@@ -274,7 +285,7 @@ void shape_world(struct world *world, const struct run_options *options)
     if (options->no_clients) return;
     if (world->features[FEATURE_MISTAKES]) {
         mistakes_add_clients(world);
-    } else {
+    } else if (world->plan == NULL) {
         workload_add(world);
         keyed_plan(world);
         if (world->keyed.exists || world->log_dir_count > 1) actor_storage_add(world);

@@ -41,6 +41,23 @@ static struct server *server_of(struct io *io)
     return container_of(sim_tag_of(io), struct server, base);
 }
 
+bool world_turn(struct world *world, enum sim_next next, struct io *io)
+{
+    if (io == world->client_io)
+        actor_turn_all(world);
+    else if (io == world->mistakes.command.io && next != SIM_CRASHED)
+        world->mistakes.command.turn(world->mistakes.command.context);
+    else if (io == world->clone.io)
+        crash_evidence_turn_clone(world);
+    else if (sim_tag_of(io) == NULL || server_of(io)->base.history != &world->history)
+        return false;
+    else if (next == SIM_CRASHED)
+        faults_crash_point(world, server_of(io));
+    else
+        servers_turn(world, server_of(io), io);
+    return true;
+}
+
 void world_tick(struct world *world)
 {
     int64_t until_us = sim_now_us(world->sim) + TICK_US;
@@ -52,18 +69,10 @@ void world_tick(struct world *world)
         struct io *io = NULL;
         enum sim_next next = sim_step(world->sim, until_us, &io);
         if (next == SIM_NOTHING || next == SIM_UNTIL) break;
-        if (next == SIM_CRASHED)
-            faults_crash_point(world, server_of(io));
-        else if (io == world->client_io)
-            actor_turn_all(world);
-        else if (io == world->mistakes.command.io)
-            world->mistakes.command.turn(world->mistakes.command.context);
-        else if (io == world->clone.io)
-            crash_evidence_turn_clone(world);
-        else if (turns >= TICK_TURNS_MAX)
+        if (turns >= TICK_TURNS_MAX && sim_tag_of(io) != NULL)
             history_violation(&world->history, "I23: %s spins", server_of(io)->name);
         else
-            servers_turn(world, server_of(io), io);
+            (void)world_turn(world, next, io);
     }
     sim_pass(world->sim, until_us);
     mistakes_tick(world);
@@ -232,6 +241,31 @@ static void trace_event(void *context, const struct sim_trace *trace)
     if (world->observe != NULL) world->observe(world, trace);
 }
 
+static void init(struct world *world, const struct run_options *options)
+{
+    world->seed = options->seed;
+    world->trace = world->history.print = options->trace;
+    world->storm = true;
+    world->next_fault_us = INT64_MAX;
+    world->outcomes.history = &world->history;
+    world->metadata.ledger =
+        (struct ledger){.history = &world->history, .name = QUORUM_TOPIC "-0", .log = -1};
+}
+
+struct world *world_new_planned(struct sim_world *sim,
+                                const struct world_plan *plan,
+                                const struct run_options *options)
+{
+    struct world *world = calloc(1, sizeof(*world));
+    if (world == NULL) abort();
+    world->plan = plan;
+    world->sim = sim;
+    world->faults = chance_of(options->seed, 2);
+    init(world, options);
+    shape_world(world, options);
+    return world;
+}
+
 struct world *world_new(const struct run_options *options)
 {
     struct world *world = calloc(1, sizeof(*world));
@@ -254,13 +288,7 @@ struct world *world_new(const struct run_options *options)
     bit_rot_options(options, &sim);
     world->network_stalls = sim.net_stall_per_million > 0;
     world->sim = sim_world_new(options->seed, &sim);
-    world->seed = options->seed;
-    world->trace = world->history.print = options->trace;
-    world->storm = true;
-    world->next_fault_us = INT64_MAX;
-    world->outcomes.history = &world->history;
-    world->metadata.ledger =
-        (struct ledger){.history = &world->history, .name = QUORUM_TOPIC "-0", .log = -1};
+    init(world, options);
     copies_watch(world);
     shape_world(world, options);
     return world;
@@ -274,7 +302,7 @@ void world_free(struct world *world)
         contents_free(&world->partitions[i].contents);
     }
     ledger_free(&world->metadata.ledger);
-    sim_world_free(world->sim);
+    if (world->plan == NULL) sim_world_free(world->sim);
     registry_clients_free(world);
     bit_rot_free(world);
     copies_free(&world->copies);

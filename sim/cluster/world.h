@@ -68,7 +68,7 @@ struct world_partition {
     int32_t index;
     int32_t partition_epoch, leader;
     uint32_t isr, elr; /* Bit i: node id i. */
-    int64_t start;     /* Of the keyed topic: the highest log start offset of any replica, */
+    int64_t start;     /* Keyed, or with a plan: the highest log start offset of any replica, */
     int64_t deletable; /* and the highest that DeleteRecords has asked for. */
     /* By server, bit i: if log directory i fails, it may return with an old copy of the replica. */
     uint8_t maybe_outdated[WORLD_SERVERS_MAX];
@@ -85,7 +85,19 @@ struct world_partition {
     } replicas[WORLD_SERVERS_MAX];
 };
 
+/* A cluster of sim/commands. Its topics come and go, and may be copies of another cluster's. */
+struct world_plan {
+    const char *name, *cluster_id; /* Literals. */
+    uint32_t nodes, controllers;   /* Every node is a broker. */
+    int16_t replication_factor;
+    bool features[FEATURES];
+};
+
+/* In such a cluster, a topic whose name contains this is compacted. */
+#define WORLD_COMPACTED_NAME "table"
+
 struct world {
+    const struct world_plan *plan; /* NULL: the seed chooses the nodes and the clients. */
     uint64_t seed;
     struct sim_world *sim;
     struct history history;
@@ -149,6 +161,14 @@ void world_run(const struct run_options *options, struct run_result *result);
 /* For scripted scenarios: the seed's nodes and clients, without faults. The caller frees it. */
 struct world *world_new(const struct run_options *options);
 void world_free(struct world *world);
+
+/* A cluster without clients, in a simulation that the caller drives and frees. Borrows `plan`. */
+struct world *world_new_planned(struct sim_world *sim,
+                                const struct world_plan *plan,
+                                const struct run_options *options);
+
+/* Acts on a SIM_TURN or SIM_CRASHED of sim_step(). False: `io` is another world's. */
+bool world_turn(struct world *world, enum sim_next next, struct io *io);
 
 /* Run for a few simulated milliseconds. */
 void world_tick(struct world *world);

@@ -114,6 +114,7 @@ struct node_options cluster_node_options(struct cluster *cluster)
         .setting = cluster_setting,
         .setting_context = cluster,
     };
+    if (cluster->shape.cluster_id != NULL) options.cluster_id = cluster->shape.cluster_id;
     if (!cluster->shape.alone) cluster_listener(cluster, &options, false);
     if (cluster->shape.controller) cluster_listener(cluster, &options, true);
     return options;

@@ -38,6 +38,7 @@ struct cluster_shape {
 
     /* For a node of the cluster world; see node_options. Pointers are borrowed. */
     const char *name;       /* NULL: "broker". */
+    const char *cluster_id; /* NULL: CLUSTER_ID. */
     int32_t node_id;        /* 0: 1. */
     uint32_t log_dir_count; /* The first so many of cluster_log_dirs. 0: 1. */
     bool broker_only;
