@@ -4,7 +4,6 @@
 #include "cli/stop.h"
 #include "copy/backup/backup.h"
 #include "copy/selection.h"
-#include "sys/clock.h"
 #include "text/json_writer.h"
 
 #define INTERVAL_SECONDS 60
@@ -72,13 +71,14 @@ static int follow(struct cli *cli, struct backup *backup, int64_t interval_ms)
 {
     cli_stop_accept_sigterm();
     for (;;) {
-        int64_t next_ms = clock_now_ms() + interval_ms;
+        int64_t next_ms = copy_now_ms(backup->archive->job) + interval_ms;
         if (add_point(cli, backup) && !write_metrics(cli, backup) && backup->point_count == 1)
             return CLI_FAILED;
         if (cli_stop_signal != 0) return CLI_OK;
         if (backup->point_count == 0 || backup->to.superseded || cli_flush(cli) != CLI_OK)
             return CLI_FAILED;
-        if (!copy_sleep(backup->archive->job, clock_left_ms(next_ms))) return CLI_OK;
+        if (!copy_sleep(backup->archive->job, next_ms - copy_now_ms(backup->archive->job)))
+            return CLI_OK;
     }
 }
 

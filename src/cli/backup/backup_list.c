@@ -3,7 +3,6 @@
 #include "cli/backup/copy_command.h"
 #include "cli/client/progress.h"
 #include "copy/archive/scan.h"
-#include "sys/clock.h"
 #include "text/json_writer.h"
 #include "text/table.h"
 
@@ -186,7 +185,7 @@ static int list_partitions(struct cli *cli,
 static int check_age(struct cli *cli, struct archive *archive, long long max_seconds)
 {
     const struct archive_entry *point = archive_point_at(archive, INT64_MAX);
-    long long age_ms = clock_wall_ms() - point->time_ms;
+    long long age_ms = copy_wall_ms(archive->job) - point->time_ms;
     if (cli_has(cli, "json"))
         JSON_LINE(&cli->out, JSON_INT("point", point->sequence), JSON_INT("timeMs", point->time_ms),
                   JSON_INT("ageMs", age_ms));

@@ -2,7 +2,6 @@
 #include "cli/backup/copy_command.h"
 #include "cli/timestamp.h"
 #include "copy/archive/prune.h"
-#include "sys/clock.h"
 
 static int confirm_and_delete(struct cli *cli, struct prune *prune)
 {
@@ -25,7 +24,7 @@ static int confirm_and_delete(struct cli *cli, struct prune *prune)
 static int run_on(struct cli *cli, struct archive *archive)
 {
     struct prune prune;
-    int64_t now_ms = clock_wall_ms();
+    int64_t now_ms = copy_wall_ms(archive->job);
     int64_t time_ms = 0;
     if (!timestamp_parse_instant(cli_value(cli, "before"), now_ms, &time_ms) || time_ms > now_ms)
         return cli_fail(cli, CLI_USAGE,

@@ -4,7 +4,7 @@
 #include <sys/stat.h>
 
 #include "cli/stop.h"
-#include "io/posix/posix.h"
+#include "cli/system.h"
 
 #define RETRY_SECONDS 120
 
@@ -147,7 +147,7 @@ void copy_command_close(struct copy_command *command)
 int copy_command_start_io(struct copy_job *job)
 {
     (void)umask(umask(S_IRWXO) | S_IRWXO); /* An archive holds every record of the cluster. */
-    job->io = posix_new(job->mem);
+    job->io = cli_new_io(job->mem);
     return job->io != NULL ? CLI_OK : copy_fail(job, "could not start an event loop");
 }
 

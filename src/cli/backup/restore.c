@@ -5,13 +5,12 @@
 #include "cli/timestamp.h"
 #include "copy/selection.h"
 #include "core/config.h"
-#include "sys/clock.h"
 #include "text/table.h"
 
 static void warn_about_retention(struct restore *restore, const struct backup_topic *topic)
 {
     int64_t retention_ms = -1;
-    int64_t age_ms = clock_wall_ms() - restore->time_ms;
+    int64_t age_ms = copy_wall_ms(restore->job) - restore->time_ms;
     if (config_list_has(backup_config(topic, "cleanup.policy"), VIEW("delete")) &&
         config_parse_int64(backup_config(topic, "retention.ms"), &retention_ms) &&
         retention_ms >= 0 && age_ms > retention_ms / 2)
@@ -75,7 +74,7 @@ static int run_on(struct cli *cli, struct archive *archive)
         cli_integer(cli, "point", (struct cli_range){1, INT64_MAX}, &choice.point) != CLI_OK)
         return CLI_USAGE;
     if (cli_has(cli, "at") &&
-        !timestamp_parse_instant(cli_value(cli, "at"), clock_wall_ms(), &choice.at_ms))
+        !timestamp_parse_instant(cli_value(cli, "at"), copy_wall_ms(archive->job), &choice.at_ms))
         return cli_fail(cli, CLI_USAGE,
                         "--at must be a time, such as -10m or 2026-11-30T10:00:00Z");
     int code = restore_open(archive, choice, &restore);
