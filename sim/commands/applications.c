@@ -9,7 +9,7 @@
 #include "gen/produce_request.h"
 #include "gen/produce_response.h"
 #include "record/batch_build.h"
-#include "sim/commands/operator.h"
+#include "sim/commands/script.h"
 
 #define BATCH_RECORDS_MAX      3U
 #define LARGE_VALUE_BYTES      16000U
@@ -100,7 +100,7 @@ void applications_fill(struct drill *drill,
     caller_use(&drill->admin, site);
     for (uint32_t done = 0; done < size_bytes; done += write.count * write.value_bytes)
         if (!write_batch(&drill->admin, &write))
-            operator_fail(drill, "%s refuses a large batch", site_logs[log].topic);
+            script_fail(drill, "%s refuses a large batch", site_logs[log].topic);
 }
 
 /* A writable one from the first up to `last`. */
@@ -273,7 +273,7 @@ void applications_start(struct drill *drill, struct site *site)
     bool keeps_id = features[DRILL_RUNNING_PRODUCERS] && all[APPLICATION_PRODUCER].producer_id >= 0;
     const bool wanted[] = {true, keeps_id, features[DRILL_TRANSACTIONS],
                            features[DRILL_GROUP_OFFSETS] || features[DRILL_PURGES]};
-    operator_phase(drill, "the applications' first requests");
+    script_phase(drill, "the applications' first requests");
     drill->applications.stopping = false;
     for (uint32_t i = 0; i < APPLICATION_KINDS; i++) {
         if (!wanted[i]) continue;
@@ -285,23 +285,23 @@ void applications_start(struct drill *drill, struct site *site)
     wake_all(drill);
     for (uint32_t i = 0; i < APPLICATION_KINDS; i++)
         while (wanted[i] && all[i].successes == 0)
-            operator_pause(drill);
+            script_pause(drill);
 }
 
 void applications_work(struct drill *drill, uint32_t max_ms)
 {
     wake_all(drill);
-    caller_sleep(&drill->admin, operator_draw(drill, max_ms));
+    caller_sleep(&drill->admin, script_draw(drill, max_ms));
 }
 
 void applications_stop(struct drill *drill)
 {
-    operator_phase(drill, "the applications' last requests");
+    script_phase(drill, "the applications' last requests");
     drill->applications.stopping = true;
     wake_all(drill);
     for (uint32_t i = 0; i < APPLICATION_KINDS; i++)
         while (drill->applications.all[i].caller.fiber.state != FIBER_ENDED)
-            operator_pause(drill);
+            script_pause(drill);
 }
 
 void applications_kill(struct drill *drill)

@@ -5,8 +5,8 @@
 #include <sys/resource.h>
 
 #include "sim/cluster/faults.h"
-#include "sim/commands/operator.h"
 #include "sim/commands/promise.h"
+#include "sim/commands/script.h"
 
 #define TICK_US        5000
 #define TICK_TURNS_MAX 100000U
@@ -175,7 +175,7 @@ static void run_script(struct fiber *fiber)
         drill_moves(drill);
     applications_stop(drill);
     for (uint32_t i = 0; i < DRILL_SITES; i++)
-        if (site_is_on(&drill->sites[i])) operator_await_convergence(drill, &drill->sites[i]);
+        if (site_is_on(&drill->sites[i])) script_await_convergence(drill, &drill->sites[i]);
     promise_audit(drill);
 }
 
@@ -196,7 +196,7 @@ void drill_run(const struct run_options *options, struct run_result *result)
     (void)unsetenv("DOHLE_CLIENT_CONFIG"); /* The commands would read that file. */
     struct rlimit descriptors = forbid_descriptors();
     struct drill *drill = drill_new(options);
-    operator_phase(drill, "the start");
+    script_phase(drill, "the start");
     fiber_start(&drill->admin.fiber, drill->admin.io, run_script);
     while (drill->admin.fiber.state != FIBER_ENDED && violation_of(drill)[0] == '\0')
         tick(drill);

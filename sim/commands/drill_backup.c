@@ -2,11 +2,11 @@
 #include <stdlib.h>
 
 #include "io/sim/sim_object.h"
-#include "sim/commands/operator.h"
 #include "sim/commands/promise.h"
+#include "sim/commands/script.h"
 
 #define ARCHIVE      "/backups/prod"
-#define CREATE       "backup create " ARCHIVE " --json -b %s" OPERATOR_COPY_OPTIONS
+#define CREATE       "backup create " ARCHIVE " --json -b %s" SCRIPT_COPY_OPTIONS
 #define POINTS_MAX   64U
 #define RESTORES_MAX 8U /* Their partitions fit WORLD_PARTITIONS_MAX. */
 
@@ -52,20 +52,20 @@ static void note_points(struct script *s, const char *output)
 
 static void back_up(struct script *s)
 {
-    struct operator_task task = {s, .before_attempt = begin_point};
+    struct script_task task = {s, .before_attempt = begin_point};
     uint32_t before = s->point_count;
-    const char *full = operator_draw(s->drill, 5) == 0 ? " --full" : "";
-    note_points(s, operator_run(s->drill, &task, CREATE "%s", s->prod->bootstrap, full));
-    if (s->point_count == before) operator_fail(s->drill, "`backup create` names no restore point");
+    const char *full = script_draw(s->drill, 5) == 0 ? " --full" : "";
+    note_points(s, script_run(s->drill, &task, CREATE "%s", s->prod->bootstrap, full));
+    if (s->point_count == before) script_fail(s->drill, "`backup create` names no restore point");
 }
 
 static void prune(struct script *s)
 {
-    uint32_t count = operator_draw(s->drill, s->point_count - s->first_kept);
+    uint32_t count = script_draw(s->drill, s->point_count - s->first_kept);
     s->first_kept += count;
     s->drill->counts[DRILL_POINTS_PRUNED] += count;
-    (void)operator_run(s->drill, NULL, "backup prune " ARCHIVE " --yes --before %lld",
-                       s->points[s->first_kept].time_ms);
+    (void)script_run(s->drill, NULL, "backup prune " ARCHIVE " --yes --before %lld",
+                     s->points[s->first_kept].time_ms);
 }
 
 static void follow(struct script *s)
@@ -73,30 +73,30 @@ static void follow(struct script *s)
     struct drill *drill = s->drill;
     begin_point(s);
     struct shell *service =
-        operator_spawn(drill, CREATE " --follow --interval 1", s->prod->bootstrap);
+        script_spawn(drill, CREATE " --follow --interval 1", s->prod->bootstrap);
     if (drill->features[DRILL_PRUNES])
         prune(s);
     else
         storm_begin(drill);
     applications_work(drill, 2000);
     shell_terminate(service);
-    operator_join(drill, service);
+    script_join(drill, service);
     note_points(s, service->output);
 }
 
 static void take_points(struct script *s)
 {
     struct drill *drill = s->drill;
-    uint32_t rounds = 2 + operator_draw(drill, 3);
+    uint32_t rounds = 2 + script_draw(drill, 3);
     for (uint32_t round = 0; round < rounds; round++) {
-        if (drill->features[DRILL_RECREATED_TOPIC] && operator_draw(drill, 3) > 0)
-            operator_create_topic(drill, s->prod, SITE_SCRATCH);
+        if (drill->features[DRILL_RECREATED_TOPIC] && script_draw(drill, 3) > 0)
+            script_create_topic(drill, s->prod, SITE_SCRATCH);
         applications_work(drill, 300);
         if (drill->features[DRILL_FOLLOW] && round == 1)
             follow(s);
         else
             back_up(s);
-        if (drill->features[DRILL_PRUNES] && round > 0 && operator_draw(drill, 2) == 0) prune(s);
+        if (drill->features[DRILL_PRUNES] && round > 0 && script_draw(drill, 2) == 0) prune(s);
     }
 }
 
@@ -104,10 +104,10 @@ static void take_points(struct script *s)
 static void damage_object(struct drill *drill)
 {
     char key[IO_OBJECT_KEY_BYTES];
-    uint32_t index = operator_draw(drill, sim_object_count(drill->sim));
+    uint32_t index = script_draw(drill, sim_object_count(drill->sim));
     (void)snprintf(key, sizeof(key), "%s", sim_object_key(drill->sim, index));
     struct view bytes = sim_object_peek(drill->sim, key);
-    uint32_t kind = bytes.size == 0 ? 0 : operator_draw(drill, 3);
+    uint32_t kind = bytes.size == 0 ? 0 : script_draw(drill, 3);
     DRILL_TRACE(drill, "fault: %s is %s", key, kind == 0 ? "lost" : "corrupt");
     if (kind == 0) {
         (void)sim_object_remove(drill->sim, key);
@@ -115,7 +115,7 @@ static void damage_object(struct drill *drill)
     }
     uint8_t *copy = malloc(bytes.size);
     if (copy == NULL) abort();
-    uint32_t at = operator_draw(drill, bytes.size);
+    uint32_t at = script_draw(drill, bytes.size);
     memcpy(copy, bytes.data, bytes.size);
     copy[at] ^= 1;
     sim_object_write(drill->sim, key, view_of(copy, kind == 1 ? at : bytes.size));
@@ -126,15 +126,15 @@ static void damage_object(struct drill *drill)
 static void verify(struct script *s)
 {
     struct drill *drill = s->drill;
-    struct operator_task task = {.may_refuse = drill->features[DRILL_DAMAGED_OBJECTS]};
+    struct script_task task = {.may_refuse = drill->features[DRILL_DAMAGED_OBJECTS]};
     if (task.may_refuse) damage_object(drill);
-    s->is_damaged = operator_run(drill, &task, "backup verify " ARCHIVE) == NULL;
+    s->is_damaged = script_run(drill, &task, "backup verify " ARCHIVE) == NULL;
     if (!task.may_refuse || s->is_damaged) return;
     /* Nothing refers to the latest point, so an archive that has lost it looks intact. */
     char latest[32];
     (void)snprintf(latest, sizeof(latest), "{\"point\":%lld,",
                    s->points[s->point_count - 1].number);
-    if (strstr(operator_run(drill, NULL, "backup list " ARCHIVE " --json"), latest) == NULL)
+    if (strstr(script_run(drill, NULL, "backup list " ARCHIVE " --json"), latest) == NULL)
         s->point_count--;
 }
 
@@ -151,23 +151,23 @@ static void make_room(void *context)
     struct script *s = context;
     if (!s->is_full) return;
     s->is_full = false;
-    operator_lift_disk_limits(s->drill, s->standby, 0);
+    script_lift_disk_limits(s->drill, s->standby, 0);
 }
 
 /* `prefix` is for the restored topics' names. */
 static void restore(struct script *s, const struct point *point, const char *prefix)
 {
-    struct operator_task task = {s, .after_failure = make_room, .is_done = is_restored,
-                                 .may_refuse = s->is_damaged};
+    struct script_task task = {s, .after_failure = make_room, .is_done = is_restored,
+                               .may_refuse = s->is_damaged};
     char rename[48] = "";
     if (prefix[0] != '\0') (void)snprintf(rename, sizeof(rename), " --rename *=%s*", prefix);
     s->restoring = point;
     s->copy = (struct promise_copy){PROMISE_CONSISTENT, s->standby, prefix};
-    if (operator_run(s->drill, &task,
-                     "restore " ARCHIVE
-                     " --yes --point %lld -b %s --replication-factor %d%s" OPERATOR_COPY_OPTIONS,
-                     point->number, s->standby->bootstrap, s->standby->plan.replication_factor,
-                     rename) == NULL)
+    if (script_run(s->drill, &task,
+                   "restore " ARCHIVE
+                   " --yes --point %lld -b %s --replication-factor %d%s" SCRIPT_COPY_OPTIONS,
+                   point->number, s->standby->bootstrap, s->standby->plan.replication_factor,
+                   rename) == NULL)
         return;
     promise_check(s->drill, &point->promise, s->copy);
     s->drill->counts[DRILL_POINTS_RESTORED]++;
@@ -178,28 +178,28 @@ static void start_standby(struct script *s)
     struct drill *drill = s->drill;
     s->is_full = drill->features[DRILL_FULL_DESTINATION];
     if (drill->features[DRILL_DISK_LIMIT]) {
-        operator_limit_disks(s->standby, 0,
-                             SITE_DISK_LIMIT_BYTES * (s->is_full ? 1 : 4 * RESTORES_MAX));
-        operator_create_topic(drill, s->standby, SITE_LOCAL);
+        script_limit_disks(s->standby, 0,
+                           SITE_DISK_LIMIT_BYTES * (s->is_full ? 1 : 4 * RESTORES_MAX));
+        script_create_topic(drill, s->standby, SITE_LOCAL);
         applications_fill(drill, s->standby, SITE_LOCAL, SITE_DISK_LIMIT_BYTES / 2);
     }
-    operator_await_ready(drill, s->standby);
+    script_await_ready(drill, s->standby);
 }
 
 void drill_backup(struct drill *drill)
 {
     struct script s = {drill, .prod = &drill->sites[DRILL_PROD],
                        .standby = &drill->sites[DRILL_STANDBY]};
-    operator_start_production(drill);
+    script_start_production(drill);
     take_points(&s);
     applications_stop(drill);
-    operator_await_convergence(drill, s.prod);
+    script_await_convergence(drill, s.prod);
     site_switch_off(s.prod);
 
     verify(&s);
     if (s.first_kept == s.point_count) return;
     start_standby(&s);
-    uint32_t chosen = s.first_kept + operator_draw(drill, s.point_count - s.first_kept);
+    uint32_t chosen = s.first_kept + script_draw(drill, s.point_count - s.first_kept);
     restore(&s, &s.points[chosen], "");
     for (uint32_t i = s.first_kept; i < MIN(s.point_count, s.first_kept + RESTORES_MAX); i++) {
         char prefix[16];

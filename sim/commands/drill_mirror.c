@@ -2,8 +2,8 @@
  * docs/mirror.md says. */
 #include "gen/offset_for_leader_epoch_request.h"
 #include "gen/offset_for_leader_epoch_response.h"
-#include "sim/commands/operator.h"
 #include "sim/commands/promise.h"
+#include "sim/commands/script.h"
 
 #define ARCHIVE "/backups/diverged"
 
@@ -21,7 +21,7 @@ static void set_direction(struct script *s, struct site *from, struct site *to)
     s->to = to;
     s->local_offset = 0;
     (void)snprintf(s->options, sizeof(s->options),
-                   "--from %s -b %s --replication-factor %d" OPERATOR_COPY_OPTIONS, from->bootstrap,
+                   "--from %s -b %s --replication-factor %d" SCRIPT_COPY_OPTIONS, from->bootstrap,
                    to->bootstrap, to->plan.replication_factor);
 }
 
@@ -45,15 +45,15 @@ static void check(struct script *s, enum promise_kind kind)
     caller_use(&drill->admin, s->to);
     if (s->local_offset > 0 &&
         caller_fetch_offset(&drill->admin, "", SITE_ORDERS_0) != s->local_offset)
-        operator_fail(drill, "the mirror has replaced an offset that a local consumer committed");
+        script_fail(drill, "the mirror has replaced an offset that a local consumer committed");
 }
 
 /* ---- mirroring ------------------------------------------------------------------------------- */
 
 static void mirror_once(struct script *s)
 {
-    struct operator_task task = {s, .before_attempt = renew_promise};
-    (void)operator_run(s->drill, &task, "mirror run --once %s", s->options);
+    struct script_task task = {s, .before_attempt = renew_promise};
+    (void)script_run(s->drill, &task, "mirror run --once %s", s->options);
     check(s, PROMISE_MIRROR);
 }
 
@@ -61,7 +61,7 @@ static void mirror_once(struct script *s)
 static void keep_mirror_running(struct script *s)
 {
     if (!shell_is_running(&s->drill->shells[DRILL_BACKGROUND]))
-        (void)operator_spawn(s->drill, "mirror run --interval 1 %s", s->options);
+        (void)script_spawn(s->drill, "mirror run --interval 1 %s", s->options);
 }
 
 /* After the faults, a running mirror catches up by itself. */
@@ -74,7 +74,7 @@ static void mirror_continuously(struct script *s)
         applications_work(drill, 200);
     }
     renew_promise(s);
-    operator_phase(drill, "the mirror catches up");
+    script_phase(drill, "the mirror catches up");
     do {
         keep_mirror_running(s);
         caller_sleep(&drill->admin, 200);
@@ -85,7 +85,7 @@ static void mirror_continuously(struct script *s)
 static void stop_mirror(struct script *s)
 {
     shell_terminate(&s->drill->shells[DRILL_BACKGROUND]);
-    operator_join(s->drill, &s->drill->shells[DRILL_BACKGROUND]);
+    script_join(s->drill, &s->drill->shells[DRILL_BACKGROUND]);
 }
 
 /* Other tools and clients reach the standby before it is promoted. */
@@ -93,14 +93,14 @@ static void use_standby_early(struct script *s)
 {
     struct drill *drill = s->drill;
     if (drill->features[DRILL_CONFIG_TOOL])
-        (void)operator_replace_configs(
+        (void)script_replace_configs(
             drill, s->to,
-            (struct operator_config){IMAGE_RESOURCE_TOPIC, "orders", "retention.ms", "86400000"});
+            (struct script_config){IMAGE_RESOURCE_TOPIC, "orders", "retention.ms", "86400000"});
     if (!drill->features[DRILL_EARLY_CONSUMER]) return;
     const struct world_partition *copy = site_partition(s->to, "", SITE_ORDERS_0);
     s->local_offset = contents_last_stable(&copy->contents, copy->ledger.end);
     s->promise.logs[SITE_ORDERS_0].group_offset = 0;
-    operator_phase(drill, "a consumer commits in the standby");
+    script_phase(drill, "a consumer commits in the standby");
     caller_use(&drill->admin, s->to);
     while (s->local_offset > 0 &&
            caller_commit(&drill->admin, SITE_ORDERS_0, s->local_offset) != KAFKA_NONE)
@@ -120,13 +120,13 @@ static bool switch_over(struct script *s)
 {
     struct drill *drill = s->drill;
     struct promise mirrored = s->promise;
-    struct operator_task task = {s, .is_done = is_promoted};
-    task.may_refuse = drill->features[DRILL_RECREATED_TOPIC] && operator_draw(drill, 2) == 0;
-    if (task.may_refuse) operator_create_topic(drill, s->from, SITE_SCRATCH);
+    struct script_task task = {s, .is_done = is_promoted};
+    task.may_refuse = drill->features[DRILL_RECREATED_TOPIC] && script_draw(drill, 2) == 0;
+    if (task.may_refuse) script_create_topic(drill, s->from, SITE_SCRATCH);
     applications_work(drill, 300);
     applications_stop(drill);
     renew_promise(s);
-    if (operator_run(drill, &task, "mirror promote --yes %s", s->options) == NULL) {
+    if (script_run(drill, &task, "mirror promote --yes %s", s->options) == NULL) {
         s->promise = mirrored;
         return false;
     }
@@ -137,7 +137,7 @@ static bool switch_over(struct script *s)
 static void fail_over(struct script *s)
 {
     struct drill *drill = s->drill;
-    struct operator_task task = {s, .is_done = is_promoted};
+    struct script_task task = {s, .is_done = is_promoted};
     applications_work(drill, 300);
     storm_end(drill);
     /* A forgotten mirror may still reach a source that the operator has given up. */
@@ -146,9 +146,9 @@ static void fail_over(struct script *s)
         site_switch_off(s->from);
         applications_kill(drill);
     }
-    (void)operator_run(drill, &task,
-                       "mirror promote --yes --without-source -b %s" OPERATOR_COPY_OPTIONS,
-                       s->to->bootstrap);
+    (void)script_run(drill, &task,
+                     "mirror promote --yes --without-source -b %s" SCRIPT_COPY_OPTIONS,
+                     s->to->bootstrap);
     applications_kill(drill);
     check(s, PROMISE_FAILOVER);
 }
@@ -170,7 +170,7 @@ static int64_t validate_position(struct script *s, const struct ledger_entry *re
                        API_OFFSET_FOR_LEADER_EPOCH, 4, &request);
         if (in != NULL && in->topics.items[0].partitions.items[0].error_code == KAFKA_NONE)
             return MIN(read->end_offset, in->topics.items[0].partitions.items[0].end_offset);
-        operator_pause(s->drill);
+        script_pause(s->drill);
     }
 }
 
@@ -181,17 +181,17 @@ static void move_consumer(struct script *s, int64_t promoted_end)
     const struct world_partition *copy = site_partition(s->to, "", SITE_ORDERS_0);
     if (old->count == 0) return;
     struct ledger_entry read =
-        old->entries[old->count - 1 - operator_draw(s->drill, MIN(old->count, 4U))];
-    operator_await_ready(s->drill, s->to);
+        old->entries[old->count - 1 - script_draw(s->drill, MIN(old->count, 4U))];
+    script_await_ready(s->drill, s->to);
     if (copy->ledger.leader_epoch < read.leader_epoch)
-        operator_fail(s->drill, "a running consumer ignores the standby's lower leader epoch");
+        script_fail(s->drill, "a running consumer ignores the standby's lower leader epoch");
     int64_t wanted = MIN(read.end_offset, promoted_end);
     int64_t position = validate_position(s, &read);
     for (uint32_t i = contents_find(&copy->contents, MIN(position, wanted));
          i < contents_find(&copy->contents, MAX(position, wanted)); i++)
         if (!copy->contents.records[i].marker)
-            operator_fail(s->drill, "a running consumer goes on at offset %lld instead of %lld",
-                          (long long)position, (long long)wanted);
+            script_fail(s->drill, "a running consumer goes on at offset %lld instead of %lld",
+                        (long long)position, (long long)wanted);
 }
 
 static void move_applications(struct script *s)
@@ -229,7 +229,7 @@ static bool is_restored(void *context)
 /* The archive has all of each topic that the demotion has replaced. */
 static void restore_diverged(struct script *s, const struct promise *before)
 {
-    struct operator_task task = {s, .is_done = is_restored};
+    struct script_task task = {s, .is_done = is_restored};
     uint32_t count = 0;
     s->promise = *before;
     for (uint32_t log = 0; log < SITE_LOGS; log++) {
@@ -238,10 +238,10 @@ static void restore_diverged(struct script *s, const struct promise *before)
         count += promised->source != NULL;
     }
     if (count == 0) return;
-    (void)operator_run(
+    (void)script_run(
         s->drill, &task,
         "restore " ARCHIVE
-        " --yes --rename *=diverged.* -b %s --replication-factor %d" OPERATOR_COPY_OPTIONS,
+        " --yes --rename *=diverged.* -b %s --replication-factor %d" SCRIPT_COPY_OPTIONS,
         s->from->bootstrap, s->from->plan.replication_factor);
     promise_check(s->drill, &s->promise, diverged_copy(s));
     s->drill->counts[DRILL_PARTITIONS_SET_ASIDE] += count;
@@ -250,20 +250,20 @@ static void restore_diverged(struct script *s, const struct promise *before)
 static void mirror_back(struct script *s)
 {
     struct drill *drill = s->drill;
-    struct operator_task task = {s, .is_done = is_demoted};
+    struct script_task task = {s, .is_done = is_demoted};
     set_direction(s, s->to, s->from);
     site_switch_on(s->to);
-    operator_await_convergence(drill, s->to);
+    script_await_convergence(drill, s->to);
     struct promise before = promise_begin(drill, s->to);
     promise_end(drill, &before);
     renew_promise(s);
-    (void)operator_run(drill, &task,
-                       "mirror demote --yes --set-aside " ARCHIVE
-                       " --from %s -b %s" OPERATOR_COPY_OPTIONS,
-                       s->from->bootstrap, s->to->bootstrap);
+    (void)script_run(drill, &task,
+                     "mirror demote --yes --set-aside " ARCHIVE
+                     " --from %s -b %s" SCRIPT_COPY_OPTIONS,
+                     s->from->bootstrap, s->to->bootstrap);
     drill->counts[DRILL_DEMOTIONS]++;
     applications_stop(drill);
-    operator_await_convergence(drill, s->from);
+    script_await_convergence(drill, s->from);
     mirror_once(s);
     restore_diverged(s, &before);
 }
@@ -273,16 +273,16 @@ void drill_mirror(struct drill *drill)
     const bool *features = drill->features;
     struct script s = {.drill = drill};
     set_direction(&s, &drill->sites[DRILL_PROD], &drill->sites[DRILL_STANDBY]);
-    if (features[DRILL_DISK_LIMIT]) operator_limit_disks(s.to, 0, 8 * SITE_DISK_LIMIT_BYTES);
-    operator_start_production(drill);
-    operator_await_ready(drill, s.to);
+    if (features[DRILL_DISK_LIMIT]) script_limit_disks(s.to, 0, 8 * SITE_DISK_LIMIT_BYTES);
+    script_start_production(drill);
+    script_await_ready(drill, s.to);
     mirror_once(&s);
     use_standby_early(&s);
-    if (features[DRILL_RECREATED_TOPIC]) operator_create_topic(drill, s.from, SITE_SCRATCH);
+    if (features[DRILL_RECREATED_TOPIC]) script_create_topic(drill, s.from, SITE_SCRATCH);
     applications_work(drill, 300);
     if (features[DRILL_FOLLOW] || features[DRILL_FORGOTTEN_MIRROR])
         mirror_continuously(&s);
-    else if (features[DRILL_RECREATED_TOPIC] || operator_draw(drill, 2) == 0)
+    else if (features[DRILL_RECREATED_TOPIC] || script_draw(drill, 2) == 0)
         mirror_once(&s);
 
     if (!features[DRILL_FORGOTTEN_MIRROR]) stop_mirror(&s);

@@ -4,13 +4,13 @@
 
 #include "sim/cluster/inspect.h"
 #include "sim/cluster/servers.h"
-#include "sim/commands/operator.h"
+#include "sim/commands/script.h"
 
 #define MOVE_OPTIONS  " -b %s --timeout 3 --wait 2"
 #define FIRST_LIMITED 2U /* The index of the first node that begins without the topics. */
 #define TEXT(view)    (int)(view).size, (const char *)(view).data
 
-static const struct operator_config own_throttles[] = {
+static const struct script_config own_throttles[] = {
     {IMAGE_RESOURCE_BROKER, "1",      "leader.replication.throttled.rate",     "77000000"},
     {IMAGE_RESOURCE_TOPIC,  "orders", "leader.replication.throttled.replicas", "0:1"     },
 };
@@ -31,8 +31,8 @@ struct script {
 static void require(struct script *s, bool holds)
 {
     if (!holds)
-        operator_fail(s->drill, "`%s` has succeeded, but %s",
-                      s->drill->shells[DRILL_FOREGROUND].command->name, s->problem);
+        script_fail(s->drill, "`%s` has succeeded, but %s",
+                    s->drill->shells[DRILL_FOREGROUND].command->name, s->problem);
 }
 
 static bool is_own_throttle(const struct image_configs *configs, const struct image_config *config)
@@ -48,7 +48,7 @@ static bool is_own_throttle(const struct image_configs *configs, const struct im
 static bool has_former_throttles(struct script *s)
 {
     static const char part[] = ".throttled.";
-    const struct image *image = operator_image(s->drill, s->site);
+    const struct image *image = script_image(s->drill, s->site);
     uint32_t own_count = 0;
     for (const struct image_object *at = NULL;
          (at = image_next(image, IMAGE_CONFIGS, at)) != NULL;) {
@@ -73,7 +73,7 @@ struct goal {
 
 static bool has_reached(struct script *s, struct goal goal)
 {
-    const struct image *image = operator_image(s->drill, s->site);
+    const struct image *image = script_image(s->drill, s->site);
     for (uint32_t i = 0; i < s->site->world->partition_count; i++) {
         const struct world_partition *known = &s->site->world->partitions[i];
         const struct image_partition *state =
@@ -92,7 +92,7 @@ static bool has_reached(struct script *s, struct goal goal)
 /* A printed plan has lines such as "orders-0: 1,2 -> 3,2". */
 static bool follows_plan(struct script *s, const char *output)
 {
-    const struct image *image = operator_image(s->drill, s->site);
+    const struct image *image = script_image(s->drill, s->site);
     for (uint32_t i = 0; i < s->site->world->partition_count; i++) {
         const struct world_partition *known = &s->site->world->partitions[i];
         struct image_ids replicas =
@@ -123,7 +123,7 @@ static void make_room(void *context)
     struct script *s = context;
     if (!s->is_limited) return;
     s->is_limited = false;
-    operator_lift_disk_limits(s->drill, s->site, FIRST_LIMITED);
+    script_lift_disk_limits(s->drill, s->site, FIRST_LIMITED);
 }
 
 static void rebalance(struct script *s)
@@ -143,18 +143,18 @@ static void rebalance(struct script *s)
     /* The last one needs three brokers that stay. */
     bool has_three = !drill->features[DRILL_DECOMMISSION] || s->site->plan.nodes > 3;
     const struct variant *variant =
-        &variants[operator_draw(drill, ARRAY_SIZE(variants) - !has_three)];
-    struct operator_task task = {s, .after_failure = make_room};
+        &variants[script_draw(drill, ARRAY_SIZE(variants) - !has_three)];
+    struct script_task task = {s, .after_failure = make_room};
     char line[SHELL_LINE_BYTES];
     (void)snprintf(line, sizeof(line), "cluster rebalance %s --throttle %d" MOVE_OPTIONS,
-                   variant->options, operator_draw(drill, 2) == 0 ? 1 : 50, s->site->bootstrap);
+                   variant->options, script_draw(drill, 2) == 0 ? 1 : 50, s->site->bootstrap);
     if (drill->features[DRILL_RIVAL]) {
         /* Either may change what the other has done, so only a third run is checked. */
-        struct shell *rival = operator_spawn(drill, "%s", line);
-        (void)operator_run(drill, &task, "%s", line);
-        operator_join(drill, rival);
+        struct shell *rival = script_spawn(drill, "%s", line);
+        (void)script_run(drill, &task, "%s", line);
+        script_join(drill, rival);
     }
-    const char *output = operator_run(drill, &task, "%s", line);
+    const char *output = script_run(drill, &task, "%s", line);
     require(s, follows_plan(s, output) && has_reached(s, variant->goal) && has_former_throttles(s));
 }
 
@@ -163,22 +163,21 @@ static void cancel(struct script *s)
 {
     struct drill *drill = s->drill;
     struct goal at_rest = {0, 2};
-    struct shell *shell = operator_spawn(
+    struct shell *shell = script_spawn(
         drill, "cluster rebalance --drain 1 --throttle 1" MOVE_OPTIONS, s->site->bootstrap);
-    operator_phase(drill, "a move starts");
+    script_phase(drill, "a move starts");
     while (shell_is_running(shell) && has_reached(s, at_rest))
         caller_sleep(&drill->admin, 2);
     if (!shell_is_running(shell)) return;
     shell_kill(shell);
-    (void)operator_run(drill, NULL, "cluster rebalance --cancel -b %s --timeout 3",
-                       s->site->bootstrap);
+    (void)script_run(drill, NULL, "cluster rebalance --cancel -b %s --timeout 3",
+                     s->site->bootstrap);
     require(s, has_reached(s, at_rest) && has_former_throttles(s));
 }
 
 static int64_t registration_of_leaving(struct script *s)
 {
-    const struct image_node *broker =
-        image_broker(operator_image(s->drill, s->site), s->leaving->id);
+    const struct image_node *broker = image_broker(script_image(s->drill, s->site), s->leaving->id);
     return broker == NULL ? -1 : broker->epoch;
 }
 
@@ -205,19 +204,19 @@ static bool was_removed(void *context)
 static void decommission(struct script *s)
 {
     struct world *world = s->site->world;
-    struct operator_task task = {s, .before_attempt = note_registration, .after_failure = make_room,
-                                 .is_done = was_removed};
+    struct script_task task = {s, .before_attempt = note_registration, .after_failure = make_room,
+                               .is_done = was_removed};
     s->leaving = &world->servers[world->server_count - 1];
-    (void)operator_run(s->drill, &task, "cluster decommission %d" MOVE_OPTIONS, s->leaving->id,
-                       s->site->bootstrap);
+    (void)script_run(s->drill, &task, "cluster decommission %d" MOVE_OPTIONS, s->leaving->id,
+                     s->site->bootstrap);
     require(s, is_removed(s));
     storm_end(s->drill);
     servers_crash(world, s->leaving, SIM_CRASH_WORST);
     world->server_count--;
     world->controller_count = MIN(world->controller_count, world->server_count);
-    operator_phase(s->drill, "the remaining voters elect a leader");
+    script_phase(s->drill, "the remaining voters elect a leader");
     while (inspect_quorum(world) == NULL)
-        operator_pause(s->drill);
+        script_pause(s->drill);
     uint32_t count = 0;
     const struct quorum_voter *voters = quorum_voters(inspect_quorum(world), &count);
     for (uint32_t i = 0; i < count; i++)
@@ -229,13 +228,13 @@ void drill_moves(struct drill *drill)
 {
     const bool *features = drill->features;
     struct script s = {drill, &drill->sites[DRILL_PROD], .is_limited = features[DRILL_DISK_LIMIT]};
-    if (s.is_limited) operator_limit_disks(s.site, FIRST_LIMITED, SITE_DISK_LIMIT_BYTES);
-    operator_start_production(drill);
+    if (s.is_limited) script_limit_disks(s.site, FIRST_LIMITED, SITE_DISK_LIMIT_BYTES);
+    script_start_production(drill);
     /* A broker at its limit may delete records to make room for those of producers. */
     if (s.is_limited) applications_stop(drill);
     for (size_t i = 0; i < ARRAY_SIZE(own_throttles) && features[DRILL_OWN_THROTTLES]; i++)
-        if (operator_replace_configs(drill, s.site, own_throttles[i]) != KAFKA_NONE)
-            operator_fail(drill, "%s cannot be set", own_throttles[i].name);
+        if (script_replace_configs(drill, s.site, own_throttles[i]) != KAFKA_NONE)
+            script_fail(drill, "%s cannot be set", own_throttles[i].name);
     if (features[DRILL_CANCEL]) cancel(&s);
     rebalance(&s);
     if (features[DRILL_DECOMMISSION]) decommission(&s);

@@ -23,17 +23,20 @@ static void run_seeds(struct run_options options, enum drill_count achieved)
 
 static void backups_restore(void **state)
 {
-    run_seeds((struct run_options){.world = RUN_BACKUP, .with = "command-faults,prunes"}, DRILL_POINTS_RESTORED);
+    run_seeds((struct run_options){.world = RUN_BACKUP, .with = "command-faults,prunes"},
+              DRILL_POINTS_RESTORED);
 }
 
 static void mirrors_fail_over_and_back(void **state)
 {
-    run_seeds((struct run_options){.world = RUN_MIRROR, .with = "command-faults,mirror-back"}, DRILL_DEMOTIONS);
+    run_seeds((struct run_options){.world = RUN_MIRROR, .with = "command-faults,mirror-back"},
+              DRILL_DEMOTIONS);
 }
 
 static void moves_remove_a_node(void **state)
 {
-    run_seeds((struct run_options){.world = RUN_MOVES, .with = "command-faults,decommission"}, DRILL_NODES_REMOVED);
+    run_seeds((struct run_options){.world = RUN_MOVES, .with = "command-faults,decommission"},
+              DRILL_NODES_REMOVED);
 }
 
 int main(void)

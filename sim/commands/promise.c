@@ -1,7 +1,7 @@
 /* promise.c - see promise.h. */
 #include "sim/commands/promise.h"
 
-#include "sim/commands/operator.h"
+#include "sim/commands/script.h"
 
 /* A ledger lags if its leader crashes in the iteration that acknowledges a batch. */
 #define LEDGER_LAG_MS 4000U
@@ -181,7 +181,7 @@ bool promise_has_topics(struct drill *drill,
                         struct promise_copy copy)
 {
     static const char *const states[] = {"missing", "read-only", "writable"};
-    const struct image *image = operator_image(drill, copy.site);
+    const struct image *image = script_image(drill, copy.site);
     enum site_topic wanted =
         copy.kind == PROMISE_MIRROR ? SITE_TOPIC_READ_ONLY : SITE_TOPIC_WRITABLE;
     for (uint32_t log = 0; log < SITE_LOGS; log++) {
@@ -213,14 +213,14 @@ bool promise_is_kept(struct drill *drill, const struct promise *promise, struct 
 
 void promise_check(struct drill *drill, const struct promise *promise, struct promise_copy copy)
 {
-    operator_phase(drill, "the copy is compared");
+    script_phase(drill, "the copy is compared");
     if (promise_is_kept(drill, promise, copy)) return;
     DRILL_TRACE(drill, "phase: the ledgers catch up, because %s", drill->phase);
     storm_end(drill);
     caller_sleep(&drill->admin, LEDGER_LAG_MS);
     if (!promise_is_kept(drill, promise, copy))
-        operator_fail(drill, "`%s` has succeeded, but %s",
-                      drill->shells[DRILL_FOREGROUND].command->name, drill->phase);
+        script_fail(drill, "`%s` has succeeded, but %s",
+                    drill->shells[DRILL_FOREGROUND].command->name, drill->phase);
 }
 
 static void audit_log_starts(struct drill *drill, const struct site *site)
@@ -230,8 +230,8 @@ static void audit_log_starts(struct drill *drill, const struct site *site)
         bool is_purged = strstr(partition->ledger.name, site_logs[SITE_PURGED].topic) != NULL;
         if (!partition->ledger.compacted &&
             partition->start > (is_purged ? drill->applications.purged : 0))
-            operator_fail(drill, "%s of %s has deleted the records below offset %lld",
-                          partition->ledger.name, site->plan.name, (long long)partition->start);
+            script_fail(drill, "%s of %s has deleted the records below offset %lld",
+                        partition->ledger.name, site->plan.name, (long long)partition->start);
     }
 }
 
@@ -247,8 +247,8 @@ void promise_audit(struct drill *drill)
         const struct contents_record *record = record_at(&at->partition->contents, at->offset);
         drill->counts[DRILL_RECORDS_COMPARED]++;
         if (record == NULL || record->value_hash != at->value_hash)
-            operator_fail(drill, "%s of %s lacks the record that it acknowledged at offset %lld",
-                          at->partition->ledger.name, world->plan->name, (long long)at->offset);
+            script_fail(drill, "%s of %s lacks the record that it acknowledged at offset %lld",
+                        at->partition->ledger.name, world->plan->name, (long long)at->offset);
     }
     for (uint32_t i = 0; i < DRILL_SITES; i++)
         audit_log_starts(drill, &drill->sites[i]);

@@ -1,5 +1,5 @@
-/* operator.c - see operator.h. */
-#include "sim/commands/operator.h"
+/* script.c - see script.h. */
+#include "sim/commands/script.h"
 
 #include <stdarg.h>
 
@@ -15,7 +15,7 @@
 #define PAUSE_MS      20U
 #define STORM_PERCENT 60U
 
-void operator_fail(struct drill *drill, const char *format, ...)
+void script_fail(struct drill *drill, const char *format, ...)
 {
     char text[256];
     va_list arguments;
@@ -24,17 +24,17 @@ void operator_fail(struct drill *drill, const char *format, ...)
     va_end(arguments);
     DRILL_VIOLATION(drill, "%s", text);
     for (;;)
-        operator_pause(drill);
+        script_pause(drill);
 }
 
-void operator_phase(struct drill *drill, const char *name)
+void script_phase(struct drill *drill, const char *name)
 {
     (void)snprintf(drill->phase, sizeof(drill->phase), "%s", name);
     drill->deadline_us = sim_now_us(drill->sim) + PHASE_US;
     DRILL_TRACE(drill, "phase: %s", name);
 }
 
-void operator_pause(struct drill *drill)
+void script_pause(struct drill *drill)
 {
     struct caller *admin = &drill->admin;
     /* The one case in which a cluster does not recover by itself; see sim/README.md. */
@@ -45,22 +45,22 @@ void operator_pause(struct drill *drill)
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
-void operator_join(struct drill *drill, struct shell *shell)
+void script_join(struct drill *drill, struct shell *shell)
 {
-    if (shell_is_running(shell)) operator_phase(drill, shell->command->name);
+    if (shell_is_running(shell)) script_phase(drill, shell->command->name);
     while (shell_is_running(shell))
-        operator_pause(drill);
+        script_pause(drill);
 }
 
 static NORETURN void report_failure(struct drill *drill, const struct shell *shell)
 {
     const char *error = strstr(shell->output, "\ndohle ");
     error = error == NULL || strncmp(shell->output, "dohle ", 6) == 0 ? shell->output : error + 1;
-    operator_fail(drill, "exit code %d without a fault: %.*s", shell->exit_code,
-                  (int)strcspn(error, "\n"), error);
+    script_fail(drill, "exit code %d without a fault: %.*s", shell->exit_code,
+                (int)strcspn(error, "\n"), error);
 }
 
-static const char *repeat(struct drill *drill, const struct operator_task *task, const char *line)
+static const char *repeat(struct drill *drill, const struct script_task *task, const char *line)
 {
     struct shell *shell = &drill->shells[DRILL_FOREGROUND];
     uint32_t pause_ms = 50;
@@ -68,7 +68,7 @@ static const char *repeat(struct drill *drill, const struct operator_task *task,
         if (task->before_attempt != NULL) task->before_attempt(task->context);
         int64_t began_us = sim_now_us(drill->sim);
         shell_start(shell, line);
-        operator_join(drill, shell);
+        script_join(drill, shell);
         if (shell->exit_code == CLI_OK) return shell->output;
         if (shell->exit_code == CLI_USAGE) report_failure(drill, shell);
         if (shell->exit_code != SHELL_KILLED) {
@@ -80,26 +80,23 @@ static const char *repeat(struct drill *drill, const struct operator_task *task,
             pause_ms = MIN(2 * pause_ms, 2000U);
         }
         if (attempt >= 2) storm_end(drill);
-        caller_sleep(&drill->admin, operator_draw(drill, pause_ms));
+        caller_sleep(&drill->admin, script_draw(drill, pause_ms));
     }
 }
 
-const char *operator_run(struct drill *drill,
-                         const struct operator_task *task,
-                         const char *format,
-                         ...)
+const char *script_run(struct drill *drill, const struct script_task *task, const char *format, ...)
 {
-    static const struct operator_task plain = {0};
+    static const struct script_task plain = {0};
     char line[SHELL_LINE_BYTES];
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(line, sizeof(line), format, arguments);
     va_end(arguments);
-    if (operator_draw(drill, 100) < STORM_PERCENT) storm_begin(drill);
+    if (script_draw(drill, 100) < STORM_PERCENT) storm_begin(drill);
     return repeat(drill, task != NULL ? task : &plain, line);
 }
 
-struct shell *operator_spawn(struct drill *drill, const char *format, ...)
+struct shell *script_spawn(struct drill *drill, const char *format, ...)
 {
     char line[SHELL_LINE_BYTES];
     va_list arguments;
@@ -112,28 +109,28 @@ struct shell *operator_spawn(struct drill *drill, const char *format, ...)
 
 /* ---- clusters -------------------------------------------------------------------------------- */
 
-void operator_await_ready(struct drill *drill, struct site *site)
+void script_await_ready(struct drill *drill, struct site *site)
 {
     storm_end(drill);
     site_switch_on(site);
-    operator_phase(drill, "all nodes become ready");
+    script_phase(drill, "all nodes become ready");
     while (!site_is_ready(site))
-        operator_pause(drill);
+        script_pause(drill);
 }
 
-void operator_await_convergence(struct drill *drill, struct site *site)
+void script_await_convergence(struct drill *drill, struct site *site)
 {
     storm_end(drill);
-    operator_phase(drill, "convergence");
+    script_phase(drill, "convergence");
     while (
         !inspect_converged(site->world, sim_now_us(drill->sim) > drill->deadline_us - PHASE_US / 2))
-        operator_pause(drill);
+        script_pause(drill);
 }
 
-const struct image *operator_image(struct drill *drill, const struct site *site)
+const struct image *script_image(struct drill *drill, const struct site *site)
 {
     while (site_image(site) == NULL)
-        operator_pause(drill);
+        script_pause(drill);
     return site_image(site);
 }
 
@@ -174,37 +171,35 @@ static void send_delete(struct caller *admin, struct uuid id)
     (void)caller_ask(admin, caller_any_broker(admin), API_DELETE_TOPICS, 6, &request);
 }
 
-void operator_create_topic(struct drill *drill, struct site *site, enum site_log log)
+void script_create_topic(struct drill *drill, struct site *site, enum site_log log)
 {
     const struct world_partition *old = site_partition(site, "", log);
-    operator_await_ready(drill, site);
-    operator_phase(drill, "a topic is created");
+    script_await_ready(drill, site);
+    script_phase(drill, "a topic is created");
     caller_use(&drill->admin, site);
     while (site_partition(site, "", log) == old) {
         if (old != NULL) send_delete(&drill->admin, old->topic_id);
         send_create(&drill->admin, log);
-        operator_pause(drill);
+        script_pause(drill);
     }
-    operator_await_ready(drill, site);
+    script_await_ready(drill, site);
     for (int32_t i = 0; i < site_logs[log].partition_count; i++)
         site->writable[(int32_t)log + i] = true;
 }
 
-void operator_start_production(struct drill *drill)
+void script_start_production(struct drill *drill)
 {
     struct site *prod = &drill->sites[DRILL_PROD];
-    operator_create_topic(drill, prod, SITE_ORDERS_0);
-    if (drill->features[DRILL_COMPACTION]) operator_create_topic(drill, prod, SITE_TABLE);
-    if (drill->features[DRILL_PURGES]) operator_create_topic(drill, prod, SITE_PURGED);
+    script_create_topic(drill, prod, SITE_ORDERS_0);
+    if (drill->features[DRILL_COMPACTION]) script_create_topic(drill, prod, SITE_TABLE);
+    if (drill->features[DRILL_PURGES]) script_create_topic(drill, prod, SITE_PURGED);
     for (uint32_t log = 0; log <= SITE_ORDERS_1 && drill->features[DRILL_BACKLOG]; log++)
         applications_fill(drill, prod, log,
-                          SITE_DISK_LIMIT_BYTES / 4 + operator_draw(drill, SITE_DISK_LIMIT_BYTES));
+                          SITE_DISK_LIMIT_BYTES / 4 + script_draw(drill, SITE_DISK_LIMIT_BYTES));
     applications_start(drill, prod);
 }
 
-int16_t operator_replace_configs(struct drill *drill,
-                                 struct site *site,
-                                 struct operator_config config)
+int16_t script_replace_configs(struct drill *drill, struct site *site, struct script_config config)
 {
     struct alter_configs_request_alterable_config entry = {.name = view_of_string(config.name),
                                                            .value = view_of_string(config.value)};
@@ -214,7 +209,7 @@ int16_t operator_replace_configs(struct drill *drill,
         .configs.items = &entry,
         .configs.count = 1};
     struct alter_configs_request request = {.resources.items = &resource, .resources.count = 1};
-    operator_phase(drill, "AlterConfigs");
+    script_phase(drill, "AlterConfigs");
     caller_use(&drill->admin, site);
     for (;;) {
         const struct alter_configs_response *in =
@@ -225,7 +220,7 @@ int16_t operator_replace_configs(struct drill *drill,
     }
 }
 
-void operator_limit_disks(struct site *site, uint32_t first_index, uint32_t size_bytes)
+void script_limit_disks(struct site *site, uint32_t first_index, uint32_t size_bytes)
 {
     for (uint32_t i = first_index; i < site->world->server_count; i++) {
         struct server *server = &site->world->servers[i];
@@ -235,10 +230,10 @@ void operator_limit_disks(struct site *site, uint32_t first_index, uint32_t size
     }
 }
 
-void operator_lift_disk_limits(struct drill *drill, struct site *site, uint32_t first_index)
+void script_lift_disk_limits(struct drill *drill, struct site *site, uint32_t first_index)
 {
     storm_begin(drill);
-    operator_limit_disks(site, first_index, 0);
-    operator_await_ready(drill, site);
+    script_limit_disks(site, first_index, 0);
+    script_await_ready(drill, site);
     drill->counts[DRILL_LIMITS_RAISED]++;
 }
