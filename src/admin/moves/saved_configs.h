@@ -17,6 +17,7 @@ struct saved_config {
     bool stored;                              /* The cluster has it. */
     int64_t renewal;                          /* See saved_configs_renew(); 0 before the first. */
     bool applied;                             /* For the caller: its own value is in effect. */
+    bool reported; /* For the caller: it has said that it cannot restore them. */
     int64_t rates[SAVED_CONFIGS_VALUES]; /* For the caller: its own values, in bytes per second. */
 };
 

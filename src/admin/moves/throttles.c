@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "admin/tasks/cluster_state.h"
 #include "admin/tasks/configs.h"
 #include "core/config.h"
 #include "text/out.h"
@@ -200,6 +201,16 @@ bool throttles_restore_topics(struct talk *talk, struct saved_configs *saved)
     return true;
 }
 
+/* True if in doubt. The entry of a broker that was removed while it was down stays for ever. */
+static bool may_return(struct talk *talk, int32_t broker)
+{
+    if (talk_has_broker(talk, broker)) return true;
+    const struct describe_cluster_response *cluster = cluster_state_brokers(talk);
+    for (int32_t i = 0; cluster != NULL && i < cluster->brokers.count; i++)
+        if (cluster->brokers.items[i].broker_id == broker) return true;
+    return cluster == NULL;
+}
+
 bool throttles_restore_brokers(struct talk *talk, struct saved_configs *saved)
 {
     for (struct saved_config *entry = saved->first; entry != NULL; entry = entry->next) {
@@ -209,7 +220,8 @@ bool throttles_restore_brokers(struct talk *talk, struct saved_configs *saved)
             if (!set(talk, (struct configs_resource){CONFIGS_BROKER, entry->name}, entry->values) ||
                 !saved_configs_store(talk, saved, entry, false))
                 return false;
-        } else if (entry->applied) {
+        } else if (entry->applied || (!entry->reported && may_return(talk, broker_of(entry)))) {
+            entry->reported = true;
             talk_report(
                 talk, TALK_WARNING,
                 "broker %s is down and keeps the throttle; when it is back, `dohle cluster rebalance --cancel` restores the previous one",
