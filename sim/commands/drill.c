@@ -49,7 +49,8 @@ static void plan_nodes(const struct drill *drill,
     plan->nodes = plan->controllers = 1;
     plan->replication_factor = 1;
     plan->features[FEATURE_SHARDS] = chance_percent(chance, 20);
-    plan->features[FEATURE_LOG_DIRS] = chance_percent(chance, 15);
+    plan->features[FEATURE_LOG_DIRS] =
+        chance_percent(chance, 15) && !drill->features[DRILL_DISK_LIMIT];
     plan->features[FEATURE_JOURNAL] = chance_percent(chance, 15) && !drill->features[DRILL_BACKLOG];
     if (!replicated) return;
     plan->nodes = moves && chance_percent(chance, 30) ? 4 : 3;

@@ -19,6 +19,7 @@ struct script {
     struct drill *drill;
     struct site *site;
     bool is_limited;
+    bool was_warned; /* That the leaving broker keeps its throttle. */
     struct server *leaving;
     int64_t leaving_epoch; /* Its registration when the last attempt began, or -1. */
     char problem[200];
@@ -44,15 +45,29 @@ static bool is_own_throttle(const struct image_configs *configs, const struct im
     return false;
 }
 
+/* Only a running broker can change its configs, so a command may name one that is down instead. */
+static bool is_named_as_down(const struct script *s, struct view broker)
+{
+    char warning[64];
+    (void)snprintf(warning, sizeof(warning), "broker %.*s is down and keeps the throttle",
+                   TEXT(broker));
+    return strstr(s->drill->shells[DRILL_FOREGROUND].output, warning) != NULL;
+}
+
 /* The operator's throttles are there, and no others. */
 static bool has_former_throttles(struct script *s)
 {
     static const char part[] = ".throttled.";
     const struct image *image = script_image(s->drill, s->site);
-    uint32_t own_count = 0;
+    uint32_t own_count = is_named_as_down(s, VIEW("1"));
     for (const struct image_object *at = NULL;
          (at = image_next(image, IMAGE_CONFIGS, at)) != NULL;) {
         const struct image_configs *configs = (const void *)at;
+        if (is_named_as_down(s, configs->resource)) continue;
+        /* Nobody can change the configs of a broker that has been removed. */
+        if (configs->type == IMAGE_RESOURCE_BROKER && configs->resource.size > 0 &&
+            image_broker(image, configs->resource.data[0] - '0') == NULL && s->was_warned)
+            continue;
         for (const struct image_config *config = configs->items;
              config < configs->items + configs->count; config++) {
             if (is_own_throttle(configs, config))
@@ -126,6 +141,22 @@ static void make_room(void *context)
     script_lift_disk_limits(s->drill, s->site, FIRST_LIMITED);
 }
 
+static void cancel_moves(struct script *s)
+{
+    (void)script_run(s->drill, NULL, "cluster rebalance --cancel -b %s --timeout 3",
+                     s->site->bootstrap);
+    require(s, has_reached(s, (struct goal){0, 2}) && has_former_throttles(s));
+}
+
+/* Follows the advice for a broker that was down. */
+static void remove_kept_throttles(struct script *s)
+{
+    while (strstr(s->drill->shells[DRILL_FOREGROUND].output, "keeps the throttle") != NULL) {
+        script_await_ready(s->drill, s->site);
+        cancel_moves(s);
+    }
+}
+
 static void rebalance(struct script *s)
 {
     static const struct variant {
@@ -170,9 +201,7 @@ static void cancel(struct script *s)
         caller_sleep(&drill->admin, 2);
     if (!shell_is_running(shell)) return;
     shell_kill(shell);
-    (void)script_run(drill, NULL, "cluster rebalance --cancel -b %s --timeout 3",
-                     s->site->bootstrap);
-    require(s, has_reached(s, at_rest) && has_former_throttles(s));
+    cancel_moves(s);
 }
 
 static int64_t registration_of_leaving(struct script *s)
@@ -184,6 +213,8 @@ static int64_t registration_of_leaving(struct script *s)
 static void note_registration(void *context)
 {
     struct script *s = context;
+    char id = (char)('0' + s->leaving->id);
+    s->was_warned |= is_named_as_down(s, view_of(&id, 1));
     s->leaving_epoch = registration_of_leaving(s);
 }
 
@@ -237,5 +268,6 @@ void drill_moves(struct drill *drill)
             script_fail(drill, "%s cannot be set", own_throttles[i].name);
     if (features[DRILL_CANCEL]) cancel(&s);
     rebalance(&s);
+    remove_kept_throttles(&s);
     if (features[DRILL_DECOMMISSION]) decommission(&s);
 }

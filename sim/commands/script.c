@@ -12,6 +12,7 @@
 #include "sim/cluster/servers.h"
 
 #define PHASE_US      60000000
+#define BALLAST_BYTES (1U << 20)
 #define PAUSE_MS      20U
 #define STORM_PERCENT 60U
 
@@ -225,7 +226,7 @@ void script_limit_disks(struct site *site, uint32_t first_index, uint32_t size_b
     for (uint32_t i = first_index; i < site->world->server_count; i++) {
         struct server *server = &site->world->servers[i];
         if (server->base.io != NULL) servers_crash(site->world, server, SIM_CRASH_KILL);
-        site_set(server, "dohle.disk.max.bytes", size_bytes);
+        site_set(server, "dohle.disk.max.bytes", size_bytes > 0 ? size_bytes + BALLAST_BYTES : 0);
         world_trace(site->world, "%s has a disk limit of %u bytes", server->name, size_bytes);
     }
 }

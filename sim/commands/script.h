@@ -68,7 +68,8 @@ struct script_config {
 /* Sends AlterConfigs, which replaces all configs of the resource, to node 1. Returns its error. */
 int16_t script_replace_configs(struct drill *drill, struct site *site, struct script_config config);
 
-/* Sets dohle.disk.max.bytes from the node with this index on, and restarts those that run. */
+/* Sets dohle.disk.max.bytes from the node with this index on, and restarts those that run.
+ * `size_bytes` is in addition to the ballast, which counts against the limit. */
 void script_limit_disks(struct site *site, uint32_t first_index, uint32_t size_bytes);
 
 /* Removes those limits, and waits for the nodes. Their restart excuses failures as a fault does. */
