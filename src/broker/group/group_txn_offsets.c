@@ -5,6 +5,7 @@
 #include "broker/produce/verification.h"
 #include "broker/security/auth.h"
 #include "core/group/offsets.h"
+#include "core/metadata/copies.h"
 #include "gen/offset_commit_request.h"
 #include "gen/txn_offset_commit_request.h"
 #include "gen/txn_offset_commit_response.h"
@@ -43,6 +44,24 @@ static enum kafka_error error_for_version(enum kafka_error error, int16_t versio
     return newer && version < TOPIC_IDS_FROM ? KAFKA_ILLEGAL_GENERATION : error;
 }
 
+/* A producer from the source of a copy retries its topic ids forever, unless it learns that this
+ * cluster does not know the producer either. */
+static bool may_be_from_source(const struct txn_commit *commit)
+{
+    const struct request *request = commit->verification.request;
+    return commit->count == 0 && request->version >= TOPIC_IDS_FROM && !request->arena.failed &&
+           copies_have_existed(node_of(request->shard)->image);
+}
+
+static void fail_unknown_topics(struct txn_offset_commit_response *out, enum kafka_error error)
+{
+    for (int32_t t = 0; t < out->topics.count; t++)
+        for (int32_t p = 0; p < out->topics.items[t].partitions.count; p++) {
+            int16_t *code = &out->topics.items[t].partitions.items[p].error_code;
+            if (*code == KAFKA_UNKNOWN_TOPIC_ID) *code = (int16_t)error;
+        }
+}
+
 static void finish(struct coordinator_hold *hold, enum kafka_error error)
 {
     struct txn_commit *commit = container_of(hold, struct txn_commit, hold);
@@ -52,6 +71,8 @@ static void finish(struct coordinator_hold *hold, enum kafka_error error)
         if (error != KAFKA_NONE) *code = (int16_t)error_for_version(error, request->version);
         if (*code != KAFKA_NONE) request_error(request, *code);
     }
+    if (error != KAFKA_NONE && may_be_from_source(commit))
+        fail_unknown_topics(&commit->response, error_for_version(error, request->version));
     request_reply_owned(request, &commit->response);
 }
 
@@ -89,7 +110,7 @@ static void verified(struct verification *verification)
         group_coordinator_find(node_of(verification->request->shard), in->group_id, &part);
     if (error == KAFKA_NONE)
         error = (enum kafka_error)verification_admit(&commit->guard, coordinator_replica(part));
-    if (error == KAFKA_NONE) error = append(commit, part);
+    if (error == KAFKA_NONE && commit->count > 0) error = append(commit, part);
     if (error == KAFKA_NONE)
         coordinator_hold(part, &commit->hold);
     else
@@ -150,7 +171,8 @@ static void start(struct txn_commit *commit)
     if (in->producer_epoch < 0) error = KAFKA_INVALID_PRODUCER_EPOCH;
     if (in->producer_id < 0) error = KAFKA_INVALID_PRODUCER_ID_MAPPING;
     if (in->group_id.size == 0) error = KAFKA_INVALID_GROUP_ID;
-    if (error != KAFKA_NONE || commit->count == 0 || request->arena.failed) {
+    if (error != KAFKA_NONE || (commit->count == 0 && !may_be_from_source(commit)) ||
+        request->arena.failed) {
         finish(&commit->hold, error);
         return;
     }

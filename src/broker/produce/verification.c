@@ -305,6 +305,12 @@ static int16_t translate(const struct verification *verification, int16_t error)
 {
     switch (error) {
     case KAFKA_PRODUCER_FENCED: return KAFKA_INVALID_PRODUCER_EPOCH;
+    case KAFKA_INVALID_PRODUCER_ID_MAPPING:
+        /* It may be from the source of a copy. Kafka Streams survives fencing, but not this. */
+        if (verification->mode == VERIFICATION_ADD &&
+            copies_have_existed(node_of(verification->request->shard)->image))
+            return KAFKA_INVALID_PRODUCER_EPOCH;
+        return error;
     case KAFKA_CLUSTER_AUTHORIZATION_FAILED: return KAFKA_INVALID_TXN_STATE;
     case KAFKA_TRANSACTION_ABORTABLE:
         return verification->mode == VERIFICATION_LEGACY ? KAFKA_INVALID_TXN_STATE

@@ -3,12 +3,12 @@ import time
 
 import pytest
 from copies import GROUP_ID_NOT_FOUND, OUT_OF_ORDER_SEQUENCE_NUMBER, OWN_IDS, RANGE, UNKNOWN_MEMBER_ID, epoch_end, leader_epoch, producer_id, promote
-from dohle import Node
+from dohle import Node, until
 from support import SMALL, Producer, backup, batch, commit, dohle, mirror, new_archive, offset, restore, write
 from topic_calls import errors_of
 from topic_client import ask, create, produce_errors
 
-INVALID_PRODUCER_ID_MAPPING = 49
+INVALID_PRODUCER_EPOCH, UNKNOWN_TOPIC_ID = 47, 100
 NOW_MS = int(time.time() * 1000)
 
 
@@ -59,7 +59,17 @@ def test_a_transactional_producer_is_refused_by_a_cluster_that_had_no_transactio
     producer = Producer(prod, "old")
     fail_over(prod, standby)
     producer.server = standby
-    producer.write("t", b"v", error=INVALID_PRODUCER_ID_MAPPING)
+    producer.write("t", b"v", error=INVALID_PRODUCER_EPOCH)
+
+
+def test_a_commit_with_the_topic_ids_of_the_source_is_not_retried_forever(nodes):
+    prod, standby = nodes
+    topics = [{"TopicId": create(prod, "input")["TopicId"], "Partitions": [{"PartitionIndex": 0}]}]
+    fail_over(prod, standby)
+    for server, error in ((prod, INVALID_PRODUCER_EPOCH), (standby, UNKNOWN_TOPIC_ID)):
+        producer = Producer(server, "p")
+        request = {"TransactionalId": "p", "GroupId": "g", "ProducerId": producer.id, "ProducerEpoch": producer.epoch, "Topics": topics}
+        until(lambda request=request, error=error: errors_of(ask(standby, "TxnOffsetCommit", 6, request)) == {error})
 
 
 def test_elections_in_the_standby_rewind_no_consumer(nodes):
