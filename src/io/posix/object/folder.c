@@ -62,23 +62,26 @@ static bool go_up(struct folder *folder)
 }
 
 /* Creates the directories that the path names after its first `from` bytes, but not its last part.
- */
-static void create_parents(char *path, size_t from, bool sync)
+ * Returns ENOSPC or EDQUOT if the disk is full, and else 0: other errors show at the first use. */
+static int create_parents(char *path, size_t from, bool sync)
 {
     for (char *slash = strchr(path + from + 1, '/'); slash != NULL;
          slash = strchr(slash + 1, '/')) {
         *slash = '\0';
         char parent[PATH_BYTES + 4];
         (void)snprintf(parent, sizeof(parent), "%s/..", path);
-        if (PLATFORM_RETRY(mkdir(path, 0777)) == 0 && sync) (void)posix_sync_directory(parent);
+        int error = PLATFORM_RETRY(mkdir(path, 0777)) == 0 ? 0 : errno;
+        if (error == 0 && sync) (void)posix_sync_directory(parent);
         *slash = '/';
+        if (error == ENOSPC || error == EDQUOT) return error;
     }
+    return 0;
 }
 
 void object_folder_create(const char *root, bool sync)
 {
     char path[PATH_BYTES];
-    if (snprintf(path, sizeof(path), "%s/", root) < PATH_BYTES) create_parents(path, 0, sync);
+    if (snprintf(path, sizeof(path), "%s/", root) < PATH_BYTES) (void)create_parents(path, 0, sync);
 }
 
 static int64_t get(struct folder *folder)
@@ -117,7 +120,8 @@ static int create_temporary(struct folder *folder, struct object_upload *upload)
         return ENOMEM;
     int error = ENOENT;
     for (int i = 0; i < CREATE_ATTEMPTS && error == ENOENT; i++) {
-        if (i > 0) create_parents(folder->path, folder->root_size, false);
+        error = i == 0 ? 0 : create_parents(folder->path, folder->root_size, false);
+        if (error != 0) break;
         upload->fd = open(name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
         if (upload->fd < 0 && errno == EINTR) /* It may have been created all the same. */
             upload->fd =
