@@ -8,7 +8,7 @@
 #include "record/crc.h"
 
 #define OBJECT_BYTES      (8U << 20)
-#define BUFFERED_BYTES    (16U << 20) /* In the buffers that are not being written to. */
+#define BUFFERED_BYTES    (12U << 20) /* In the buffers that are not being written to. */
 #define SMALL_STATE_BYTES 16384       /* Of JSON. A smaller state is always stored whole. */
 #define CHECKPOINT_MS     30000
 #define CHECKPOINT_CHUNKS 20000     /* Bounds the memory for a manifest. */
