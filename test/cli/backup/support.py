@@ -142,9 +142,9 @@ class Producer:
               "the markers")
 
 
-def objects_of(archive):
+def objects_of(archive, pattern="*"):
     """The content of a directory's objects by name, as S3Mock holds them."""
-    return {str(path.relative_to(archive)): path.read_bytes() for path in archive.rglob("*") if path.is_file()}
+    return {str(path.relative_to(archive)): path.read_bytes() for path in archive.rglob(pattern) if path.is_file()}
 
 
 def prune_to_one_point(archive):
