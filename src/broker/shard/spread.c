@@ -2,6 +2,7 @@
  * splitting and joining is in spread_split.c. */
 #include "broker/shard/spread.h"
 
+#include "broker/shard/commit_origin.h"
 #include "broker/shard/config_origin.h"
 #include "broker/shard/shards.h"
 #include "broker/shard/spread_inside.h"
@@ -172,6 +173,7 @@ static void spread_handle(struct shard *shard, struct request *request)
     struct node *node = node_of(shard);
     struct view group;
     config_origin_mark(request);
+    commit_origin_mark(node->image, request);
     if (request->listener->kind == WIRE_CONTROLLER) {
         spread_whole(request, 0); /* The control part's listener is the first shard's. */
         return;
