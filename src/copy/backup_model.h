@@ -151,6 +151,7 @@ struct backup_topic {
     /* Not stored. */
     struct view target;   /* Its name in the destination. */
     bool exists;          /* This restore has created it there. */
+    const char *problem;  /* Why a mirror leaves it out, or NULL. */
     int64_t covered_ms;   /* The time of the last restore point that selected its name, or 0. */
     int32_t source_epoch; /* The highest leader epoch that its source is known to have had. */
 };
@@ -167,6 +168,9 @@ typedef BACKUP_LIST(struct backup_departed) backup_departures;
 struct backup_offset {
     struct view topic, metadata;
     int64_t partition, offset;
+    /* Not stored. */
+    int32_t leader_epoch; /* As it was read. A commit has none. */
+    struct view tags;     /* For its commit. */
 };
 
 struct backup_group {

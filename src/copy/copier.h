@@ -14,10 +14,10 @@ enum copy_result {
     COPY_FAILED, /* The reason was printed, or a signal has stopped the command. */
 };
 
-/* What a cluster source or destination does with a partition that cannot continue. */
+/* What a cluster destination does with a partition that cannot continue. */
 enum copy_policy {
-    COPY_WHOLE_STATE,    /* A source begins a new generation, and a destination fails the step. */
-    COPY_STOP_PARTITION, /* Either sets its `stop`, and continues with the others. */
+    COPY_WHOLE_STATE,    /* It fails the step. */
+    COPY_STOP_PARTITION, /* It sets its `stop`, and continues with the others. */
 };
 
 static inline enum copy_result copier_worse(enum copy_result a, enum copy_result b)
@@ -51,5 +51,12 @@ MUST_USE enum copy_result copier_pass(struct copier *copier,
                                       const struct backup_chunk *chunk,
                                       struct view batches);
 
-/* Applies the rate limit to bytes that are read but not passed. */
-void copier_throttle(struct copier *copier, uint32_t size_bytes);
+/* For a caller that does not wait: moves `*due_us` by the time that the rate limit gives to bytes
+ * that were requested at the monotonic time `since_ms`. */
+void copier_charge(const struct copier *copier,
+                   int64_t *due_us,
+                   int64_t since_ms,
+                   uint32_t size_bytes);
+
+/* Adds a chunk to the totals and the progress, as copier_pass() does. */
+void copier_count(struct copier *copier, const struct backup_chunk *chunk, uint32_t size_bytes);

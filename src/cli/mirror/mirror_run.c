@@ -10,7 +10,7 @@ static void print_first_round(struct cli *cli, struct mirror *mirror)
 {
     struct copy_job *job = mirror->job;
     const char *topic = selection_unmatched_topic(job, &mirror->source);
-    const char *group = selection_unmatched_group(job, &mirror->copy);
+    const char *group = selection_unmatched_group(job, &mirror->groups.all);
     const char *rename = rename_unmatched(job, &mirror->source);
     char records[CLIENT_NUMBER_BYTES];
     char bytes[CLIENT_NUMBER_BYTES];
@@ -26,7 +26,7 @@ static void print_first_round(struct cli *cli, struct mirror *mirror)
         "\n",
         client_count_text(mirror->copier.progress.records, records),
         client_bytes_text(mirror->copier.progress.bytes, bytes), mirror->copy.topics.count,
-        mirror->copy.groups.count, mirror_copies_access(job, "acls") ? "" : "ACLs, ",
+        mirror->groups.all.groups.count, mirror_copies_access(job, "acls") ? "" : "ACLs, ",
         mirror_copies_access(job, "quotas") ? "" : "quotas, ");
 }
 
@@ -69,7 +69,7 @@ static const struct cli_option options[] = {
     CLI_OPTION("interval",
                0,
                "SECONDS",
-               "How often to copy new topics, configs and group offsets (default: 10)."),
+               "How often to copy new topics, configs, ACLs and quotas (default: 10)."),
     METRICS_FILE_OPTION,
     CLI_OPTIONS_END,
 };

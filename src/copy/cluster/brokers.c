@@ -256,6 +256,8 @@ static enum copy_result find_configs(struct brokers *brokers,
     backup_foreach (result, response->results) {
         if (!view_equal(result->resource_name, topic)) continue;
         *out = result;
+        if (brokers->skips_denied && result->error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED)
+            return COPY_OK;
         return brokers_check(brokers, result->error_code, result->error_message,
                              "describe the configs of topic \"%.*s\"", BACKUP_TEXT(topic));
     }
@@ -291,6 +293,9 @@ enum copy_result brokers_describe(struct brokers *brokers,
             enum copy_result result =
                 find_configs(brokers, response, name_of(brokers, topics[i]), &configs);
             if (result != COPY_OK) return result;
+            if (configs->error_code != KAFKA_NONE)
+                topics[i]->problem =
+                    "this user may not describe its configs in the source; change its ACLs there, or use --exclude-topic";
             each(context, topics[i], configs);
         }
     }

@@ -14,7 +14,8 @@ struct brokers {
     struct talk talk;
     struct copy_job *job;
     int64_t retry_ms;
-    bool progressed;       /* A step sets this when it has copied records. */
+    bool skips_denied; /* brokers_describe() sets the `problem` of a topic that it may not read. */
+    bool progressed;   /* A step sets this when it has copied records. */
     struct arena response; /* Of the last brokers_ask(). */
     char problem[1200];    /* The reason for the last COPY_RETRY. */
     talk_reporter print;

@@ -32,10 +32,22 @@ MUST_USE enum copy_result capture_groups(struct brokers *brokers,
                                          struct arena *arena,
                                          struct backup_state *state);
 
-/* The same without that wait. */
+/* Its two halves. After a failure, the state has the groups that could be read. */
 MUST_USE enum copy_result capture_group_offsets(struct brokers *brokers,
                                                 struct arena *arena,
                                                 struct backup_state *state);
+MUST_USE enum copy_result capture_await_commits(struct brokers *brokers);
+
+/* capture_group_offsets() for the groups that `only` has, which are sorted by id. */
+MUST_USE enum copy_result capture_same_groups(struct brokers *brokers,
+                                              const struct backup_state *only,
+                                              struct arena *arena,
+                                              struct backup_state *state);
+
+/* For groups that were read with these functions. NULL if there is none, or if `group` is NULL. */
+const struct backup_group *capture_find_group(const struct backup_state *state, struct view id);
+const struct backup_offset *capture_find_offset(const struct backup_group *group,
+                                                const struct backup_offset *same);
 
 /* Each replaces its list, which is empty if the cluster does not have the feature. */
 MUST_USE enum copy_result capture_acls(struct brokers *brokers,

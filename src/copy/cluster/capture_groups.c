@@ -1,6 +1,9 @@
 /* capture_groups.c - the offsets of consumer, streams and share groups. See capture.h. */
+#include <stdlib.h>
+
 #include "base/sort.h"
 #include "copy/cluster/capture.h"
+#include "copy/cluster/pipeline.h"
 #include "copy/selection.h"
 #include "gen/describe_share_group_offsets_request.h"
 #include "gen/describe_share_group_offsets_response.h"
@@ -15,13 +18,20 @@
 #define OFFSET_FETCH_BATCHED 8
 #define COMMIT_POLL_MS       5
 
-typedef BACKUP_LIST(struct backup_group) group_list;
+/* The groups of one request. */
+struct query {
+    enum query_kind { QUERY_BATCHED, QUERY_SINGLE, QUERY_SHARE } kind;
+    int32_t broker, count;
+    struct view ids[GROUPS_PER_REQUEST];
+};
 
-struct coordinator {
+struct reading {
     struct brokers *brokers;
     struct arena *arena;
     struct backup_state *state;
-    int32_t id;
+    const struct backup_state *only; /* Has the groups to read. NULL: the options select them. */
+    struct arena scratch;
+    BACKUP_LIST(struct query) queries;
 };
 
 static int compare_offsets(const void *first, const void *second)
@@ -38,7 +48,7 @@ static int compare_groups(const void *a, const void *b)
 }
 
 /* Returns `error` if the offset is of a copied partition. */
-static int16_t add_offset(const struct coordinator *at,
+static int16_t add_offset(const struct reading *at,
                           struct backup_group *group,
                           struct backup_offset offset,
                           int16_t error)
@@ -52,47 +62,8 @@ static int16_t add_offset(const struct coordinator *at,
     return error;
 }
 
-/* These two return Kafka's error code. */
-static int16_t read_committed(const struct coordinator *at, struct backup_group *group)
-{
-    struct offset_fetch_request request = {.group_id = group->id, .topics.count = -1};
-    const struct offset_fetch_response *response =
-        brokers_ask(at->brokers, at->id, &wire_offset_fetch_request, &request, 7);
-    if (response == NULL) return KAFKA_NETWORK_EXCEPTION;
-    int16_t error = response->error_code;
-    backup_foreach (topic, response->topics)
-        backup_foreach (in, topic->partitions)
-            if (error == KAFKA_NONE)
-                error =
-                    add_offset(at, group,
-                               (struct backup_offset){topic->name, in->metadata,
-                                                      in->partition_index, in->committed_offset},
-                               in->error_code);
-    return error;
-}
-
-static int16_t read_share_offsets(const struct coordinator *at, struct backup_group *group)
-{
-    struct describe_share_group_offsets_request_describe_share_group_offsets_request_group wanted =
-        {.group_id = group->id, .topics.count = -1};
-    struct describe_share_group_offsets_request request = {.groups.items = &wanted,
-                                                           .groups.count = 1};
-    const struct describe_share_group_offsets_response *response =
-        brokers_ask(at->brokers, at->id, &wire_describe_share_group_offsets_request, &request, 0);
-    if (response == NULL || response->groups.count != 1) return KAFKA_NETWORK_EXCEPTION;
-    int16_t error = response->groups.items[0].error_code;
-    backup_foreach (topic, response->groups.items[0].topics)
-        backup_foreach (in, topic->partitions)
-            if (error == KAFKA_NONE)
-                error = add_offset(at, group,
-                                   (struct backup_offset){topic->topic_name, VIEW_NULL,
-                                                          in->partition_index, in->start_offset},
-                                   in->error_code);
-    return error;
-}
-
 /* Adds the group to the state, unless reading its offsets gave an error or none. */
-static enum copy_result add_group(const struct coordinator *at,
+static enum copy_result add_group(const struct reading *at,
                                   struct backup_group *group,
                                   int16_t error)
 {
@@ -107,8 +78,40 @@ static enum copy_result add_group(const struct coordinator *at,
     return COPY_OK;
 }
 
+static enum copy_result take_single(const struct reading *at,
+                                    struct view id,
+                                    const struct offset_fetch_response *response)
+{
+    struct backup_group group = {id, .type = VIEW("consumer")};
+    int16_t error = response->error_code;
+    backup_foreach (topic, response->topics)
+        backup_foreach (in, topic->partitions) {
+            struct backup_offset offset = {topic->name, in->metadata, in->partition_index,
+                                           in->committed_offset,
+                                           .leader_epoch = in->committed_leader_epoch};
+            if (error == KAFKA_NONE) error = add_offset(at, &group, offset, in->error_code);
+        }
+    return add_group(at, &group, error);
+}
+
+static enum copy_result take_share(const struct reading *at,
+                                   struct view id,
+                                   const struct describe_share_group_offsets_response *response)
+{
+    struct backup_group group = {id, .type = VIEW("share")};
+    if (response->groups.count != 1) return add_group(at, &group, KAFKA_NETWORK_EXCEPTION);
+    int16_t error = response->groups.items[0].error_code;
+    backup_foreach (topic, response->groups.items[0].topics)
+        backup_foreach (in, topic->partitions) {
+            struct backup_offset offset = {topic->topic_name, VIEW_NULL, in->partition_index,
+                                           .offset = in->start_offset};
+            if (error == KAFKA_NONE) error = add_offset(at, &group, offset, in->error_code);
+        }
+    return add_group(at, &group, error);
+}
+
 static enum copy_result take_batched(
-    const struct coordinator *at,
+    const struct reading *at,
     const struct offset_fetch_response_offset_fetch_response_group *result)
 {
     struct backup_group group = {backup_copy(at->arena, result->group_id),
@@ -117,69 +120,96 @@ static enum copy_result take_batched(
     backup_foreach (topic, result->topics)
         backup_foreach (in, topic->partitions) {
             struct backup_offset offset = {topic->name, in->metadata, in->partition_index,
-                                           in->committed_offset};
+                                           in->committed_offset,
+                                           .leader_epoch = in->committed_leader_epoch};
             if (error == KAFKA_NONE) error = add_offset(at, &group, offset, in->error_code);
         }
     return add_group(at, &group, error);
 }
 
-/* Sends the request, and empties it. */
-static enum copy_result read_batched(const struct coordinator *at,
-                                     struct offset_fetch_request *request)
+static enum copy_result take_offsets(void *context, uint32_t index, const struct talk_call *call)
 {
-    enum copy_result result = COPY_OK;
-    const struct offset_fetch_response *response =
-        brokers_ask(at->brokers, at->id, &wire_offset_fetch_request, request, OFFSET_FETCH_BATCHED);
-    if (response == NULL) return COPY_RETRY;
-    if (response->groups.count != request->groups.count)
-        return brokers_later(at->brokers, "broker %d sent the offsets of only some groups", at->id);
-    request->groups.count = 0;
+    const struct reading *at = context;
+    const struct query *query = &at->queries.items[index];
+    const struct offset_fetch_response *response = call->response;
+    enum copy_result worst = COPY_OK;
+    if (query->kind == QUERY_SHARE) return take_share(at, query->ids[0], call->response);
+    if (query->kind == QUERY_SINGLE) return take_single(at, query->ids[0], response);
+    if (response->groups.count != query->count)
+        return brokers_later(at->brokers, "broker %d sent the offsets of only some groups",
+                             query->broker);
     backup_foreach (group, response->groups)
-        if (result == COPY_OK) result = take_batched(at, group);
-    return result;
+        worst = copier_worse(worst, take_batched(at, group));
+    return worst;
 }
 
-static enum copy_result read_offsets(const struct coordinator *at, const group_list *groups)
+static bool ask_offsets(void *context, uint32_t index, struct talk_call *call)
 {
-    struct offset_fetch_request_offset_fetch_request_group wanted[GROUPS_PER_REQUEST];
-    struct offset_fetch_request request = {.groups.items = wanted};
-    const struct dial *dial = talk_try_reach(&at->brokers->talk, TALK_BROKER(at->id));
-    bool batched =
-        dial != NULL && dial->apis[wire_offset_fetch_request.api_key].max >= OFFSET_FETCH_BATCHED;
-    backup_foreach (group, *groups) {
-        enum copy_result result = COPY_OK;
-        if (view_is(group->type, "share"))
-            result = add_group(at, group, read_share_offsets(at, group));
-        else if (!batched)
-            result = add_group(at, group, read_committed(at, group));
-        else
-            wanted[request.groups.count++] =
-                (struct offset_fetch_request_offset_fetch_request_group){.group_id = group->id,
-                                                                         .topics.count = -1};
-        if (request.groups.count == GROUPS_PER_REQUEST) result = read_batched(at, &request);
-        if (result != COPY_OK) return result;
+    const struct query *query = &((const struct reading *)context)->queries.items[index];
+    call->to = TALK_BROKER(query->broker);
+    if (query->kind == QUERY_SHARE) {
+        struct describe_share_group_offsets_request *share =
+            backup_get(call->arena, sizeof(*share));
+        share->groups.count = 1;
+        BACKUP_ARRAY(call->arena, share->groups.items, 1)->group_id = query->ids[0];
+        share->groups.items->topics.count = -1;
+        call->question =
+            (struct talk_question){&wire_describe_share_group_offsets_request, share, 0, NULL};
+        return true;
     }
-    return request.groups.count == 0 ? COPY_OK : read_batched(at, &request);
+    struct offset_fetch_request *request = backup_get(call->arena, sizeof(*request));
+    call->question =
+        (struct talk_question){&wire_offset_fetch_request, request, OFFSET_FETCH_BATCHED, NULL};
+    if (query->kind == QUERY_SINGLE) {
+        *request = (struct offset_fetch_request){.group_id = query->ids[0], .topics.count = -1};
+        call->question.version_max--;
+        return true;
+    }
+    request->groups.count = query->count;
+    BACKUP_ARRAY(call->arena, request->groups.items, query->count);
+    for (int32_t i = 0; i < query->count; i++)
+        request->groups.items[i] = (struct offset_fetch_request_offset_fetch_request_group){
+            .group_id = query->ids[i], .topics.count = -1};
+    return true;
 }
 
-static enum copy_result read_groups(const struct coordinator *at)
+static void add_query(struct reading *at, int32_t broker, struct view id, enum query_kind kind)
 {
-    struct brokers *brokers = at->brokers;
-    struct list_groups_request request = {0};
-    group_list groups = {0};
-    const struct list_groups_response *response =
-        brokers_ask(brokers, at->id, &wire_list_groups_request, &request, 5);
-    if (response == NULL) return COPY_RETRY;
-    if (response->error_code != KAFKA_NONE)
-        return brokers_check(brokers, response->error_code, VIEW_NULL,
-                             "list the groups of broker %d", at->id);
-    backup_foreach (in, response->groups) {
-        if (!selection_has_group(brokers->job, in->group_id)) continue;
-        struct backup_group *group = BACKUP_ADD(&brokers->talk.arena, groups);
-        group->id = backup_copy(at->arena, in->group_id);
-        group->type = view_is(in->protocol_type, "share") ? VIEW("share") : VIEW("consumer");
-    }
-    return read_offsets(at, &groups);
+    struct query *last = at->queries.count == 0 ? NULL : &at->queries.items[at->queries.count - 1];
+    if (last == NULL || kind != QUERY_BATCHED || last->kind != kind || last->broker != broker ||
+        last->count == GROUPS_PER_REQUEST)
+        last = BACKUP_ADD(&at->scratch, at->queries);
+    last->kind = kind;
+    last->broker = broker;
+    last->ids[last->count++] = backup_copy(at->arena, id);
+    talk_learn_route(&at->brokers->talk, TALK_GROUP(id), broker);
+}
+
+static enum copy_result take_list(void *context, uint32_t index, const struct talk_call *call)
+{
+    struct reading *at = context;
+    const struct list_groups_response *response = call->response;
+    enum query_kind kind =
+        talk_versions(&at->brokers->talk, call->to, &wire_offset_fetch_request).max >=
+                OFFSET_FETCH_BATCHED
+            ? QUERY_BATCHED
+            : QUERY_SINGLE;
+    backup_foreach (in, response->groups)
+        if (at->only != NULL ? capture_find_group(at->only, in->group_id) != NULL
+                             : selection_has_group(at->brokers->job, in->group_id))
+            add_query(at, call->broker, in->group_id,
+                      view_is(in->protocol_type, "share") ? QUERY_SHARE : kind);
+    return brokers_check(at->brokers, response->error_code, VIEW_NULL,
+                         "list the groups of broker %d", call->broker);
+}
+
+static bool ask_list(void *context, uint32_t index, struct talk_call *call)
+{
+    static const struct list_groups_request request;
+    const struct reading *at = context;
+    call->to = TALK_BROKER(at->brokers->talk.metadata->brokers.items[index].node_id);
+    call->question = (struct talk_question){&wire_list_groups_request, &request, 5, NULL};
+    return true;
 }
 
 /* Until each transaction that is committing now has been seen in another state. */
@@ -203,28 +233,66 @@ static enum copy_result wait_for_commits(struct brokers *brokers, int32_t broker
         backup_foreach (transaction, response->transaction_states)
             request.producer_id_filters.items[request.producer_id_filters.count++] =
                 transaction->producer_id;
-        if (!copy_sleep(brokers->job, COMMIT_POLL_MS)) return COPY_FAILED;
+        if (!talk_sleep(&brokers->talk, COMMIT_POLL_MS)) return COPY_FAILED;
     }
     return brokers_later(
         brokers, "a transaction on broker %d does not finish its commit; see `dohle txn list`",
         broker);
 }
 
+const struct backup_group *capture_find_group(const struct backup_state *state, struct view id)
+{
+    if (state->groups.count == 0) return NULL;
+    return bsearch(&(struct backup_group){.id = id}, state->groups.items, state->groups.count,
+                   sizeof(struct backup_group), compare_groups);
+}
+
+const struct backup_offset *capture_find_offset(const struct backup_group *group,
+                                                const struct backup_offset *same)
+{
+    if (group == NULL) return NULL;
+    return bsearch(same, group->offsets.items, group->offsets.count, sizeof(*same),
+                   compare_offsets);
+}
+
+enum copy_result capture_same_groups(struct brokers *brokers,
+                                     const struct backup_state *only,
+                                     struct arena *arena,
+                                     struct backup_state *state)
+{
+    struct talk *talk = &brokers->talk;
+    struct reading at = {brokers, arena, state, .only = only};
+    state->groups.count = 0;
+    if (selection_skips(brokers->job, "groups")) return COPY_OK;
+    enum copy_result result =
+        talk_coordinators_online(talk, "__consumer_offsets", "groups") ? COPY_OK : COPY_RETRY;
+    arena_init(&at.scratch, talk->mem, 0);
+    result = copier_worse(
+        result, pipeline_run(brokers, (struct pipeline){(uint32_t)talk->metadata->brokers.count,
+                                                        ask_list, take_list, &at}));
+    result = copier_worse(
+        result,
+        pipeline_run(brokers, (struct pipeline){at.queries.count, ask_offsets, take_offsets, &at}));
+    arena_free(&at.scratch);
+    sort_items(state->groups.items, state->groups.count, sizeof(struct backup_group),
+               compare_groups);
+    return result;
+}
+
 enum copy_result capture_group_offsets(struct brokers *brokers,
                                        struct arena *arena,
                                        struct backup_state *state)
 {
-    struct talk *talk = &brokers->talk;
+    return capture_same_groups(brokers, NULL, arena, state);
+}
+
+enum copy_result capture_await_commits(struct brokers *brokers)
+{
     enum copy_result result = COPY_OK;
-    state->groups.count = 0;
-    if (!selection_skips(brokers->job, "groups")) {
-        if (!talk_coordinators_online(talk, "__consumer_offsets", "groups")) return COPY_RETRY;
-        backup_foreach (broker, talk->metadata->brokers)
-            if (result == COPY_OK)
-                result = read_groups(&(struct coordinator){brokers, arena, state, broker->node_id});
-        sort_items(state->groups.items, state->groups.count, sizeof(struct backup_group),
-                   compare_groups);
-    }
+    if (!talk_coordinators_online(&brokers->talk, "__transaction_state", "transactions"))
+        return COPY_RETRY;
+    backup_foreach (broker, brokers->talk.metadata->brokers)
+        if (result == COPY_OK) result = wait_for_commits(brokers, broker->node_id);
     return result;
 }
 
@@ -232,11 +300,6 @@ enum copy_result capture_groups(struct brokers *brokers,
                                 struct arena *arena,
                                 struct backup_state *state)
 {
-    struct talk *talk = &brokers->talk;
     enum copy_result result = capture_group_offsets(brokers, arena, state);
-    if (result == COPY_OK && !talk_coordinators_online(talk, "__transaction_state", "transactions"))
-        return COPY_RETRY;
-    backup_foreach (broker, talk->metadata->brokers)
-        if (result == COPY_OK) result = wait_for_commits(brokers, broker->node_id);
-    return result;
+    return result == COPY_OK ? capture_await_commits(brokers) : result;
 }

@@ -9,10 +9,9 @@
 #include "gen/tags/restore_position.h"
 #include "record/crc.h"
 
-#define BUFFER_BYTES    (2U << 20)
-#define IN_PLACE_BYTES  (1U << 20)  /* A larger chunk is sent at once, without a copy. */
-#define EXTERNAL_BYTES  (64U << 10) /* Worth system calls of its own. */
-#define PRODUCE_VERSION 11
+#define BUFFER_BYTES   (2U << 20)
+#define IN_PLACE_BYTES (1U << 20)  /* A larger chunk is sent at once, without a copy. */
+#define EXTERNAL_BYTES (64U << 10) /* Worth system calls of its own. */
 
 static int compare_appends(const void *first, const void *second)
 {
@@ -54,6 +53,21 @@ static enum copy_result check_append(struct cluster_destination *to,
                          append->index);
 }
 
+struct produce_request_partition_produce_data cluster_destination_encode(struct arena *arena,
+                                                                         struct view restore_id,
+                                                                         uint8_t *batches,
+                                                                         uint32_t size_bytes)
+{
+    struct restore_position position = {(int64_t)load_be64(batches),
+                                        crc_32c(restore_id.data, restore_id.size)};
+    struct produce_request_partition_produce_data out = {
+        .records = view_of(batches, size_bytes), .tags = restore_position_encode(arena, &position)};
+    if (arena->failed) backup_out_of_memory();
+    out.records.external = size_bytes >= EXTERNAL_BYTES;
+    store_be64(batches, RESTORE_MARKED_OFFSET);
+    return out;
+}
+
 /* The appends have one leader. */
 static struct brokers_call produce(struct cluster_destination *to,
                                    const struct cluster_append *appends,
@@ -69,20 +83,15 @@ static struct brokers_call produce(struct cluster_destination *to,
         uint8_t *batches = appends[i].borrowed != NULL ? appends[i].borrowed
                                                        : to->batches.data + appends[i].at_bytes;
         struct view id = backup_config(appends[i].topic, RESTORE_CONFIG);
-        struct restore_position position = {(int64_t)load_be64(batches), crc_32c(id.data, id.size)};
-        partitions[i] = (struct produce_request_partition_produce_data){
-            appends[i].index, view_of(batches, appends[i].size_bytes),
-            restore_position_encode(&tags, &position)};
-        partitions[i].records.external = appends[i].size_bytes >= EXTERNAL_BYTES;
-        store_be64(batches, RESTORE_MARKED_OFFSET);
+        partitions[i] = cluster_destination_encode(&tags, id, batches, appends[i].size_bytes);
+        partitions[i].index = appends[i].index;
         if (i == 0 || appends[i].topic != appends[i - 1].topic)
             topics[request.topic_data.count++] = (struct produce_request_topic_produce_data){
                 appends[i].topic->target, .partition_data.items = &partitions[i]};
         topics[request.topic_data.count - 1].partition_data.count++;
     }
-    if (tags.failed) backup_out_of_memory();
     struct brokers_call call = brokers_send(to->brokers, appends->leader, &wire_produce_request,
-                                            &request, PRODUCE_VERSION);
+                                            &request, CLUSTER_DESTINATION_VERSION);
     arena_free(&tags);
     return call;
 }

@@ -7,8 +7,10 @@
 #pragma once
 
 #include "copy/cluster/brokers.h"
+#include "gen/produce_request.h"
 #include "record/sink.h"
 
+#define CLUSTER_DESTINATION_VERSION   11 /* Of Produce. */
 #define CLUSTER_DESTINATION_APPENDS   256
 #define CLUSTER_DESTINATION_IN_FLIGHT 4
 
@@ -67,3 +69,10 @@ MUST_USE enum copy_result cluster_destination_set_starts(struct brokers *brokers
 /* Ends all partitions, flushes, checks the end offsets, and sets the log start offsets. */
 MUST_USE enum copy_result cluster_destination_finish(struct cluster_destination *to,
                                                      int64_t time_ms);
+
+/* One append of a Produce request, without its partition's index. It borrows the batches, and
+ * overwrites their first base offset. The tag is in the arena. */
+struct produce_request_partition_produce_data cluster_destination_encode(struct arena *arena,
+                                                                         struct view restore_id,
+                                                                         uint8_t *batches,
+                                                                         uint32_t size_bytes);

@@ -5,6 +5,7 @@
  * its part of that next response is ignored. */
 #include "copy/cluster/cluster_source.h"
 
+#include "copy/span.h"
 #include "copy/transactions.h"
 #include "core/config.h"
 #include "gen/fetch_request.h"
@@ -66,20 +67,8 @@ static void mark_compared(const struct task *task)
     task->partition->leader_epoch = task->leader_epoch;
 }
 
-/* False: the policy is to continue the partition. */
-static bool try_stop(struct cluster_source *from, const struct task *task, enum backup_stop stop)
-{
-    if (from->policy != COPY_STOP_PARTITION) return false;
-    task->partition->stop = stop;
-    (void)brokers_later(from->brokers, "%.*s-%d does not continue its copy at offset %lld",
-                        BACKUP_TEXT(task->topic->name), task->index,
-                        (long long)task->partition->end);
-    return true;
-}
-
 static void copy_again(struct cluster_source *from, const struct task *task, const char *why)
 {
-    if (try_stop(from, task, BACKUP_UNCHECKED)) return;
     copy_warn(
         from->brokers->job,
         "copying %.*s-%d again from its start, because %s; earlier restore points keep the old copy",
@@ -152,41 +141,6 @@ static bool may_have_lost_tombstones(const struct cluster_source *from, const st
                MAX(task->topic->covered_ms, task->partition->since_ms));
 }
 
-/* The batches of a response that lie between a partition's end and its goal. */
-struct span {
-    struct view batches;
-    int64_t end, records;
-    bool has_gaps, is_corrupt;
-};
-
-static struct span find_span(const struct backup_partition *partition, struct view records)
-{
-    struct span span = {.batches = view_of(records.data, 0), .end = partition->end};
-    struct batch_scan scan = batch_scan_of(records);
-    struct batch_header header;
-    struct view batch;
-    while (span.end < partition->source.goal && batch_next(&scan, &header, &batch)) {
-        if (span.batches.size == 0 && batch_last_offset(&header) < span.end) {
-            span.batches.data += batch.size;
-            continue;
-        }
-        /* The log start offset may lie inside the first batch. */
-        span.is_corrupt =
-            batch_check(batch, BATCH_CHECK_CRC | BATCH_CHECK_COUNTS, &header) != RECORD_OK ||
-            (header.base_offset < span.end && span.end > partition->start);
-        if (span.is_corrupt) return span;
-        span.has_gaps |=
-            header.base_offset > span.end || header.record_count <= header.last_offset_delta;
-        span.end = header.base_offset < partition->source.goal ? batch_last_offset(&header) + 1
-                                                               : partition->source.goal;
-        if (header.base_offset >= partition->source.goal) break;
-        span.batches.size += batch.size;
-        if ((header.attributes & BATCH_CONTROL) == 0) span.records += MAX(header.record_count, 0);
-    }
-    span.is_corrupt = scan.fault != RECORD_OK;
-    return span;
-}
-
 static enum copy_result pass_span(struct cluster_source *from,
                                   const struct task *task,
                                   const struct span *span)
@@ -203,8 +157,7 @@ static enum copy_result pass_span(struct cluster_source *from,
     assert(!span->is_corrupt);
     partition->last_crc = -1;
     while (batch_next(&scan, &header, &batch)) {
-        if (from->policy == COPY_WHOLE_STATE)
-            transactions_note(from->state, from->arena, partition, &header, batch);
+        transactions_note(from->state, from->arena, partition, &header, batch);
         partition->last_epoch = header.leader_epoch;
         if (batch_last_offset(&header) == span->end - 1) partition->last_crc = header.crc;
     }
@@ -236,7 +189,7 @@ static enum copy_result take_records(struct cluster_source *from,
             return COPY_OK;
         }
     }
-    struct span span = find_span(partition, records);
+    struct span span = span_find(partition, records);
     if (span.is_corrupt)
         return brokers_later(from->brokers,
                              "the source has a corrupt batch at offset %lld of %.*s-%d",
@@ -247,16 +200,15 @@ static enum copy_result take_records(struct cluster_source *from,
     /* A compressed message of magic 0 or 1 always seems to follow a gap. */
     from->met_compaction |= compacted && records.data[BATCH_AT_MAGIC] == 2;
     if (!compacted || !may_have_lost_tombstones(from, task)) return pass_span(from, task, &span);
-    if (!try_stop(from, task, BACKUP_LOST_TOMBSTONES))
-        copy_again(from, task,
-                   "it was compacted, and its last backup is older than delete.retention.ms");
+    copy_again(from, task,
+               "it was compacted, and its last backup is older than delete.retention.ms");
     return COPY_OK;
 }
 
 static bool is_pending(const struct task *task)
 {
     const struct backup_partition *partition = task->partition;
-    return !task->failed && partition->stop == BACKUP_RUNNING &&
+    return !task->failed &&
            (partition->end < partition->source.goal ||
             partition->leader_epoch != task->leader_epoch || partition->source.is_due);
 }
@@ -435,7 +387,7 @@ static void follow_log_start(struct cluster_source *from, const struct task *tas
     struct backup_missing missing = {task->topic->name, task->index,
                                      MAX(partition->end, partition->copied_end), task->log_start};
     partition->start = MAX(partition->start, task->log_start);
-    if (partition->start <= partition->end || try_stop(from, task, BACKUP_UNCHECKED)) return;
+    if (partition->start <= partition->end) return;
     if ((partition->source.state != SOURCE_NEW || task->topic->covered_ms > 0) &&
         missing.start < missing.end && !backup_is_purged(task->topic)) {
         copy_warn(
@@ -475,13 +427,13 @@ static void plan_task(struct cluster_source *from, struct task *task, const stru
 }
 
 /* Sets each row's `start`, its `target` to the cut, and its `end` to the goal. */
-static void list_offsets(struct brokers *brokers, enum copy_policy policy, struct offset_rows *rows)
+static void list_offsets(struct brokers *brokers, struct offset_rows *rows)
 {
     brokers_list_offsets(brokers, rows, OFFSETS_START);
     brokers_list_offsets(brokers, rows, OFFSETS_END);
     backup_foreach (row, *rows)
         row->target = row->end;
-    if (policy == COPY_WHOLE_STATE) brokers_list_offsets(brokers, rows, OFFSETS_END);
+    brokers_list_offsets(brokers, rows, OFFSETS_END);
 }
 
 static struct leader *leader_of(struct arena *arena, leader_list *leaders, int32_t id)
@@ -495,15 +447,7 @@ static struct leader *leader_of(struct arena *arena, leader_list *leaders, int32
     return added;
 }
 
-static enum copy_result finish_task(const struct cluster_source *from, const struct task *task)
-{
-    if (task->failed && from->policy == COPY_STOP_PARTITION)
-        task->partition->stop = BACKUP_UNCHECKED;
-    return task->failed || task->partition->stop != BACKUP_RUNNING ? COPY_RETRY : COPY_OK;
-}
-
-enum copy_result cluster_source_copy_rows(struct cluster_source *from,
-                                          const struct offset_rows *rows)
+static enum copy_result copy_rows(struct cluster_source *from, const struct offset_rows *rows)
 {
     enum copy_result result = COPY_OK;
     leader_list leaders = {0};
@@ -513,20 +457,19 @@ enum copy_result cluster_source_copy_rows(struct cluster_source *from,
         struct backup_topic *topic = backup_find_topic(from->state, row->topic);
         struct task task = {topic, &topic->partitions.items[row->partition],
                             .index = row->partition};
-        if (task.partition->stop != BACKUP_RUNNING) continue;
         plan_task(from, &task, row);
         if (is_pending(&task)) {
             struct leader *leader = leader_of(&arena, &leaders, task.leader);
             *BACKUP_ADD(&arena, leader->tasks) = task;
-        } else {
-            result = copier_worse(result, finish_task(from, &task));
+        } else if (task.failed) {
+            result = COPY_RETRY;
         }
     }
     if (!fetch_all(from, &leaders)) result = COPY_FAILED;
     backup_foreach (leader, leaders) {
         brokers_cancel(&leader->call);
         backup_foreach (task, leader->tasks)
-            result = copier_worse(result, finish_task(from, task));
+            if (task->failed) result = copier_worse(result, COPY_RETRY);
     }
     arena_free(&arena);
     return result;
@@ -536,7 +479,7 @@ enum copy_result cluster_source_copy(struct cluster_source *from)
 {
     struct brokers *brokers = from->brokers;
     struct offset_rows rows = brokers_rows(brokers, from->state);
-    list_offsets(brokers, from->policy, &rows);
+    list_offsets(brokers, &rows);
     from->goal_ms = copy_wall_ms(brokers->job);
     from->met_compaction = false;
     from->copier->offsets_total = from->copier->offsets_done;
@@ -544,5 +487,5 @@ enum copy_result cluster_source_copy(struct cluster_source *from)
     enum copy_result result = brokers_check_rows(brokers, &rows);
     if (result == COPY_FAILED) return result;
     transactions_begin(from->state);
-    return copier_worse(result, cluster_source_copy_rows(from, &rows));
+    return copier_worse(result, copy_rows(from, &rows));
 }

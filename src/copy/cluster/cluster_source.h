@@ -1,7 +1,7 @@
 /* cluster_source.h - fetches raw batches from any Kafka-compatible cluster, as a consumer does.
  *
  * A partition continues at its `end`. If the source may no longer continue that copy, the partition
- * begins a new generation at the source's log start offset, or stops. */
+ * begins a new generation at the source's log start offset. */
 #pragma once
 
 #include "copy/cluster/brokers.h"
@@ -11,8 +11,6 @@ struct cluster_source {
     struct copier *copier;
     struct backup_state *state;
     struct arena *arena; /* The state's. */
-    /* Transactions are tracked (transactions.h) only with COPY_WHOLE_STATE. */
-    enum copy_policy policy;
     /* Set by cluster_source_copy(): */
     int64_t goal_ms;     /* When it had read the goals; wall clock. */
     bool met_compaction; /* Records beyond a goal may have replaced some below it. */
@@ -21,11 +19,6 @@ struct cluster_source {
 /* Copies every partition up to its present high watermark. If some fail, it still copies the
  * others. */
 MUST_USE enum copy_result cluster_source_copy(struct cluster_source *from);
-
-/* The same for only the partitions that have a row, from its `start` up to its `end`. The rows are
- * sorted, and `target` is the cut (transactions.h). */
-MUST_USE enum copy_result cluster_source_copy_rows(struct cluster_source *from,
-                                                   const struct offset_rows *rows);
 
 /* Makes the partition an empty copy, which begins wherever the source's log does. */
 void cluster_source_new_generation(const struct copy_job *job,

@@ -217,7 +217,7 @@ static void add_changed(struct mirror *mirror,
             (long long)now.leader_epoch, (long long)now.last_epoch, (long long)now.copy_epoch);
         if (step->failed) backup_out_of_memory();
         *BACKUP_ADD(step, commit->group.offsets) =
-            (struct backup_offset){topic->name, text, index, -1};
+            (struct backup_offset){topic->name, text, index, .offset = -1};
         commit->set_count += now.set != 0;
         *stored = now;
     }

@@ -9,14 +9,18 @@
  * equal up to it. So the checkpoints have the source's epochs, and a batch of any other epoch leads
  * to a scan of both logs.
  *
- * A source that was restored from a copy of its files repeats its epochs. For that case, a few more
- * batches are always compared if they have no producer id. */
+ * A source that was restored from a copy of its files repeats its epochs. For that case, it also
+ * compares a sample of what the epochs vouch for: the last batches of idle partitions, and a few
+ * earlier batches without a producer id. If any partition has diverged, it compares all of those.
+ */
 #include "copy/cluster/cluster_source.h"
 #include "copy/mirror/mirror.h"
 #include "copy/mirror/probe.h"
 #include "record/crc.h"
 
-#define COMPARED_BATCHES 8 /* At most. Each costs a fetch from both clusters. */
+#define COMPARED_BATCHES  8 /* At most. Each costs a fetch from both clusters. */
+#define SAMPLE_PARTITIONS 128U
+#define SAMPLE_BYTES      (512 << 10) /* From the source. */
 
 enum verdict { VERDICT_EQUAL, VERDICT_UNKNOWN, VERDICT_DIFFERENT };
 
@@ -25,16 +29,17 @@ struct search {
     const struct mirror_topic *topic;
     int32_t index;
     int64_t low, high;
+    bool is_sample;
 };
 typedef BACKUP_LIST(struct search) search_list;
 
 struct comparison {
     struct mirror *mirror;
     struct offset_rows source_rows, local_rows;
-    /* These three have an item for each partition that must be compared. */
-    probe_list source, local;
-    BACKUP_LIST(struct mirror_topic *) topics;
-    search_list earlier; /* For compare_backwards(). */
+    search_list last, earlier; /* For the last local batches, and for compare_backwards(). */
+    probe_list source, local;  /* An item for each of `last`. */
+    uint32_t sample_count;     /* The most partitions in a sample. */
+    int64_t sample_bytes;      /* What is left for samples. */
 };
 
 uint64_t mirror_producer_mask(struct uuid source_id, struct uuid local_id)
@@ -78,7 +83,7 @@ static struct search search_below(const struct mirror_topic *topic, int32_t inde
     return (struct search){topic, index,
                            MAX(topic->source->partitions.items[index].start,
                                topic->local->partitions.items[index].start),
-                           end};
+                           .high = end};
 }
 
 static void step_back(struct search *search, const struct probe *source, const struct probe *local)
@@ -100,18 +105,39 @@ static void step_back(struct search *search, const struct probe *source, const s
                        : search->low;
 }
 
+/* The three lists correspond. A sample that does not fit the limit is not fetched from the source.
+ */
+static enum copy_result probe_both(struct comparison *comparison,
+                                   const search_list *searches,
+                                   const probe_list *source,
+                                   const probe_list *local)
+{
+    struct mirror *mirror = comparison->mirror;
+    enum copy_result result = probe_all(&mirror->to, local);
+    for (uint32_t i = 0; i < searches->count; i++) {
+        if (!searches->items[i].is_sample || local->items[i].state != PROBE_FOUND) continue;
+        if (comparison->sample_bytes <= 0) source->items[i].state = PROBE_SKIPPED;
+        comparison->sample_bytes -= batch_size(&local->items[i].header);
+    }
+    return copier_worse(result, mirror_of_source(mirror, probe_all(&mirror->from, source)));
+}
+
 /* Stops each partition that differs in its last `batch_count` batches below `high`. */
-static enum copy_result compare_backwards(struct mirror *mirror,
+static enum copy_result compare_backwards(struct comparison *comparison,
                                           search_list *searches,
                                           int batch_count)
 {
+    struct mirror *mirror = comparison->mirror;
     enum copy_result result = COPY_OK;
     probe_list source = {0};
     probe_list local = {0};
     for (; batch_count > 0; batch_count--) {
         source.count = local.count = 0;
         backup_foreach (search, *searches) {
-            if (search->low >= search->high) continue;
+            if (search->low >= search->high ||
+                (search->is_sample &&
+                 (comparison->sample_bytes <= 0 || local.count >= comparison->sample_count)))
+                continue;
             searches->items[local.count] = *search;
             struct probe probe = {PROBE_WANTED, search->topic->name, search->index,
                                   .offset = search->high - 1};
@@ -120,8 +146,7 @@ static enum copy_result compare_backwards(struct mirror *mirror,
             *BACKUP_ADD(&mirror->to.talk.arena, source) = probe;
         }
         searches->count = local.count;
-        result = copier_worse(result, probe_all(&mirror->to, &local));
-        result = copier_worse(result, mirror_of_source(mirror, probe_all(&mirror->from, &source)));
+        result = copier_worse(result, probe_both(comparison, searches, &source, &local));
         for (uint32_t i = 0; i < searches->count; i++)
             step_back(&searches->items[i], &source.items[i], &local.items[i]);
     }
@@ -146,6 +171,8 @@ static void conclude(struct comparison *comparison,
         if (partition->stop == BACKUP_RUNNING) partition->stop = BACKUP_UNCHECKED;
         return;
     }
+    if (source->state == PROBE_SKIPPED) return;
+    bool was_running = partition->stop == BACKUP_RUNNING;
     enum verdict verdict =
         compare_batches(partition, partition->destination.position, source, local);
     if (verdict == VERDICT_DIFFERENT) partition->stop = BACKUP_DIVERGED;
@@ -157,9 +184,10 @@ static void conclude(struct comparison *comparison,
         known->needs_scan = known->source_epoch != partition->last_epoch &&
                             !has_followed(&known->stored, known->source_epoch) &&
                             !has_followed(&known->stored, partition->leader_epoch);
+        struct search earlier = search_below(topic, source->partition, local->header.base_offset);
+        earlier.is_sample = was_running && !known->needs_scan;
         if (local->header.producer_id < 0)
-            *BACKUP_ADD(&comparison->mirror->to.talk.arena, comparison->earlier) =
-                search_below(topic, source->partition, local->header.base_offset);
+            *BACKUP_ADD(&comparison->mirror->to.talk.arena, comparison->earlier) = earlier;
     }
     int64_t local_start = topic->local->partitions.items[source->partition].start;
     known->lacks_comparison = verdict == VERDICT_UNKNOWN &&
@@ -170,7 +198,6 @@ static void conclude(struct comparison *comparison,
     if (batch_last_offset(&source->header) != partition->end - 1) return;
     if (partition->stop == BACKUP_RUNNING && !known->needs_scan)
         partition->last_epoch = source->header.leader_epoch;
-    partition->last_crc = source->header.crc;
 }
 
 static bool is_permanent(enum backup_stop stop)
@@ -178,25 +205,43 @@ static bool is_permanent(enum backup_stop stop)
     return stop == BACKUP_LOST_TOMBSTONES || stop == BACKUP_REWRITTEN;
 }
 
-/* Takes what this process knows from its last copy. True: that needs no comparison. */
-static bool resume(const struct mirror *mirror,
-                   const struct mirror_topic *topic,
-                   struct backup_partition *partition)
+/* Whether the latest metadata and offsets agree with a running stream. They can be older than it.
+ */
+static bool agrees(const struct stream_partition *stream,
+                   const struct backup_partition *partition,
+                   const struct offset_row *local)
 {
-    const struct backup_topic *previous = backup_find_topic(&mirror->previous, topic->source->name);
-    uint32_t index = (uint32_t)backup_index(topic->source, partition);
-    if (previous == NULL || index >= previous->partitions.count) return false;
-    const struct backup_partition *last = &previous->partitions.items[index];
-    if (last->destination.producer_mask != partition->destination.producer_mask) return false;
+    return partition->leader_epoch <= stream->copy.leader_epoch &&
+           (partition->source.goal < 0 ||
+            partition->source.goal >= stream->acknowledged_at_round) &&
+           (local->end < 0 ||
+            (local->end >= stream->acknowledged_at_round && local->leader == stream->local_leader));
+}
+
+/* Takes what this process knows of the partition. True: its stream runs, and needs no comparison.
+ */
+static bool resume(struct mirror *mirror,
+                   const struct mirror_topic *topic,
+                   struct backup_partition *partition,
+                   const struct offset_row *local)
+{
+    struct stream_partition *stream =
+        streams_find(&mirror->streams, topic->source->name, local->partition);
+    if (stream == NULL) return false;
+    const struct backup_partition *last = &stream->copy;
     partition->since_ms = MAX(partition->since_ms, last->since_ms);
     partition->synced_ms = MAX(partition->synced_ms, last->synced_ms);
-    partition->last_epoch = last->last_epoch;
+    if (last->last_epoch >= 0) partition->last_epoch = last->last_epoch;
     if (last->stop == BACKUP_DIVERGED || is_permanent(last->stop)) partition->stop = last->stop;
-    if (last->stop != BACKUP_RUNNING || partition->stop != BACKUP_RUNNING ||
-        last->end != partition->end || partition->destination.position != partition->end ||
-        last->leader_epoch != partition->leader_epoch)
+    if (!streams_is_running(stream)) return false;
+    if (mirror->streams.mode == STREAMS_TO_GOAL || partition->stop != BACKUP_RUNNING ||
+        !agrees(stream, partition, local)) {
+        streams_stop(stream, BACKUP_UNCHECKED);
         return false;
-    partition->last_crc = last->last_crc;
+    }
+    if (partition->source.goal >= 0)
+        streams_observe(stream,
+                        (struct stream_goal){partition->source.goal, mirror->streams.round});
     return true;
 }
 
@@ -207,7 +252,11 @@ static void add_probes(struct comparison *comparison, struct mirror_topic *topic
     int64_t offset = MAX(partition->destination.position - 1, partition->start);
     bool is_local = offset < partition->destination.position &&
                     offset >= topic->local->partitions.items[index].start;
-    *BACKUP_ADD(step, comparison->topics) = topic;
+    bool is_sample = partition->stop == BACKUP_RUNNING &&
+                     partition->destination.position == partition->source.goal &&
+                     has_followed(&topic->partitions[index].stored, partition->leader_epoch);
+    if (is_sample && comparison->last.count >= comparison->sample_count) return;
+    *BACKUP_ADD(step, comparison->last) = (struct search){topic, index, .is_sample = is_sample};
     *BACKUP_ADD(step, comparison->source) =
         (struct probe){offset < partition->source.goal ? PROBE_WANTED : PROBE_UNUSED,
                        topic->source->name, index, .offset = offset};
@@ -246,7 +295,8 @@ static bool plan(struct comparison *comparison, struct mirror_topic *topic, int3
         .destination.producer_mask = mirror_producer_mask(topic->source->id, topic->local->id),
         .stop = stored->stop == BACKUP_BLOCKED ? BACKUP_RUNNING : stored->stop,
     };
-    bool resumed = resume(comparison->mirror, topic, partition);
+    topic->partitions[index].is_streaming = resume(comparison->mirror, topic, partition, local);
+    if (topic->partitions[index].is_streaming) return true;
     if (!is_listed(source) || !is_listed(local)) {
         if (partition->stop == BACKUP_RUNNING) partition->stop = BACKUP_UNCHECKED;
         return false;
@@ -254,7 +304,7 @@ static bool plan(struct comparison *comparison, struct mirror_topic *topic, int3
     if (is_permanent(partition->stop)) return true;
     if (source->end < local->end)
         partition->stop = BACKUP_DIVERGED;
-    else if (!resumed && (local->end > 0 || (partition->synced_ms > 0 && source->start > 0)))
+    else if (local->end > 0 || (partition->synced_ms > 0 && source->start > 0))
         add_probes(comparison, topic, index);
     return true;
 }
@@ -277,10 +327,9 @@ void mirror_select_followed(struct mirror *mirror)
             *BACKUP_ADD(&mirror->arena, mirror->copy.topics) = *topic->source;
 }
 
-enum copy_result mirror_compare(struct mirror *mirror)
+static enum copy_result compare_all(struct comparison comparison)
 {
-    struct comparison comparison = {.mirror = mirror};
-    mirror_select_followed(mirror);
+    struct mirror *mirror = comparison.mirror;
     /* In the other order, a running mirror would make the local log seem the longer one. */
     enum copy_result result = list_offsets(&mirror->to, &mirror->copy, &comparison.local_rows);
     result =
@@ -292,14 +341,36 @@ enum copy_result mirror_compare(struct mirror *mirror)
             if (!plan(&comparison, topic, (int32_t)i) && result == COPY_OK)
                 result = brokers_later(&mirror->to, "%.*s-%u has no valid offsets",
                                        BACKUP_TEXT(topic->name), i);
-    result = copier_worse(result, probe_all(&mirror->to, &comparison.local));
-    result = copier_worse(result,
-                          mirror_of_source(mirror, probe_all(&mirror->from, &comparison.source)));
-    for (uint32_t i = 0; i < comparison.topics.count; i++)
-        conclude(&comparison, comparison.topics.items[i], &comparison.source.items[i],
+    result = copier_worse(
+        result, probe_both(&comparison, &comparison.last, &comparison.source, &comparison.local));
+    for (uint32_t i = 0; i < comparison.last.count; i++)
+        conclude(&comparison, comparison.last.items[i].topic, &comparison.source.items[i],
                  &comparison.local.items[i]);
     return copier_worse(result,
-                        compare_backwards(mirror, &comparison.earlier, COMPARED_BATCHES - 1));
+                        compare_backwards(&comparison, &comparison.earlier, COMPARED_BATCHES - 1));
+}
+
+static bool has_just_diverged(const struct mirror_topic *topic)
+{
+    for (uint32_t i = 0; topic->state == MIRROR_FOLLOWING && i < topic->source->partitions.count;
+         i++)
+        if (topic->source->partitions.items[i].stop == BACKUP_DIVERGED &&
+            topic->partitions[i].stored.has_epochs &&
+            topic->partitions[i].stored.stop == BACKUP_RUNNING)
+            return true;
+    return false;
+}
+
+enum copy_result mirror_compare(struct mirror *mirror)
+{
+    mirror_select_followed(mirror);
+    enum copy_result result = compare_all((struct comparison){
+        mirror, .sample_count = SAMPLE_PARTITIONS, .sample_bytes = SAMPLE_BYTES});
+    backup_foreach (topic, mirror->topics)
+        if (has_just_diverged(topic))
+            return compare_all(
+                (struct comparison){mirror, .sample_count = UINT32_MAX, .sample_bytes = INT64_MAX});
+    return result;
 }
 
 /* ---- scans ----------------------------------------------------------------------------------- */
@@ -332,6 +403,14 @@ static bool has_records_below(const struct probe *probe, int64_t end)
            (probe->header.record_count > 0 && probe->header.base_offset < end);
 }
 
+static void throttle(struct mirror *mirror, uint32_t size_bytes)
+{
+    int64_t now_ms = copy_now_ms(mirror->job);
+    int64_t pause_ms = mirror->copier.due_us / 1000 - now_ms;
+    copier_charge(&mirror->copier, &mirror->copier.due_us, now_ms, size_bytes);
+    if (pause_ms > 0) (void)talk_sleep(&mirror->to.talk, pause_ms);
+}
+
 /* Compares the offsets up to the next end of a batch in either log. */
 static enum copy_result scan_step(struct mirror *mirror, struct scan *scan)
 {
@@ -343,8 +422,7 @@ static enum copy_result scan_step(struct mirror *mirror, struct scan *scan)
         result = mirror_of_source(mirror, probe_advance(&mirror->from, &scan->source, range->low));
     if (result != COPY_OK) return result;
     int64_t end = range->low = MIN(end_of(&scan->source), end_of(&scan->local));
-    if (end == end_of(&scan->source))
-        copier_throttle(&mirror->copier, batch_size(&scan->source.header));
+    if (end == end_of(&scan->source)) throttle(mirror, batch_size(&scan->source.header));
     bool in_source = has_records_below(&scan->source, end);
     bool in_local = has_records_below(&scan->local, end);
     enum verdict verdict = in_source || in_local ? VERDICT_UNKNOWN : VERDICT_EQUAL;
@@ -384,7 +462,9 @@ enum copy_result mirror_check_rewrites(struct mirror *mirror)
         backup_foreach (partition, topic->source->partitions) {
             int32_t index = backup_index(topic->source, partition);
             struct mirror_partition *known = &topic->partitions[index];
-            if (!known->needs_scan || partition->stop != BACKUP_RUNNING) continue;
+            if (!known->needs_scan) continue;
+            known->needs_scan = false;
+            partition->stop = BACKUP_RUNNING;
             struct scan scan = scan_of(search_below(topic, index, partition->destination.position));
             warn_about_scan(mirror, &scan.range);
             enum copy_result result =
@@ -460,5 +540,5 @@ enum copy_result mirror_find_common(struct mirror *mirror)
             else
                 *BACKUP_ADD(&mirror->arena, found) = search_below(topic, index, known->common_end);
         }
-    return compare_backwards(mirror, &found, COMPARED_BATCHES);
+    return compare_backwards(&(struct comparison){.mirror = mirror}, &found, COMPARED_BATCHES);
 }

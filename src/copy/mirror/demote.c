@@ -50,7 +50,6 @@ static enum copy_result compare(void *context)
         mirror->topics.items[kept++] = *topic;
     }
     mirror->topics.count = kept;
-    mirror->previous = (struct backup_state){0};
     result = mirror_compare(mirror);
     if (result == COPY_OK && kept > 0) result = mirror_read_reverse_checkpoints(mirror);
     if (result == COPY_OK) result = mirror_find_common(mirror);

@@ -1,12 +1,23 @@
-/* groups.c - commits the offsets of the source's groups that have changed. */
+/* groups.c - copies the offsets of the source's groups that have changed.
+ *
+ * An application may have written its output to any topic. So offsets are committed only when all
+ * partitions have reached a round that began after the offsets were read.
+ *
+ * The mirror's commits have no leader epoch, and a broker gives one to every other commit on a
+ * copy. That shows which offsets belong to local consumers. Each commit also names the offset that
+ * it replaces, in case a consumer commits in between. */
 #include <stdlib.h>
 
-#include "base/map.h"
+#include "base/copy_ranges.h"
 #include "base/sort.h"
+#include "copy/cluster/capture.h"
+#include "copy/cluster/pipeline.h"
 #include "copy/mirror/mirror.h"
 #include "copy/restore/restore.h"
+#include "gen/tags/expected_offset.h"
 
 #define RECOMMIT_MS 600000 /* The offsets of a group without members expire. */
+#define WARNING_MS  60000  /* How long offsets wait before a warning, and between two. */
 
 static int compare_hashes(const void *first, const void *second)
 {
@@ -15,26 +26,211 @@ static int compare_hashes(const void *first, const void *second)
     return (a > b) - (a < b);
 }
 
-/* Keeps the offsets that are valid in the copy, and returns their hash. */
-static uint64_t select_offsets(const struct backup_state *copy, struct backup_group *group)
+/* Keeps the hash for the next read if the last one had it. */
+static bool is_known(struct mirror_groups *groups, uint64_t hash)
+{
+    bool found =
+        groups->earlier.count > 0 && bsearch(&hash, groups->earlier.items, groups->earlier.count,
+                                             sizeof(hash), compare_hashes) != NULL;
+    if (found) *BACKUP_ADD(&groups->arena, groups->known) = hash;
+    return found;
+}
+
+static void warn_about_group(struct mirror *mirror, struct view id, const char *reason)
+{
+    uint64_t hash = map_hash(map_hash(1, id), view_of_string(reason));
+    if (is_known(&mirror->groups, hash)) return;
+    *BACKUP_ADD(&mirror->groups.arena, mirror->groups.known) = hash;
+    copy_warn(mirror->job, "group \"%.*s\" keeps its offsets, because %s", BACKUP_TEXT(id), reason);
+}
+
+static void warn_about_wait(struct mirror *mirror)
+{
+    int64_t now_ms = copy_now_ms(mirror->job);
+    if (mirror->groups.warned_ms != 0 && now_ms - mirror->groups.warned_ms < WARNING_MS) return;
+    mirror->groups.warned_ms = now_ms;
+    copy_warn(
+        mirror->job,
+        "group offsets wait for topics that are behind or have stopped; see `dohle mirror status`, and use --exclude-topic to leave one out");
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+static void begin_read(struct mirror *mirror)
+{
+    struct mirror_groups old = mirror->groups;
+    struct mirror_groups *groups = &mirror->groups;
+    *groups = (struct mirror_groups){.removed_count = mirror->streams.removed_count,
+                                     .recommit_ms = old.recommit_ms,
+                                     .read_ms = copy_now_ms(mirror->job),
+                                     .warned_ms = old.warned_ms};
+    arena_init(&groups->arena, old.arena.mem, 0);
+    groups->all.topics = mirror->copy.topics;
+    if (groups->read_ms >= groups->recommit_ms) {
+        groups->recommit_ms = groups->read_ms + RECOMMIT_MS;
+        old.known.count = 0;
+    }
+    backup_foreach (hash, old.known)
+        *BACKUP_ADD(&groups->arena, groups->earlier) = *hash;
+    sort_items(groups->earlier.items, groups->earlier.count, sizeof(uint64_t), compare_hashes);
+    arena_free(&old.arena);
+}
+
+static const struct stream_partition *stream_of(const struct mirror *mirror,
+                                                const struct backup_offset *offset)
+{
+    const struct stream_partition *stream =
+        streams_find(&mirror->streams, offset->topic, offset->partition);
+    assert(stream != NULL);
+    return stream;
+}
+
+static uint64_t hash_group(const struct mirror *mirror, const struct backup_group *group)
 {
     uint64_t hash = map_hash(0, group->id);
-    uint32_t kept = 0;
     backup_foreach (offset, group->offsets) {
-        const struct backup_topic *topic = backup_find_topic(copy, offset->topic);
-        const struct backup_partition *partition = &topic->partitions.items[offset->partition];
-        offset->topic = topic->target;
-        if (partition->stop != BACKUP_RUNNING) continue;
-        offset->offset = MIN(offset->offset, partition->destination.position);
-        int64_t numbers[] = {(int64_t)partition->destination.producer_mask, offset->partition,
-                             offset->offset};
+        int64_t numbers[] = {offset->partition, offset->offset};
+        hash = map_hash(hash,
+                        view_of(&stream_of(mirror, offset)->topic->local_id, sizeof(struct uuid)));
         hash = map_hash(hash, view_of(numbers, sizeof(numbers)));
         if (offset->metadata.size > 0) hash = map_hash(hash, offset->metadata);
-        group->offsets.items[kept++] = *offset;
     }
-    group->offsets.count = kept;
     return hash;
 }
+
+/* 0 in a cluster of release 0.4.0. */
+static int32_t epoch_range_of(const struct mirror *mirror, const struct backup_offset *local)
+{
+    const partition_metadata *metadata =
+        talk_find_partition(&mirror->to.talk, local->topic, (int32_t)local->partition);
+    return metadata == NULL ? 0 : copy_range_of(metadata->leader_epoch);
+}
+
+/* Without a mark that is certain, an offset that is ahead of the source's counts as a consumer's.
+ */
+static bool is_local_commit(const struct mirror *mirror,
+                            const struct backup_group *group,
+                            const struct backup_offset *local,
+                            int64_t source_offset)
+{
+    int32_t range = epoch_range_of(mirror, local);
+    if (range == 0 || view_is(group->type, "share")) return local->offset > source_offset;
+    return copy_range_of(local->leader_epoch) >= range ||
+           (range == 1 && local->leader_epoch >= 0 && local->offset > source_offset);
+}
+
+/* Removes the offsets that local consumers own. False: there were such. */
+static bool plan_group(struct mirror *mirror,
+                       struct backup_group *group,
+                       const struct backup_group *local)
+{
+    uint32_t count = group->offsets.count;
+    group->offsets.count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct backup_offset offset = group->offsets.items[i];
+        const struct stream_topic *topic = stream_of(mirror, &offset)->topic;
+        const struct backup_offset *present = capture_find_offset(
+            local, &(struct backup_offset){topic->target, .partition = offset.partition});
+        if (present != NULL && is_local_commit(mirror, group, present, offset.offset)) continue;
+        offset.topic = topic->name;
+        offset.tags =
+            expected_offset_encode(&mirror->groups.arena, present == NULL ? -1 : present->offset);
+        if (offset.tags.null) backup_out_of_memory();
+        group->offsets.items[group->offsets.count++] = offset;
+    }
+    if (group->offsets.count == count) return true;
+    warn_about_group(
+        mirror, group->id,
+        "a consumer has committed them in this cluster; to follow the source again, run `dohle group delete-offsets GROUP --all-topics` here");
+    return false;
+}
+
+/* Fails if the source has topics or partitions that the survey has not seen. */
+static enum copy_result check_no_new_topics(struct mirror *mirror)
+{
+    enum copy_result result = mirror_renew_source(mirror);
+    backup_foreach (topic, mirror->from.talk.metadata->topics) {
+        if (topic->is_internal || !selection_has_topic(mirror->job, topic->name)) continue;
+        const struct backup_topic *known = backup_find_topic(&mirror->source, topic->name);
+        if (known == NULL || !uuid_equal(known->id, topic->topic_id) ||
+            known->partitions.count < (uint32_t)topic->partitions.count)
+            return brokers_later(&mirror->to, "topic \"%.*s\" is not mirrored yet",
+                                 BACKUP_TEXT(topic->name));
+    }
+    return result;
+}
+
+/* Whether a topic that is no longer followed may have new records. */
+static bool has_stopped_topic(struct mirror *mirror)
+{
+    struct backup_state recreated = {0};
+    backup_foreach (topic, mirror->topics) {
+        if (topic->local != NULL && (topic->state == MIRROR_HIDDEN ||
+                                     topic->state == MIRROR_CHAINED || topic->state == MIRROR_NEW))
+            return true;
+        if (topic->state == MIRROR_RECREATED)
+            *BACKUP_ADD(&mirror->groups.arena, recreated.topics) = *topic->source;
+    }
+    struct offset_rows rows = brokers_rows(&mirror->from, &recreated);
+    brokers_list_offsets(&mirror->from, &rows, OFFSETS_END);
+    backup_foreach (row, rows)
+        if (row->end != 0) return true;
+    return false;
+}
+
+static enum copy_result plan_commits(struct mirror *mirror)
+{
+    struct mirror_groups *groups = &mirror->groups;
+    struct backup_state local = {.topics = mirror->local.topics};
+    uint32_t offset_count = 0;
+    enum copy_result read =
+        capture_same_groups(&mirror->to, &groups->changed, &groups->arena, &local);
+    if (read == COPY_RETRY) return read;
+    BACKUP_ARRAY(&groups->arena, groups->hashes, groups->changed.groups.count);
+    backup_foreach (group, groups->changed.groups) {
+        uint64_t hash = hash_group(mirror, group);
+        if (plan_group(mirror, group, capture_find_group(&local, group->id)))
+            groups->hashes[group - groups->changed.groups.items] = hash;
+        offset_count += group->offsets.count;
+    }
+    if (offset_count == 0) return read;
+    enum copy_result result = mirror_of_source(mirror, capture_await_commits(&mirror->from));
+    if (result == COPY_OK) result = check_no_new_topics(mirror);
+    if (result != COPY_OK) return result;
+    if (has_stopped_topic(mirror))
+        warn_about_wait(mirror);
+    else
+        groups->round = mirror->streams.round.number + 1;
+    return read;
+}
+
+enum copy_result mirror_read_groups(struct mirror *mirror)
+{
+    struct mirror_groups *groups = &mirror->groups;
+    if (groups->removed_count != mirror->streams.removed_count) groups->round = 0;
+    if (groups->round != 0 || groups->lacks_topics) return COPY_OK;
+    if (mirror->from.talk.metadata->brokers.count <= 0) return mirror_of_source(mirror, COPY_RETRY);
+    begin_read(mirror);
+    enum copy_result result = mirror_of_source(
+        mirror, capture_group_offsets(&mirror->from, &groups->arena, &groups->all));
+    backup_foreach (group, groups->all.groups)
+        if (!is_known(groups, hash_group(mirror, group)))
+            *BACKUP_ADD(&groups->arena, groups->changed.groups) = *group;
+    return groups->changed.groups.count == 0 ? result : copier_worse(result, plan_commits(mirror));
+}
+
+/* ---- committing ------------------------------------------------------------------------------ */
+
+struct commit {
+    struct mirror *mirror;
+    BACKUP_LIST(struct part {
+        struct backup_group group;
+        uint32_t index;
+        bool is_done;
+    })
+    parts;
+    bool is_unfenced; /* A broker would accept some of it for a topic that has been promoted. */
+};
 
 static void count_promoted(void *count, struct backup_topic *topic, const topic_configs *configs)
 {
@@ -42,7 +238,6 @@ static void count_promoted(void *count, struct backup_topic *topic, const topic_
                                       backup_config(topic, RESTORE_CONFIG));
 }
 
-/* No broker fences a commit, and the copy of the records may have taken long. */
 static enum copy_result check_not_promoted(struct mirror *mirror)
 {
     uint32_t count = 0;
@@ -51,42 +246,87 @@ static enum copy_result check_not_promoted(struct mirror *mirror)
     return count == 0 ? result : brokers_later(&mirror->to, "a topic has just been promoted");
 }
 
+/* No offset is beyond the copy of its partition, even if the source has such an offset. */
+static void add_parts(struct commit *commit, uint32_t index)
+{
+    struct mirror_groups *groups = &commit->mirror->groups;
+    struct backup_group *group = &groups->changed.groups.items[index];
+    uint32_t kept = 0;
+    backup_foreach (offset, group->offsets) {
+        const struct stream_partition *stream = stream_of(commit->mirror, offset);
+        if (!streams_is_running(stream) || offset->offset > stream->acknowledged)
+            groups->hashes[index] = 0;
+        if (!streams_is_running(stream)) continue;
+        assert(stream->reached >= groups->round);
+        offset->topic = stream->topic->target;
+        offset->offset = MIN(offset->offset, stream->acknowledged);
+        commit->is_unfenced |=
+            view_is(group->type, "share") || epoch_range_of(commit->mirror, offset) == 0;
+        group->offsets.items[kept++] = *offset;
+    }
+    group->offsets.count = kept;
+    for (uint32_t next = 0; next < kept;)
+        *BACKUP_ADD(&groups->arena, commit->parts) =
+            (struct part){restore_group_part(group, &next), index, false};
+}
+
+static bool prepare_part(void *context, uint32_t index, struct talk_call *call)
+{
+    const struct commit *commit = context;
+    const struct backup_group *group = &commit->parts.items[index].group;
+    call->to = TALK_GROUP(group->id);
+    call->question = restore_group_request(group, call->arena);
+    return true;
+}
+
+static enum copy_result take_part(void *context, uint32_t index, const struct talk_call *call)
+{
+    const struct commit *commit = context;
+    struct part *part = &commit->parts.items[index];
+    struct mirror *mirror = commit->mirror;
+    part->is_done = call->error == KAFKA_NONE;
+    switch (call->error) {
+    case KAFKA_UNKNOWN_MEMBER_ID:
+    case KAFKA_NON_EMPTY_GROUP:
+        warn_about_group(mirror, part->group.id,
+                         "it has members in this cluster (--exclude-group leaves it out)");
+        return COPY_OK;
+    case KAFKA_POLICY_VIOLATION:
+        return brokers_later(&mirror->to, "a topic has just been promoted");
+    case KAFKA_STALE_MEMBER_EPOCH:
+        return brokers_later(
+            &mirror->to,
+            "the offsets of group \"%.*s\" are changing in this cluster (--exclude-group leaves it out)",
+            BACKUP_TEXT(part->group.id));
+    default:
+        return brokers_check(&mirror->to, call->error, VIEW_NULL,
+                             "set the offsets of group \"%.*s\" (--exclude-group leaves it out)",
+                             BACKUP_TEXT(part->group.id));
+    }
+}
+
 enum copy_result mirror_commit_groups(struct mirror *mirror)
 {
-    struct arena old_arena = mirror->groups_arena;
-    __typeof__(mirror->committed) old = mirror->committed;
-    enum copy_result worst = COPY_OK;
-    uint32_t changed = 0;
-    if (copy_now_ms(mirror->job) >= mirror->recommit_ms) {
-        mirror->recommit_ms = copy_now_ms(mirror->job) + RECOMMIT_MS;
-        old.count = 0;
+    struct mirror_groups *groups = &mirror->groups;
+    struct commit commit = {.mirror = mirror};
+    if (groups->round == 0) return COPY_OK;
+    assert(groups->removed_count == mirror->streams.removed_count);
+    struct streams_lag lag = streams_lag(&mirror->streams, groups->round);
+    if (lag.running + lag.unchecked + lag.stopped > 0) {
+        if (lag.stopped > 0 || copy_now_ms(mirror->job) - groups->read_ms >= WARNING_MS)
+            warn_about_wait(mirror);
+        return COPY_OK;
     }
-    arena_init(&mirror->groups_arena, old_arena.mem, 0);
-    memset(&mirror->committed, 0, sizeof(mirror->committed));
-    backup_foreach (group, mirror->copy.groups) {
-        uint64_t hash = select_offsets(&mirror->copy, group);
-        int16_t error = KAFKA_NONE;
-        if (group->offsets.count > 0 &&
-            (old.count == 0 ||
-             bsearch(&hash, old.items, old.count, sizeof(hash), compare_hashes) == NULL)) {
-            if (changed++ == 0 && (worst = check_not_promoted(mirror)) != COPY_OK) break;
-            error = restore_group(&mirror->to, group);
-        }
-        if (error == KAFKA_NONE)
-            *BACKUP_ADD(&mirror->groups_arena, mirror->committed) = hash;
-        else if (error == KAFKA_UNKNOWN_MEMBER_ID || error == KAFKA_NON_EMPTY_GROUP)
-            copy_warn(
-                mirror->job,
-                "group \"%.*s\" keeps its offsets, because it has members in this cluster (--exclude-group leaves it out)",
-                BACKUP_TEXT(group->id));
-        else
-            worst = copier_worse(
-                worst,
-                brokers_check(&mirror->to, error, VIEW_NULL,
-                              "set the offsets of group \"%.*s\" (--exclude-group leaves it out)",
-                              BACKUP_TEXT(group->id)));
-    }
-    sort_items(mirror->committed.items, mirror->committed.count, sizeof(uint64_t), compare_hashes);
-    arena_free(&old_arena);
-    return worst;
+    for (uint32_t i = 0; i < groups->changed.groups.count; i++)
+        add_parts(&commit, i);
+    groups->round = 0;
+    enum copy_result result = commit.is_unfenced ? check_not_promoted(mirror) : COPY_OK;
+    if (result == COPY_OK)
+        result = pipeline_run(
+            &mirror->to, (struct pipeline){commit.parts.count, prepare_part, take_part, &commit});
+    backup_foreach (part, commit.parts)
+        if (!part->is_done) groups->hashes[part->index] = 0;
+    for (uint32_t i = 0; i < groups->changed.groups.count; i++)
+        if (groups->hashes[i] != 0) *BACKUP_ADD(&groups->arena, groups->known) = groups->hashes[i];
+    return result;
 }

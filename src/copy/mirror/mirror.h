@@ -4,6 +4,7 @@
 #pragma once
 
 #include "copy/cluster/brokers.h"
+#include "copy/mirror/streams.h"
 #include "copy/rename.h"
 #include "copy/selection.h"
 #include "core/restore.h"
@@ -15,7 +16,7 @@ enum mirror_state {
     MIRROR_FOLLOWING,
     MIRROR_NEW,       /* The local topic, or some of its partitions, must be created. */
     MIRROR_NO_SOURCE, /* The source does not list it, or the command has no source. */
-    MIRROR_HIDDEN,    /* The user may no longer describe the source's topic. */
+    MIRROR_HIDDEN,    /* The user may not describe the source's topic, or that has a `problem`. */
     MIRROR_PROMOTING,
     MIRROR_DEMOTING,  /* It has diverged, and is to be set aside. */
     MIRROR_RECREATED, /* It mirrors a topic with another id, or of another cluster. */
@@ -42,7 +43,8 @@ struct mirror_partition {
     int64_t equal_ms;   /* The timestamp of the last local batch if the source has it too, or -1. */
     int32_t source_epoch, local_epoch; /* That batch's leader epoch in each cluster. */
     bool lacks_comparison;             /* It has records whose divergence would not show. */
-    bool needs_scan; /* The source may have written the last batch again, after a truncation. */
+    bool is_streaming; /* The streams own it, and the source's partition is a snapshot of theirs. */
+    bool needs_scan;   /* The source may have written the last batch again, after a truncation. */
 };
 
 struct mirror_topic {
@@ -51,6 +53,22 @@ struct mirror_topic {
     /* Either may be NULL. The source's partitions are those of the copy. */
     struct backup_topic *source, *local;
     struct mirror_partition *partitions; /* One for each local partition. */
+};
+
+/* Offsets that were read before `round` began, and wait until the records have reached it. */
+struct mirror_groups {
+    struct arena arena;
+    struct backup_state all;     /* Only the groups' ids stay valid after a survey. */
+    struct backup_state changed; /* With the names of the source's topics. */
+    uint64_t round;              /* 0: none are waiting. */
+    uint64_t removed_count;      /* That of the streams then. */
+    /* Hashes of the offsets that were copied and of the warnings; `earlier` is the last read's,
+     * sorted. */
+    BACKUP_LIST(uint64_t) known, earlier;
+    uint64_t *hashes;    /* For each of `changed`; 0 if it is not copied whole. */
+    int64_t recommit_ms; /* When unchanged groups are copied again; monotonic. */
+    bool lacks_topics;   /* The last survey has found topics that the next one will follow. */
+    int64_t read_ms, warned_ms; /* Monotonic. */
 };
 
 struct mirror {
@@ -62,13 +80,11 @@ struct mirror {
     struct backup_state source, local;
     struct backup_state copy; /* The source's topics that are followed; set by mirror_compare(). */
     BACKUP_LIST(struct mirror_topic) topics;
-    int64_t synced_ms; /* When the copy of all partitions began; wall clock. 0 after a survey. */
+    int64_t
+        synced_ms; /* The time of the round for the checkpoints; wall clock. 0 after a survey. */
     uint32_t promoted_count; /* Topics of the source that are, or become, writable here. */
-    struct arena previous_arena;
-    struct backup_state previous; /* The last `copy`. Its comparisons need not be repeated. */
-    struct arena groups_arena;
-    BACKUP_LIST(uint64_t) committed;   /* Sorted hashes of the groups that were last copied. */
-    int64_t recommit_ms;               /* When unchanged groups are copied again; monotonic. */
+    struct streams streams;  /* Only with a source. */
+    struct mirror_groups groups;
     uint32_t extra_acls, extra_quotas; /* The local cluster's own, as last printed. */
 };
 
@@ -143,17 +159,22 @@ MUST_USE enum copy_result mirror_abort_open(struct mirror *mirror,
 
 /* ---- sync.c, groups.c ------------------------------------------------------------------------ */
 
-/* After a survey: creates topics, and copies records and group offsets as far as it can. */
-MUST_USE enum copy_result mirror_sync(struct mirror *mirror);
+/* After a survey: creates topics, reads the groups, begins a round, and starts the streams that do
+ * not run. It continues after a failure. COPY_RETRY: another survey soon may get further. */
+MUST_USE enum copy_result mirror_start_streams(struct mirror *mirror);
 
-/* These need a mirror_sync() since the last survey. `changed` has the source's offsets of the
- * partitions to copy, read after the wall-clock time `began_ms`. */
-MUST_USE enum copy_result mirror_copy_records(struct mirror *mirror,
-                                              const struct offset_rows *changed,
-                                              int64_t began_ms);
+/* After that: updates `copy` from the streams. Partitions that have reached the round of the
+ * wall-clock time `mirror->synced_ms` get that time, so that they share a checkpoint. */
+void mirror_take_progress(struct mirror *mirror);
 MUST_USE enum copy_result mirror_follow_log_starts(struct mirror *mirror);
 
-/* Commits the offsets of the groups in `copy`, whose records have been copied since. */
+/* After a survey: starts the streams, waits for the round, and commits groups and checkpoints. */
+MUST_USE enum copy_result mirror_sync(struct mirror *mirror);
+
+/* Reads the offsets for the topics in `copy`, which wait for the next round. */
+MUST_USE enum copy_result mirror_read_groups(struct mirror *mirror);
+
+/* Commits those offsets if the records have reached that round. */
 MUST_USE enum copy_result mirror_commit_groups(struct mirror *mirror);
 
 /* ---- access.c -------------------------------------------------------------------------------- */

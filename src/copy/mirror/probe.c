@@ -1,43 +1,53 @@
 /* probe.c - see probe.h. Only a request's first partition is sure to get a batch of any size, so
- * the others may need another request. */
+ * each probe has a request of its own. With a limit of one byte, it gets exactly that batch. */
 #include "copy/mirror/probe.h"
 
+#include "copy/cluster/pipeline.h"
 #include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
 #include "record/crc.h"
 
-#define PARTITIONS_MAX  32
-#define PARTITION_BYTES (32 << 10)
-#define FETCH_BY_NAME   12
+#define SCAN_BYTES    (1 << 20)
+#define FETCH_BY_NAME 12
 
 struct request {
-    struct brokers *brokers;
-    struct probe *probes[PARTITIONS_MAX];
-    struct fetch_request_fetch_topic topics[PARTITIONS_MAX];
-    struct fetch_request_fetch_partition partitions[PARTITIONS_MAX];
     struct fetch_request body;
-    int32_t count, leader, partition_bytes;
+    struct fetch_request_fetch_topic topic;
+    struct fetch_request_fetch_partition partition;
 };
 
-static void add_probe(struct request *request, struct probe *probe)
+struct probing {
+    struct brokers *brokers;
+    const probe_list *probes;
+    int32_t throttle_ms;
+};
+
+/* Returns the leader, or -1. */
+static int32_t make_request(struct brokers *brokers,
+                            const struct probe *probe,
+                            int32_t max_bytes,
+                            struct request *out)
 {
     const partition_metadata *metadata =
-        talk_find_partition(&request->brokers->talk, probe->topic, probe->partition);
-    int32_t leader = metadata == NULL ? -1 : metadata->leader_id;
-    if (request->count > 0 && leader != request->leader) return;
-    struct fetch_request_fetch_partition *out = &request->partitions[request->count];
-    wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, out);
-    out->partition = probe->partition;
-    out->current_leader_epoch = metadata == NULL ? -1 : metadata->leader_epoch;
-    out->fetch_offset = probe->offset;
-    out->partition_max_bytes = request->partition_bytes;
-    if (request->count == 0 ||
-        !view_equal(request->probes[request->count - 1]->topic, probe->topic))
-        request->topics[request->body.topics.count++] =
-            (struct fetch_request_fetch_topic){probe->topic, .partitions.items = out};
-    request->topics[request->body.topics.count - 1].partitions.count++;
-    request->probes[request->count++] = probe;
-    request->leader = leader;
+        talk_find_partition(&brokers->talk, probe->topic, probe->partition);
+    if (metadata == NULL || metadata->leader_id < 0) {
+        (void)brokers_later(brokers, "%.*s-%d has no leader", BACKUP_TEXT(probe->topic),
+                            probe->partition);
+        return -1;
+    }
+    wire_defaults(&wire_fetch_request, &out->body);
+    wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, &out->partition);
+    out->body.max_wait_ms = brokers->talk.timeout_ms / 4;
+    out->body.min_bytes = 1;
+    out->body.max_bytes = out->partition.partition_max_bytes = max_bytes;
+    out->body.topics.items = &out->topic;
+    out->body.topics.count = 1;
+    out->topic = (struct fetch_request_fetch_topic){
+        probe->topic, .partitions.items = &out->partition, .partitions.count = 1};
+    out->partition.partition = probe->partition;
+    out->partition.current_leader_epoch = metadata->leader_epoch;
+    out->partition.fetch_offset = probe->offset;
+    return metadata->leader_id;
 }
 
 static void take_batch(struct probe *probe, struct view records)
@@ -55,70 +65,65 @@ static void take_batch(struct probe *probe, struct view records)
     }
 }
 
-static enum copy_result take_result(const struct request *request,
-                                    const struct fetch_response *response,
-                                    struct probe *probe)
+/* The probe is still wanted if a quota has emptied the response. */
+static enum copy_result take_response(struct brokers *brokers,
+                                      const struct fetch_response *response,
+                                      struct probe *probe)
 {
     int16_t error = response->error_code;
+    probe->state = PROBE_WANTED;
     backup_foreach (topic, response->responses)
         backup_foreach (data, topic->partitions) {
-            if (data->partition_index != probe->partition ||
-                !view_equal(topic->topic, probe->topic))
-                continue;
             error = data->error_code;
             if (error == KAFKA_NONE && data->records.size > 0) take_batch(probe, data->records);
         }
-    if (error == KAFKA_NONE && probe == request->probes[0] && probe->state == PROBE_WANTED &&
-        response->throttle_time_ms <= 0)
-        return brokers_later(request->brokers,
-                             "the broker sends no valid batch at offset %lld of %.*s-%d",
+    if (error == KAFKA_NONE && (probe->state == PROBE_FOUND || response->throttle_time_ms > 0))
+        return COPY_OK;
+    probe->state = PROBE_FAILED;
+    if (error == KAFKA_NONE)
+        return brokers_later(brokers, "the broker sends no valid batch at offset %lld of %.*s-%d",
                              (long long)probe->offset, BACKUP_TEXT(probe->topic), probe->partition);
-    return brokers_check(request->brokers, error, VIEW_NULL, "fetch offset %lld of %.*s-%d",
+    return brokers_check(brokers, error, VIEW_NULL, "fetch offset %lld of %.*s-%d",
                          (long long)probe->offset, BACKUP_TEXT(probe->topic), probe->partition);
 }
 
-static enum copy_result fetch_once(struct brokers *brokers,
-                                   const probe_list *probes,
-                                   struct probe *first,
-                                   int32_t partition_bytes)
+static bool prepare(void *context, uint32_t index, struct talk_call *call)
 {
-    struct request request = {.brokers = brokers, .partition_bytes = partition_bytes};
-    const struct fetch_response *response = NULL;
-    enum copy_result worst = COPY_OK;
-    wire_defaults(&wire_fetch_request, &request.body);
-    request.body.max_wait_ms = brokers->talk.timeout_ms / 4;
-    request.body.min_bytes = 1;
-    request.body.max_bytes = PARTITIONS_MAX * PARTITION_BYTES;
-    request.body.topics.items = request.topics;
-    for (struct probe *probe = first;
-         probe < probes->items + probes->count && request.count < PARTITIONS_MAX; probe++)
-        if (probe->state == PROBE_WANTED) add_probe(&request, probe);
-    if (request.leader >= 0)
-        response =
-            brokers_ask(brokers, request.leader, &wire_fetch_request, &request.body, FETCH_BY_NAME);
-    else
-        (void)brokers_later(brokers, "%.*s-%d has no leader", BACKUP_TEXT(first->topic),
-                            first->partition);
-    for (int32_t i = 0; i < request.count; i++) {
-        enum copy_result result =
-            response == NULL ? COPY_RETRY : take_result(&request, response, request.probes[i]);
-        if (result != COPY_OK) request.probes[i]->state = PROBE_FAILED;
-        worst = copier_worse(worst, result);
-    }
-    return response == NULL || copy_sleep(brokers->job, response->throttle_time_ms) ? worst
-                                                                                    : COPY_FAILED;
+    const struct probing *probing = context;
+    struct probe *probe = &probing->probes->items[index];
+    if (probe->state != PROBE_WANTED || probing->throttle_ms > 0) return false;
+    struct request *request = backup_get(call->arena, sizeof(*request));
+    probe->state = PROBE_FAILED; /* Until it has a response. */
+    call->to = TALK_BROKER(make_request(probing->brokers, probe, 1, request));
+    call->question =
+        (struct talk_question){&wire_fetch_request, &request->body, FETCH_BY_NAME, NULL};
+    return call->to.number >= 0;
+}
+
+static enum copy_result take(void *context, uint32_t index, const struct talk_call *call)
+{
+    struct probing *probing = context;
+    struct probe *probe = &probing->probes->items[index];
+    const struct fetch_response *response = call->response;
+    enum copy_result result = take_response(probing->brokers, response, probe);
+    probe->rest = VIEW_EMPTY;
+    probing->throttle_ms = MAX(probing->throttle_ms, response->throttle_time_ms);
+    return result;
 }
 
 enum copy_result probe_all(struct brokers *brokers, const probe_list *probes)
 {
+    struct probing probing = {brokers, .probes = probes};
     enum copy_result worst = COPY_OK;
-    backup_foreach (probe, *probes)
-        while (probe->state == PROBE_WANTED) {
-            if (worst == COPY_FAILED)
-                probe->state = PROBE_FAILED;
-            else
-                worst = copier_worse(worst, fetch_once(brokers, probes, probe, PARTITION_BYTES));
-        }
+    do {
+        probing.throttle_ms = 0;
+        worst = copier_worse(worst, pipeline_run(brokers, (struct pipeline){probes->count, prepare,
+                                                                            take, &probing}));
+    } while (probing.throttle_ms > 0 && talk_sleep(&brokers->talk, probing.throttle_ms));
+    backup_foreach (probe, *probes) {
+        if (probe->state == PROBE_WANTED) probe->state = PROBE_FAILED;
+        if (probe->state == PROBE_FAILED) worst = copier_worse(worst, COPY_RETRY);
+    }
     return worst;
 }
 
@@ -128,8 +133,16 @@ enum copy_result probe_advance(struct brokers *brokers, struct probe *probe, int
     probe->state = PROBE_WANTED;
     probe->offset = offset;
     if (probe->rest.size > 0) take_batch(probe, probe->rest);
-    while (probe->state == PROBE_WANTED && result == COPY_OK)
-        result = fetch_once(brokers, &(probe_list){probe, 1, 1}, probe,
-                            PARTITIONS_MAX * PARTITION_BYTES);
+    while (probe->state == PROBE_WANTED) {
+        struct request request;
+        int32_t leader = make_request(brokers, probe, SCAN_BYTES, &request);
+        const struct fetch_response *response =
+            leader < 0
+                ? NULL
+                : brokers_ask(brokers, leader, &wire_fetch_request, &request.body, FETCH_BY_NAME);
+        if (response == NULL) return COPY_RETRY;
+        result = take_response(brokers, response, probe);
+        if (!talk_sleep(&brokers->talk, response->throttle_time_ms)) return COPY_FAILED;
+    }
     return result;
 }

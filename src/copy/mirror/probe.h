@@ -4,7 +4,7 @@
 #include "copy/cluster/brokers.h"
 #include "record/batch.h"
 
-enum probe_state { PROBE_UNUSED, PROBE_WANTED, PROBE_FOUND, PROBE_FAILED };
+enum probe_state { PROBE_UNUSED, PROBE_WANTED, PROBE_FOUND, PROBE_FAILED, PROBE_SKIPPED };
 
 struct probe {
     enum probe_state state;
@@ -18,7 +18,7 @@ struct probe {
 };
 typedef BACKUP_LIST(struct probe) probe_list;
 
-/* Each wanted probe is found or fails. Those of one topic must be adjacent. */
+/* Each wanted probe is found or fails. None has a `rest`. */
 MUST_USE enum copy_result probe_all(struct brokers *brokers, const probe_list *probes);
 
 /* Finds the batch at `offset`, which must be above the last one found. If the cluster has had

@@ -9,6 +9,7 @@ static const char *topic_problem(const struct mirror_topic *topic)
         return "its demotion is not complete; run `dohle mirror demote --set-aside ARCHIVE` again";
     case MIRROR_RECREATED: return "the source's topic was recreated, or is in another cluster";
     case MIRROR_HIDDEN:
+        if (topic->source != NULL) return topic->source->problem;
         return "this user may no longer describe it in the source; change its ACLs there, or use --exclude-topic";
     case MIRROR_CONFLICT:
         return "it exists here and is no mirror; run `dohle mirror demote`, or use --exclude-topic";

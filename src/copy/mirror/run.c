@@ -1,23 +1,31 @@
 /* run.c - see run.h.
  *
- * A full round reads the topics, configs and groups. Between those, it only watches for new
- * records. */
+ * The streams copy the records. This loop surveys both clusters at each interval and after a
+ * failure, and reads the groups more often. */
 #include "copy/mirror/run.h"
 
-#include "copy/mirror/watch.h"
+#define RETRY_MIN_MS       50
+#define RETRY_MAX_MS       2000
+#define WARN_AFTER_MS      10000
+#define GROUP_READS        10 /* In an interval, at most. */
+#define GROUP_PAUSE_MIN_MS 1000
+#define GROUP_PAUSE_FACTOR                                                                         \
+    2 /* Times the duration of a read, which shares the link with the records. */
 
-#define POLL_MS 250
-
+/* Times are monotonic, unless they belong to a round. */
 struct run {
     struct mirror *mirror;
     int64_t interval_ms;
-    int64_t full_ms; /* When the next full round is due; monotonic. */
-    struct watch watch;
     mirror_observer *observer;
     void *context;
-    bool is_cancelled;
-    uint32_t problem_count; /* That were last printed. */
-    uint64_t round_count;   /* Full ones that have succeeded. */
+    bool has_survey;              /* `mirror->copy` is valid. */
+    int64_t survey_ms, groups_ms; /* When these are due. */
+    int64_t retry_pause_ms;
+    int64_t failing_ms, failed_ms; /* The first and the last of a series of failures, or 0. */
+    struct stream_round surveyed;  /* Of the last survey. */
+    struct stream_round awaited;   /* For the observer; its number is 0 if there is none. */
+    uint32_t problem_count;        /* That were last printed. */
+    uint64_t observed_count;
 };
 
 static bool has_own_retention(const struct copy_job *job)
@@ -27,60 +35,147 @@ static bool has_own_retention(const struct copy_job *job)
     return false;
 }
 
-static enum copy_result full_round(void *context)
+static enum copy_result survey(struct run *run, enum copy_result (*copy)(struct mirror *mirror))
 {
-    struct run *run = context;
     struct mirror *mirror = run->mirror;
-    int64_t began_ms = copy_wall_ms(mirror->job);
-    run->full_ms = 0;
-    enum copy_result result = copy_is_stopping(mirror->job) ? COPY_FAILED : mirror_survey(mirror);
+    enum copy_result result = mirror_survey(mirror);
     if (result != COPY_OK) return result;
-    result = mirror_update_configs(mirror);
-    result = copier_worse(result, mirror_sync(mirror));
+    run->has_survey = true;
+    mirror->synced_ms = run->surveyed.wall_ms;
+    enum copy_result configs = mirror_update_configs(mirror);
+    result = copy(mirror);
     if (!has_own_retention(mirror->job))
-        result = copier_worse(result, mirror_follow_log_starts(mirror));
+        configs = copier_worse(configs, mirror_follow_log_starts(mirror));
     uint32_t problem_count = mirror_count_problems(mirror);
     if (problem_count != run->problem_count) mirror_print_problems(mirror);
     run->problem_count = problem_count;
-    if (result != COPY_OK) return result;
-    run->full_ms = copy_now_ms(mirror->job) + run->interval_ms;
-    watch_reset(&run->watch, &mirror->copy);
-    run->is_cancelled = !run->observer(
-        run->context, mirror, &(struct mirror_round){++run->round_count, began_ms, problem_count});
-    return run->is_cancelled ? COPY_FAILED : COPY_OK;
+    return result == COPY_OK ? configs : result;
 }
 
-/* False: a full round is needed. */
-static bool copy_new_records(struct run *run)
+static bool notify(struct run *run, struct stream_round round)
 {
-    int64_t began_ms = copy_wall_ms(run->mirror->job);
-    return copy_now_ms(run->mirror->job) < run->full_ms && watch_poll(&run->watch) &&
-           (run->watch.changed.count == 0 ||
-            mirror_copy_records(run->mirror, &run->watch.changed, began_ms) == COPY_OK);
+    uint32_t problem_count = mirror_count_problems(run->mirror) +
+                             streams_lag(&run->mirror->streams, round.number).refused;
+    return run->observer(
+        run->context, run->mirror,
+        &(struct mirror_round){++run->observed_count, round.wall_ms, problem_count});
+}
+
+static enum copy_result copy_once(void *context)
+{
+    return survey(context, mirror_sync);
+}
+
+/* ---- following ------------------------------------------------------------------------------- */
+
+/* Schedules a survey. The problem is printed when it has lasted, as brokers_retry() does. */
+static void retry(struct run *run, const char *problem)
+{
+    struct copy_job *job = run->mirror->job;
+    int64_t now_ms = copy_now_ms(job);
+    if (run->failing_ms == 0) {
+        run->failing_ms = run->failed_ms = now_ms;
+        run->retry_pause_ms = RETRY_MIN_MS;
+    }
+    if (now_ms - run->failing_ms >= job->options.retry_ms) {
+        (void)copy_fail(job, "%s", problem);
+        run->failing_ms = now_ms;
+    } else if (now_ms - run->failing_ms >= WARN_AFTER_MS &&
+               run->failed_ms - run->failing_ms < WARN_AFTER_MS) {
+        copy_warn(job, "%s; trying again", problem);
+    }
+    run->failed_ms = now_ms;
+    run->survey_ms = MIN(run->survey_ms, now_ms + run->retry_pause_ms);
+}
+
+static bool succeeded(struct run *run, enum copy_result result)
+{
+    if (result == COPY_RETRY) retry(run, run->mirror->to.problem);
+    return result == COPY_OK;
+}
+
+/* A read of changed groups also loads the metadata, so each partition adds a millisecond. */
+static void schedule_groups(struct run *run, int64_t duration_ms)
+{
+    int64_t pause_ms = GROUP_PAUSE_FACTOR * duration_ms;
+    backup_foreach (topic, run->mirror->copy.topics)
+        pause_ms += topic->partitions.count;
+    run->groups_ms = copy_now_ms(run->mirror->job) +
+                     MAX(pause_ms, MAX(run->interval_ms / GROUP_READS, GROUP_PAUSE_MIN_MS));
+}
+
+static void begin_survey(struct run *run)
+{
+    struct mirror *mirror = run->mirror;
+    if (copy_now_ms(mirror->job) - run->failed_ms > 2 * RETRY_MAX_MS) run->failing_ms = 0;
+    run->has_survey = false;
+    enum copy_result result =
+        brokers_renew(&mirror->to) ? survey(run, mirror_start_streams) : COPY_RETRY;
+    run->survey_ms = copy_now_ms(mirror->job) + run->interval_ms;
+    run->retry_pause_ms = MIN(2 * run->retry_pause_ms, RETRY_MAX_MS);
+    schedule_groups(run, 0);
+    if (run->has_survey) run->surveyed = mirror->streams.round;
+    if (!succeeded(run, result))
+        run->awaited.number = 0;
+    else if (run->awaited.number == 0)
+        run->awaited = run->surveyed;
+}
+
+static void read_groups(struct run *run)
+{
+    struct mirror *mirror = run->mirror;
+    int64_t began_ms = copy_now_ms(mirror->job);
+    enum copy_result result = mirror_read_groups(mirror);
+    streams_begin_round(&mirror->streams);
+    schedule_groups(run, copy_now_ms(mirror->job) - began_ms);
+    if (!succeeded(run, result)) run->groups_ms = INT64_MAX;
+}
+
+/* False: the observer has ended the run. */
+static bool finish_rounds(struct run *run)
+{
+    struct mirror *mirror = run->mirror;
+    struct stream_round round = run->awaited;
+    struct streams_lag lag =
+        round.number == 0 ? (struct streams_lag){0} : streams_lag(&mirror->streams, round.number);
+    if (!succeeded(run, mirror_commit_groups(mirror))) {
+        run->groups_ms = INT64_MAX;
+        run->awaited.number = 0;
+    }
+    if (run->awaited.number == 0 || lag.running + lag.unchecked > 0) return true;
+    run->awaited = round.number < run->surveyed.number ? run->surveyed : (struct stream_round){0};
+    mirror->synced_ms = MAX(mirror->synced_ms, round.wall_ms);
+    mirror_take_progress(mirror);
+    return !succeeded(run, mirror_write_checkpoints(mirror)) || notify(run, round);
 }
 
 static int follow(struct run *run)
 {
     struct mirror *mirror = run->mirror;
-    for (;;) {
-        int64_t next_ms = copy_now_ms(mirror->job) + POLL_MS;
-        if (!copy_new_records(run) && !brokers_retry(&mirror->to, full_round, run))
-            next_ms = copy_now_ms(mirror->job) + run->interval_ms;
-        if (run->is_cancelled) return JOB_FAILED;
-        if (!copy_sleep(mirror->job, next_ms - copy_now_ms(mirror->job))) return JOB_OK;
+    mirror->streams.mode = STREAMS_FOLLOW;
+    while (!copy_is_stopping(mirror->job)) {
+        int64_t now_ms = copy_now_ms(mirror->job);
+        int64_t groups_ms =
+            run->has_survey && mirror->groups.round == 0 ? run->groups_ms : INT64_MAX;
+        if (now_ms >= run->survey_ms)
+            begin_survey(run);
+        else if (now_ms >= groups_ms)
+            read_groups(run);
+        else
+            talk_wait(&mirror->to.talk, MIN(run->survey_ms, groups_ms));
+        if (run->has_survey && !finish_rounds(run)) return JOB_FAILED;
+        if (mirror->streams.needs_retry) retry(run, mirror->streams.problem);
+        mirror->streams.needs_retry = false;
     }
+    return JOB_OK;
 }
 
 int mirror_run(struct mirror *mirror, int64_t interval_ms, mirror_observer *observer, void *context)
 {
-    struct run run = {mirror, interval_ms, .observer = observer, .context = context};
-    int code = JOB_OK;
-    watch_init(&mirror->from, &run.watch);
-    if (interval_ms > 0)
-        code = follow(&run);
-    else if (!brokers_retry(&mirror->to, full_round, &run) || run.problem_count > 0 ||
-             selection_unmatched_topic(mirror->job, &mirror->source) != NULL)
-        code = copy_fail(mirror->job, "the mirror is not complete");
-    watch_free(&run.watch);
-    return code;
+    struct run run = {mirror, interval_ms, observer, .context = context};
+    if (interval_ms > 0) return follow(&run);
+    if (brokers_retry(&mirror->to, copy_once, &run) && notify(&run, mirror->streams.round) &&
+        run.problem_count == 0 && selection_unmatched_topic(mirror->job, &mirror->source) == NULL)
+        return JOB_OK;
+    return copy_fail(mirror->job, "the mirror is not complete");
 }

@@ -6,23 +6,24 @@ int mirror_open(struct copy_job *job, struct mirror *out)
 {
     *out = (struct mirror){.job = job};
     arena_init(&out->arena, job->mem, 0);
-    arena_init(&out->previous_arena, job->mem, 0);
-    arena_init(&out->groups_arena, job->mem, 0);
+    arena_init(&out->groups.arena, job->mem, 0);
     copier_init(job, &out->copier);
     int code = rename_check(job);
     if (code == JOB_OK) code = brokers_open(job, BROKERS_DESTINATION, &out->to);
-    if (code == JOB_OK && job->options.from != NULL)
-        code = brokers_open(job, BROKERS_SOURCE, &out->from);
+    if (code != JOB_OK || job->options.from == NULL) return code;
+    code = brokers_open(job, BROKERS_SOURCE, &out->from);
+    out->from.skips_denied = true;
+    if (code == JOB_OK) streams_open(&out->from, &out->to, &out->copier, &out->streams);
     return code;
 }
 
 void mirror_close(struct mirror *mirror)
 {
+    streams_close(&mirror->streams);
     brokers_close(&mirror->from);
     brokers_close(&mirror->to);
     arena_free(&mirror->arena);
-    arena_free(&mirror->previous_arena);
-    arena_free(&mirror->groups_arena);
+    arena_free(&mirror->groups.arena);
 }
 
 int mirror_prepare_copy(struct mirror *mirror)

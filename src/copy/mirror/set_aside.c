@@ -51,8 +51,8 @@ static enum copy_result copy_to_archive(void *context)
 {
     struct set_aside *aside = context;
     struct mirror *mirror = aside->mirror;
-    struct cluster_source from = {&mirror->to, &mirror->copier, &aside->saved, &mirror->arena,
-                                  .policy = COPY_WHOLE_STATE};
+    struct cluster_source from = {&mirror->to, &mirror->copier, &aside->saved,
+                                  .arena = &mirror->arena};
     if (!capture_has_same_ids(&mirror->to, &aside->saved))
         return brokers_later(&mirror->to, "a diverged topic has been deleted");
     enum copy_result result =

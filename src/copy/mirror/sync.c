@@ -47,72 +47,6 @@ static enum copy_result enter_gap(struct mirror *mirror,
     return result;
 }
 
-static struct backup_partition *partition_of(const struct mirror *mirror,
-                                             const struct offset_row *row)
-{
-    return &backup_find_topic(&mirror->copy, row->topic)->partitions.items[row->partition];
-}
-
-/* Covers the offsets without records at the end of each copy, and sends what is buffered. */
-static enum copy_result finish_copy(struct mirror *mirror,
-                                    const struct offset_rows *rows,
-                                    struct cluster_destination *to)
-{
-    backup_foreach (row, *rows) {
-        const struct backup_partition *partition = partition_of(mirror, row);
-        if (partition->stop == BACKUP_RUNNING && partition->destination.position < partition->end &&
-            cluster_destination_end(to, backup_find_topic(&mirror->copy, row->topic),
-                                    row->partition, 0) == COPY_FAILED)
-            return COPY_FAILED;
-    }
-    return cluster_destination_flush(to);
-}
-
-enum copy_result mirror_copy_records(struct mirror *mirror,
-                                     const struct offset_rows *changed,
-                                     int64_t began_ms)
-{
-    struct cluster_source from = {&mirror->from, &mirror->copier, &mirror->copy, &mirror->arena,
-                                  .policy = COPY_STOP_PARTITION};
-    struct cluster_destination to;
-    backup_foreach (row, *changed) {
-        struct backup_partition *partition = partition_of(mirror, row);
-        partition->source.state = partition->last_crc < 0 ? SOURCE_CONTINUOUS : SOURCE_UNCOMPARED;
-        partition->source.fresh = partition->destination.position == 0;
-    }
-    cluster_destination_init(&mirror->to, &mirror->copy, COPY_STOP_PARTITION, &to);
-    mirror->copier.destination = &to.base;
-    enum copy_result read = cluster_source_copy_rows(&from, changed);
-    enum copy_result result = read == COPY_FAILED ? read : finish_copy(mirror, changed, &to);
-    if (result == COPY_OK) result = mirror_of_source(mirror, read);
-    cluster_destination_close(&to);
-    mirror->copier.destination = NULL;
-    backup_foreach (row, *changed) {
-        struct backup_partition *partition = partition_of(mirror, row);
-        if (partition->stop != BACKUP_RUNNING) continue;
-        if (result == COPY_FAILED)
-            partition->stop = BACKUP_UNCHECKED;
-        else
-            partition->synced_ms = partition->since_ms = began_ms;
-    }
-    return result;
-}
-
-/* Up to the offsets that mirror_compare() has listed after `began_ms`. */
-static enum copy_result copy_all_partitions(struct mirror *mirror, int64_t began_ms)
-{
-    struct offset_rows rows = brokers_rows(&mirror->from, &mirror->copy);
-    backup_foreach (row, rows) {
-        const struct backup_partition *partition = partition_of(mirror, row);
-        row->start = partition->start;
-        row->end = partition->source.goal;
-    }
-    mirror->copier.offsets_total = mirror->copier.offsets_done;
-    mirror->synced_ms = began_ms;
-    (void)brokers_later(&mirror->from, "a partition has no leader");
-    return mirror_copy_records(mirror, &rows, began_ms);
-}
-
 enum copy_result mirror_follow_log_starts(struct mirror *mirror)
 {
     struct offset_rows rows = brokers_rows(&mirror->to, &mirror->copy);
@@ -147,7 +81,9 @@ static void warn_about_new_partitions(const struct mirror *mirror)
     backup_foreach (topic, mirror->copy.topics)
         backup_foreach (partition, topic->partitions) {
             if (partition->stop != BACKUP_RUNNING || partition->destination.position > 0 ||
-                partition->synced_ms > 0 || partition->start == 0)
+                partition->synced_ms > 0 || partition->start <= 0 ||
+                streams_find(&mirror->streams, topic->name, backup_index(topic, partition))
+                        ->acknowledged >= 0)
                 continue;
             if (has_run)
                 warn_about_gap(mirror, (struct backup_missing){topic->target,
@@ -162,43 +98,120 @@ static void warn_about_new_partitions(const struct mirror *mirror)
                   count);
 }
 
-static enum copy_result prepare_partitions(struct mirror *mirror)
+/* What can be repeated still is, although another topic or group has failed for good. */
+static enum copy_result combine(enum copy_result a, enum copy_result b)
 {
-    enum copy_result result = mirror_compare(mirror);
-    result = copier_worse(result, mirror_check_rewrites(mirror));
-    warn_about_new_partitions(mirror);
+    return a == COPY_RETRY || b == COPY_RETRY ? COPY_RETRY : copier_worse(a, b);
+}
+
+void mirror_take_progress(struct mirror *mirror)
+{
     backup_foreach (topic, mirror->topics) {
         if (topic->state != MIRROR_FOLLOWING) continue;
         backup_foreach (partition, topic->source->partitions) {
-            if (partition->destination.position == 0 &&
-                (partition->source.goal > 0 || partition->since_ms == 0))
-                partition->since_ms = copy_wall_ms(mirror->job);
-            result = copier_worse(result, enter_gap(mirror, topic, partition));
             int32_t index = backup_index(topic->source, partition);
-            if (partition->stop == BACKUP_RUNNING && topic->partitions[index].lacks_comparison)
-                copy_warn(
-                    mirror->job,
-                    "a copied batch of %.*s-%d cannot be compared with the source, so a truncation there would go unnoticed",
-                    BACKUP_TEXT(topic->name), index);
+            const struct stream_partition *stream =
+                streams_find(&mirror->streams, topic->source->name, index);
+            if (!topic->partitions[index].is_streaming) continue;
+            partition->stop = stream->copy.stop;
+            if (partition->stop == BACKUP_UNCHECKED) continue;
+            partition->end = stream->copy.end;
+            partition->destination.position = stream->acknowledged;
+            partition->leader_epoch = stream->copy.leader_epoch;
+            partition->last_epoch = stream->copy.last_epoch;
+            partition->since_ms = stream->copy.since_ms;
+            partition->synced_ms = stream->copy.synced_ms;
+            if (mirror->synced_ms > 0)
+                partition->synced_ms = MIN(partition->synced_ms, mirror->synced_ms);
         }
     }
-    return copier_worse(result, mirror_write_checkpoints(mirror));
+}
+
+static enum copy_result prepare_partition(struct mirror *mirror,
+                                          const struct mirror_topic *topic,
+                                          struct backup_partition *partition)
+{
+    int32_t index = backup_index(topic->source, partition);
+    struct mirror_partition *known = &topic->partitions[index];
+    known->needs_scan = known->needs_scan && partition->stop == BACKUP_RUNNING;
+    if (known->needs_scan) partition->stop = BACKUP_UNCHECKED;
+    if (known->is_streaming || partition->stop != BACKUP_RUNNING) return COPY_OK;
+    if (partition->destination.position == 0 &&
+        (partition->source.goal > 0 || partition->since_ms == 0))
+        partition->since_ms = copy_wall_ms(mirror->job);
+    enum copy_result result = enter_gap(mirror, topic, partition);
+    if (partition->stop == BACKUP_RUNNING && known->lacks_comparison)
+        copy_warn(
+            mirror->job,
+            "a copied batch of %.*s-%d cannot be compared with the source, so a truncation there would go unnoticed",
+            BACKUP_TEXT(topic->name), index);
+    return result;
+}
+
+static void start_topic(struct mirror *mirror, const struct mirror_topic *topic)
+{
+    backup_foreach (partition, topic->source->partitions) {
+        int32_t index = backup_index(topic->source, partition);
+        struct stream_partition *stream =
+            streams_find(&mirror->streams, topic->source->name, index);
+        if (topic->partitions[index].is_streaming) continue;
+        topic->partitions[index].is_streaming = partition->stop == BACKUP_RUNNING;
+        if (partition->stop == BACKUP_RUNNING)
+            streams_start(&mirror->streams, stream, partition);
+        else
+            streams_stop(stream, partition->stop);
+    }
+}
+
+/* The checkpoints get the source's leader epochs before the copy gets their batches. */
+static enum copy_result start_compared(struct mirror *mirror, bool *needs_scan)
+{
+    enum copy_result result = COPY_OK;
+    backup_foreach (topic, mirror->topics)
+        for (uint32_t i = 0;
+             topic->state == MIRROR_FOLLOWING && i < topic->source->partitions.count; i++) {
+            result = combine(result,
+                             prepare_partition(mirror, topic, &topic->source->partitions.items[i]));
+            *needs_scan |= topic->partitions[i].needs_scan;
+        }
+    mirror_take_progress(mirror);
+    result = combine(result, mirror_write_checkpoints(mirror));
+    backup_foreach (topic, mirror->topics)
+        if (topic->state == MIRROR_FOLLOWING) start_topic(mirror, topic);
+    return result;
+}
+
+enum copy_result mirror_start_streams(struct mirror *mirror)
+{
+    bool needs_scan = false;
+    enum copy_result result = mirror_copy_access(mirror);
+    /* A new topic needs its ACLs first. */
+    if (result == COPY_OK) result = mirror_create_topics(mirror);
+    mirror_select_followed(mirror);
+    backup_foreach (topic, mirror->topics)
+        if (topic->state == MIRROR_FOLLOWING)
+            streams_follow(&mirror->streams, topic->source, topic->local->id);
+    streams_remove_others(&mirror->streams);
+    mirror->groups.lacks_topics = result == COPY_RETRY;
+    result = combine(result, mirror_read_groups(mirror));
+    streams_begin_round(&mirror->streams);
+    result = combine(result, mirror_compare(mirror));
+    warn_about_new_partitions(mirror);
+    result = combine(result, start_compared(mirror, &needs_scan));
+    if (!needs_scan) return result;
+    result = combine(result, mirror_check_rewrites(mirror));
+    return combine(result, start_compared(mirror, &needs_scan));
 }
 
 enum copy_result mirror_sync(struct mirror *mirror)
 {
-    enum copy_result access = mirror_copy_access(mirror);
-    /* A new topic needs its ACLs first. */
-    enum copy_result created = access == COPY_OK ? mirror_create_topics(mirror) : access;
-    mirror_select_followed(mirror);
-    /* Before the end offsets, so that the copy has the output for what the groups have consumed. */
-    enum copy_result result =
-        mirror_of_source(mirror, capture_groups(&mirror->from, &mirror->arena, &mirror->copy));
-    int64_t began_ms = copy_wall_ms(mirror->job);
-    result = copier_worse(result, prepare_partitions(mirror));
-    result = copier_worse(result, copy_all_partitions(mirror, began_ms));
-    /* A group must not skip input whose output is in a partition that is behind. */
-    if (result == COPY_OK && created != COPY_RETRY) result = mirror_commit_groups(mirror);
-    result = copier_worse(result, mirror_write_checkpoints(mirror));
-    return copier_worse(result, created);
+    mirror->streams.needs_retry = false;
+    mirror->groups.round = 0;
+    mirror->copier.offsets_total = mirror->copier.offsets_done;
+    enum copy_result result = mirror_start_streams(mirror);
+    result = combine(result, streams_finish(&mirror->streams));
+    mirror->synced_ms = mirror->streams.round.wall_ms;
+    mirror_take_progress(mirror);
+    result = combine(result, mirror_commit_groups(mirror));
+    return combine(result, mirror_write_checkpoints(mirror));
 }

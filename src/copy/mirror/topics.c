@@ -46,6 +46,9 @@ static void add_topic(struct mirror *mirror, struct view name, struct backup_top
     topic.state = state_of(topic.source, topic.local);
     if (topic.state == MIRROR_NO_SOURCE && source != NULL && mirror_is_of_source(mirror, &topic))
         topic.state = MIRROR_CHAINED;
+    if (source != NULL && source->problem != NULL &&
+        (topic.state == MIRROR_NEW || topic.state == MIRROR_FOLLOWING))
+        topic.state = MIRROR_HIDDEN;
     mirror->promoted_count +=
         source != NULL && (topic.state == MIRROR_CONFLICT || topic.state == MIRROR_PROMOTING);
     if (topic.state == MIRROR_CONFLICT && topic.source == NULL) return;
@@ -55,12 +58,6 @@ static void add_topic(struct mirror *mirror, struct view name, struct backup_top
 
 static void forget_survey(struct mirror *mirror)
 {
-    if (mirror->copy.topics.count > 0) {
-        struct arena older = mirror->previous_arena;
-        mirror->previous_arena = mirror->arena;
-        mirror->previous = mirror->copy;
-        mirror->arena = older;
-    }
     arena_free(&mirror->arena);
     mirror->source = mirror->local = mirror->copy = (struct backup_state){0};
     mirror->synced_ms = 0;
@@ -88,24 +85,37 @@ static bool pair_topics(struct mirror *mirror)
     return true;
 }
 
-/* Without its --rename, a promotion would take a renamed copy for that of a deleted topic. */
-static bool has_same_names(const struct mirror *mirror)
+/* The source's topic of a copy that was made with another --rename, or NULL. */
+static struct mirror_topic *find_original(const struct mirror *mirror,
+                                          const struct mirror_topic *copy)
 {
-    backup_foreach (topic, mirror->topics) {
-        if (topic->state != MIRROR_NO_SOURCE) continue;
-        struct view id = backup_config(topic->local, RESTORE_CONFIG);
-        backup_foreach (source, mirror->source.topics) {
-            if (uuid_is_zero(source->id) || view_equal(source->target, topic->name) ||
-                !view_equal(id, backup_config(source, RESTORE_CONFIG)))
-                continue;
-            (void)copy_fail(
-                mirror->job,
-                "topic \"%.*s\" is already mirrored as \"%.*s\"; give the same --rename as before",
-                BACKUP_TEXT(source->name), BACKUP_TEXT(topic->name));
-            return false;
+    if (copy->state != MIRROR_NO_SOURCE) return NULL;
+    backup_foreach (topic, mirror->topics)
+        if (topic->source != NULL && !uuid_is_zero(topic->source->id) &&
+            view_equal(backup_config(copy->local, RESTORE_CONFIG),
+                       backup_config(topic->source, RESTORE_CONFIG)))
+            return topic;
+    return NULL;
+}
+
+/* Such a copy must not be taken for that of a deleted topic. Beside a mirror with the right name it
+ * belongs to another command, such as a drill. Otherwise the option was probably forgotten. */
+static void sort_out_renamed(struct mirror *mirror)
+{
+    for (uint32_t i = mirror->topics.count; i-- > 0;) {
+        struct mirror_topic *copy = &mirror->topics.items[i];
+        struct mirror_topic *original = find_original(mirror, copy);
+        if (original == NULL) continue;
+        if (original->local != NULL && mirror_is_of_source(mirror, original)) {
+            memmove(copy, copy + 1, (--mirror->topics.count - i) * sizeof(*copy));
+            continue;
         }
+        original->state = MIRROR_HIDDEN;
+        original->local = NULL;
+        original->source->problem = sasl_string(sasl_format(
+            &mirror->arena, "it is already mirrored as \"%.*s\"; give the same --rename as before",
+            BACKUP_TEXT(copy->name)));
     }
-    return true;
 }
 
 static bool has_same_source(struct mirror *mirror)
@@ -165,8 +175,9 @@ enum copy_result mirror_survey(struct mirror *mirror)
     if (result != COPY_OK) return result;
     if (!has_same_source(mirror) ||
         rename_apply(mirror->job, &mirror->arena, &mirror->source) != JOB_OK ||
-        !pair_topics(mirror) || !has_same_names(mirror))
+        !pair_topics(mirror))
         return COPY_FAILED;
+    sort_out_renamed(mirror);
     result = find_hidden(mirror);
     if (result == COPY_OK && mirror->topics.count > 0) result = mirror_read_checkpoints(mirror);
     if (result != COPY_OK) return result;
@@ -214,12 +225,15 @@ enum copy_result mirror_create_topics(struct mirror *mirror)
         enum copy_result result = topic->local == NULL
                                       ? restore_create_topic(&mirror->to, &mirror->arena, &wanted)
                                       : add_partitions(&mirror->to, &wanted);
-        if (result == COPY_RETRY) return copier_worse(worst, result); /* Each would wait as long. */
-        if (result == COPY_OK)
-            result =
-                brokers_later(&mirror->to, "topic \"%.*s\" does not have all its partitions yet",
+        if (result == COPY_FAILED) {
+            topic->state = MIRROR_HIDDEN;
+            topic->source->problem =
+                "this cluster has refused to create it; see the error above, or use --exclude-topic";
+            continue;
+        }
+        if (result == COPY_RETRY) return result; /* Each would wait as long. */
+        worst = brokers_later(&mirror->to, "topic \"%.*s\" does not have all its partitions yet",
                               BACKUP_TEXT(topic->name));
-        worst = copier_worse(worst, result);
     }
     return worst;
 }

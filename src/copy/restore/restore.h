@@ -92,5 +92,9 @@ MUST_USE enum copy_result restore_create_acls(struct brokers *brokers,
 /* Sets the group's offsets. Returns Kafka's error code. */
 MUST_USE int16_t restore_group(struct brokers *brokers, const struct backup_group *group);
 
+/* Its steps: the offsets from `*next` on that fit one request, and that request, in the arena. */
+struct backup_group restore_group_part(const struct backup_group *group, uint32_t *next);
+struct talk_question restore_group_request(const struct backup_group *part, struct arena *arena);
+
 /* A step whose context is a struct brokers. */
 MUST_USE enum copy_result restore_check_administrator(void *context);

@@ -43,84 +43,96 @@ static bool begins_topic(const struct backup_group *group, const struct backup_o
     return offset == group->offsets.items || !view_equal(offset[-1].topic, offset->topic);
 }
 
-/* These two return Kafka's error code. The source's leader epochs mean nothing here. */
-static int16_t commit(struct brokers *brokers,
-
-                      const struct backup_group *group)
+static int16_t commit_error(const void *body)
 {
-    struct offset_commit_request request;
-    struct offset_commit_request_offset_commit_request_partition *partition = NULL;
-    wire_defaults(&wire_offset_commit_request, &request);
-    request.group_id = group->id;
-    request.tags = MIRRORED_COMMIT;
-    BACKUP_ARRAY(&brokers->talk.arena, request.topics.items, group->offsets.count);
-    BACKUP_ARRAY(&brokers->talk.arena, partition, group->offsets.count);
-    backup_foreach (offset, group->offsets) {
-        if (begins_topic(group, offset)) {
-            request.topics.items[request.topics.count].name = offset->topic;
-            request.topics.items[request.topics.count++].partitions.items = partition;
-        }
-        request.topics.items[request.topics.count - 1].partitions.count++;
-        *partition++ = (struct offset_commit_request_offset_commit_request_partition){
-            (int32_t)offset->partition, offset->offset, -1, -1,
-            .committed_metadata = offset->metadata};
-    }
-    const void *body;
-    int16_t error = brokers_ask_at(
-        brokers, TALK_GROUP(group->id),
-        (struct talk_question){&wire_offset_commit_request, &request, 9, NULL}, &body);
     const struct offset_commit_response *response = body;
-    if (response == NULL) return error;
     backup_foreach (topic, response->topics)
         backup_foreach (result, topic->partitions)
             if (result->error_code != KAFKA_NONE) return result->error_code;
     return KAFKA_NONE;
 }
 
-static int16_t set_share_offsets(struct brokers *brokers,
-
-                                 const struct backup_group *group)
+static int16_t share_error(const void *body)
 {
-    struct alter_share_group_offsets_request request = {.group_id = group->id,
-                                                        .tags = MIRRORED_SHARE_OFFSETS};
-    struct alter_share_group_offsets_request_alter_share_group_offsets_request_partition
-        *partition = NULL;
-    BACKUP_ARRAY(&brokers->talk.arena, request.topics.items, group->offsets.count);
-    BACKUP_ARRAY(&brokers->talk.arena, partition, group->offsets.count);
-    backup_foreach (offset, group->offsets) {
-        if (begins_topic(group, offset)) {
-            request.topics.items[request.topics.count].topic_name = offset->topic;
-            request.topics.items[request.topics.count++].partitions.items = partition;
-        }
-        request.topics.items[request.topics.count - 1].partitions.count++;
-        partition->partition_index = (int32_t)offset->partition;
-        partition++->start_offset = offset->offset;
-    }
-    const void *body;
-    int16_t error = brokers_ask_at(
-        brokers, TALK_GROUP(group->id),
-        (struct talk_question){&wire_alter_share_group_offsets_request, &request, 0, NULL}, &body);
     const struct alter_share_group_offsets_response *response = body;
-    if (response == NULL) return error;
     backup_foreach (topic, response->responses)
         backup_foreach (result, topic->partitions)
             if (result->error_code != KAFKA_NONE) return result->error_code;
     return response->error_code;
 }
 
+/* The source's leader epochs mean nothing here. */
+static struct talk_question commit(const struct backup_group *group, struct arena *arena)
+{
+    struct offset_commit_request *request = backup_get(arena, sizeof(*request));
+    struct offset_commit_request_offset_commit_request_partition *partition = NULL;
+    wire_defaults(&wire_offset_commit_request, request);
+    request->group_id = group->id;
+    request->tags = MIRRORED_COMMIT;
+    BACKUP_ARRAY(arena, request->topics.items, group->offsets.count);
+    BACKUP_ARRAY(arena, partition, group->offsets.count);
+    backup_foreach (offset, group->offsets) {
+        if (begins_topic(group, offset)) {
+            request->topics.items[request->topics.count].name = offset->topic;
+            request->topics.items[request->topics.count++].partitions.items = partition;
+        }
+        request->topics.items[request->topics.count - 1].partitions.count++;
+        *partition++ = (struct offset_commit_request_offset_commit_request_partition){
+            (int32_t)offset->partition,
+            offset->offset,
+            -1,
+            -1,
+            .committed_metadata = offset->metadata,
+            .tags = offset->tags};
+    }
+    return (struct talk_question){&wire_offset_commit_request, request, 9, commit_error};
+}
+
+static struct talk_question set_share_offsets(const struct backup_group *group, struct arena *arena)
+{
+    struct alter_share_group_offsets_request *request = backup_get(arena, sizeof(*request));
+    request->group_id = group->id;
+    request->tags = MIRRORED_SHARE_OFFSETS;
+    struct alter_share_group_offsets_request_alter_share_group_offsets_request_partition
+        *partition = NULL;
+    BACKUP_ARRAY(arena, request->topics.items, group->offsets.count);
+    BACKUP_ARRAY(arena, partition, group->offsets.count);
+    backup_foreach (offset, group->offsets) {
+        if (begins_topic(group, offset)) {
+            request->topics.items[request->topics.count].topic_name = offset->topic;
+            request->topics.items[request->topics.count++].partitions.items = partition;
+        }
+        request->topics.items[request->topics.count - 1].partitions.count++;
+        partition->partition_index = (int32_t)offset->partition;
+        partition++->start_offset = offset->offset;
+    }
+    return (struct talk_question){&wire_alter_share_group_offsets_request, request, 0, share_error};
+}
+
+struct talk_question restore_group_request(const struct backup_group *part, struct arena *arena)
+{
+    return view_is(part->type, "share") ? set_share_offsets(part, arena) : commit(part, arena);
+}
+
+struct backup_group restore_group_part(const struct backup_group *group, uint32_t *next)
+{
+    struct backup_group part = {group->id, group->type,
+                                .offsets.items = &group->offsets.items[*next]};
+    for (size_t bytes = 0; *next < group->offsets.count && bytes < COMMIT_BYTES; ++*next) {
+        const struct backup_offset *offset = &part.offsets.items[part.offsets.count++];
+        bytes += OFFSET_BYTES + group->id.size + offset->topic.size + offset->metadata.size;
+    }
+    return part;
+}
+
 int16_t restore_group(struct brokers *brokers, const struct backup_group *group)
 {
     int16_t error = KAFKA_NONE;
     for (uint32_t next = 0; next < group->offsets.count && error == KAFKA_NONE;) {
-        struct backup_group part = {group->id, .offsets.items = &group->offsets.items[next]};
-        for (size_t bytes = 0; next < group->offsets.count && bytes < COMMIT_BYTES; next++) {
-            const struct backup_offset *offset = &part.offsets.items[part.offsets.count++];
-            bytes += OFFSET_BYTES + group->id.size + offset->topic.size + offset->metadata.size;
-        }
-        if (view_is(group->type, "share"))
-            error = set_share_offsets(brokers, &part);
-        else
-            error = commit(brokers, &part);
+        struct backup_group part = restore_group_part(group, &next);
+        const void *response = NULL;
+        error = brokers_ask_at(brokers, TALK_GROUP(group->id),
+                               restore_group_request(&part, &brokers->talk.arena), &response);
     }
     return error;
 }

@@ -1,0 +1,34 @@
+/* span.c - see span.h. */
+#include "copy/span.h"
+
+#include "record/batch.h"
+
+struct span span_find(const struct backup_partition *partition, struct view records)
+{
+    struct span span = {.batches = view_of(records.data, 0), .end = partition->end};
+    struct batch_scan scan = batch_scan_of(records);
+    struct batch_header header;
+    struct view batch;
+    while (span.end < partition->source.goal && batch_next(&scan, &header, &batch)) {
+        if (span.batches.size == 0 && batch_last_offset(&header) < span.end) {
+            span.batches.data += batch.size;
+            continue;
+        }
+        /* The log start offset may lie inside the first batch. */
+        span.is_corrupt =
+            batch_check(batch, BATCH_CHECK_CRC | BATCH_CHECK_COUNTS, &header) != RECORD_OK ||
+            (header.base_offset < span.end && span.end > partition->start);
+        if (span.is_corrupt) return span;
+        span.has_gaps |=
+            header.base_offset > span.end || header.record_count <= header.last_offset_delta;
+        span.end = header.base_offset < partition->source.goal ? batch_last_offset(&header) + 1
+                                                               : partition->source.goal;
+        if (header.base_offset >= partition->source.goal) break;
+        span.batches.size += batch.size;
+        span.last_epoch = header.leader_epoch;
+        span.last_bytes = batch.size;
+        if ((header.attributes & BATCH_CONTROL) == 0) span.records += MAX(header.record_count, 0);
+    }
+    span.is_corrupt = scan.fault != RECORD_OK;
+    return span;
+}
