@@ -5,6 +5,7 @@
 #include "broker/broker.h"
 #include "broker/group/group_coordinator.h"
 #include "broker/security/auth.h"
+#include "broker/shard/commit_origin.h"
 #include "core/group/offsets.h"
 #include "core/metadata/copies.h"
 #include "gen/offset_commit_request.h"
@@ -189,10 +190,10 @@ static void commit_begin(struct commit *commit)
 
 void handle_offset_commit(struct shard *shard, struct request *request)
 {
+    commit_origin_mark(node_of(shard)->image, request);
     const struct offset_commit_request *in = request->message;
     struct commit *commit = broker_array(request, 1, sizeof(*commit));
     bool left;
-    (void)shard;
     if (commit != NULL) commit->response = request_response(request);
     if (commit == NULL || commit->response == NULL) {
         no_memory(request);

@@ -4,6 +4,7 @@
 #include "broker/group/group_coordinator.h"
 #include "broker/produce/verification.h"
 #include "broker/security/auth.h"
+#include "broker/shard/commit_origin.h"
 #include "core/group/offsets.h"
 #include "core/metadata/copies.h"
 #include "gen/offset_commit_request.h"
@@ -188,6 +189,7 @@ static void start(struct txn_commit *commit)
 
 void handle_txn_offset_commit(struct shard *shard, struct request *request)
 {
+    commit_origin_mark(node_of(shard)->image, request);
     const struct txn_offset_commit_request *in = request->message;
     size_t count = 0;
     for (int32_t t = 0; t < in->topics.count; t++)

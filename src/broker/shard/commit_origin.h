@@ -9,5 +9,6 @@
 #include "net/request.h"
 
 /* Changes the decoded request. Does nothing for APIs other than OffsetCommit and TxnOffsetCommit,
- * and in a subrequest. */
+ * and in a subrequest. Call it before routing, and in the handlers, which one shard calls directly.
+ */
 void commit_origin_mark(const struct image *image, struct request *request);
