@@ -38,7 +38,8 @@ static const struct {
     [DRILL_MIRROR_BACK] = {"mirror-back",            MIRROR, 35},
     [DRILL_RUNNING_PRODUCERS] = {"running-producers",      MIRROR, 0 },
     [DRILL_RUNNING_CONSUMERS] = {"running-consumers",      MIRROR, 0 },
-    [DRILL_EARLY_CONSUMER] = {"early-consumer",         MIRROR, 0 },
+    [DRILL_EARLY_CONSUMER] = {"early-consumer",         MIRROR, 20},
+    [DRILL_THROTTLED_BACKLOG] = {"throttled-backlog",      MIRROR, 6 },
     [DRILL_CONFIG_TOOL] = {"config-tool",            MIRROR, 0 },
     [DRILL_DECOMMISSION] = {"decommission",           MOVES,  40},
     [DRILL_CANCEL] = {"cancel",                 MOVES,  20},
@@ -84,6 +85,7 @@ void drill_features_draw(const struct run_options *options, bool out[DRILL_FEATU
     if (out[DRILL_FULL_DESTINATION]) out[DRILL_DISK_LIMIT] = true;
     if (out[DRILL_DISK_LIMIT]) out[DRILL_BACKLOG] = true;
     if (out[DRILL_PURGED_TRANSACTIONS]) out[DRILL_PURGES] = out[DRILL_TRANSACTIONS] = true;
+    if (out[DRILL_THROTTLED_BACKLOG]) out[DRILL_BACKLOG] = out[DRILL_GROUP_OFFSETS] = true;
     if (out[DRILL_EARLY_CONSUMER]) out[DRILL_GROUP_OFFSETS] = true;
     for (uint32_t i = 0; i < DRILL_FEATURES && options->trace; i++)
         if (out[i]) printf("%10d us feature: %s\n", 0, table[i].name);

@@ -88,6 +88,35 @@ static void stop_mirror(struct script *s)
     script_join(s->drill, &s->drill->shells[DRILL_BACKGROUND]);
 }
 
+static int64_t end_of(const struct site *site, enum site_log log)
+{
+    return site_partition(site, "", log)->ledger.end;
+}
+
+/* The backlog takes 20 seconds, and may be the output for what the group consumes after it. */
+static void overtake_backlog(struct script *s)
+{
+    struct drill *drill = s->drill;
+    storm_end(drill);
+    applications_fill(drill, s->from, SITE_ORDERS_1, 1000000);
+    int64_t backlog_end = end_of(s->from, SITE_ORDERS_1);
+    int64_t group_offset = s->from->commits[SITE_ORDERS_0].sent;
+    script_await_ready(drill, s->from);
+    script_await_ready(drill, s->to);
+    (void)script_spawn(drill, "mirror run --interval 1 --rate 50000 %s", s->options);
+    applications_work(drill, 1000);
+    script_phase(drill, "a partition overtakes a backlog");
+    for (int64_t end = end_of(s->from, SITE_ORDERS_0); end_of(s->to, SITE_ORDERS_0) < end;)
+        caller_sleep(&drill->admin, 200);
+    caller_use(&drill->admin, s->to);
+    int64_t copied_offset = caller_fetch_offset(&drill->admin, "", SITE_ORDERS_0);
+    if (end_of(s->to, SITE_ORDERS_1) >= backlog_end)
+        script_fail(drill, "a partition has waited for the backlog of another");
+    if (copied_offset > group_offset)
+        script_fail(drill, "a group's offset is ahead of the records");
+    stop_mirror(s);
+}
+
 /* Other tools and clients reach the standby before it is promoted. */
 static void use_standby_early(struct script *s)
 {
@@ -277,6 +306,7 @@ void drill_mirror(struct drill *drill)
     script_start_production(drill);
     script_await_ready(drill, s.to);
     mirror_once(&s);
+    if (features[DRILL_THROTTLED_BACKLOG]) overtake_backlog(&s);
     use_standby_early(&s);
     if (features[DRILL_RECREATED_TOPIC]) script_create_topic(drill, s.from, SITE_SCRATCH);
     applications_work(drill, 300);
