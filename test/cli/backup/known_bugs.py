@@ -22,7 +22,7 @@ from s3_mock import S3Mock
 from topic_client import create, delete, produce_errors
 
 KEEP = ("--topic-config", "cleanup.policy=delete", "--topic-config", "retention.ms=-1")
-OLD_VERSIONS = {1: 10, 2: 4, 3: 7, 9: 5, 10: 2, 16: 2, 29: 1, 32: 2}  # By API key, as in Kafka 2.1. It has no key above 42.
+OLD_VERSIONS = {1: 10, 2: 4, 3: 7, 9: 5, 10: 2, 16: 2, 23: 2, 29: 1, 32: 2, 35: 1}  # By API key, as in Kafka 2.1. It has no key above 42.
 
 
 class Trial:
