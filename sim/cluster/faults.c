@@ -102,6 +102,15 @@ static void cut_links(struct world *world, struct server *server, bool isolate)
     }
 }
 
+void faults_isolate(struct world *world, struct server *server, int64_t until_us)
+{
+    note(world, server, FAULT_ISOLATION);
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        cut_link(server, &world->servers[i], until_us);
+        cut_link(&world->servers[i], server, until_us);
+    }
+}
+
 static void fail_disk(struct world *world, struct sim_node *machine)
 {
     struct chance *chance = &world->faults;

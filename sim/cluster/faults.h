@@ -20,3 +20,6 @@ void faults_blackout(struct world *world);
 
 /* The server has reached the disk call in which it was to crash. */
 void faults_crash_point(struct world *world, struct server *server);
+
+/* Cut the server off from all others until then, or until the faults end. */
+void faults_isolate(struct world *world, struct server *server, int64_t until_us);

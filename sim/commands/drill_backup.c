@@ -54,7 +54,9 @@ static void back_up(struct script *s)
 {
     struct script_task task = {s, .before_attempt = begin_point};
     uint32_t before = s->point_count;
-    const char *full = script_draw(s->drill, 5) == 0 ? " --full" : "";
+    const char *full = script_draw(s->drill, s->drill->features[DRILL_MANY_POINTS] ? 100 : 5) == 0
+                           ? " --full"
+                           : "";
     note_points(s, script_run(s->drill, &task, CREATE "%s", s->prod->bootstrap, full));
     if (s->point_count == before) script_fail(s->drill, "`backup create` names no restore point");
 }
@@ -87,7 +89,7 @@ static void follow(struct script *s)
 static void take_points(struct script *s)
 {
     struct drill *drill = s->drill;
-    uint32_t rounds = 2 + script_draw(drill, 3);
+    uint32_t rounds = (drill->features[DRILL_MANY_POINTS] ? 24 : 2) + script_draw(drill, 3);
     for (uint32_t round = 0; round < rounds; round++) {
         if (drill->features[DRILL_RECREATED_TOPIC] && script_draw(drill, 3) > 0)
             script_create_topic(drill, s->prod, SITE_SCRATCH);

@@ -93,7 +93,12 @@ const char *script_run(struct drill *drill, const struct script_task *task, cons
     va_start(arguments, format);
     (void)vsnprintf(line, sizeof(line), format, arguments);
     va_end(arguments);
-    if (script_draw(drill, 100) < STORM_PERCENT) storm_begin(drill);
+    uint32_t pick = script_draw(drill, 100);
+    if (pick < STORM_PERCENT / 2 && drill->features[DRILL_STALE_BROKER] &&
+        storm_isolate_node(drill))
+        applications_work(drill, 1700);
+    else if (pick < STORM_PERCENT)
+        storm_begin(drill);
     return repeat(drill, task != NULL ? task : &plain, line);
 }
 

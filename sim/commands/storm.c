@@ -8,6 +8,7 @@
 #include "sim/commands/drill.h"
 
 #define LONGEST_US   1500000U
+#define ISOLATION_US 2000000
 #define AFTERMATH_US 6000000 /* Longer than a pause, and than the delay of a late call. */
 
 void storm_begin(struct drill *drill)
@@ -22,6 +23,25 @@ void storm_begin(struct drill *drill)
         drill->sites[i].world->storm = true;
         drill->sites[i].world->next_fault_us = now_us + chance_below(&storm->chance, 500000);
     }
+}
+
+bool storm_isolate_node(struct drill *drill)
+{
+    struct storm *storm = &drill->storm;
+    uint32_t first = chance_below(&storm->chance, DRILL_SITES);
+    for (uint32_t i = 0; i < DRILL_SITES; i++) {
+        const struct site *site = &drill->sites[(first + i) % DRILL_SITES];
+        if (!site_is_on(site) || world_is_single(site->world)) continue;
+        storm_begin(drill);
+        storm->end_us = sim_now_us(drill->sim) + ISOLATION_US;
+        faults_isolate(site->world,
+                       &site->world->servers[world_any_broker(site->world, &storm->chance) - 1],
+                       storm->end_us);
+        site->world->storm = true;
+        site->world->next_fault_us = INT64_MAX;
+        return true;
+    }
+    return false;
 }
 
 static void set_link(struct shell *shell, struct server *server, bool up)
@@ -114,6 +134,6 @@ void storm_strike(struct shell *shell)
         strike_store(drill);
     else if (drill->features[DRILL_COMMAND_FAULTS] && chance_percent(chance, 60))
         strike_command(shell, world);
-    else if (chance_percent(chance, 50))
+    else if (chance_percent(chance, 50) && drill->features[DRILL_NODE_FAULTS])
         world->next_fault_us = sim_now_us(drill->sim);
 }

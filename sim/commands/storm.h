@@ -13,6 +13,10 @@ struct storm {
 /* It ends by itself, at the latest after 1.5 simulated seconds. */
 void storm_begin(struct drill *drill);
 
+/* Cuts a node off from the others of its cluster, in a storm that lasts until a second after it can
+ * be fenced. False: no running cluster has several nodes. */
+bool storm_isolate_node(struct drill *drill);
+
 /* Repairs everything. Pauses and late calls to the store can last a few seconds longer. */
 void storm_end(struct drill *drill);
 
