@@ -168,12 +168,7 @@ static void tick(struct drill *drill)
 static void run_script(struct fiber *fiber)
 {
     struct drill *drill = container_of(fiber, struct drill, admin.fiber);
-    if (drill->options->world == RUN_BACKUP)
-        drill_backup(drill);
-    else if (drill->options->world == RUN_MIRROR)
-        drill_mirror(drill);
-    else
-        drill_moves(drill);
+    drill->script(drill);
     applications_stop(drill);
     for (uint32_t i = 0; i < DRILL_SITES; i++)
         if (site_is_on(&drill->sites[i])) script_await_convergence(drill, &drill->sites[i]);
@@ -192,11 +187,14 @@ static struct rlimit forbid_descriptors(void)
     return before;
 }
 
-void drill_run(const struct run_options *options, struct run_result *result)
+void drill_run_script(const struct run_options *options,
+                      void (*script)(struct drill *drill),
+                      struct run_result *result)
 {
     (void)unsetenv("DOHLE_CLIENT_CONFIG"); /* The commands would read that file. */
     struct rlimit descriptors = forbid_descriptors();
     struct drill *drill = drill_new(options);
+    drill->script = script;
     script_phase(drill, "the start");
     fiber_start(&drill->admin.fiber, drill->admin.io, run_script);
     while (drill->admin.fiber.state != FIBER_ENDED && violation_of(drill)[0] == '\0')
@@ -211,4 +209,11 @@ void drill_run(const struct run_options *options, struct run_result *result)
     (void)snprintf(result->violation, sizeof(result->violation), "%s", violation_of(drill));
     drill_free(drill);
     (void)setrlimit(RLIMIT_NOFILE, &descriptors);
+}
+
+void drill_run(const struct run_options *options, struct run_result *result)
+{
+    static void (*const scripts[])(struct drill *) = {
+        [RUN_BACKUP] = drill_backup, [RUN_MIRROR] = drill_mirror, [RUN_MOVES] = drill_moves};
+    drill_run_script(options, scripts[options->world], result);
 }

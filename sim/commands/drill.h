@@ -34,6 +34,7 @@ enum drill_count {
 
 struct drill {
     const struct run_options *options;
+    void (*script)(struct drill *drill);
     bool features[DRILL_FEATURES];
     struct sim_world *sim;
     struct site sites[DRILL_SITES]; /* The moves have no standby: its `world` is NULL. */
@@ -49,6 +50,11 @@ struct drill {
 
 /* Runs one seed of RUN_BACKUP, RUN_MIRROR or RUN_MOVES. */
 void drill_run(const struct run_options *options, struct run_result *result);
+
+/* The same with another script, for tests of one situation. */
+void drill_run_script(const struct run_options *options,
+                      void (*script)(struct drill *drill),
+                      struct run_result *result);
 
 /* The operator's scripts, each in the file of its name. */
 void drill_backup(struct drill *drill);

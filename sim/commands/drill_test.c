@@ -1,13 +1,14 @@
 /* drill_test.c - a few seeds of each drill, so that they run under the sanitizers.
- * test/sim/commands runs more. */
+ * test/sim/commands runs more. Also scripted situations, which do not depend on the seed. */
 #include "sim/commands/drill.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
+#include "sim/cluster/faults.h"
+#include "sim/commands/promise.h"
+#include "sim/commands/script.h"
+#include "test/rig/core.h"
 
-#include <cmocka.h>
-
-#define SEEDS 4U
+#define SEEDS       4U
+#define MIRROR_ONCE "mirror run --once --replication-factor 1 --from %s -b %s"
 
 static void run_seeds(struct run_options options, enum drill_count achieved)
 {
@@ -39,12 +40,97 @@ static void moves_remove_a_node(void **state)
               DRILL_NODES_REMOVED);
 }
 
+/* Cuts off a leader, and writes to its successor before it notices that. */
+static struct server *depose_leader(struct drill *drill)
+{
+    struct site *prod = &drill->sites[DRILL_PROD];
+    struct world *world = prod->world;
+    script_await_convergence(drill, prod);
+    /* Their leaders differ, so one is not the active controller. */
+    enum site_log log = site_partition(prod, "", SITE_ORDERS_0)->leader != world->metadata.leader
+                            ? SITE_ORDERS_0
+                            : SITE_ORDERS_1;
+    const struct world_partition *partition = site_partition(prod, "", log);
+    struct server *deposed = &world->servers[partition->leader - 1];
+    world->storm = true;
+    world->next_fault_us = INT64_MAX;
+    faults_isolate(world, deposed, sim_now_us(drill->sim) + 5000000);
+    while (partition->leader == deposed->id)
+        script_pause(drill);
+    applications_fill(drill, prod, log, 1);
+    return deposed;
+}
+
+static void start_clusters(struct drill *drill)
+{
+    struct site *prod = &drill->sites[DRILL_PROD];
+    for (uint32_t i = 0; i < prod->plan.nodes; i++)
+        site_set(&prod->world->servers[i], "min.insync.replicas", 1);
+    script_create_topic(drill, prod, SITE_ORDERS_0);
+    script_await_ready(drill, &drill->sites[DRILL_STANDBY]);
+}
+
+static void expect_success(struct drill *drill, struct shell *shell)
+{
+    script_join(drill, shell);
+    if (shell->exit_code != CLI_OK) script_fail(drill, "%s", shell->output);
+}
+
+static void back_up_through_deposed_leader(struct drill *drill)
+{
+    struct site *standby = &drill->sites[DRILL_STANDBY];
+    start_clusters(drill);
+    const char *host = sim_node_host(depose_leader(drill)->base.machine);
+    struct promise promise = promise_begin(drill, &drill->sites[DRILL_PROD]);
+    expect_success(drill, script_spawn(drill, "backup create /backups/prod -b %s", host));
+    (void)script_run(drill, NULL, "restore /backups/prod --yes --replication-factor 1 -b %s",
+                     standby->bootstrap);
+    promise_check(drill, &promise, (struct promise_copy){PROMISE_CONSISTENT, standby, ""});
+}
+
+static void mirror_through_deposed_leader(struct drill *drill)
+{
+    struct site *prod = &drill->sites[DRILL_PROD];
+    struct site *standby = &drill->sites[DRILL_STANDBY];
+    start_clusters(drill);
+    (void)script_run(drill, NULL, MIRROR_ONCE, prod->bootstrap, standby->bootstrap);
+    const char *host = sim_node_host(depose_leader(drill)->base.machine);
+    struct promise promise = promise_begin(drill, prod);
+    expect_success(drill, script_spawn(drill, MIRROR_ONCE, host, standby->bootstrap));
+    promise_check(drill, &promise, (struct promise_copy){PROMISE_MIRROR, standby, ""});
+}
+
+static void run_without_faults(void (*script)(struct drill *drill))
+{
+    struct run_options options = {
+        .world = RUN_MIRROR,
+        .with = "replicated-source",
+        .without = "node-faults,command-faults,store-faults,stale-broker,replicated-destination"};
+    for (options.seed = 1; options.seed <= 2; options.seed++) {
+        struct run_result result;
+        drill_run_script(&options, script, &result);
+        assert_string_equal(result.violation, "");
+    }
+}
+
+static void a_backup_distrusts_a_deposed_leader(void **state)
+{
+    run_without_faults(back_up_through_deposed_leader);
+}
+
+static void a_mirror_distrusts_a_deposed_leader(void **state)
+{
+    run_without_faults(mirror_through_deposed_leader);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(backups_restore),
         cmocka_unit_test(mirrors_fail_over_and_back),
         cmocka_unit_test(moves_remove_a_node),
+        cmocka_unit_test(a_backup_distrusts_a_deposed_leader),
+        cmocka_unit_test(a_mirror_distrusts_a_deposed_leader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,6 +10,7 @@
 #include "copy/backup/survey.h"
 #include "copy/cluster/capture.h"
 #include "copy/cluster/cluster_source.h"
+#include "copy/cluster/freshness.h"
 #include "copy/selection.h"
 #include "copy/transactions.h"
 
@@ -139,7 +140,8 @@ static enum copy_result reach_point(void *context)
         return brokers_later(
             brokers,
             "topics or group coordinators keep changing; --exclude-topic leaves out short-lived topics");
-    return COPY_OK;
+    /* A leader that was replaced meanwhile may have lacked its part of a transaction. */
+    return freshness_check(brokers);
 }
 
 static bool copy_cluster(struct backup *backup)

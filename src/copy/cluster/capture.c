@@ -3,6 +3,7 @@
 
 #include "base/map.h"
 #include "copy/cluster/cluster_source.h"
+#include "copy/cluster/freshness.h"
 #include "copy/rename.h"
 #include "copy/selection.h"
 #include "core/restore.h"
@@ -156,6 +157,7 @@ enum copy_result capture_all_topics(struct brokers *brokers,
                                     struct backup_state *state)
 {
     enum copy_result result = check_metadata(brokers, state);
+    if (result == COPY_OK && brokers->role == BROKERS_SOURCE) result = freshness_check(brokers);
     if (result == COPY_OK) result = check_deletions(brokers, state);
     if (result != COPY_OK) return result;
     struct backup_state before = *state;
