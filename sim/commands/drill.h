@@ -42,6 +42,7 @@ struct drill {
     struct caller admin; /* The operator, whose fiber runs the script. */
     struct applications applications;
     struct shell shells[DRILL_SHELLS];
+    const struct cli_command *last_command; /* That was started. */
     struct storm storm;
     char phase[200];     /* What the operator waits for, */
     int64_t deadline_us; /* and when that becomes a violation. */

@@ -100,11 +100,62 @@ static void mirror_through_deposed_leader(struct drill *drill)
     promise_check(drill, &promise, (struct promise_copy){PROMISE_MIRROR, standby, ""});
 }
 
+/* Makes the node that follows the active controller by `distance` the group's coordinator. */
+static void move_coordinator(struct drill *drill, int32_t distance)
+{
+    const struct world *world = drill->sites[DRILL_PROD].world;
+    int32_t active = world->metadata.leader;
+    (void)script_run(
+        drill, NULL,
+        "cluster rebalance --throttle 0 --topic __consumer_offsets --partition 0 --to %d,%d,%d -b %s",
+        (active + distance - 1) % 3 + 1, (active + 2 - distance) % 3 + 1, active,
+        sim_node_host(world->servers[active - 1].base.machine));
+}
+
+static void set_metadata_links(struct world *world, struct server *from, bool up)
+{
+    for (uint32_t i = 0; i < world->controller_count; i++)
+        sim_link_port(from->base.machine, world->servers[i].base.machine, CLUSTER_CONTROLLER_PORT,
+                      up);
+}
+
+/* The old coordinator has resigned, and the new one does not know of its election yet. */
+static void mirror_between_coordinators(struct drill *drill)
+{
+    struct site *prod = &drill->sites[DRILL_PROD];
+    struct site *standby = &drill->sites[DRILL_STANDBY];
+    struct world *world = prod->world;
+    for (uint32_t i = 0; i < world->server_count; i++) {
+        site_set(&world->servers[i], "offsets.topic.num.partitions", 1);
+        site_set(&world->servers[i], "broker.session.timeout.ms", 9000);
+    }
+    start_clusters(drill);
+    applications_fill(drill, prod, SITE_ORDERS_0, 1);
+    while (caller_commit(&drill->admin, SITE_ORDERS_0, 1) != KAFKA_NONE)
+        script_pause(drill);
+    script_await_convergence(drill, prod);
+    move_coordinator(drill, 2);
+    script_await_convergence(drill, prod);
+    struct server *next = &world->servers[world->metadata.leader % 3];
+    set_metadata_links(world, next, false);
+    caller_sleep(&drill->admin, 1000); /* Its last fetch ends. */
+    move_coordinator(drill, 1);
+
+    struct promise promise = promise_begin(drill, prod);
+    struct shell *shell = script_spawn(
+        drill, MIRROR_ONCE, sim_node_host(world->servers[world->metadata.leader - 1].base.machine),
+        standby->bootstrap);
+    caller_sleep(&drill->admin, 1500);
+    set_metadata_links(world, next, true);
+    expect_success(drill, shell);
+    promise_check(drill, &promise, (struct promise_copy){PROMISE_MIRROR, standby, ""});
+}
+
 static void run_without_faults(void (*script)(struct drill *drill))
 {
     struct run_options options = {
         .world = RUN_MIRROR,
-        .with = "replicated-source",
+        .with = "replicated-source,backlog",
         .without = "node-faults,command-faults,store-faults,stale-broker,replicated-destination"};
     for (options.seed = 1; options.seed <= 2; options.seed++) {
         struct run_result result;
@@ -123,6 +174,11 @@ static void a_mirror_distrusts_a_deposed_leader(void **state)
     run_without_faults(mirror_through_deposed_leader);
 }
 
+static void a_mirror_waits_for_a_moving_coordinator(void **state)
+{
+    run_without_faults(mirror_between_coordinators);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -131,6 +187,7 @@ int main(void)
         cmocka_unit_test(moves_remove_a_node),
         cmocka_unit_test(a_backup_distrusts_a_deposed_leader),
         cmocka_unit_test(a_mirror_distrusts_a_deposed_leader),
+        cmocka_unit_test(a_mirror_waits_for_a_moving_coordinator),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

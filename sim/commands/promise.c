@@ -219,8 +219,7 @@ void promise_check(struct drill *drill, const struct promise *promise, struct pr
     storm_end(drill);
     caller_sleep(&drill->admin, LEDGER_LAG_MS);
     if (!promise_is_kept(drill, promise, copy))
-        script_fail(drill, "`%s` has succeeded, but %s",
-                    drill->shells[DRILL_FOREGROUND].command->name, drill->phase);
+        script_fail(drill, "`%s` has succeeded, but %s", drill->last_command->name, drill->phase);
 }
 
 static void audit_log_starts(struct drill *drill, const struct site *site)

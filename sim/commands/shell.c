@@ -80,6 +80,7 @@ void shell_start(struct shell *shell, const char *line)
         if (strncmp(line, commands[i]->name, strlen(commands[i]->name)) == 0)
             shell->command = commands[i];
     assert(shell->command != NULL);
+    shell->drill->last_command = shell->command;
     shell->stream = open_memstream(&shell->output, &shell->output_bytes);
     if (shell->stream == NULL || fflush(shell->stream) != 0) abort();
     shell->pid = (int64_t)++shell->drill->counts[DRILL_COMMANDS];

@@ -3,6 +3,7 @@
 
 #include "base/sort.h"
 #include "copy/cluster/capture.h"
+#include "copy/cluster/freshness.h"
 #include "copy/cluster/pipeline.h"
 #include "copy/selection.h"
 #include "gen/describe_share_group_offsets_request.h"
@@ -283,17 +284,22 @@ enum copy_result capture_group_offsets(struct brokers *brokers,
                                        struct arena *arena,
                                        struct backup_state *state)
 {
-    return capture_same_groups(brokers, NULL, arena, state);
+    state->groups.count = 0;
+    if (selection_skips(brokers->job, "groups")) return COPY_OK;
+    enum copy_result result = freshness_check_coordinators(brokers, "__consumer_offsets");
+    result = copier_worse(result, capture_same_groups(brokers, NULL, arena, state));
+    return result == COPY_OK ? freshness_check_coordinators(brokers, "__consumer_offsets") : result;
 }
 
 enum copy_result capture_await_commits(struct brokers *brokers)
 {
-    enum copy_result result = COPY_OK;
     if (!talk_coordinators_online(&brokers->talk, "__transaction_state", "transactions"))
         return COPY_RETRY;
+    enum copy_result result = freshness_check_coordinators(brokers, "__transaction_state");
     backup_foreach (broker, brokers->talk.metadata->brokers)
         if (result == COPY_OK) result = wait_for_commits(brokers, broker->node_id);
-    return result;
+    return result == COPY_OK ? freshness_check_coordinators(brokers, "__transaction_state")
+                             : result;
 }
 
 enum copy_result capture_groups(struct brokers *brokers,
