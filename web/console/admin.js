@@ -1,6 +1,6 @@
 // Settings, transactions and ACLs.
-import { brokerIds, check, gather, kafka, propagated, task } from "./api.js";
-import { button, card, choice, confirmation, count, deleteButton, dialog, field, form, h, heading, notice, pill, refresh, section, table, time } from "./ui.js";
+import { brokerIds, check, kafka, propagated, task } from "./api.js";
+import { button, card, choice, confirmation, count, deleteButton, dialog, field, form, gradually, h, heading, notice, pill, refresh, section, table, time } from "./ui.js";
 /** @import {Message} from "./api.js" */
 /** @import {Page} from "./ui.js" */
 
@@ -118,12 +118,15 @@ async function listTransactions(coordinator) {
 /** @param {Page} page */
 export async function transactions(page) {
   heading(page, "Transactions");
-  page.root.append(card("", table(await gather((await brokerIds()).map(listTransactions)), [
+  /** @type {Message[][]} */
+  const lists = [];
+  const parts = (await brokerIds()).map(async (broker) => lists.push(await listTransactions(broker)));
+  await gradually(page.root, parts, () => [card("", table(lists.flat(), [
     ["Transactional id", (t) => t.transactionalId], ["State", (t) => t.transactionState, (t) => pill(t.transactionState, t.topics.length ? "warn" : "")],
     ["Producer id", (t) => String(t.producerId)], ["Coordinator", (t) => String(t.coordinator)],
     ["Partitions", (t) => t.topics.map((/** @type {Message} */ entry) => `${entry.topic}: ${entry.partitions.join(", ")}`).join("; ")],
     ["Open since", (t) => t.transactionStartTimeMs, (t) => time(t.transactionStartTimeMs)], ["Timeout (ms)", (t) => t.transactionTimeoutMs ?? NaN],
-  ], "There are no transactional ids that you may describe.", page)));
+  ], "There are no transactional ids that you may describe.", page))]);
 }
 
 /** @param {Message} acl */

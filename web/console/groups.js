@@ -1,10 +1,10 @@
 // Classic, consumer, share and streams groups.
-import { brokerIds, call, check, gather, groupBy, incomplete, kafka } from "./api.js";
+import { brokerIds, call, check, groupBy, incomplete, kafka } from "./api.js";
 import { configs } from "./admin.js";
 import { timeline } from "./charts.js";
 import { listGroups, loadGroups, nameOf } from "./figures.js";
 import { deleteOffsetsDialog, resetDialog } from "./offsets.js";
-import { Table, button, card, count, deleteButton, go, h, heading, link, pill, poll, table, tabs, tiles } from "./ui.js";
+import { Table, button, card, count, deleteButton, go, gradually, h, heading, link, pill, poll, table, tabs, tiles } from "./ui.js";
 /** @import {Message} from "./api.js" */
 /** @import {Group, Row} from "./figures.js" */
 /** @import {Column, Page} from "./ui.js" */
@@ -13,8 +13,6 @@ import { Table, button, card, count, deleteButton, go, h, heading, link, pill, p
 const EVENT_ID_BYTES = 94; // GROUP_EVENT_ID_BYTES of the server.
 /** @type {Record<string, string>} */
 const TONES = { Stable: "good", Empty: "", Dead: "bad" };
-
-const allGroups = async () => gather((await brokerIds()).map(listGroups));
 
 /** @param {Group} entry */
 const lagText = ({ lag }) => `${lag?.unknown ? "at least " : ""}${count(lag?.records ?? NaN)}`;
@@ -27,6 +25,24 @@ async function loadAll(list, topic) {
   if (errors) incomplete(errors.split("\n")[0]);
 }
 
+/** Adds each broker's groups to `list`, and then their lag. Returns those steps. @param {Group[]} list @param {string} [topic] Whose consumers are wanted. */
+async function loadByBroker(list, topic) {
+  let loading = Promise.resolve(); // A node runs only a few tasks at once.
+  /** @type {Group[]} */
+  const waiting = [];
+  return (await brokerIds()).flatMap((broker) => {
+    const listed = listGroups(broker).then((found) => {
+      for (const entry of found) {
+        entry.describe = topic !== undefined && entry.groupState !== "Empty";
+        list.push(entry);
+        waiting.push(entry);
+      }
+    });
+    const load = () => loadAll(waiting.splice(0), topic);
+    return [listed, listed.then(() => (loading = loading.then(load, load)))];
+  });
+}
+
 /** @param {Column<Group>[]} middle @returns {Column<Group>[]} */
 const groupColumns = (...middle) => [
   ["Group", (g) => g.groupId, (g) => link("group", g.groupId)], ["Type", (g) => g.type],
@@ -36,21 +52,20 @@ const groupColumns = (...middle) => [
 /** @param {Page} page */
 export async function groups(page) {
   heading(page, "Groups");
-  const list = await allGroups();
-  await loadAll(list);
-  page.root.append(card("", table(list, groupColumns(
+  /** @type {Group[]} */
+  const list = [];
+  await gradually(page.root, await loadByBroker(list), () => [card("", table(list, groupColumns(
     ["Topics", (g) => [...new Set(g.positions.map((p) => p.topic))].join(", ")], ["Coordinator", (g) => g.coordinator, (g) => link("broker", g.coordinator)],
-  ), "There are no groups that you may describe. A group appears when a consumer joins it.", page)));
+  ), "There are no groups that you may describe. A group appears when a consumer joins it.", page))]);
 }
 
 /** The groups with an assignment or a committed offset in the topic, and their lag in it. @param {Page} page @param {string} topic */
 export async function consumers(page, topic) {
-  const list = await allGroups();
-  for (const entry of list) entry.describe = entry.groupState !== "Empty";
-  await loadAll(list, topic);
-  page.root.append(card("", table(list.filter((g) => g.positions.length), groupColumns(
+  /** @type {Group[]} */
+  const list = [];
+  await gradually(page.root, await loadByBroker(list, topic), () => [card("", table(list.filter((g) => g.positions.length), groupColumns(
     ["Members", (g) => g.members.length], ["Partitions without a commit", (g) => g.lag?.uncommitted ?? NaN],
-  ), "No group that you may describe reads this topic.", page)));
+  ), "No group that you may describe reads this topic.", page))]);
 }
 
 /** @param {Message} member */

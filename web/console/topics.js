@@ -1,13 +1,13 @@
 // The list of topics, and one topic.
 import { configs, lossNotice } from "./admin.js";
-import { EARLIEST, LATEST, TIMEOUT_MS, check, kafka, metadata, offsets, propagated, sum } from "./api.js";
+import { EARLIEST, LATEST, TIMEOUT_MS, check, groupBy, kafka, metadata, offsets, propagated, sum } from "./api.js";
 import { healthOf, replication, sizes } from "./figures.js";
 import { consumers } from "./groups.js";
 import { liveColumns } from "./load.js";
 import { deleteRecordsDialog } from "./offsets.js";
 import { produceDialog } from "./produce.js";
 import { records } from "./records.js";
-import { area, button, card, confirmation, dialog, field, form, go, h, heading, link, pairs, pill, size, table, tableView, tabs, tiles, url } from "./ui.js";
+import { area, button, card, confirmation, dialog, field, form, go, gradually, h, heading, link, pairs, pill, size, table, tableView, tabs, tiles, url } from "./ui.js";
 /** @import {Partition, Topic} from "./api.js" */
 /** @import {Remote} from "./figures.js" */
 /** @import {Column, Page} from "./ui.js" */
@@ -47,14 +47,21 @@ function createDialog() {
 export async function topics(page) {
   heading(page, "Topics", button("Create topic", createDialog, "primary"));
   const cluster = await replication();
-  const [start, end] = await bounds(cluster.topics.flatMap((t) => t.partitions));
+  /** @type {Map<Partition, number>} */
+  const counts = new Map();
+  const parts = groupBy(cluster.topics.flatMap((t) => t.partitions), (p) => p.leaderId).map(async ([, led]) => {
+    const [start, end] = await bounds(led);
+    for (const p of led) counts.set(p, end(p) - start(p));
+  });
   const live = liveColumns("topics", (/** @type {Topic} */ t) => t.name);
-  page.root.append(card("", live.watch(tableView(cluster.topics, [
+  const view = tableView(cluster.topics, [
     ["Topic", (t) => t.name, (t) => h("span", "", link("topic", t.name), " ", t.isInternal ? pill("internal") : "")],
     ["State", (t) => healthOf(t.partitions), (t) => healthPill(t.partitions)], ["Partitions", (t) => t.partitions.length],
-    ["Replication factor", (t) => t.partitions[0]?.replicaNodes.length ?? NaN], ["Records (at most)", (t) => sum(t.partitions.map((p) => end(p) - start(p)))],
+    ["Replication factor", (t) => t.partitions[0]?.replicaNodes.length ?? NaN], ["Records (at most)", (t) => sum(t.partitions.map((p) => counts.get(p) ?? NaN))],
     live.size, ...live.rates,
-  ], "There are no topics that you may describe. Create one to get started.", page))));
+  ], "There are no topics that you may describe. Create one to get started.", page);
+  await gradually(page.root, parts, () => [card("", view.show(cluster.topics))]);
+  live.watch(view);
 }
 
 /** @param {Remote | null} remote @returns {[string, string]} The state and its tone. */

@@ -1,5 +1,5 @@
 // Building blocks of the pages. Strings always become text nodes; nothing is parsed as HTML.
-import { isDenied, sleep } from "./api.js";
+import { incomplete, isDenied, sleep } from "./api.js";
 
 /** @typedef {Node | string} Child */
 /** @typedef {{root: HTMLElement, query: URLSearchParams, node: number}} Page `root` is detached when the user leaves. */
@@ -102,6 +102,32 @@ export async function poll(element, ms, update) {
   void (async () => {
     for (await sleep(ms); element.isConnected && !denied; await sleep(ms)) if (!document.hidden) await once();
   })();
+}
+
+const SLOW_BROKER_MS = 500;
+
+/**
+ * Shows what several brokers send, without waiting long for a slow one. Its part appears when it arrives.
+ * @param {HTMLElement} parent @param {Promise<unknown>[]} parts A failure becomes a warning on the page.
+ * @param {() => Node[]} build Returns the content for the parts so far.
+ */
+export async function gradually(parent, parts, build) {
+  const element = parent.appendChild(h("div"));
+  const settled = parts.map((part) => part.catch((error) => element.isConnected && incomplete(error.message)));
+  let [left, shown] = [parts.length, false];
+  const show = () => {
+    const typing = element.querySelector("input:focus");
+    element.replaceChildren(...build());
+    element.ariaBusy = String(left > 0);
+    if (typing) element.querySelector("input")?.focus();
+    shown = true;
+  };
+  await Promise.race([sleep(SLOW_BROKER_MS), Promise.all(settled.map(async (part) => {
+    await part;
+    left--;
+    if (shown) show();
+  }))]);
+  show();
 }
 
 /** A sortable table that renders one page of rows at a time. @template T */

@@ -16,7 +16,7 @@ export const column = (index, within = "main") => page.locator(`${within} tbody 
 export async function leave(action) {
   await page.locator("main").evaluateAll((all) => all.forEach((main) => { main.dataset.left = ""; }));
   await action();
-  await page.locator("main[aria-busy=false]:not([data-left])").waitFor();
+  await page.locator("main[aria-busy=false]:not([data-left], :has([aria-busy=true]))").waitFor();
 }
 
 export function open(path, query = {}, address = options.controller) {
