@@ -390,11 +390,18 @@ static void examine_disks(struct health *health)
     cluster_health_brokers_report_disks(health);
 }
 
-bool cluster_health_check(struct talk *talk, int32_t only_broker, struct health *out)
+static void check_once(struct talk *talk, int32_t only_broker, struct health *out)
 {
     *out = (struct health){.talk = talk, .only_broker = only_broker, .replication.talk = talk};
     out->reported.coverage = &out->coverage;
     (only_broker < 0 ? examine : examine_disks)(out);
+}
+
+bool cluster_health_check(struct talk *talk, int32_t only_broker, struct health *out)
+{
+    int64_t reserve_ms = talk_left_ms(talk) / 2;
+    check_once(talk, only_broker, out);
+    if (out->leader_moved && talk_backoff(talk, reserve_ms)) check_once(talk, only_broker, out);
     return out->problems == 0;
 }
 

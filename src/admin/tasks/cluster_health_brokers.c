@@ -313,6 +313,7 @@ static void report_topic(struct health *health,
     for (int32_t i = 0; i < topic->partitions.count; i++) {
         const struct led_partition *led = &broker->led[at][i];
         int32_t index = topic->partitions.items[i].partition_index;
+        health->leader_moved |= led->error == KAFKA_NOT_LEADER_OR_FOLLOWER;
         health->unavailable += led->error != KAFKA_NONE;
         if (led->error != KAFKA_NONE)
             cluster_health_problem(health, "%.*s-%d is unavailable: its leader %d returns %s", size,
