@@ -1,7 +1,6 @@
 /* partition_io.c - see partition_io.h. */
 #include "admin/partition_io.h"
 
-#include "gen/fetch_request.h"
 #include "gen/produce_request.h"
 #include "gen/produce_response.h"
 
@@ -10,6 +9,34 @@
 #define PRODUCE_VERSION 12
 
 #define FETCH_WAIT_MS 500
+
+void partition_io_begin_fetch(struct fetch_request *out,
+                              struct fetch_request_fetch_topic *topics,
+                              struct fetch_request_fetch_partition *partitions)
+{
+    wire_defaults(&wire_fetch_request, out);
+    out->min_bytes = 1;
+    out->topics.items = topics;
+    topics[0] = (struct fetch_request_fetch_topic){.partitions.items = partitions};
+}
+
+void partition_io_add_fetch(struct fetch_request *request, struct partition_fetch wanted)
+{
+    struct fetch_request_fetch_topic *topic =
+        &request->topics.items[MAX(request->topics.count - 1, 0)];
+    struct fetch_request_fetch_partition *out = topic->partitions.items + topic->partitions.count;
+    if (request->topics.count == 0 || !view_equal(topic->topic, wanted.topic)) {
+        topic = &request->topics.items[request->topics.count++];
+        *topic = (struct fetch_request_fetch_topic){wanted.topic, wanted.topic_id,
+                                                    .partitions.items = out};
+    }
+    topic->partitions.count++;
+    wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, out);
+    out->partition = wanted.partition;
+    out->current_leader_epoch = wanted.leader_epoch;
+    out->fetch_offset = wanted.offset;
+    out->partition_max_bytes = wanted.max_bytes;
+}
 
 static int16_t fetch_error(const void *body)
 {
@@ -29,19 +56,16 @@ struct fetch_response_partition_data *partition_io_read(struct talk *talk,
                                                         const struct partition_read *read)
 {
     struct fetch_request_fetch_partition partition;
-    struct fetch_request_fetch_topic topic = {
-        .topic = read->topic, .partitions.items = &partition, .partitions.count = 1};
+    struct fetch_request_fetch_topic topic;
     struct fetch_request request;
-    wire_defaults(&wire_fetch_request, &request);
-    wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, &partition);
-    partition.partition = read->partition;
-    partition.fetch_offset = read->offset;
-    partition.partition_max_bytes = request.max_bytes = read->max_bytes;
+    partition_io_begin_fetch(&request, &topic, &partition);
+    partition_io_add_fetch(&request,
+                           (struct partition_fetch){read->topic, .partition = read->partition,
+                                                    .leader_epoch = -1, .offset = read->offset,
+                                                    .max_bytes = read->max_bytes});
+    request.max_bytes = read->max_bytes;
     request.isolation_level = (int8_t)read->committed;
-    request.min_bytes = 1;
     request.max_wait_ms = call->long_poll_ms = FETCH_WAIT_MS;
-    request.topics.items = &topic;
-    request.topics.count = 1;
     call->to = TALK_LEADER(read->topic, read->partition);
     call->question =
         (struct talk_question){&wire_fetch_request, &request, FETCH_VERSION, fetch_error};

@@ -5,7 +5,25 @@
 #pragma once
 
 #include "admin/talk.h"
+#include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
+
+/* For a caller that sends its own Fetch, of any number of partitions. Both arrays are borrowed, and
+ * have room for an item for each partition, and for at least one. */
+void partition_io_begin_fetch(struct fetch_request *out,
+                              struct fetch_request_fetch_topic *topics,
+                              struct fetch_request_fetch_partition *partitions);
+
+struct partition_fetch {
+    struct view topic; /* Borrowed. */
+    struct uuid topic_id;
+    int32_t partition;
+    int32_t leader_epoch; /* -1: any. */
+    int64_t offset;
+    int32_t max_bytes;
+};
+
+void partition_io_add_fetch(struct fetch_request *request, struct partition_fetch wanted);
 
 struct partition_read {
     struct view topic;

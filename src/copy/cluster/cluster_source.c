@@ -5,10 +5,10 @@
  * its part of that next response is ignored. */
 #include "copy/cluster/cluster_source.h"
 
+#include "admin/partition_io.h"
 #include "copy/span.h"
 #include "copy/transactions.h"
 #include "core/config.h"
-#include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
 
 #define FETCH_BYTES      (4 << 20)
@@ -303,16 +303,10 @@ static bool predict_offsets(const struct fetch *fetch, const struct fetch_respon
 
 static void add_task(struct fetch *fetch, struct task *task)
 {
-    struct fetch_request_fetch_partition *out = &fetch->partitions[fetch->count];
-    wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, out);
-    out->partition = task->index;
-    out->current_leader_epoch = task->leader_epoch;
-    out->fetch_offset = next_offset(task);
-    out->partition_max_bytes = FETCH_BYTES;
-    if (fetch->count == 0 || fetch->tasks[fetch->count - 1]->topic != task->topic)
-        fetch->topics[fetch->request.topics.count++] = (struct fetch_request_fetch_topic){
-            task->topic->name, task->topic->id, .partitions.items = out};
-    fetch->topics[fetch->request.topics.count - 1].partitions.count++;
+    partition_io_add_fetch(&fetch->request,
+                           (struct partition_fetch){task->topic->name, task->topic->id, task->index,
+                                                    task->leader_epoch, next_offset(task),
+                                                    FETCH_BYTES});
     if (uuid_is_zero(task->topic->id)) fetch->version = FETCH_BY_NAME;
     fetch->tasks[fetch->count++] = task;
 }
@@ -323,11 +317,9 @@ static void send_fetch(struct brokers *brokers, struct leader *leader)
     struct fetch *fetch = leader->fetch;
     fetch->version = FETCH_BY_ID;
     fetch->advanced = false;
-    wire_defaults(&wire_fetch_request, &fetch->request);
+    partition_io_begin_fetch(&fetch->request, fetch->topics, fetch->partitions);
     fetch->request.max_wait_ms = MIN(FETCH_WAIT_MS, brokers->talk.timeout_ms / 4);
-    fetch->request.min_bytes = 1;
     fetch->request.max_bytes = FETCH_BYTES;
-    fetch->request.topics.items = fetch->topics;
     backup_foreach (task, leader->tasks) {
         if (is_pending(task) && task->predicted < task->partition->source.goal)
             add_task(fetch, task);

@@ -2,8 +2,8 @@
  * each probe has a request of its own. With a limit of one byte, it gets exactly that batch. */
 #include "copy/mirror/probe.h"
 
+#include "admin/partition_io.h"
 #include "copy/cluster/pipeline.h"
-#include "gen/fetch_request.h"
 #include "gen/fetch_response.h"
 #include "record/crc.h"
 
@@ -35,18 +35,13 @@ static int32_t make_request(struct brokers *brokers,
                             probe->partition);
         return -1;
     }
-    wire_defaults(&wire_fetch_request, &out->body);
-    wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, &out->partition);
+    partition_io_begin_fetch(&out->body, &out->topic, &out->partition);
+    partition_io_add_fetch(
+        &out->body, (struct partition_fetch){probe->topic, .partition = probe->partition,
+                                             .leader_epoch = metadata->leader_epoch,
+                                             .offset = probe->offset, .max_bytes = max_bytes});
     out->body.max_wait_ms = brokers->talk.timeout_ms / 4;
-    out->body.min_bytes = 1;
-    out->body.max_bytes = out->partition.partition_max_bytes = max_bytes;
-    out->body.topics.items = &out->topic;
-    out->body.topics.count = 1;
-    out->topic = (struct fetch_request_fetch_topic){
-        probe->topic, .partitions.items = &out->partition, .partitions.count = 1};
-    out->partition.partition = probe->partition;
-    out->partition.current_leader_epoch = metadata->leader_epoch;
-    out->partition.fetch_offset = probe->offset;
+    out->body.max_bytes = max_bytes;
     return metadata->leader_id;
 }
 

@@ -2,6 +2,7 @@
  *
  * Partitions that are up to date share a fetch session (KIP-227), in which an idle one costs
  * nothing. Those that are behind take turns in requests without a session. */
+#include "admin/partition_io.h"
 #include "base/sort.h"
 #include "copy/mirror/stream_internal.h"
 
@@ -37,26 +38,18 @@ static void prepare(struct streams *streams,
                     const partition_list *partitions)
 {
     struct fetch_request *request = &fetch->request;
-    struct fetch_request_fetch_partition *out = NULL;
-    const struct stream_topic *topic = NULL;
-    wire_defaults(&wire_fetch_request, request);
-    request->min_bytes = 1;
-    BACKUP_ARRAY(&fetch->buffer->arena, request->topics.items, partitions->count);
-    BACKUP_ARRAY(&fetch->buffer->arena, out, partitions->count);
+    struct fetch_request_fetch_topic *topics = NULL;
+    struct fetch_request_fetch_partition *slots = NULL;
+    BACKUP_ARRAY(&fetch->buffer->arena, topics, partitions->count + 1);
+    BACKUP_ARRAY(&fetch->buffer->arena, slots, partitions->count + 1);
+    partition_io_begin_fetch(request, topics, slots);
     backup_foreach (each, *partitions) {
         struct stream_partition *partition = *each;
-        if (partition->topic != topic) {
-            topic = partition->topic;
-            request->topics.items[request->topics.count++] =
-                (struct fetch_request_fetch_topic){backup_copy(&fetch->buffer->arena, topic->name),
-                                                   topic->id, .partitions.items = out};
-        }
-        request->topics.items[request->topics.count - 1].partitions.count++;
-        wire_struct_defaults(&wire_fetch_request_fetch_partition_shape, out);
-        out->partition = partition->index;
-        out->current_leader_epoch = (int32_t)partition->copy.leader_epoch;
-        out->fetch_offset = partition->copy.end;
-        out++->partition_max_bytes = TRANSFER_BYTES_MAX;
+        struct view name = backup_copy(&fetch->buffer->arena, partition->topic->name);
+        partition_io_add_fetch(
+            request, (struct partition_fetch){name, partition->topic->id, partition->index,
+                                              (int32_t)partition->copy.leader_epoch,
+                                              partition->copy.end, TRANSFER_BYTES_MAX});
         streams_move(partition, fetch == &leader->session ? STREAM_FOLLOWING : STREAM_FETCHING);
     }
     fetch->call = (struct talk_call){
