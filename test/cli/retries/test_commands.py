@@ -1,0 +1,218 @@
+"""Every command that contacts a cluster survives closed connections, moved leaders and coordinators, and a dead bootstrap address."""
+import contextlib
+import json
+import re
+import subprocess
+from collections import Counter
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import pytest
+from batches import batch
+from dohle import DOHLE, check_dohle, free_port, run_dohle, until
+from kmsg import Connection
+
+APIS = json.loads((Path(__file__).resolve().parents[3] / "schema/apis.json").read_text())
+# Group membership is left to librdkafka.
+SENT = ["ApiVersions", "Produce", "InitProducerId", *(api["name"] for api in APIS if api["audit"] in ("read", "change") and "broker" in api["listeners"])]
+LEADER = "Produce", "Fetch", "ListOffsets", "DeleteRecords", "OffsetForLeaderEpoch", "DescribeProducers"
+COORDINATOR = "DescribeGroups", "OffsetFetch", "OffsetCommit", "OffsetDelete", "DeleteGroups", "DescribeTransactions", "InitProducerId"
+CONTROLLER = "CreateTopics", "DeleteTopics", "CreatePartitions", "IncrementalAlterConfigs", "CreateAcls", "AlterClientQuotas", "UnregisterBroker"
+# What happens to each command's first request of an API.
+FAULTS = {
+    "dead_bootstrap": {},
+    "closed": dict.fromkeys(SENT, "disconnect"),
+    "lost_response": dict.fromkeys(SENT, "lose_response"),
+    "moved": (dict.fromkeys(LEADER, "error=NOT_LEADER_OR_FOLLOWER") | dict.fromkeys(COORDINATOR, "error=NOT_COORDINATOR")
+              | dict.fromkeys(CONTROLLER, "error=NOT_CONTROLLER")),
+}
+# A second copy could delete what another client has just created, or fence its producer.
+AT_MOST_ONCE = "DeleteTopics", "DeleteGroups", "UnregisterBroker", "ElectLeaders", "WriteTxnMarkers"
+UNSURE = "may or may not have been made|may never have existed"
+
+
+class Row(NamedTuple):
+    line: str
+    output: str = ""  # A pattern for standard output and standard error.
+    status: int = 0
+    unsure: bool = False  # Without a response, it may fail and say that it does not know the outcome.
+    data: str = '{"type":"object"}\n'
+
+
+# In order: the later rows show that the earlier ones took effect once.
+ROWS = [
+    Row("topic create t", 'created topic "t"'),
+    Row("topic alter t --partitions 2 -c retention.ms=-1", "enlarged"),
+    Row("topic list", r"\nt +2 "),
+    Row("config describe --topic t", r"retention.ms\W+-1"),
+    Row("produce t -p 0 -X enable.idempotence=true", "2 records", data="a\nb\n"),
+    Row("produce t -p 0 -f json", "1 record", data='{"value":"c","timestamp":0}\n'),
+    Row("consume t", r"\Aa\nb\nc\n(?![abc]\n)"),
+    Row("topic describe t", r"\n +0 .* 0 +3\n"),
+    Row("group reset-offsets g -t t:0 --to-earliest"),
+    Row("group reset-offsets g -t t:0 --shift-by 1"),
+    Row("group describe g", "t-0 +1 +3 +2"),
+    Row("group list --lag", r"g .* 2\n"),
+    Row("group alter g -c consumer.session.timeout.ms=50000"),
+    Row("topic usage t", r"t: \d+ bytes"),
+    Row("top --count 1 --interval 1", "t-0"),
+    Row("backup create {folder}/archive --topic t"),
+    Row("restore {folder}/archive --topic t --rename t=copy --skip groups --yes"),
+    Row("consume copy", r"\Aa\nb\nc\n(?![abc]\n)"),
+    Row("mirror run --from {source} --once --topic m"),
+    Row("mirror status", "m"),
+    Row("mirror promote --from {source} --topic m --yes"),
+    Row("mirror demote --from {source} --topic m --yes"),
+    Row("consume m", r"\Am\n(?!m\n)"),
+    Row("topic delete-records t --before-offset 1 -p 0 --yes"),
+    Row("topic describe t", r"\n +0 .* 1 +3\n"),
+    Row("group reset-offsets g -t copy --to-earliest"),
+    Row("group delete-offsets g -t t --yes"),
+    Row("group delete g", "deleted", unsure=True),
+    Row("topic delete copy", "deleted", unsure=True),
+    Row("txn list", "open +Ongoing"),
+    Row("txn describe open", "Ongoing"),
+    Row("txn abort open", "aborted", unsure=True),
+    Row("schema register s - --format json"),
+    Row("schema check s - --format json"),
+    Row("schema list", "s"),
+    Row("schema show s", "object"),
+    Row("schema diff s", "version", 1),
+    Row("schema level s", "BACKWARD"),
+    Row("schema mode s", "READWRITE"),
+    Row("schema delete s --yes"),
+    Row("user set ann"),
+    Row("user list", "ann"),
+    Row("user delete ann", "deleted", unsure=True),
+    Row("acl add User:ann read topic:t", "added"),
+    Row("acl list", r"\A.*User:ann.*\n\Z"),
+    Row("acl remove User:ann read topic:t", "removed", unsure=True),
+    Row("quota set --user ann producer_byte_rate=9999"),
+    Row("quota list", "9999"),
+    Row("quota delete --user ann producer_byte_rate"),
+    Row("tier check --tier file://{folder}/store"),
+    Row("tier adopt --tier file://{folder}/store --yes"),
+    Row("tier confirm t --yes", "no remote segment", 1),
+    Row("tier delete --topic-id AAAAAAAAAAAAAAAAAAAABw --yes", "no remote segment", 1),
+    Row("cluster describe", "broker 1 "),
+    Row("cluster brokers", "1"),
+    Row("cluster quorum", "leader"),
+    Row("cluster health", "healthy"),
+    Row("cluster features", "metadata.version="),
+    Row("cluster set log.retention.ms=-1 --broker 1", "updated"),
+    Row("cluster elect t 0", unsure=True),
+    Row("repair t"),
+    Row("cluster rebalance"),
+    Row("cluster decommission 9", "9", 1),
+    Row("cluster unregister 9", "BROKER_ID_NOT_REGISTERED", 1, unsure=True),
+    Row("cluster add-controller 9 {dead}", "not an observer", 1),
+    Row("cluster remove-controller 9", "not a voter", 1),
+]
+
+
+class Server:
+    """A test server, and its fault commands."""
+
+    def __init__(self, process: subprocess.Popen[str]) -> None:
+        assert process.stdin and process.stdout
+        self.input, self.output = process.stdin, process.stdout
+        self.address: str = json.loads(self.output.readline())["bootstrap"]
+
+    def control(self, line: str) -> dict[str, Any]:
+        print(line, file=self.input, flush=True)
+        reply: dict[str, Any] = json.loads(self.output.readline())
+        assert reply["ok"], (line, reply)
+        return reply
+
+    def dohle(self, line: str, data: str = "") -> str:
+        return str(check_dohle(*line.split(), "-b", self.address, "--timeout", 60, input=data).stdout)
+
+
+@contextlib.contextmanager
+def started(options: str) -> Iterator[Server]:
+    command = [str(DOHLE), "start", "--test", "--log-level", "error", *options.split()]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        yield Server(process)
+    assert process.returncode == 0
+
+
+def open_transaction(server: Server) -> None:
+    with Connection(int(server.address.rpartition(":")[2])) as connection:
+        until(lambda: connection.ask("FindCoordinator", 3, {"Key": "open", "KeyType": 1})["ErrorCode"] == 0)
+        request = {"TransactionalId": "open", "TransactionTimeoutMs": 900000}
+        producer = until(lambda: not (reply := connection.ask("InitProducerId", 4, request))["ErrorCode"] and reply)
+        records = batch(values=[b"x"], attributes=16, pid=producer["ProducerId"], producer_epoch=producer["ProducerEpoch"], sequence=0)
+        write = {"TransactionalId": "open", "Acks": -1, "TimeoutMs": 60000, "TopicData": [{"Name": "x", "PartitionData": [{"Index": 0, "Records": records}]}]}
+        until(lambda: connection.ask("Produce", 12, write)["Responses"][0]["PartitionResponses"][0]["ErrorCode"] == 0)
+
+
+def run_row(server: Server, row: Row, fault: str, names: dict[str, object]) -> str:
+    """Returns what is wrong."""
+    server.control("reset")
+    for api, action in FAULTS[fault].items():
+        server.control(f"add api={api} {action} times=1")
+    servers = f"{names['dead']},{server.address}" if fault == "dead_bootstrap" else server.address
+    done = run_dohle(*row.line.format(**names).split(), "-b", servers, "--timeout", 60, input=row.data, seconds=180)
+    requests = server.control("requests")["requests"]
+    applied = Counter(request["api"] for request in requests if (request["rule"] is None or fault == "lost_response")
+                      and (request["api"] in AT_MOST_ONCE or (request["api"] == "InitProducerId" and request["body"]["transactionalId"])))
+    assert max(applied.values(), default=0) <= 1, (row.line, applied)
+    if fault in ("closed", "lost_response"):
+        assert any(request["rule"] for request in requests), row.line
+        if row.unsure and done.returncode == 1 and re.search(UNSURE, done.stderr):
+            return ""
+    expected = done.returncode == row.status and re.search(row.output, done.stdout + done.stderr)
+    return "" if expected else f"{fault}: {row.line}: {done.returncode}, {done.stdout[-300:]!r}, {done.stderr[-500:]!r}\n"
+
+
+def run_table(fault: str, folder: Path) -> str:
+    (folder / "store").mkdir(parents=True)
+    options = ("--registry --topic x:1 --topic __remote_log_metadata:1 --set super.users=User:ANONYMOUS "
+               "--set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+    with started("--topic m:1") as source, started(options) as server:
+        source.dohle("produce m", "m\n")
+        open_transaction(server)
+        names = {"folder": folder, "source": source.address, "dead": f"127.0.0.1:{free_port()}"}
+        return "".join(run_row(server, row, fault, names) for row in ROWS)
+
+
+def test_every_command_has_a_row() -> None:
+    """`doctor` makes single attempts on purpose."""
+    pages = check_dohle("man").stdout.replace("\\-", "-").split('.SS "dohle ')[1:]
+    names = {page.partition('"')[0] for page in pages if "--bootstrap" in page}
+    assert len(names) > 50
+    assert {name for name in names if not any(f"{row.line} ".startswith(name + " ") for row in ROWS)} == {"doctor"}
+
+
+def test_every_command_survives_each_fault(tmp_path: Path) -> None:
+    with ThreadPoolExecutor(len(FAULTS)) as pool:
+        wrong = "".join(pool.map(lambda fault: run_table(fault, tmp_path / fault), FAULTS))
+    if wrong:
+        pytest.fail(wrong, pytrace=False)
+
+
+@pytest.mark.parametrize("line", ["acl remove User:typo read topic:t", "user delete typo", "group delete typo", "topic create t", "topic alter t --partitions 1"])
+def test_a_lost_refusal_is_no_success(line: str) -> None:
+    with started("--topic t:1 --set super.users=User:ANONYMOUS --set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer") as server:
+        for api in "DeleteAcls", "AlterUserScramCredentials", "DeleteGroups", "CreateTopics", "CreatePartitions":
+            server.control(f"add api={api} lose_response times=1")
+        assert not check_dohle(*line.split(), "-b", server.address, "--timeout", 60, status=1).stdout
+        assert sum(rule["fired"] for rule in server.control("rules")["rules"]) == 1
+
+
+def test_a_command_follows_a_coordinator_and_a_leader_to_another_broker() -> None:
+    with started("--nodes 2 --topic t:1") as server, ThreadPoolExecutor() as pool:
+        server.dohle("produce t", "a\n")
+        server.dohle("group reset-offsets g -t t --to-earliest")
+        other = 3 - server.control("leader t 0")["node"]
+        moves = {server.control(f"add api={api} delay_ms=600000 times=1")["id"]: move
+                 for api, move in (("OffsetFetch", "move-coordinator group=g"), ("ListOffsets", f"leader t 0 {other}"))}
+        described = pool.submit(server.dohle, "group describe g")
+        for rule, move in moves.items():
+            until(lambda rule=rule: described.done() or server.control(f"rule {rule}")["fired"])
+            server.control(move)
+            server.control(f"remove {rule}")
+        assert re.search("t-0 +0 +1 +1", described.result())
+        assert {request["node"] for request in server.control("requests api=OffsetFetch")["requests"]} == {1, 2}
