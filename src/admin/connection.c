@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "admin/retry.h"
-#include "admin/route.h"
+#include "admin/talk_route.h"
 #include "gen/metadata_request.h"
 
 #define FIRST_ATTEMPT_MS 2000 /* For each of several candidates, in the first round. */
@@ -44,7 +44,7 @@ void connection_free_all(struct talk *talk)
 bool connection_close_if_stale(struct talk *talk, struct talk_connection *connection)
 {
     if (connection->state != CONNECTION_READY || connection->first != NULL) return false;
-    const struct talk_peer *peer = route_peer(talk, connection->broker);
+    const struct talk_peer *peer = talk_route_peer(talk, connection->broker);
     const struct dial_host *host = &connection->endpoint.host;
     bool moved = peer != NULL && talk->locate == NULL &&
                  (!peer->listed || peer->host.port != host->port ||
@@ -132,7 +132,7 @@ static void fail_call(struct talk *talk,
                       const char *reason)
 {
     char problem[TALK_PROBLEM_BYTES];
-    struct talk_peer *peer = route_peer(talk, connection->broker);
+    struct talk_peer *peer = talk_route_peer(talk, connection->broker);
     describe(connection, call, reason, problem);
     if (peer != NULL) memcpy(peer->problem, problem, sizeof(problem));
     dequeue(talk, connection, call);
@@ -168,10 +168,11 @@ static void fail(struct talk *talk,
 {
     connection->dial.failure = result;
     enum retry_cause cause = cause_of(connection);
-    struct talk_peer *peer = route_peer(talk, connection->broker);
+    struct talk_peer *peer = talk_route_peer(talk, connection->broker);
     if (peer != NULL && cause == RETRY_SILENT) peer->state = PEER_SILENT;
     if (peer != NULL && cause == RETRY_REJECTED) peer->state = PEER_REJECTING;
-    if (connection->broker < 0 && should_leave(connection)) route_leave_candidate(talk, connection);
+    if (connection->broker < 0 && should_leave(connection))
+        talk_route_leave_candidate(talk, connection);
     debug(talk, connection, reason);
     while (connection->first != NULL)
         fail_call(talk, connection, connection->first, cause, reason);
@@ -194,7 +195,7 @@ void connection_withdraw(struct talk *talk, struct talk_call *call)
 static void begin_opening(struct talk *talk, struct talk_connection *connection)
 {
     const struct talk_endpoint *endpoint = &connection->endpoint;
-    const char *problem = route_endpoint(talk, connection);
+    const char *problem = talk_route_endpoint(talk, connection);
     connection->state = CONNECTION_OPENING;
     connection->dial = (struct dial){
         .fd = -1,
@@ -224,7 +225,7 @@ static void continue_opening(struct talk *talk, struct talk_connection *connecti
     }
     debug(talk, connection, "ready");
     connection->state = CONNECTION_READY;
-    struct talk_peer *peer = route_peer(talk, connection->broker);
+    struct talk_peer *peer = talk_route_peer(talk, connection->broker);
     if (peer != NULL) {
         peer->state = PEER_USABLE;
         peer->problem[0] = '\0';
@@ -349,7 +350,7 @@ static int64_t limit_ms(const struct talk *talk, const struct talk_connection *c
     if (connection->state == CONNECTION_OPENING) wait_ms = MIN(wait_ms, talk->timeout_ms);
     if (call->state == TALK_SENT) wait_ms += call->long_poll_ms;
     if (connection->state == CONNECTION_OPENING && connection->broker < 0 &&
-        call->progress.candidates_tried + 1 < route_candidate_count(talk))
+        call->progress.candidates_tried + 1 < talk_route_candidate_count(talk))
         wait_ms = call->progress.attempts == 0 ? MIN(wait_ms / 2, FIRST_ATTEMPT_MS) : wait_ms / 2;
     return MIN(connection->since_ms + wait_ms,
                talk->deadline_ms != 0 ? talk->deadline_ms : INT64_MAX);

@@ -13,7 +13,7 @@ struct talk_connection {
     uint32_t channel;
     enum { CONNECTION_CLOSED, CONNECTION_OPENING, CONNECTION_READY } state;
     struct talk_endpoint endpoint;
-    uint32_t candidate; /* Of a connection to any broker: see route_endpoint(). */
+    uint32_t candidate; /* Of a connection to any broker: see talk_route_endpoint(). */
     struct dial dial;
     struct talk_call *first;
     struct talk_call *writing; /* Its request is in `outgoing` and `frame`. Or NULL. */

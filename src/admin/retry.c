@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "admin/route.h"
+#include "admin/talk_route.h"
 #include "gen/api/repeat.h"
 
 /* A listener with other security settings closes every connection, and so does a proxy whose broker
@@ -92,7 +92,7 @@ void retry_after_response(struct talk *talk, struct talk_call *call, const void 
     if (response != NULL) call->error = talk_error(&call->question, response);
     call->progress.candidates_tried = 0;
     enum reaction reaction = classify(call);
-    if (reaction == LOOK_UP) route_forget(talk, call->to);
+    if (reaction == LOOK_UP) talk_route_forget(talk, call->to);
     if (reaction != ACCEPT &&
         pause_call(talk, call, call->to.target == TALK_TO_LEADER ? call->progress.reserve_ms : 0))
         return;
@@ -121,7 +121,7 @@ static bool is_worth_retrying(const struct talk *talk,
     case RETRY_SILENT: return true;
     case RETRY_LOST:
         if (talk->metadata == NULL &&
-            progress->lost_responses >= FIRST_LOSSES_MAX + route_candidate_count(talk))
+            progress->lost_responses >= FIRST_LOSSES_MAX + talk_route_candidate_count(talk))
             return false;
         return may_repeat(call) && call->failure != DIAL_DAMAGED && call->failure != DIAL_FOREIGN;
     default: return false;
@@ -145,14 +145,14 @@ void retry_after_failure(struct talk *talk,
 {
     struct talk_progress *progress = &call->progress;
     charge(talk, call, talk_now_ms(talk));
-    route_forget(talk, call->to);
+    talk_route_forget(talk, call->to);
     if (progress->candidates_tried == 0 || (int)cause >= progress->worst_cause) {
         progress->worst_cause = (int)cause;
         set_problem(call, cause, problem);
     }
     /* One attempt at any broker goes through all candidates. */
     if (call->to.target == TALK_TO_ANY && cause < RETRY_LOST &&
-        ++progress->candidates_tried < route_candidate_count(talk)) {
+        ++progress->candidates_tried < talk_route_candidate_count(talk)) {
         call->state = TALK_PAUSED;
         return;
     }

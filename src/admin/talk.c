@@ -6,7 +6,7 @@
 #include "admin/message.h"
 #include "admin/outcome.h"
 #include "admin/retry.h"
-#include "admin/route.h"
+#include "admin/talk_route.h"
 #include "gen/api_versions_request.h"
 #include "wire/form.h"
 
@@ -188,7 +188,7 @@ void talk_close(struct talk *talk)
     if (talk->partner != NULL) talk->partner->partner = NULL;
     talk->partner = NULL;
     connection_free_all(talk);
-    route_free(talk);
+    talk_route_free(talk);
     client_security_close(&talk->security);
     arena_free(&talk->arena);
     if (talk->first_round.mem != NULL) arena_free(&talk->first_round);

@@ -1,4 +1,4 @@
-/* talk.h - the admin client of the commands and the web console, on top of call.h.
+/* talk.h - the admin client of the commands and the web console, on top of talk_call.h.
  *
  * --timeout is a budget for the whole command. Failed attempts, pauses between retries and very
  * slow responses use it up; other responses do not, so a command may send any number of requests.
@@ -7,8 +7,8 @@
  * Failures go to `report`, except those of the talk_try functions. One thread. */
 #pragma once
 
-#include "admin/call.h"
 #include "admin/client_properties.h"
+#include "admin/talk_call.h"
 #include "gen/errors.h"
 #include "gen/metadata_response.h"
 
@@ -68,7 +68,7 @@ struct talk {
     struct talk_peer *peers;
     struct talk_routes *routes;
     struct talk *partner;
-    uint32_t candidate;           /* See route_endpoint(). */
+    uint32_t candidate;           /* See talk_route_endpoint(). */
     uint32_t leader_generation;   /* Rises when the known leaders are in doubt. */
     uint32_t metadata_generation; /* Its value when `metadata` was loaded. */
     uint32_t backoffs;            /* Of talk_backoff() in this round. */

@@ -1,7 +1,7 @@
 /* talk_metadata.c - the cluster's metadata, sorted for lookups. See talk.h. */
 #include <stdlib.h>
 
-#include "admin/route.h"
+#include "admin/talk_route.h"
 #include "gen/metadata_request.h"
 #include "text/nearest.h"
 
@@ -40,7 +40,7 @@ bool talk_try_metadata_call(struct talk *talk, struct talk_call *call)
             qsort(topics[i].partitions.items, (size_t)topics[i].partitions.count,
                   sizeof(partition_metadata), compare_partitions);
     talk->metadata = metadata;
-    route_take_metadata(talk);
+    talk_route_take_metadata(talk);
     return true;
 }
 

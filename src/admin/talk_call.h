@@ -1,4 +1,4 @@
-/* call.h - one request of the admin client (talk.h), with its destination and its result.
+/* talk_call.h - one request of the admin client (talk.h), with its destination and its result.
  *
  * Any number of calls run at the same time. They advance only while the caller is in a function of
  * the client that waits. README.md has the rules for retries. */

@@ -1,4 +1,5 @@
-/* call_test.c - the timing and the repeats of calls, against three scripted brokers and a clock. */
+/* talk_call_test.c - the timing and the repeats of calls, against three scripted brokers and a
+ * clock. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

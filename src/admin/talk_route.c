@@ -1,5 +1,5 @@
-/* route.c - see route.h. */
-#include "admin/route.h"
+/* talk_route.c - see talk_route.h. */
+#include "admin/talk_route.h"
 
 #include <stdio.h>
 
@@ -31,7 +31,7 @@ struct talk_lookup {
 
 /* ---- brokers --------------------------------------------------------------------------------- */
 
-struct talk_peer *route_peer(struct talk *talk, int32_t id)
+struct talk_peer *talk_route_peer(struct talk *talk, int32_t id)
 {
     struct talk_peer **at = &talk->peers;
     if (id < 0) return NULL;
@@ -42,7 +42,7 @@ struct talk_peer *route_peer(struct talk *talk, int32_t id)
     return *at;
 }
 
-void route_free(struct talk *talk)
+void talk_route_free(struct talk *talk)
 {
     while (talk->peers != NULL) {
         struct talk_peer *peer = talk->peers;
@@ -54,7 +54,7 @@ void route_free(struct talk *talk)
 
 void talk_learn_broker(struct talk *talk, int32_t id, struct view host, int32_t port)
 {
-    struct talk_peer *peer = route_peer(talk, id);
+    struct talk_peer *peer = talk_route_peer(talk, id);
     if (peer == NULL) return;
     if (peer->host.port != port || !view_is(host, peer->host.name)) peer->state = PEER_USABLE;
     peer->listed = true;
@@ -70,7 +70,7 @@ static void learn_brokers(struct talk *talk, const struct metadata_response *met
                           metadata->brokers.items[i].port);
 }
 
-void route_take_metadata(struct talk *talk)
+void talk_route_take_metadata(struct talk *talk)
 {
     for (struct talk_peer *peer = talk->peers; peer != NULL; peer = peer->next)
         peer->listed = false;
@@ -80,13 +80,13 @@ void route_take_metadata(struct talk *talk)
 
 const char *talk_broker_problem(struct talk *talk, int32_t id)
 {
-    const struct talk_peer *peer = route_peer(talk, id);
+    const struct talk_peer *peer = talk_route_peer(talk, id);
     return peer == NULL || peer->problem[0] == '\0' ? NULL : peer->problem;
 }
 
 uint32_t talk_broker_connections(struct talk *talk, int32_t id)
 {
-    const struct talk_peer *peer = route_peer(talk, id);
+    const struct talk_peer *peer = talk_route_peer(talk, id);
     return peer == NULL ? 0 : peer->connections;
 }
 
@@ -114,27 +114,27 @@ bool talk_has_address(struct talk *talk)
     return list_candidates(talk, 0, &talk->boot_host) > 0;
 }
 
-uint32_t route_candidate_count(const struct talk *talk)
+uint32_t talk_route_candidate_count(const struct talk *talk)
 {
     struct dial_host unused;
     return talk->locate != NULL ? 1 : list_candidates(talk, 0, &unused);
 }
 
-void route_leave_candidate(struct talk *talk, const struct talk_connection *connection)
+void talk_route_leave_candidate(struct talk *talk, const struct talk_connection *connection)
 {
     if (talk->candidate == connection->candidate) talk->candidate++;
 }
 
-const char *route_endpoint(struct talk *talk, struct talk_connection *connection)
+const char *talk_route_endpoint(struct talk *talk, struct talk_connection *connection)
 {
     struct talk_endpoint *out = &connection->endpoint;
-    struct talk_peer *peer = route_peer(talk, connection->broker);
+    struct talk_peer *peer = talk_route_peer(talk, connection->broker);
     *out = (struct talk_endpoint){.security = &talk->security,
                                   .client_id = client_config_get(&talk->config, "client.id")};
     if (peer != NULL) peer->connections++;
     if (talk->locate != NULL) return talk->locate(talk, connection->broker, out);
     if (connection->broker < 0) {
-        if (talk->candidate >= route_candidate_count(talk)) talk->candidate = 0;
+        if (talk->candidate >= talk_route_candidate_count(talk)) talk->candidate = 0;
         connection->candidate = talk->candidate;
         return list_candidates(talk, talk->candidate, &out->host) > 0 ? NULL : "invalid address";
     }
@@ -192,7 +192,7 @@ int32_t talk_route(const struct talk *talk, struct talk_destination to)
     return partition == NULL ? -1 : partition->leader_id;
 }
 
-void route_forget(struct talk *talk, struct talk_destination to)
+void talk_route_forget(struct talk *talk, struct talk_destination to)
 {
     /* Leaders move together, and acks=0 has no error for each partition. */
     if (to.target == TALK_TO_LEADER) talk->leader_generation++;
@@ -200,7 +200,7 @@ void route_forget(struct talk *talk, struct talk_destination to)
         talk_learn_route(talk, to, -1);
 }
 
-bool route_find(struct talk *talk, struct talk_call *call)
+bool talk_route_find(struct talk *talk, struct talk_call *call)
 {
     call->broker = talk_route(talk, call->to);
     /* A broker that is cut off from its cluster closes the connection instead of naming leaders,
@@ -217,7 +217,7 @@ static int16_t no_error(const void *response)
     return KAFKA_NONE;
 }
 
-void route_begin_lookup(struct talk *talk, struct talk_call *call)
+void talk_route_begin_lookup(struct talk *talk, struct talk_call *call)
 {
     struct talk_lookup *lookup = mem_get(talk->mem, sizeof(*lookup));
     if (lookup == NULL) {
@@ -251,12 +251,12 @@ void route_begin_lookup(struct talk *talk, struct talk_call *call)
     lookup->call.progress.awaited = true;
 }
 
-bool route_lookup_has_ended(const struct talk_call *call)
+bool talk_route_lookup_has_ended(const struct talk_call *call)
 {
     return call->state == TALK_LOCATING && !talk_is_running(&call->progress.lookup->call);
 }
 
-void route_cancel_lookup(struct talk *talk, struct talk_call *call)
+void talk_route_cancel_lookup(struct talk *talk, struct talk_call *call)
 {
     struct talk_lookup *lookup = call->progress.lookup;
     talk_cancel(talk, &lookup->call);
@@ -297,7 +297,7 @@ static int16_t take_coordinator(struct talk *talk,
     return KAFKA_NONE;
 }
 
-bool route_end_lookup(struct talk *talk, struct talk_call *call)
+bool talk_route_end_lookup(struct talk *talk, struct talk_call *call)
 {
     const struct talk_call *lookup = &call->progress.lookup->call;
     const void *response = lookup->response;
@@ -318,7 +318,7 @@ bool route_end_lookup(struct talk *talk, struct talk_call *call)
                        target == TALK_TO_TRANSACTION ? "FindCoordinator: " : "",
                        kafka_error_name(error), talk_error_text(error));
     }
-    route_cancel_lookup(talk, call);
+    talk_route_cancel_lookup(talk, call);
     if (error == KAFKA_NONE) return true;
     call->error = error;
     retry_after_failure(talk, call, talk_is_retriable(error) ? RETRY_UNREACHABLE : RETRY_IMPOSSIBLE,

@@ -1,8 +1,8 @@
-/* call.c - the loop that advances all calls. See call.h. */
-#include "admin/call.h"
+/* talk_call.c - the loop that advances all calls. See talk_call.h. */
+#include "admin/talk_call.h"
 
 #include "admin/retry.h"
-#include "admin/route.h"
+#include "admin/talk_route.h"
 #include "gen/find_coordinator_request.h"
 #include "gen/metadata_request.h"
 
@@ -29,7 +29,7 @@ void talk_cancel(struct talk *talk, struct talk_call *call)
 {
     if (!talk_is_running(call)) return;
     if (call->progress.connection != NULL) connection_withdraw(talk, call);
-    if (call->progress.lookup != NULL) route_cancel_lookup(talk, call);
+    if (call->progress.lookup != NULL) talk_route_cancel_lookup(talk, call);
     retry_end(talk, call, TALK_UNUSED);
 }
 
@@ -49,7 +49,7 @@ static int64_t attempt_wait_ms(const struct talk *talk, const struct talk_call *
 
 static void send_to_broker(struct talk *talk, struct talk_call *call)
 {
-    const struct talk_peer *peer = route_peer(talk, call->broker);
+    const struct talk_peer *peer = talk_route_peer(talk, call->broker);
     if (call->broker < 0 && call->to.target != TALK_TO_ANY) {
         retry_after_failure(talk, call, RETRY_IMPOSSIBLE, "broker -1 is not available");
         return;
@@ -65,7 +65,7 @@ static void send_to_broker(struct talk *talk, struct talk_call *call)
         retry_after_failure(talk, call, RETRY_IMPOSSIBLE, "out of memory");
     } else if (connection_close_if_stale(talk, connection) && call->to.target == TALK_TO_LEADER) {
         /* That is how a broker reports a leader change to acks=0. */
-        route_forget(talk, call->to);
+        talk_route_forget(talk, call->to);
         call->state = TALK_PAUSED;
     } else {
         call->progress.wait_ms = attempt_wait_ms(talk, call);
@@ -75,16 +75,16 @@ static void send_to_broker(struct talk *talk, struct talk_call *call)
 
 static void advance(struct talk *talk, struct talk_call *call, int64_t now_ms)
 {
-    if (route_lookup_has_ended(call)) {
-        if (route_end_lookup(talk, call)) send_to_broker(talk, call);
+    if (talk_route_lookup_has_ended(call)) {
+        if (talk_route_end_lookup(talk, call)) send_to_broker(talk, call);
     } else if (call->state == TALK_PAUSED && now_ms >= call->progress.resume_ms) {
         call->progress.attempt_ms = now_ms;
         call->error = KAFKA_NETWORK_EXCEPTION;
         call->failure = DIAL_OK;
-        if (route_find(talk, call))
+        if (talk_route_find(talk, call))
             send_to_broker(talk, call);
         else
-            route_begin_lookup(talk, call);
+            talk_route_begin_lookup(talk, call);
     }
 }
 
@@ -125,7 +125,7 @@ static void wait_for_work(struct talk *talk, int64_t until_ms)
     int64_t now_ms = talk_now_ms(talk);
     for (struct talk *each = talk; each != NULL; each = next_client(talk, each)) {
         for (const struct talk_call *call = each->calls; call != NULL; call = call->progress.next)
-            if (call->state == TALK_PAUSED || route_lookup_has_ended(call))
+            if (call->state == TALK_PAUSED || talk_route_lookup_has_ended(call))
                 until_ms = MIN(until_ms, call->progress.resume_ms);
         for (struct talk_connection *at = each->connections; at != NULL; at = at->next)
             if (count + DIAL_ADDRESSES_MAX <= SOCKETS_MAX)
