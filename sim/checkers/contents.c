@@ -188,6 +188,11 @@ void contents_add(struct contents *contents, const struct batch_header *header, 
     record_iter_begin(&iter, &contents->work, header, batch);
     while (record_next(&iter, &record))
         add_record(contents, header, &record);
+    /* Compaction in a copy's source can leave an empty batch, which still begins its transaction.
+     */
+    if (header->record_count == 0 &&
+        (header->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL)) == BATCH_TRANSACTIONAL)
+        (void)join_transaction(contents, header);
     if (record_iter_end(&iter) != RECORD_OK ||
         (header->record_count != header->last_offset_delta + 1 && !contents->may_be_copy))
         history_violation(contents->history, "I4: %s: the new batch at offset %lld lacks records",
