@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-sys.path[:0] = [str(Path(__file__).resolve().parents[2] / folder) for folder in ("cli/backup", "security/acls")]
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cli/backup"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "security/acls"))
 from dohle import Node, until
 from link import Link
 from nodes import Cluster
