@@ -142,8 +142,8 @@ static void send_backlog(struct streams *streams, struct stream_leader *leader)
     prepare(streams, leader, fetch, &ready);
     int64_t bytes = bytes_for(streams, leader);
     const struct stream_writer *writer = stream_writer_for(streams, ready.items[0], STREAM_BACKLOG);
-    fetch->request.max_bytes =
-        transfer_size_limit(MIN(bytes, writer->size.bytes), ready.items[0]->batch_bytes);
+    fetch->request.max_bytes = transfer_size_limit(
+        MIN(bytes, writer->size.bytes), leader->cuts_batches ? ready.items[0]->batch_bytes : 0);
     fetch->request.session_epoch = NO_SESSION_EPOCH;
     fetch->request.max_wait_ms = fetch->call.long_poll_ms = BACKLOG_WAIT_MS;
     talk_start(&streams->from->talk, &fetch->call);

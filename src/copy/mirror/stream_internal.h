@@ -35,6 +35,7 @@ struct stream_leader {
     struct arena forgotten_arena;
     BACKUP_LIST(struct fetch_request_forgotten_topic) forgotten; /* For the next request. */
     struct transfer_size size;
+    bool cuts_batches;     /* One of its responses has ended inside a batch. */
     uint32_t served_count; /* Partitions with records in the last backlog response. */
 };
 

@@ -81,6 +81,8 @@ static bool take_partition(const struct reading *reading,
         streams_observe(partition, (struct stream_goal){in->high_watermark, reading->fetch->round});
     struct span span = span_find(&partition->copy, in->records.null ? VIEW_EMPTY : in->records);
     if (span.is_corrupt || span.end > partition->copy.end) {
+        reading->leader->cuts_batches |=
+            span.batches.size < in->records.size && span.end < partition->copy.source.goal;
         take_span(reading, partition, &span);
         return true;
     }

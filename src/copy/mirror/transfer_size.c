@@ -1,8 +1,10 @@
 /* transfer_size.c - see transfer_size.h. */
 #include "copy/mirror/transfer_size.h"
 
-#define TARGET_MS  250 /* In addition to two round trips, which keep a distant link half busy. */
-#define GROWTH_MAX 4   /* A link may allow a short burst. */
+#define TARGET_MS    250 /* In addition to two round trips, which keep a distant link half busy. */
+#define GROWTH_MAX   4   /* A link may allow a short burst. */
+#define BATCHES_FEW  3
+#define BATCHES_MANY 10 /* Half a batch is then 5% of a response. */
 
 void transfer_size_update(struct transfer_size *size, struct transfer transfer)
 {
@@ -19,6 +21,7 @@ void transfer_size_update(struct transfer_size *size, struct transfer transfer)
 int32_t transfer_size_limit(int64_t bytes, uint32_t batch_bytes)
 {
     assert(bytes <= TRANSFER_BYTES_MAX);
-    if (bytes <= 0 || bytes < 2 * (int64_t)batch_bytes) return 1; /* The first batch comes whole. */
+    if (bytes < BATCHES_FEW * (int64_t)batch_bytes) return 1; /* The first batch comes whole. */
+    bytes = MIN(MAX(bytes, BATCHES_MANY * (int64_t)batch_bytes), TRANSFER_BYTES_MAX);
     return (int32_t)(bytes - bytes % MAX(batch_bytes, 1U));
 }

@@ -19,6 +19,7 @@ struct transfer {
 /* Adapts the size to a finished exchange. A short one only measures the round trip. */
 void transfer_size_update(struct transfer_size *size, struct transfer transfer);
 
-/* A fetch limit of about `bytes` that is unlikely to cut a batch of this size, which may be 0. The
- * part of a batch that a broker sends at the limit must be fetched again. */
+/* The limit to use instead of `bytes` with a broker that cuts a batch there, as Kafka does. The
+ * part must be fetched again, so it asks for one batch of this size, or for many. The size may be
+ * 0. */
 int32_t transfer_size_limit(int64_t bytes, uint32_t batch_bytes);

@@ -20,8 +20,7 @@ static struct transfer settle(struct transfer_size *size, struct link link)
     struct transfer transfer = {0, link.round_trip_ms};
     for (int i = 0; i < EXCHANGES; i++) {
         transfer_size_update(size, transfer);
-        int32_t limit = transfer_size_limit(size->bytes, BATCH_BYTES);
-        transfer.bytes = MAX(limit, BATCH_BYTES);
+        transfer.bytes = size->bytes / BATCH_BYTES * BATCH_BYTES;
         transfer.duration_ms = link.round_trip_ms + transfer.bytes / link.bytes_per_ms;
     }
     return transfer;
@@ -45,7 +44,9 @@ static void keeps_a_distant_link_busy(void **state)
 
 static void a_limit_cuts_no_batch_of_the_usual_size(void **state)
 {
-    assert_int_equal(transfer_size_limit(100000, 30000), 90000);
+    assert_int_equal(transfer_size_limit(100000, 30000), 300000);
+    assert_int_equal(transfer_size_limit(400000, 30000), 390000);
+    assert_int_equal(transfer_size_limit(TRANSFER_BYTES_MAX, 1000000), 4000000);
     assert_int_equal(transfer_size_limit(100000, 60000), 1);
     assert_int_equal(transfer_size_limit(100000, 0), 100000);
 }
