@@ -223,7 +223,7 @@ static void continue_opening(struct talk *talk, struct talk_connection *connecti
         if (result != DIAL_PENDING) fail(talk, connection, result, dial->reason);
         return;
     }
-    debug(talk, connection, "ready");
+    if (connection->channel == 0) debug(talk, connection, "ready"); /* Once for each broker. */
     connection->state = CONNECTION_READY;
     struct talk_peer *peer = talk_route_peer(talk, connection->broker);
     if (peer != NULL) {
