@@ -47,11 +47,13 @@ DOHLE_DEBUG_INFO ?= -g1
 OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,$(SPEED) $(DOHLE_DEBUG_INFO) $(HARDEN))
 # These mostly wait for a server or a person, so their size matters more than their speed.
 # Their unwind tables are part of the debug information.
-SMALL    = admin check client console copy http registry security/sasl \
-           $(addprefix broker/,audit clock config fault healing problems provision raft registry settings telemetry) \
-           $(addprefix core/,raft registry telemetry) \
+SMALL    = admin check client console copy http registry schemas security/sasl \
+           $(addprefix broker/,audit clock config fault healing monitoring problems provision raft registry settings telemetry) \
+           $(addprefix core/,balance raft registry streams_group telemetry) \
            $(addprefix cli/,admin backup client diagnose log mirror node program repair schema server testing tier top wire)
 $(patsubst %,$(B)/src/%/%.o,$(SMALL)): private SPEED = -Os -fno-asynchronous-unwind-tables
+# Schema validation runs for every record.
+$(B)/src/schemas/data/%.o: private SPEED = -O2
 SPEED    = -O2
 # Some compilers define _FORTIFY_SOURCE themselves.
 HARDEN   = -fPIE -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
