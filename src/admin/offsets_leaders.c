@@ -201,9 +201,13 @@ static bool run_call(struct leader_call call)
     if (call.batch == NULL || call.pending == NULL) return false;
     for (uint32_t i = 0; i < call.rows->count; i++)
         call.pending[i] = call.rows->items[i].error == KAFKA_NONE;
-    while (send_round(&call) && talk_backoff(call.talk, reserve_ms)) {
+    for (;;) {
+        int64_t due_ms = talk_now_ms(call.talk) + talk_share_ms(call.talk, TALK_TO_BROKER);
+        if (!send_round(&call)) return true;
+        /* A timeout uses all the time above the reserve, but the leader may have changed since. */
+        bool timed_out = talk_now_ms(call.talk) >= due_ms;
+        if (!talk_backoff(call.talk, timed_out ? 0 : reserve_ms)) return true;
     }
-    return true;
 }
 
 bool offsets_list(struct talk *talk, struct offset_rows *rows, enum offsets_field field)

@@ -158,7 +158,10 @@ void retry_after_failure(struct talk *talk,
     }
     progress->candidates_tried = 0;
     progress->lost_responses += cause == RETRY_LOST;
+    /* A timeout uses all the time above the reserve, but the destination may have moved since. */
+    bool timed_out = call->failure == DIAL_SILENT && progress->wait_ms > 0 &&
+                     talk_now_ms(talk) - progress->attempt_ms >= progress->wait_ms;
     if (!is_worth_retrying(talk, call, (enum retry_cause)progress->worst_cause) ||
-        !pause_call(talk, call, progress->reserve_ms))
+        !pause_call(talk, call, timed_out ? 0 : progress->reserve_ms))
         retry_end(talk, call, progress->lost_responses > 0 ? TALK_LOST : TALK_UNSENT);
 }

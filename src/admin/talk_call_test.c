@@ -8,17 +8,21 @@
 
 #include <errno.h>
 
+#include "admin/offsets.h"
 #include "admin/talk.h"
 #include "base/bytes.h"
 #include "gen/api/keys.h"
 #include "gen/api_versions_response.h"
 #include "gen/delete_topics_request.h"
+#include "gen/find_coordinator_response.h"
 #include "gen/list_groups_request.h"
+#include "gen/list_offsets_response.h"
 #include "sys/memory.h"
 #include "text/frame.h"
 
 #define BROKERS    3 /* A broker's id is also its port. */
 #define TIMEOUT_MS 10000
+#define END_OFFSET 20
 
 static struct world {
     struct mem mem;
@@ -40,6 +44,8 @@ static struct world {
     int requests[API_KEY_END];
     uint8_t topic_id; /* Of the topic "t". */
     bool recreates;   /* A client creates the topic again as soon as it is deleted. */
+    int32_t
+        successor; /* If not 0, it replaces broker 2 as leader and coordinator after a second. */
 } world;
 
 static int64_t now_ms(void *unused)
@@ -77,6 +83,11 @@ static struct view respond(const struct wire_api *api, struct view request)
     struct api_versions_response_api_version versions[API_KEY_END] = {0};
     struct metadata_response_metadata_response_broker brokers[BROKERS] = {0};
     topic_metadata topic = {.name = VIEW("t"), .topic_authorized_operations = INT32_MIN};
+    int32_t leader = world.successor != 0 && world.now_ms > 1000 ? world.successor : 2;
+    partition_metadata partition = {.leader_id = leader};
+    struct list_offsets_response_list_offsets_partition_response end = {.offset = END_OFFSET};
+    struct list_offsets_response_list_offsets_topic_response ends = {
+        .name = topic.name, .partitions.items = &end, .partitions.count = 1};
     void *body = arena_get(&world.arena, api->response->size_bytes);
     wire_defaults(api->response, body);
     if (api->response == &wire_api_versions_response) {
@@ -92,7 +103,17 @@ static struct view respond(const struct wire_api *api, struct view request)
             brokers[out->brokers.count++] = (struct metadata_response_metadata_response_broker){
                 .node_id = id, .host = VIEW("broker"), .port = id};
         memset(&topic.topic_id, world.topic_id, sizeof(topic.topic_id));
+        topic.partitions.items = &partition;
+        topic.partitions.count = 1;
         out->topics.items = &topic;
+        out->topics.count = 1;
+    } else if (api->key == API_FIND_COORDINATOR) {
+        struct find_coordinator_response *out = body;
+        out->node_id = out->port = leader;
+        out->host = VIEW("broker");
+    } else if (api->key == API_LIST_OFFSETS) {
+        struct list_offsets_response *out = body;
+        out->topics.items = &ends;
         out->topics.count = 1;
     }
     struct frame_kind kind = frame_kind_of(api->response, (int16_t)load_be16(request.data + 6));
@@ -189,6 +210,40 @@ static void test_a_frozen_bootstrap_server_is_left(void **state)
     assert_int_equal(world.talk.boot_host.port, 2);
 }
 
+static void test_a_frozen_coordinator_is_looked_up_again(void **state)
+{
+    world.brokers[2].frozen = true;
+    world.successor = 3;
+    assert_non_null(talk_try(&world.talk, TALK_GROUP(VIEW("g")), &list_groups));
+}
+
+static void test_a_leader_that_freezes_while_connected_is_looked_up_again(void **state)
+{
+    assert_non_null(talk_try(&world.talk, TALK_LEADER(VIEW("t"), 0), &list_groups));
+    world.brokers[2].frozen = true;
+    world.successor = 3;
+    assert_non_null(talk_try(&world.talk, TALK_LEADER(VIEW("t"), 0), &list_groups));
+}
+
+static void test_a_frozen_coordinator_leaves_time_for_other_calls(void **state)
+{
+    world.brokers[2].frozen = true;
+    assert_null(talk_try(&world.talk, TALK_GROUP(VIEW("g")), &list_groups));
+    assert_non_null(strstr(world.talk.problem, "broker 2 at broker:2: the server timed out"));
+    assert_in_range(talk_left_ms(&world.talk), TIMEOUT_MS / 2 - 100, TIMEOUT_MS / 2);
+}
+
+static void test_offsets_come_from_the_successor_of_a_frozen_leader(void **state)
+{
+    struct offset_row row = {.topic = VIEW("t")};
+    struct offset_rows rows = {.items = &row, .count = 1};
+    world.brokers[2].frozen = true;
+    world.successor = 3;
+    assert_true(offsets_list(&world.talk, &rows, OFFSETS_END));
+    assert_int_equal(row.error, KAFKA_NONE);
+    assert_int_equal(row.end, END_OFFSET);
+}
+
 static void test_a_long_poll_delays_no_other_channel(void **state)
 {
     struct talk_call held = {TALK_BROKER(2), list_groups, .timeout_ms = 100, .long_poll_ms = 60000,
@@ -259,6 +314,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CASE(test_frozen_brokers_time_out_together_and_once),
         CASE(test_a_frozen_bootstrap_server_is_left),
+        CASE(test_a_frozen_coordinator_is_looked_up_again),
+        CASE(test_a_leader_that_freezes_while_connected_is_looked_up_again),
+        CASE(test_a_frozen_coordinator_leaves_time_for_other_calls),
+        CASE(test_offsets_come_from_the_successor_of_a_frozen_leader),
         CASE(test_a_long_poll_delays_no_other_channel),
         CASE(test_only_silence_ends_a_call_with_its_own_timeout),
         CASE(test_reads_are_repeated_within_the_budget),
