@@ -160,6 +160,16 @@ static uint64_t describe_partitions(struct replication *replication,
     return retained;
 }
 
+static bool has_all_offsets(const topic_metadata *topic, const struct offset_rows *rows)
+{
+    for (int32_t i = 0; i < topic->partitions.count; i++) {
+        const struct offset_row *row =
+            offsets_row_of(rows, topic->name, topic->partitions.items[i].partition_index);
+        if (row == NULL || row->error != KAFKA_NONE) return false;
+    }
+    return true;
+}
+
 static int64_t uncopied_offsets(const struct offset_row *row)
 {
     return MAX(row->end - MAX(row->last_tiered + 1, row->local_start), 0);
@@ -310,7 +320,8 @@ static bool describe(struct replication *replication,
     if (json)
         JSON_PUT(&w, JSON_END, JSON_UINT("offsets", retained));
     else
-        out_format(out, "  retained offsets (next - first): %s\n",
+        out_format(out, "  retained offsets (next - first): %s%s\n",
+                   has_all_offsets(topic, rows) ? "" : "at least ",
                    client_count_text(retained, number));
     bool complete = describe_overrides(talk, name, &w);
     if (json) json_writer_end_line(&w);
