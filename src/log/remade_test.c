@@ -93,6 +93,31 @@ static void told_after_the_recovery(void **state)
     remade_begins_empty(*state, AFTER);
 }
 
+static void the_state_file_identifies_a_directory_with_an_illegible_id(void **state)
+{
+    struct rig *rig = *state;
+    struct uuid id = {{0}};
+    struct log *log = rig_log(rig);
+    for (int round = 0; round < 4; round++) {
+        bool recreated = round % 2 == 0;
+        rig_fill(rig, log, 5, 100);
+        assert_int_equal(log_roll(log), LOG_OK);
+        rig_settle(rig);
+        rig_crash(rig);
+        assert_int_equal(disk_replace(rig->io, disk_join(rig->dir, "t-0").text,
+                                      "partition.metadata", VIEW("illegible")),
+                         0);
+        rig_start(rig);
+        if (round >= 2) rig_settle(rig); /* Recovery ends before the topic is known. */
+        if (recreated) memset(id.bytes, 0x90 + round, sizeof(id.bytes));
+        log = remade_ask(rig, id);
+        remade_opened(rig, log);
+        rig_settle(rig);
+        assert_int_equal(log_end_assigned(log), recreated ? 0 : 5);
+        assert_int_equal(remade_strays(rig), round / 2 + 1);
+    }
+}
+
 /* One character differs: it is the same topic, and its file is damaged. */
 static void a_damaged_id_is_no_other_topic(void **state)
 {
@@ -254,6 +279,8 @@ int main(void)
 {
 #define REMADE_TEST(name) cmocka_unit_test_setup_teardown(name, rig_open, rig_close)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_state_file_identifies_a_directory_with_an_illegible_id,
+                                        rig_open, rig_close),
         REMADE_TEST(told_before_the_recovery),
         REMADE_TEST(told_while_the_recovery_reads),
         REMADE_TEST(told_after_the_recovery),

@@ -29,6 +29,7 @@ static const char *const words[] = {
     [PARTITION_STATE_REUSE_EPOCH] = "reuse-epoch ",
     [PARTITION_STATE_ASSUMED] = "assumed ",
     [PARTITION_STATE_SCRUB_END] = "scrub-end ",
+    [PARTITION_STATE_TOPIC_ID] = "topic-id ",
 };
 
 void partition_state_print(struct sink *text, struct partition_state_line line)
@@ -76,7 +77,7 @@ static bool parse_line(struct view text, struct partition_state_line *out)
         out->kind = (enum partition_state_kind)kind;
         out->first = strtoll(line + size, &rest, 10);
         out->second = strtoll(rest, &rest, 10);
-        return *rest == '\0' && out->first >= 0;
+        return *rest == '\0' && (out->first >= 0 || kind == PARTITION_STATE_TOPIC_ID);
     }
     return false;
 }
@@ -100,11 +101,31 @@ int partition_state_read(struct io *io,
         bool valid = parse_line(view_of(bytes.data + from, at - from), &line);
         if (valid && !trusted && line.kind == PARTITION_STATE_HOLE)
             line.kind = PARTITION_STATE_UNPROVEN_HOLE;
-        if (valid && (trusted || line.kind != PARTITION_STATE_HELD)) result = each(context, line);
+        if (valid && (trusted ||
+                      (line.kind != PARTITION_STATE_HELD && line.kind != PARTITION_STATE_TOPIC_ID)))
+            result = each(context, line);
         from = at + 1;
     }
     disk_free(mem, &bytes);
     return result;
+}
+
+static int take_topic_id(void *context, struct partition_state_line line)
+{
+    struct uuid *id = context;
+    if (line.kind != PARTITION_STATE_TOPIC_ID) return 0;
+    store_be64(id->bytes, (uint64_t)line.first);
+    store_be64(id->bytes + 8, (uint64_t)line.second);
+    return 0;
+}
+
+int partition_state_read_topic_id(struct io *io,
+                                  struct mem *mem,
+                                  const char *folder,
+                                  struct uuid *out)
+{
+    *out = (struct uuid){{0}};
+    return partition_state_read(io, mem, folder, take_topic_id, out);
 }
 
 int partition_state_remove(struct io *io, const char *folder)

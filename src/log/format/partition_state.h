@@ -21,10 +21,11 @@
  * | lost-directory 0 0   |                                                                   |
  * | lost-on-leader 0 0   |                                                                   |
  * | reuse-epoch 0 EPOCH  | New records in the lost tail have at least this leader epoch      |
+ * | topic-id HIGH LOW    | The halves of the topic ID, in case partition.metadata is damaged |
  *
  * The last line is "crc32c" and eight hexadecimal digits: the CRC-32C of all bytes before it.
  * `held` and `hole` lines are evidence (gap_evidence.h), and count only if it matches. Release
- * 0.4.0 writes no such line, and lists gaps without evidence.
+ * 0.4.0 writes no such line, and lists gaps without evidence. `topic-id` needs the CRC too.
  *
  * A reader skips the lines that it does not know. A damaged range is checked again before it
  * counts. Calls block. */
@@ -51,6 +52,7 @@ enum partition_state_kind {
     PARTITION_STATE_LOST_DIRECTORY,
     PARTITION_STATE_LOST_ON_LEADER,
     PARTITION_STATE_REUSE_EPOCH,
+    PARTITION_STATE_TOPIC_ID,
     PARTITION_STATE_UNPROVEN_HOLE, /* A `hole` line that is no evidence. It is never written. */
 };
 
@@ -72,6 +74,12 @@ MUST_USE int partition_state_read(struct io *io,
                                   const char *folder,
                                   int (*each)(void *context, struct partition_state_line line),
                                   void *context);
+
+/* `out` is zero if the file has no topic ID. 0, or -errno of a shortage. */
+MUST_USE int partition_state_read_topic_id(struct io *io,
+                                           struct mem *mem,
+                                           const char *folder,
+                                           struct uuid *out);
 
 /* Durably remove the offsets from `end` on from the file's `held` lines. On a full disk, that
  * removes the file. 0 or -errno. */

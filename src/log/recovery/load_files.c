@@ -290,8 +290,16 @@ int load_identify(struct load *load)
                !disk_is_unreadable(error)) {
         return error;
     }
+    /* As in Kafka, removing the file gives the directory to the present topic of its name. */
+    bool is_illegible =
+        uuid_is_zero(found) && error != -ENOENT && load->policy.kind != LOG_KIND_METADATA;
+    if (is_illegible) {
+        error = partition_state_read_topic_id(load->io, load->mem, load_path(load, NULL), &found);
+        if (error < 0) return error;
+    }
     if (uuid_is_zero(load->asked) || (valid && uuid_equal(load->asked, found))) {
         load->topic_id = found;
+        if (is_illegible && !uuid_is_zero(found)) load->fixes |= LOAD_FIX_TOPIC_ID;
     } else if (uuid_is_zero(found) || partition_metadata_ids_similar(load->asked, found)) {
         load->topic_id = load->asked;
         if (load->policy.kind != LOG_KIND_METADATA) load->fixes |= LOAD_FIX_TOPIC_ID;

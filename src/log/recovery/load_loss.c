@@ -75,6 +75,7 @@ static int take_state_line(void *context, struct partition_state_line line)
     case PARTITION_STATE_LOST_DIRECTORY:
     case PARTITION_STATE_LOST_ON_LEADER:
     case PARTITION_STATE_REUSE_EPOCH: unaccepted_losses_read(&stored->unaccepted, line); return 0;
+    case PARTITION_STATE_TOPIC_ID: return 0;
     case PARTITION_STATE_SCRUB_END: stored->scrub_end = MAX(line.second, 0); return 0;
     case PARTITION_STATE_EMPTIED: stored->emptied_end = line.second; return 0;
     case PARTITION_STATE_SPARSE: stored->sparse_end = line.second; return 0;

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "log/format/names.h"
 #include "log/format/partition_metadata.h"
+#include "log/format/partition_state.h"
 #include "log/log_repair.h"
 #include "log/partition/failure.h"
 #include "log/partition/partition_dir.h"
@@ -50,11 +51,10 @@ bool log_read_topic_id(struct logs *logs, struct disk_path dir, struct uuid *out
     struct disk_path path = disk_join(dir.text, PARTITION_METADATA_NAME);
     struct disk_bytes bytes;
     int error = disk_read_whole(logs->io, logs->mem, path.text, 4096, &bytes);
-    if (error < 0) return !io_is_shortage(error);
-    if (!partition_metadata_parse(view_of(bytes.data, bytes.size_bytes), out))
-        *out = (struct uuid){{0}};
-    disk_free(logs->mem, &bytes);
-    return true;
+    if (error < 0 && !disk_is_unreadable(error)) return !io_is_shortage(error);
+    bool valid = error == 0 && partition_metadata_parse(view_of(bytes.data, bytes.size_bytes), out);
+    if (error == 0) disk_free(logs->mem, &bytes);
+    return valid || partition_state_read_topic_id(logs->io, logs->mem, dir.text, out) == 0;
 }
 
 /* Every shard registers all of them: a shortened topic name does not tell which one owns it. */
