@@ -81,6 +81,10 @@ void log_restore_producers(struct log *log, struct view batches)
 
 bool log_merge_producers(struct log *log, const struct producers *replayed)
 {
+    if (replayed->map.count > 0) { /* The shutdown replaces a snapshot that may lack them. */
+        log->producers.snapshot_end = -1;
+        log->modified = true;
+    }
     map_foreach (node, &replayed->map) {
         const struct producer *producer = container_of(node, struct producer, node);
         for (uint8_t i = 0; i < producer->batch_count; i++) {

@@ -86,9 +86,32 @@ static void skipped_batches_are_replayed_once_they_are_readable(void **state)
     assert_non_null(producers_find(&rig_log(rig)->producers, 7));
 }
 
+static void a_snapshot_without_the_skipped_batches_is_completed_after_a_restart(void **state)
+{
+    struct disk_path path = path_of(0, ".log");
+    for (int64_t offset = 1; offset <= 2; offset++)
+        assert_int_equal(io_disk_unlink(rig->io, path_of(offset, ".snapshot").text), 0);
+    struct log *log = start_without_reading(path.text);
+    await_checks(log);
+    assert_null(producers_find(&log->producers, 7));
+    assert_int_equal(log_roll(log), LOG_OK);
+    rig_stop(rig);
+
+    sim_node_heal(node);
+    for (int start = 0; start < 2; start++) {
+        rig_start(rig);
+        await_checks(rig_log(rig));
+        assert_non_null(producers_find(&rig_log(rig)->producers, 7));
+        rig_settle(rig);
+        rig_stop(rig);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(
+            a_snapshot_without_the_skipped_batches_is_completed_after_a_restart, set_up, tear_down),
         cmocka_unit_test_setup_teardown(loading_keeps_an_unreadable_snapshot, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_check_keeps_an_unreadable_snapshot, set_up, tear_down),
         cmocka_unit_test_setup_teardown(skipped_batches_are_replayed_once_they_are_readable, set_up,
