@@ -66,13 +66,12 @@ static bool is_original(const struct log_loss *range, struct view batches)
 }
 
 /* Whether the range may have had other batches than these, from a leader epoch whose start this log
- * has not seen: it may lie in a gap that compaction left, or in bytes that recovery has skipped. */
+ * has not seen: it may lie in a gap that compaction left, or in bytes that any start has skipped.
+ */
 static bool may_have_had_others(const struct patch_request *request, struct view batches)
 {
     const struct log_loss *range = request->range;
-    if (range->batch.end == 0)
-        return range->sparse || (range->place == LOG_LOSS_CORRUPT &&
-                                 range->start < log_unreplayed_end(request->log));
+    if (range->batch.end == 0) return range->sparse || range->place == LOG_LOSS_CORRUPT;
     /* The damage may be in the stored CRC itself, so one matching half identifies the batch. */
     uint32_t difference = load_be32(batches.data + BATCH_AT_CRC) ^ range->batch.crc;
     return (difference > UINT16_MAX && (difference & UINT16_MAX) != 0) ||

@@ -57,6 +57,8 @@ static void the_stored_crc_identifies_the_last_batch_of_an_epoch(void **state)
     assert_false(patch_of(&request, bytes).may_diverge);
     range.batch.crc ^= 0xff0000U;
     assert_true(patch_of(&request, bytes).may_diverge);
+    range.batch = (struct log_corrupt_batch){0}; /* An earlier process may have skipped it. */
+    assert_true(patch_of(&request, bytes).may_diverge);
     buf_release(batch);
 }
 
