@@ -242,10 +242,30 @@ static void test_only_replica_leads_after_a_clear(void **state)
     assert_int_equal(partition_of(rig, "led")->leader, IMAGE_NO_LEADER);
 }
 
+/* Followers then set aside what they truncate. */
+static void test_without_the_elr_a_returning_leader_may_lack_records(void **state)
+{
+    struct cluster_rig *rig = *state;
+    rig_up(rig, 1);
+    rig_up(rig, 2);
+    TOPIC(rig, "a", 1, 2);
+    BEAT(rig, 1, INT64_MAX, .want_fence = true);
+    BEAT(rig, 2, INT64_MAX, .want_fence = true);
+    assert_int_equal(image_partition(image_topic(rig->follower, VIEW("a")), 0)->unclean_epoch_max,
+                     0);
+
+    BEAT(rig, 2, INT64_MAX, .want_fence = false);
+    const struct image_partition *now = image_partition(image_topic(rig->follower, VIEW("a")), 0);
+    assert_int_equal(now->leader, 2);
+    assert_int_equal(now->unclean_epoch_max, now->leader_epoch);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_without_the_elr_a_returning_leader_may_lack_records,
+                                        rig_setup_22, rig_teardown),
         TEST(test_lost_replica_leaves_the_elr),
         TEST(test_replicas_resign_only_while_the_isr_can_spare_them),
         TEST(test_same_or_higher_value_keeps_all),

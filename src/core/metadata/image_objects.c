@@ -348,6 +348,10 @@ struct image_partition *image_partition_changed(struct image *image,
     if (before->leader == IMAGE_NO_LEADER && record->directories.count > 0 &&
         record->replicas.count < 0)
         parts.unclean_epoch_max = before->leader_epoch + 1;
+    /* Without the ELR, the last leader stays in the ISR even if it returns with fewer records. */
+    if (before->leader == IMAGE_NO_LEADER && parts.leader != IMAGE_NO_LEADER &&
+        before->counts[IMAGE_ISR] == 1 && before->counts[IMAGE_REPLICAS] > 1)
+        parts.unclean_epoch_max = parts.leader_epoch;
     if (parts.recovery == IMAGE_RECOVERING) parts.unclean_epoch_max = parts.leader_epoch;
     parts.partition_epoch++;
     return image_partition_make(image, &parts);
