@@ -12,14 +12,17 @@
 #include "cli/load.h"
 #include "client/dial_peers.h"
 #include "gen/errors.h"
+#include "gen/init_producer_id_request.h"
 #include "sys/clock.h"
 #include "sys/host_port.h"
 #include "sys/library.h"
 #include "sys/platform/platform.h"
 
-#define CHOOSE_ADDRESS_MS       1500 /* For the last address of a name. */
-#define SHUTDOWN_LIMIT_S        3
-#define FAILED_SHUTDOWN_LIMIT_S 1
+#define CHOOSE_ADDRESS_MS        1500 /* For the last address of a name. */
+#define SHUTDOWN_LIMIT_S         3
+#define FAILED_SHUTDOWN_LIMIT_S  1
+#define PRODUCER_ID_WAIT_MAX_MS  30000
+#define IDEMPOTENT_IN_FLIGHT_MAX 5
 
 /* ---- the library ----------------------------------------------------------------------------- */
 
@@ -157,22 +160,54 @@ static enum cli_exit set_codec_level(struct client *client, rd_kafka_conf_t *con
     return client_set(client, conf, "compression.level", level);
 }
 
+static bool settings_allow_idempotence(const struct client *client, const rd_kafka_conf_t *conf)
+{
+    static const char *const conflicts[] = {"enable.idempotence", "queuing.strategy",
+                                            "queue.buffering.backpressure.threshold",
+                                            "api.version.request"};
+    const struct client_config *config = &client->talk.config;
+    const char *in_flight = "max.in.flight.requests.per.connection";
+    char text[CLIENT_SETTING_BYTES];
+    for (size_t i = 0; i < ARRAY_SIZE(conflicts); i++)
+        if (client_config_get(config, conflicts[i]) != NULL) return false;
+    if ((client_config_get(config, in_flight) != NULL ||
+         client_config_get(config, "max.in.flight") != NULL) &&
+        strtol(read_setting(client, conf, in_flight, text), NULL, 10) > IDEMPOTENT_IN_FLIGHT_MAX)
+        return false;
+    return strcmp(read_setting(client, conf, "request.required.acks", text), "-1") == 0 &&
+           strcmp(read_setting(client, conf, "message.send.max.retries", text), "0") != 0;
+}
+
+/* The library sends nothing until it has a producer id. But a cluster that has no quorum, or denies
+ * IdempotentWrite, can still take records without one. Returns the error code. */
+static int16_t probe_producer_id(struct talk *talk)
+{
+    struct init_producer_id_request request;
+    wire_defaults(&wire_init_producer_id_request, &request);
+    request.transactional_id = VIEW_NULL;
+    struct talk_call call = {.timeout_ms = MIN(talk->timeout_ms / 2, PRODUCER_ID_WAIT_MAX_MS),
+                             .repeat = TALK_REPEAT_ALWAYS,
+                             .retries_errors = true};
+    call.question = (struct talk_question){&wire_init_producer_id_request, &request, 4, NULL};
+    (void)talk_try_call(talk, &call);
+    if (call.failure == DIAL_SILENT) return KAFKA_REQUEST_TIMED_OUT;
+    return call.error;
+}
+
 /* Without idempotence a retry can duplicate or reorder records. */
 static enum cli_exit set_idempotence(struct client *client, rd_kafka_conf_t *conf)
 {
-    static const char *const conflicts[] = {"enable.idempotence",
-                                            "max.in.flight",
-                                            "max.in.flight.requests.per.connection",
-                                            "queuing.strategy",
-                                            "queue.buffering.backpressure.threshold",
-                                            "api.version.request"};
-    char text[CLIENT_SETTING_BYTES];
-    bool enable = client->prefer_idempotence &&
-                  strcmp(read_setting(client, conf, "request.required.acks", text), "-1") == 0 &&
-                  strcmp(read_setting(client, conf, "message.send.max.retries", text), "0") != 0;
-    for (size_t i = 0; i < ARRAY_SIZE(conflicts); i++)
-        enable = enable && client_config_get(&client->talk.config, conflicts[i]) == NULL;
-    return enable ? client_set(client, conf, "enable.idempotence", "true") : CLI_OK;
+    int16_t error = KAFKA_NONE;
+    if (client->idempotence == CLIENT_IDEMPOTENCE_OFF || !settings_allow_idempotence(client, conf))
+        return CLI_OK;
+    if (client->idempotence == CLIENT_IDEMPOTENCE_IF_AVAILABLE)
+        error = probe_producer_id(&client->talk);
+    if (error == KAFKA_NONE) return client_set(client, conf, "enable.idempotence", "true");
+    cli_warn(
+        client->cli,
+        "the cluster gave no producer id (%s), so a retry can store a record twice; -X enable.idempotence=true fails instead",
+        kafka_error_name(error));
+    return CLI_OK;
 }
 
 /* Later sources override earlier ones. */
@@ -186,8 +221,7 @@ static enum cli_exit configure(struct client *client,
     if (code == CLI_OK) code = set_properties(client, conf, &config->file);
     if (code == CLI_OK) code = set_pairs(client, conf, settings);
     if (code == CLI_OK) code = set_properties(client, conf, &config->overrides);
-    if (code == CLI_OK) code = set_codec_level(client, conf);
-    return code == CLI_OK ? set_idempotence(client, conf) : code;
+    return code == CLI_OK ? set_codec_level(client, conf) : code;
 }
 
 /* The library gets the one bootstrap server that has responded. */
@@ -195,6 +229,7 @@ static enum cli_exit connect_admin(struct client *client, rd_kafka_conf_t *conf)
 {
     char address[DIAL_TEXT_BYTES];
     enum cli_exit code = talk_connect(&client->talk, true);
+    if (code == CLI_OK) code = set_idempotence(client, conf);
     dial_host_text(&client->talk.boot_host, address);
     return code == CLI_OK ? client_set(client, conf, "bootstrap.servers", address) : code;
 }

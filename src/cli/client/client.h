@@ -84,6 +84,13 @@ struct client_library {
 #define CLIENT_METADATA_DEFAULTS                                                                   \
     "topic.metadata.refresh.interval.ms", "3000", "metadata.max.age.ms", "900000"
 
+/* The default of enable.idempotence, unless another setting conflicts with it. */
+enum client_idempotence {
+    CLIENT_IDEMPOTENCE_OFF,
+    CLIENT_IDEMPOTENCE_IF_AVAILABLE, /* Off if the cluster gives no producer id. */
+    CLIENT_IDEMPOTENCE_ON
+};
+
 struct client {
     struct cli *cli;
     struct client_library rd;
@@ -91,8 +98,7 @@ struct client {
     struct talk talk;
     /* Set before client_open: like its `settings`, but the -F file overrides them. */
     const char *const *defaults;
-    /* Set before client_open: enable idempotence unless a setting conflicts with it. */
-    bool prefer_idempotence;
+    enum client_idempotence idempotence; /* Set before client_open. */
     /* Set before client_open by who wants to hear of each record; its opaque is the client. */
     void (*on_delivery)(rd_kafka_t *handle, const rd_kafka_message_t *message, void *opaque);
     char reason[900]; /* The last connection error. */

@@ -456,7 +456,8 @@ static enum cli_exit open_producer(struct produce *produce, struct cli *cli)
         settings[count++] = "compression.codec", settings[count++] = compression;
     settings[count] = NULL;
     produce->client.defaults = defaults;
-    produce->client.prefer_idempotence = produce->format == PRODUCE_JSON;
+    produce->client.idempotence =
+        produce->format == PRODUCE_JSON ? CLIENT_IDEMPOTENCE_ON : CLIENT_IDEMPOTENCE_IF_AVAILABLE;
     produce->client.on_delivery = on_delivery;
     enum cli_exit code = client_open(cli, RD_KAFKA_PRODUCER, settings, &produce->client);
     char id[CLIENT_SETTING_BYTES];
