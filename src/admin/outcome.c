@@ -202,8 +202,7 @@ static bool credential_deleted(struct talk *talk, const void *request, void *res
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
 
-/* The leader lists a change of the voters before it is committed. */
-static bool has_membership(struct talk *talk, int32_t id, struct uuid directory, bool is_voter)
+static const struct describe_quorum_response_partition_data *query_quorum(struct talk *talk)
 {
     struct describe_quorum_request_partition_data partition = {0};
     struct describe_quorum_request_topic_data topic = {.topic_name = VIEW("__cluster_metadata"),
@@ -213,18 +212,31 @@ static bool has_membership(struct talk *talk, int32_t id, struct uuid directory,
     const struct describe_quorum_response *now =
         query(talk, TALK_ANY, &wire_describe_quorum_request, &describe);
     if (now == NULL || now->topics.count != 1 || now->topics.items->partitions.count != 1)
-        return false;
-    const struct describe_quorum_response_partition_data *quorum =
-        now->topics.items->partitions.items;
-    bool listed = false, committed = false;
+        return NULL;
+    return now->topics.items->partitions.items;
+}
+
+/* The leader lists a change of the voters before it is committed. A busy leader always has
+ * uncommitted records, so this waits only for those that it had when it listed the change. */
+static bool has_membership(struct talk *talk, int32_t id, struct uuid directory, bool is_voter)
+{
+    const struct describe_quorum_response_partition_data *quorum = query_quorum(talk);
+    if (quorum == NULL) return false;
+    bool listed = false;
+    int64_t log_end = -1;
+    int32_t epoch = quorum->leader_epoch;
     for (int32_t i = 0; i < quorum->current_voters.count; i++) {
         const struct describe_quorum_response_replica_state *voter =
             &quorum->current_voters.items[i];
         listed |= voter->replica_id == id && uuid_equal(voter->replica_directory_id, directory);
-        committed |= voter->replica_id == quorum->leader_id &&
-                     voter->log_end_offset <= quorum->high_watermark;
+        if (voter->replica_id == quorum->leader_id) log_end = voter->log_end_offset;
     }
-    return committed && listed == is_voter;
+    if (log_end < 0 || listed != is_voter) return false;
+    for (uint32_t i = 0; quorum->high_watermark < log_end; i++) {
+        quorum = talk_spend(talk, talk_backoff_ms(i), 0) ? query_quorum(talk) : NULL;
+        if (quorum == NULL || quorum->leader_epoch != epoch) return false;
+    }
+    return true;
 }
 
 static bool voter_added(struct talk *talk, const void *request, void *response)
@@ -239,10 +251,12 @@ static bool voter_removed(struct talk *talk, const void *request, void *response
     return has_membership(talk, in->voter_id, in->voter_directory_id, false);
 }
 
-static bool broker_unregistered(struct talk *talk, const void *request, void *response)
+/* False also if that is unknown. */
+static bool has_registration(struct talk *talk,
+                             const struct unregister_broker_request *in,
+                             bool registered)
 {
     enum { LISTS_FENCED_BROKERS = 2 };
-    const struct unregister_broker_request *in = request;
     struct describe_cluster_request describe;
     wire_defaults(&wire_describe_cluster_request, &describe);
     describe.include_fenced_brokers = true;
@@ -252,8 +266,13 @@ static bool broker_unregistered(struct talk *talk, const void *request, void *re
         talk->apis[API_DESCRIBE_CLUSTER].max < LISTS_FENCED_BROKERS)
         return false;
     for (int32_t i = 0; i < now->brokers.count; i++)
-        if (now->brokers.items[i].broker_id == in->broker_id) return false;
-    return true;
+        if (now->brokers.items[i].broker_id == in->broker_id) return registered;
+    return !registered;
+}
+
+static bool broker_unregistered(struct talk *talk, const void *request, void *response)
+{
+    return has_registration(talk, request, false);
 }
 
 /* ---- the call -------------------------------------------------------------------------------- */
@@ -286,9 +305,11 @@ static const void *await_change(struct talk *talk, const struct wire_api *api, c
     return NULL;
 }
 
-static const void *conclude(struct talk *talk, const struct wire_api *api, const void *response)
+static const void *conclude(struct talk *talk,
+                            const struct wire_api *api,
+                            const char *absent,
+                            const void *response)
 {
-    const char *absent = checks[api->key].absent;
     if (absent == NULL)
         talk_report(talk, TALK_WARNING,
                     "%s: the response was lost, but the cluster shows the change", api->name);
@@ -300,15 +321,37 @@ static const void *conclude(struct talk *talk, const struct wire_api *api, const
     return absent == NULL ? response : NULL;
 }
 
+/* The call has ended with an error, but one of its attempts may have made the change. */
+static const void *review_error(struct talk *talk,
+                                const struct wire_api *api,
+                                const struct talk_call *call,
+                                const char *absent)
+{
+    /* That is also how a leader says that the node has not caught up. The caller tries again. */
+    if (api->key == API_ADD_RAFT_VOTER && call->error == KAFKA_REQUEST_TIMED_OUT)
+        return call->response;
+    const void *response = absent == NULL ? await_change(talk, api, call->question.body) : NULL;
+    talk_report(talk, TALK_WARNING, "%s: the request was interrupted, %s", api->name,
+                response != NULL ? "but the cluster shows the change"
+                                 : "so the change may or may not have been made");
+    return response != NULL ? response : call->response;
+}
+
 const void *outcome_try_call(struct talk *talk, struct talk_call *call)
 {
     const struct wire_api *api = wire_api(call->question.request->api_key);
     assert(call->arena == NULL);
+    const char *absent = checks[api->key].absent;
+    if (api->key == API_UNREGISTER_BROKER && has_registration(talk, call->question.body, true))
+        absent = NULL;
     (void)talk_try_call(talk, call);
+    if (call->state == TALK_RESPONDED && call->error != KAFKA_NONE &&
+        call->progress.lost_responses > 0 && checks[api->key].check != NULL)
+        return review_error(talk, api, call, absent);
     if (call->state != TALK_LOST || api_repeat[api->key] == API_REPEAT_READ) return call->response;
     for (;;) {
         const void *response = await_change(talk, api, call->question.body);
-        if (response != NULL) return conclude(talk, api, response);
+        if (response != NULL) return conclude(talk, api, absent, response);
         if (call->state != TALK_LOST || api_repeat[api->key] != API_REPEAT_AFTER_CHECK ||
             !talk_spend(talk, talk_backoff_ms(0), 0))
             break;

@@ -83,6 +83,15 @@ static enum reaction classify(const struct talk_call *call)
     }
 }
 
+/* A broker also gives these errors after it has appended a change, if it times out or loses its
+ * leadership before the commit. The change can still be committed. */
+static bool is_ambiguous(int16_t error)
+{
+    return error == KAFKA_REQUEST_TIMED_OUT || error == KAFKA_NOT_CONTROLLER ||
+           error == KAFKA_NOT_LEADER_OR_FOLLOWER || error == KAFKA_NOT_COORDINATOR ||
+           error == KAFKA_COORDINATOR_NOT_AVAILABLE;
+}
+
 void retry_after_response(struct talk *talk, struct talk_call *call, const void *response)
 {
     int64_t now_ms = talk_now_ms(talk);
@@ -91,6 +100,7 @@ void retry_after_response(struct talk *talk, struct talk_call *call, const void 
     call->error = KAFKA_NONE;
     if (response != NULL) call->error = talk_error(&call->question, response);
     call->progress.candidates_tried = 0;
+    call->progress.lost_responses += is_ambiguous(call->error) && !may_repeat(call);
     enum reaction reaction = classify(call);
     if (reaction == LOOK_UP) talk_route_forget(talk, call->to);
     if (reaction != ACCEPT &&

@@ -77,6 +77,15 @@ static int run_on_node(struct cli *cli, int (*action)(struct change *change))
 
 /* ---- voters ---------------------------------------------------------------------------------- */
 
+static bool is_voter(struct talk *talk, const quorum_replica *node)
+{
+    const quorum_description *quorum = cluster_state_quorum(talk);
+    if (quorum == NULL) return false;
+    const quorum_replica *voter = membership_find(quorum->current_voters.items,
+                                                  quorum->current_voters.count, node->replica_id);
+    return voter != NULL && uuid_equal(voter->replica_directory_id, node->replica_directory_id);
+}
+
 static int add_controller(struct change *change)
 {
     struct talk *talk = &change->talk;
@@ -121,6 +130,9 @@ static int add_controller(struct change *change)
         const struct add_raft_voter_response *out =
             send_request(talk, &wire_add_raft_voter_request, &in);
         if (out == NULL) return CLI_FAILED;
+        /* An attempt that timed out has been committed since. */
+        if (out->error_code == KAFKA_DUPLICATE_VOTER && is_voter(talk, observer))
+            return finish(talk, KAFKA_NONE, VIEW_NULL, "added the voter");
         /* That error also means that the node has not caught up yet. */
         if (out->error_code != KAFKA_REQUEST_TIMED_OUT || clock_now_ms() >= deadline_ms)
             return finish(talk, out->error_code, out->error_message, "added the voter");
