@@ -187,9 +187,12 @@ static void add_damaged(void *context, int32_t broker, struct view topic, int32_
     p->lagging = ids;
 }
 
-static void read_disks(struct talk *talk, struct layout *layout, struct balance_broker *broker)
+static void read_disks(struct talk *talk,
+                       struct layout *layout,
+                       struct balance_broker *broker,
+                       struct log_dirs_query *query)
 {
-    const log_dirs *response = log_dirs_try(talk, broker->id, NULL, -1);
+    const log_dirs *response = log_dirs_finish(talk, query);
     broker->unreachable = response == NULL;
     if (response == NULL)
         memcpy(layout->size_problem, talk->problem, sizeof(layout->size_problem));
@@ -203,7 +206,7 @@ static void read_disks(struct talk *talk, struct layout *layout, struct balance_
         broker->room_bytes = 0;
     if (response != NULL) apply_disk_limit(broker, response);
     if (response != NULL && response->results.count > 0)
-        log_dirs_each_damaged(talk, broker->id, add_damaged, layout);
+        log_dirs_each_damaged(query, add_damaged, layout);
 }
 
 bool layout_read(struct talk *talk, struct layout *layout)
@@ -222,10 +225,15 @@ bool layout_read(struct talk *talk, struct layout *layout)
         talk_report(talk, TALK_ERROR, "out of memory");
         return false;
     }
-    talk_reach_all(talk);
+    struct log_dirs_query **queries = (struct log_dirs_query **)talk_get(
+        talk, (size_t)layout->plan.broker_count * sizeof(struct log_dirs_query *));
+    if (queries == NULL) return false;
     for (int32_t i = 0; i < layout->plan.broker_count; i++)
         if (layout->plan.brokers[i].state == BALANCE_OPEN)
-            read_disks(talk, layout, &layout->plan.brokers[i]);
+            queries[i] = log_dirs_start(talk, layout->plan.brokers[i].id, NULL, -1);
+    for (int32_t i = 0; i < layout->plan.broker_count; i++)
+        if (layout->plan.brokers[i].state == BALANCE_OPEN)
+            read_disks(talk, layout, &layout->plan.brokers[i], queries[i]);
     return true;
 }
 

@@ -9,15 +9,44 @@
 /* What may be written between the reports of two directories. */
 #define SAME_DISK_BYTES (1 << 20)
 
-const log_dirs *log_dirs_try(struct talk *talk,
-                             int32_t broker,
-                             log_dirs_topic *topics,
-                             int32_t count)
+struct log_dirs_call {
+    struct describe_log_dirs_request request;
+    struct talk_call call;
+};
+
+struct log_dirs_query {
+    struct log_dirs_call sizes, damage;
+    uint8_t tags[REPAIR_LIST_REQUEST_TAGS_BYTES];
+};
+
+static void start_call(struct talk *talk, int32_t broker, struct log_dirs_call *part)
 {
-    struct describe_log_dirs_request request = {
+    part->call.to = TALK_BROKER(broker);
+    part->call.question =
+        (struct talk_question){&wire_describe_log_dirs_request, &part->request, 5, NULL};
+    talk_start(talk, &part->call);
+}
+
+struct log_dirs_query *log_dirs_start(struct talk *talk,
+                                      int32_t broker,
+                                      log_dirs_topic *topics,
+                                      int32_t count)
+{
+    struct log_dirs_query *query = talk_get(talk, sizeof(*query));
+    if (query == NULL) return NULL;
+    query->sizes.request = (struct describe_log_dirs_request){
         .topics.items = topics, .topics.count = count, .tags = DISK_REPORT_REQUEST};
-    struct talk_question question = {&wire_describe_log_dirs_request, &request, 5, NULL};
-    return talk_try(talk, TALK_BROKER(broker), &question);
+    query->damage.request.tags = repair_list_request_write(false, query->tags);
+    start_call(talk, broker, &query->sizes);
+    start_call(talk, broker, &query->damage);
+    return query;
+}
+
+const log_dirs *log_dirs_finish(struct talk *talk, struct log_dirs_query *query)
+{
+    if (query == NULL) return NULL;
+    (void)talk_finish(talk, &query->damage.call);
+    return talk_finish(talk, &query->sizes.call);
 }
 
 struct damage_search {
@@ -35,15 +64,12 @@ static void visit_copy(void *context,
     if (copy->hole_end > 0) search->visit(search->context, search->broker, topic, partition);
 }
 
-void log_dirs_each_damaged(struct talk *talk,
-                           int32_t broker,
+void log_dirs_each_damaged(const struct log_dirs_query *query,
                            log_dirs_visitor *visit,
                            void *context)
 {
-    uint8_t tags[REPAIR_LIST_REQUEST_TAGS_BYTES];
-    struct describe_log_dirs_request request = {.tags = repair_list_request_write(false, tags)};
-    struct talk_question question = {&wire_describe_log_dirs_request, &request, 5, NULL};
-    const log_dirs *report = talk_try(talk, TALK_BROKER(broker), &question);
+    const log_dirs *report = query->damage.call.response;
+    int32_t broker = query->damage.call.to.number;
     if (report != NULL && report->results.count > 0 && repair_list_present(report->tags))
         survey_each_copy(report, visit_copy, &(struct damage_search){broker, visit, context});
 }

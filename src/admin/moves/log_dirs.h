@@ -9,18 +9,24 @@ typedef struct describe_log_dirs_response log_dirs;
 typedef struct describe_log_dirs_response_describe_log_dirs_result log_directory;
 typedef struct describe_log_dirs_request_describable_log_dir_topic log_dirs_topic;
 
-/* A `count` of -1 lists all topics. In the client's arena. NULL: see talk->problem. */
-MUST_USE const log_dirs *log_dirs_try(struct talk *talk,
-                                      int32_t broker,
-                                      log_dirs_topic *topics,
-                                      int32_t count);
+/* The requests to one broker. Start those of all brokers before waiting for any. */
+struct log_dirs_query;
+
+/* A `count` of -1 lists all topics. The query is in the client's arena, and borrows `topics` until
+ * log_dirs_finish(), which must follow. NULL: out of memory, which is reported. */
+MUST_USE struct log_dirs_query *log_dirs_start(struct talk *talk,
+                                               int32_t broker,
+                                               log_dirs_topic *topics,
+                                               int32_t count);
+
+/* Waits for the response; may be repeated. NULL: `query` is NULL, or see talk->problem. */
+MUST_USE const log_dirs *log_dirs_finish(struct talk *talk, struct log_dirs_query *query);
 
 typedef void log_dirs_visitor(void *context, int32_t broker, struct view topic, int32_t partition);
 
-/* Asks the broker for its replicas that have damaged ranges. Apache Kafka reports none, and a
- * failure is ignored. */
-void log_dirs_each_damaged(struct talk *talk,
-                           int32_t broker,
+/* The replicas with damaged ranges, from a finished query. Apache Kafka reports none, and a failure
+ * is ignored. */
+void log_dirs_each_damaged(const struct log_dirs_query *query,
                            log_dirs_visitor *visit,
                            void *context);
 

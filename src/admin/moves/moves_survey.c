@@ -113,10 +113,10 @@ static int compare_wanted(const void *left, const void *right)
                         ((const struct wanted *)right)->topic);
 }
 
-/* NULL: no move involves the broker, or it has not responded. */
-static const log_dirs *describe(struct talk *talk,
-                                const struct balance_batch *batch,
-                                int32_t broker)
+/* NULL: no move involves the broker, or out of memory. */
+static struct log_dirs_query *start_query(struct talk *talk,
+                                          const struct balance_batch *batch,
+                                          int32_t broker)
 {
     size_t count = 0;
     for (int32_t i = 0; i < batch->move_count; i++)
@@ -138,7 +138,7 @@ static const log_dirs *describe(struct talk *talk,
         topics[topic_count - 1].partitions.count++;
         indexes[i] = wanted[i].index;
     }
-    return log_dirs_try(talk, broker, topics, topic_count);
+    return log_dirs_start(talk, broker, topics, topic_count);
 }
 
 /* -1: the directory does not have the replica. */
@@ -203,16 +203,15 @@ static void add_damaged(void *context, int32_t broker, struct view topic, int32_
 
 static void read_host(struct talk *talk,
                       const struct balance_batch *batch,
-                      struct balance_host *host)
+                      struct balance_host *host,
+                      struct log_dirs_query *query)
 {
-    const log_dirs *response = describe(talk, batch, host->id);
+    const log_dirs *response = log_dirs_finish(talk, query);
     int64_t limit_bytes;
-    if (response != NULL && replica_limit_read(response->tags, &limit_bytes)) {
-        response = log_dirs_try(talk, host->id, NULL, -1);
-        if (response != NULL) host->limit_room_bytes = limit_bytes - log_dirs_used_bytes(response);
-    }
+    if (response != NULL && replica_limit_read(response->tags, &limit_bytes))
+        host->limit_room_bytes = limit_bytes - log_dirs_used_bytes(response);
     if (response == NULL || response->results.count <= 0) return;
-    log_dirs_each_damaged(talk, host->id, add_damaged, &(struct damage_list){&talk->arena, batch});
+    log_dirs_each_damaged(query, add_damaged, &(struct damage_list){&talk->arena, batch});
     host->disks = arena_get(&talk->arena, (size_t)response->results.count * sizeof(*host->disks));
     if (host->disks == NULL) return;
     const log_directory *directories = response->results.items;
@@ -221,6 +220,25 @@ static void read_host(struct talk *talk,
     host->open_count = host->disk_count;
     for (int32_t i = 0; i < response->results.count; i++)
         if (!is_open(response, &directories[i])) add_directory(batch, host, &directories[i]);
+}
+
+static void read_hosts(struct talk *talk, const struct balance_batch *batch)
+{
+    struct log_dirs_query **queries = (struct log_dirs_query **)talk_get(
+        talk, (size_t)batch->host_count * sizeof(struct log_dirs_query *));
+    if (queries == NULL) return;
+    for (int32_t i = 0; i < batch->host_count; i++)
+        queries[i] = start_query(talk, batch, batch->hosts[i].id);
+    talk_reach_all(talk); /* The throttles need the other brokers too. */
+    for (int32_t i = 0; i < batch->host_count; i++) {
+        const log_dirs *response = log_dirs_finish(talk, queries[i]);
+        int64_t limit_bytes;
+        /* All replicas count towards a disk limit. */
+        if (response != NULL && replica_limit_read(response->tags, &limit_bytes))
+            queries[i] = log_dirs_start(talk, batch->hosts[i].id, NULL, -1);
+    }
+    for (int32_t i = 0; i < batch->host_count; i++)
+        read_host(talk, batch, &batch->hosts[i], queries[i]);
 }
 
 static void update_growth(const struct talk *talk, struct move *own, struct balance_move *move)
@@ -249,9 +267,7 @@ bool moves_survey(struct talk *talk,
     for (int32_t i = 0; i < out->host_count; i++)
         out->hosts[i] = (struct balance_host){.id = talk->metadata->brokers.items[i].node_id,
                                               .limit_room_bytes = BALANCE_NO_LIMIT};
-    talk_reach_all(talk);
-    for (int32_t i = 0; i < out->host_count; i++)
-        read_host(talk, out, &out->hosts[i]);
+    read_hosts(talk, out);
     for (int32_t i = 0; i < count; i++)
         update_growth(talk, &moves[i], &out->moves[i]);
     if (talk->arena.failed) talk_report(talk, TALK_ERROR, "out of memory");

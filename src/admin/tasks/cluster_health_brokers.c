@@ -28,6 +28,7 @@ struct health_broker {
     int32_t id;
     bool fenced;
     struct talk_call call; /* The last. After a failure, the broker gets no other. */
+    bool asked;            /* The result of `call` has not been taken yet. */
     const struct describe_log_dirs_response *directories;
     struct list_offsets_request request;
     struct led_partition **led; /* By the positions of topic and partition in `request`. */
@@ -39,40 +40,69 @@ static bool responds(const struct health_broker *broker)
     return broker->call.state == TALK_RESPONDED;
 }
 
-/* NULL: the broker is not connected, or has failed now, which is reported. */
-static const void *ask(struct health *health,
-                       struct health_broker *broker,
-                       const struct talk_question *question)
+/* Each step starts its requests to all brokers before it waits, so that frozen brokers time out
+ * together. take_response() must follow. */
+static void start_request(struct health *health,
+                          struct health_broker *broker,
+                          struct talk_question question)
+{
+    if (!responds(broker)) return;
+    broker->call =
+        (struct talk_call){.to = TALK_BROKER(broker->id), .question = question, .attempts_max = 2};
+    broker->asked = true;
+    talk_start(health->talk, &broker->call);
+}
+
+/* NULL: the broker was not asked, or has failed now, which is reported. */
+static const void *take_response(struct health *health, struct health_broker *broker)
 {
     struct talk_call *call = &broker->call;
-    if (!responds(broker)) return NULL;
-    *call =
-        (struct talk_call){.to = TALK_BROKER(broker->id), .question = *question, .attempts_max = 2};
-    if (talk_try_call(health->talk, call) != NULL) return call->response;
+    if (!broker->asked) return NULL;
+    broker->asked = false;
+    if (talk_finish(health->talk, call) != NULL) return call->response;
     const char *reason = call->failure == DIAL_SILENT ? "it timed out"
                          : call->failure == DIAL_CLOSED
                              ? "it closed the connection without a response"
                              : call->problem;
     cluster_health_problem(health, "broker %d does not respond to %s: %s", broker->id,
-                           wire_api(question->request->api_key)->name, reason);
+                           wire_api(call->question.request->api_key)->name, reason);
     cluster_health_name(health, PROBLEM_BROKER_DOWN);
     return NULL;
 }
 
 /* ---- disks ----------------------------------------------------------------------------------- */
 
-/* The request also makes the broker sync its idle directories, for the next report. */
-static void sample_disks(struct health *health, struct health_broker *broker)
+typedef bool broker_filter(const struct health_broker *broker);
+
+static void start_log_dirs(struct health *health,
+                           const struct describe_log_dirs_request *request,
+                           broker_filter *wanted)
+{
+    struct talk_question question = {&wire_describe_log_dirs_request, request, 4, NULL};
+    for (int32_t i = 0; i < health->broker_count; i++)
+        if (wanted(&health->brokers[i])) start_request(health, &health->brokers[i], question);
+}
+
+/* The request also makes a broker sync its idle directories, for the next report. */
+static void sample_disks(struct health *health, broker_filter *wanted)
 {
     struct describe_log_dirs_request request = {.tags = DISK_REPORT_REQUEST};
-    struct talk_question question = {&wire_describe_log_dirs_request, &request, 4, NULL};
-    const struct describe_log_dirs_response *response = ask(health, broker, &question);
-    if (response != NULL) broker->directories = response;
+    start_log_dirs(health, &request, wanted);
+    for (int32_t i = 0; i < health->broker_count; i++) {
+        const void *response = take_response(health, &health->brokers[i]);
+        if (response != NULL) health->brokers[i].directories = response;
+    }
 }
 
 static bool find_reports(const struct health_broker *broker, struct reader *entries)
 {
     return broker->directories != NULL && disk_report_find(broker->directories->tags, entries);
+}
+
+static bool has_reports(const struct health_broker *broker)
+{
+    struct reader unused;
+    return find_reports(broker, &unused);
 }
 
 static void count_set_aside(void *context, const struct survey_set_aside *entry)
@@ -83,29 +113,33 @@ static void count_set_aside(void *context, const struct survey_set_aside *entry)
 }
 
 /* As of the broker's last listing, so that this reads no disk. */
-static void sample_set_aside(struct health *health, struct health_broker *broker)
+static void sample_set_aside(struct health *health)
 {
     uint8_t tags[REPAIR_LIST_REQUEST_TAGS_BYTES];
-    struct reader unused;
     struct describe_log_dirs_request request = {.tags = repair_list_request_write(false, tags)};
-    struct talk_question question = {&wire_describe_log_dirs_request, &request, 4, NULL};
-    const struct describe_log_dirs_response *response =
-        find_reports(broker, &unused) ? ask(health, broker, &question) : NULL;
-    if (response != NULL) survey_each_set_aside(response, count_set_aside, health);
+    start_log_dirs(health, &request, has_reports);
+    for (int32_t i = 0; i < health->broker_count; i++) {
+        const void *response = take_response(health, &health->brokers[i]);
+        if (response != NULL) survey_each_set_aside(response, count_set_aside, health);
+    }
 }
 
-static void sample_problems(struct health *health, struct health_broker *broker)
+static void sample_problems(struct health *health)
 {
-    struct reader unused;
     struct describe_log_dirs_request request = {.tags = PROBLEM_LIST_REQUEST};
-    struct talk_question question = {&wire_describe_log_dirs_request, &request, 4, NULL};
-    /* A response without the reports of the disks shows why there are no others either. */
-    const struct describe_log_dirs_response *response =
-        find_reports(broker, &unused) ? ask(health, broker, &question) : broker->directories;
-    if (response == NULL)
-        coverage_add_down_broker(&health->coverage, broker->id);
-    else if (!cluster_problems_add_response(health->talk, &health->reported, broker->id, response))
-        cluster_health_problem(health, "the problems of broker %d were not checked", broker->id);
+    start_log_dirs(health, &request, has_reports);
+    for (int32_t i = 0; i < health->broker_count; i++) {
+        struct health_broker *broker = &health->brokers[i];
+        /* A response without the reports of the disks shows why there are no others either. */
+        const struct describe_log_dirs_response *response =
+            has_reports(broker) ? take_response(health, broker) : broker->directories;
+        if (response == NULL)
+            coverage_add_down_broker(&health->coverage, broker->id);
+        else if (!cluster_problems_add_response(health->talk, &health->reported, broker->id,
+                                                response))
+            cluster_health_problem(health, "the problems of broker %d were not checked",
+                                   broker->id);
+    }
 }
 
 static bool is_offline(const struct health_broker *broker, struct view path)
@@ -284,12 +318,16 @@ static void take_offset(struct health_broker *broker,
 
 /* A consumer is told the high watermark, and a broker the log end offset. Dohle takes a user
  * without ClusterAction for a consumer, so that only errors show. */
-static void sample_offsets(struct health *health, struct health_broker *broker, int32_t replica_id)
+static void start_offsets(struct health *health, struct health_broker *broker, int32_t replica_id)
 {
     struct talk_question question = {&wire_list_offsets_request, &broker->request, 7, NULL};
     broker->request.replica_id = replica_id;
-    const struct list_offsets_response *response =
-        broker->uncommitted > 0 ? ask(health, broker, &question) : NULL;
+    if (broker->uncommitted > 0) start_request(health, broker, question);
+}
+
+static void take_offsets(struct health *health, struct health_broker *broker)
+{
+    const struct list_offsets_response *response = take_response(health, broker);
     for (int32_t t = 0; response != NULL && t < response->topics.count; t++) {
         const struct list_offsets_response_list_offsets_topic_response *topic =
             &response->topics.items[t];
@@ -379,37 +417,40 @@ void cluster_health_brokers_sample(struct health *health)
             &health->coverage,
             "stalled partitions, because this user lacks the ClusterAction permission");
     connect_all(health, cluster);
+    for (int32_t i = 0; i < health->broker_count; i++)
+        await_connection(health, &health->brokers[i]);
+    sample_disks(health, responds);
+    if (health->only_broker >= 0) return;
+    sample_set_aside(health);
     for (int32_t i = 0; i < health->broker_count; i++) {
         struct health_broker *broker = &health->brokers[i];
-        await_connection(health, broker);
-        sample_disks(health, broker);
-        if (health->only_broker >= 0) return;
-        sample_set_aside(health, broker);
         if (!list_partitions(talk, broker))
             cluster_health_problem(health, "the partitions of broker %d were not checked",
                                    broker->id);
-        sample_offsets(health, broker, broker->id);
-        sample_problems(health, broker); /* After the logs that it leads were opened. */
-        if (restricted && responds(broker) && !broker->fenced)
-            coverage_find_hidden_topics(&health->coverage, talk, broker->id);
+        start_offsets(health, broker, broker->id);
     }
+    for (int32_t i = 0; i < health->broker_count; i++)
+        take_offsets(health, &health->brokers[i]);
+    sample_problems(health); /* After the leaders have opened their logs. */
+    for (int32_t i = 0; restricted && i < health->broker_count; i++)
+        if (responds(&health->brokers[i]) && !health->brokers[i].fenced)
+            coverage_find_hidden_topics(&health->coverage, talk, health->brokers[i].id);
 }
 
 bool cluster_health_brokers_poll(struct health *health)
 {
     bool in_doubt = false;
+    for (int32_t i = 0; i < health->broker_count; i++)
+        start_offsets(health, &health->brokers[i], CONSUMER_ID);
     for (int32_t i = 0; i < health->broker_count; i++) {
         struct health_broker *broker = &health->brokers[i];
-        sample_offsets(health, broker, CONSUMER_ID);
+        take_offsets(health, broker);
         in_doubt |= responds(broker) && broker->uncommitted > 0;
     }
     /* A stalled partition may be waiting for the disk of any of its replicas. */
-    bool stalled = in_doubt;
-    for (int32_t i = 0; i < health->broker_count; i++) {
-        struct health_broker *broker = &health->brokers[i];
-        if (stalled || disks_in_doubt(broker)) sample_disks(health, broker);
-        in_doubt |= disks_in_doubt(broker);
-    }
+    sample_disks(health, in_doubt ? responds : disks_in_doubt);
+    for (int32_t i = 0; i < health->broker_count; i++)
+        in_doubt |= disks_in_doubt(&health->brokers[i]);
     return in_doubt;
 }
 

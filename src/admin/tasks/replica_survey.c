@@ -26,28 +26,47 @@ static int16_t report_error(const void *response)
     return ((const struct describe_log_dirs_response *)response)->error_code;
 }
 
-/* The first request makes the broker list its directories again. False: it is not authorized. */
-static bool ask_broker(struct talk *talk, struct survey_broker *broker)
+/* Returns whether the broker is still listing its directories. */
+static bool take_report(struct talk *talk,
+                        struct survey_broker *broker,
+                        const struct describe_log_dirs_response *response)
+{
+    bool outdated = false;
+    bool listed = repair_list_read(response->tags, &outdated);
+    broker->reached = true;
+    broker->connections = talk_broker_connections(talk, broker->id);
+    broker->report = !listed || response->results.count <= 0 ? NULL : response;
+    return outdated;
+}
+
+/* The first request makes a broker list its directories again. Returns NULL, or the problem. */
+static const char *ask_brokers(struct talk *talk, struct survey *survey)
 {
     uint8_t tags[REPAIR_LIST_REQUEST_TAGS_BYTES];
-    for (int i = 0; i < LISTING_POLLS; i++) {
-        struct describe_log_dirs_request request = {.tags =
-                                                        repair_list_request_write(i == 0, tags)};
-        struct talk_question question = {&wire_describe_log_dirs_request, &request, VERSION_MAX,
-                                         report_error};
-        const struct describe_log_dirs_response *response =
-            talk_try(talk, TALK_BROKER(broker->id), &question);
-        if (response == NULL) break;
-        if (response->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) return false;
-        bool outdated = false;
-        bool listed = repair_list_read(response->tags, &outdated);
-        broker->reached = true;
-        broker->connections = talk_broker_connections(talk, broker->id);
-        broker->report = !listed || response->results.count <= 0 ? NULL : response;
-        if (!outdated) break;
+    struct describe_log_dirs_request request = {.tags = repair_list_request_write(true, tags)};
+    struct talk_call *calls =
+        talk_try_all(talk, &(struct talk_question){&wire_describe_log_dirs_request, &request,
+                                                   VERSION_MAX, report_error});
+    if (calls == NULL) return "out of memory";
+    request.tags = repair_list_request_write(false, tags);
+    for (int polls = 1;; polls++) {
+        bool listing = false;
+        for (int32_t i = 0; i < survey->broker_count; i++) {
+            if (calls[i].error == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
+                return "CLUSTER_AUTHORIZATION_FAILED: this user may not describe the cluster";
+            if (calls[i].response != NULL &&
+                take_report(talk, &survey->brokers[i], calls[i].response))
+                listing = true;
+            else
+                calls[i].response = NULL; /* It is not asked again. */
+        }
+        if (!listing || polls == LISTING_POLLS) return NULL;
         talk_pause(talk, POLL_MS);
+        for (int32_t i = 0; i < survey->broker_count; i++)
+            if (calls[i].response != NULL) talk_start(talk, &calls[i]);
+        for (int32_t i = 0; i < survey->broker_count; i++)
+            (void)talk_finish(talk, &calls[i]);
     }
-    return true;
 }
 
 bool survey_take(struct talk *talk, struct survey *out)
@@ -60,14 +79,9 @@ bool survey_take(struct talk *talk, struct survey *out)
     }
     for (int32_t i = 0; i < count; i++)
         out->brokers[i].id = talk->metadata->brokers.items[i].node_id;
-    talk_reach_all(talk);
-    for (int32_t i = 0; i < count; i++) {
-        if (ask_broker(talk, &out->brokers[i])) continue;
-        (void)snprintf(talk->problem, sizeof(talk->problem),
-                       "CLUSTER_AUTHORIZATION_FAILED: this user may not describe the cluster");
-        return false;
-    }
-    return true;
+    const char *problem = ask_brokers(talk, out);
+    if (problem != NULL) (void)snprintf(talk->problem, sizeof(talk->problem), "%s", problem);
+    return problem == NULL;
 }
 
 /* ---- partitions ------------------------------------------------------------------------------ */

@@ -12,13 +12,33 @@ static bool is_selected(const struct repair_run *run, const struct problem_repor
                                (run->partition < 0 || run->partition == report->partition));
 }
 
+/* Returns an ended or unused call for each broker. NULL: no memory. */
+static struct talk_call *request_problems(const struct repair_run *run, const struct survey *survey)
+{
+    struct describe_log_dirs_request request = {.tags = PROBLEM_LIST_REQUEST};
+    struct talk_question question = {&wire_describe_log_dirs_request, &request, VERSION_MAX, NULL};
+    struct talk_call *calls = talk_get(survey->talk, (size_t)survey->broker_count * sizeof(*calls));
+    if (calls == NULL) return NULL;
+    for (int32_t i = 0; i < survey->broker_count; i++) {
+        const struct survey_broker *broker = &survey->brokers[i];
+        calls[i] = (struct talk_call){.to = TALK_BROKER(broker->id), .question = question};
+        if (broker->report != NULL && (run->broker < 0 || run->broker == broker->id))
+            talk_start(survey->talk, &calls[i]);
+    }
+    for (int32_t i = 0; i < survey->broker_count; i++) {
+        (void)talk_finish(survey->talk, &calls[i]);
+        calls[i].question.body = NULL;
+    }
+    return calls;
+}
+
 /* A broker that gives no other report gives none of these. False: no memory. */
 static bool ask_brokers(struct repair_run *run,
                         const struct survey *survey,
                         struct cluster_problems *list)
 {
-    struct describe_log_dirs_request request = {.tags = PROBLEM_LIST_REQUEST};
-    struct talk_question question = {&wire_describe_log_dirs_request, &request, VERSION_MAX, NULL};
+    const struct talk_call *calls = request_problems(run, survey);
+    if (calls == NULL) return false;
     bool restricted = run->topic.null && coverage_may_be_restricted(survey->talk);
     for (int32_t i = 0; i < survey->broker_count; i++) {
         int32_t id = survey->brokers[i].id;
@@ -32,11 +52,10 @@ static bool ask_brokers(struct repair_run *run,
             coverage_add_other_server(&run->coverage, id);
             continue;
         }
-        const struct describe_log_dirs_response *response =
-            talk_try(survey->talk, TALK_BROKER(id), &question);
+        const struct describe_log_dirs_response *response = calls[i].response;
         if (response == NULL) {
             findings_name(run, PROBLEM_BROKER_DOWN);
-            findings_problem(run, "Broker %d does not respond: %s", id, survey->talk->problem);
+            findings_problem(run, "Broker %d does not respond: %s", id, calls[i].problem);
             coverage_add_down_broker(&run->coverage, id);
             continue;
         }
