@@ -47,7 +47,7 @@ ROWS = [
     Row("topic alter t --partitions 2 -c retention.ms=-1", "enlarged"),
     Row("topic list", r"\nt +2 "),
     Row("config describe --topic t", r"retention.ms\W+-1"),
-    Row("produce t -p 0 -X enable.idempotence=true", "2 records", data="a\nb\n"),
+    Row("produce t -p 0", "2 records", data="a\nb\n"),
     Row("produce t -p 0 -f json", "1 record", data='{"value":"c","timestamp":0}\n'),
     Row("consume t", r"\Aa\nb\nc\n(?![abc]\n)"),
     Row("topic describe t", r"\n +0 .* 0 +3\n"),
@@ -216,3 +216,73 @@ def test_a_command_follows_a_coordinator_and_a_leader_to_another_broker() -> Non
             server.control(f"remove {rule}")
         assert re.search("t-0 +0 +1 +1", described.result())
         assert {request["node"] for request in server.control("requests api=OffsetFetch")["requests"]} == {1, 2}
+
+
+@pytest.mark.parametrize(("options", "idempotent"), [
+    ("", True), ("-X max.in.flight.requests.per.connection=1", True), ("-X max.in.flight=6", False),
+    ("--acks 1", False), ("-X retries=0", False), ("-X enable.idempotence=false", False)])
+def test_produce_is_idempotent_unless_a_setting_conflicts(options: str, idempotent: bool) -> None:
+    with started("--topic t:1") as server:
+        if idempotent:
+            server.control("add api=Produce lose_response times=1")
+        server.dohle(f"produce t {options}", "a\n")
+        until(lambda: server.dohle("consume t"))
+        assert server.dohle("consume t") == "a\n"
+        assert bool(server.control("requests api=InitProducerId")["requests"]) == idempotent
+
+
+def test_only_plain_produce_continues_without_a_producer_id() -> None:
+    with started("--topic t:1") as server:
+        server.control("add api=InitProducerId error=CLUSTER_AUTHORIZATION_FAILED")
+        command = "produce", "t", "-b", server.address, "--timeout", 60
+        assert "no producer id (CLUSTER_AUTHORIZATION_FAILED)" in check_dohle(*command, input="a\n").stderr
+        check_dohle(*command, "-X", "enable.idempotence=true", input="b\n", status=1)
+        check_dohle(*command, "-f", "json", input='{"value":"c"}\n', status=1)
+        assert server.dohle("consume t") == "a\n"
+
+
+@pytest.mark.parametrize("action", ["error=COORDINATOR_LOAD_IN_PROGRESS", "delay_ms=600000"])
+def test_produce_stops_waiting_for_a_producer_id(action: str) -> None:
+    """The short timeout may end a run early on a slow machine, so any run may be the one that succeeds."""
+    with started("--topic t:1") as server:
+        server.control(f"add api=InitProducerId {action}")
+        done = until(lambda: (run := run_dohle("produce", "t", "-b", server.address, "--timeout", 2, input="a\n")).returncode == 0 and run)
+        assert "can store a record twice" in done.stderr
+
+
+@pytest.mark.parametrize("error", ["REQUEST_TIMED_OUT", "NOT_CONTROLLER"])
+def test_a_change_that_was_made_despite_an_error_is_a_success(error: str) -> None:
+    with started("") as server:
+        for api, line in ("CreateTopics", "create t"), ("CreatePartitions", "alter t --partitions 2"), ("DeleteTopics", "delete t"):
+            server.control(f"add api={api} error={error} apply times=1")
+            assert "the cluster shows the change" in check_dohle("topic", *line.split(), "-b", server.address, "--timeout", 60).stderr
+
+
+def test_an_error_that_may_hide_a_change_says_so() -> None:
+    with started("--topic t:1") as server:
+        server.dohle("group reset-offsets g -t t --to-earliest")
+        server.control("add api=DeleteGroups error=NOT_COORDINATOR apply times=1")
+        server.control("add api=CreateTopics error=REQUEST_TIMED_OUT")
+        for line in "group delete g", "topic create u":
+            assert re.search(UNSURE, check_dohle(*line.split(), "-b", server.address, "--timeout", 60, status=1).stderr)
+
+
+def test_features_are_read_again_after_a_lost_response() -> None:
+    with started("") as server:
+        rule = server.control("add api=ApiVersions lose_response skip=1 times=1")["id"]
+        assert "metadata.version=" in server.dohle("cluster features")
+        assert server.control(f"rule {rule}")["fired"] == 1
+
+
+def test_surveys_ask_all_brokers_before_any_responds() -> None:
+    surveys = [("cluster health", "api=DescribeLogDirs"), ("cluster health", "api=DescribeLogDirs skip=2"), ("repair", "api=DescribeLogDirs"),
+               ("cluster rebalance --dry-run", "api=DescribeLogDirs"), ("cluster rebalance -t t -r 2", "api=DescribeLogDirs topic=t")]
+    with started("--nodes 2 --set default.replication.factor=1 --topic t:1") as server:
+        for number, (line, matcher) in enumerate(surveys):
+            rules = [server.control(f"add {matcher} client=c{number} node={node} delay_ms=3600000")["id"] for node in (1, 2)]
+            with subprocess.Popen([DOHLE, *line.split(), "-b", server.address, "--timeout", "3600", "-X", f"client.id=c{number}"],
+                                  stdout=subprocess.DEVNULL) as command:
+                try:
+                    until(lambda rules=rules: all(server.control(f"rule {rule}")["fired"] for rule in rules), lambda line=line: line)
+                finally:
+                    command.kill()
