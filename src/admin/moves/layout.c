@@ -194,6 +194,7 @@ static void read_disks(struct talk *talk,
 {
     const log_dirs *response = log_dirs_finish(talk, query);
     broker->unreachable = response == NULL;
+    if (broker->unreachable) talk_report(talk, TALK_WARNING, "%s", talk->problem);
     if (response == NULL)
         memcpy(layout->size_problem, talk->problem, sizeof(layout->size_problem));
     else if (response->error_code != KAFKA_NONE || response->results.count <= 0)

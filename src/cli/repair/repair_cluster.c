@@ -175,11 +175,20 @@ static void list_election(struct repair_run *run,
         copy->broker, kept_by(copy).bytes);
 }
 
+static const char *offline_reason(const struct survey_partition *partition)
+{
+    for (uint32_t i = 0; i < partition->count; i++)
+        if (partition->copies[i].broker == partition->state->leader_id &&
+            partition->copies[i].condition == COPY_DOWN)
+            return "its leader does not respond";
+    return "no replica is known to have all committed records";
+}
+
 static void list_offline(struct repair_run *run, const struct survey_partition *partition)
 {
     findings_name(run, PROBLEM_PARTITION_OFFLINE);
-    findings_problem(run, "%s is offline: no replica is known to have all committed records.",
-                     name_of(partition).bytes);
+    findings_problem(run, "%s is offline: %s.", name_of(partition).bytes,
+                     offline_reason(partition));
     for (uint32_t i = 0; i < partition->count; i++)
         list_copy(run, partition, &partition->copies[i]);
     const char *internal = topic_guard_loss(partition->topic, VIEW_NULL);

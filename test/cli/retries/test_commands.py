@@ -286,3 +286,12 @@ def test_surveys_ask_all_brokers_before_any_responds() -> None:
                     until(lambda rules=rules: all(server.control(f"rule {rule}")["fired"] for rule in rules), lambda line=line: line)
                 finally:
                     command.kill()
+
+
+def test_surveys_name_a_broker_that_does_not_respond() -> None:
+    """The short timeout may end a run before its survey on a slow machine."""
+    with started("--topic t:1") as server:
+        server.control("add api=DescribeLogDirs delay_ms=3600000")
+        options = "-b", server.address, "--timeout", 1
+        until(lambda: "t-0 is offline: its leader does not respond" in run_dohle("repair", *options).stdout)
+        until(lambda: "warning: DescribeLogDirs: broker 1 " in run_dohle("cluster", "rebalance", "--dry-run", *options).stderr)
