@@ -17,6 +17,7 @@ static bool *cut_of(const struct world *world,
                     const struct server *server,
                     const struct world_partition *partition)
 {
+    assert(partition != &world->metadata);
     return &world->bit_rot->cut[partition - world->partitions][server->id - 1];
 }
 
@@ -24,7 +25,8 @@ bool bit_rot_has_cut(const struct world *world,
                      const struct server *server,
                      const struct world_partition *partition)
 {
-    return world->bit_rot != NULL && *cut_of(world, server, partition);
+    return world->bit_rot != NULL && partition != &world->metadata &&
+           *cut_of(world, server, partition);
 }
 
 void bit_rot_note_complete(struct world *world,
