@@ -114,9 +114,10 @@ static bool has_successor(const struct world *world, uint32_t index)
  * The copy of a deleted topic is left to the server. */
 static void remove_outdated_copies(struct world *world, struct server *server)
 {
+    bool had_fault = server->impaired || bit_rot_explains_offline_directory(world, server);
     for (uint32_t i = 0; i < world->partition_count; i++) {
         uint8_t *suspects = &world->partitions[i].maybe_outdated[server->id - 1];
-        if (*suspects != 0 && server->impaired && !has_successor(world, i))
+        if (*suspects != 0 && had_fault && !has_successor(world, i))
             remove_if_duplicate(world, server, world->partitions[i].ledger.name, *suspects);
         *suspects = 0;
     }

@@ -26,6 +26,9 @@ bool bit_rot_before_start(struct world *world, struct server *server);
  * then repairs that before the next start. */
 bool bit_rot_explains_exit(struct world *world, const struct server *server);
 
+/* Whether a damaged meta.properties may have kept one of the server's log directories offline. */
+bool bit_rot_explains_offline_directory(const struct world *world, const struct server *server);
+
 /* The cluster has not recovered by itself: take the next step of the manual. It runs the world. */
 void bit_rot_operate(struct world *world);
 

@@ -235,6 +235,11 @@ bool bit_rot_explains_exit(struct world *world, const struct server *server)
     return explains;
 }
 
+bool bit_rot_explains_offline_directory(const struct world *world, const struct server *server)
+{
+    return world->bit_rot != NULL && world->bit_rot->had_meta_flaw[server->id - 1];
+}
+
 void bit_rot_operate(struct world *world)
 {
     struct bit_rot *rot = world->bit_rot;
