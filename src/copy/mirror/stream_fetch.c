@@ -65,15 +65,34 @@ static void prepare(struct streams *streams,
     fetch->count++;
 }
 
+/* A broker adds partitions before it forgets any, so those that a request forgets join with the
+ * next one. They may have had another leader since they were forgotten. */
+static partition_list find_joining(const struct streams *streams, struct stream_leader *leader)
+{
+    partition_list joining = {0};
+    struct list later;
+    list_init(&later);
+    backup_foreach (each, leader->forgotten) {
+        struct stream_partition *partition =
+            streams_find_fetched(streams, each->topic, each->topic_id, each->partitions.items[0]);
+        if (partition == NULL || partition->leader != leader || partition->state != STREAM_JOINING)
+            continue;
+        list_remove(&partition->link);
+        list_append(&later, &partition->link);
+    }
+    list_foreach (link, &leader->partitions[STREAM_JOINING])
+        *BACKUP_ADD(&leader->session.buffer->arena, joining) = partition_at(link);
+    list_foreach (link, &later)
+        streams_move(partition_at(link), STREAM_JOINING);
+    return joining;
+}
+
 static void send_session(struct streams *streams, struct stream_leader *leader)
 {
     struct stream_fetch *fetch = &leader->session;
     struct fetch_request *request = &fetch->request;
-    partition_list joining = {0};
     fetch->buffer = streams_new_buffer(streams);
-    list_foreach (link, &leader->partitions[STREAM_JOINING])
-        if (partition_at(link)->forgotten_in != fetch->count + 1)
-            *BACKUP_ADD(&fetch->buffer->arena, joining) = partition_at(link);
+    partition_list joining = find_joining(streams, leader);
     prepare(streams, leader, fetch, &joining);
     request->max_bytes = (int32_t)bytes_for(streams, leader);
     request->session_id = leader->session_id;

@@ -51,6 +51,12 @@ struct stream_writer {
 
 /* ---- streams.c ------------------------------------------------------------------------------- */
 
+/* Like streams_find(), but by the id if the name is empty, as in later versions of Fetch. */
+struct stream_partition *streams_find_fetched(const struct streams *streams,
+                                              struct view topic,
+                                              struct uuid id,
+                                              int32_t index);
+
 /* Moves a partition to the end of its leader's list for a running state. */
 void streams_move(struct stream_partition *partition, enum stream_state state);
 

@@ -14,17 +14,6 @@ struct reading {
     uint32_t served_count; /* Partitions with new batches or an error. */
 };
 
-static struct stream_partition *find_partition(const struct streams *streams,
-                                               const topic_response *in,
-                                               int32_t index)
-{
-    if (in->topic.size > 0) return streams_find(streams, in->topic, index);
-    struct map_node *node = map_find(&streams->by_id, view_of(&in->topic_id, sizeof(in->topic_id)));
-    return node == NULL
-               ? NULL
-               : streams_find(streams, container_of(node, struct stream_topic, by_id)->name, index);
-}
-
 static bool may_have_lost_tombstones(const struct streams *streams,
                                      const struct stream_partition *partition)
 {
@@ -92,11 +81,8 @@ static bool take_partition(const struct reading *reading,
 }
 
 /* A session omits what it has sent before. So a partition that has not used a response leaves the
- * session before it joins again. `partition` may be NULL. */
-static void forget(struct stream_leader *leader,
-                   const topic_response *in,
-                   int32_t index,
-                   struct stream_partition *partition)
+ * session before it joins again. */
+static void forget(struct stream_leader *leader, const topic_response *in, int32_t index)
 {
     struct arena *arena = &leader->forgotten_arena;
     if (leader->session_id == 0) return;
@@ -105,15 +91,13 @@ static void forget(struct stream_leader *leader,
     out->topic_id = in->topic_id;
     out->partitions.count = 1;
     *BACKUP_ARRAY(arena, out->partitions.items, 1) = index;
-    if (partition != NULL && (partition->leader == leader || partition->leader == NULL))
-        partition->forgotten_in = leader->session.count + 1;
 }
 
 static void take_topic(struct reading *reading, const topic_response *in)
 {
     backup_foreach (data, in->partitions) {
         struct stream_partition *partition =
-            find_partition(reading->streams, in, data->partition_index);
+            streams_find_fetched(reading->streams, in->topic, in->topic_id, data->partition_index);
         bool is_expected = partition != NULL && partition->leader == reading->leader &&
                            partition->state == reading->state;
         reading->size_bytes += data->records.size;
@@ -121,7 +105,7 @@ static void take_topic(struct reading *reading, const topic_response *in)
         if (reading->state == STREAM_FOLLOWING &&
             !(is_expected &&
               (partition->state == STREAM_JOINING || partition->state == STREAM_FOLLOWING)))
-            forget(reading->leader, in, data->partition_index, partition);
+            forget(reading->leader, in, data->partition_index);
     }
 }
 

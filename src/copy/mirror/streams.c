@@ -256,6 +256,18 @@ struct stream_partition *streams_find(const struct streams *streams,
                : found->partitions.items[index];
 }
 
+struct stream_partition *streams_find_fetched(const struct streams *streams,
+                                              struct view topic,
+                                              struct uuid id,
+                                              int32_t index)
+{
+    if (topic.size > 0) return streams_find(streams, topic, index);
+    struct map_node *node = map_find(&streams->by_id, view_of(&id, sizeof(id)));
+    return node == NULL
+               ? NULL
+               : streams_find(streams, container_of(node, struct stream_topic, by_id)->name, index);
+}
+
 /* Its memory stays until its appends have their responses. */
 static void remove_topic(struct streams *streams, struct stream_topic *topic)
 {

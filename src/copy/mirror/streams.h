@@ -57,8 +57,7 @@ struct stream_partition {
     struct stream_writer *writer; /* Has all its unacknowledged appends, so they stay in order. */
     uint32_t append_count;
     uint64_t turn; /* The number of its leader's backlog requests when it last got records. */
-    uint32_t batch_bytes;  /* Of the last batch, or 0. */
-    uint64_t forgotten_in; /* The number of the request that removes it from the session. */
+    uint32_t batch_bytes; /* Of the last batch, or 0. */
 };
 
 struct stream_topic {

@@ -98,6 +98,21 @@ def test_a_frozen_destination_broker_delays_only_its_partitions(source, far):
         until(lambda: offset(cluster[2], "inward", 1 - healthy) == 20, "the frozen broker's records")
 
 
+def test_partitions_return_to_a_leader_that_has_kept_its_fetch_session(far, target):
+    cluster, _, addresses = far
+    cluster.create_topic("returning", assignment=[[2, 1], [1, 2], [2, 1]])
+    with following(addresses[0], target.address, "-t", "returning", "--replication-factor", 1, "--interval", 3600):
+        for leaders in ((2, 1, 2), (2, 2, 2), (1, 1, 1)):
+            partitions = [{"PartitionIndex": index, "Replicas": [leader, 3 - leader]} for index, leader in enumerate(leaders)]
+            accepted(cluster, "AlterPartitionReassignments", 0, {"Topics": [{"Name": "returning", "Partitions": partitions}]})
+            cluster.settle()
+            cluster.restore_preferred_leaders()
+            cluster.settle()
+            for index in (0, 1, 0, 1):  # The first records may be copied outside the session.
+                at = write(cluster[leaders[index]], "returning", b"v", partition=index)
+                until(lambda index=index, at=at: offset(target, "returning", index) > at, "the record")
+
+
 def test_a_batch_crosses_the_link_once(far, target):
     cluster, link, addresses = far
     cluster.create_topic("once", assignment=[[1]])
