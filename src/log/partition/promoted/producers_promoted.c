@@ -37,6 +37,19 @@ static bool has_written_since_promotion(const struct epochs *epochs,
            copy_range_of(epochs_latest(epochs));
 }
 
+/* Whether the producer may have written the missing sequences to the other cluster. librdkafka
+ * does not survive a refusal. A deleted batch counts as having the log's first epoch. */
+static bool has_been_away(const struct epochs *epochs,
+                          const struct producer *own,
+                          const struct batch_header *header)
+{
+    if (last_offset(own) < 0 || epochs->count == 0) return false;
+    int32_t epoch = MAX(epochs_at(epochs, last_offset(own)), epochs->entries[0].epoch);
+    return copy_range_of(epoch) < copy_range_of(epochs_latest(epochs)) &&
+           (header->producer_epoch > own->epoch ||
+            header->base_sequence > own->batches[own->batch_count - 1].sequence_last);
+}
+
 int producers_check_promoted(const struct producers *producers,
                              const struct epochs *epochs,
                              const struct batch_header *header,
@@ -51,17 +64,24 @@ int producers_check_promoted(const struct producers *producers,
         !is_retry(header, create_ms, first_time))
         return LOG_E_SEQUENCE;
     const struct producer *own = producers_find(producers, id);
-    if (has_written_since_promotion(epochs, own)) return result;
+    /* A copied batch can be retried again after the batches that followed it. */
+    if (result != LOG_E_SEQUENCE && has_written_since_promotion(epochs, own)) return result;
     if (header->base_sequence == 0 && producers->map.count > FIRST_BATCH_SEARCH_MAX) return result;
     map_foreach (node, &producers->map) {
         const struct producer *copied = container_of(node, struct producer, node);
-        if ((uint32_t)copied->id != (uint32_t)id || last_offset(copied) <= last_offset(own) ||
+        struct producer_batch stored;
+        if ((uint32_t)copied->id != (uint32_t)id || copied == own ||
             has_written_since_promotion(epochs, copied))
             continue;
-        int as_copied = check_as(producers, *header, copied->id, first_time);
-        if (as_copied == LOG_DUPLICATE && is_retry(header, create_ms, first_time))
+        bool is_newer = last_offset(copied) > last_offset(own);
+        int as_copied = check_as(producers, *header, copied->id, &stored);
+        if (as_copied == LOG_DUPLICATE && (is_newer || result == LOG_E_SEQUENCE) &&
+            is_retry(header, create_ms, &stored)) {
+            *first_time = stored;
             return LOG_DUPLICATE;
-        if (as_copied == LOG_OK) result = LOG_OK; /* It has returned from the other cluster. */
+        }
+        /* It has returned from the other cluster. */
+        if (as_copied == LOG_OK && is_newer) result = LOG_OK;
     }
-    return result;
+    return result == LOG_E_SEQUENCE && has_been_away(epochs, own, header) ? LOG_OK : result;
 }

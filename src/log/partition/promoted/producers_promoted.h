@@ -8,7 +8,8 @@
 
 /* Like producers_check(), for a client's batch outside a transaction, in a log that was a copy.
  * `create_ms` is the batch's largest timestamp, or -1 if the log replaces timestamps.
- * O(producers) for a producer's first batch since the promotion, else O(log epochs). */
+ * O(producers) for a producer's first batch since the promotion or one out of sequence, else
+ * O(log epochs). */
 MUST_USE int producers_check_promoted(const struct producers *producers,
                                       const struct epochs *epochs,
                                       const struct batch_header *header,
