@@ -73,12 +73,16 @@ static bool is_from_consumer(const struct epoch *item)
 }
 
 /* A consumer with an epoch of an earlier range has read the source's records, there or here. This
- * log has the same records up to its next promotion (base/copy_ranges.h). */
-static struct log_epoch_end end_for_consumer(const struct log *log, int32_t epoch)
+ * log has the same records up to its next promotion (base/copy_ranges.h). Until then, every
+ * leader copies the same records, so no election ends an epoch's records either. */
+static struct log_epoch_end end_for_consumer(struct replica *replica, int32_t epoch)
 {
+    const struct log *log = replica->log;
     int32_t range = copy_range_of(epoch);
     int32_t latest = copy_range_of(log_epoch_latest(log));
-    if (epoch < 0 || range >= latest) return log_epoch_end(log, epoch);
+    bool is_copy = !copy_range_is_writable(latest) && replica_is_restoring(replica);
+    if (epoch < 0 || epoch > log_epoch_latest(log) || (range == latest && !is_copy))
+        return log_epoch_end(log, epoch);
     while (range < latest) {
         int64_t end = log_epoch_end(log, (range + 1) * COPY_RANGE_EPOCHS - 1).end;
         range = MAX(copy_range_of(log_epoch_at(log, end)), range + 1);
@@ -108,7 +112,7 @@ static enum replica_step epoch_step(struct replica_item *base)
         if (!tags.null) item->out->tags = tags;
     }
     struct log_epoch_end end = is_from_consumer(item)
-                                   ? end_for_consumer(replica->log, item->in->leader_epoch)
+                                   ? end_for_consumer(base->wait.replica, item->in->leader_epoch)
                                    : log_epoch_end(replica->log, item->in->leader_epoch);
     item->out->leader_epoch = end.epoch;
     item->out->end_offset = end.end;

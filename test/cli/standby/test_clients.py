@@ -4,8 +4,8 @@ import time
 import pytest
 from copies import GROUP_ID_NOT_FOUND, OUT_OF_ORDER_SEQUENCE_NUMBER, OWN_IDS, RANGE, UNKNOWN_MEMBER_ID, epoch_end, leader_epoch, producer_id, promote
 from dohle import Node, until
-from support import SMALL, Producer, backup, batch, commit, dohle, mirror, new_archive, offset, restore, write
-from topic_calls import errors_of
+from support import SMALL, Producer, accepted, backup, batch, commit, committed, dohle, mirror, new_archive, offset, restore, write
+from topic_calls import delete_records, errors_of
 from topic_client import ask, create, produce_errors
 
 INVALID_PRODUCER_EPOCH, UNKNOWN_TOPIC_ID = 47, 100
@@ -42,7 +42,7 @@ def test_producers_and_consumers_continue(nodes, move):
     assert [send(prod, old, sequence) for sequence in range(3)] == [0, 1, 2]
     move(prod, standby)
     assert min(producer_id(standby), Producer(standby, "local").id, Producer(standby, "new").id) >= OWN_IDS
-    assert [send(standby, old, sequence) for sequence in (1, 2, 3, 3)] == [1, 2, 3, 3]
+    assert [send(standby, old, sequence) for sequence in (1, 2, 3) * 2] == [1, 2, 3] * 2
     same_id = batch(b"other", pid=old, producer_epoch=0, sequence=3, first_ms=NOW_MS - 1)
     assert produce_errors(standby, "t", same_id) == [OUT_OF_ORDER_SEQUENCE_NUMBER]
     assert {epoch_end(standby, epoch, version) for epoch in (0, 57, RANGE) for version in (2, 4)} == {3}
@@ -77,7 +77,7 @@ def test_elections_in_the_standby_rewind_no_consumer(nodes):
     for end in (1, 2):
         write(prod, "t", b"v")
         mirror("run", prod, standby, "--once")
-        assert (epoch_end(standby, 0), epoch_end(standby, 57)) == (end, end)
+        assert {epoch_end(standby, epoch) for epoch in (0, 57, RANGE)} == {end}
         assert standby.stop() == 0
         standby.start()
     promote(standby)
@@ -103,6 +103,34 @@ def test_clients_return_to_the_first_cluster(nodes, diverges):
     fail_over(standby, prod)
     assert [send(prod, old, sequence) for sequence in (1, 2)] == [1, 2]
     assert (epoch_end(prod, leader_epoch(standby)), offset(prod, "t")) == (2, 3)
+
+
+def test_a_producer_outlives_repeated_failovers_that_lose_its_last_batch(nodes):
+    source, target = nodes
+    producer = producer_id(source)
+    for at in range(5):
+        assert [send(source, producer, sequence) for sequence in (2 * at, 2 * at)] == [at, at]
+        assert produce_errors(source, "t", batch(b"gap", pid=producer, producer_epoch=0, sequence=2 * at + 2)) == [OUT_OF_ORDER_SEQUENCE_NUMBER]
+        commit(source, "g", "t", at + 1)
+        fail_over(source, target)
+        assert leader_epoch(target) > leader_epoch(source)
+        assert epoch_end(target, leader_epoch(source)) == committed(target, "g", "t") == at + 1
+        send(source, producer, 2 * at + 1)
+        source, target = target, source
+        mirror("demote", source, target, "--set-aside", new_archive(), "--yes")
+
+
+def test_a_producer_returns_to_a_topic_that_lacks_its_batches_from_the_standby(nodes):
+    prod, standby = nodes
+    producer = producer_id(prod)
+    send(prod, producer, 0)
+    fail_over(prod, standby)
+    mirror("demote", standby, prod, "--yes")
+    send(standby, producer, 1)
+    promote(prod)
+    assert send(prod, producer, 2) == 1
+    accepted(prod, *delete_records("t", [0], 2))
+    assert produce_errors(prod, "t", batch(b"gap", pid=producer, producer_epoch=0, sequence=4)) == [OUT_OF_ORDER_SEQUENCE_NUMBER]
 
 
 def test_members_of_the_source_are_told_to_join_again(nodes):
