@@ -2,6 +2,7 @@
  *
  * Partitions are looked up in the image first; what is left goes to the group. Versions that name
  * topics by id are answered by id, the others by name; the machine knows both. */
+#include "base/copy_ranges.h"
 #include "broker/broker.h"
 #include "broker/group/group_coordinator.h"
 #include "broker/security/auth.h"
@@ -127,11 +128,19 @@ static enum kafka_error commit_check_expected(const struct commit *commit,
     const struct offset_commit_request *in = commit->request->message;
     int64_t expected;
     if (!expected_offset_read(put->in->tags, &expected)) return KAFKA_NONE;
-    enum copies_state state = copies_state(node_of(commit->request->shard)->image, put->topic);
+    const struct image *image = node_of(commit->request->shard)->image;
+    enum copies_state state = copies_state(image, put->topic);
     if (state == COPIES_WRITABLE || state == COPIES_PROMOTING) return KAFKA_POLICY_VIOLATION;
     struct offsets_found found =
         offsets_find(groups, in->group_id, put->topic, put->in->partition_index, put->topic_id);
-    return found.unstable || found.offset != expected ? KAFKA_STALE_MEMBER_EPOCH : KAFKA_NONE;
+    const struct image_topic *topic = image_topic(image, put->topic);
+    const struct image_partition *partition =
+        topic == NULL ? NULL : image_partition(topic, put->in->partition_index);
+    /* A consumer may have committed the same offset again (commit_origin.h). */
+    bool is_local = partition != NULL && copy_range_of(found.leader_epoch) >=
+                                             MAX(copy_range_of(partition->leader_epoch), 1);
+    return is_local || found.unstable || found.offset != expected ? KAFKA_STALE_MEMBER_EPOCH
+                                                                  : KAFKA_NONE;
 }
 
 /* The records of what is left. The error of the whole, if the step cannot hold them. */
