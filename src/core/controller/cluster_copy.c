@@ -24,6 +24,9 @@ static const char *transition_fault(enum copies_state from,
     enum copies_state to = copies_state_of_id(request->id);
     bool by_command = request->origin == COPY_FROM_COMMAND;
     if (from == COPIES_WRITABLE) {
+        /* A second promotion would abort the transactions of local producers. */
+        if (to == COPIES_PROMOTING)
+            return "the topic has already been promoted; `dohle mirror status` lists the remaining mirrors";
         /* A tool may have saved the id before the promotion. */
         if (by_command || !is_id_of_command(request->id)) return NULL;
         return "the topic is writable, and only `dohle mirror demote` makes it a mirror; leave out " RESTORE_CONFIG;
@@ -54,7 +57,11 @@ enum kafka_error cluster_copy_check(const struct cluster *cluster,
     struct view before = copies_id(cluster->image, topic);
     if (!changes_id(before, request)) return KAFKA_NONE;
     *message = view_of_string(transition_fault(copies_state_of_id(before), request));
-    if (!message->null) return KAFKA_POLICY_VIOLATION;
+    return message->null ? cluster_copy_authorize(step, message) : KAFKA_POLICY_VIOLATION;
+}
+
+enum kafka_error cluster_copy_authorize(const struct step *step, struct view *message)
+{
     if (cluster_allows(step, CLUSTER_OP_ALTER, CLUSTER_ON_CLUSTER, CLUSTER_ON_CLUSTER_NAME))
         return KAFKA_NONE;
     *message = VIEW("a change of " RESTORE_CONFIG " needs the permission Alter on the cluster");

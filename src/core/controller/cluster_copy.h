@@ -28,6 +28,10 @@ enum kafka_error cluster_copy_check(const struct cluster *cluster,
                                     const struct cluster_copy_request *request,
                                     struct view *message);
 
+/* Whether the caller may set RESTORE_CONFIG, also on a new topic. KAFKA_NONE, or
+ * CLUSTER_AUTHORIZATION_FAILED and a constant in `message`. */
+enum kafka_error cluster_copy_authorize(const struct step *step, struct view *message);
+
 /* Adds the records that must precede the ConfigRecord of an allowed request, and leaves room for
  * `reserve` more. STEP_MORE: apply the step, and call it again. */
 MUST_USE enum step_result cluster_copy_change(const struct cluster *cluster,

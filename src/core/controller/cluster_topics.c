@@ -262,6 +262,9 @@ static bool creation_run(struct creation *creation, bool validate_only)
                                                    : creation_placed(creation, &partitions));
     if (!ok || creation->step->arena->failed) return false;
     partitions.leader_epoch = creation_leader_epoch(creation->in);
+    struct view fault;
+    if (partitions.leader_epoch > 0 && cluster_copy_authorize(creation->step, &fault) != KAFKA_NONE)
+        return creation_fail(creation, KAFKA_CLUSTER_AUTHORIZATION_FAILED, fault);
     uint32_t records = 1 + creation->config_count + creation_clears_elr(creation) +
                        partitions.count + (partitions.leader_epoch > 0);
     if (records > step_room(creation->step))

@@ -1,16 +1,18 @@
 """Who can end a copy, and what a standby logs, reports and refuses."""
+import pty
 import struct
+import subprocess
 
 import problems
 import pytest
 import topic_calls
 from config_client import TOPIC, alter, describe, try_alter
 from copies import ID, POLICY_VIOLATION, STALE_MEMBER_EPOCH, copy_id, promote
-from dohle import Node, until
+from dohle import DOHLE, Node, until
 from nodes import Cluster
 from registry_client import RegistryNode, record_schema
 from secured import Secured, acl
-from support import SMALL, TRANSACTIONAL, accepted, batch, commit, committed, dohle, mirror, offset, write
+from support import SMALL, TRANSACTIONAL, Producer, accepted, batch, commit, committed, consumed, dohle, mirror, offset, write
 from topic_calls import errors_of, values_of
 from topic_client import ask, create, produce_errors
 
@@ -52,6 +54,36 @@ def test_the_owner_of_a_topic_can_neither_promote_it_nor_avoid_the_audit_trail()
             until(lambda topic=topic: f"topic={topic} offsets=0:0" in cluster[1].log.read_text())
 
 
+def test_only_an_administrator_creates_a_copy():
+    with Secured() as cluster:
+        cluster.start().grant(acl("alice", "All Topic *"))
+        for state, error in (("mirror/a/b", CLUSTER_AUTHORIZATION_FAILED), ("other", CLUSTER_AUTHORIZATION_FAILED), ("", 0)):
+            topic = {"Name": "t", "NumPartitions": 1, "ReplicationFactor": 1, "Configs": [{"Name": ID, "Value": state}]}
+            assert cluster.ask("alice", "CreateTopics", 7, {"Topics": [topic]})["Topics"][0]["ErrorCode"] == error
+
+
+def test_a_promotion_that_has_waited_at_its_prompt_leaves_a_promoted_topic_alone():
+    main, terminal = pty.openpty()
+    with Node(SMALL) as node, open(main, "r+b", 0) as user, open(terminal, "r+b", 0) as device:
+        for topic in ("t", "u"):
+            create(node, topic, 1, {ID: "mirror/a/b"})
+        with subprocess.Popen([DOHLE, "mirror", "promote", "--without-source", "-b", node.address], stdin=device, stdout=device, stderr=device) as late:
+            try:
+                output = b""
+                while b"[y/N]" not in output:
+                    output += user.read(4096)
+                promote(node, "-t", "t")
+                producer = Producer(node, "local")
+                producer.write("t", b"committed")
+            finally:
+                user.write(b"y\n")
+        producer.end(commits=True)
+        assert consumed(node, "t") == [(0, b"committed")]
+        assert late.returncode == 1
+        promote(node)
+        assert write(node, "u", b"v") == 0
+
+
 def test_routine_copying_is_only_counted():
     with Node(SMALL) as prod, Node(SMALL) as standby:
         create(prod, "t")
@@ -74,13 +106,14 @@ def test_routine_copying_is_only_counted():
 def test_a_conditional_commit_keeps_what_a_consumer_has_committed():
     def commit_if(*expected):
         partitions = [{"PartitionIndex": index, "CommittedOffset": 5, "_tags": {EXPECTED_OFFSET_TAG: struct.pack(">q", each)}} for index, each in enumerate(expected)]
-        return values_of(ask(node, "OffsetCommit", 9, {"GroupId": "g", "Topics": [{"Name": "t", "Partitions": partitions}]}), "ErrorCode")
+        request = {"GroupId": "g", "Topics": [{"Name": "t", "Partitions": partitions}], "_tags": {MIRRORED_TAG: b""}}
+        return values_of(ask(node, "OffsetCommit", 9, request), "ErrorCode")
 
     with Node(SMALL) as node:
         create(node, "t", 2, {ID: "mirror/a/b"})
         commit(node, "g", "t", 9)
-        assert (commit_if(-1, -1), committed(node, "g", "t")) == ([STALE_MEMBER_EPOCH, 0], 9)
-        assert (commit_if(9, 4), committed(node, "g", "t")) == ([0, STALE_MEMBER_EPOCH], 5)
+        assert commit_if(-1, -1) == commit_if(9, 5) == [STALE_MEMBER_EPOCH, 0]
+        assert (commit_if(9, 4), committed(node, "g", "t")) == ([STALE_MEMBER_EPOCH] * 2, 9)
         promote(node)
         assert commit_if(5, 5) == [POLICY_VIOLATION] * 2
 
