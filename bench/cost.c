@@ -18,14 +18,18 @@
  * The directory is made by the node and left to the caller. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <valgrind/callgrind.h>
 
 #include "bench/lib/requests.h"
+#include "broker/broker.h"
 #include "broker/node/node.h"
+#include "broker/process.h"
 #include "core/activity/activity.h"
 #include "gen/api/keys.h"
 #include "gen/describe_cluster_request.h"
 #include "io/posix/posix.h"
+#include "log/log_manager.h"
 #include "sys/memory.h"
 
 #define BLOCKS 7
@@ -36,24 +40,30 @@ struct counted {
     uint64_t gets;
 };
 
-static void *counted_get(struct mem *mem, size_t size_bytes)
-{
-    struct counted *counted = (struct counted *)mem;
-    counted->gets++;
-    return counted->below.get(&counted->below, size_bytes);
-}
-
+/* What malloc and free cost depends on the heap's layout, which timers change. So their calls are
+ * counted, and their instructions are not. */
 static void *counted_take(struct mem *mem, size_t size_bytes)
 {
     struct counted *counted = (struct counted *)mem;
     counted->gets++;
-    return counted->below.take(&counted->below, size_bytes);
+    CALLGRIND_TOGGLE_COLLECT;
+    void *block = counted->below.take(&counted->below, size_bytes);
+    CALLGRIND_TOGGLE_COLLECT;
+    return block;
+}
+
+static void *counted_get(struct mem *mem, size_t size_bytes)
+{
+    void *block = counted_take(mem, size_bytes);
+    return block == NULL ? NULL : memset(block, 0, size_bytes);
 }
 
 static void counted_put(struct mem *mem, void *block, size_t size_bytes)
 {
     struct counted *counted = (struct counted *)mem;
+    CALLGRIND_TOGGLE_COLLECT;
     counted->below.put(&counted->below, block, size_bytes);
+    CALLGRIND_TOGGLE_COLLECT;
 }
 
 struct cost {
@@ -173,6 +183,18 @@ static void open_node(struct cost *cost, const char *const *directory, bool repl
     cost->client.context = cost;
 }
 
+/* While writes await their sync, each turn costs more. Those of the set-up are synced after a
+ * delay, so without this the result would depend on how fast the blocks run. */
+static void await_synced_logs(struct cost *cost)
+{
+    for (;;) {
+        struct log_dir_info directory;
+        logs_dir_info(cost->node->peers[0]->logs, 0, &directory);
+        if (directory.unsynced_bytes == 0) return;
+        turn(cost);
+    }
+}
+
 int main(int argc, char **argv)
 {
     static struct cost cost;
@@ -191,6 +213,7 @@ int main(int argc, char **argv)
         (void)client_call(&cost.client, API_DESCRIBE_CLUSTER, 0,
                           &(struct describe_cluster_request){.tags = ACTIVITY_REQUEST});
     cases[chosen].prepare(&cost);
+    await_synced_logs(&cost);
     for (uint64_t i = 0; i < 64; i++) /* Buffers find their size. */
         client_exchange_frame(&cost.client);
     uint64_t before = cost.server.gets;

@@ -86,9 +86,9 @@ def allocations(case, durability):
 
 
 def private_kib():
-    """Private memory of a server that nobody has talked to; the smallest of three starts."""
+    """Private memory of a server that nobody has talked to; the smallest of ten starts."""
     found = []
-    for _ in range(3):
+    for _ in range(10):
         with Directory() as place:
             server = subprocess.Popen([str(ROOT / "build/dohle"), "start", "--data", str(place / "data"), "--set",
                                        "listeners=PLAINTEXT://127.0.0.1:0", "--set", "dohle.http.listener=", "--set", "dohle.shards=1"],
