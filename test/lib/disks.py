@@ -109,7 +109,11 @@ class Disks:
         return self
 
     def __exit__(self, *unused):
+        """Pauses the nodes before it unmounts their disks, whose loss they would log as an error. The cluster then kills them."""
         failures.keep_files()
+        for node in self.cluster.nodes:
+            if self.megabytes and node.running:
+                node.pause()
         for disk in self.all:
             disk.heal()
             if disk.mounted:
