@@ -1,6 +1,8 @@
 """Evidence of a crash, true and misleading. No timeout can end while a case waits."""
 import json
 import socket
+import time
+from datetime import datetime
 
 import pytest
 from dohle import check_dohle, free_port
@@ -9,6 +11,7 @@ from nodes import Cluster, wait_for
 from replicated import TWO_COPIES, write
 
 NO_TIMEOUTS = TWO_COPIES | {"broker.session.timeout.ms": 900000, "replica.lag.time.max.ms": 900000, "controller.quorum.fetch.timeout.ms": 900000}
+SHORT_SESSION = {"broker.session.timeout.ms": 4000, "broker.heartbeat.interval.ms": 200}
 REFUSED = "its address refused connections before its session expired"
 REJECT = "meta l4proto tcp reject with tcp reset"
 
@@ -68,7 +71,7 @@ def test_an_unreplicated_topic_delays_neither_the_others_nor_a_restart():
 
 
 def test_delete_records_ends_when_a_replica_outside_the_isr_is_fenced():
-    with Cluster(combined=["dohle"], brokers=["dohle"], settings={"broker.session.timeout.ms": 4000}) as cluster:
+    with Cluster(combined=["dohle"], brokers=["dohle"], settings=SHORT_SESSION) as cluster:
         start(cluster).create_topic("t", assignment=[[1, 2]])
         cluster.create_topic("single", assignment=[[2]])
         cluster[2].kill()
@@ -87,7 +90,7 @@ def test_the_setting_restores_the_wait_for_the_session(disabled_on):
 
 
 def test_an_address_that_never_worked_is_no_evidence(network):
-    with Cluster(controllers=["dohle"], brokers=["dohle"], network=network, settings={"broker.session.timeout.ms": 4000}) as cluster:
+    with Cluster(controllers=["dohle"], brokers=["dohle"], network=network, settings=SHORT_SESSION) as cluster:
         network.firewall(1, f"ip saddr {address(101)} tcp flags == syn {REJECT}")
         cluster.start()[1].kill()
         wait_for_line(cluster[101], "broker 1 is fenced: its heartbeat session timed out")
@@ -157,12 +160,13 @@ def test_a_new_controller_does_not_renew_the_session_of_a_silent_broker(network)
     settings = NO_TIMEOUTS | {"replica.lag.time.max.ms": 1000}  # This shortens the interval of the brokers' probes.
     with Cluster(controllers=["dohle"], brokers=["dohle"] * 2, network=network, settings=settings) as cluster:
         def last_contact(broker):
-            return json.loads(explain(controller, broker, "--json"))["lastContact"]
+            return datetime.fromisoformat(json.loads(explain(controller, broker, "--json"))["lastContact"]).timestamp()
         controller = cluster.start()[101]
         network.firewall(1, "drop")
         wait_for_line(cluster[2], "broker 1 is unreachable")
-        earlier = last_contact(cluster[2])
-        wait_for("a later heartbeat", lambda: last_contact(cluster[2]) > earlier)
+        noticed = time.time()
+        # A heartbeat can wait 2 s for the new controller, and then understates the silence by that much.
+        wait_for("a later heartbeat", lambda: last_contact(cluster[2]) > noticed + 3)
         before_restart = last_contact(cluster[2])
         controller.kill()
         controller.start()
