@@ -128,7 +128,7 @@ def a_broker_with_a_corrupt_tail_fetches_the_snapshot():
         controller.start()
         cluster.add().start()
         end = view(controller)["logEndOffset"]
-        while snapshots(controller)[0] <= end:
+        while min(snapshots(controller), default=0) <= end:
             create(cluster, f"more-{view(controller)['logEndOffset']}", 1)
         controller.pause()
         broker.launch()

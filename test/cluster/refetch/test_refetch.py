@@ -7,7 +7,7 @@ import shutil
 import holds
 import pytest
 from batches import batch, record
-from disks import FAST_DETECTION, Disks
+from disks import Disks
 from dohle import check_dohle, run_dohle
 from nodes import TIMEOUTS_ONLY, Cluster, wait_for
 from replicas import BROKER, STEADY, TOPIC, Partition, configure, records
@@ -260,7 +260,7 @@ def test_an_outdated_copy_is_not_deleted_for_a_leader_with_undetected_damage():
 
 
 def test_a_full_disk_does_not_delete_an_outdated_copy_for_a_leader_with_undetected_damage():
-    settings = {**SETTINGS, **FAST_DETECTION, "broker.session.timeout.ms": 3000, "dohle.scrub.max.bytes.per.second": 100 * MIB}
+    settings = {**SETTINGS, "dohle.disk.recovery.ms": 200, "broker.session.timeout.ms": 3000, "dohle.scrub.max.bytes.per.second": 100 * MIB}
     with Cluster(combined=["dohle"], brokers=["dohle"], settings=settings) as cluster, Disks(cluster, 128, [cluster[2]]) as disks:
         partition = Partition(cluster.start(), "t", [1, 2], {"segment.bytes": MIB})
         fill(partition, 8)

@@ -165,7 +165,7 @@ def test_a_node_catches_up_although_a_batch_of_the_leader_is_corrupt(later_parti
         cluster.start().create_topic("damaged")
         cluster.create_topic("later", partitions=later_partitions, replicas=1)
         wait_caught_up(cluster, 3)
-        with segment_of(cluster[cluster.quorum()["LeaderId"]]).open("r+b") as segment:
+        with segment_of(cluster.active_controller()).open("r+b") as segment:
             segment.seek(segment.read().index(b"damaged"))
             segment.write(b"e")
         added = cluster.add("broker")
