@@ -142,7 +142,7 @@ struct backup_topic {
     struct uuid id; /* Zero: the source has no topic ids. */
     int64_t replication_factor;
     backup_pairs configs;
-    backup_pairs defaults; /* Inherited configs that decide which records are kept. */
+    backup_pairs defaults;                           /* Inherited configs that clients notice. */
     BACKUP_LIST(struct backup_partition) partitions; /* By index. */
     int64_t kept_ms; /* Unless 0, it was not selected, and is that of the point with this time. */
     bool

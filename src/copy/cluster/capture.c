@@ -49,11 +49,38 @@ bool capture_has_same_ids(const struct brokers *brokers, const struct backup_sta
     return true;
 }
 
-static bool decides_retention(struct view name)
+/* These decide which records are accepted and kept, and how clients get them. Durability and the
+ * layout of files are left to each cluster. */
+static bool is_noticed_by_clients(struct view name)
 {
-    return view_is(name, "cleanup.policy") || view_is(name, "retention.ms") ||
-           view_is(name, "retention.bytes") || view_is(name, "delete.retention.ms") ||
-           view_is(name, "min.compaction.lag.ms");
+    static const char *const names[] = {
+        "cleanup.policy",
+        "compression.type",
+        "delete.retention.ms",
+        "max.compaction.lag.ms",
+        "max.message.bytes",
+        "message.timestamp.after.max.ms",
+        "message.timestamp.before.max.ms",
+        "message.timestamp.type",
+        "min.compaction.lag.ms",
+        "retention.bytes",
+        "retention.ms",
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        if (view_is(name, names[i])) return true;
+    return false;
+}
+
+/* Before Kafka 4.0, one config stands for each timestamp bound that is missing or unlimited. */
+static void take_old_bound(struct arena *arena,
+                           struct backup_topic *topic,
+                           const topic_configs *in,
+                           struct view name)
+{
+    struct view both = brokers_config(in, VIEW("message.timestamp.difference.max.ms"));
+    struct view bound = brokers_config(in, name);
+    if (!both.null && (bound.null || view_is(bound, "9223372036854775807")))
+        backup_set(arena, &topic->defaults, name, both);
 }
 
 static void take_configs(void *arena, struct backup_topic *topic, const topic_configs *in)
@@ -64,9 +91,11 @@ static void take_configs(void *arena, struct backup_topic *topic, const topic_co
         if (config->config_source == SOURCE_TOPIC_CONFIG ||
             (config->config_source < 0 && !config->is_default))
             backup_set(arena, &topic->configs, config->name, config->value);
-        else if (decides_retention(config->name))
+        else if (is_noticed_by_clients(config->name))
             backup_set(arena, &topic->defaults, config->name, config->value);
     }
+    take_old_bound(arena, topic, in, VIEW("message.timestamp.after.max.ms"));
+    take_old_bound(arena, topic, in, VIEW("message.timestamp.before.max.ms"));
 }
 
 static struct backup_topic updated_topic(const struct copy_job *job,
