@@ -6,8 +6,10 @@
 #include "broker/produce/produce_internal.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_request.h"
+#include "core/metadata/copies.h"
 #include "core/tier/remote_record.h"
 #include "log/directory/activity.h"
+#include "log/shared_ids.h"
 #include "net/limits/receive_budget.h"
 
 #define LEADER_HINTS_SINCE 10
@@ -289,6 +291,9 @@ void produce_append(struct produce_part *part)
             .prepared = &part->prepared,
         };
         result = log_append(part->wait.replica->log, &in, &appended);
+        if (UNLIKELY(result == LOG_DUPLICATE) && copies_have_existed(node->image) &&
+            log_is_of_other_producer(part->wait.replica->log, &in))
+            result = LOG_E_SEQUENCE;
     }
     if (result == LOG_E_BUSY) result = produce_wait_for_room(part);
     if (result == LOG_E_FULL) (void)verification_expect_retry(part->wait.replica, part->records);

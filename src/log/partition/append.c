@@ -88,11 +88,10 @@ static int append_producer(const struct append *append,
     bool may_be_from_source = append->in->leader_epoch >= COPY_RANGE_EPOCHS &&
                               append->in->origin == LOG_CLIENT && header->producer_id >= 0 &&
                               (header->attributes & BATCH_TRANSACTIONAL) == 0;
-    int64_t create_ms = verdict->append_time ? -1 : verdict->max_timestamp_ms;
-    int result = may_be_from_source ? producers_check_promoted(&log->producers, &log->epochs,
-                                                               header, create_ms, &first_time)
-                                    : producers_check(&log->producers, header, &marker,
-                                                      append->in->origin, &first_time);
+    int result =
+        may_be_from_source
+            ? producers_check_promoted(&log->producers, &log->epochs, verdict, batch, &first_time)
+            : producers_check(&log->producers, header, &marker, append->in->origin, &first_time);
     if (result == LOG_DUPLICATE) {
         out->offset_first = first_time.offset_last - first_time.offset_delta;
         out->offset_end = first_time.offset_last + 1;

@@ -188,8 +188,11 @@ static void producer_remember(struct producer *producer, const struct batch_head
     if (producer->batch_count == LOG_PRODUCER_BATCHES) {
         memmove(producer->batches, producer->batches + 1,
                 (LOG_PRODUCER_BATCHES - 1) * sizeof(producer->batches[0]));
+        memmove(producer->crcs, producer->crcs + 1,
+                (LOG_PRODUCER_BATCHES - 1) * sizeof(producer->crcs[0]));
         producer->batch_count--;
     }
+    producer->crcs[producer->batch_count] = header->crc;
     producer->batches[producer->batch_count++] = (struct producer_batch){
         .offset_last = batch_last_offset(header),
         .timestamp_ms = header->max_timestamp,

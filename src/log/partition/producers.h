@@ -49,6 +49,7 @@ struct producer {
     uint8_t batch_count; /* Of `batches`, the oldest first. */
     bool mark;           /* Differs from producers.mark while the snapshot in progress lacks it. */
     struct producer_batch batches[LOG_PRODUCER_BATCHES];
+    uint32_t crcs[LOG_PRODUCER_BATCHES]; /* Of `batches`. 0: unknown, as after a snapshot. */
 };
 
 /* A transaction from its first batch until the high watermark has passed its marker. */

@@ -93,6 +93,7 @@ bool log_merge_producers(struct log *log, const struct producers *replayed)
                 .magic = 2,
                 .base_offset = batch->offset_last - batch->offset_delta,
                 .last_offset_delta = batch->offset_delta,
+                .crc = producer->crcs[i],
                 .max_timestamp = batch->timestamp_ms,
                 .producer_id = producer->id,
                 .producer_epoch = producer->epoch,

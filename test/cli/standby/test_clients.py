@@ -1,6 +1,7 @@
 """The requests of clients that have outlived a failover or a restore."""
 import time
 
+import config_client
 import pytest
 from copies import GROUP_ID_NOT_FOUND, OUT_OF_ORDER_SEQUENCE_NUMBER, OWN_IDS, RANGE, UNKNOWN_MEMBER_ID, epoch_end, leader_epoch, producer_id, promote
 from dohle import Node, until
@@ -52,6 +53,39 @@ def test_producers_and_consumers_continue(nodes, move):
         assert leader_epoch(third) > leader_epoch(standby) > leader_epoch(prod)
         assert epoch_end(third, leader_epoch(standby)) == 4
         assert abs(producer_id(third) - producer_id(standby)) > 10000
+
+
+@pytest.mark.parametrize("configs", [{}, {"message.timestamp.type": "LogAppendTime"}, {"message.timestamp.type": "LogAppendTime", "compression.type": "gzip"}],
+                         ids=["create_time", "append_time", "recompressed"])
+def test_two_producers_with_one_id_lose_no_record(nodes, configs):
+    prod, standby = nodes
+    fields = {"pid": producer_id(prod), "producer_epoch": 0, "sequence": 0, "first_ms": NOW_MS}
+    assert producer_id(standby) == fields["pid"]
+    create(prod, "copied", 1, configs)
+    create(standby, "own", 1, configs)
+    write(prod, "copied", b"source", **fields)
+    fail_over(prod, standby)
+    assert [write(standby, "copied", value, **fields) for value in (b"source", b"local", b"local")] == [0, 1, 1]
+    assert [write(standby, "own", b"local", **fields) for _ in range(2)] == [0, 0]
+    for topic in ("copied", "own"):
+        assert produce_errors(standby, topic, batch(b"other", **fields)) == [OUT_OF_ORDER_SEQUENCE_NUMBER]
+    assert standby.stop() == 0
+    standby.start()
+    assert (offset(standby, "copied"), offset(standby, "own"), write(standby, "own", b"local", **fields)) == (2, 1, 0)
+    assert produce_errors(standby, "copied", batch(b"other", **fields | {"first_ms": NOW_MS + 1})) == [OUT_OF_ORDER_SEQUENCE_NUMBER]
+
+
+@pytest.mark.parametrize("move", [fail_over, back_up_and_restore])
+def test_a_copy_has_the_configs_that_its_source_inherits(move):
+    inherited = {"message.timestamp.type": "LogAppendTime", "message.timestamp.before.max.ms": "86400000", "message.timestamp.after.max.ms": "7200000"}
+    settings = {f"log.{name}": value for name, value in inherited.items()} | {"message.max.bytes": 3000000, "log.cleaner.max.compaction.lag.ms": 600000}
+    inherited |= {"max.message.bytes": "3000000", "max.compaction.lag.ms": "600000", "compression.type": "producer"}
+    with Node(SMALL | settings) as prod, Node(SMALL | {"compression.type": "gzip", "log.segment.bytes": 1 << 26}) as standby:
+        create(prod, "t")
+        move(prod, standby)
+        described = config_client.describe(standby, config_client.TOPIC, "t")
+        assert {name: config["Value"] for name, config in described.items() if config["ConfigSource"] == 1} == inherited
+        assert write(standby, "t", bytes(2000000)) == 0
 
 
 def test_a_transactional_producer_is_refused_by_a_cluster_that_had_no_transactions(nodes):

@@ -5,13 +5,14 @@
 
 #include "log/partition/epochs.h"
 #include "log/partition/producers.h"
+#include "record/batch_prepare.h"
 
 /* Like producers_check(), for a client's batch outside a transaction, in a log that was a copy.
- * `create_ms` is the batch's largest timestamp, or -1 if the log replaces timestamps.
+ * `batch` has the bytes that would be stored.
  * O(producers) for a producer's first batch since the promotion or one out of sequence, else
  * O(log epochs). */
 MUST_USE int producers_check_promoted(const struct producers *producers,
                                       const struct epochs *epochs,
-                                      const struct batch_header *header,
-                                      int64_t create_ms,
+                                      const struct batch_verdict *verdict,
+                                      struct view batch,
                                       struct producer_batch *first_time);
