@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "admin/tasks/group_share_offsets.h"
+#include "base/copy_ranges.h"
 #include "gen/delete_share_group_offsets_request.h"
 #include "gen/delete_share_group_offsets_response.h"
 #include "gen/offset_commit_request.h"
@@ -91,10 +92,39 @@ static void set_error(struct offset_rows *rows, struct view topic, int32_t parti
     row->leader = -1; /* The error is the coordinator's. */
 }
 
+/* The partition's leader epoch if it is a read-only copy, or else -1. A mirror keeps an offset that
+ * has this epoch. The broker does not add it for us, since we look like a mirror of release 0.4.0.
+ */
+static int32_t epoch_of_copy(const struct talk *talk, const struct offset_row *row)
+{
+    const partition_metadata *found = talk_find_partition(talk, row->topic, row->partition);
+    return found == NULL || copy_range_is_writable(copy_range_of(found->leader_epoch))
+               ? -1
+               : found->leader_epoch;
+}
+
+static void warn_about_mirror(struct talk *talk,
+                              const struct group_offsets *group,
+                              const struct offset_rows *rows)
+{
+    for (uint32_t i = 0; i < rows->count; i++) {
+        const struct offset_row *row = &rows->items[i];
+        if (epoch_of_copy(talk, row) < 0) continue;
+        talk_report(
+            talk, TALK_WARNING, "topic \"%.*s\" is a read-only copy, and %s", (int)row->topic.size,
+            (const char *)row->topic.data,
+            group->share
+                ? "a mirror moves a share group forward to the source's offsets; give it --exclude-group to keep these"
+                : "a mirror does not update offsets that were reset here; `dohle group delete-offsets` makes them follow the source again");
+        return;
+    }
+}
+
 bool group_offsets_commit(struct talk *talk,
                           const struct group_offsets *group,
                           struct offset_rows *rows)
 {
+    warn_about_mirror(talk, group, rows);
     if (group->share) return group_share_offsets_alter(talk, group->group, rows);
     struct offset_commit_request request;
     struct offset_commit_request_offset_commit_request_topic *topics =
@@ -113,6 +143,7 @@ bool group_offsets_commit(struct talk *talk,
                              &partitions[i]);
         partitions[i].partition_index = rows->items[i].partition;
         partitions[i].committed_offset = rows->items[i].target;
+        partitions[i].committed_leader_epoch = epoch_of_copy(talk, &rows->items[i]);
         partitions[i].committed_metadata = VIEW_EMPTY;
         if (begins_topic(rows, i)) {
             topics[request.topics.count].name = rows->items[i].topic;
