@@ -41,7 +41,7 @@ static void moves_remove_a_node(void **state)
 }
 
 /* Cuts off a leader, and writes to its successor before it notices that. */
-static struct server *depose_leader(struct drill *drill)
+static struct server *depose_leader(struct drill *drill, int64_t duration_ms)
 {
     struct site *prod = &drill->sites[DRILL_PROD];
     struct world *world = prod->world;
@@ -54,7 +54,7 @@ static struct server *depose_leader(struct drill *drill)
     struct server *deposed = &world->servers[partition->leader - 1];
     world->storm = true;
     world->next_fault_us = INT64_MAX;
-    faults_isolate(world, deposed, sim_now_us(drill->sim) + 5000000);
+    faults_isolate(world, deposed, sim_now_us(drill->sim) + duration_ms * 1000);
     while (partition->leader == deposed->id)
         script_pause(drill);
     applications_fill(drill, prod, log, 1);
@@ -80,7 +80,7 @@ static void back_up_through_deposed_leader(struct drill *drill)
 {
     struct site *standby = &drill->sites[DRILL_STANDBY];
     start_clusters(drill);
-    const char *host = sim_node_host(depose_leader(drill)->base.machine);
+    const char *host = sim_node_host(depose_leader(drill, 5000)->base.machine);
     struct promise promise = promise_begin(drill, &drill->sites[DRILL_PROD]);
     expect_success(drill, script_spawn(drill, "backup create /backups/prod -b %s", host));
     (void)script_run(drill, NULL, "restore /backups/prod --yes --replication-factor 1 -b %s",
@@ -94,10 +94,45 @@ static void mirror_through_deposed_leader(struct drill *drill)
     struct site *standby = &drill->sites[DRILL_STANDBY];
     start_clusters(drill);
     (void)script_run(drill, NULL, MIRROR_ONCE, prod->bootstrap, standby->bootstrap);
-    const char *host = sim_node_host(depose_leader(drill)->base.machine);
+    const char *host = sim_node_host(depose_leader(drill, 5000)->base.machine);
     struct promise promise = promise_begin(drill, prod);
     expect_success(drill, script_spawn(drill, MIRROR_ONCE, host, standby->bootstrap));
     promise_check(drill, &promise, (struct promise_copy){PROMISE_MIRROR, standby, ""});
+}
+
+static void set_links_to_others(struct drill *drill, const struct server *kept, bool up)
+{
+    struct world *world = drill->sites[DRILL_PROD].world;
+    for (uint32_t i = 0; i < world->server_count; i++)
+        if (&world->servers[i] != kept)
+            sim_link(drill->shells[DRILL_BACKGROUND].machine, world->servers[i].base.machine, up);
+}
+
+/* The command is on the deposed leader's side of the partition, and needs no other broker. */
+static void promote_beside_deposed_leader(struct drill *drill)
+{
+    struct site *prod = &drill->sites[DRILL_PROD];
+    struct site *standby = &drill->sites[DRILL_STANDBY];
+    struct world *world = prod->world;
+    start_clusters(drill);
+    script_await_convergence(drill, prod);
+    struct server *deposed = &world->servers[world->metadata.leader % 3];
+    for (int32_t index = 0; index < 2; index++)
+        (void)script_run(
+            drill, NULL,
+            "cluster rebalance --throttle 0 --topic orders --partition %d --to %d,%d,%d -b %s",
+            index, deposed->id, deposed->id % 3 + 1, (deposed->id + 1) % 3 + 1, prod->bootstrap);
+    (void)script_run(drill, NULL, MIRROR_ONCE, prod->bootstrap, standby->bootstrap);
+    if (depose_leader(drill, 15000) != deposed) script_fail(drill, "another node was the leader");
+    set_links_to_others(drill, deposed, false);
+    struct promise promise = promise_begin(drill, prod);
+    struct shell *shell =
+        script_spawn(drill, "mirror promote --yes --skip groups --timeout 4 --from %s -b %s",
+                     sim_node_host(deposed->base.machine), standby->bootstrap);
+    caller_sleep(&drill->admin, 15000);
+    set_links_to_others(drill, deposed, true);
+    expect_success(drill, shell);
+    promise_check(drill, &promise, (struct promise_copy){PROMISE_CONSISTENT, standby, ""});
 }
 
 /* Makes the node that follows the active controller by `distance` the group's coordinator. */
@@ -174,6 +209,11 @@ static void a_mirror_distrusts_a_deposed_leader(void **state)
     run_without_faults(mirror_through_deposed_leader);
 }
 
+static void a_promotion_distrusts_the_only_broker_in_reach(void **state)
+{
+    run_without_faults(promote_beside_deposed_leader);
+}
+
 static void a_mirror_waits_for_a_moving_coordinator(void **state)
 {
     run_without_faults(mirror_between_coordinators);
@@ -187,6 +227,7 @@ int main(void)
         cmocka_unit_test(moves_remove_a_node),
         cmocka_unit_test(a_backup_distrusts_a_deposed_leader),
         cmocka_unit_test(a_mirror_distrusts_a_deposed_leader),
+        cmocka_unit_test(a_promotion_distrusts_the_only_broker_in_reach),
         cmocka_unit_test(a_mirror_waits_for_a_moving_coordinator),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

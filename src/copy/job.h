@@ -24,6 +24,7 @@ struct copy_options {
     const char *from; /* A mirror's source, for messages. NULL: the source is not contacted. */
     const char *s3_endpoint, *s3_ca_file, *key_file;
     bool s3_instance_metadata;
+    bool allow_stale; /* A backup does without freshness_confirm(). */
 };
 
 /* A topic has its `name` in a source, and its `target` in a destination. */

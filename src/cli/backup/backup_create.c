@@ -113,6 +113,7 @@ static int run(struct cli *cli)
 static const struct cli_option options[] = {
     CLI_FLAG("follow", 'f', "Keep running, and add a restore point at each interval."),
     CLI_OPTION("interval", 0, "SECONDS", "The interval of --follow (default: 60)."),
+    CLI_FLAG("allow-stale", 0, "Add a point even if the controllers do not confirm the leaders."),
     CLI_FLAG("full", 0, "Copy all records again, so that the new point needs no earlier one."),
     SELECTION_OPTIONS,
     CLI_OPTION("forget-topic", 0, "NAME", "As --exclude-topic, and do not keep its earlier copy."),

@@ -114,6 +114,7 @@ static bool read_options(struct cli *cli, struct copy_options *out)
         .s3_ca_file = value_of(cli, "s3-ca-file"),
         .key_file = value_of(cli, "key-file"),
         .s3_instance_metadata = value_of(cli, "s3-instance-metadata") != NULL,
+        .allow_stale = value_of(cli, "allow-stale") != NULL,
     };
     backup_foreach (pattern, out->forget_topic)
         *BACKUP_ADD(&cli->lists, out->exclude_topic) = *pattern;

@@ -127,6 +127,8 @@ static enum copy_result reach_point(void *context)
     struct brokers *brokers = &backup->brokers;
     uint64_t fingerprint = capture_fingerprint(brokers);
     enum copy_result result = capture_topics(brokers, &backup->arena, &backup->state);
+    if (result == COPY_OK && !brokers->job->options.allow_stale)
+        result = freshness_confirm(brokers, "back up what is there with --allow-stale");
     if (result == COPY_OK) result = capture_acls(brokers, &backup->arena, &backup->state);
     if (result == COPY_OK) result = capture_quotas(brokers, &backup->arena, &backup->state);
     if (result == COPY_OK) result = capture_groups(brokers, &backup->arena, &backup->state);

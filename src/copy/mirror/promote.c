@@ -4,6 +4,8 @@
  * the source's producers, so it checks before and after that the source does not grow. */
 #include "copy/mirror/promote.h"
 
+#include "copy/cluster/freshness.h"
+
 #define QUIET_MS 1000
 
 /* Sets each row's `stable` and then its `end`. */
@@ -51,8 +53,12 @@ static enum copy_result survey(void *context)
 
 static enum copy_result catch_up(void *context)
 {
-    enum copy_result result = mirror_survey(context);
-    return result == COPY_OK ? mirror_sync(context) : result;
+    struct mirror *mirror = context;
+    enum copy_result result = mirror_survey(mirror);
+    if (result == COPY_OK)
+        result = mirror_of_source(
+            mirror, freshness_confirm(&mirror->from, "accept a loss with --without-source"));
+    return result == COPY_OK ? mirror_sync(mirror) : result;
 }
 
 /* With a source, the mirrors of other clusters are left alone. */
