@@ -93,14 +93,13 @@ static int64_t end_of(const struct site *site, enum site_log log)
     return site_partition(site, "", log)->ledger.end;
 }
 
-/* The backlog takes 20 seconds, and may be the output for what the group consumes after it. */
+/* The backlog takes 20 seconds. */
 static void overtake_backlog(struct script *s)
 {
     struct drill *drill = s->drill;
     storm_end(drill);
     applications_fill(drill, s->from, SITE_ORDERS_1, 1000000);
     int64_t backlog_end = end_of(s->from, SITE_ORDERS_1);
-    int64_t group_offset = s->from->commits[SITE_ORDERS_0].sent;
     script_await_ready(drill, s->from);
     script_await_ready(drill, s->to);
     (void)script_spawn(drill, "mirror run --interval 1 --rate 50000 %s", s->options);
@@ -108,11 +107,14 @@ static void overtake_backlog(struct script *s)
     script_phase(drill, "a partition overtakes a backlog");
     for (int64_t end = end_of(s->from, SITE_ORDERS_0); end_of(s->to, SITE_ORDERS_0) < end;)
         caller_sleep(&drill->admin, 200);
+    int64_t group_offset = promise_begin(drill, s->from).logs[SITE_ORDERS_0].group_offset;
     caller_use(&drill->admin, s->to);
-    int64_t copied_offset = caller_fetch_offset(&drill->admin, "", SITE_ORDERS_0);
+    while (group_offset > 0 && caller_fetch_offset(&drill->admin, "", SITE_ORDERS_0) < group_offset)
+        caller_sleep(&drill->admin, 200);
+    int64_t copied_offset = caller_fetch_offset(&drill->admin, "", SITE_ORDERS_1);
     if (end_of(s->to, SITE_ORDERS_1) >= backlog_end)
-        script_fail(drill, "a partition has waited for the backlog of another");
-    if (copied_offset > group_offset)
+        script_fail(drill, "a partition or its group offset has waited for the backlog of another");
+    if (copied_offset > end_of(s->to, SITE_ORDERS_1))
         script_fail(drill, "a group's offset is ahead of the records");
     stop_mirror(s);
 }

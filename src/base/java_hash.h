@@ -22,3 +22,13 @@ static inline uint32_t java_hash(struct view text)
     }
     return hash;
 }
+
+/* The partition of an internal topic that owns a group id or a transactional id. */
+static inline uint32_t java_hash_partition(struct view key, uint32_t partitions)
+{
+    uint32_t hash = java_hash(key);
+    assert(partitions > 0);
+    if (hash == 0x80000000U) return 0;
+    if (hash > 0x80000000U) hash = 0 - hash;
+    return hash % partitions;
+}

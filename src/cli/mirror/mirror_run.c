@@ -10,7 +10,7 @@ static void print_first_round(struct cli *cli, struct mirror *mirror)
 {
     struct copy_job *job = mirror->job;
     const char *topic = selection_unmatched_topic(job, &mirror->source);
-    const char *group = selection_unmatched_group(job, &mirror->groups.all);
+    const char *group = selection_unmatched_group(job, &mirror->groups.read.all);
     const char *rename = rename_unmatched(job, &mirror->source);
     char records[CLIENT_NUMBER_BYTES];
     char bytes[CLIENT_NUMBER_BYTES];
@@ -26,7 +26,7 @@ static void print_first_round(struct cli *cli, struct mirror *mirror)
         "\n",
         client_count_text(mirror->copier.progress.records, records),
         client_bytes_text(mirror->copier.progress.bytes, bytes), mirror->copy.topics.count,
-        mirror->groups.all.groups.count, mirror_copies_access(job, "acls") ? "" : "ACLs, ",
+        mirror->groups.read.all.groups.count, mirror_copies_access(job, "acls") ? "" : "ACLs, ",
         mirror_copies_access(job, "quotas") ? "" : "quotas, ");
 }
 

@@ -1,7 +1,9 @@
 /* groups.c - copies the offsets of the source's groups that have changed.
  *
- * An application may have written its output to any topic. So offsets are committed only when all
- * partitions have reached a round that began after the offsets were read.
+ * An application may have written its output to any topic. So offsets wait until all partitions
+ * have reached a round that began after the offsets were read. If that takes long, they are read
+ * again and committed early, each as far as its own partition is copied. Only the groups of
+ * dependent_groups.h keep waiting.
  *
  * The mirror's commits have no leader epoch, and a broker gives one to every other commit on a
  * copy. That shows which offsets belong to local consumers. Each commit also names the offset that
@@ -12,11 +14,13 @@
 #include "base/sort.h"
 #include "copy/cluster/capture.h"
 #include "copy/cluster/pipeline.h"
+#include "copy/mirror/dependent_groups.h"
 #include "copy/mirror/mirror.h"
 #include "copy/restore/restore.h"
 #include "gen/tags/expected_offset.h"
 
 #define RECOMMIT_MS 600000 /* The offsets of a group without members expire. */
+#define EARLY_MS    1000   /* How long all offsets wait for other partitions. */
 #define WARNING_MS  60000  /* How long offsets wait before a warning, and between two. */
 
 static int compare_hashes(const void *first, const void *second)
@@ -44,30 +48,29 @@ static void warn_about_group(struct mirror *mirror, struct view id, const char *
     copy_warn(mirror->job, "group \"%.*s\" keeps its offsets, because %s", BACKUP_TEXT(id), reason);
 }
 
-static void warn_about_wait(struct mirror *mirror)
+static void warn_about_wait(struct mirror *mirror, struct view id)
 {
     int64_t now_ms = copy_now_ms(mirror->job);
+    if (mirror->streams.mode == STREAMS_FOLLOW && now_ms - mirror->groups.early_ms < WARNING_MS)
+        return;
     if (mirror->groups.warned_ms != 0 && now_ms - mirror->groups.warned_ms < WARNING_MS) return;
     mirror->groups.warned_ms = now_ms;
     copy_warn(
         mirror->job,
-        "group offsets wait for topics that are behind or have stopped; see `dohle mirror status`, and use --exclude-topic to leave one out");
+        "group offsets wait for topics that are behind or have stopped, if the group may use transactions or Kafka Streams, like \"%.*s\"; see `dohle mirror status`, and use --exclude-topic to leave a topic out",
+        BACKUP_TEXT(id));
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-static void begin_read(struct mirror *mirror)
+static void renew_hashes(struct mirror_groups *groups, int64_t now_ms)
 {
-    struct mirror_groups old = mirror->groups;
-    struct mirror_groups *groups = &mirror->groups;
-    *groups = (struct mirror_groups){.removed_count = mirror->streams.removed_count,
-                                     .recommit_ms = old.recommit_ms,
-                                     .read_ms = copy_now_ms(mirror->job),
-                                     .warned_ms = old.warned_ms};
+    struct mirror_groups old = *groups;
     arena_init(&groups->arena, old.arena.mem, 0);
-    groups->all.topics = mirror->copy.topics;
-    if (groups->read_ms >= groups->recommit_ms) {
-        groups->recommit_ms = groups->read_ms + RECOMMIT_MS;
+    memset(&groups->known, 0, sizeof(groups->known));
+    memset(&groups->earlier, 0, sizeof(groups->earlier));
+    if (now_ms >= groups->recommit_ms) {
+        groups->recommit_ms = now_ms + RECOMMIT_MS;
         old.known.count = 0;
     }
     backup_foreach (hash, old.known)
@@ -121,6 +124,7 @@ static bool is_local_commit(const struct mirror *mirror,
 
 /* Removes the offsets that local consumers own. False: there were such. */
 static bool plan_group(struct mirror *mirror,
+                       struct arena *arena,
                        struct backup_group *group,
                        const struct backup_group *local)
 {
@@ -133,8 +137,7 @@ static bool plan_group(struct mirror *mirror,
             local, &(struct backup_offset){topic->target, .partition = offset.partition});
         if (present != NULL && is_local_commit(mirror, group, present, offset.offset)) continue;
         offset.topic = topic->name;
-        offset.tags =
-            expected_offset_encode(&mirror->groups.arena, present == NULL ? -1 : present->offset);
+        offset.tags = expected_offset_encode(arena, present == NULL ? -1 : present->offset);
         if (offset.tags.null) backup_out_of_memory();
         group->offsets.items[group->offsets.count++] = offset;
     }
@@ -178,51 +181,68 @@ static bool has_stopped_topic(struct mirror *mirror)
     return false;
 }
 
-static enum copy_result plan_commits(struct mirror *mirror)
+/* The caller frees the arena of `out`. After a failure, it has the groups that could be read. */
+static enum copy_result read_changed(struct mirror *mirror, struct group_read *out)
 {
-    struct mirror_groups *groups = &mirror->groups;
-    struct backup_state local = {.topics = mirror->local.topics};
-    uint32_t offset_count = 0;
-    enum copy_result read =
-        capture_same_groups(&mirror->to, &groups->changed, &groups->arena, &local);
-    if (read == COPY_RETRY) return read;
-    BACKUP_ARRAY(&groups->arena, groups->hashes, groups->changed.groups.count);
-    backup_foreach (group, groups->changed.groups) {
-        uint64_t hash = hash_group(mirror, group);
-        if (plan_group(mirror, group, capture_find_group(&local, group->id)))
-            groups->hashes[group - groups->changed.groups.items] = hash;
-        offset_count += group->offsets.count;
-    }
-    if (offset_count == 0) return read;
-    enum copy_result result = mirror_of_source(mirror, capture_await_commits(&mirror->from));
-    if (result == COPY_OK) result = check_no_new_topics(mirror);
-    if (result != COPY_OK) return result;
-    if (has_stopped_topic(mirror))
-        warn_about_wait(mirror);
-    else
-        groups->round = mirror->streams.round.number + 1;
-    return read;
+    *out = (struct group_read){.all.topics = mirror->copy.topics};
+    arena_init(&out->arena, mirror->job->mem, 0);
+    if (mirror->from.talk.metadata->brokers.count <= 0) return mirror_of_source(mirror, COPY_RETRY);
+    renew_hashes(&mirror->groups, copy_now_ms(mirror->job));
+    enum copy_result result =
+        mirror_of_source(mirror, capture_group_offsets(&mirror->from, &out->arena, &out->all));
+    backup_foreach (group, out->all.groups)
+        if (!is_known(&mirror->groups, hash_group(mirror, group)))
+            *BACKUP_ADD(&out->arena, out->changed.groups) = *group;
+    return result;
 }
 
-enum copy_result mirror_read_groups(struct mirror *mirror)
+/* Leaves in `changed` what is to be committed, which is nothing after COPY_RETRY. */
+static enum copy_result plan_commits(struct mirror *mirror, struct group_read *read)
+{
+    struct backup_state local = {.topics = mirror->local.topics};
+    uint32_t kept = 0;
+    if (read->changed.groups.count == 0) return COPY_OK;
+    enum copy_result result =
+        capture_same_groups(&mirror->to, &read->changed, &read->arena, &local);
+    if (result == COPY_RETRY) read->changed.groups.count = 0;
+    BACKUP_ARRAY(&read->arena, read->hashes, read->changed.groups.count);
+    backup_foreach (group, read->changed.groups) {
+        uint64_t hash = hash_group(mirror, group);
+        bool is_whole =
+            plan_group(mirror, &read->arena, group, capture_find_group(&local, group->id));
+        if (group->offsets.count == 0) continue;
+        read->hashes[kept] = is_whole ? hash : 0;
+        read->changed.groups.items[kept++] = *group;
+    }
+    read->changed.groups.count = kept;
+    return result;
+}
+
+static enum copy_result read_for_round(struct mirror *mirror)
 {
     struct mirror_groups *groups = &mirror->groups;
-    if (groups->removed_count != mirror->streams.removed_count) groups->round = 0;
-    if (groups->round != 0 || groups->lacks_topics) return COPY_OK;
-    if (mirror->from.talk.metadata->brokers.count <= 0) return mirror_of_source(mirror, COPY_RETRY);
-    begin_read(mirror);
-    enum copy_result result = mirror_of_source(
-        mirror, capture_group_offsets(&mirror->from, &groups->arena, &groups->all));
-    backup_foreach (group, groups->all.groups)
-        if (!is_known(groups, hash_group(mirror, group)))
-            *BACKUP_ADD(&groups->arena, groups->changed.groups) = *group;
-    return groups->changed.groups.count == 0 ? result : copier_worse(result, plan_commits(mirror));
+    groups->removed_count = mirror->streams.removed_count;
+    groups->read_ms = copy_now_ms(mirror->job);
+    groups->overtaken_count = 0;
+    arena_free(&groups->read.arena);
+    enum copy_result read = read_changed(mirror, &groups->read);
+    read = copier_worse(read, plan_commits(mirror, &groups->read));
+    if (groups->read.changed.groups.count == 0) {
+        groups->early_ms = 0;
+        return read;
+    }
+    enum copy_result result = mirror_of_source(mirror, capture_await_commits(&mirror->from));
+    if (result == COPY_OK) result = check_no_new_topics(mirror);
+    if (result == COPY_OK && !has_stopped_topic(mirror))
+        groups->round = mirror->streams.round.number + 1;
+    return copier_worse(read, result);
 }
 
 /* ---- committing ------------------------------------------------------------------------------ */
 
 struct commit {
     struct mirror *mirror;
+    struct group_read *read;
     BACKUP_LIST(struct part {
         struct backup_group group;
         uint32_t index;
@@ -249,15 +269,14 @@ static enum copy_result check_not_promoted(struct mirror *mirror)
 /* No offset is beyond the copy of its partition, even if the source has such an offset. */
 static void add_parts(struct commit *commit, uint32_t index)
 {
-    struct mirror_groups *groups = &commit->mirror->groups;
-    struct backup_group *group = &groups->changed.groups.items[index];
+    struct group_read *read = commit->read;
+    struct backup_group *group = &read->changed.groups.items[index];
     uint32_t kept = 0;
     backup_foreach (offset, group->offsets) {
         const struct stream_partition *stream = stream_of(commit->mirror, offset);
         if (!streams_is_running(stream) || offset->offset > stream->acknowledged)
-            groups->hashes[index] = 0;
+            read->hashes[index] = 0;
         if (!streams_is_running(stream)) continue;
-        assert(stream->reached >= groups->round);
         offset->topic = stream->topic->target;
         offset->offset = MIN(offset->offset, stream->acknowledged);
         commit->is_unfenced |=
@@ -266,7 +285,7 @@ static void add_parts(struct commit *commit, uint32_t index)
     }
     group->offsets.count = kept;
     for (uint32_t next = 0; next < kept;)
-        *BACKUP_ADD(&groups->arena, commit->parts) =
+        *BACKUP_ADD(&read->arena, commit->parts) =
             (struct part){restore_group_part(group, &next), index, false};
 }
 
@@ -305,28 +324,123 @@ static enum copy_result take_part(void *context, uint32_t index, const struct ta
     }
 }
 
-enum copy_result mirror_commit_groups(struct mirror *mirror)
+static enum copy_result commit_read(struct mirror *mirror, struct group_read *read)
 {
     struct mirror_groups *groups = &mirror->groups;
-    struct commit commit = {.mirror = mirror};
-    if (groups->round == 0) return COPY_OK;
-    assert(groups->removed_count == mirror->streams.removed_count);
-    struct streams_lag lag = streams_lag(&mirror->streams, groups->round);
-    if (lag.running + lag.unchecked + lag.stopped > 0) {
-        if (lag.stopped > 0 || copy_now_ms(mirror->job) - groups->read_ms >= WARNING_MS)
-            warn_about_wait(mirror);
-        return COPY_OK;
-    }
-    for (uint32_t i = 0; i < groups->changed.groups.count; i++)
+    struct commit commit = {.mirror = mirror, .read = read};
+    for (uint32_t i = 0; i < read->changed.groups.count; i++)
         add_parts(&commit, i);
-    groups->round = 0;
     enum copy_result result = commit.is_unfenced ? check_not_promoted(mirror) : COPY_OK;
     if (result == COPY_OK)
         result = pipeline_run(
             &mirror->to, (struct pipeline){commit.parts.count, prepare_part, take_part, &commit});
     backup_foreach (part, commit.parts)
-        if (!part->is_done) groups->hashes[part->index] = 0;
-    for (uint32_t i = 0; i < groups->changed.groups.count; i++)
-        if (groups->hashes[i] != 0) *BACKUP_ADD(&groups->arena, groups->known) = groups->hashes[i];
+        if (!part->is_done) read->hashes[part->index] = 0;
+    for (uint32_t i = 0; i < read->changed.groups.count; i++)
+        if (read->hashes[i] != 0) *BACKUP_ADD(&groups->arena, groups->known) = read->hashes[i];
+    return result;
+}
+
+/* ---- committing early ------------------------------------------------------------------------ */
+
+/* Whether the offset is one of the log that is being copied, which was not recreated or truncated.
+ */
+static bool is_of_copied_log(const struct mirror *mirror, const struct backup_offset *offset)
+{
+    const struct talk *talk = &mirror->from.talk;
+    const struct stream_partition *stream = stream_of(mirror, offset);
+    const partition_metadata *source = talk_find_partition(talk, offset->topic, stream->index);
+    return source != NULL && source->leader_epoch <= stream->copy.leader_epoch &&
+           uuid_equal(talk_find_topic(talk, offset->topic)->topic_id, stream->topic->id);
+}
+
+/* The older offsets that wait must not replace those that are committed early. */
+static void overtake(struct mirror_groups *groups, struct view id)
+{
+    const struct backup_group *older = capture_find_group(&groups->read.changed, id);
+    if (older == NULL || older->offsets.count == 0) return;
+    ptrdiff_t index = older - groups->read.changed.groups.items;
+    groups->read.changed.groups.items[index].offsets.count = 0;
+    groups->read.hashes[index] = 0;
+    groups->overtaken_count++;
+}
+
+/* Leaves in `changed` the offsets that need only their own partitions. */
+static enum copy_result keep_independent(struct mirror *mirror, struct group_read *read)
+{
+    struct dependent_groups dependent;
+    uint32_t kept = 0;
+    if (read->changed.groups.count == 0) return COPY_OK;
+    enum copy_result result = mirror_renew_source(mirror);
+    if (result != COPY_OK) {
+        read->changed.groups.count = 0;
+        return result;
+    }
+    result =
+        mirror_of_source(mirror, dependent_groups_find(&mirror->from, &read->arena, &dependent));
+    backup_foreach (group, read->changed.groups) {
+        if (dependent_groups_has(&dependent, group->id)) {
+            warn_about_wait(mirror, group->id);
+            continue;
+        }
+        uint32_t count = 0;
+        backup_foreach (offset, group->offsets)
+            if (is_of_copied_log(mirror, offset)) group->offsets.items[count++] = *offset;
+        group->offsets.count = count;
+        overtake(&mirror->groups, group->id);
+        read->changed.groups.items[kept++] = *group;
+    }
+    read->changed.groups.count = kept;
+    return result;
+}
+
+static enum copy_result copy_early(struct mirror *mirror)
+{
+    struct group_read read;
+    if (copy_is_stopping(mirror->job)) return COPY_FAILED;
+    enum copy_result result = read_changed(mirror, &read);
+    result = copier_worse(result, keep_independent(mirror, &read));
+    result = copier_worse(result, plan_commits(mirror, &read));
+    result = copier_worse(result, commit_read(mirror, &read));
+    arena_free(&read.arena);
+    return result;
+}
+
+/* ---- the steps ------------------------------------------------------------------------------- */
+
+enum copy_result mirror_read_groups(struct mirror *mirror)
+{
+    struct mirror_groups *groups = &mirror->groups;
+    int64_t now_ms = copy_now_ms(mirror->job);
+    enum copy_result result = COPY_OK;
+    if (groups->removed_count != mirror->streams.removed_count) groups->round = 0;
+    if (groups->early_ms == 0) groups->early_ms = now_ms + EARLY_MS;
+    if (mirror->streams.mode == STREAMS_FOLLOW && now_ms >= groups->early_ms)
+        result = copy_early(mirror);
+    if (groups->round != 0 || groups->lacks_topics) return result;
+    return copier_worse(result, read_for_round(mirror));
+}
+
+static bool has_reached_round(const struct mirror *mirror)
+{
+    if (mirror->groups.round == 0) return false;
+    assert(mirror->groups.removed_count == mirror->streams.removed_count);
+    struct streams_lag lag = streams_lag(&mirror->streams, mirror->groups.round);
+    return lag.running + lag.unchecked + lag.stopped == 0;
+}
+
+enum copy_result mirror_commit_groups(struct mirror *mirror)
+{
+    struct mirror_groups *groups = &mirror->groups;
+    if (!has_reached_round(mirror)) {
+        /* Streams that end at their goals get no further. */
+        bool is_final = mirror->streams.mode == STREAMS_TO_GOAL && !groups->lacks_topics;
+        return is_final && groups->early_ms != 0 ? copy_early(mirror) : COPY_OK;
+    }
+    enum copy_result result = commit_read(mirror, &groups->read);
+    /* Their early offsets may have been limited to what was copied then. */
+    if (groups->overtaken_count > 0) result = copier_worse(result, copy_early(mirror));
+    groups->round = 0;
+    groups->early_ms = 0;
     return result;
 }

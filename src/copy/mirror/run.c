@@ -4,6 +4,8 @@
  * failure, and reads the groups more often. */
 #include "copy/mirror/run.h"
 
+#include "copy/cluster/freshness.h"
+
 #define RETRY_MIN_MS       50
 #define RETRY_MAX_MS       2000
 #define WARN_AFTER_MS      10000
@@ -61,9 +63,18 @@ static bool notify(struct run *run, struct stream_round round)
         &(struct mirror_round){++run->observed_count, round.wall_ms, problem_count});
 }
 
+/* What an unconfirmed leader has is still worth copying. */
+static enum copy_result sync_confirmed(struct mirror *mirror)
+{
+    enum copy_result confirmed = mirror_of_source(
+        mirror,
+        freshness_confirm(&mirror->from, "fail over with `dohle mirror promote --without-source`"));
+    return copier_worse(confirmed, mirror_sync(mirror));
+}
+
 static enum copy_result copy_once(void *context)
 {
-    return survey(context, mirror_sync);
+    return survey(context, sync_confirmed);
 }
 
 /* ---- following ------------------------------------------------------------------------------- */
@@ -155,8 +166,7 @@ static int follow(struct run *run)
     mirror->streams.mode = STREAMS_FOLLOW;
     while (!copy_is_stopping(mirror->job)) {
         int64_t now_ms = copy_now_ms(mirror->job);
-        int64_t groups_ms =
-            run->has_survey && mirror->groups.round == 0 ? run->groups_ms : INT64_MAX;
+        int64_t groups_ms = run->has_survey ? run->groups_ms : INT64_MAX;
         if (now_ms >= run->survey_ms)
             begin_survey(run);
         else if (now_ms >= groups_ms)

@@ -7,6 +7,7 @@ int mirror_open(struct copy_job *job, struct mirror *out)
     *out = (struct mirror){.job = job};
     arena_init(&out->arena, job->mem, 0);
     arena_init(&out->groups.arena, job->mem, 0);
+    arena_init(&out->groups.read.arena, job->mem, 0);
     copier_init(job, &out->copier);
     int code = rename_check(job);
     if (code == JOB_OK) code = brokers_open(job, BROKERS_DESTINATION, &out->to);
@@ -24,6 +25,7 @@ void mirror_close(struct mirror *mirror)
     brokers_close(&mirror->to);
     arena_free(&mirror->arena);
     arena_free(&mirror->groups.arena);
+    arena_free(&mirror->groups.read.arena);
 }
 
 int mirror_prepare_copy(struct mirror *mirror)

@@ -11,7 +11,7 @@ from dohle import Node, until
 from link import Link
 from nodes import Cluster
 from secured import PASSWORD, Secured, acl
-from support import SMALL, accepted, batch, commit, committed, contents, dohle, mirror, offset, running, write
+from support import SMALL, Producer, accepted, batch, commit, committed, contents, dohle, mirror, offset, running, write
 from topic_client import create, delete, produce_errors
 
 SETTINGS = {**SMALL, "offsets.topic.replication.factor": 1}
@@ -20,7 +20,8 @@ PATIENT = ("--timeout", 600)
 
 @pytest.fixture(scope="module")
 def source():
-    with Node(SETTINGS) as node:
+    """Only the group "exactly" commits in transactions, and the groups that must not wait have other coordinator partitions."""
+    with Node({**SETTINGS, "offsets.topic.num.partitions": 7}) as node:
         yield node
 
 
@@ -45,20 +46,35 @@ def following(source_address, target_address, *options):
         yield process
 
 
-def test_a_backlog_delays_group_offsets_but_no_other_topic(source, target):
-    for topic in ("b-bulk", "b-quiet"):
+def commit_in_transaction(server, topic, at):
+    producer = Producer(server, "exactly")
+    accepted(server, "FindCoordinator", 3, {"Key": "exactly"})
+    accepted(server, "TxnOffsetCommit", 5, {"TransactionalId": "exactly", "GroupId": "exactly", "ProducerId": producer.id, "ProducerEpoch": producer.epoch,
+                                            "Topics": [{"Name": topic, "Partitions": [{"PartitionIndex": 0, "CommittedOffset": at}]}]})
+    producer.end(True)
+
+
+def test_a_backlog_delays_only_groups_that_need_their_output(source, target):
+    for topic in ("b-bulk", "b-quiet", "b-app-counts-changelog"):
         create(source, topic)
     mirror("run", source, target, "--once", "-t", "b-*")
     source.kcat("-P", "-t", "b-bulk", "-X", "batch.num.messages=10", data=(b"v" * 1000 + b"\n") * 3000)
-    commit(source, "behind", "b-quiet", 0)
+    commit(source, "behind", "b-bulk", 3000)
+    commit(source, "b-app", "b-quiet", 0)
+    commit_in_transaction(source, "b-quiet", 0)
     with running("mirror", "run", "--from", source.address, "-b", target.address, "-t", "b-*", "--rate", 5000, "--interval", 1):  # For ten minutes.
         until(lambda: offset(target, "b-bulk") > 0, "the copy to begin")
         write(source, "b-quiet", b"v")
         until(lambda: offset(target, "b-quiet") == 1, "the quiet topic")
+        for at in (1, 0, 1):
+            commit(source, "behind", "b-quiet", at)
+            until(lambda at=at: committed(target, "behind", "b-quiet") == at, "the group's offset")
+        assert 0 <= committed(target, "behind", "b-bulk") <= offset(target, "b-bulk") < 3000
         create(source, "b-new")
-        assert offset(target, "b-new") == 0 and committed(target, "behind", "b-quiet") == -1
+        assert offset(target, "b-new") == 0 and committed(target, "exactly", "b-quiet") == committed(target, "b-app", "b-quiet") == -1
     mirror("run", source, target, "--once", "-t", "b-*")
-    assert contents(target, "b-bulk") == contents(source, "b-bulk") and committed(target, "behind", "b-quiet") == 0
+    assert contents(target, "b-bulk") == contents(source, "b-bulk") and committed(target, "behind", "b-bulk") == 3000
+    assert committed(target, "exactly", "b-quiet") == committed(target, "b-app", "b-quiet") == 0
 
 
 def test_partitions_take_turns(source, target):
@@ -173,7 +189,7 @@ def test_the_copy_of_a_drill_is_left_alone(source, target):
     assert (offset(target, "d-stock"), offset(target, "d-drill")) == (1, 0)
 
 
-def test_group_offsets_wait_for_a_stopped_topic(source, target):
+def test_only_transactional_offsets_wait_for_a_stopped_topic(source, target):
     command = ("run", source, target, "--once", "-t", "s-*")
     for topic in ("s-in", "s-out"):
         create(source, topic)
@@ -182,11 +198,13 @@ def test_group_offsets_wait_for_a_stopped_topic(source, target):
     create(source, "s-out")
     for topic in ("s-in", "s-out"):
         write(source, topic, b"v")
-    commit(source, "stopped", "s-in", 1)
+        commit(source, "stopped", topic, 1)
+    commit_in_transaction(source, "s-in", 1)
     assert "group offsets wait" in mirror(*command, status=1)
-    assert (offset(target, "s-in"), committed(target, "stopped", "s-in")) == (1, -1)
+    assert (offset(target, "s-in"), committed(target, "exactly", "s-in")) == (1, -1)
+    assert (committed(target, "stopped", "s-in"), committed(target, "stopped", "s-out")) == (1, -1)
     mirror(*command, "--exclude-topic", "s-out")
-    assert committed(target, "stopped", "s-in") == 1
+    assert committed(target, "exactly", "s-in") == 1
 
 
 def test_group_offsets_wait_for_a_topic_that_is_new_since_the_survey(source, target):
@@ -195,8 +213,8 @@ def test_group_offsets_wait_for_a_topic_that_is_new_since_the_survey(source, tar
         create(source, "n-out")
         for topic in ("n-in", "n-out"):
             write(source, topic, b"v")
-        commit(source, "new", "n-in", 1)
-        until(lambda: committed(target, "new", "n-in") == 1, "the group's offset")
+        commit_in_transaction(source, "n-in", 1)
+        until(lambda: committed(target, "exactly", "n-in") == 1, "the group's offset")
     assert offset(target, "n-out") == 1
 
 
@@ -222,6 +240,22 @@ def test_a_local_commit_is_never_overwritten(source, sharded, local, epoch, vers
     dohle("group", "delete-offsets", name, "--all-topics", "--yes", "-b", target.address)
     mirror("run", source, target, "--once", "-t", name)
     assert committed(target, name, name) == 6
+
+
+def test_offsets_that_were_reset_in_the_standby_stay(source, target):
+    command = ("run", source, target, "--once", "-t", "reset")
+    create(source, "reset")
+    write(source, "reset", *[b"v"] * 10)
+    commit(source, "reset", "reset", 5)
+    mirror(*command)
+    for at in (8, 2):
+        output = dohle("group", "reset-offsets", "reset", "--topic", "reset", "--to-offset", at, "--execute", "-b", target.address)
+        mirror(*command)
+        assert committed(target, "reset", "reset") == at and "dohle group delete-offsets" in output
+    assert len(target.kcat("-G", "reset", "-eq", "reset").split()) == 8
+    dohle("group", "delete-offsets", "reset", "--all-topics", "--yes", "-b", target.address)
+    mirror(*command)
+    assert committed(target, "reset", "reset") == 5
 
 
 def test_a_promotion_keeps_the_offsets_of_consumers_that_moved_first(source, target):
