@@ -31,6 +31,15 @@ static int64_t bytes_for(const struct streams *streams, const struct stream_lead
     return rate == 0 ? bytes : MIN(bytes, rate / RATE_SHARES + 1);
 }
 
+/* The fastest writer shows what the link to the destination carries. */
+static int64_t bytes_for_destination(const struct streams *streams)
+{
+    int64_t bytes = TRANSFER_SIZE_INITIAL.bytes;
+    backup_foreach (writer, streams->writers)
+        bytes = MAX(bytes, (*writer)->size.bytes);
+    return bytes;
+}
+
 /* The caller then sets the limits and the session, and starts the call. */
 static void prepare(struct streams *streams,
                     const struct stream_leader *leader,
@@ -94,7 +103,7 @@ static void send_session(struct streams *streams, struct stream_leader *leader)
     fetch->buffer = streams_new_buffer(streams);
     partition_list joining = find_joining(streams, leader);
     prepare(streams, leader, fetch, &joining);
-    request->max_bytes = (int32_t)bytes_for(streams, leader);
+    request->max_bytes = (int32_t)MIN(bytes_for(streams, leader), bytes_for_destination(streams));
     request->session_id = leader->session_id;
     request->session_epoch = leader->session_epoch;
     request->forgotten_topics_data.items = leader->forgotten.items;

@@ -43,7 +43,10 @@ static void take_span(const struct reading *reading,
     partition->turn = reading->leader->backlog.count;
     partition->batch_bytes = span->last_bytes;
     partition->writer = stream_writer_for(streams, partition, reading->fetch->call.channel);
-    bool is_busy = stream_writer_is_busy(streams, partition->writer);
+    /* Large appends must not queue up in front of those of quiet partitions. */
+    bool is_busy = stream_writer_is_busy(streams, partition->writer) ||
+                   (partition->writer->channel == STREAM_SESSION && partition->append_count > 0 &&
+                    span->batches.size >= TRANSFER_BYTES_MIN);
     streams_move(partition,
                  is_busy || span->end < partition->latest.end ? STREAM_BEHIND : STREAM_JOINING);
     stream_write(streams, partition, span, reading->fetch->buffer);

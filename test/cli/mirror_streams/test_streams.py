@@ -114,6 +114,27 @@ def test_a_frozen_destination_broker_delays_only_its_partitions(source, far):
         until(lambda: offset(cluster[2], "inward", 1 - healthy) == 20, "the frozen broker's records")
 
 
+def test_a_busy_partition_does_not_fill_the_connection_of_the_quiet_ones(source, far):
+    cluster, link, addresses = far
+    create(source, "busy", 3)
+    with following(source.address, addresses[0], "-t", "busy", "--interval", 3600):
+        cluster.settle()
+        leaders = [cluster.leader("busy", partition).id for partition in range(3)]
+        leader = max(leaders, key=leaders.count)
+        busy, quiet = [index for index, each in enumerate(leaders) if each == leader][:2]
+        write(source, "busy", b"v", partition=quiet)
+        until(lambda: offset(cluster[leader], "busy", quiet) == 1, "the first record")
+        link.frozen.add(addresses[leader - 1])
+        for end in range(2, 8):
+            write(source, "busy", bytes(20000), partition=busy)
+            write(source, "busy", b"v", partition=quiet)
+            until(lambda end=end: offset(cluster[leader], "busy", quiet) == end, "the quiet partition")
+        unacknowledged = offset(cluster[leader], "busy", busy)
+        link.frozen.clear()
+        assert unacknowledged <= 4  # Two appends, of at most two batches each.
+        until(lambda: offset(cluster[leader], "busy", busy) == 6, "the busy partition")
+
+
 def test_partitions_return_to_a_leader_that_has_kept_its_fetch_session(far, target):
     cluster, _, addresses = far
     cluster.create_topic("returning", assignment=[[2, 1], [1, 2], [2, 1]])
