@@ -11,6 +11,7 @@
 #include "log/compaction/deletions.h"
 #include "log/log_missing_head.h"
 #include "log/log_remote.h"
+#include "log/log_room.h"
 
 /* Most errors only mean that one of the two brokers has not seen a leader change yet. */
 #define BACKOFF_MIN_MS 5
@@ -695,11 +696,17 @@ static bool has_all_deletions(struct follower *follower,
     return false;
 }
 
-/* A replica at the high watermark is exempt: the leader may have added it to the ISR. False: the
- * follower has left READY. */
+/* An incoming replica at the high watermark is exempt: the leader may have added it to the ISR.
+ * False: the follower has left READY. */
 static bool has_room(struct follower *follower, const struct fetch_response_partition_data *data)
 {
     struct replica *replica = follower->wait.replica;
+    if (!log_is_incoming(replica->log) && incoming_copy_must_wait(replica, data->records.size)) {
+        follower_fail(
+            follower,
+            "the restored or mirrored records do not fit below dohle.disk.max.bytes; raise that limit, or free space with `dohle topic delete-records`");
+        return false;
+    }
     if (data->high_watermark <= log_end_assigned(replica->log)) return true;
     enum incoming_step step = incoming_before_append(replica, data->records.size);
     if (step == INCOMING_REMOVE) recopy(follower, CAUSE_OUTDATED, NO_ROOM);

@@ -4,6 +4,7 @@
  * checked as a follower checks them, and get this leader's epoch. */
 #include "broker/audit/audit_repeats.h"
 #include "broker/produce/produce_internal.h"
+#include "broker/replica/incoming.h"
 #include "broker/security/auth.h"
 #include "core/metadata/copies.h"
 #include "core/restore.h"
@@ -134,6 +135,10 @@ bool produce_restore_admit(struct produce_part *part)
                       "another restore, mirror or promotion has taken over the topic");
     if ((int64_t)load_be64(part->records.data) != log_end_assigned(replica->log))
         return refuse(part, KAFKA_OFFSET_OUT_OF_RANGE, "the log ends at another offset");
+    if (incoming_copy_must_wait(replica, part->records.size))
+        return refuse(
+            part, KAFKA_KAFKA_STORAGE_ERROR,
+            "the records do not fit below the leader's dohle.disk.max.bytes; raise that limit, or free space with `dohle topic delete-records`");
     struct batch_scan scan = batch_scan_of(part->records);
     struct batch_header header;
     struct view batch;

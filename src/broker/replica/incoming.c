@@ -3,6 +3,8 @@
 
 #include "broker/broker.h"
 #include "broker/replica/replica_inside.h"
+#include "core/metadata/copies.h"
+#include "core/tier/remote_record.h"
 #include "log/log_room.h"
 
 void incoming_follow(struct replica *replica, const struct image_partition *state)
@@ -11,6 +13,31 @@ void incoming_follow(struct replica *replica, const struct image_partition *stat
     if (replica->log == NULL) return;
     log_set_incoming(replica->log, image_ids_have(image_list(state, IMAGE_ADDING), id) &&
                                        !isr_history_is_candidate(state, id));
+}
+
+/* Whether the limit could delete records that are no mirror's. O(topics). */
+static bool has_own_records(struct node *node)
+{
+    for (const struct image_object *at = NULL;
+         (at = image_next(node->image, IMAGE_TOPIC, at)) != NULL;) {
+        const struct image_topic *topic = (const struct image_topic *)at;
+        if (copies_state(node->image, topic->name) != COPIES_MIRRORING &&
+            !topic_is_internal(topic->name) && !view_is(topic->name, REMOTE_METADATA_TOPIC) &&
+            !replica_config_of(node, topic->id, topic->name)->log.cleanup_compact)
+            return true;
+    }
+    return false;
+}
+
+/* A cluster that has only mirrors uses its limit as retention, because a standby needs the newest
+ * records most. A promotion writes only markers, and must work on a full broker. */
+bool incoming_copy_must_wait(struct replica *replica, uint32_t bytes)
+{
+    struct node *node = replica->node;
+    if (bytes == 0 || !replica_is_restoring(replica) || logs_have_room(node->logs, bytes))
+        return false;
+    enum copies_state state = copies_state(node->image, log_topic(replica->log));
+    return state == COPIES_RESTORING || (state == COPIES_MIRRORING && has_own_records(node));
 }
 
 static bool is_redundant(const struct replica *replica)

@@ -1,7 +1,8 @@
-/* incoming.h - keeps a replica that a reassignment adds within dohle.disk.max.bytes.
+/* incoming.h - keeps reassignments, restores and mirrors within dohle.disk.max.bytes.
  *
- * Its log is incoming (log/log_room.h) until it can be elected. Without room it stops fetching, so
- * it does not join the ISR. Its partial copy is removed if the leader has all those records.
+ * The log of a replica that a reassignment adds is incoming (log/log_room.h) until it can be
+ * elected. Without room it stops fetching, so it does not join the ISR. Its partial copy is removed
+ * if the leader has all those records.
  *
  * Thread: the shard's. */
 #pragma once
@@ -13,6 +14,10 @@ struct replica;
 
 /* The partition has changed in the image. */
 void incoming_follow(struct replica *replica, const struct image_partition *state);
+
+/* Whether a restore or mirror must not append `bytes` to this leader or follower, because the
+ * broker would soon delete records to make room. */
+bool incoming_copy_must_wait(struct replica *replica, uint32_t bytes);
 
 enum incoming_step {
     INCOMING_PROCEED, /* There is room, or the replica is not incoming. */
