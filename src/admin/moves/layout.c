@@ -8,7 +8,6 @@
 #include "admin/moves/log_dirs.h"
 #include "admin/tasks/activity.h"
 #include "core/disk/disk_report.h"
-#include "core/disk/replica_limit.h"
 #include "gen/describe_cluster_request.h"
 #include "gen/describe_cluster_response.h"
 #include "gen/metadata_request.h"
@@ -135,24 +134,15 @@ static void add_directories(struct layout *layout,
                             const log_directory *first,
                             int32_t count)
 {
-    int64_t usable_bytes = 0;
     int32_t open = 0, cordoned = 0;
-    bool known = true;
     broker->listed = true;
     for (const log_directory *directory = first; directory < first + count; directory++) {
         add_sizes(layout, broker->id, directory);
         broker->listed &= directory->error_code == KAFKA_NONE;
         cordoned += directory->is_cordoned;
-        if (!log_dirs_takes_replicas(directory)) continue;
-        open++;
-        known &= directory->total_bytes > 0 && directory->usable_bytes >= 0;
-        if (log_dirs_shares_disk(first, directory)) continue;
-        usable_bytes += directory->usable_bytes;
-        broker->capacity_bytes += directory->total_bytes;
+        open += log_dirs_takes_replicas(directory);
     }
     if (open == 0) broker->state = cordoned > 0 ? BALANCE_CORDONED : BALANCE_DOWN;
-    if (known) broker->room_bytes = usable_bytes / 10 * 9;
-    if (!known) broker->capacity_bytes = 0;
 }
 
 /* Dohle also reports a disk that is full, hung or slow, whatever its free space. */
@@ -165,14 +155,6 @@ static bool all_disks_are_sick(const struct describe_log_dirs_response *response
     while (found && disk_report_next(&entries, &disk))
         sick += disk.has_replicas && disk.symptom != DISK_HEALTHY;
     return sick >= response->results.count;
-}
-
-static void apply_disk_limit(struct balance_broker *broker,
-                             const struct describe_log_dirs_response *response)
-{
-    int64_t limit_bytes;
-    if (replica_limit_read(response->tags, &limit_bytes))
-        balance_limit_broker(broker, limit_bytes, log_dirs_used_bytes(response));
 }
 
 static void add_damaged(void *context, int32_t broker, struct view topic, int32_t index)
@@ -203,9 +185,11 @@ static void read_disks(struct talk *talk,
                        kafka_error_name(response->error_code));
     else
         add_directories(layout, broker, response->results.items, response->results.count);
-    if (response != NULL && response->results.count > 0 && all_disks_are_sick(response))
+    if (response != NULL) log_dirs_read_room(response, broker);
+    if (response != NULL && response->results.count > 0 && all_disks_are_sick(response)) {
         broker->room_bytes = 0;
-    if (response != NULL) apply_disk_limit(broker, response);
+        broker->limited = false;
+    }
     if (response != NULL && response->results.count > 0)
         log_dirs_each_damaged(query, add_damaged, layout);
 }

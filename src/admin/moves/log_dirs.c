@@ -4,7 +4,9 @@
 #include <stdlib.h>
 
 #include "admin/tasks/replica_survey.h"
+#include "core/balance/balance.h"
 #include "core/disk/disk_report.h"
+#include "core/disk/replica_limit.h"
 
 /* What may be written between the reports of two directories. */
 #define SAME_DISK_BYTES (1 << 20)
@@ -110,4 +112,24 @@ int64_t log_dirs_used_bytes(const log_dirs *response)
                 bytes += directory->topics.items[t].partitions.items[i].partition_size;
     }
     return bytes;
+}
+
+void log_dirs_read_room(const log_dirs *response, struct balance_broker *broker)
+{
+    int64_t usable_bytes = 0, total_bytes = 0, limit_bytes;
+    bool known = response->error_code == KAFKA_NONE && response->results.count > 0;
+    for (int32_t i = 0; i < response->results.count; i++) {
+        const log_directory *directory = &response->results.items[i];
+        if (!log_dirs_takes_replicas(directory)) continue;
+        known &= directory->total_bytes > 0 && directory->usable_bytes >= 0;
+        if (log_dirs_shares_disk(response->results.items, directory)) continue;
+        usable_bytes += directory->usable_bytes;
+        total_bytes += directory->total_bytes;
+    }
+    if (known) {
+        broker->room_bytes = usable_bytes / 10 * 9;
+        broker->capacity_bytes = total_bytes;
+    }
+    if (replica_limit_read(response->tags, &limit_bytes))
+        balance_limit_broker(broker, limit_bytes, log_dirs_used_bytes(response));
 }

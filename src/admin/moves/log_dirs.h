@@ -41,3 +41,8 @@ bool log_dirs_is_sick(const log_dirs *response, const log_directory *directory);
 
 /* The sum of all listed replicas. */
 int64_t log_dirs_used_bytes(const log_dirs *response);
+
+/* Sets the broker's `room_bytes`, `capacity_bytes` and `limited` from its disks and its disk limit.
+ * What the response does not tell stays as it is. The response must list all topics. */
+struct balance_broker;
+void log_dirs_read_room(const log_dirs *response, struct balance_broker *broker);
