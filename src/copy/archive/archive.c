@@ -105,6 +105,7 @@ enum archive_result archive_read_manifest(struct archive *archive,
     if (result == ARCHIVE_OK && !view_equal(out->name, entry->name))
         result = archive_store_damaged(&archive->store, entry->name,
                                        "has the content of another manifest");
+    if (result == ARCHIVE_DAMAGED) *entry->cached = VIEW_EMPTY; /* The next read may succeed. */
     arena_free(&scratch);
     return result;
 }

@@ -108,9 +108,19 @@ static bool drop_superseded(struct archive *archive, archive_entries *found, str
     for (uint32_t next = found->count; next > 1; next--) {
         if (items[next - 2]->sequence != items[next - 1]->sequence) continue;
         struct backup_manifest child = {0};
-        if (next < found->count &&
-            archive_read_manifest(archive, items[next], scratch, &child) != ARCHIVE_OK)
-            return false;
+        enum archive_result read =
+            next < found->count ? archive_read_manifest(archive, items[next], scratch, &child)
+                                : ARCHIVE_OK;
+        if (read == ARCHIVE_FAILED) return false;
+        if (read == ARCHIVE_DAMAGED) { /* Nothing tells which is valid, so all count as lost. */
+            uint32_t first = next - 2;
+            while (first > 0 && items[first - 1]->sequence == items[first]->sequence)
+                first--;
+            memmove(&items[first], &items[next], (found->count - next) * sizeof(void *));
+            found->count -= next - first;
+            next = first + 1;
+            continue;
+        }
         uint32_t dropped = view_equal(child.parent, items[next - 2]->name) ? next - 1 : next - 2;
         memmove(&items[dropped], &items[dropped + 1], (--found->count - dropped) * sizeof(void *));
     }
