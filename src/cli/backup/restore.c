@@ -5,6 +5,7 @@
 #include "cli/timestamp.h"
 #include "copy/selection.h"
 #include "core/config.h"
+#include "text/json_writer.h"
 #include "text/table.h"
 
 static void warn_about_retention(struct restore *restore, const struct backup_topic *topic)
@@ -43,7 +44,6 @@ static void print_plan(struct out *out, struct restore *restore)
                   view_equal(topic->name, topic->target)
                       ? view_of_string(action)
                       : TABLE_CELL("%s from %.*s", action, BACKUP_TEXT(topic->name)));
-        warn_about_retention(restore, topic);
     }
     out_format(
         out,
@@ -53,22 +53,106 @@ static void print_plan(struct out *out, struct restore *restore)
         state->quotas.count);
 }
 
+static const struct {
+    const char *name, *text;
+} reasons[] = {
+    [RESTORE_DAMAGED] = {"damaged",         "are missing: the archive is damaged"                     },
+    [RESTORE_ABORTED] = {"aborted",
+                         "have a transaction that is aborted, because its outcome is lost"            },
+    [RESTORE_DELETED] = {"deleted",         "are missing: the cluster deleted them during the restore"},
+    [RESTORE_EXPIRED] = {"expired",         "are missing: retention has already deleted them"         },
+    [RESTORE_RETENTION_MS] = {"retention.ms",
+                         "are older than retention.ms, and can be deleted at any time"                },
+    [RESTORE_RETENTION_BYTES] = {"retention.bytes",
+                         "exceed retention.bytes, and can be deleted at any time"                     },
+};
+
+static struct view target_of(const struct restore *restore, const struct restore_loss *loss)
+{
+    const struct backup_topic *topic = backup_find_topic(&restore->state, loss->range.topic);
+    return topic != NULL ? topic->target : loss->range.topic;
+}
+
+static void warn_about_losses(const struct restore *restore, uint32_t first)
+{
+    for (uint32_t i = first; i < restore->losses.count; i++) {
+        const struct restore_loss *loss = &restore->losses.items[i];
+        copy_warn(restore->job, "offsets %lld to %lld of %.*s-%d %s", (long long)loss->range.start,
+                  (long long)loss->range.end - 1, BACKUP_TEXT(target_of(restore, loss)),
+                  (int)loss->range.partition, reasons[loss->reason].text);
+    }
+}
+
+static bool is_missing(const struct restore_loss *loss)
+{
+    return loss->reason <= RESTORE_EXPIRED;
+}
+
+static bool is_whole(const struct restore *restore)
+{
+    backup_foreach (loss, restore->losses)
+        if (is_missing(loss)) return false;
+    return restore->unreadable_point == 0;
+}
+
+static void put_loss(struct json_writer *w,
+                     const struct restore *restore,
+                     const struct restore_loss *loss)
+{
+    JSON_ELEMENT(
+        w, JSON_STRING("topic", target_of(restore, loss)),
+        JSON_INT("partition", loss->range.partition), JSON_INT("start", loss->range.start),
+        JSON_INT("end", loss->range.end), JSON_TEXT("reason", reasons[loss->reason].name),
+        JSON_IF(loss->reason == RESTORE_ABORTED, JSON_INT("sourceProducerId", loss->producer_id)));
+}
+
+static void print_json(struct out *out, const struct restore *restore, const char *status)
+{
+    struct json_writer w = {.out = out};
+    JSON_PUT(&w, JSON_OBJECT(NULL), JSON_INT("point", restore->point->sequence),
+             JSON_INT("timeMs", restore->time_ms), JSON_TEXT("status", status),
+             JSON_IF(restore->unreadable_point > 0,
+                     JSON_INT("unreadablePoint", restore->unreadable_point)),
+             JSON_UINT("topics", restore->state.topics.count),
+             JSON_UINT("bytes", restore->from.size_bytes), JSON_ARRAY("missing"));
+    backup_foreach (loss, restore->losses)
+        if (is_missing(loss)) put_loss(&w, restore, loss);
+    JSON_PUT(&w, JSON_END, JSON_ARRAY("expiring"));
+    backup_foreach (loss, restore->losses)
+        if (!is_missing(loss)) put_loss(&w, restore, loss);
+    json_writer_end_line(&w);
+}
+
 static int confirm_and_restore(struct cli *cli, struct restore *restore)
 {
-    print_plan(&cli->out, restore);
+    uint32_t planned_count = restore->losses.count;
+    if (!cli_has(cli, "json"))
+        print_plan(&cli->out, restore);
+    else if (cli_has(cli, "dry-run") || !cli_has(cli, "yes"))
+        print_json(&cli->out, restore, "planned");
     int code = cli_flush(cli);
+    backup_foreach (topic, restore->state.topics)
+        warn_about_retention(restore, topic);
+    warn_about_losses(restore, 0);
     if (code != CLI_OK || cli_has(cli, "dry-run")) return code;
     code = cli_confirm(cli, "Restore this?");
-    if (code == CLI_OK) code = restore_execute(restore);
-    if (code == CLI_OK)
-        out_format(&cli->out, "restored point %lld\n", (long long)restore->point->sequence);
+    if (code != CLI_OK) return code;
+    code = restore_execute(restore);
+    warn_about_losses(restore, planned_count);
+    if (cli_has(cli, "json"))
+        print_json(&cli->out, restore, code == CLI_OK ? "restored" : "unfinished");
+    else if (code == CLI_OK)
+        out_format(&cli->out, "restored point %lld%s\n", (long long)restore->point->sequence,
+                   is_whole(restore) ? "" : ", except for what the warnings name as missing");
     return code;
 }
 
 static int run_on(struct cli *cli, struct archive *archive)
 {
     struct restore restore;
-    struct restore_choice choice = {.at = cli_value(cli, "at")};
+    struct restore_choice choice = {.at = cli_value(cli, "at"),
+                                    .accepts_loss = cli_has(cli, "accept-loss"),
+                                    .skips_room_check = cli_has(cli, "no-space-check")};
     const char *given = NULL;
     if (cli_only_one(cli, (const char *const[]){"point", "at", NULL}, &given) != CLI_OK ||
         cli_integer(cli, "point", (struct cli_range){1, INT64_MAX}, &choice.point) != CLI_OK)
@@ -101,11 +185,14 @@ static const struct cli_option options[] = {
                0,
                "NAME=VALUE",
                "Set this config on all restored topics; may be repeated."),
+    CLI_FLAG("accept-loss", 0, "Restore what is intact, and list the rest."),
+    CLI_FLAG("no-space-check", 0, "Start even if the records do not seem to fit."),
     CLI_FLAG("dry-run", 0, "Only show the plan."),
     CLI_FLAG("yes", 'y', "Do not ask for confirmation."),
     COPIER_OPTIONS,
     ARCHIVE_OPTIONS,
     BROKERS_OPTIONS,
+    CLI_FLAG("json", 'j', "Print JSON."),
     CLI_OPTIONS_END,
 };
 

@@ -21,15 +21,22 @@ static void hint_at_verify(struct archive *archive)
 {
     copy_hint(archive->job, "`dohle backup verify %s` names the restore points that are affected",
               archive->location);
+    copy_hint(archive->job,
+              "`dohle restore` with --accept-loss restores what is intact, and lists the rest");
 }
 
-static void report_hole(struct archive_source *from, struct backup_missing hole)
+/* False: the loss is not accepted, which was reported. */
+static bool skip_hole(struct archive_source *from, struct backup_missing hole)
 {
+    struct backup_chunk lost = {hole.topic, hole.partition, .start = hole.start, .end = hole.end,
+                                .records = -1};
+    if (from->accepts_loss != NULL && from->accepts_loss(from, &lost)) return true;
     (void)copy_fail(from->archive->job,
                     "the archive is damaged: no manifest has offsets %lld to %lld of %.*s-%d",
                     (long long)hole.start, (long long)hole.end - 1, BACKUP_TEXT(hole.topic),
                     (int)hole.partition);
     hint_at_verify(from->archive);
+    return false;
 }
 
 static bool select_chunks(struct archive_scan *scan,
@@ -42,14 +49,13 @@ static bool select_chunks(struct archive_scan *scan,
         backup_foreach (chunk, object->chunks) {
             struct backup_partition *partition = backup_chunk_owner(from->state, chunk);
             if (partition == NULL || chunk->start >= partition->end) continue;
-            if (chunk->start > partition->archive.covered) {
-                report_hole(from,
-                            (struct backup_missing){chunk->topic, chunk->partition,
-                                                    partition->archive.covered, chunk->start});
-                return false;
-            }
+            struct backup_missing hole = {chunk->topic, chunk->partition,
+                                          partition->archive.covered, chunk->start};
+            if (hole.start < hole.end && !skip_hole(from, hole)) return false;
             partition->archive.covered = chunk->end;
-            if (chunk->end <= partition->destination.position) continue;
+            if (from->wants != NULL ? !from->wants(from, chunk)
+                                    : chunk->end <= partition->destination.position)
+                continue;
             from->size_bytes += (uint64_t)chunk->size;
             object->chunks.items[kept++] = *chunk;
         }
@@ -58,11 +64,28 @@ static bool select_chunks(struct archive_scan *scan,
     return true;
 }
 
+/* One bad transfer proves no loss. False: the store has failed. */
+static bool confirm_damage(struct archive *archive, struct backup_object object)
+{
+    bool is_damaged = false;
+    bool was_hidden = archive->store.hides_damage;
+    backup_foreach (chunk, object.chunks)
+        is_damaged |= chunk->batches.null;
+    if (!is_damaged) return true;
+    archive->store.hides_damage = true;
+    enum archive_result result = archive_read_chunks(archive, &object);
+    archive->store.hides_damage = was_hidden;
+    return result != ARCHIVE_FAILED;
+}
+
 static bool pass_chunks(struct archive_scan *scan, const struct backup_object *object)
 {
     struct reader *reader = container_of(scan, struct reader, scan);
+    struct archive_source *from = reader->from;
+    if (from->accepts_loss != NULL && !confirm_damage(scan->archive, *object)) return false;
     backup_foreach (chunk, object->chunks) {
         if (chunk->batches.null) {
+            if (from->accepts_loss != NULL && from->accepts_loss(from, chunk)) continue;
             hint_at_verify(scan->archive);
             return false;
         }
@@ -89,10 +112,9 @@ enum copy_result archive_source_copy(struct archive_source *from, struct copier 
         return reader.result == COPY_RETRY ? COPY_RETRY : COPY_FAILED;
     backup_foreach (topic, from->state->topics)
         backup_foreach (partition, topic->partitions) {
-            if (partition->archive.covered >= partition->end) continue;
-            report_hole(from, (struct backup_missing){topic->name, backup_index(topic, partition),
-                                                      partition->archive.covered, partition->end});
-            return COPY_FAILED;
+            struct backup_missing hole = {topic->name, backup_index(topic, partition),
+                                          partition->archive.covered, partition->end};
+            if (hole.start < hole.end && !skip_hole(from, hole)) return COPY_FAILED;
         }
     return COPY_OK;
 }

@@ -2,17 +2,16 @@
 #include "copy/restore/restore.h"
 
 #include "copy/cluster/cluster_destination.h"
+#include "copy/restore/restore_inside.h"
 
 static enum copy_result copy_records(void *context)
 {
     struct restore *restore = context;
     struct cluster_destination to;
-    restore->copier.destination = &to.base;
     enum copy_result result = cluster_destination_open(&restore->brokers, &restore->state, &to);
-    if (result == COPY_OK) result = archive_source_copy(&restore->from, &restore->copier);
+    if (result == COPY_OK) result = restore_copy_intact(restore, &to.base);
     if (result == COPY_OK) result = cluster_destination_finish(&to, restore->time_ms);
     cluster_destination_close(&to);
-    restore->copier.destination = NULL;
     copy_hide_progress(restore->job);
     return result;
 }
@@ -20,7 +19,7 @@ static enum copy_result copy_records(void *context)
 int restore_open(struct archive *archive, struct restore_choice choice, struct restore *out)
 {
     static enum copy_result (*const checks[])(void *) = {restore_check_access, restore_check_topics,
-                                                         restore_check_groups};
+                                                         restore_check_groups, restore_check_room};
     *out = (struct restore){.job = archive->job, .choice = choice, .from.archive = archive};
     out->from.state = &out->state;
     arena_init(&out->arena, out->job->mem, 0);
@@ -35,16 +34,17 @@ int restore_open(struct archive *archive, struct restore_choice choice, struct r
 int restore_execute(struct restore *restore)
 {
     /* The ACLs come before the records that they protect. */
-    static enum copy_result (*const steps[])(void *) = {restore_create_topics, restore_acls,
-                                                        copy_records,          restore_groups,
-                                                        restore_quotas,        restore_open_topics};
+    static enum copy_result (*const steps[])(void *) = {
+        restore_create_topics, restore_check_room,      restore_acls,
+        copy_records,          restore_check_followers, restore_compare,
+        restore_groups,        restore_quotas,          restore_open_topics};
     copy_begin_progress(restore->job, &restore->copier.progress);
     for (size_t i = 0; i < ARRAY_SIZE(steps); i++)
         if (!brokers_retry(&restore->brokers, steps[i], restore))
             return copy_fail(
                 restore->job,
-                "the restore is not complete, and its topics refuse producers; to resume it, repeat the command with %s",
-                restore->option);
+                "the restore is not complete, and its topics refuse producers; to resume it, repeat the command with %s%s",
+                restore->option, restore->choice.accepts_loss ? " --accept-loss" : "");
     return JOB_OK;
 }
 

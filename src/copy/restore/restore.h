@@ -12,6 +12,25 @@ struct restore_choice {
     long long point;
     const char *at; /* The time as the user gave it, or NULL. */
     int64_t at_ms;  /* Wall clock. */
+    bool accepts_loss, skips_room_check;
+};
+
+enum restore_reason {
+    /* These need `accepts_loss`. */
+    RESTORE_DAMAGED, /* The archive has lost them. */
+    RESTORE_ABORTED, /* One producer's records; their marker may be among the lost ones. */
+    RESTORE_DELETED, /* The cluster has deleted them, and retention does not explain that. */
+    /* The topic's configs ask for these. */
+    RESTORE_EXPIRED,      /* Retention has deleted them. */
+    RESTORE_RETENTION_MS, /* They are still there, but beyond that limit. */
+    RESTORE_RETENTION_BYTES,
+};
+
+/* Offsets of the restore point that consumers will not get. */
+struct restore_loss {
+    struct backup_missing range; /* With the topic's name in the source. */
+    enum restore_reason reason;
+    int64_t producer_id; /* For RESTORE_ABORTED, as in the source; otherwise 0. */
 };
 
 struct restore {
@@ -25,6 +44,9 @@ struct restore {
     struct archive_source from;
     struct brokers brokers;
     struct copier copier;
+    int64_t unreadable_point; /* That was needed, and that `point` replaces; or 0. */
+    BACKUP_LIST(struct restore_loss) losses;
+    struct restore_topic *topics; /* Parallel to the state's; see restore_inside.h. */
 };
 
 /* Plans the restore, connects and checks the cluster. It changes nothing. `out` must not move, and

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "copy/rename.h"
-#include "copy/restore/restore.h"
+#include "copy/restore/restore_inside.h"
 #include "copy/selection.h"
 #include "core/config.h"
 #include "core/restore.h"
@@ -11,6 +11,45 @@
 
 /* A cluster counts its producer ids from 0, and never gets this far. */
 #define PRODUCER_ID_SHIFT (1ULL << 48)
+
+/* With --accept-loss, the latest point before it replaces one whose state is damaged. */
+static bool read_point(struct restore *restore)
+{
+    struct archive *archive = restore->from.archive;
+    int64_t wanted = restore->point->sequence;
+    enum archive_result result =
+        archive_read_point(archive, restore->point, &restore->arena, &restore->state);
+    if (result != ARCHIVE_DAMAGED) return result == ARCHIVE_OK;
+    if (!restore->choice.accepts_loss) {
+        copy_hint(
+            restore->job,
+            "--accept-loss restores the last readable point before this one, and the records that follow it");
+        return false;
+    }
+    archive->store.hides_damage = true;
+    while (restore->point != NULL &&
+           (result = archive_read_point(archive, restore->point, &restore->arena,
+                                        &restore->state)) == ARCHIVE_DAMAGED)
+        restore->point = archive_point_before(archive, restore->point->sequence);
+    archive->store.hides_damage = false;
+    if (restore->point == NULL && !archive->lookup_failed)
+        (void)copy_fail(
+            restore->job,
+            "no restore point up to %lld is readable; `dohle backup verify %s` names the latest intact one",
+            (long long)wanted, archive->location);
+    if (restore->point == NULL || result != ARCHIVE_OK) return false;
+    if (restore->point->sequence != wanted) restore->unreadable_point = wanted;
+    return true;
+}
+
+static void warn_about_unreadable(const struct restore *restore)
+{
+    char time[BACKUP_TIME_BYTES];
+    copy_warn(
+        restore->job,
+        "restore point %lld is unreadable, so records and other changes after %s may be missing",
+        (long long)restore->unreadable_point, backup_time_text(restore->point->time_ms, time));
+}
 
 static int choose_point(struct restore *restore)
 {
@@ -30,12 +69,14 @@ static int choose_point(struct restore *restore)
         return copy_fail(job,
                          "there is no restore point for --point %lld; see `dohle backup list %s`",
                          number, archive->location);
+    int64_t wanted_ms = restore->point->time_ms;
+    if (!read_point(restore)) return JOB_FAILED;
     restore->from.point = restore->point;
     restore->time_ms = restore->point->time_ms;
-    if (archive_read_point(archive, restore->point, &restore->arena, &restore->state) !=
-            ARCHIVE_OK ||
-        (at != NULL && restore_extend(restore, time_ms) != JOB_OK))
+    if (restore->unreadable_point > 0) time_ms = wanted_ms;
+    if ((at != NULL || restore->unreadable_point > 0) && restore_extend(restore, time_ms) != JOB_OK)
         return JOB_FAILED;
+    if (restore->unreadable_point > 0) warn_about_unreadable(restore);
     bool extended = restore->from.point != restore->point;
     (void)snprintf(restore->option, sizeof(restore->option), "--%s %lld", extended ? "at" : "point",
                    (long long)(extended ? time_ms : restore->point->sequence));
@@ -186,7 +227,6 @@ int restore_plan(struct restore *restore)
     if (code == JOB_OK) code = rename_topics(restore);
     if (code == JOB_OK) code = configure_topics(restore);
     if (code == JOB_OK) code = select_groups(restore);
-    if (code == JOB_OK && !archive_source_select(&restore->from)) code = JOB_FAILED;
-    if (code == JOB_OK && archive_source_copy(&restore->from, NULL) != COPY_OK) code = JOB_FAILED;
+    if (code == JOB_OK && !restore_survey(restore)) code = JOB_FAILED;
     return code;
 }

@@ -4,6 +4,7 @@
  * which is then aborted in all partitions, together with its producer's later ones. As in
  * transactions.h, this needs transaction version 2. */
 #include "base/sort.h"
+#include "copy/archive/scan.h"
 #include "copy/restore/restore.h"
 #include "copy/selection.h"
 #include "copy/transactions.h"
@@ -13,7 +14,9 @@ struct extension {
     struct copier_destination base;
     struct restore *restore;
     struct backup_state next;
-    bool lacks_records; /* Any transaction may have written to a partition that is gone. */
+    struct archive_scan scan;   /* For rebuild_next(). */
+    struct archive_source from; /* Of `next`. */
+    bool lacks_records;         /* Any transaction may have written to a partition that is gone. */
     /* Partitions that end at the point, and whose open transactions say nothing about others. */
     BACKUP_LIST(struct detached {
         struct backup_partition *partition;
@@ -154,6 +157,27 @@ static enum copy_result take_chunk(struct copier_destination *base,
     return COPY_OK;
 }
 
+/* The timestamps of lost records are unknown, so their partition ends before them. */
+static bool end_at_loss(struct archive_source *from, const struct backup_chunk *chunk)
+{
+    struct extension *extension = container_of(from, struct extension, from);
+    struct backup_partition *next =
+        &backup_find_topic(&extension->next, chunk->topic)->partitions.items[chunk->partition];
+    if (chunk->end <= next->destination.position) return true;
+    struct restore *restore = extension->restore;
+    const struct backup_topic *topic = backup_find_topic(&restore->state, chunk->topic);
+    struct backup_partition *partition = &topic->partitions.items[chunk->partition];
+    int64_t start = MAX(chunk->start, partition->end);
+    extension->lacks_records = true;
+    if (start >= partition->source.goal) return true;
+    *BACKUP_ADD(&restore->arena, restore->losses) = (struct restore_loss){
+        {topic->name, chunk->partition, start, MIN(partition->source.goal, next->end)},
+        .reason = RESTORE_DAMAGED
+    };
+    partition->source.goal = start;
+    return true;
+}
+
 static void decide_transactions(const struct extension *extension)
 {
     struct restore *restore = extension->restore;
@@ -171,7 +195,7 @@ static void decide_transactions(const struct extension *extension)
             restore->job,
             "some transactions after restore point %lld are aborted, because they may be incomplete",
             (long long)restore->point->sequence);
-    if (revokes && extension->lacks_records)
+    if (revokes && extension->lacks_records && restore->unreadable_point == 0)
         copy_hint(restore->job,
                   "to keep them, leave out the topics that end early with --exclude-topic");
 }
@@ -187,6 +211,39 @@ static void warn_about_late_time(const struct restore *restore, int64_t time_ms)
               backup_time_text(restore->time_ms, latest));
 }
 
+static bool add_chunks(struct archive_scan *scan,
+                       const struct archive_entry *entry,
+                       struct backup_manifest *manifest)
+{
+    struct extension *extension = container_of(scan, struct extension, scan);
+    backup_foreach (object, manifest->objects)
+        backup_foreach (chunk, object->chunks) {
+            struct backup_partition *partition = backup_chunk_owner(&extension->next, chunk);
+            if (partition == NULL || chunk->start != partition->end) continue;
+            partition->end = chunk->end;
+            partition->last_manifest = entry->sequence;
+            extension->lacks_records = true;
+        }
+    return true;
+}
+
+/* Replaces an unreadable state by the point's own, with the chunks that continue its partitions. If
+ * there are any, it sets `lacks_records`, because other partitions may be unknown. */
+static bool rebuild_next(struct extension *extension)
+{
+    struct restore *restore = extension->restore;
+    struct archive *archive = restore->from.archive;
+    archive_entries later = {0};
+    if (archive_read_point(archive, restore->point, &restore->arena, &extension->next) !=
+            ARCHIVE_OK ||
+        !archive_entries_from(archive, restore->point->sequence + 1, &restore->arena, &later))
+        return false;
+    while (later.count > 0 && later.items[later.count - 1]->sequence > restore->unreadable_point)
+        later.count--;
+    extension->scan = (struct archive_scan){archive, .select = add_chunks};
+    return archive_scan_run(&extension->scan, &later);
+}
+
 int restore_extend(struct restore *restore, int64_t time_ms)
 {
     struct archive *archive = restore->from.archive;
@@ -197,8 +254,18 @@ int restore_extend(struct restore *restore, int64_t time_ms)
     if (archive->lookup_failed) return JOB_FAILED;
     if (from.point == NULL && time_ms > restore->time_ms) warn_about_late_time(restore, time_ms);
     if (from.point == NULL || time_ms == restore->time_ms) return JOB_OK;
-    if (archive_read_point(archive, from.point, &restore->arena, &extension.next) != ARCHIVE_OK)
+    enum archive_result read =
+        restore->unreadable_point > 0
+            ? ARCHIVE_DAMAGED
+            : archive_read_point(archive, from.point, &restore->arena, &extension.next);
+    if (read == ARCHIVE_DAMAGED && restore->choice.accepts_loss) {
+        if (restore->unreadable_point == 0) restore->unreadable_point = from.point->sequence;
+        from.point = archive_point(archive, restore->unreadable_point);
+        if (from.point == NULL || !rebuild_next(&extension)) return JOB_FAILED;
+        if (!extension.lacks_records) return JOB_OK;
+    } else if (read != ARCHIVE_OK) {
         return JOB_FAILED;
+    }
     restore->time_ms = time_ms;
     restore->from.point = from.point;
     selection_apply(restore->job, &restore->state);
@@ -211,7 +278,9 @@ int restore_extend(struct restore *restore, int64_t time_ms)
         plan_topic(&extension, topic);
     if (!archive_source_select(&from)) return JOB_FAILED;
     copier.destination = &extension.base;
-    enum copy_result result = archive_source_copy(&from, &copier);
+    extension.from = from;
+    if (restore->choice.accepts_loss) extension.from.accepts_loss = end_at_loss;
+    enum copy_result result = archive_source_copy(&extension.from, &copier);
     copy_hide_progress(restore->job);
     if (result != COPY_OK) return JOB_FAILED;
     decide_transactions(&extension);

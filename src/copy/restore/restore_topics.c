@@ -1,5 +1,5 @@
 /* restore_topics.c - creates the topics of a restore, and at its end opens them to producers. */
-#include "copy/restore/restore.h"
+#include "copy/restore/restore_inside.h"
 #include "core/restore.h"
 #include "gen/create_topics_request.h"
 #include "gen/create_topics_response.h"
@@ -17,12 +17,20 @@ static void check_existing(void *context, struct backup_topic *topic, const topi
     struct survey *survey = context;
     struct copy_job *job = survey->restore->job;
     struct view id = brokers_config(configs, VIEW(RESTORE_CONFIG));
-    topic->exists = view_equal(id, backup_config(topic, RESTORE_CONFIG));
+    struct restore_topic *own = restore_topic_of(survey->restore, topic);
+    own->has_plain_id = own->plain_id.size > 0 && view_equal(id, own->plain_id);
+    topic->exists = own->has_plain_id || view_equal(id, backup_config(topic, RESTORE_CONFIG));
     if (topic->exists) return;
     survey->count++;
     if (id.size == 0 || sasl_skip(&id, RESTORE_MIRROR_PREFIX))
         (void)copy_fail(job, "topic \"%.*s\" exists, and a restore overwrites nothing",
                         BACKUP_TEXT(topic->target));
+    else if (survey->restore->choice.accepts_loss &&
+             sasl_skip(&id, sasl_string(sasl_format(&survey->restore->arena, "%s --accept-loss/",
+                                                    survey->restore->option))))
+        (void)copy_fail(
+            job, "topic \"%.*s\" belongs to an unfinished restore that accepted another loss",
+            BACKUP_TEXT(topic->target));
     else
         (void)copy_fail(
             job,
@@ -129,9 +137,35 @@ enum copy_result restore_check_topics(void *context)
     return result;
 }
 
+/* Continues a restore without --accept-loss, if that has stopped before the holes. */
+static enum copy_result take_over(struct restore *restore, struct backup_topic *topic)
+{
+    struct backup_state one = {.topics.items = topic, .topics.count = 1};
+    struct offset_rows rows = brokers_rows(&restore->brokers, &one);
+    brokers_list_offsets(&restore->brokers, &rows, OFFSETS_END);
+    enum copy_result result = brokers_check_rows(&restore->brokers, &rows);
+    if (result != COPY_OK) return result;
+    backup_foreach (row, rows) {
+        const struct holes *holes =
+            &restore_topic_of(restore, topic)->partitions[row->partition].holes;
+        if (holes->ranges.count == 0 || row->end <= holes->ranges.items[0].start) continue;
+        (void)copy_fail(restore->job, "%.*s-%d already has records that the archive has lost since",
+                        BACKUP_TEXT(row->topic), row->partition);
+        copy_hint(restore->job,
+                  "resume without --accept-loss, or restore a second copy with --rename TOPIC=NEW");
+        return COPY_FAILED;
+    }
+    return brokers_set_restore_id(&restore->brokers, &one, backup_config(topic, RESTORE_CONFIG));
+}
+
 enum copy_result restore_create_topics(void *context)
 {
-    return create_all(context, CREATION_EXECUTE);
+    struct restore *restore = context;
+    enum copy_result result = create_all(restore, CREATION_EXECUTE);
+    backup_foreach (topic, restore->state.topics)
+        if (result == COPY_OK && restore_topic_of(restore, topic)->has_plain_id)
+            result = take_over(restore, topic);
+    return result;
 }
 
 enum copy_result restore_create_topic(struct brokers *brokers,

@@ -1,0 +1,70 @@
+/* restore_inside.h - the checks before and after a restore, and what they know of each partition.
+ * All of it is in the restore's arena. */
+#pragma once
+
+#include "copy/restore/holes.h"
+#include "copy/restore/restore.h"
+
+struct restore_partition {
+    struct backup_topic *topic;
+    struct backup_partition *stored;
+    int32_t index;
+    int64_t chunk_bytes; /* Of its intact chunks. */
+    int64_t size_bytes;  /* The same without their offsets outside the point; an estimate. */
+    struct holes holes;
+    int64_t surveyed_end; /* Of the chunks that the survey has read. */
+};
+
+struct restore_topic {
+    struct restore_partition *partitions;
+    /* A topic with losses has another restore id, so that only a restore that reports the same
+     * losses can finish it. This is its id without them, or empty. */
+    struct view plain_id;
+    bool has_plain_id; /* In the cluster. */
+};
+
+static inline struct restore_topic *restore_topic_of(const struct restore *restore,
+                                                     const struct backup_topic *topic)
+{
+    return &restore->topics[topic - restore->state.topics.items];
+}
+
+static inline struct restore_partition *restore_partition_of(const struct restore *restore,
+                                                             const struct backup_chunk *chunk)
+{
+    return &restore_topic_of(restore, backup_find_topic(&restore->state, chunk->topic))
+                ->partitions[chunk->partition];
+}
+
+/* restore_survey.c */
+
+/* For iterating over all partitions: NULL gives the first, and the last gives NULL. */
+struct restore_partition *restore_next(const struct restore *restore,
+                                       struct restore_partition *partition);
+
+/* Whether the chunk is in a hole. */
+bool restore_is_lost(const struct restore *restore, const struct backup_chunk *chunk);
+
+/* Does nothing for an empty range. */
+void restore_add_loss(struct restore *restore,
+                      const struct restore_partition *partition,
+                      struct archive_span range,
+                      enum restore_reason reason);
+
+/* Sets `topics`, and the manifests and size of `from`. With --accept-loss, it reads all records to
+ * find the losses. False: a failure was reported. */
+MUST_USE bool restore_survey(struct restore *restore);
+
+/* restore_intact.c: passes on the intact chunks, and the markers for the holes. */
+MUST_USE enum copy_result restore_copy_intact(struct restore *restore,
+                                              struct copier_destination *to);
+
+/* The others are steps for brokers_retry(), and change nothing in the cluster. */
+
+/* restore_room.c: whether the brokers have room for what is still to be restored; and, after the
+ * copy, for what their followers lack. */
+MUST_USE enum copy_result restore_check_room(void *context);
+MUST_USE enum copy_result restore_check_followers(void *context);
+
+/* restore_compare.c: adds to `losses` what the cluster has deleted, or is about to. */
+MUST_USE enum copy_result restore_compare(void *context);

@@ -1,0 +1,127 @@
+"""A restore checks the brokers' room before it writes, and the partitions afterwards."""
+import json
+import time
+
+import pytest
+from support import SMALL, accepted, backup, contents, dohle, mirror, new_archive, offset, restore, write
+
+# isort: split
+import topic_calls
+from dohle import Node, until
+from nodes import Cluster
+from topic_client import create
+
+LIMIT = {"dohle.disk.max.bytes": 4 << 20}
+ANYWAY = ("--no-space-check", "--retry-for", 0)
+
+
+def fill(node, topic, count):
+    for _ in range(count):
+        write(node, topic, bytes(100000))
+
+
+def report(*arguments, status=0):
+    return json.loads(restore(*arguments, "--json", status=status).partition("\n")[0])
+
+
+def ranges(losses):
+    return [(loss["start"], loss["end"], loss["reason"]) for loss in losses]
+
+
+def lift_limit(node):
+    node.kill()
+    node.settings["dohle.disk.max.bytes"] = 0
+    node.start()
+
+
+@pytest.fixture(scope="module")
+def large(source):
+    create(source, "large")
+    fill(source, "large", 35)
+    backup(archive := new_archive(), source, "-t", "large")
+    return archive
+
+
+def test_a_leader_deletes_nothing_for_a_restore_or_mirror(large, source):
+    with Node(SMALL | LIMIT) as node:
+        create(node, "live")
+        fill(node, "live", 10)
+        assert "the disk limit of broker 1 leaves room" in restore(large, node, "--dry-run", status=1)
+        assert "does not fit" in restore(large, node, status=1)
+        assert "large" not in dohle("topic", "list", "-b", node.address)
+        until(lambda: "do not fit below" in restore(large, node, *ANYWAY, status=1), "the broker's refusal")
+        copy = ("run", source, node, "--once", "-t", "large", "--rename", "large=mirrored")
+        until(lambda: "do not fit below" in mirror(*copy, "--retry-for", 1, status=1), "the broker's refusal")
+        lift_limit(node)
+        assert report(large, node)["missing"] == []
+        mirror(*copy)
+        assert contents(node, "large") == contents(node, "mirrored") == contents(source, "large")
+        assert offset(node, "live", 0, -2) == 0
+
+
+def test_a_cluster_of_mirrors_keeps_the_newest_records(source):
+    create(source, "ring")
+    with Node(SMALL | LIMIT) as node:
+        for _ in range(4):
+            fill(source, "ring", 10)
+            mirror("run", source, node, "--once", "-t", "ring")
+        assert offset(node, "ring") == 40
+        until(lambda: offset(node, "ring", 0, -2) > 0, "a deletion")
+
+
+def test_a_follower_deletes_nothing_for_a_restore(large, source):
+    with Cluster(combined=["dohle"], brokers=["dohle"], settings={"replica.lag.time.max.ms": 1000}) as cluster:
+        leader, follower = cluster.brokers
+        follower.settings |= LIMIT
+        cluster.start()
+        cluster.create_topic("live", assignment=[[follower.id]])
+        replicas = ("--replication-factor", 2)
+        cluster.kcat("-P", "-t", "live", "-X", "batch.num.messages=1", data=(b"x" * 100000 + b"\n") * 10)
+        assert f"the disk limit of broker {follower.id}" in restore(large, leader, *replicas, status=1)
+        follower.stop()  # So that the other broker leads.
+        cluster.wait_fenced(follower.id)
+        data = next(large.glob("data/*"))
+        hidden = data.rename(large.parent / "hidden")
+        assert "is missing" in restore(large, leader, *replicas, status=1)
+        hidden.rename(data)
+        follower.start()
+        cluster.wait_in_sync("large")
+        cluster.settle()
+        assert f"broker {follower.id} needs room" in restore(large, leader, status=1)
+        assert f"broker {follower.id} needs room" in restore(large, leader, "--no-space-check", status=1)
+        lift_limit(follower)
+        restore(large, leader)
+        cluster.wait_in_sync("large")
+        assert offset(leader, "large") == offset(source, "large")
+        assert offset(follower, "live", 0, -2) == 0
+
+
+def test_records_beyond_retention_are_listed(archive, source, target):
+    create(source, "dated", 1, {"retention.ms": -1})
+    for days in (9, 8, 0, 0, 0):
+        write(source, "dated", bytes(1000), first_ms=int(time.time() - days * 86400) * 1000)
+    backup(archive, source, "-t", "dated")
+    for name, value, expected in (("retention.ms", 86400000, 2), ("retention.bytes", 1500, 3)):
+        found = report(archive, target, "--rename", f"dated={name}", "--topic-config", f"{name}={value}", "--topic-config", f"segment.ms={1 << 50}")
+        assert (found["missing"], ranges(found["expiring"])) == ([], [(0, expected, name)])
+    assert "retention.bytes=-1 keeps them" in restore(archive, target, "--dry-run", "--topic-config", "retention.bytes=1500")
+    assert "warning" not in restore(archive, target, "--topic-config", "retention.bytes=-1")
+
+
+@pytest.mark.parametrize(("days", "reason"), [(0, "deleted"), (9, "expired")])
+def test_a_deletion_during_the_restore_is_named(archive, source, target, days, reason):
+    topic = f"early-{reason}"
+    create(source, topic, 1, {"retention.ms": -1})
+    for _ in range(8):
+        write(source, topic, b"v", first_ms=int(time.time() - days * 86400) * 1000)
+        backup(archive, source, "-t", topic)
+    last = max(archive.glob("data/*"))
+    hidden = last.rename(archive.parent / "hidden")
+    restore(archive, target, "--topic-config", "retention.ms=86400000", status=1)
+    hidden.rename(last)
+    accepted(target, *topic_calls.delete_records(topic, [0], 1))
+    if reason == "deleted":
+        assert f"offsets 0 to 0 of {topic}-0 are missing" in restore(archive, target, status=1)
+        assert ranges(report(archive, target, "--accept-loss")["missing"]) == [(0, 1, reason)]
+    else:
+        assert [(loss["start"], loss["reason"]) for loss in report(archive, target)["missing"]] == [(0, reason)]
