@@ -26,6 +26,7 @@ const char *drill_count_name(enum drill_count count)
         [DRILL_OFFSETS_COMPARED] = "group offsets compared",
         [DRILL_POINTS_PRUNED] = "points pruned",
         [DRILL_POINTS_RESTORED] = "points restored",
+        [DRILL_LOSSES_NAMED] = "losses named",
         [DRILL_PROMOTIONS] = "promotions",
         [DRILL_DEMOTIONS] = "demotions",
         [DRILL_PARTITIONS_SET_ASIDE] = "partitions set aside",

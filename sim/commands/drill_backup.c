@@ -2,11 +2,13 @@
 #include <stdlib.h>
 
 #include "io/sim/sim_object.h"
+#include "record/batch.h"
 #include "sim/commands/promise.h"
 #include "sim/commands/script.h"
 
 #define ARCHIVE      "/backups/prod"
 #define CREATE       "backup create " ARCHIVE " --json -b %s" SCRIPT_COPY_OPTIONS
+#define SPANS_MAX    1024U
 #define POINTS_MAX   64U
 #define RESTORES_MAX 8U /* Their partitions fit WORLD_PARTITIONS_MAX. */
 
@@ -23,6 +25,12 @@ struct script {
     uint32_t point_count, first_kept;
     bool is_damaged; /* `backup verify` has said so. */
     bool is_full;    /* The standby has no room for a restore. */
+    /* If the damaged object is a data object: the offsets of its batches, in any partition. */
+    bool is_data_damaged;
+    struct span {
+        int64_t start, end;
+    } spans[SPANS_MAX];
+    uint32_t span_count;
     const struct point *restoring;
     struct promise_copy copy;
 };
@@ -102,13 +110,29 @@ static void take_points(struct script *s)
     }
 }
 
-/* Removes an object, cuts it short, or flips one of its bits. */
-static void damage_object(struct drill *drill)
+static void note_spans(struct script *s, struct view batches)
 {
+    struct batch_scan scan = batch_scan_of(batches);
+    struct batch_header header;
+    struct view batch;
+    while (batch_next(&scan, &header, &batch)) {
+        assert(s->span_count < SPANS_MAX);
+        if (s->span_count == 0 || s->spans[s->span_count - 1].end != header.base_offset)
+            s->spans[s->span_count++].start = header.base_offset;
+        s->spans[s->span_count - 1].end = batch_last_offset(&header) + 1;
+    }
+}
+
+/* Removes an object, cuts it short, or flips one of its bits. */
+static void damage_object(struct script *s)
+{
+    struct drill *drill = s->drill;
     char key[IO_OBJECT_KEY_BYTES];
     uint32_t index = script_draw(drill, sim_object_count(drill->sim));
     (void)snprintf(key, sizeof(key), "%s", sim_object_key(drill->sim, index));
     struct view bytes = sim_object_peek(drill->sim, key);
+    s->is_data_damaged = strstr(key, "data/") != NULL;
+    if (s->is_data_damaged) note_spans(s, bytes);
     uint32_t kind = bytes.size == 0 ? 0 : script_draw(drill, 3);
     DRILL_TRACE(drill, "fault: %s is %s", key, kind == 0 ? "lost" : "corrupt");
     if (kind == 0) {
@@ -129,7 +153,7 @@ static void verify(struct script *s)
 {
     struct drill *drill = s->drill;
     struct script_task task = {.may_refuse = drill->features[DRILL_DAMAGED_OBJECTS]};
-    if (task.may_refuse) damage_object(drill);
+    if (task.may_refuse) damage_object(s);
     s->is_damaged = script_run(drill, &task, "backup verify " ARCHIVE) == NULL;
     if (!task.may_refuse || s->is_damaged) return;
     /* Nothing refers to the latest point, so an archive that has lost it looks intact. */
@@ -156,23 +180,103 @@ static void make_room(void *context)
     script_lift_disk_limits(s->drill, s->standby, 0);
 }
 
+static int64_t number_after(const char *text, const char *key)
+{
+    return strtoll(strstr(text, key) + strlen(key), NULL, 10);
+}
+
+static bool was_in_damaged_object(const struct script *s, struct promise_loss loss)
+{
+    for (uint32_t i = 0; i < s->span_count; i++)
+        if (s->spans[i].start <= loss.start) loss.start = MAX(loss.start, s->spans[i].end);
+    return loss.start >= loss.end;
+}
+
+/* Parses the list "missing" of a restore. */
+static void read_losses(struct script *s, const char *output, struct promise_losses *out)
+{
+    *out = (struct promise_losses){0};
+    for (uint32_t log = 0; log < SITE_LOGS; log++) {
+        char key[128];
+        (void)snprintf(key, sizeof(key), "{\"topic\":\"%s%s\",\"partition\":%d,", s->copy.prefix,
+                       site_logs[log].topic, site_logs[log].index);
+        for (const char *at = strstr(output, key); at != NULL; at = strstr(at + 1, key)) {
+            bool is_aborted = strstr(at, "\"reason\":") == strstr(at, "\"reason\":\"aborted\"");
+            struct promise_loss loss = {log, is_aborted ? PROMISE_ABORTED : PROMISE_ABSENT,
+                                        number_after(at, "\"start\":"),
+                                        number_after(at, "\"end\":")};
+            if (!is_aborted && s->is_data_damaged && log != SITE_TABLE &&
+                !was_in_damaged_object(s, loss))
+                script_fail(s->drill, "`restore` leaves out intact records: %.100s", at);
+            assert(out->count < PROMISE_LOSSES_MAX);
+            out->items[out->count++] = loss;
+        }
+    }
+}
+
+/* The output of a dry run. NULL: the point's manifest is lost, or no state up to it is readable. */
+static const char *plan_with_loss(struct script *s, const char *line)
+{
+    const struct script_task task = {.may_refuse = true};
+    for (uint32_t attempt = 0; attempt < 30; attempt++) {
+        const char *output =
+            script_run(s->drill, &task, "%s --accept-loss --no-space-check --dry-run", line);
+        if (output != NULL) return output;
+        output = s->drill->shells[DRILL_FOREGROUND].output;
+        if (!s->is_data_damaged && strstr(output, "no restore point") != NULL) return NULL;
+        script_await_ready(s->drill, s->standby);
+    }
+    script_fail(s->drill, "`restore --accept-loss` refuses a damaged archive");
+}
+
+/* Sets `restoring` to the point that replaces an unreadable one. False: there is none, or its
+ * backup was killed before it made a promise. */
+static bool find_losses(struct script *s, const char *line, struct promise_losses *out)
+{
+    const struct script_task task = {.may_refuse = true};
+    const char *output = plan_with_loss(s, line);
+    if (output == NULL) return false;
+    int64_t number = number_after(output, "{\"point\":");
+    bool is_replaced = number != s->restoring->number;
+    if (is_replaced && (s->is_data_damaged || strstr(output, "\"unreadablePoint\"") == NULL))
+        script_fail(s->drill, "`restore` takes point %lld without a reason", (long long)number);
+    read_losses(s, output, out);
+    if ((is_replaced || out->count > 0) && script_run(s->drill, &task, "%s", line) != NULL)
+        script_fail(s->drill,
+                    "`restore` succeeds without --accept-loss, although it lacks records");
+    while (s->restoring > s->points && s->restoring->number > number)
+        s->restoring--;
+    return s->restoring->number == number;
+}
+
 /* `prefix` is for the restored topics' names. */
 static void restore(struct script *s, const struct point *point, const char *prefix)
 {
-    struct script_task task = {s, .after_failure = make_room, .is_done = is_restored,
-                               .may_refuse = s->is_damaged};
+    struct script_task task = {s, .after_failure = make_room, .is_done = is_restored};
+    struct promise_losses losses = {0};
     char rename[48] = "";
+    char line[SHELL_LINE_BYTES];
     if (prefix[0] != '\0') (void)snprintf(rename, sizeof(rename), " --rename *=%s*", prefix);
+    (void)snprintf(line, sizeof(line),
+                   "restore " ARCHIVE
+                   " --yes --json --point %lld -b %s --replication-factor %d%s" SCRIPT_COPY_OPTIONS,
+                   point->number, s->standby->bootstrap, s->standby->plan.replication_factor,
+                   rename);
     s->restoring = point;
     s->copy = (struct promise_copy){PROMISE_CONSISTENT, s->standby, prefix};
-    if (script_run(s->drill, &task,
-                   "restore " ARCHIVE
-                   " --yes --point %lld -b %s --replication-factor %d%s" SCRIPT_COPY_OPTIONS,
-                   point->number, s->standby->bootstrap, s->standby->plan.replication_factor,
-                   rename) == NULL)
-        return;
-    promise_check(s->drill, &point->promise, s->copy);
+    if (s->is_damaged && !find_losses(s, line, &losses)) return;
+    bool tests_brokers = s->is_full && script_draw(s->drill, 2) == 0;
+    const char *output =
+        script_run(s->drill, &task, "%s%s%s", line, s->is_damaged ? " --accept-loss" : "",
+                   tests_brokers ? " --no-space-check" : "");
+    if (output[0] != '\0') read_losses(s, output, &losses);
+    if (!s->is_damaged && losses.count > 0)
+        script_fail(s->drill, "`restore` lacks records of an intact archive");
+    struct promise promise = s->restoring->promise;
+    promise.losses = &losses;
+    promise_check(s->drill, &promise, s->copy);
     s->drill->counts[DRILL_POINTS_RESTORED]++;
+    s->drill->counts[DRILL_LOSSES_NAMED] += losses.count;
 }
 
 static void start_standby(struct script *s)
@@ -200,6 +304,8 @@ void drill_backup(struct drill *drill)
 
     verify(&s);
     if (s.first_kept == s.point_count) return;
+    /* Two corrupt transfers of one object cannot be told from damage. */
+    if (s.is_damaged) drill->features[DRILL_STORE_FAULTS] = false;
     start_standby(&s);
     uint32_t chosen = s.first_kept + script_draw(drill, s.point_count - s.first_kept);
     restore(&s, &s.points[chosen], "");
@@ -209,6 +315,4 @@ void drill_backup(struct drill *drill)
         if (i != chosen && drill->features[DRILL_EVERY_POINT]) restore(&s, &s.points[i], prefix);
     }
     storm_end(drill);
-    /* A restore that has stopped halfway leaves transactions open, so the logs never converge. */
-    if (s.is_damaged) site_switch_off(s.standby);
 }

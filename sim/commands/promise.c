@@ -67,14 +67,41 @@ static bool has_later_value(const struct contents *contents, uint64_t key_hash, 
     return false;
 }
 
+/* Whether the command has named a loss in the range of `wanted`. */
+static bool names_loss(const struct comparison *c, struct promise_loss wanted)
+{
+    const struct promise_losses *losses = c->promise->losses;
+    for (uint32_t i = 0; losses != NULL && i < losses->count; i++) {
+        const struct promise_loss *loss = &losses->items[i];
+        if (loss->log == wanted.log && loss->kind == wanted.kind && loss->start < wanted.end &&
+            wanted.start < loss->end)
+            return true;
+    }
+    return false;
+}
+
+static bool is_named(const struct comparison *c, enum site_log log, int64_t offset)
+{
+    const struct contents *copy = &c->partitions[log]->contents;
+    const struct contents_record *copied = record_at(copy, offset);
+    if (copied == NULL &&
+        names_loss(c, (struct promise_loss){log, PROMISE_ABSENT, offset, offset + 1}))
+        return true;
+    return copied != NULL && outcome_of(copy, copied) == CONTENTS_ABORTED &&
+           names_loss(c, (struct promise_loss){log, PROMISE_ABORTED, offset, offset + 1});
+}
+
 /* Whether compaction explains that the copy lacks this record of the source. */
 static bool is_compacted(const struct comparison *c,
                          enum site_log log,
                          const struct contents_record *record)
 {
     const struct contents *source = &c->promise->logs[log].source->contents;
-    const struct contents *judge =
-        c->copy.kind == PROMISE_CONSISTENT ? &c->partitions[log]->contents : source;
+    bool may_lack_later =
+        names_loss(c, (struct promise_loss){log, PROMISE_ABSENT, record->offset, INT64_MAX});
+    const struct contents *judge = c->copy.kind == PROMISE_CONSISTENT && !may_lack_later
+                                       ? &c->partitions[log]->contents
+                                       : source;
     return log == SITE_TABLE &&
            (outcome_of(source, record) == CONTENTS_ABORTED ||
             has_later_value(judge, source->keys[record->key].hash, record->offset));
@@ -92,6 +119,7 @@ static bool has_all_records(const struct comparison *c, enum site_log log)
         const struct contents_record *record = &source->records[i];
         const struct contents_record *copied = record_at(copy, record->offset);
         if (record->marker || (copied == NULL && is_compacted(c, log, record))) continue;
+        if (is_named(c, log, record->offset)) continue;
         if (copied == NULL) return differs(c, log, "lacks the record at offset", record->offset);
         c->drill->counts[DRILL_RECORDS_COMPARED]++;
         int64_t marker =
@@ -113,6 +141,10 @@ static bool has_no_other_records(const struct comparison *c, enum site_log log)
         const struct contents_record *copied = &copy->records[i];
         const struct contents_record *record = record_at(source, copied->offset);
         if (copied->marker) continue;
+        if (names_loss(
+                c, (struct promise_loss){log, PROMISE_ABSENT, copied->offset, copied->offset + 1}))
+            return differs(c, log, "has a record that is listed as missing, at offset",
+                           copied->offset);
         /* A demoted topic once had records that were compacted before they were mirrored. */
         if (record == NULL && log == SITE_TABLE && contents_removable(copy, copied)) continue;
         if (record == NULL || record->value_hash != copied->value_hash ||
@@ -139,7 +171,7 @@ static bool has_whole_transaction(const struct comparison *c, uint32_t number)
          at++) {
         const struct promised_log *promised = &c->promise->logs[at->log];
         if (at->transaction != number || at->partition != promised->source ||
-            at->offset < promised->start)
+            at->offset < promised->start || is_named(c, at->log, at->offset))
             continue;
         const struct contents *copy = &c->partitions[at->log]->contents;
         const struct contents_record *record = record_at(&at->partition->contents, at->offset);

@@ -11,6 +11,17 @@
 
 #include "sim/commands/drill.h"
 
+/* What a restore with --accept-loss says it lacks. The copy must lack exactly that. */
+#define PROMISE_LOSSES_MAX 64U
+struct promise_losses {
+    struct promise_loss {
+        enum site_log log;
+        enum promise_loss_kind { PROMISE_ABSENT, PROMISE_ABORTED } kind;
+        int64_t start, end;
+    } items[PROMISE_LOSSES_MAX];
+    uint32_t count;
+};
+
 struct promise {
     const struct site *site;
     int64_t made_us;
@@ -19,6 +30,7 @@ struct promise {
         int64_t start, end;
         int64_t group_offset; /* 0: none. */
     } logs[SITE_LOGS];
+    const struct promise_losses *losses; /* Borrowed, or NULL. */
 };
 
 /* Call the first before the command starts, and the second when it has read the source. */

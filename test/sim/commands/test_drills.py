@@ -15,7 +15,7 @@ COUNT = os.environ.get("SIM_COUNT", "60")
 ALWAYS = ["commands failed", "commands interrupted", "commands paused or disconnected", "records compared"]
 COPIES = ["transactions compared", "group offsets compared"]
 OPERATIONS = {
-    "backup": [*ALWAYS, *COPIES, "store faults", "points pruned", "points restored"],
+    "backup": [*ALWAYS, *COPIES, "store faults", "points pruned", "points restored", "losses named"],
     "mirror": [*ALWAYS, *COPIES, "promotions", "demotions", "partitions set aside"],
     "moves": [*ALWAYS, "partitions moved", "nodes removed"],
 }
