@@ -11,7 +11,6 @@
 #include "log/compaction/deletions.h"
 #include "log/log_missing_head.h"
 #include "log/log_remote.h"
-#include "log/log_room.h"
 
 /* Most errors only mean that one of the two brokers has not seen a leader change yet. */
 #define BACKOFF_MIN_MS 5
@@ -23,10 +22,6 @@
 
 #define LAST_TIERED_WAIT_MS  10000
 #define LAST_TIERED_ATTEMPTS 16U /* A pause of the process must not use up that time. */
-
-#define NO_ROOM                                                                                    \
-    "the new replica does not fit below dohle.disk.max.bytes; raise that limit, or run "           \
-    "`dohle cluster rebalance --cancel`"
 
 /* A truncation cannot be cancelled, so it may outlive its follower. */
 struct truncation {
@@ -167,7 +162,7 @@ void follower_resume(struct follower *follower)
     }
     enum incoming_step room = incoming_before_fetch(replica);
     if (room == INCOMING_WAIT) {
-        follower_fail(follower, NO_ROOM);
+        follower_fail(follower, incoming_problem(replica));
         return;
     }
     update_verified_end(follower);
@@ -696,21 +691,14 @@ static bool has_all_deletions(struct follower *follower,
     return false;
 }
 
-/* An incoming replica at the high watermark is exempt: the leader may have added it to the ISR.
- * False: the follower has left READY. */
+/* False: the follower has left READY. */
 static bool has_room(struct follower *follower, const struct fetch_response_partition_data *data)
 {
     struct replica *replica = follower->wait.replica;
-    if (!log_is_incoming(replica->log) && incoming_copy_must_wait(replica, data->records.size)) {
-        follower_fail(
-            follower,
-            "the restored or mirrored records do not fit below dohle.disk.max.bytes; raise that limit, or free space with `dohle topic delete-records`");
-        return false;
-    }
-    if (data->high_watermark <= log_end_assigned(replica->log)) return true;
-    enum incoming_step step = incoming_before_append(replica, data->records.size);
-    if (step == INCOMING_REMOVE) recopy(follower, CAUSE_OUTDATED, NO_ROOM);
-    if (step == INCOMING_WAIT) follower_fail(follower, NO_ROOM);
+    enum incoming_step step =
+        incoming_before_append(replica, data->records.size, data->high_watermark);
+    if (step == INCOMING_REMOVE) recopy(follower, CAUSE_OUTDATED, incoming_problem(replica));
+    if (step == INCOMING_WAIT) follower_fail(follower, incoming_problem(replica));
     return step == INCOMING_PROCEED;
 }
 

@@ -62,9 +62,15 @@ enum incoming_step incoming_before_fetch(struct replica *replica)
     return INCOMING_WAIT;
 }
 
-enum incoming_step incoming_before_append(struct replica *replica, uint32_t bytes)
+enum incoming_step incoming_before_append(struct replica *replica,
+                                          uint32_t bytes,
+                                          int64_t high_watermark)
 {
-    if (!log_is_incoming(replica->log) || logs_have_room(replica->node->logs, bytes))
+    if (!log_is_incoming(replica->log))
+        return incoming_copy_must_wait(replica, bytes) ? INCOMING_WAIT : INCOMING_PROCEED;
+    /* A replica at the high watermark is exempt: the leader may have added it to the ISR. */
+    if (high_watermark <= log_end_assigned(replica->log) ||
+        logs_have_room(replica->node->logs, bytes))
         return INCOMING_PROCEED;
     uint64_t copied_bytes = log_size_bytes(replica->log);
     replica->awaited_room_bytes = bytes;
@@ -72,4 +78,13 @@ enum incoming_step incoming_before_append(struct replica *replica, uint32_t byte
     /* A sixteenth more, so that a little freed space does not repeat the whole copy. */
     replica->awaited_room_bytes += copied_bytes + copied_bytes / 16;
     return INCOMING_REMOVE;
+}
+
+const char *incoming_problem(const struct replica *replica)
+{
+    if (log_is_incoming(replica->log))
+        return "the new replica does not fit below dohle.disk.max.bytes; raise that limit, or run "
+               "`dohle cluster rebalance --cancel`";
+    return "the restored or mirrored records do not fit below dohle.disk.max.bytes; raise that "
+           "limit, or free space with `dohle topic delete-records`";
 }

@@ -29,6 +29,11 @@ enum incoming_step {
  * show that the logs agree and that the leader has not added the replica to the ISR. */
 MUST_USE enum incoming_step incoming_before_fetch(struct replica *replica);
 
-/* For a response with `bytes` of records, whose high watermark is above the log end offset.
+/* For a response with `bytes` of records.
  * INCOMING_REMOVE: request a replacement. */
-MUST_USE enum incoming_step incoming_before_append(struct replica *replica, uint32_t bytes);
+MUST_USE enum incoming_step incoming_before_append(struct replica *replica,
+                                                   uint32_t bytes,
+                                                   int64_t high_watermark);
+
+/* Why the follower does not proceed, and what to do about it; a literal. */
+const char *incoming_problem(const struct replica *replica);
