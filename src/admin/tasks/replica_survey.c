@@ -219,6 +219,22 @@ static uint64_t examine_copy(const struct survey *survey,
     return eligible;
 }
 
+bool survey_epoch_had_leader(const partition_metadata *state, int32_t epoch)
+{
+    return epoch >= 0 && epoch < state->leader_epoch;
+}
+
+static void forget_doubtful_epochs(struct survey_partition *partition)
+{
+    bool has_sound_epoch = false;
+    for (uint32_t i = 0; i < partition->count; i++)
+        has_sound_epoch |=
+            survey_epoch_had_leader(partition->state, partition->copies[i].last_epoch);
+    for (uint32_t i = 0; i < partition->count && has_sound_epoch; i++)
+        if (!survey_epoch_had_leader(partition->state, partition->copies[i].last_epoch))
+            partition->copies[i].last_epoch = -1;
+}
+
 bool survey_partition(const struct survey *survey,
                       struct view topic,
                       const partition_metadata *state,
@@ -242,6 +258,7 @@ bool survey_partition(const struct survey *survey,
         out->copies[i].eligible =
             (eligible & 1) != 0 || count == 1 ||
             has_id(state->isr_nodes.items, state->isr_nodes.count, out->copies[i].broker);
+    if (state->leader_id < 0) forget_doubtful_epochs(out);
     out->plan = repair_plan_of(MAX(state->leader_id, IMAGE_NO_LEADER), out->copies, count);
     return true;
 }

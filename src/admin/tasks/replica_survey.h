@@ -95,3 +95,7 @@ MUST_USE bool survey_act_on_all(const struct survey *survey,
 MUST_USE const partition_metadata *survey_await_electable(const struct survey *survey,
                                                           const struct survey_partition *partition,
                                                           int32_t broker);
+
+/* Whether a leader of this offline partition can have written in `epoch`. If not, the epoch is
+ * corrupt or the metadata was restored, and it cannot be compared with one that had a leader. */
+bool survey_epoch_had_leader(const partition_metadata *state, int32_t epoch);

@@ -322,7 +322,11 @@ static void truncation_begin(struct follower *follower, struct truncation *trunc
 static bool precedes_unclean_election(const struct replica *replica, int64_t offset)
 {
     const struct image_partition *partition = replica_metadata(replica);
-    return partition != NULL && log_epoch_at(replica->log, offset) < partition->unclean_epoch_max;
+    if (partition == NULL) return false;
+    int32_t epoch = log_epoch_at(replica->log, offset);
+    /* The leader has every record of its own epoch, so this one is corrupt and may be any. */
+    if (epoch >= partition->leader_epoch) epoch = 0;
+    return epoch < partition->unclean_epoch_max;
 }
 
 /* How many offsets below `offset` another replica may still have. Later Fetch responses correct a

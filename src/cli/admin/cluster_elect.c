@@ -108,6 +108,15 @@ static void examine(struct election *election, struct candidate *candidate)
     if (image_ids_have(offline, candidate->id)) candidate->problem = "its replica is offline";
 }
 
+static bool beats_best(const struct election *election, const struct log_position *position)
+{
+    if (election->best == NULL) return true;
+    const struct log_position *best = &election->best->position;
+    bool comparable = survey_epoch_had_leader(election->state, position->last_epoch) ==
+                      survey_epoch_had_leader(election->state, best->last_epoch);
+    return comparable ? log_position_is_later(position, best) : position->end > best->end;
+}
+
 static bool examine_all(struct election *election)
 {
     int32_t count = election->state->replica_nodes.count;
@@ -120,9 +129,7 @@ static bool examine_all(struct election *election)
         examine(election, candidate);
         if (candidate->problem != NULL) continue;
         if (election->wanted >= 0 && candidate->id != election->wanted) continue;
-        if (election->best == NULL ||
-            log_position_is_later(&candidate->position, &election->best->position))
-            election->best = candidate;
+        if (beats_best(election, &candidate->position)) election->best = candidate;
     }
     for (int32_t i = 0; i < count; i++) {
         const char *problem = election->candidates[i].problem;

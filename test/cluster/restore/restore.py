@@ -363,6 +363,29 @@ def corrupt_the_only_batch(cluster, name):
     return partition, last
 
 
+def corrupt_leader_epoch_neither_wins_nor_deletes_records(cluster):
+    partition = Partition(cluster, "flipped", [1, 2, 3])
+    write(partition, 1, 2)
+    assert cluster[3].stop() == 0
+    write(partition, 1, 2)
+    crash(partition, 2, 1)
+    folder = cluster[3].directory / "flipped-0"
+    segment = folder / f"{0:020}.log"
+    data = bytearray(segment.read_bytes())
+    data[len(data) // 2 + 15] ^= 0x40  # The leader epoch of the last batch.
+    segment.write_bytes(data)
+    (folder / "leader-epoch-checkpoint").unlink()
+    cluster[2].start()
+    cluster[3].start()
+    report = json.loads(elect(partition, "--dry-run", "--json").stdout)
+    assert report["replicas"][2]["lastEpoch"] >= 0x40 and report["leader"] == 2, report
+    assert "Let broker 2 lead" in run_dohle("repair", "flipped", "-b", cluster[OBSERVER].address).stdout
+    assert elect(partition).returncode == 0 and end(partition) == 4
+    cluster[1].start()
+    cluster.wait_in_sync()
+    assert any(path.read_bytes().endswith(data[len(data) // 2:]) for path in cluster[3].directory.glob("flipped-0.*/*.log"))
+
+
 def emptied_last_leader_yields_to_an_intact_copy(cluster):
     partition, last = corrupt_the_only_batch(cluster, "yields")
     cluster[2].start()
