@@ -4,6 +4,7 @@
 #include "log/format/clean_shutdown.h"
 #include "log/format/loss_marker.h"
 #include "log/format/partition_metadata.h"
+#include "log/format/partition_state.h"
 #include "log/format/sync_marker.h"
 #include "log/journal/journal_directory.h"
 #include "log/partition/loss/loss.h"
@@ -173,6 +174,23 @@ static void entries_are_not_written_into_another_topic(void **state)
     run_command(cut, true, false);
     assert_int_equal(size_of(cut, SEGMENT), before);
     assert_int_equal(size_of(cut, FOLDER "/" LOSS_MARKER_NAME), -1);
+    fixture_free(cut);
+    fixture_free(f);
+}
+
+static void the_state_file_identifies_another_topic(void **state)
+{
+    (void)state;
+    struct fixture *f = fixture_new(false);
+    struct fixture *cut = power_cut(f);
+    struct sink text;
+    sink_init(&text, io_mem(io_of(cut)), 4096);
+    partition_state_print(&text, (struct partition_state_line){PARTITION_STATE_TOPIC_ID, -9, -9});
+    partition_state_finish(&text);
+    write_file(cut, FOLDER "/" PARTITION_STATE_NAME, sink_view(&text));
+    sink_free(&text);
+    write_file(cut, FOLDER "/" PARTITION_METADATA_NAME, VIEW("illegible"));
+    expect_refusal(cut, "belongs to a topic with another id");
     fixture_free(cut);
     fixture_free(f);
 }
@@ -658,6 +676,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(entries_are_not_written_into_another_history),
         cmocka_unit_test(entries_are_not_written_into_another_topic),
+        cmocka_unit_test(the_state_file_identifies_another_topic),
         cmocka_unit_test(a_torn_batch_is_overwritten),
         cmocka_unit_test(the_journal_of_another_directory_is_not_replayed),
         cmocka_unit_test(version_1_is_replayed_with_the_proof_that_it_has),

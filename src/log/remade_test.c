@@ -118,6 +118,35 @@ static void the_state_file_identifies_a_directory_with_an_illegible_id(void **st
     }
 }
 
+static void the_checksum_identifies_a_directory_without_a_state_file(void **state)
+{
+    struct rig *rig = *state;
+    struct uuid id = {{0}};
+    struct log *log = rig_log(rig);
+    struct disk_path path = disk_join(rig->dir, "t-0/partition.metadata");
+    for (int round = 0; round < 6; round++) {
+        bool recreated = round % 2 == 0;
+        rig_fill(rig, log, 5, 100);
+        rig_crash(rig);
+        struct io_file *file = NULL;
+        assert_int_equal(io_disk_open(rig->io, path.text, IO_OPEN_WRITE, &file), 0);
+        assert_int_equal(io_disk_write(rig->io, file, "illegible", 9, 0), 9);
+        io_disk_close(rig->io, file);
+        assert_int_equal(
+            disk_unlink_if_there(rig->io, disk_join(rig->dir, "t-0/dohle-partition-state").text),
+            0);
+        rig_start(rig);
+        if (round / 2 == WHILE) (void)logs_turn(rig->logs);
+        if (round / 2 == AFTER) rig_settle(rig);
+        if (recreated) memset(id.bytes, 0x90 + round, sizeof(id.bytes));
+        log = remade_ask(rig, id);
+        remade_opened(rig, log);
+        rig_settle(rig);
+        assert_int_equal(log_end_assigned(log), recreated ? 0 : 5);
+        assert_int_equal(remade_strays(rig), round / 2 + 1);
+    }
+}
+
 /* One character differs: it is the same topic, and its file is damaged. */
 static void a_damaged_id_is_no_other_topic(void **state)
 {
@@ -281,6 +310,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_state_file_identifies_a_directory_with_an_illegible_id,
                                         rig_open, rig_close),
+        REMADE_TEST(the_checksum_identifies_a_directory_without_a_state_file),
         REMADE_TEST(told_before_the_recovery),
         REMADE_TEST(told_while_the_recovery_reads),
         REMADE_TEST(told_after_the_recovery),

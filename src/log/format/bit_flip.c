@@ -6,6 +6,7 @@
 #include "io/file_checksum.h"
 #include "log/format/checkpoint.h"
 #include "log/format/missing_segments.h"
+#include "log/format/partition_metadata.h"
 #include "record/crc.h"
 
 /* Reflected, as the CRC is computed. */
@@ -27,13 +28,14 @@ static bool undo_flip(struct disk_bytes *bytes, uint32_t difference)
 
 /* Nothing else has the epochs of remote and compacted offsets, and elections compare them.
  * Compaction would never clean the offsets that its checkpoint skips. A wrong log start offset
- * deletes records on every replica. */
+ * deletes records on every replica. See also partition_metadata_excludes(). */
 void bit_flip_protect(struct io *io, struct io_file *file, const char *path, struct view bytes)
 {
     const char *name = strrchr(path, '/');
     if (name != NULL && (strcmp(name + 1, CHECKPOINT_EPOCHS ".tmp") == 0 ||
                          strcmp(name + 1, CHECKPOINT_START ".tmp") == 0 ||
                          strcmp(name + 1, MISSING_SEGMENTS_NAME ".tmp") == 0 ||
+                         strcmp(name + 1, PARTITION_METADATA_NAME ".tmp") == 0 ||
                          strcmp(name + 1, CHECKPOINT_CLEANER ".tmp") == 0))
         io_disk_set_checksum(io, file, crc_32c(bytes.data, bytes.size));
 }

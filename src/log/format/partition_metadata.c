@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "log/format/bit_flip.h"
 #include "log/format/meta_properties.h"
 
 /* Two random IDs are this close with a probability below 2^-90. */
@@ -62,4 +63,13 @@ bool partition_metadata_ids_similar(struct uuid a, struct uuid b)
 bool partition_metadata_ids_differ(struct uuid a, struct uuid b)
 {
     return !uuid_is_zero(a) && !uuid_is_zero(b) && !partition_metadata_ids_similar(a, b);
+}
+
+int partition_metadata_excludes(struct io *io, const char *path, struct uuid topic_id)
+{
+    char text[PARTITION_METADATA_BYTES];
+    uint32_t size = partition_metadata_print(topic_id, text);
+    uint32_t difference = 0;
+    int error = bit_flip_detect(io, path, view_of(text, size), &difference);
+    return io_is_shortage(error) ? error : difference != 0;
 }

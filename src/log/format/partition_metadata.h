@@ -6,6 +6,8 @@
 
 #include "base/view.h"
 
+struct io;
+
 #define PARTITION_METADATA_NAME  "partition.metadata"
 #define PARTITION_METADATA_BYTES 64u
 
@@ -25,3 +27,7 @@ MUST_USE bool partition_metadata_ids_similar(struct uuid a, struct uuid b);
 
 /* Whether the IDs prove two different topics. A zero ID is unknown, and proves nothing. */
 MUST_USE bool partition_metadata_ids_differ(struct uuid a, struct uuid b);
+
+/* For an illegible file: whether its checksum attribute shows that it had another ID. It blocks.
+ * 1; 0, also without the attribute; or -errno of a shortage. */
+MUST_USE int partition_metadata_excludes(struct io *io, const char *path, struct uuid topic_id);

@@ -8,6 +8,7 @@
 #include "log/format/index.h"
 #include "log/format/names.h"
 #include "log/format/partition_metadata.h"
+#include "log/format/partition_state.h"
 #include "record/crc.h"
 
 /* Segment files that are synced together. */
@@ -128,20 +129,21 @@ static bool search_name(void *context, const char *name)
     return !search->found;
 }
 
-/* Loading a log replaces a file that is missing or torn, so such a one proves nothing. */
+/* As in loading, a missing file proves nothing, and the state file stands in for a damaged one. */
 static int read_topic_id(struct journal_targets *targets, struct journal_target *target)
 {
     struct mem *mem = io_mem(targets->io);
     struct disk_path path = disk_join(journal_target_folder(target).text, PARTITION_METADATA_NAME);
     struct disk_bytes bytes;
     int error = disk_read_whole(targets->io, mem, path.text, COMPARED_BYTES, &bytes);
-    if (error < 0)
-        return disk_is_bad_path(error) || journal_is_media_error(error) || error == -EFBIG ? 0
-                                                                                           : error;
-    if (!partition_metadata_parse(view_of(bytes.data, bytes.size_bytes), &target->topic_id))
-        target->topic_id = (struct uuid){{0}};
-    disk_free(mem, &bytes);
-    return 0;
+    if (error < 0 && !journal_is_media_error(error) && error != -EFBIG)
+        return disk_is_bad_path(error) ? 0 : error;
+    bool valid = error == 0 &&
+                 partition_metadata_parse(view_of(bytes.data, bytes.size_bytes), &target->topic_id);
+    if (error == 0) disk_free(mem, &bytes);
+    if (valid) return 0;
+    return partition_state_read_topic_id(targets->io, mem, journal_target_folder(target).text,
+                                         &target->topic_id);
 }
 
 static bool is_other_topic(const struct journal_target *target, const struct journal_entry *entry)

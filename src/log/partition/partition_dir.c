@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "io/file_checksum.h"
 #include "log/format/creation_marker.h"
 #include "log/format/partition_metadata.h"
 #include "log/partition/failure.h"
@@ -13,6 +14,7 @@
 #include "log/partition/roll.h"
 #include "log/partition/write.h"
 #include "log/segment/file_cache.h"
+#include "record/crc.h"
 
 struct disk_path log_dir_path(const struct log *log)
 {
@@ -98,6 +100,7 @@ static int64_t create_metadata(struct io *io, struct create_job *job)
     int error = disk_create(io, job->metadata.text, IO_OPEN_TRUNCATE, &job->file);
     if (error < 0) return error;
     int64_t put = io_disk_write(io, job->file, job->text, job->text_size, 0);
+    io_disk_set_checksum(io, job->file, crc_32c(job->text, job->text_size));
     if (put >= 0) return 0;
     io_disk_close(io, job->file);
     job->file = NULL;

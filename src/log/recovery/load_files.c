@@ -297,6 +297,12 @@ int load_identify(struct load *load)
         error = partition_state_read_topic_id(load->io, load->mem, load_path(load, NULL), &found);
         if (error < 0) return error;
     }
+    if (is_illegible && uuid_is_zero(found) && !uuid_is_zero(load->asked)) {
+        int excluded = partition_metadata_excludes(
+            load->io, load_path(load, PARTITION_METADATA_NAME), load->asked);
+        if (excluded > 0) load->directory = LOAD_DIR_FOREIGN;
+        if (excluded != 0) return MIN(excluded, 0);
+    }
     if (uuid_is_zero(load->asked) || (valid && uuid_equal(load->asked, found))) {
         load->topic_id = found;
         if (is_illegible && !uuid_is_zero(found)) load->fixes |= LOAD_FIX_TOPIC_ID;

@@ -269,17 +269,21 @@ static int replica_new(struct logs *logs, const struct logs_replica *in, struct 
 }
 
 /* Background recovery or the startup may have read a log's topic ID before the metadata is known.
- * If it belongs to another topic of this name, set it aside and return true. Loading does that for
- * a log whose ID has not been read yet. */
-static bool replica_set_stray_aside(struct log *log, struct uuid topic_id)
+ * If it belongs to another topic of this name, set it aside and return 1. Loading does that for
+ * a log whose ID has not been read yet. Otherwise 0, or -errno of a shortage. */
+static int replica_set_stray_aside(struct log *log, struct uuid topic_id)
 {
     bool open = log->state != LOG_CLOSED && log->state != LOG_LOADING;
-    if ((!open && log->configured) || log->directory->error != 0 ||
-        !partition_metadata_ids_differ(topic_id, log->topic_id))
-        return false;
+    if ((!open && log->configured) || log->directory->error != 0) return 0;
+    int is_other = partition_metadata_ids_differ(topic_id, log->topic_id);
+    if (log->state == LOG_READY && !log->configured && log->kind == LOG_KIND_REPLICA &&
+        log->has_dir && uuid_is_zero(log->topic_id) && !uuid_is_zero(topic_id))
+        is_other = partition_metadata_excludes(
+            log->logs->io, log_path(log, PARTITION_METADATA_NAME).text, topic_id);
+    if (is_other <= 0) return is_other;
     assert(list_empty(&log->watches)); /* A user would have deleted it. */
     logs_remove(log->logs, log, LOG_REMOVAL_OTHER_TOPIC, NULL);
-    return true;
+    return 1;
 }
 
 int logs_replica(struct logs *logs, const struct logs_replica *in, struct log **out)
@@ -289,7 +293,9 @@ int logs_replica(struct logs *logs, const struct logs_replica *in, struct log **
     assert(in->topic.size <= TOPIC_NAME_MAX);
     assert(in->partition >= 0);
     struct log *log = logs_find(logs, in->topic, in->partition);
-    if (log != NULL && replica_set_stray_aside(log, in->topic_id)) log = NULL;
+    int stray = log == NULL ? 0 : replica_set_stray_aside(log, in->topic_id);
+    if (stray < 0) return LOG_E_MEMORY;
+    if (stray > 0) log = NULL;
     int result = log_duplicates_resolve(logs, in, &log);
     if (result == LOG_OK && log == NULL) result = replica_promote(logs, in, &log);
     if (result == LOG_OK && log == NULL) result = replica_new(logs, in, &log);
