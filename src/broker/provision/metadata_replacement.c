@@ -116,7 +116,8 @@ bool metadata_replacement_find_lost_end(const struct node_options *options,
     bool readable = MAX(synced_end, file.end) > 0 && voter_log_read(&log) == 0;
     char state[QUORUM_STATE_BYTES] = "";
     if (metadata_quorum_read(io, log.dir.text, state, sizeof(state)) != 0) state[0] = '\0';
-    struct acknowledged_evidence seen = {view_of_string(state), log.last_epoch, log.torn_bytes > 0};
+    struct acknowledged_evidence seen = {view_of_string(state), log.last_epoch, log.torn_bytes > 0,
+                                         acknowledged_file_finds_spare(io, log.dir.text)};
     synced_end = MAX(synced_end, acknowledged_file_required_end(&file, &seen));
     bool lost = readable && log.last_segment[0] != '\0' && log.end < synced_end &&
                 is_sole_voter(options, &log, seen.quorum_state);

@@ -54,6 +54,12 @@ int acknowledged_file_write(struct io *io, const char *dir, const struct acknowl
     return (int)MIN(result, 0);
 }
 
+bool acknowledged_file_finds_spare(struct io *io, const char *dir)
+{
+    struct io_stat stat;
+    return io_disk_stat(io, disk_join(dir, "quorum-state.tmp").text, &stat) != -ENOENT;
+}
+
 /* Only the leader of a later epoch causes a truncation, and every server stores that leader in
  * quorum-state first. The servers that ignore this file end quorum-state without a newline. */
 int64_t acknowledged_file_required_end(const struct acknowledged *file,
@@ -66,5 +72,5 @@ int64_t acknowledged_file_required_end(const struct acknowledged *file,
     if (text.data[text.size - 1] == '}') return 0;
     /* An earlier release can go on following the stored leader without writing quorum-state. */
     bool follows = stored.leader_id >= 0 && stored.leader_id != file->node_id;
-    return follows && !seen->has_invalid_tail ? 0 : file->end;
+    return follows && (!seen->has_invalid_tail || !seen->has_spare) ? 0 : file->end;
 }

@@ -30,7 +30,12 @@ struct acknowledged_evidence {
     struct view quorum_state; /* The text of that file; empty if it is missing. */
     int32_t last_epoch;       /* Of the log's last record. */
     bool has_invalid_tail;    /* Invalid bytes follow that record, or did at a refused start. */
+    bool has_spare;           /* See acknowledged_file_finds_spare(). */
 };
+
+/* Whether quorum-state.tmp exists. A voter leaves one after each write of quorum-state, and only
+ * releases up to 0.4.0 remove it at startup. */
+bool acknowledged_file_finds_spare(struct io *io, const char *dir);
 
 /* The offset that the log must reach. 0 if Apache Kafka or a release up to 0.4.0 may have truncated
  * the log, which they do without updating the file. Pure. */

@@ -57,8 +57,8 @@ static void a_torn_write_leaves_the_old_or_the_new_offset(void **state)
 static int64_t required_end(const char *quorum_state, int32_t last_epoch, bool has_invalid_tail)
 {
     const struct acknowledged file = {.end = 48, .epoch = 3, .node_id = 1};
-    struct acknowledged_evidence seen = {view_of_string(quorum_state), last_epoch,
-                                         has_invalid_tail};
+    struct acknowledged_evidence seen = {view_of_string(quorum_state), last_epoch, has_invalid_tail,
+                                         true};
     return acknowledged_file_required_end(&file, &seen);
 }
 

@@ -220,7 +220,7 @@ bool metadata_batch_put(struct sink *out,
     return batch_build_finish(&build, -1, &batch) == RECORD_OK;
 }
 
-/* Through a temporary file, whose blocks are used if it exists; durable at return. */
+/* Through a temporary file, whose blocks are used if it exists. The caller syncs `dir`. */
 static int file_replace(struct io *io,
                         const char *dir,
                         const char *name,
@@ -238,8 +238,7 @@ static int file_replace(struct io *io,
     if (size > bytes.size) size = io_disk_truncate(io, file, bytes.size); /* Left by a crash. */
     result = size < 0 ? (int)size : io_disk_sync(io, file);
     io_disk_close(io, file);
-    if (result == 0) result = io_disk_rename(io, temporary, path);
-    return result == 0 ? io_disk_sync_dir(io, dir) : result;
+    return result == 0 ? io_disk_rename(io, temporary, path) : result;
 }
 
 /* The path of a part, or that of the checkpoint that it becomes. */
@@ -361,9 +360,11 @@ int metadata_quorum_write(struct io *io, const char *dir, struct view text, bool
     char path[METADATA_PATH_BYTES];
     struct io_file *file;
     int result = file_replace(io, dir, "quorum-state", QUORUM_TEMPORARY, text);
-    if (result != 0 || !spare || path_of(path, dir, QUORUM_TEMPORARY) != 0) return result;
-    if (io_disk_open(io, path, IO_OPEN_WRITE | IO_OPEN_CREATE, &file) != 0) return 0;
-    (void)io_disk_reserve(io, file, 0, QUORUM_SPARE_BYTES); /* Without it the ballast helps. */
-    io_disk_close(io, file);
-    return 0;
+    if (result != 0) return result;
+    if (spare && path_of(path, dir, QUORUM_TEMPORARY) == 0 &&
+        io_disk_open(io, path, IO_OPEN_WRITE | IO_OPEN_CREATE, &file) == 0) {
+        (void)io_disk_reserve(io, file, 0, QUORUM_SPARE_BYTES); /* Without it the ballast helps. */
+        io_disk_close(io, file);
+    }
+    return io_disk_sync_dir(io, dir);
 }

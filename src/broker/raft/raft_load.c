@@ -385,6 +385,7 @@ static int read_acknowledged_end(struct raft *raft, int64_t *end)
         .last_epoch = raft_event(raft, &storage)->log->last_epoch,
         .has_invalid_tail =
             log_recovered(raft->log)->cut_bytes > 0 || metadata_loss_was_refused(io, raft->dir),
+        .has_spare = acknowledged_file_finds_spare(io, raft->dir),
     };
     *end = acknowledged_file_required_end(&file, &seen);
     if (*end > 0) return 0;

@@ -103,8 +103,7 @@ static struct load_name name_parse(const char *name)
 {
     struct load_name out = {.state = NAME_OTHER};
     static const char *const temporary[] = {PARTITION_METADATA_NAME ".tmp",
-                                            CHECKPOINT_EPOCHS ".tmp", "quorum-state.tmp",
-                                            PARTITION_STATE_NAME ".tmp"};
+                                            CHECKPOINT_EPOCHS ".tmp", PARTITION_STATE_NAME ".tmp"};
     for (size_t i = 0; i < ARRAY_SIZE(temporary); i++)
         if (strcmp(name, temporary[i]) == 0) out.state = NAME_TMP;
     int64_t base;

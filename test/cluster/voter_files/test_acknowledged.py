@@ -72,7 +72,8 @@ def elect_after(cluster, epoch):
     return quorum
 
 
-@pytest.mark.parametrize(("writer", "torn_bytes", "starts"), [("other", 0, True), ("other", 30, True), ("self", 0, True), ("self", 30, False)])
+@pytest.mark.parametrize(("writer", "torn_bytes", "starts"),
+                         [("other", 0, True), ("other", 30, True), ("self", 0, True), ("self", 30, False), ("self-before-rollback", 30, True)])
 def test_a_voter_starts_if_another_server_can_have_truncated_its_log_for_a_new_leader(writer, torn_bytes, starts):
     with Cluster(combined=["dohle"] * 3, settings=QUICK) as cluster:
         node = cluster.start()[3]
@@ -83,7 +84,9 @@ def test_a_voter_starts_if_another_server_can_have_truncated_its_log_for_a_new_l
         state = json.loads(text)
         quorum = elect_after(cluster, state["leaderEpoch"])
         state.update(leaderId=quorum["LeaderId"], leaderEpoch=quorum["LeaderEpoch"], votedId=-1)
-        path.write_text(json.dumps(state, separators=(",", ":")) + (text.rpartition("}")[2] if writer == "self" else ""))
+        path.write_text(json.dumps(state, separators=(",", ":")) + (text.rpartition("}")[2] if writer != "other" else ""))
+        if writer == "self-before-rollback":
+            path.with_suffix(".tmp").unlink(missing_ok=True)  # Releases up to 0.4.0 do that at startup.
         if starts:
             node.start()
             assert cluster.partitions("latest", node)
