@@ -30,6 +30,7 @@ static const char *const words[] = {
     [PARTITION_STATE_ASSUMED] = "assumed ",
     [PARTITION_STATE_SCRUB_END] = "scrub-end ",
     [PARTITION_STATE_TOPIC_ID] = "topic-id ",
+    [PARTITION_STATE_RESTORED] = "restored ",
 };
 
 void partition_state_print(struct sink *text, struct partition_state_line line)

@@ -21,6 +21,7 @@
  * | lost-directory 0 0   |                                                                   |
  * | lost-on-leader 0 0   |                                                                   |
  * | reuse-epoch 0 EPOCH  | New records in the lost tail have at least this leader epoch      |
+ * | restored START END   | Producer snapshots may lack these batches, which were damaged     |
  * | topic-id HIGH LOW    | The halves of the topic ID, in case partition.metadata is damaged |
  *
  * The last line is "crc32c" and eight hexadecimal digits: the CRC-32C of all bytes before it.
@@ -53,6 +54,7 @@ enum partition_state_kind {
     PARTITION_STATE_LOST_ON_LEADER,
     PARTITION_STATE_REUSE_EPOCH,
     PARTITION_STATE_TOPIC_ID,
+    PARTITION_STATE_RESTORED,
     PARTITION_STATE_UNPROVEN_HOLE, /* A `hole` line that is no evidence. It is never written. */
 };
 

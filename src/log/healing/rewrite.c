@@ -377,6 +377,9 @@ static void swap_if_checkpointed(struct rewrite *job)
     job->state = REWRITE_COPIED;
     if (must_stop(job))
         undo(job, -ECANCELED);
+    else if (job->log->losses->restored.end > 0 &&
+             log_job_is_running(job->log, LOG_JOB_STORE_STATE))
+        return; /* After the swap, only the state file shows what the snapshots lack. */
     else if (log_checkpoint_passed(job->log->directory, job->barrier))
         swap(job);
     else if (job->log->directory->full)
@@ -472,7 +475,10 @@ void log_heal_put(struct logs *logs, const struct log_patch *patch)
     assert(job->state == REWRITE_WAITING && patch->start >= job->next);
     job->patch = *patch;
     if (patch->buf != NULL) buf_hold(patch->buf);
-    if (!must_stop(job)) log_restore_producers(job->log, patch->batches);
+    if (!must_stop(job) && !log_restore_producers(job->log, patch->batches)) {
+        undo(job, LOG_E_MEMORY);
+        return;
+    }
     const struct log_loss *first = &job->ranges.items[0];
     /* The batch with the log start offset may begin below it. */
     if (job->base < 0 && first->state == LOG_LOSS_ACCEPTED)

@@ -59,10 +59,10 @@ int log_replay_producer(struct log *log, struct scan *scan, struct index *txns)
     return replay_batch(scan, &log->producers, txns);
 }
 
-/* False: no memory. */
-static bool restore_batch(struct log *log, const struct batch_header *header)
+bool log_restore_producer(struct log *log, const struct batch_header *header, int64_t expired_ms)
 {
-    int64_t expired_ms = io_wall_ms(log->logs->io) - log->config.producer_id_expiration_ms;
+    if (header->magic < 2 || (header->attributes & (BATCH_CONTROL | BATCH_TRANSACTIONAL)) != 0)
+        return true;
     bool reserved = header->max_timestamp <= expired_ms ||
                     producers_reserve(&log->producers, header->producer_id);
     producers_restore_batch(&log->producers, header);
@@ -70,13 +70,37 @@ static bool restore_batch(struct log *log, const struct batch_header *header)
     return reserved;
 }
 
-void log_restore_producers(struct log *log, struct view batches)
+static int64_t last_offset_of(const struct log *log, int64_t producer_id)
+{
+    const struct producer *producer = producers_find(&log->producers, producer_id);
+    if (producer == NULL || producer->batch_count == 0) return -1;
+    return producer->batches[producer->batch_count - 1].offset_last;
+}
+
+/* False: no memory. */
+static bool restore_batch(struct log *log, const struct batch_header *header)
+{
+    if (header->producer_id < 0) return true;
+    int64_t expired_ms = io_wall_ms(log->logs->io) - log->config.producer_id_expiration_ms;
+    int64_t before = last_offset_of(log, header->producer_id);
+    if (!log_restore_producer(log, header, expired_ms)) return false;
+    if (last_offset_of(log, header->producer_id) == before &&
+        header->base_offset >= log->scrub.unreplayed_end)
+        return true;
+    struct offset_span *span = &log->losses->restored;
+    span->start = span->end > 0 ? MIN(span->start, header->base_offset) : header->base_offset;
+    span->end = MAX(span->end, batch_last_offset(header) + 1);
+    return true;
+}
+
+bool log_restore_producers(struct log *log, struct view batches)
 {
     struct batch_scan scan = batch_scan_of(batches);
     struct batch_header header;
     struct view batch;
     while (batch_next(&scan, &header, &batch))
-        producers_restore_batch(&log->producers, &header);
+        if (!restore_batch(log, &header)) return false;
+    return log->losses->restored.end == 0 || log_state_store(log);
 }
 
 bool log_merge_producers(struct log *log, const struct producers *replayed)

@@ -22,8 +22,15 @@ MUST_USE int log_replay_epoch(struct log *log, const struct scan *scan, int64_t 
 /* Apply the batch just scanned to the producers, as replay_batch() does. */
 MUST_USE int log_replay_producer(struct log *log, struct scan *scan, struct index *txns);
 
-/* Give the producers the verified batches of a damaged range, which recovery may have skipped. */
-void log_restore_producers(struct log *log, struct view batches);
+/* Apply an earlier batch, unless it is transactional or its producer has a later one. It adds a
+ * producer only if its timestamp is above `expired_ms`. False: no memory. */
+MUST_USE bool log_restore_producer(struct log *log,
+                                   const struct batch_header *header,
+                                   int64_t expired_ms);
+
+/* Give the producers the verified batches of a damaged range, which recovery may have skipped.
+ * If it has, this starts to store log_losses.restored. False: no memory. */
+MUST_USE bool log_restore_producers(struct log *log, struct view batches);
 
 /* The same for the state that a replay of batches outside transactions has given. Later state
  * stays, and expired producers do not return. False: no memory; the call can be repeated. */

@@ -309,6 +309,7 @@ static void load_init(struct load *load, struct log *log)
     };
     load->directory = log->has_dir ? LOAD_DIR_UNREAD : LOAD_DIR_ABSENT;
     load->stored.scrub_offset = load->stored.emptied_end = -1;
+    if (log->losses != NULL) load->stored.restored = log->losses->restored;
     load->recover_from = log_needs_recovery(log) ? log->checkpoint.recovery_point : INT64_MAX;
     load->salvage.log = log;
     load->salvage.is_recovery = true;

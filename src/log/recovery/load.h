@@ -70,6 +70,7 @@ struct load_stored {
     struct loss_list ranges;
     struct unaccepted_losses unaccepted;
     struct held_offsets held;
+    struct offset_span restored;                     /* See log_losses.restored. */
     struct offset_span unproven_holes;               /* Covers them all. */
     int64_t scrubbed_wall_ms, scrub_end, sparse_end; /* 0 without their lines. */
     int64_t scrub_offset, emptied_end;               /* -1 without their lines. */
@@ -230,6 +231,8 @@ MUST_USE int load_epochs_rebuild(struct load *load);
  * rises. A crash can set it back, and the metadata log does not store it at all. */
 MUST_USE int load_epochs_extend(struct load *load);
 MUST_USE int load_producers_replay(struct load *load, int64_t from, int64_t to);
+/* After the replay: apply `stored.restored`, or clear it if no producer needs it any more. */
+MUST_USE int load_restored_producers(struct load *load);
 /* After the replay: end the transactions whose markers compaction has removed. */
 MUST_USE int load_end_compacted_transactions(struct load *load);
 MUST_USE int load_producers_snapshot(struct load *load, int64_t at_most);

@@ -191,6 +191,7 @@ static int restore_state(struct load *load)
         error = load_producers_snapshot(load, log->end);
         if (error == 0) error = load_producers_replay(load, log->producers.offset_end, log->end);
     }
+    if (error == 0) error = load_restored_producers(load);
     if (error == 0) error = load_end_compacted_transactions(load);
     if (error == 0) error = load_unstable_transactions(load);
     if (load->recover_from == INT64_MAX)

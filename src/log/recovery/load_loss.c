@@ -76,6 +76,10 @@ static int take_state_line(void *context, struct partition_state_line line)
     case PARTITION_STATE_LOST_ON_LEADER:
     case PARTITION_STATE_REUSE_EPOCH: unaccepted_losses_read(&stored->unaccepted, line); return 0;
     case PARTITION_STATE_TOPIC_ID: return 0;
+    case PARTITION_STATE_RESTORED:
+        if (stored->restored.end == 0)
+            stored->restored = (struct offset_span){line.first, line.second};
+        return 0;
     case PARTITION_STATE_SCRUB_END: stored->scrub_end = MAX(line.second, 0); return 0;
     case PARTITION_STATE_EMPTIED: stored->emptied_end = line.second; return 0;
     case PARTITION_STATE_SPARSE: stored->sparse_end = line.second; return 0;
@@ -191,6 +195,8 @@ bool load_adopt_losses(const struct load *load)
 {
     struct log *log = load->log;
     if (load->found.count > 0 && !log_losses_reserve(log, load->found.count)) return false;
+    if (load->stored.restored.end > 0 && !log_losses_reserve(log, 1)) return false;
+    if (log->losses != NULL) log->losses->restored = load->stored.restored;
     if (!log_unaccepted_adopt(log, &load->stored.unaccepted)) return false;
     if (!load->seen.head_is_known) {
         adopt_head(load);

@@ -1,6 +1,8 @@
-/* load_producers_test.c - the producer state outlasts temporary read errors. */
+/* load_producers_test.c - the producer state outlasts read errors and healing. */
 #include "log/format/names.h"
 #include "log/log_damage.h"
+#include "log/log_heal.h"
+#include "log/partition/loss/damage.h"
 #include "log/partition/partition_dir.h"
 #include "test/storage/rig/script.h"
 
@@ -107,9 +109,78 @@ static void a_snapshot_without_the_skipped_batches_is_completed_after_a_restart(
     }
 }
 
+/* Returns the log, whose snapshot at offset 2 lacks producer 7. */
+static struct log *roll_without_the_first_batch(void)
+{
+    for (int64_t offset = 1; offset <= 2; offset++)
+        assert_int_equal(io_disk_unlink(rig->io, path_of(offset, ".snapshot").text), 0);
+    struct log *log = start_without_reading(path_of(0, ".log").text);
+    await_checks(log);
+    assert_null(producers_find(&log->producers, 7));
+    assert_int_equal(log_roll(log), LOG_OK);
+    rig_settle(rig);
+    log_set_high_watermark(log, 2);
+    return log;
+}
+
+static void expect_the_producer_after_crashes(void)
+{
+    for (int crash = 0; crash < 2; crash++) {
+        rig_crash(rig);
+        rig_start(rig);
+        assert_non_null(producers_find(&rig_log(rig)->producers, 7));
+        await_checks(rig_log(rig));
+        rig_settle(rig);
+    }
+}
+
+static void batches_that_became_readable_outlast_a_crash(void **state)
+{
+    rig_fill(rig, roll_without_the_first_batch(), 1, 100);
+    rig_stop(rig);
+    sim_node_heal(node);
+    rig_start(rig);
+    await_checks(rig_log(rig));
+    while (rig_log(rig)->losses->unstored)
+        rig_turn(rig);
+    rig_settle(rig);
+    expect_the_producer_after_crashes();
+}
+
+static void await_healing(void)
+{
+    while (log_heal_status(rig->logs) == LOG_LATER)
+        rig_turn(rig);
+    assert_int_equal(log_heal_status(rig->logs), LOG_OK);
+}
+
+static void healed_batches_outlast_a_crash(void **state)
+{
+    struct log *log = roll_without_the_first_batch();
+    struct log_loss range = *log_damaged_range(log, 0);
+    while (log_heal_begin(log, &range) == LOG_LATER)
+        rig_turn(rig);
+    sim_node_heal(node);
+    struct view batch = sim_node_peek(node, path_of(0, ".log").text);
+    struct buf *buf = buf_new(rig->logs->mem, batch.size);
+    memcpy(buf->data, batch.data, batch.size);
+    log_heal_put(rig->logs, &(struct log_patch){
+                                .end = 1, .buf = buf, .batches = view_of(buf->data, batch.size)});
+    buf_release(buf);
+    await_healing();
+    log_heal_commit(rig->logs);
+    await_healing();
+    log_heal_end(rig->logs);
+    assert_non_null(producers_find(&log->producers, 7));
+    expect_the_producer_after_crashes();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(batches_that_became_readable_outlast_a_crash, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(healed_batches_outlast_a_crash, set_up, tear_down),
         cmocka_unit_test_setup_teardown(
             a_snapshot_without_the_skipped_batches_is_completed_after_a_restart, set_up, tear_down),
         cmocka_unit_test_setup_teardown(loading_keeps_an_unreadable_snapshot, set_up, tear_down),

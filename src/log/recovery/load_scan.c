@@ -458,6 +458,42 @@ int load_producers_replay(struct load *load, int64_t from, int64_t to)
     return error;
 }
 
+/* 1: the next load must read the segment too; 0; or -errno. Damage is left to the scrubber. */
+static int restore_from_segment(struct load *load, const struct segment *segment)
+{
+    struct offset_span span = load->stored.restored;
+    int64_t expired_ms = load->wall_ms - load->config.producer_id_expiration_ms;
+    struct io_file *file = NULL;
+    int result = load_open_file(load, segment->base, IO_OPEN_READ, &file);
+    if (result < 0) return result;
+    struct batch_walk walk = walk_of(load, segment, file, CHECKSUMS);
+    while (result >= 0 && walk.next < span.end) {
+        enum batch_walk_step step = batch_walk_next(&walk);
+        if (step == BATCH_WALK_END) break;
+        if (step != BATCH_WALK_BATCH)
+            result = step == BATCH_WALK_FAILED ? (int)load->scan.error : 1;
+        else if (walk.next > span.start && load->scan.header.max_timestamp > expired_ms)
+            result = log_restore_producer(load->log, &load->scan.header, expired_ms) ? 1 : -ENOMEM;
+    }
+    load_close_file(load, file);
+    return result;
+}
+
+int load_restored_producers(struct load *load)
+{
+    const struct log *log = load->log;
+    struct offset_span *span = &load->stored.restored;
+    bool is_needed = false;
+    for (uint32_t i = 0; i < log->segment_count && log->segments[i]->base < span->end; i++) {
+        if (log_segment_end(log, i) <= span->start || log->segments[i]->size_bytes == 0) continue;
+        int result = restore_from_segment(load, log->segments[i]);
+        if (io_is_shortage(result)) return result;
+        is_needed |= result != 0;
+    }
+    if (!is_needed) *span = (struct offset_span){0};
+    return 0;
+}
+
 static int fresh_feed(struct load *load)
 {
     return replay_batch(&load->scan, load->replay.fresh, NULL);

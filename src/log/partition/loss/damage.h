@@ -24,6 +24,9 @@ struct log_losses {
     /* With LOG_LOSS_CORRUPT_TAIL, the log is not loaded. Its readable records begin here. */
     int64_t intact_start;
     struct unaccepted_losses unaccepted;
+    /* Covers the batches that producer snapshots may lack because they were damaged at the time.
+     * Every load applies them again, until they have expired. */
+    struct offset_span restored;
 };
 
 /* The entry of a place that is no range, or NULL. */

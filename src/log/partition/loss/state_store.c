@@ -98,6 +98,9 @@ static void print_state(const struct log *log, struct sink *text)
         print_line(text, kind, range->start, range->end);
     }
     if (log->losses != NULL) unaccepted_losses_print(&log->losses->unaccepted, text);
+    if (log->losses != NULL && log->losses->restored.end > 0)
+        print_line(text, PARTITION_STATE_RESTORED, log->losses->restored.start,
+                   log->losses->restored.end);
     if (!uuid_is_zero(log->topic_id))
         print_line(text, PARTITION_STATE_TOPIC_ID, (int64_t)load_be64(log->topic_id.bytes),
                    (int64_t)load_be64(log->topic_id.bytes + 8));
