@@ -377,6 +377,7 @@ def corrupt_leader_epoch_neither_wins_nor_deletes_records(cluster):
     (folder / "leader-epoch-checkpoint").unlink()
     cluster[2].start()
     cluster[3].start()
+    wait_for("both logs to open", lambda: elect(partition, "--dry-run", "--json").stdout.count("lastEpoch") == 2)
     report = json.loads(elect(partition, "--dry-run", "--json").stdout)
     assert report["replicas"][2]["lastEpoch"] >= 0x40 and report["leader"] == 2, report
     assert "Let broker 2 lead" in run_dohle("repair", "flipped", "-b", cluster[OBSERVER].address).stdout
