@@ -1,5 +1,6 @@
 /* follower.c - the states of one followed partition; the diagram is in follower_inside.h. */
 #include "broker/follower/follower_inside.h"
+#include "broker/follower/unclean_election.h"
 #include "broker/follower/verify.h"
 #include "broker/replica/incoming.h"
 #include "broker/replica/recopy.h"
@@ -315,20 +316,6 @@ static void truncation_begin(struct follower *follower, struct truncation *trunc
     enter(follower, FOLLOWER_LOADING);
 }
 
-/* Whether an unclean election may have happened since the record at `offset` was written. The high
- * watermark is only a lower bound of what was committed: a follower learns it late, and its
- * checkpoint is seconds old after a crash. Only clean elections prove that a record which the
- * leader lacks was never acknowledged. */
-static bool precedes_unclean_election(const struct replica *replica, int64_t offset)
-{
-    const struct image_partition *partition = replica_metadata(replica);
-    if (partition == NULL) return false;
-    int32_t epoch = log_epoch_at(replica->log, offset);
-    /* The leader has every record of its own epoch, so this one is corrupt and may be any. */
-    if (epoch >= partition->leader_epoch) epoch = 0;
-    return epoch < partition->unclean_epoch_max;
-}
-
 /* How many offsets below `offset` another replica may still have. Later Fetch responses correct a
  * count that is too high. */
 static int64_t missing_below(const struct follower *follower, int64_t offset)
@@ -355,7 +342,7 @@ static void change_log(struct follower *follower,
         return;
     }
     bool loses = change == log_truncate && offset < log_high_watermark(replica->log);
-    bool may_lose = change == log_truncate && precedes_unclean_election(replica, offset);
+    bool may_lose = change == log_truncate && unclean_election_follows(replica, offset);
     struct view topic = log_topic(replica->log);
     say(node->say, loses || may_lose || hole ? SAY_WARN : SAY_INFO, SAY_IN_BROKER,
         "partition %.*s-%d: %s offset %lld to match broker %d; the log ended at %lld%s",
