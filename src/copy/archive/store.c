@@ -397,10 +397,17 @@ static const char *configure_s3(struct archive_store *store, struct view path)
     return io_object_endpoint_error(options->s3_endpoint);
 }
 
-static const char *configure(struct archive_store *store)
+static bool is_mistyped_url(const char *path)
 {
     static const char *const mistyped[] = {"s3:",  "s3//",   "s3;/",   "s3a:/",
                                            "gs:/", "file:/", "http:/", "https:/"};
+    for (size_t i = 0; i < ARRAY_SIZE(mistyped); i++)
+        if (strncasecmp(path, mistyped[i], strlen(mistyped[i])) == 0) return true;
+    return false;
+}
+
+static const char *configure(struct archive_store *store)
+{
     const struct copy_options *options = &store->job->options;
     struct view path = view_of_string(store->location);
     char directory[PATH_MAX];
@@ -408,9 +415,16 @@ static const char *configure(struct archive_store *store)
     (void)sasl_skip(&path, "file://");
     if (path.size == 0 || strstr(sasl_string(path), "://") != NULL)
         return "expected a directory or s3://BUCKET/PREFIX";
-    for (size_t i = 0; i < ARRAY_SIZE(mistyped); i++)
-        if (strncasecmp(sasl_string(path), mistyped[i], strlen(mistyped[i])) == 0)
+    if (is_mistyped_url(sasl_string(path))) {
+        /* Release 0.4.0 creates archives with such names. */
+        struct view manifests = sasl_format(&store->arena, "%s/manifests", sasl_string(path));
+        if (access(sasl_string(manifests), F_OK) != 0)
             return "expected s3://BUCKET/PREFIX; for a directory of this name, put ./ before it";
+        copy_warn(
+            store->job,
+            "%s is a directory on this machine; for S3, write s3://BUCKET/PREFIX, and for the directory, put ./ before it",
+            sasl_string(path));
+    }
     if (options->s3_endpoint != NULL || options->s3_ca_file != NULL ||
         options->s3_instance_metadata)
         return "the --s3 options need s3://BUCKET/PREFIX";

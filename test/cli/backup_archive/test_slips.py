@@ -23,6 +23,9 @@ def test_a_mistyped_url_is_no_directory(source, tmp_path, monkeypatch, location)
     assert "put ./ before it" in dohle("backup", "create", location, "-b", source.address, status=2)
     assert not list(tmp_path.iterdir())
     backup(f"./{location}", source, "--exclude-topic", "*")
+    for command in (("create", "-b", source.address, "--exclude-topic", "*"), ("verify",)):
+        assert "is a directory on this machine" in dohle("backup", *command, location)
+    assert "warning" not in dohle("backup", "verify", f"./{location}")
 
 
 def test_a_new_archive_and_an_empty_run_are_named(archive, source):
