@@ -257,6 +257,15 @@ bool archive_destination_open(struct archive *archive,
     out_init(&out->state_text, arena->mem);
     if (!archive_refresh(archive)) return false;
     const struct archive_entry *latest = archive->latest;
+    /* A new manifest would count as pruned. */
+    if ((latest == NULL ? 0 : latest->sequence) < archive->pruned) {
+        (void)copy_fail(
+            archive->job,
+            "the archive is damaged: all restore points are missing, although a prune kept point %lld",
+            (long long)archive->pruned);
+        copy_hint(archive->job, "run `dohle backup create` with a new directory or prefix");
+        return false;
+    }
     if (latest == NULL) return true;
 
     out->sequence = latest->sequence;
