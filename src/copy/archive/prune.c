@@ -12,6 +12,8 @@
 #include "copy/archive/archive_source.h"
 #include "copy/archive/verify.h"
 
+#define WRITER_BYTES 29 /* Of "SEQUENCE-ID" in a name. */
+
 static int compare_names(const void *a, const void *b)
 {
     return view_compare(*(const struct view *)a, *(const struct view *)b);
@@ -73,17 +75,50 @@ static bool is_needed(const struct prune *prune, const char *directory, struct v
     return number >= prune->state.next_generation;
 }
 
+/* Compares "SEQUENCE-ID" of a valid name with that of a listed manifest. */
+static int compare_writers(const void *name, const void *manifest)
+{
+    const struct archive_object *object = manifest;
+    return strncmp(strchr(name, '/') + 1, (const char *)object->name.data + strlen("manifests/"),
+                   WRITER_BYTES);
+}
+
+/* Whether a failed backup has left this data object. Its writer has no manifest with that sequence
+ * number, and cannot add one, because another writer has. */
+static bool is_abandoned(struct prune *prune,
+                         const struct archive_listing *manifests,
+                         struct view name)
+{
+    const struct archive_entry *entry = archive_find(prune->archive, archive_sequence(name));
+    struct backup_manifest manifest;
+    struct arena scratch;
+    if (entry == NULL || manifests->objects.count == 0 ||
+        bsearch(name.data, manifests->objects.items, manifests->objects.count,
+                sizeof(struct archive_object), compare_writers) != NULL)
+        return false;
+    arena_init(&scratch, prune->arena.mem, 0);
+    bool abandoned =
+        archive_read_manifest(prune->archive, entry, &scratch, &manifest) == ARCHIVE_OK;
+    for (uint32_t i = 0; abandoned && i < manifest.objects.count; i++)
+        abandoned = !view_equal(manifest.objects.items[i].name, name);
+    arena_free(&scratch);
+    return abandoned;
+}
+
 static bool find_unneeded(struct prune *prune)
 {
-    static const char *const directories[] = {"data/",   "states/",  "manifests/",
-                                              "latest/", "damaged/", "pruned/"};
+    enum { DATA, MANIFESTS };
+    static const char *const directories[] = {
+        [DATA] = "data/", [MANIFESTS] = "manifests/", "states/", "latest/", "damaged/", "pruned/"};
     struct archive_listing listings[ARRAY_SIZE(directories)];
     for (size_t i = 0; i < ARRAY_SIZE(listings); i++)
         listings[i] = (struct archive_listing){&prune->arena, .directory = directories[i]};
     if (!archive_store_list(&prune->archive->store, listings, ARRAY_SIZE(listings))) return false;
     for (size_t i = 0; i < ARRAY_SIZE(listings); i++)
         backup_foreach (object, listings[i].objects) {
-            if (is_needed(prune, directories[i], object->name)) continue;
+            if (is_needed(prune, directories[i], object->name) &&
+                (i != DATA || !is_abandoned(prune, &listings[MANIFESTS], object->name)))
+                continue;
             prune->size_bytes += object->size_bytes;
             *BACKUP_ADD(&prune->arena, prune->unneeded) = object->name;
         }

@@ -18,3 +18,27 @@ def test_a_backup_adds_no_point_that_counts_as_pruned(archive, source, options):
     max(archive.glob("manifests/*")).unlink()
     assert "with a new directory or prefix" in dohle("backup", "create", archive, "-b", source.address, "-t", topic, status=1)
     assert backup(new_archive(), source, "-t", topic)["addedRecords"] == 1
+
+
+def test_a_prune_deletes_the_data_of_failed_backups_but_not_of_a_running_one(source, target):
+    class WithoutManifests(s3_mock.Handler):
+        def single(self, key):
+            if self.command == "PUT" and key.startswith("manifests/"):
+                raise s3_mock.S3Error(403, "AccessDenied")
+            return super().single(key)
+
+    class PruningBeforeManifests(s3_mock.Handler):
+        def s3(self, path):
+            if self.command == "PUT" and "manifests/" in path:
+                dohle("backup", "prune", *remote, "--before", "now", "--yes")
+            return super().s3(path)
+    create(source, "failing")
+    write(source, "failing", bytes(100000))
+    with s3_mock.S3Mock() as store:
+        remote = ("s3://bucket", "--s3-endpoint", store.url)
+        for store.RequestHandlerClass, status in ((WithoutManifests, 1), (WithoutManifests, 1), (s3_mock.Handler, 0), (PruningBeforeManifests, 0)):
+            write(source, "failing", b"v")
+            dohle("backup", "create", *remote, "-b", source.address, "-t", "failing", status=status)
+        assert sum(map(len, store.objects.values())) < 150000
+        restore(remote[0], target, *remote[1:])
+    assert contents(target, "failing") == contents(source, "failing")
