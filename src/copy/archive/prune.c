@@ -184,8 +184,15 @@ int prune_plan(struct archive *archive, int64_t time_ms, struct prune *out)
         if ((*entry)->time_ms > time_ms) break;
     }
     assert(out->oldest != NULL);
-    if (!find_needed(out) || !find_unneeded(out))
-        return copy_fail(archive->job, "nothing was deleted");
+    if (!find_needed(out)) {
+        (void)copy_fail(archive->job, "nothing was deleted");
+        copy_hint(
+            archive->job,
+            "if restore point %lld is damaged, run `dohle backup verify` and `dohle backup create`, and give a later --before",
+            (long long)out->oldest->sequence);
+        return JOB_FAILED;
+    }
+    if (!find_unneeded(out)) return copy_fail(archive->job, "nothing was deleted");
     backup_foreach (entry, entries) {
         out->point_count += (*entry)->is_point && (*entry)->sequence < out->oldest->sequence;
         out->kept_count += (*entry)->is_point && (*entry)->sequence >= out->oldest->sequence;
@@ -202,6 +209,10 @@ int prune_execute(struct prune *prune, enum prune_check check)
             "nothing was deleted; keep only intact points with a later --before, or use --no-verify");
     if (!delete_unneeded(prune))
         return copy_fail(job, "the prune is not complete; the same command continues it");
+    if (prune->archive->store.keeps_versions)
+        copy_warn(
+            job,
+            "the bucket is versioned, so the deleted objects take space until a lifecycle rule expires their noncurrent versions");
     return JOB_OK;
 }
 

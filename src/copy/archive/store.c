@@ -282,6 +282,7 @@ static void collect_writes(struct archive_store *store)
         if (each->verb == NULL || each->op.in_flight) continue;
         if (each->op.result < 0 && !store->write_failed) report(store, each);
         store->write_failed |= each->op.result < 0;
+        store->keeps_versions |= each->op.version_kept;
         release(store, each);
     }
 }

@@ -20,7 +20,8 @@ enum archive_result {
 enum archive_mode { ARCHIVE_EXISTING, ARCHIVE_CREATE /* It may be new. */ };
 
 struct archive_store {
-    bool hides_damage; /* Set by a reader that does not know yet whether it needs an object. */
+    bool hides_damage;   /* Set by a reader that does not know yet whether it needs an object. */
+    bool keeps_versions; /* A deletion has freed no space, because the bucket is versioned. */
 
     /* Private. */
     struct copy_job *job;

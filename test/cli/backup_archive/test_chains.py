@@ -143,6 +143,7 @@ def test_the_next_backup_replaces_what_is_known_to_be_damaged(archive, source, t
     accepted(source, *topic_calls.delete_records(topic, [0], write(source, topic, b"expired") + 1))
     grow_chain(archive, source, topic, 2)
     sorted((archive / folder).iterdir())[index].write_bytes(b"rot")
+    assert "a later --before" in dohle("backup", "prune", archive, "--before", "now", "--yes", status=1)
     assert ("the next backup copies" in dohle("backup", "verify", archive, status=1)) == (index == 0)
     assert [backup(archive, source, "-t", topic)["addedRecords"] for _ in range(2)] == [2, 0]
     prune_to_one_point(archive)

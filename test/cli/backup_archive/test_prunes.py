@@ -42,3 +42,12 @@ def test_a_prune_deletes_the_data_of_failed_backups_but_not_of_a_running_one(sou
         assert sum(map(len, store.objects.values())) < 150000
         restore(remote[0], target, *remote[1:])
     assert contents(target, "failing") == contents(source, "failing")
+
+
+@pytest.mark.parametrize("versioned", [False, True])
+def test_a_prune_says_that_a_versioned_bucket_frees_nothing(archive, source, versioned):
+    for _ in range(2):
+        backup(archive, source, "--exclude-topic", "*")
+    with s3_mock.S3Mock() as store:
+        store.objects, store.versioned = objects_of(archive), versioned
+        assert ("lifecycle rule" in dohle("backup", "prune", "s3://bucket", "--s3-endpoint", store.url, "--before", "now", "--yes")) == versioned
