@@ -148,13 +148,13 @@ static bool delete_stage(struct prune *prune, enum stage stage)
 
 /* The mark comes first, so that an interrupted prune leaves no incomplete restore point. Only a
  * full store gets it later, when deletions have made room. */
-static bool delete_unneeded(struct prune *prune)
+static bool delete_unneeded(struct prune *prune, int64_t oldest)
 {
     struct archive *archive = prune->archive;
     char mark[ARCHIVE_NAME_BYTES];
     char reason[IO_OBJECT_ERROR_BYTES];
-    bool is_marked = prune->oldest->sequence <= archive->pruned;
-    (void)snprintf(mark, sizeof(mark), "pruned/%012lld-%016llx", (long long)prune->oldest->sequence,
+    bool is_marked = oldest <= archive->pruned;
+    (void)snprintf(mark, sizeof(mark), "pruned/%012lld-%016llx", (long long)oldest,
                    (unsigned long long)io_random(archive->job->io, IO_RANDOM_IDS));
     for (enum stage stage = STAGE_CONTENT; stage <= STAGE_MARKS; stage++) {
         int error =
@@ -203,11 +203,12 @@ int prune_plan(struct archive *archive, int64_t time_ms, struct prune *out)
 int prune_execute(struct prune *prune, enum prune_check check)
 {
     struct copy_job *job = prune->archive->job;
+    int64_t oldest = prune->oldest->sequence; /* A verification may invalidate the entry. */
     if (check == PRUNE_VERIFY && !verify_from(prune->archive, prune->oldest))
         return copy_fail(
             job,
             "nothing was deleted; keep only intact points with a later --before, or use --no-verify");
-    if (!delete_unneeded(prune))
+    if (!delete_unneeded(prune, oldest))
         return copy_fail(job, "the prune is not complete; the same command continues it");
     if (prune->archive->store.keeps_versions)
         copy_warn(

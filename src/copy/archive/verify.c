@@ -201,7 +201,22 @@ static bool scan_archive(struct verify *verify)
            archive_scan_run(&verify->scan, &entries);
 }
 
-static bool check_archive(struct archive *archive, int64_t first, struct verify_totals *out)
+/* The objects that such a prune has deleted look like damage. Entries become invalid. */
+static bool was_pruned_meanwhile(struct archive *archive, int64_t first)
+{
+    if (!archive_refresh(archive) || archive->pruned <= first) return false;
+    copy_warn(
+        archive->job,
+        "a prune has deleted objects meanwhile, so ignore the errors above; checking again from restore point %lld",
+        (long long)archive->pruned);
+    return true;
+}
+
+enum check_result { CHECK_INTACT, CHECK_FAILED, CHECK_AGAIN };
+
+static enum check_result check_once(struct archive *archive,
+                                    int64_t first,
+                                    struct verify_totals *out)
 {
     struct copy_job *job = archive->job;
     struct verify verify = {.first = first, .parent = VIEW_EMPTY};
@@ -212,13 +227,27 @@ static bool check_archive(struct archive *archive, int64_t first, struct verify_
     copy_begin_progress(job, &verify.progress);
     if (!scan_archive(&verify)) verify.worst = ARCHIVE_FAILED;
     copy_hide_progress(job);
-    if (verify.worst == ARCHIVE_DAMAGED) report_damage(&verify);
+    enum check_result result = verify.worst == ARCHIVE_OK ? CHECK_INTACT : CHECK_FAILED;
+    if (verify.worst == ARCHIVE_DAMAGED) {
+        if (was_pruned_meanwhile(archive, first))
+            result = CHECK_AGAIN;
+        else
+            report_damage(&verify);
+    }
     *out =
         (struct verify_totals){verify.point_count, verify.progress.records, verify.progress.bytes};
     map_free(&verify.generations);
     arena_free(&verify.arena);
     arena_free(&verify.state_arena);
-    return verify.worst == ARCHIVE_OK;
+    return result;
+}
+
+static bool check_archive(struct archive *archive, int64_t first, struct verify_totals *out)
+{
+    enum check_result result = check_once(archive, first, out);
+    while (result == CHECK_AGAIN)
+        result = check_once(archive, archive->pruned, out);
+    return result == CHECK_INTACT;
 }
 
 bool verify_from(struct archive *archive, const struct archive_entry *oldest)

@@ -51,3 +51,22 @@ def test_a_prune_says_that_a_versioned_bucket_frees_nothing(archive, source, ver
     with s3_mock.S3Mock() as store:
         store.objects, store.versioned = objects_of(archive), versioned
         assert ("lifecycle rule" in dohle("backup", "prune", "s3://bucket", "--s3-endpoint", store.url, "--before", "now", "--yes")) == versioned
+
+
+@pytest.mark.parametrize("command", [("verify",), ("prune", "--before", "SECOND", "--yes")], ids=["verify", "prune"])
+def test_a_simultaneous_prune_is_no_damage(archive, source, command):
+    class PrunedBeforeData(s3_mock.Handler):
+        def single(self, key):
+            if key.startswith("data/"):
+                self.server.objects = pruned
+            return super().single(key)
+    topic = f"overtaken-{command[0]}"
+    create(source, topic)
+    write(source, topic, b"v")
+    times = [backup(archive, source, "-t", topic, "--full")["timeMs"] for _ in range(3)]
+    with s3_mock.S3Mock() as store:
+        store.objects, store.RequestHandlerClass = objects_of(archive), PrunedBeforeData
+        prune_to_one_point(archive)
+        pruned = objects_of(archive)
+        output = dohle("backup", *(times[1] if word == "SECOND" else word for word in command), "s3://bucket", "--s3-endpoint", store.url)
+        assert "checking again from restore point 3" in output and store.objects == objects_of(archive)
