@@ -17,6 +17,7 @@
 #define FIRST_READ_BYTES 65536        /* Of an object whose size is unknown. */
 #define ENCRYPTION_BYTES 4096         /* More than encryption adds to an object. */
 #define PREFIX_BYTES_MAX 512
+#define KEY_PROBES       3U /* States that a key must fail to open to count as wrong. */
 
 struct archive_request {
     struct io_object_op op;
@@ -218,39 +219,8 @@ void archive_store_drop_prefetched(struct archive_store *store)
     }
 }
 
-/* `bytes` is the whole object in `last_read`, and becomes the content of the range. */
-static enum archive_result decrypt(struct archive_store *store,
-                                   struct archive_range range,
-                                   struct view *bytes)
-{
-    uint8_t *content = store->last_read.data;
-    uint32_t size_bytes = bytes->size;
-    if (store->encryption == NULL) {
-        if (!encryption_has_header(*bytes)) return ARCHIVE_OK;
-        (void)copy_fail(store->job, "%s is encrypted; give its key with --key-file FILE",
-                        store->location);
-        return ARCHIVE_FAILED;
-    }
-    arena_reset(&store->decrypted);
-    enum encryption_result result =
-        encryption_decrypt(store->encryption, range.name, &store->decrypted, &content, &size_bytes);
-    if (result == ENCRYPTION_DAMAGED)
-        return archive_store_damaged(store, range.name, "fails authentication");
-    if (result == ENCRYPTION_WRONG_KEY) {
-        (void)copy_fail(
-            store->job,
-            "%.*s was not encrypted with this --key-file, or is damaged; another key needs a new archive",
-            BACKUP_TEXT(range.name));
-        return ARCHIVE_FAILED;
-    }
-    uint32_t skipped = (uint32_t)MIN(range.position, (int64_t)size_bytes);
-    *bytes = view_of(content + skipped, size_bytes - skipped);
-    return ARCHIVE_OK;
-}
-
-enum archive_result archive_store_read(struct archive_store *store,
-                                       struct archive_range range,
-                                       struct view *out)
+/* Reads into `last_read`. Returns the size, or -errno, which is reported unless it is -ENOENT. */
+static int64_t read_stored(struct archive_store *store, struct archive_range range)
 {
     struct archive_range stored = stored_range(store, range);
     struct archive_request own = {.op.done = on_done};
@@ -268,6 +238,62 @@ enum archive_result archive_store_read(struct archive_store *store,
     if (result < 0 && result != -ENOENT) report(store, read);
     swap_buffers(&read->buffer, &store->last_read);
     release(store, read);
+    return result;
+}
+
+/* An object with a damaged header looks like one with another key. Overwrites `last_read`. */
+static bool key_opens_a_state(struct archive_store *store)
+{
+    struct archive_listing states = {&store->decrypted, .directory = "states/"};
+    if (!archive_store_list_page(store, &states, 1)) return false;
+    for (uint32_t i = 0; i < MIN(states.objects.count, KEY_PROBES); i++) {
+        struct view name = states.objects.items[i].name;
+        int64_t result = read_stored(store, (struct archive_range){.name = name});
+        uint8_t *content = store->last_read.data;
+        uint32_t size_bytes = (uint32_t)result;
+        if (result >= 0 && encryption_decrypt(store->encryption, name, &store->decrypted, &content,
+                                              &size_bytes) == ENCRYPTION_OK)
+            return true;
+    }
+    return false;
+}
+
+/* `bytes` is the whole object in `last_read`, and becomes the content of the range. */
+static enum archive_result decrypt(struct archive_store *store,
+                                   struct archive_range range,
+                                   struct view *bytes)
+{
+    uint8_t *content = store->last_read.data;
+    uint32_t size_bytes = bytes->size;
+    if (store->encryption == NULL) {
+        if (!encryption_has_header(*bytes)) return ARCHIVE_OK;
+        (void)copy_fail(store->job, "%s is encrypted; give its key with --key-file FILE",
+                        store->location);
+        return ARCHIVE_FAILED;
+    }
+    arena_reset(&store->decrypted);
+    enum encryption_result result =
+        encryption_decrypt(store->encryption, range.name, &store->decrypted, &content, &size_bytes);
+    if (result == ENCRYPTION_DAMAGED ||
+        (result == ENCRYPTION_WRONG_KEY && key_opens_a_state(store)))
+        return archive_store_damaged(store, range.name, "fails authentication");
+    if (result == ENCRYPTION_WRONG_KEY) {
+        (void)copy_fail(
+            store->job,
+            "%.*s was not encrypted with this --key-file, or is damaged; another key needs a new archive",
+            BACKUP_TEXT(range.name));
+        return ARCHIVE_FAILED;
+    }
+    uint32_t skipped = (uint32_t)MIN(range.position, (int64_t)size_bytes);
+    *bytes = view_of(content + skipped, size_bytes - skipped);
+    return ARCHIVE_OK;
+}
+
+enum archive_result archive_store_read(struct archive_store *store,
+                                       struct archive_range range,
+                                       struct view *out)
+{
+    int64_t result = read_stored(store, range);
     if (result == -ENOENT) return archive_store_damaged(store, range.name, "is missing");
     if (result < 0) return ARCHIVE_FAILED;
     *out = view_of(store->last_read.data, (uint32_t)result);

@@ -9,6 +9,7 @@ from support import (SMALL, Producer, accepted, backup, batch, consumed, content
 # isort: split
 import s3_mock
 import topic_calls
+from certificates import openssl
 from dohle import DEADLINE_SECONDS, Node, segment_bytes, until
 from nodes import Cluster
 from registry_client import EAGER_COMPACTION, QUICK_CLEANER
@@ -149,6 +150,22 @@ def test_the_next_backup_replaces_what_is_known_to_be_damaged(archive, source, t
     prune_to_one_point(archive)
     assert not list(archive.glob("damaged/*")) and listed(archive)[0]["missing"] == []
     restore(archive, target)
+    assert contents(target, topic) == contents(source, topic)
+
+
+@pytest.mark.parametrize("index", [0, -1])
+def test_a_damaged_manifest_is_not_taken_for_another_key(archive, source, target, tmp_path, index):
+    topic, keyed = f"encrypted{index}", ("--key-file", tmp_path / "key.pem")
+    private = openssl("genpkey", "-algorithm", "RSA")
+    keyed[1].write_bytes(private + openssl("pkey", "-pubout", data=private))
+    create(source, topic)
+    for _ in range(2):
+        write(source, topic, b"v")
+        backup(archive, source, "-t", topic, *keyed)
+    sorted(archive.glob("manifests/*"))[index].write_bytes(b"")
+    assert "the damage affects" in dohle("backup", "verify", archive, *keyed, status=1)
+    backup(archive, source, "-t", topic, *keyed)
+    restore(archive, target, *keyed)
     assert contents(target, topic) == contents(source, topic)
 
 
