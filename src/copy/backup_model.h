@@ -119,7 +119,7 @@ struct backup_partition {
     BACKUP_LIST(struct backup_marker) revoked;
     struct backup_chain chain;
     int64_t lineage;     /* See backup_lineage(). 0: this generation renews none. */
-    int64_t renew_after; /* No manifest below this sequence number renews it. */
+    int64_t renew_after; /* Postpones a renewal; see backup/renewal.c. */
     /* Only from a renewal to the next restore point: the old generation, and its end. */
     BACKUP_LIST(struct backup_partition) previous;
     int64_t copied_end;

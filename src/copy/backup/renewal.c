@@ -58,12 +58,26 @@ bool renewal_outgrows_retention(const struct backup_topic *topic,
            (source_bytes <= limit_bytes || size_bytes - source_bytes > source_bytes / 8);
 }
 
+/* What `renew_after` is compared with. New bytes count beside manifests, or else a daily backup
+ * would postpone a renewal for years. */
+static int64_t age_of(const struct backup_partition *partition, int64_t sequence)
+{
+    return sequence + partition->chain.size_bytes / RENEWAL_LINK_BYTES;
+}
+
+void renewal_correct_bytes(struct backup_partition *partition, int64_t size_bytes)
+{
+    int64_t delay = partition->renew_after - age_of(partition, 0);
+    partition->chain.size_bytes = size_bytes;
+    partition->renew_after = delay > 0 ? age_of(partition, 0) + delay : 0;
+}
+
 void renewal_restrict(struct backup_state *state, int64_t sequence)
 {
     backup_foreach (topic, state->topics)
         backup_foreach (partition, topic->partitions)
             if (partition->start == partition->end || partition->source.fresh ||
-                partition->copied_end > 0 || sequence < partition->renew_after ||
+                partition->copied_end > 0 || age_of(partition, sequence) < partition->renew_after ||
                 state->next_generation > GENERATIONS_MAX)
                 partition->source.is_due = false;
 }
@@ -85,8 +99,7 @@ int64_t renewal_progress(const struct backup_state *state)
     return offsets;
 }
 
-/* In manifests, after a useless renewal. It grows with the upload, which may be wasted each time.
- */
+/* After a useless renewal. It grows with the upload, which may be wasted each time. */
 static int64_t delay_of(const struct backup_partition *partition)
 {
     return RENEWAL_LINKS + partition->chain.size_bytes / RENEWAL_LINK_BYTES;
@@ -98,7 +111,7 @@ bool renewal_abandon(struct backup_partition *partition, int64_t sequence)
     partition->source.is_due = false;
     if (!is_unfinished(partition)) return false;
     *partition = partition->previous.items[0];
-    partition->renew_after = sequence + delay;
+    partition->renew_after = age_of(partition, sequence) + delay;
     return true;
 }
 
@@ -114,7 +127,7 @@ uint32_t renewal_finish(struct backup_state *state, int64_t sequence)
                     partition->lineage = 0;
             /* Some servers report only the local part of a log. */
             if (partition->previous.count > 0 && renewal_outgrows_source(partition))
-                partition->renew_after = sequence + delay_of(partition);
+                partition->renew_after = age_of(partition, sequence) + delay_of(partition);
             count += partition->copied_end > 0;
             partition->previous.count = 0;
             partition->copied_end = 0;

@@ -26,6 +26,9 @@ bool renewal_outgrows_source(const struct backup_partition *partition);
 bool renewal_outgrows_retention(const struct backup_topic *topic,
                                 const struct backup_partition *partition);
 
+/* Sets the chain's size, and keeps the remaining delay of a postponed renewal. */
+void renewal_correct_bytes(struct backup_partition *partition, int64_t size_bytes);
+
 /* Clears `is_due` where the manifest with this sequence number must not begin a renewal. */
 void renewal_restrict(struct backup_state *state, int64_t sequence);
 

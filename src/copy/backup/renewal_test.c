@@ -70,11 +70,33 @@ static void a_renewal_that_saved_nothing_is_not_repeated_at_once(void **unused)
     assert_false(partition.source.is_due);
 }
 
+static void new_records_end_the_delay_after_a_failed_renewal(void **unused)
+{
+    const int64_t wasted_bytes = 1 << 30;
+    struct backup_partition old = {.end = 2, .chain.size_bytes = 8 * wasted_bytes};
+    struct backup_partition partition = {.end = 1,
+                                         .copied_end = 2,
+                                         .chain.size_bytes = wasted_bytes,
+                                         .previous.items = &old,
+                                         .previous.count = 1};
+    struct backup_topic topic = {.partitions.items = &partition, .partitions.count = 1};
+    struct backup_state state = {.topics.items = &topic, .topics.count = 1};
+    assert_true(renewal_abandon(&partition, 1));
+    for (int64_t sequence = 2; sequence <= 4; sequence++) {
+        renewal_correct_bytes(&partition, 2 * wasted_bytes);
+        partition.chain.size_bytes += wasted_bytes / 2;
+        partition.source.is_due = true;
+        renewal_restrict(&state, sequence);
+        assert_int_equal(partition.source.is_due, sequence == 4);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_chain_follows_its_bytes),
         cmocka_unit_test(a_table_stays_small_whether_or_not_its_source_tells_its_size),
+        cmocka_unit_test(new_records_end_the_delay_after_a_failed_renewal),
         cmocka_unit_test(a_renewal_that_saved_nothing_is_not_repeated_at_once)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

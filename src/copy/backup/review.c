@@ -85,7 +85,7 @@ static void apply_tally(const struct review *review,
     partition->archive.is_damaged |= tally->offsets < partition->end - partition->start;
     partition->chain.start = tally->chain.start;
     partition->chain.links = tally->chain.links;
-    partition->chain.size_bytes = tally->chain.size_bytes;
+    renewal_correct_bytes(partition, tally->chain.size_bytes);
     double live = (double)renewal_live_bytes(partition);
     double cost = live;
     if (partition->source.size_bytes > 0) cost = MIN(live, (double)partition->source.size_bytes);

@@ -58,9 +58,13 @@ def strip_optional_members(archive):
     """Leaves only the members that release 0.4.0 writes. No state may have a base."""
     later = {"chainStart", "chainBytes", "chainLinks", "anchorManifest", "firstBytes", "lineage", "selection", "departed", "departedSince",
              "reviewManifest", "heldBytes"}
+    rewrite(archive, lambda members: {name: members[name] for name in members if name not in later})
 
+
+def rewrite(archive, change):
+    """Passes each JSON object of the states and manifests through `change`. No state may have a base."""
     def read(path):
-        return json.loads(decompress(path.read_bytes()), object_hook=lambda members: {name: members[name] for name in members if name not in later})
+        return json.loads(decompress(path.read_bytes()), object_hook=change)
     crcs = {f"states/{path.name}": put_json(archive, f"states/{path.name}", read(path)) for path in archive.glob("states/*")}
     for manifest in map(read, archive.glob("manifests/*")):
         put_json(archive, manifest["name"], {**manifest, "stateCrc": crcs[manifest["state"]]})

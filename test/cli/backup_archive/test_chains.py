@@ -75,6 +75,18 @@ def test_a_renewal_that_the_source_cannot_serve_is_abandoned(archive, target):
     assert contents(target, "rotten") == expected
 
 
+def test_a_table_does_not_grow_while_its_renewal_is_postponed(archive, source):
+    create(source, "postponed", 1, TABLE)
+    write(source, "postponed", b"v")
+    backup(archive, source, "-t", "postponed")
+    handmade.rewrite(archive, lambda members: members | {"renewAfter": 6} if "chainBytes" in members else members)
+    for size, renewed in ((50000, 0), (500000, 1)):
+        last = write(source, "postponed", bytes(size))
+        backup(archive, source, "-t", "postponed")
+        compact(source, "postponed", last)
+        assert backup(archive, source, "-t", "postponed")["renewedPartitions"] == renewed
+
+
 def test_an_interrupted_renewal_resumes(archive, source, target):
     create(source, "resumed", 3)
     for index in range(3):
