@@ -45,7 +45,8 @@ static void apply_rules(struct backup *backup)
     backup_foreach (topic, backup->state.topics)
         if (backup_has_policy(topic, "compact"))
             backup_foreach (partition, topic->partitions)
-                partition->source.is_due |= renewal_outgrows_source(partition);
+                partition->source.is_due |=
+                    renewal_outgrows_source(partition) || renewal_lacks_sizes(topic, partition);
     renewal_restrict(&backup->state, backup->to.sequence + 1);
 }
 

@@ -44,6 +44,13 @@ bool renewal_outgrows_source(const struct backup_partition *partition)
     return partition->chain.first_bytes > 0 && size_bytes / 2 > partition->chain.first_bytes;
 }
 
+bool renewal_lacks_sizes(const struct backup_topic *topic, const struct backup_partition *partition)
+{
+    return partition->source.size_bytes <= 0 && partition->chain.first_bytes == 0 &&
+           partition->since_ms < topic->covered_ms && partition->chain.links > 1 &&
+           renewal_live_bytes(partition) > RENEWAL_SLACK_BYTES;
+}
+
 /* A source above the limit loses records itself, so there a small difference is accepted. */
 bool renewal_outgrows_retention(const struct backup_topic *topic,
                                 const struct backup_partition *partition)

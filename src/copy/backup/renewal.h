@@ -26,6 +26,11 @@ bool renewal_outgrows_source(const struct backup_partition *partition);
 bool renewal_outgrows_retention(const struct backup_topic *topic,
                                 const struct backup_partition *partition);
 
+/* Whether those rules have nothing to compare an earlier point's copy with. Release 0.4.0 wrote it,
+ * or the topic was not compacted then, and the source does not report its size. */
+bool renewal_lacks_sizes(const struct backup_topic *topic,
+                         const struct backup_partition *partition);
+
 /* Sets the chain's size, and keeps the remaining delay of a postponed renewal. */
 void renewal_correct_bytes(struct backup_partition *partition, int64_t size_bytes);
 

@@ -3,6 +3,7 @@ import threading
 
 import handmade
 import pytest
+from secured import PASSWORD, Secured, acl
 from support import (SMALL, Producer, accepted, backup, batch, consumed, contents, dohle, listed, log, moment, objects_of, offset, prune_to_one_point,
                      restore, running, write)
 
@@ -120,6 +121,23 @@ def test_a_restored_table_lacks_overwritten_values(archive, source, target, topi
     restore(archive, target)
     assert len(segment_bytes(f"{target.directory}/{topic}-0")) < configs.get("retention.bytes", 3 * quiet_bytes)
     assert {record.key for each in log(target, topic) for record in each.records()} == {b"quiet", b"k"}
+
+
+def test_an_old_copy_of_a_table_shrinks_although_the_source_hides_its_size(archive):
+    with Secured(settings=QUICK_CLEANER) as cluster:
+        node = cluster.start()[1]
+        cluster.create_topic("table", replicas=1, configs=TABLE)
+        cluster.grant(acl("bob", "All Topic *"))
+        for size in (1, 200000):
+            last = write(node, "table", bytes(size))
+            backup(archive, node)
+        handmade.strip_optional_members(archive)
+        compact(node, "table", last)
+        for is_renewed in (True, False):
+            output = dohle("backup", "create", archive, "-b", f"127.0.0.1:{node.sasl_ports[0]}", "-Xsecurity.protocol=SASL_PLAINTEXT", "-Xsasl.mechanism=PLAIN",
+                           "-Xsasl.username=bob", f"-Xsasl.password={PASSWORD}", "--skip", "acls", "--skip", "quotas")
+            assert ("whole copies" in output) == is_renewed
+    assert prune_to_one_point(archive) < 200000
 
 
 def test_a_restart_does_not_copy_a_table_again(archive):
