@@ -1,7 +1,7 @@
 /* verify.h - reads an archive once, and checks every restore point.
  *
  * It marks the damaged generations of the latest state in "damaged/", so that the next backup
- * copies their partitions again. */
+ * copies their partitions again. Damage makes it refresh the archive, which invalidates entries. */
 #pragma once
 
 #include "copy/archive/archive.h"

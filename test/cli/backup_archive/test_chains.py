@@ -80,8 +80,8 @@ def test_a_table_does_not_grow_while_its_renewal_is_postponed(archive, source):
     create(source, "postponed", 1, TABLE)
     write(source, "postponed", b"v")
     backup(archive, source, "-t", "postponed")
-    handmade.rewrite(archive, lambda members: members | {"renewAfter": 6} if "chainBytes" in members else members)
-    for size, renewed in ((50000, 0), (500000, 1)):
+    handmade.rewrite(archive, lambda members: members | {"renewAfter": 10} if "chainBytes" in members else members)
+    for size, renewed in ((50000, 0), (900000, 1)):
         last = write(source, "postponed", bytes(size))
         backup(archive, source, "-t", "postponed")
         compact(source, "postponed", last)
