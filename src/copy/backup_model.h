@@ -105,6 +105,7 @@ struct backup_chain {
     int64_t links;       /* The number of their manifests. */
     int64_t anchor;      /* The sequence number of one of these, some links back. */
     int64_t first_bytes; /* Of a compacted topic: the size at the generation's first point. */
+    int64_t gaps_end;    /* From this offset on, each offset has a record. */
 };
 
 struct backup_partition {

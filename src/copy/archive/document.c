@@ -88,6 +88,7 @@ static const struct member partition_members[] = {
     OPTIONAL("chainBytes", partition, chain.size_bytes, INTEGER),
     OPTIONAL("chainLinks", partition, chain.links, INTEGER),
     OPTIONAL("anchorManifest", partition, chain.anchor, INTEGER),
+    OPTIONAL("gapsEnd", partition, chain.gaps_end, INTEGER),
     OPTIONAL("firstBytes", partition, chain.first_bytes, INTEGER),
     OPTIONAL("lineage", partition, lineage, INTEGER),
     OPTIONAL("renewAfter", partition, renew_after, INTEGER),

@@ -91,10 +91,10 @@ static enum copy_result copy_or_abandon(struct backup *backup)
     backup_foreach (topic, backup->state.topics)
         backup_foreach (partition, topic->partitions)
             if (renewal_abandon(partition, backup->to.sequence))
-                copy_warn(
-                    job,
-                    "could not copy %.*s-%d again, so its earlier copy is continued; see `dohle cluster health`",
-                    BACKUP_TEXT(topic->name), backup_index(topic, partition));
+                copy_warn(job, "could not copy %.*s-%d again, so its earlier copy is continued: %s",
+                          BACKUP_TEXT(topic->name), backup_index(topic, partition),
+                          result == COPY_RETRY ? backup->brokers.problem
+                                               : "see `dohle cluster health`");
     return cluster_source_copy(&backup->from);
 }
 

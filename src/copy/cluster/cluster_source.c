@@ -141,6 +141,18 @@ static bool may_have_lost_tombstones(const struct cluster_source *from, const st
                MAX(task->topic->covered_ms, task->partition->since_ms));
 }
 
+/* Whether a renewal would drop records that the source has lost, and the old generation has. */
+static bool lacks_copied_records(const struct task *task, struct view records)
+{
+    struct backup_partition copied = *task->partition;
+    if (copied.previous.count == 0) return false;
+    const struct backup_partition *old = copied.previous.items;
+    bool was_compacted = is_compacted(task->topic) || old->chain.first_bytes > 0;
+    copied.source.goal = old->end;
+    return !was_compacted && copied.end >= old->chain.gaps_end &&
+           span_find(&copied, records).has_gaps;
+}
+
 static enum copy_result pass_span(struct cluster_source *from,
                                   const struct task *task,
                                   const struct span *span)
@@ -162,6 +174,7 @@ static enum copy_result pass_span(struct cluster_source *from,
         if (batch_last_offset(&header) == span->end - 1) partition->last_crc = header.crc;
     }
     partition->end = span->end;
+    if (span->has_gaps) partition->chain.gaps_end = span->end;
     from->brokers->progressed = true;
     return copier_pass(from->copier, &chunk, span->batches);
 }
@@ -198,7 +211,13 @@ static enum copy_result take_records(struct cluster_source *from,
     fetch->advanced = true;
     bool compacted = span.has_gaps && is_compacted(task->topic);
     /* A compressed message of magic 0 or 1 always seems to follow a gap. */
-    from->met_compaction |= compacted && records.data[BATCH_AT_MAGIC] == 2;
+    bool has_real_gaps = span.has_gaps && records.data[BATCH_AT_MAGIC] == 2;
+    if (has_real_gaps && lacks_copied_records(task, records))
+        return brokers_later(
+            from->brokers,
+            "the source lacks records of %.*s-%d that the archive may have; a backup with --full drops them",
+            BACKUP_TEXT(task->topic->name), task->index);
+    from->met_compaction |= compacted && has_real_gaps;
     if (!compacted || !may_have_lost_tombstones(from, task)) return pass_span(from, task, &span);
     copy_again(from, task,
                "it was compacted, and its last backup is older than delete.retention.ms");

@@ -57,7 +57,7 @@ def add_idle_points(archive, last):
 def strip_optional_members(archive):
     """Leaves only the members that release 0.4.0 writes. No state may have a base."""
     later = {"chainStart", "chainBytes", "chainLinks", "anchorManifest", "firstBytes", "lineage", "selection", "departed", "departedSince",
-             "reviewManifest", "heldBytes"}
+             "reviewManifest", "heldBytes", "gapsEnd"}
     rewrite(archive, lambda members: {name: members[name] for name in members if name not in later})
 
 

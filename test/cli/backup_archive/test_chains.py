@@ -76,6 +76,30 @@ def test_a_renewal_that_the_source_cannot_serve_is_abandoned(archive, target):
     assert contents(target, "rotten") == expected
 
 
+@pytest.mark.logs_errors("holed-0")
+def test_a_renewal_does_not_drop_records_that_the_source_has_lost(archive, target):
+    with Node(SMALL) as node:
+        create(node, "holed")
+        for value in (b"first", b"precious"):
+            write(node, "holed", value)
+        backup(archive, node)
+        grow_chain(archive, node, "holed", LINKS - 1)
+        expected = contents(node, "holed")
+        with open(f"{node.directory}/holed-0/{0:020}.log", "r+b") as file:
+            file.seek(file.read().index(b"precious"))
+            file.write(b"rust")
+        dohle("repair", "holed", "--scrub", "-b", node.address, status=1)
+        dohle("repair", "holed", 0, "--accept-loss", "-b", node.address)
+        assert contents(node, "holed") == expected[:1] + expected[2:]
+        warnings = backup(archive, node)["warnings"]
+        prune_to_one_point(archive)
+        restore(archive, target)
+        assert contents(target, "holed") == expected and "--full drops them" in warnings
+        backup(archive, node, "--full")
+        grow_chain(archive, node, "holed", LINKS - 1)
+        assert backup(archive, node)["renewedPartitions"] == 1
+
+
 def test_a_table_does_not_grow_while_its_renewal_is_postponed(archive, source):
     create(source, "postponed", 1, TABLE)
     write(source, "postponed", b"v")
