@@ -40,6 +40,7 @@ void site_init(struct site *site, struct sim_world *sim, const struct run_option
         struct server *server =
             &world->servers[(options->seed % WORLD_SERVERS_MAX + i) % world->server_count];
         site_set(server, "transaction.abort.timed.out.transaction.cleanup.interval.ms", 300);
+        site_set(server, "dohle.disk.recovery.ms", 500);
         site_set(server, "log.initial.task.delay.ms", 100);
         size += (size_t)snprintf(site->bootstrap + size, sizeof(site->bootstrap) - size, "%s%s:%d",
                                  i > 0 ? "," : "", sim_node_host(server->base.machine),
