@@ -114,6 +114,9 @@ static void promote_beside_deposed_leader(struct drill *drill)
     struct site *prod = &drill->sites[DRILL_PROD];
     struct site *standby = &drill->sites[DRILL_STANDBY];
     struct world *world = prod->world;
+    /* Like a Kafka broker, it then goes on serving its clients. */
+    for (uint32_t i = 0; i < world->server_count; i++)
+        cluster_set_text(&world->servers[i].base, "dohle.fast.failover.enable", "false");
     start_clusters(drill);
     script_await_convergence(drill, prod);
     struct server *deposed = &world->servers[world->metadata.leader % 3];

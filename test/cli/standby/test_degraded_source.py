@@ -13,6 +13,7 @@ def degrade(cluster):
     write(left, "t", b"v")
     gone.stop()
     cluster.wait_fenced(gone.id)
+    cluster.settle([left])
     return left
 
 
