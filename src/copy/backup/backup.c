@@ -11,6 +11,7 @@
 #include "copy/cluster/capture.h"
 #include "copy/cluster/cluster_source.h"
 #include "copy/cluster/freshness.h"
+#include "copy/cluster/hidden_topics.h"
 #include "copy/selection.h"
 #include "copy/transactions.h"
 
@@ -195,7 +196,7 @@ void backup_warn_about_topics(struct backup *backup)
         copy_warn(
             backup->archive->job,
             "this run copied no topic; check the cluster's address, the selection and this user's permissions with `dohle topic list`");
-    if (is_due) survey_hidden_topics(&backup->brokers);
+    if (is_due) (void)hidden_topics_warn(&backup->brokers, HIDDEN_FROM_BACKUP);
 }
 
 int backup_open(struct archive *archive, struct backup *out)

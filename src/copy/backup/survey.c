@@ -3,16 +3,11 @@
 
 #include "admin/moves/log_dirs.h"
 #include "copy/backup/renewal.h"
-#include "copy/cluster/capture.h"
-#include "copy/selection.h"
 #include "gen/offset_for_leader_epoch_request.h"
 #include "gen/offset_for_leader_epoch_response.h"
-#include "security/sasl/text.h"
 
 #define LOG_DIRS_VERSION 4
 #define EPOCHS_VERSION   4
-#define HIDDEN_NAMED     10U
-#define PROBE_SUFFIX     "dohle-backup-permission-check"
 
 typedef struct offset_for_leader_epoch_request_offset_for_leader_topic epoch_topic;
 typedef struct offset_for_leader_epoch_request_offset_for_leader_partition epoch_partition;
@@ -145,67 +140,4 @@ enum copy_result survey_epochs(struct brokers *brokers, struct backup_state *sta
     backup_foreach (broker, brokers->talk.metadata->brokers)
         result = copier_worse(result, read_epochs(brokers, state, broker->node_id));
     return result;
-}
-
-/* ---- hidden topics --------------------------------------------------------------------------- */
-
-static void add_unlisted(struct brokers *brokers, struct view name, struct backup_state *unlisted)
-{
-    if (!selection_has_topic(brokers->job, name) || talk_find_topic(&brokers->talk, name) != NULL)
-        return;
-    backup_foreach (topic, unlisted->topics)
-        if (view_equal(topic->name, name)) return;
-    BACKUP_ADD(&brokers->talk.arena, unlisted->topics)->name =
-        backup_copy(&brokers->talk.arena, name);
-}
-
-/* A user who may describe the cluster sees all topics in the log directories. False: not this one.
- */
-static bool find_in_log_dirs(struct brokers *brokers, struct backup_state *unlisted)
-{
-    struct describe_log_dirs_request request = {.topics.count = -1};
-    if (!talk_offers(&brokers->talk, &wire_describe_log_dirs_request)) return false;
-    backup_foreach (broker, brokers->talk.metadata->brokers) {
-        const log_dirs *response = brokers_ask(
-            brokers, broker->node_id, &wire_describe_log_dirs_request, &request, LOG_DIRS_VERSION);
-        if (response == NULL || response->results.count <= 0) return false;
-        backup_foreach (directory, response->results)
-            backup_foreach (topic, directory->topics)
-                add_unlisted(brokers, topic->name, unlisted);
-    }
-    return true;
-}
-
-/* A broker denies an unused name unless the user may describe all topics with its prefix. */
-static void probe_pattern(struct brokers *brokers, const char *pattern)
-{
-    struct backup_state unlisted = {0};
-    struct view name = view_of_string(pattern);
-    if (name.size > 0 && pattern[name.size - 1] == '*')
-        name = sasl_format(&brokers->talk.arena, "%.*s" PROBE_SUFFIX, (int)name.size - 1, pattern);
-    add_unlisted(brokers, name, &unlisted);
-    if (capture_keep_hidden(brokers, &unlisted) == COPY_OK && unlisted.topics.count > 0)
-        copy_warn(
-            brokers->job,
-            "this user lacks the permission to describe all topics that match \"%s\", so the backup may leave some out; change its ACLs, or name the topics with --topic",
-            pattern);
-}
-
-void survey_hidden_topics(struct brokers *brokers)
-{
-    struct copy_job *job = brokers->job;
-    struct backup_state unlisted = {0};
-    if (!find_in_log_dirs(brokers, &unlisted)) {
-        if (job->options.topic.count == 0) probe_pattern(brokers, "*");
-        backup_foreach (pattern, job->options.topic)
-            probe_pattern(brokers, *pattern);
-    }
-    if (capture_keep_hidden(brokers, &unlisted) != COPY_OK) return;
-    for (uint32_t i = 0; i < MIN(unlisted.topics.count, HIDDEN_NAMED); i++)
-        copy_warn(
-            job,
-            "topic \"%.*s\" is not backed up, because this user lacks the permission to read it; change its ACLs, or use --exclude-topic",
-            BACKUP_TEXT(unlisted.topics.items[i].name));
-    if (unlisted.topics.count > HIDDEN_NAMED)
-        copy_warn(job, "the same holds for %u more topics", unlisted.topics.count - HIDDEN_NAMED);
 }

@@ -14,6 +14,3 @@ void survey_sizes(struct brokers *brokers, struct backup_state *state);
 
 /* Sets `source.unbroken_epoch` for compacted topics whose leader epoch has changed. */
 MUST_USE enum copy_result survey_epochs(struct brokers *brokers, struct backup_state *state);
-
-/* Warns about selected topics that the source hides from this user, or may hide. */
-void survey_hidden_topics(struct brokers *brokers);
