@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "admin/tasks/readiness.h"
 #include "gen/describe_configs_request.h"
 #include "gen/describe_configs_response.h"
 #include "gen/metadata_response.h"
@@ -377,6 +378,7 @@ static void examine(struct health *health)
     int64_t observed_ms = observe(health, &quorum);
     cluster_health_brokers_report_disks(health);
     report_quorum(health, &quorum);
+    (void)!readiness_add_problem(health->talk, &health->reported);
     report_brokers(health);
     cluster_health_brokers_report_partitions(health, observed_ms);
     for (int32_t i = 0; i < health->talk->metadata->topics.count; i++)

@@ -18,6 +18,33 @@ static void print_plan(struct out *out, const struct mirror *mirror)
     }
 }
 
+static void print_losses(struct out *out, const struct readiness *readiness)
+{
+    char time[BACKUP_TIME_BYTES];
+    struct readiness_verdict verdict = readiness_decide(readiness, 0);
+    for (uint32_t i = 0; i < readiness->count; i++) {
+        const struct readiness_topic *topic = &readiness->topics[i];
+        if (topic->has_copy) continue;
+        out_escaped(out, topic->name);
+        out_text(out, topic->condition == CONDITION_CONFLICT
+                          ? ": no mirror here, so the source's records may be missing\n"
+                          : ": never copied, so all its records are missing\n");
+    }
+    if (readiness->unnamed_count > 0)
+        out_format(out, "%u more topics have no copy\n", readiness->unnamed_count);
+    for (enum readiness_part part = READINESS_GROUPS; part < READINESS_PARTS; part++) {
+        if (verdict.copied_ms[part] == MIRROR_LEFT_OUT) continue;
+        if (verdict.copied_ms[part] == 0)
+            out_format(out, "%s of any age may be missing", readiness_part_name(part));
+        else
+            out_format(out, "changes to %s after %s may be missing", readiness_part_name(part),
+                       backup_time_text(verdict.copied_ms[part], time));
+        out_text(out, part == READINESS_SCHEMAS
+                          ? ", and the registry issues the ids of missing schemas again\n"
+                          : "\n");
+    }
+}
+
 static int run_on(struct cli *cli, struct mirror *mirror)
 {
     struct promotion promotion;
@@ -25,13 +52,19 @@ static int run_on(struct cli *cli, struct mirror *mirror)
     if (code != CLI_OK) return code;
     print_plan(&cli->out, mirror);
     mirror_warn_about_configs(mirror);
-    code = cli_flush(cli);
-    if (!cli_has(cli, "from")) promote_warn_about_groups(mirror);
+    if (cli_has(cli, "from")) {
+        code = cli_flush(cli);
+    } else {
+        struct readiness readiness = mirror_readiness(mirror);
+        print_losses(&cli->out, &readiness);
+        code = cli_flush(cli);
+        promote_warn_about_groups(mirror, &readiness);
+    }
     if (code == CLI_OK) code = cli_confirm(cli, "Make these topics writable?");
     if (code == CLI_OK) code = promote_execute(&promotion);
-    if (promotion.is_writable)
-        out_format(&cli->out, "promoted: topics %u, abort markers %llu\n",
-                   promotion.chosen.topics.count, (unsigned long long)promotion.abort_count);
+    if (promotion.topic_count > 0)
+        out_format(&cli->out, "promoted: topics %u, abort markers %llu\n", promotion.topic_count,
+                   (unsigned long long)promotion.abort_count);
     return code;
 }
 

@@ -8,46 +8,77 @@ static const struct table_column columns[] = {TABLE_LEFT("topic", 0), TABLE_LEFT
                                               TABLE_RIGHT("lag records", 62),
                                               TABLE_RIGHT("lag seconds", 76)};
 
-static void print_topic(struct cli *cli,
-                        const struct mirror *mirror,
-                        const struct mirror_topic *topic,
-                        struct status_lag lag)
+struct status {
+    const struct mirror *mirror;
+    struct readiness readiness;
+    int64_t limit_ms; /* 0: the default. */
+};
+
+static void print_topic(struct cli *cli, const struct status *status, uint32_t index)
 {
+    const struct readiness *readiness = &status->readiness;
+    const struct readiness_topic *topic = &readiness->topics[index];
+    const char *state = status_state_name(status->mirror, readiness, index);
+    int64_t records = status_lag_records(status->mirror, index);
+    int64_t lag_ms[READINESS_PARTS];
+    for (enum readiness_part part = 0; part < READINESS_PARTS; part++)
+        lag_ms[part] = readiness_lag_ms(readiness, topic->copied_ms[part]);
     if (cli_has(cli, "json"))
-        JSON_LINE(&cli->out, JSON_STRING("topic", topic->name),
-                  JSON_TEXT("state", status_state_name(mirror, topic)),
-                  JSON_INT_OR_NULL("lagRecords", lag.records), JSON_INT_OR_NULL("lagMs", lag.ms));
+        JSON_LINE(&cli->out, JSON_STRING("topic", topic->name), JSON_TEXT("state", state),
+                  JSON_INT_OR_NULL("lagRecords", records),
+                  JSON_INT_OR_NULL("lagMs", lag_ms[READINESS_RECORDS]),
+                  JSON_INT_OR_NULL("groupsLagMs", lag_ms[READINESS_GROUPS]),
+                  JSON_INT_OR_NULL("aclsLagMs", lag_ms[READINESS_ACLS]),
+                  JSON_BOOL("ready", readiness_is_ready(readiness, index, status->limit_ms)));
     else
-        TABLE_ROW(&cli->out, columns, topic->name, view_of_string(status_state_name(mirror, topic)),
-                  lag.records < 0 ? VIEW("-") : TABLE_CELL("%lld", (long long)lag.records),
-                  lag.ms < 0 ? VIEW("-") : TABLE_CELL("%.1f", (double)lag.ms / 1000));
+        TABLE_ROW(&cli->out, columns, topic->name, view_of_string(state),
+                  records < 0 ? VIEW("-") : TABLE_CELL("%lld", (long long)records),
+                  lag_ms[READINESS_RECORDS] < 0
+                      ? VIEW("-")
+                      : TABLE_CELL("%.1f", (double)lag_ms[READINESS_RECORDS] / 1000));
+}
+
+static void print_verdict(struct out *out,
+                          const struct readiness *readiness,
+                          const struct readiness_verdict *verdict)
+{
+    out_text(out, "\nlag:");
+    for (enum readiness_part part = 0; part < READINESS_PARTS; part++) {
+        int64_t lag_ms = readiness_lag_ms(readiness, verdict->copied_ms[part]);
+        out_format(out, "%s %s ", part == 0 ? "" : ",", readiness_part_name(part));
+        if (lag_ms >= 0)
+            out_format(out, "%.1f s", (double)lag_ms / 1000);
+        else
+            out_text(out, verdict->copied_ms[part] == MIRROR_LEFT_OUT ? "not included" : "unknown");
+    }
+    out_format(out, "\n%s%s\n",
+               verdict->is_ready ? "ready for a failover" : "not ready: ", verdict->reason);
 }
 
 static int run_on(struct cli *cli, struct mirror *mirror)
 {
     long long seconds = 0;
-    uint32_t behind = 0;
     if (cli_integer(cli, "max-lag", (struct cli_range){1, INT64_MAX / 1000}, &seconds) != CLI_OK)
         return CLI_USAGE;
-    if (!status_read(mirror)) return CLI_FAILED;
+    struct status status = {mirror, .limit_ms = seconds * 1000};
+    if (!status_read(mirror, &status.readiness)) return CLI_FAILED;
     if (mirror->topics.count == 0)
         return cli_fail(cli, CLI_FAILED,
                         "there is no mirror topic; `dohle mirror run` creates them");
+    struct readiness_verdict verdict = readiness_decide(&status.readiness, status.limit_ms);
     if (!cli_has(cli, "json")) TABLE_HEADINGS(&cli->out, columns);
-    backup_foreach (topic, mirror->topics) {
-        struct status_lag lag = status_lag_of(mirror, topic);
-        print_topic(cli, mirror, topic, lag);
-        if (!status_is_deleted_in_source(mirror, topic))
-            behind += lag.ms < 0 || lag.ms > seconds * 1000;
-    }
+    for (uint32_t i = 0; i < status.readiness.count; i++)
+        print_topic(cli, &status, i);
+    if (!cli_has(cli, "json")) print_verdict(&cli->out, &status.readiness, &verdict);
     if (cli_flush(cli) != CLI_OK) return CLI_FAILED;
+    if (!cli_has(cli, "from")) mirror_print_missing(mirror, &status.readiness);
     mirror_print_problems(mirror);
-    if (seconds > 0 && behind > 0)
+    if (seconds > 0 && verdict.late_count > 0)
         return cli_fail(
             cli, CLI_FAILED,
             "the lag of %u of the topics is unknown or above %lld s; check that `dohle mirror run` is running",
-            behind, seconds);
-    return mirror_count_problems(mirror) == 0 ? CLI_OK : CLI_FAILED;
+            verdict.late_count, seconds);
+    return verdict.failed_count == 0 ? CLI_OK : CLI_FAILED;
 }
 
 static int run(struct cli *cli)
@@ -57,7 +88,10 @@ static int run(struct cli *cli)
 
 static const struct cli_option options[] = {
     MIRROR_OPTIONS,
-    CLI_OPTION("max-lag", 0, "SECONDS", "Fail if a topic is further behind."),
+    CLI_OPTION("max-lag",
+               0,
+               "SECONDS",
+               "Fail if records, group offsets or ACLs are further behind."),
     CLI_FLAG("json", 'j', "Print a line of JSON for each topic."),
     CLI_OPTIONS_END,
 };
@@ -68,8 +102,8 @@ const struct cli_command command_mirror_status = {
     .summary = "show the lag of mirror topics",
     .arguments = "[--from HOST:PORT] [--max-lag SECONDS]",
     .about =
-        "Fails if a topic or partition is not being mirrored. Without --from, the lag is the time "
-        "since the topic was last recorded as up to date.",
+        "Says whether the cluster is ready for a failover. Fails if a topic or partition is not being "
+        "mirrored. Without --from, the lag is the time since the topic was last recorded as up to date.",
     .options = options,
     .run = run,
     .examples = "# Fail if the standby cluster is more than five minutes behind.\n"

@@ -1,5 +1,6 @@
 /* repair_reports.c - the problems that the brokers and the quorum report by name. */
 #include "admin/tasks/cluster_health.h"
+#include "admin/tasks/readiness.h"
 #include "cli/repair/repair.h"
 #include "gen/describe_log_dirs_request.h"
 
@@ -140,7 +141,7 @@ bool repair_reports(struct repair_run *run, const struct survey *survey)
     }
     /* The quorum comes last, because a request that it does not answer ends the connection. */
     if (run->topic.null && run->broker < 0 &&
-        !(add_fenced_brokers(survey->talk, &list) &&
+        !(add_fenced_brokers(survey->talk, &list) && readiness_add_problem(survey->talk, &list) &&
           cluster_health_check_quorum(survey->talk, &list)))
         return false;
     /* A broker that is down explains that. It is also no problem of the leader that reports it. */

@@ -8,8 +8,10 @@
 #include "copy/cluster/capture.h"
 #include "copy/mirror/mirror.h"
 #include "copy/restore/restore.h"
+#include "core/acl/acl.h"
 #include "gen/delete_acls_request.h"
 #include "gen/delete_acls_response.h"
+#include "gen/describe_acls_response.h"
 #include "gen/describe_client_quotas_request.h"
 #include "security/sasl/text.h"
 
@@ -123,6 +125,95 @@ static enum copy_result delete_acls(struct brokers *to,
     return result;
 }
 
+static void sort_acls(struct backup_state *state)
+{
+    sort_items(state->acls.items, state->acls.count, sizeof(struct backup_acl), compare_acls);
+}
+
+static bool covers(const struct backup_acl *acl, struct view topic)
+{
+    if (acl->resource_type != ACL_TOPIC) return false;
+    if (acl->pattern_type == ACL_PREFIXED) topic.size = MIN(topic.size, acl->resource.size);
+    return view_equal(acl->resource, topic) ||
+           (acl->pattern_type == ACL_LITERAL && view_is(acl->resource, "*"));
+}
+
+static void add_literal(struct mirror *mirror,
+                        struct backup_state *to,
+                        struct backup_acl acl,
+                        struct view topic)
+{
+    acl.pattern_type = ACL_LITERAL;
+    acl.resource = topic;
+    *BACKUP_ADD(&mirror->arena, to->acls) = acl;
+}
+
+static enum copy_result create_missing(struct mirror *mirror, struct backup_state *wanted)
+{
+    sort_acls(wanted);
+    struct backup_state missing = subtract_acls(mirror, wanted, &mirror->local);
+    return restore_create_acls(&mirror->to, &missing);
+}
+
+/* The source no longer decides who uses a cluster with writable topics. So each copy gets the ACLs
+ * that cover it as literal ones, which change nothing else. */
+static enum copy_result copy_topic_acls(struct mirror *mirror, const struct backup_state *missing)
+{
+    struct backup_state wanted = {0};
+    bool is_complete = true;
+    backup_foreach (acl, missing->acls) {
+        is_complete &= acl->resource_type == ACL_TOPIC;
+        backup_foreach (topic, mirror->topics)
+            if ((topic->state == MIRROR_NEW ||
+                 (topic->local != NULL && mirror_is_of_source(mirror, topic))) &&
+                covers(acl, topic->name))
+                add_literal(mirror, &wanted, *acl, topic->name);
+    }
+    enum copy_result result = create_missing(mirror, &wanted);
+    if (result == COPY_OK && is_complete) mirror->report.acls_ms = mirror->surveyed_ms;
+    return result;
+}
+
+/* A mirror of some topics needs no permission on the source's cluster. */
+static bool source_hides_acls(struct mirror *mirror)
+{
+    const struct describe_acls_response *response = capture_describe_acls(&mirror->from);
+    if (response == NULL || response->error_code != KAFKA_CLUSTER_AUTHORIZATION_FAILED)
+        return false;
+    copy_warn(
+        mirror->job,
+        "this user may not read the source's ACLs, so only this cluster's own protect the new topics; see `dohle acl list`");
+    return true;
+}
+
+/* With --topic or --rename the operator grants the access. But a wildcard or prefixed ACL here must
+ * not open a new copy to those whom the source forbids to read it. */
+static enum copy_result copy_denials(struct mirror *mirror)
+{
+    struct backup_state wanted = {0};
+    bool has_new = false;
+    backup_foreach (topic, mirror->topics)
+        has_new |= topic->state == MIRROR_NEW && !mirror_has_copy(topic);
+    enum copy_result result =
+        has_new ? capture_acls(&mirror->to, &mirror->arena, &mirror->local) : COPY_OK;
+    if (result != COPY_OK || !mirror->local.has_authorizer || source_hides_acls(mirror))
+        return result;
+    result = mirror_of_source(mirror, capture_acls(&mirror->from, &mirror->arena, &mirror->source));
+    if (result != COPY_OK) return result;
+    backup_foreach (acl, mirror->source.acls) {
+        if (acl->permission != ACL_DENY ||
+            (acl->operation != ACL_READ && acl->operation != ACL_ALL))
+            continue;
+        acl->operation = ACL_READ;
+        backup_foreach (topic, mirror->topics)
+            if (topic->state == MIRROR_NEW && !mirror_has_copy(topic) &&
+                covers(acl, topic->source->name))
+                add_literal(mirror, &wanted, *acl, topic->name);
+    }
+    sort_acls(&mirror->local);
+    return create_missing(mirror, &wanted);
+}
+
 /* It adds DENY entries first and deletes them last, so that an exception is never missing. */
 static enum copy_result copy_acls(struct mirror *mirror)
 {
@@ -130,12 +221,15 @@ static enum copy_result copy_acls(struct mirror *mirror)
     struct backup_state *local = &mirror->local;
     enum copy_result result =
         mirror_of_source(mirror, capture_acls(&mirror->from, &mirror->arena, source));
+    if (source->has_authorizer) mirror->report.acls_ms = MAX(mirror->report.acls_ms, 0);
+    if (result == COPY_OK && !source->has_authorizer) mirror->report.acls_ms = MIRROR_LEFT_OUT;
     if (result != COPY_OK || !source->has_authorizer) return result;
     result = capture_acls(&mirror->to, &mirror->arena, local);
     if (result != COPY_OK) return result;
-    sort_items(source->acls.items, source->acls.count, sizeof(struct backup_acl), compare_acls);
-    sort_items(local->acls.items, local->acls.count, sizeof(struct backup_acl), compare_acls);
+    sort_acls(source);
+    sort_acls(local);
     struct backup_state missing = subtract_acls(mirror, source, local);
+    if (mirror->promoted_count > 0) return copy_topic_acls(mirror, &missing);
     struct backup_state extra = subtract_acls(mirror, local, source);
     bool deletes = selection_matches(&mirror->job->options.delete_extra, VIEW("acls"));
     if ((missing.acls.count > 0 && mirrors_another_cluster(mirror)) ||
@@ -154,6 +248,7 @@ static enum copy_result copy_acls(struct mirror *mirror)
             "the source does not have %u of this cluster's ACLs; use --delete-extra acls or --exclude-user",
             extra.acls.count);
     mirror->extra_acls = extra.acls.count;
+    mirror->report.acls_ms = mirror->surveyed_ms;
     return COPY_OK;
 }
 
@@ -207,7 +302,8 @@ static enum copy_result copy_quotas(struct mirror *mirror)
 
 enum copy_result mirror_copy_access(struct mirror *mirror)
 {
-    if (!mirror_has_whole_cluster(mirror->job) || mirror->promoted_count > 0) return COPY_OK;
+    if (!mirror_has_whole_cluster(mirror->job)) return copy_denials(mirror);
+    if (mirror->promoted_count > 0) return copy_acls(mirror);
     if (mirror->job->options.delete_extra.count > 0 && mirrors_another_cluster(mirror))
         return COPY_FAILED;
     enum copy_result result = copy_acls(mirror);

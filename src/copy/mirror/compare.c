@@ -335,6 +335,7 @@ static enum copy_result compare_all(struct comparison comparison)
     result =
         copier_worse(result, mirror_of_source(mirror, list_offsets(&mirror->from, &mirror->copy,
                                                                    &comparison.source_rows)));
+    mirror->listed_ms = copy_now_ms(mirror->job);
     backup_foreach (topic, mirror->topics)
         for (uint32_t i = 0;
              topic->state == MIRROR_FOLLOWING && i < topic->source->partitions.count; i++)

@@ -61,6 +61,16 @@ static void warn_about_wait(struct mirror *mirror, struct view id)
         BACKUP_TEXT(id));
 }
 
+/* After a step of the read at `groups_read_ms`. Returns its result. */
+static enum copy_result report_step(struct mirror *mirror, enum copy_result result)
+{
+    if (result != COPY_OK) mirror->groups_read_ms = 0;
+    if (mirror->groups.round == 0 && mirror->groups_read_ms > 0 &&
+        mirror->report.groups_ms != MIRROR_LEFT_OUT)
+        mirror->report.groups_ms = mirror->groups_read_ms;
+    return result;
+}
+
 /* ---- reading --------------------------------------------------------------------------------- */
 
 static void renew_hashes(struct mirror_groups *groups, int64_t now_ms)
@@ -223,6 +233,7 @@ static enum copy_result read_for_round(struct mirror *mirror)
     struct mirror_groups *groups = &mirror->groups;
     groups->removed_count = mirror->streams.removed_count;
     groups->read_ms = copy_now_ms(mirror->job);
+    mirror->groups_read_ms = copy_wall_ms(mirror->job);
     groups->overtaken_count = 0;
     arena_free(&groups->read.arena);
     enum copy_result read = read_changed(mirror, &groups->read);
@@ -235,6 +246,8 @@ static enum copy_result read_for_round(struct mirror *mirror)
     if (result == COPY_OK) result = check_no_new_topics(mirror);
     if (result == COPY_OK && !has_stopped_topic(mirror))
         groups->round = mirror->streams.round.number + 1;
+    else
+        mirror->groups_read_ms = 0;
     return copier_worse(read, result);
 }
 
@@ -298,6 +311,14 @@ static bool prepare_part(void *context, uint32_t index, struct talk_call *call)
     return true;
 }
 
+static bool changes_an_offset(const struct backup_group *group)
+{
+    int64_t present = -1;
+    backup_foreach (offset, group->offsets)
+        if (!expected_offset_read(offset->tags, &present) || present != offset->offset) return true;
+    return false;
+}
+
 static enum copy_result take_part(void *context, uint32_t index, const struct talk_call *call)
 {
     const struct commit *commit = context;
@@ -307,6 +328,7 @@ static enum copy_result take_part(void *context, uint32_t index, const struct ta
     switch (call->error) {
     case KAFKA_UNKNOWN_MEMBER_ID:
     case KAFKA_NON_EMPTY_GROUP:
+        if (changes_an_offset(&part->group)) mirror->groups_read_ms = 0;
         warn_about_group(mirror, part->group.id,
                          "it has members in this cluster (--exclude-group leaves it out)");
         return COPY_OK;
@@ -418,7 +440,7 @@ enum copy_result mirror_read_groups(struct mirror *mirror)
     if (mirror->streams.mode == STREAMS_FOLLOW && now_ms >= groups->early_ms)
         result = copy_early(mirror);
     if (groups->round != 0 || groups->lacks_topics) return result;
-    return copier_worse(result, read_for_round(mirror));
+    return copier_worse(result, report_step(mirror, read_for_round(mirror)));
 }
 
 static bool has_reached_round(const struct mirror *mirror)
@@ -442,5 +464,5 @@ enum copy_result mirror_commit_groups(struct mirror *mirror)
     if (groups->overtaken_count > 0) result = copier_worse(result, copy_early(mirror));
     groups->round = 0;
     groups->early_ms = 0;
-    return result;
+    return report_step(mirror, result);
 }

@@ -3,6 +3,7 @@
  * Functions that return an enum copy_result are parts of a step of brokers_retry() on `to`. */
 #pragma once
 
+#include "admin/tasks/readiness.h"
 #include "copy/cluster/brokers.h"
 #include "copy/mirror/streams.h"
 #include "copy/rename.h"
@@ -11,10 +12,11 @@
 
 #define MIRROR_PROMOTING_ID RESTORE_PROMOTING_ID
 #define MIRROR_DEMOTING_ID  RESTORE_MIRROR_PREFIX "demoting"
+#define MIRROR_NAMES_BYTES  3700U /* Leaves room for the rest in offset.metadata.max.bytes. */
 
 enum mirror_state {
     MIRROR_FOLLOWING,
-    MIRROR_NEW,       /* The local topic, or some of its partitions, must be created. */
+    MIRROR_NEW,       /* The local topic, or some of its partitions, must be created or adopted. */
     MIRROR_NO_SOURCE, /* The source does not list it, or the command has no source. */
     MIRROR_HIDDEN,    /* The user may not describe the source's topic, or that has a `problem`. */
     MIRROR_PROMOTING,
@@ -22,17 +24,6 @@ enum mirror_state {
     MIRROR_RECREATED, /* It mirrors a topic with another id, or of another cluster. */
     MIRROR_CONFLICT,  /* The local topic is no mirror. */
     MIRROR_CHAINED,   /* The source's topic is itself being mirrored or restored. */
-};
-
-/* See struct backup_partition. */
-struct mirror_checkpoint {
-    int64_t synced_ms, since_ms, end;
-    enum backup_stop stop;
-    int64_t set;    /* Identifies the partitions that share `synced_ms`, or is 0. */
-    int64_t own_ms; /* The `synced_ms` that was stored for this partition itself. */
-    bool has_epochs;
-    int64_t leader_epoch, last_epoch; /* The source's, when it last agreed with the copy; or -1. */
-    int64_t copy_epoch; /* The leader epoch of the partition that has the copy, or -1. */
 };
 
 struct mirror_partition {
@@ -53,6 +44,9 @@ struct mirror_topic {
     /* Either may be NULL. The source's partitions are those of the copy. */
     struct backup_topic *source, *local;
     struct mirror_partition *partitions; /* One for each local partition. */
+    struct mirror_topic_state stored;
+    enum mirror_condition obstacle; /* Why it stays MIRROR_NEW, if above CONDITION_PENDING. */
+    bool is_complete;               /* See mirror_find_complete(). */
 };
 
 /* One read of the source's group offsets. */
@@ -84,16 +78,23 @@ struct mirror {
     struct brokers from, to;
     struct copier copier;
     struct view source_id; /* The source's cluster id at the first survey; in `job->arena`. */
-    struct arena arena;    /* Of the next four members, until the next mirror_survey(). */
+    struct arena arena;    /* Of the next five members, until the next mirror_survey(). */
     struct backup_state source, local;
     struct backup_state copy; /* The source's topics that are followed; set by mirror_compare(). */
     BACKUP_LIST(struct mirror_topic) topics;
+    struct mirror_checkpoints checkpoints;
+    int64_t surveyed_ms; /* When the survey began; wall clock. */
+    int64_t listed_ms;   /* When mirror_compare() had the source's end offsets; monotonic. */
     int64_t
         synced_ms; /* The time of the round for the checkpoints; wall clock. 0 after a survey. */
     uint32_t promoted_count; /* Topics of the source that are, or become, writable here. */
     struct streams streams;  /* Only with a source. */
     struct mirror_groups groups;
     uint32_t extra_acls, extra_quotas; /* The local cluster's own, as last printed. */
+    struct mirror_report report; /* Without the missing topics. Its id is 0 until it copies. */
+    int64_t groups_read_ms; /* Its next `groups_ms`, or 0 if that read cannot be copied whole. */
+    uint32_t names_bytes;   /* The room for the names of missing topics. */
+    bool is_forced;         /* A survey does without checkpoints whose partition is offline. */
 };
 
 /* ---- session.c ------------------------------------------------------------------------------- */
@@ -153,10 +154,46 @@ MUST_USE enum copy_result mirror_read_reverse_checkpoints(struct mirror *mirror)
 /* The earliest stored `synced_ms` of the topic, or 0. */
 int64_t mirror_synced_ms(const struct mirror_topic *topic);
 
-/* Stores those of the followed topics that have changed. */
+/* Stores those that have changed, and the report. */
 MUST_USE enum copy_result mirror_write_checkpoints(struct mirror *mirror);
 
+/* ---- report.c -------------------------------------------------------------------------------- */
+
+/* Whether the local topic exists, and is any kind of mirror. */
+bool mirror_has_copy(const struct mirror_topic *topic);
+enum mirror_condition mirror_condition_of(const struct mirror *mirror,
+                                          const struct mirror_topic *topic);
+
+/* After each survey of a command that copies. */
+void mirror_begin_report(struct mirror *mirror);
+
+/* `mirror->report` with the missing topics, whose text is in `names`. */
+struct mirror_report mirror_report_of(const struct mirror *mirror, char names[MIRROR_NAMES_BYTES]);
+
+/* With a source, these need mirror_compare(). The list lasts until the next survey. It begins with
+ * `mirror->topics`, except that a command that copies leaves out the mirrors of other clusters. */
+struct readiness_topic mirror_readiness_of(const struct mirror *mirror,
+                                           const struct mirror_topic *topic);
+struct readiness mirror_readiness(struct mirror *mirror);
+
+/* ---- writable.c ------------------------------------------------------------------------------ */
+
+/* Whether the topic is writable, and was a mirror or was restored. */
+bool mirror_was_promoted(const struct mirror *mirror, const struct backup_topic *local);
+
+/* After a survey: a writable topic that has never had a record or been a copy becomes MIRROR_NEW.
+ */
+MUST_USE enum copy_result mirror_find_empty(struct mirror *mirror);
+
+/* Sets `is_complete` for each topic that is writable or being promoted, unless the source has
+ * records beyond those that were copied to it. */
+MUST_USE enum copy_result mirror_find_complete(struct mirror *mirror);
+
 /* ---- aborts.c -------------------------------------------------------------------------------- */
+
+/* Sets the `target` of each local row to the number of its open transactions, or to -1. The rows
+ * need their leaders. */
+MUST_USE enum copy_result mirror_count_open(struct mirror *mirror, struct offset_rows *rows);
 
 /* Sets a local partition's `open`, and appends their abort markers at its `end` if they all fit
  * below the offset `limit`. Sets `position` to the new end. */
@@ -196,7 +233,7 @@ bool mirror_has_whole_cluster(const struct copy_job *job);
 /* Whether the options include "acls" or "quotas". */
 bool mirror_copies_access(const struct copy_job *job, const char *what);
 
-/* After a survey: copies the ACLs and quotas, unless a topic has been promoted. */
+/* After a survey: copies the ACLs and quotas. COPY_OK: new topics may be created. */
 MUST_USE enum copy_result mirror_copy_access(struct mirror *mirror);
 
 /* ---- problems.c ------------------------------------------------------------------------------ */
@@ -205,3 +242,9 @@ MUST_USE enum copy_result mirror_copy_access(struct mirror *mirror);
 uint32_t mirror_count_problems(const struct mirror *mirror);
 uint32_t mirror_count_stopped(const struct mirror_topic *topic);
 void mirror_print_problems(const struct mirror *mirror);
+
+/* Names the topics that the source hides from a survey, and returns their number. */
+uint32_t mirror_print_hidden(struct mirror *mirror);
+
+/* Without the source: names the topics that have no copy. */
+void mirror_print_missing(const struct mirror *mirror, const struct readiness *readiness);

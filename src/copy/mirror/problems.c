@@ -1,22 +1,17 @@
 /* problems.c - says why topics and partitions are not mirrored. */
+#include "copy/cluster/hidden_topics.h"
 #include "copy/mirror/mirror.h"
 
-static const char *topic_problem(const struct mirror_topic *topic)
+/* Stopped partitions have messages of their own. */
+static const char *topic_problem(const struct mirror *mirror, const struct mirror_topic *topic)
 {
-    switch (topic->state) {
-    case MIRROR_PROMOTING: return "its promotion is not complete; run `dohle mirror promote` again";
-    case MIRROR_DEMOTING:
-        return "its demotion is not complete; run `dohle mirror demote --set-aside ARCHIVE` again";
-    case MIRROR_RECREATED: return "the source's topic was recreated, or is in another cluster";
-    case MIRROR_HIDDEN:
-        if (topic->source != NULL) return topic->source->problem;
+    if (topic->is_complete) return NULL;
+    if (topic->state == MIRROR_HIDDEN && topic->source != NULL) return topic->source->problem;
+    if (topic->state == MIRROR_HIDDEN)
         return "this user may no longer describe it in the source; change its ACLs there, or use --exclude-topic";
-    case MIRROR_CONFLICT:
-        return "it exists here and is no mirror; run `dohle mirror demote`, or use --exclude-topic";
-    case MIRROR_CHAINED:
-        return "the source's topic is itself a mirror, or is being restored; use --exclude-topic";
-    default: return NULL;
-    }
+    if (topic->state == MIRROR_NO_SOURCE && mirror->job->options.from != NULL) return NULL;
+    enum mirror_condition condition = mirror_condition_of(mirror, topic);
+    return condition > CONDITION_PENDING ? readiness_explain(condition) : NULL;
 }
 
 static const char *stop_reason(const struct mirror_topic *topic, uint32_t index)
@@ -46,26 +41,48 @@ uint32_t mirror_count_problems(const struct mirror *mirror)
 {
     uint32_t count = 0;
     backup_foreach (topic, mirror->topics)
-        count += (topic_problem(topic) != NULL) + mirror_count_stopped(topic);
+        count += (topic_problem(mirror, topic) != NULL) + mirror_count_stopped(topic);
     return count;
+}
+
+uint32_t mirror_print_hidden(struct mirror *mirror)
+{
+    if (!coverage_may_be_restricted(&mirror->from.talk)) return 0;
+    return hidden_topics_warn(&mirror->from, HIDDEN_FROM_MIRROR);
+}
+
+void mirror_print_missing(const struct mirror *mirror, const struct readiness *readiness)
+{
+    for (uint32_t i = 0; i < readiness->count; i++) {
+        const struct readiness_topic *topic = &readiness->topics[i];
+        if (!topic->has_copy && topic->condition >= CONDITION_PENDING)
+            copy_warn(mirror->job, "topic \"%.*s\" is not mirrored: %s", BACKUP_TEXT(topic->name),
+                      readiness_explain(topic->condition));
+    }
+    if (readiness->unnamed_count > 0)
+        copy_warn(mirror->job,
+                  "%u more topics are not mirrored; the output of `dohle mirror run` names them",
+                  readiness->unnamed_count);
 }
 
 void mirror_print_problems(const struct mirror *mirror)
 {
     bool needs_copy = false;
     backup_foreach (topic, mirror->topics) {
-        if (topic_problem(topic) != NULL)
+        if (topic_problem(mirror, topic) != NULL)
             copy_warn(mirror->job, "topic \"%.*s\" is not mirrored: %s", BACKUP_TEXT(topic->name),
-                      topic_problem(topic));
+                      topic_problem(mirror, topic));
         for (uint32_t i = 0; topic->local != NULL && i < topic->local->partitions.count; i++)
             if (stop_reason(topic, i) != NULL)
                 copy_warn(mirror->job, "%.*s-%u has stopped: %s", BACKUP_TEXT(topic->name), i,
                           stop_reason(topic, i));
-        needs_copy |= topic->state == MIRROR_RECREATED || mirror_count_stopped(topic) > 0;
+        needs_copy |= mirror_condition_of(mirror, topic) == CONDITION_RECREATED ||
+                      mirror_count_stopped(topic) > 0;
     }
     if (mirror->promoted_count > 0 && mirror_has_whole_cluster(mirror->job))
-        copy_warn(mirror->job,
-                  "no ACLs or quotas are copied while one of the topics is writable here");
+        copy_warn(
+            mirror->job,
+            "no ACLs or quotas are copied while one of the topics is writable here, except the ACLs of the other topics; to copy all, leave it out with --exclude-topic");
     if (!needs_copy) return;
     copy_hint(mirror->job,
               "`dohle mirror promote --topic TOPIC --without-source` ends the mirror of a topic");

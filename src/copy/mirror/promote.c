@@ -1,7 +1,9 @@
 /* promote.c - see promote.h.
  *
  * It fences running mirrors, aborts the open transactions, and opens the topics. It cannot fence
- * the source's producers, so it checks before and after that the source does not grow. */
+ * the source's producers, so it checks before and after that the source does not grow.
+ *
+ * Topics with an offline partition come last, so that the others do not wait for them. */
 #include "copy/mirror/promote.h"
 
 #include "copy/cluster/freshness.h"
@@ -9,23 +11,37 @@
 #define QUIET_MS 1000
 
 /* Sets each row's `stable` and then its `end`. */
-static enum copy_result list_ends(struct brokers *brokers,
-                                  const struct backup_state *state,
-                                  struct offset_rows *out)
+static struct offset_rows list_ends(struct brokers *brokers, const struct backup_state *state)
 {
-    *out = brokers_rows(brokers, state);
-    brokers_list_offsets(brokers, out, OFFSETS_STABLE);
-    brokers_list_offsets(brokers, out, OFFSETS_END);
-    return brokers_check_rows(brokers, out);
+    struct offset_rows rows = brokers_rows(brokers, state);
+    brokers_list_offsets(brokers, &rows, OFFSETS_STABLE);
+    brokers_list_offsets(brokers, &rows, OFFSETS_END);
+    return rows;
+}
+
+static bool has_new_partitions(const struct mirror *mirror)
+{
+    backup_foreach (topic, mirror->from.talk.metadata->topics) {
+        if (topic->is_internal || !selection_has_topic(mirror->job, topic->name)) continue;
+        const struct backup_topic *known = backup_find_topic(&mirror->source, topic->name);
+        if (known != NULL && uuid_equal(known->id, topic->topic_id) &&
+            (int32_t)known->partitions.count >= topic->partitions.count)
+            continue;
+        (void)copy_fail(mirror->job, "the source has just created or extended topic \"%.*s\"",
+                        BACKUP_TEXT(topic->name));
+        return true;
+    }
+    return false;
 }
 
 static enum copy_result check_source_ends(void *context)
 {
     struct mirror *mirror = context;
-    struct offset_rows rows;
     enum copy_result result = mirror_renew_source(mirror);
-    if (result == COPY_OK)
-        result = mirror_of_source(mirror, list_ends(&mirror->from, &mirror->copy, &rows));
+    if (result != COPY_OK) return result;
+    if (has_new_partitions(mirror)) return COPY_FAILED;
+    struct offset_rows rows = list_ends(&mirror->from, &mirror->copy);
+    result = mirror_of_source(mirror, brokers_check_rows(&mirror->from, &rows));
     if (result != COPY_OK) return result;
     backup_foreach (row, rows) {
         int64_t end = backup_find_topic(&mirror->copy, row->topic)
@@ -51,33 +67,73 @@ static enum copy_result survey(void *context)
     return mirror_survey(context);
 }
 
+static bool is_offline(const struct mirror *mirror, const struct mirror_topic *topic)
+{
+    return topic->source != NULL && (readiness_is_offline(&mirror->to.talk, topic->name) ||
+                                     readiness_is_offline(&mirror->from.talk, topic->source->name));
+}
+
+/* Excludes the offline topics if others can be promoted. Returns whether it did. */
+static bool postpone_offline(struct mirror *mirror)
+{
+    struct copy_job *job = mirror->job;
+    copy_strings excluded = {0};
+    bool has_others = false;
+    backup_foreach (topic, mirror->topics)
+        has_others |= promote_is_chosen(mirror, topic) && !is_offline(mirror, topic);
+    backup_foreach (topic, mirror->topics) {
+        if (!has_others || !is_offline(mirror, topic)) continue;
+        copy_warn(job, "topic \"%.*s\" has an offline partition, so the others are promoted first",
+                  BACKUP_TEXT(topic->name));
+        *BACKUP_ADD(&job->arena, excluded) =
+            (const char *)backup_copy(&job->arena, topic->source->name).data;
+    }
+    if (excluded.count == 0) return false;
+    backup_foreach (pattern, job->options.exclude_topic)
+        *BACKUP_ADD(&job->arena, excluded) = *pattern;
+    job->options.exclude_topic = excluded;
+    return true;
+}
+
 static enum copy_result catch_up(void *context)
 {
     struct mirror *mirror = context;
     enum copy_result result = mirror_survey(mirror);
+    if (result == COPY_OK && postpone_offline(mirror)) result = mirror_survey(mirror);
     if (result == COPY_OK)
         result = mirror_of_source(
             mirror, freshness_confirm(&mirror->from, "accept a loss with --without-source"));
-    return result == COPY_OK ? mirror_sync(mirror) : result;
+    if (result == COPY_OK) result = mirror_sync(mirror);
+    return result == COPY_OK ? mirror_find_complete(mirror) : result;
 }
 
 /* With a source, the mirrors of other clusters are left alone. */
 bool promote_is_chosen(const struct mirror *mirror, const struct mirror_topic *topic)
 {
-    if (topic->local == NULL || topic->state == MIRROR_CONFLICT) return false;
+    if (!mirror_has_copy(topic)) return false;
     return topic->state != MIRROR_NO_SOURCE || mirror->job->options.from == NULL ||
            mirror_is_of_source(mirror, topic);
 }
 
-static int choose(struct promotion *promotion)
+static void choose(struct promotion *promotion)
 {
     struct mirror *mirror = promotion->mirror;
     promotion->chosen = (struct backup_state){0};
     backup_foreach (topic, mirror->topics)
         if (promote_is_chosen(mirror, topic))
             *BACKUP_ADD(&mirror->arena, promotion->chosen.topics) = *topic->local;
+}
+
+/* A command that has promoted only some of its topics can be repeated. */
+static int check_choice(const struct promotion *promotion)
+{
+    struct mirror *mirror = promotion->mirror;
     struct backup_state sources = {0};
-    backup_foreach (topic, promotion->chosen.topics) {
+    backup_foreach (topic, mirror->local.topics) {
+        bool is_chosen = promotion->chosen.topics.count > 0 && mirror_was_promoted(mirror, topic);
+        backup_foreach (chosen, promotion->chosen.topics)
+            is_chosen |= uuid_equal(chosen->id, topic->id);
+        if (!is_chosen) continue;
         struct view name = rename_source(mirror->job, topic->name, &mirror->arena);
         BACKUP_ADD(&mirror->arena, sources.topics)->name = name;
     }
@@ -91,15 +147,15 @@ static int choose(struct promotion *promotion)
                : copy_fail(mirror->job, "there is no mirror topic; see `dohle mirror status`");
 }
 
-/* A mirror copies group offsets while a topic is stopped. Without the source, only an older
- * checkpoint shows that a topic was recreated or hidden there. */
-void promote_warn_about_groups(const struct mirror *mirror)
+/* A mirror copies group offsets while a topic is missing. After release 0.4.0, only an older
+ * checkpoint shows that a topic was recreated or hidden in the source. */
+void promote_warn_about_groups(const struct mirror *mirror, const struct readiness *readiness)
 {
     int64_t earliest_ms = INT64_MAX;
     int64_t latest_ms = 0;
-    uint32_t stopped_count = 0;
+    uint32_t stopped_count = readiness->count - mirror->topics.count + readiness->unnamed_count;
     backup_foreach (topic, mirror->topics) {
-        if (!promote_is_chosen(mirror, topic)) continue;
+        if (topic->stored.condition == CONDITION_SOURCE_DELETED) continue;
         earliest_ms = MIN(earliest_ms, mirror_synced_ms(topic));
         latest_ms = MAX(latest_ms, mirror_synced_ms(topic));
         if (mirror_count_stopped(topic) == 0) continue;
@@ -115,24 +171,45 @@ void promote_warn_about_groups(const struct mirror *mirror)
         "before you start an application, run `dohle group reset-offsets GROUP --to-time TIME` to process that input again");
 }
 
+/* Whether the standby has all that the source had when the last survey began. */
+static bool is_ready(struct mirror *mirror)
+{
+    struct readiness readiness = {&mirror->arena, .wall_ms = copy_wall_ms(mirror->job)};
+    backup_foreach (topic, mirror->topics) {
+        if (topic->is_complete || topic->state == MIRROR_NO_SOURCE) continue;
+        readiness_add(&readiness, mirror_readiness_of(mirror, topic));
+        if (topic->state == MIRROR_CONFLICT || topic->state == MIRROR_PROMOTING)
+            (void)copy_fail(
+                mirror->job,
+                "topic \"%.*s\" lacks records of the source, and accepts no more copies",
+                BACKUP_TEXT(topic->name));
+    }
+    if (mirror->arena.failed) backup_out_of_memory();
+    struct readiness_verdict verdict =
+        readiness_decide(&readiness, MAX(readiness.wall_ms - mirror->surveyed_ms, 1));
+    if (verdict.is_ready) return true;
+    mirror_print_problems(mirror);
+    (void)copy_fail(mirror->job, "not ready: %s", verdict.reason);
+    return false;
+}
+
 static int copy_the_rest(struct promotion *promotion)
 {
     struct mirror *mirror = promotion->mirror;
-    bool complete = brokers_retry(&mirror->to, catch_up, mirror);
+    const char *remedy = "correct the problem above";
+    bool has_copied = brokers_retry(&mirror->to, catch_up, mirror);
     copy_hide_progress(mirror->job);
-    if (complete) mirror_print_problems(mirror);
-    backup_foreach (topic, mirror->topics)
-        if (topic->state == MIRROR_RECREATED || topic->state == MIRROR_DEMOTING ||
-            topic->state == MIRROR_HIDDEN ||
-            (topic->state == MIRROR_CHAINED && topic->local != NULL) ||
-            (topic->state == MIRROR_FOLLOWING && mirror_count_stopped(topic) > 0))
-            complete = false;
-    if (complete && copy_sleep(mirror->job, QUIET_MS) &&
-        brokers_retry(&mirror->to, check_source_ends, mirror))
-        return choose(promotion);
+    if (has_copied && is_ready(mirror) && mirror_print_hidden(mirror) == 0) {
+        choose(promotion);
+        if (copy_sleep(mirror->job, mirror->listed_ms + QUIET_MS - copy_now_ms(mirror->job)) &&
+            brokers_retry(&mirror->to, check_source_ends, mirror))
+            return JOB_OK;
+        remedy = "stop the source's producers";
+    }
     return copy_fail(
-        mirror->job,
-        "nothing was promoted; stop the source's producers and repeat the command, or accept a loss with --without-source");
+        mirror->job, "%s; %s and repeat the command, or accept a loss with --without-source",
+        promotion->topic_count == 0 ? "nothing was promoted" : "the promotion is not complete",
+        remedy);
 }
 
 static enum copy_result fence(void *context)
@@ -145,55 +222,103 @@ static enum copy_result fence(void *context)
                                   VIEW(MIRROR_PROMOTING_ID));
 }
 
-static enum copy_result abort_transactions(void *context)
+/* COPY_OK: the topic has no open transaction. */
+static enum copy_result abort_transactions(struct promotion *promotion,
+                                           const struct backup_topic *topic,
+                                           struct offset_rows *rows)
 {
-    struct promotion *promotion = context;
     struct brokers *to = &promotion->mirror->to;
-    struct offset_rows rows;
-    enum copy_result result = list_ends(to, &promotion->chosen, &rows);
+    backup_foreach (partition, topic->partitions) {
+        const struct offset_row *row =
+            offsets_row_of(rows, topic->name, backup_index(topic, partition));
+        if (row == NULL)
+            return brokers_later(to, "topic \"%.*s\" has an offline partition; see `dohle repair`",
+                                 BACKUP_TEXT(topic->name));
+        if (row->target < 0) return COPY_RETRY;
+        if (row->target == 0 && row->stable == row->end) continue;
+        partition->end = row->end;
+        enum copy_result result = mirror_abort_open(promotion->mirror, topic, partition, INT64_MAX);
+        if (result != COPY_OK) return result;
+        promotion->abort_count += partition->open.count;
+        if (partition->open.count == 0)
+            return brokers_later(to, "the transaction markers of %.*s-%d are not replicated yet",
+                                 BACKUP_TEXT(row->topic), row->partition);
+    }
+    return COPY_OK;
+}
+
+/* Topics that were opened are no longer touched, because their transactions are the clients' own.
+ */
+static enum copy_result open_aborted(struct promotion *promotion)
+{
+    enum copy_result result =
+        brokers_set_restore_id(&promotion->mirror->to, &promotion->aborted, VIEW_NULL);
     if (result != COPY_OK) return result;
-    backup_foreach (topic, promotion->chosen.topics)
-        backup_foreach (partition, topic->partitions) {
-            const struct offset_row *row =
-                offsets_row_of(&rows, topic->name, backup_index(topic, partition));
-            partition->end = row->end;
-            result = mirror_abort_open(promotion->mirror, topic, partition, INT64_MAX);
-            if (result != COPY_OK) return result;
-            promotion->abort_count += partition->open.count;
-            if (partition->open.count == 0 && row->stable != row->end)
-                return brokers_later(to,
-                                     "the transaction markers of %.*s-%d are not replicated yet",
-                                     BACKUP_TEXT(row->topic), row->partition);
-        }
+    promotion->topic_count += promotion->aborted.topics.count;
+    promotion->aborted.topics.count = 0;
     return COPY_OK;
 }
 
 static enum copy_result open_topics(void *context)
 {
     struct promotion *promotion = context;
-    return brokers_set_restore_id(&promotion->mirror->to, &promotion->chosen, VIEW_NULL);
+    struct mirror *mirror = promotion->mirror;
+    struct backup_state online = {0};
+    uint32_t kept = 0;
+    backup_foreach (topic, promotion->chosen.topics)
+        if (!readiness_is_offline(&mirror->to.talk, topic->name))
+            *BACKUP_ADD(&mirror->to.talk.arena, online.topics) = *topic;
+    struct offset_rows rows = list_ends(&mirror->to, &online);
+    enum copy_result worst = mirror_count_open(mirror, &rows);
+    backup_foreach (topic, promotion->chosen.topics) {
+        enum copy_result result = abort_transactions(promotion, topic, &rows);
+        worst = copier_worse(worst, result);
+        if (result == COPY_OK)
+            *BACKUP_ADD(&mirror->arena, promotion->aborted.topics) = *topic;
+        else
+            promotion->chosen.topics.items[kept++] = *topic;
+    }
+    promotion->chosen.topics.count = kept;
+    return copier_worse(worst, open_aborted(promotion));
 }
 
 int promote_plan(struct mirror *mirror, struct promotion *out)
 {
     *out = (struct promotion){.mirror = mirror};
+    mirror->is_forced = mirror->job->options.from == NULL;
     int code = mirror_prepare_copy(mirror);
     if (code != JOB_OK) return code;
-    return brokers_retry(&mirror->to, survey, mirror) ? choose(out) : JOB_FAILED;
+    if (!brokers_retry(&mirror->to, survey, mirror)) return JOB_FAILED;
+    choose(out);
+    return check_choice(out);
 }
 
-int promote_execute(struct promotion *promotion)
+static int promote_selected(struct promotion *promotion)
 {
-    static enum copy_result (*const steps[])(void *) = {fence, abort_transactions, open_topics};
     struct mirror *mirror = promotion->mirror;
     struct copy_job *job = mirror->job;
+    promotion->aborted = (struct backup_state){0};
     if (job->options.from != NULL && copy_the_rest(promotion) != JOB_OK) return JOB_FAILED;
-    for (size_t i = 0; i < ARRAY_SIZE(steps); i++)
-        if (!brokers_retry(&mirror->to, steps[i], promotion))
-            return copy_fail(job, "the promotion is not complete; the same command continues it");
-    promotion->is_writable = true;
+    if (!brokers_retry(&mirror->to, fence, promotion) ||
+        !brokers_retry(&mirror->to, open_topics, promotion)) {
+        backup_foreach (topic, promotion->chosen.topics)
+            copy_warn(job, "topic \"%.*s\" was not promoted", BACKUP_TEXT(topic->name));
+        return copy_fail(job, "the promotion is not complete; the same command continues it");
+    }
     if (job->options.from == NULL || brokers_retry(&mirror->to, check_source_ends, mirror))
         return JOB_OK;
     return copy_fail(
         job, "the topics are writable, but may lack what the source got during the promotion");
+}
+
+int promote_execute(struct promotion *promotion)
+{
+    copy_strings *excluded = &promotion->mirror->job->options.exclude_topic;
+    const copy_strings given = *excluded;
+    for (;;) {
+        int code = promote_selected(promotion);
+        bool has_postponed = excluded->count > given.count;
+        *excluded = given;
+        if (code != JOB_OK || !has_postponed) return code;
+    }
 }

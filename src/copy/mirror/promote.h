@@ -5,9 +5,10 @@
 
 struct promotion {
     struct mirror *mirror;
-    struct backup_state chosen; /* Local topics. */
+    struct backup_state chosen;  /* Local topics that may have open transactions. */
+    struct backup_state aborted; /* Those that have none, and are being opened. */
     uint64_t abort_count;
-    bool is_writable; /* The topics were opened, even if the last check then failed. */
+    uint32_t topic_count; /* That were opened, even if the promotion then failed. */
 };
 
 /* The plan changes neither cluster, and lives in the mirror's arena. Both return an enum
@@ -18,4 +19,4 @@ MUST_USE int promote_execute(struct promotion *promotion);
 bool promote_is_chosen(const struct mirror *mirror, const struct mirror_topic *topic);
 
 /* For a plan without the source: warns if group offsets may be ahead of some records. */
-void promote_warn_about_groups(const struct mirror *mirror);
+void promote_warn_about_groups(const struct mirror *mirror, const struct readiness *readiness);

@@ -28,6 +28,7 @@ struct run {
     struct stream_round awaited;   /* For the observer; its number is 0 if there is none. */
     uint32_t problem_count;        /* That were last printed. */
     uint64_t observed_count;
+    int64_t ready_ms; /* When all that is selected was last up to date; wall clock. 0: unknown. */
 };
 
 static bool has_own_retention(const struct copy_job *job)
@@ -58,9 +59,16 @@ static bool notify(struct run *run, struct stream_round round)
 {
     uint32_t problem_count = mirror_count_problems(run->mirror) +
                              streams_lag(&run->mirror->streams, round.number).refused;
+    struct readiness readiness = mirror_readiness(run->mirror);
+    struct readiness_verdict verdict = readiness_decide(&readiness, 0);
+    int64_t ready_ms = round.wall_ms;
+    for (enum readiness_part part = 0; part < READINESS_PARTS; part++)
+        if (verdict.copied_ms[part] != MIRROR_LEFT_OUT)
+            ready_ms = MIN(ready_ms, verdict.copied_ms[part]);
+    if (ready_ms > 0) run->ready_ms = ready_ms;
     return run->observer(
         run->context, run->mirror,
-        &(struct mirror_round){++run->observed_count, round.wall_ms, problem_count});
+        &(struct mirror_round){++run->observed_count, run->ready_ms, problem_count});
 }
 
 /* What an unconfirmed leader has is still worth copying. */
@@ -183,6 +191,7 @@ static int follow(struct run *run)
 int mirror_run(struct mirror *mirror, int64_t interval_ms, mirror_observer *observer, void *context)
 {
     struct run run = {mirror, interval_ms, observer, .context = context};
+    mirror->report.interval_ms = interval_ms;
     if (interval_ms > 0) return follow(&run);
     if (brokers_retry(&mirror->to, copy_once, &run) && notify(&run, mirror->streams.round) &&
         run.problem_count == 0 && selection_unmatched_topic(mirror->job, &mirror->source) == NULL)

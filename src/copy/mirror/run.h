@@ -5,8 +5,8 @@
 
 struct mirror_round {
     uint64_t number;        /* From 1. */
-    int64_t began_ms;       /* The copy has all that the source had then; wall clock. */
-    uint32_t problem_count; /* Topics and partitions for which that is not true. */
+    int64_t began_ms;       /* The copy has all that the source had then; wall clock. Or 0. */
+    uint32_t problem_count; /* Topics and partitions that are not copied. */
 };
 
 /* Called whenever the copy has caught up. False ends the run as a failure. */

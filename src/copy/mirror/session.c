@@ -4,7 +4,7 @@
 
 int mirror_open(struct copy_job *job, struct mirror *out)
 {
-    *out = (struct mirror){.job = job};
+    *out = (struct mirror){.job = job, .names_bytes = MIRROR_NAMES_BYTES};
     arena_init(&out->arena, job->mem, 0);
     arena_init(&out->groups.arena, job->mem, 0);
     arena_init(&out->groups.read.arena, job->mem, 0);

@@ -3,6 +3,9 @@
 
 #include "copy/mirror/probe.h"
 
+#define FIRST_REPORT_MS 10000
+#define POLL_MS         200
+
 /* The checkpoint of a partition that was idle is old, although it lacks only a recent record. */
 static enum copy_result read_first_missing(struct mirror *mirror)
 {
@@ -26,55 +29,100 @@ static enum copy_result read_first_missing(struct mirror *mirror)
     return mirror_of_source(mirror, result);
 }
 
+/* Only a mirror learns that a topic cannot be created. */
+static void take_obstacles(struct mirror *mirror)
+{
+    struct readiness reported = {.arena = &mirror->arena};
+    backup_foreach (topic, mirror->topics)
+        if (mirror_has_copy(topic)) readiness_add(&reported, mirror_readiness_of(mirror, topic));
+    uint32_t first = reported.count;
+    readiness_add_missing(&reported, &mirror->checkpoints);
+    backup_foreach (topic, mirror->topics) {
+        enum mirror_condition condition = topic->stored.condition;
+        for (uint32_t i = first; i < reported.count; i++)
+            if (view_equal(reported.topics[i].name, topic->name))
+                condition = reported.topics[i].condition;
+        if (condition == CONDITION_REFUSED || condition == CONDITION_NO_ACLS)
+            topic->obstacle = condition;
+    }
+}
+
 static enum copy_result read_status(void *context)
 {
     struct mirror *mirror = context;
     enum copy_result result = mirror_survey(mirror);
     if (result != COPY_OK || mirror->job->options.from == NULL) return result;
-    result = mirror_compare(mirror);
+    result = mirror_find_empty(mirror);
+    if (result == COPY_OK) result = mirror_compare(mirror);
+    if (result == COPY_OK) take_obstacles(mirror);
     return result == COPY_OK ? read_first_missing(mirror) : result;
 }
 
-struct status_lag status_lag_of(const struct mirror *mirror, const struct mirror_topic *topic)
+int64_t status_lag_records(const struct mirror *mirror, uint32_t index)
 {
-    int64_t now_ms = copy_wall_ms(mirror->job);
-    int64_t synced_ms = now_ms;
     int64_t records = 0;
-    if (topic->state != MIRROR_FOLLOWING || mirror_count_stopped(topic) > 0) {
-        records = -1;
-        synced_ms = MIN(now_ms, mirror_synced_ms(topic));
-    } else {
-        backup_foreach (partition, topic->source->partitions) {
-            records += partition->source.goal - partition->end;
-            if (partition->destination.position < partition->source.goal)
-                synced_ms = MIN(synced_ms, partition->synced_ms);
-        }
-    }
-    return (struct status_lag){records, synced_ms == 0 ? -1 : now_ms - synced_ms};
+    if (index >= mirror->topics.count) return -1;
+    const struct mirror_topic *topic = &mirror->topics.items[index];
+    if (topic->state != MIRROR_FOLLOWING || mirror_count_stopped(topic) > 0) return -1;
+    backup_foreach (partition, topic->source->partitions)
+        records += partition->source.goal - partition->end;
+    return records;
 }
 
-bool status_is_deleted_in_source(const struct mirror *mirror, const struct mirror_topic *topic)
+const char *status_state_name(const struct mirror *mirror,
+                              const struct readiness *readiness,
+                              uint32_t index)
 {
-    return topic->state == MIRROR_NO_SOURCE && mirror->job->options.from != NULL &&
-           mirror_is_of_source(mirror, topic);
-}
-
-const char *status_state_name(const struct mirror *mirror, const struct mirror_topic *topic)
-{
-    if (mirror_count_stopped(topic) > 0) return "stopped";
-    if (status_is_deleted_in_source(mirror, topic)) return "source-deleted";
-    switch (topic->state) {
-    case MIRROR_FOLLOWING: return "mirror";
-    case MIRROR_NEW: return "pending";
-    case MIRROR_NO_SOURCE: return mirror->job->options.from != NULL ? "other-source" : "mirror";
-    case MIRROR_PROMOTING: return "promoting";
-    case MIRROR_DEMOTING: return "demoting";
-    case MIRROR_RECREATED: return "stopped";
+    const struct mirror_topic *topic =
+        index < mirror->topics.count ? &mirror->topics.items[index] : NULL;
+    if (topic != NULL && mirror_count_stopped(topic) > 0) return "stopped";
+    if (topic != NULL && topic->state == MIRROR_NO_SOURCE && readiness->has_source &&
+        !mirror_is_of_source(mirror, topic))
+        return "other-source";
+    switch (readiness->topics[index].condition) {
+    case CONDITION_COPYING: return "mirror";
+    case CONDITION_SOURCE_DELETED: return "source-deleted";
+    case CONDITION_PENDING: return "pending";
+    case CONDITION_PROMOTING: return "promoting";
+    case CONDITION_DEMOTING: return "demoting";
+    case CONDITION_RECREATED: return "stopped";
+    case CONDITION_OFFLINE: return "offline";
     default: return "not-mirrored";
     }
 }
 
-bool status_read(struct mirror *mirror)
+/* A partition that has all of the source's records is up to date, whatever its checkpoint says. */
+static void take_comparison(const struct mirror *mirror, struct readiness *readiness)
 {
-    return brokers_retry(&mirror->to, read_status, mirror);
+    for (uint32_t i = 0; i < mirror->topics.count; i++) {
+        int64_t synced_ms = readiness->wall_ms;
+        if (status_lag_records(mirror, i) < 0) continue;
+        backup_foreach (partition, mirror->topics.items[i].source->partitions)
+            if (partition->destination.position < partition->source.goal)
+                synced_ms = MIN(synced_ms, partition->synced_ms);
+        readiness_set_records(&readiness->topics[i], synced_ms);
+    }
+}
+
+/* A running mirror reports the group offsets of a new topic a moment after it has its records. */
+static bool awaits_first_report(const struct mirror *mirror, const struct readiness *readiness)
+{
+    for (uint32_t i = 0; i < mirror->topics.count; i++)
+        if (readiness->topics[i].copied_ms[READINESS_GROUPS] == 0 &&
+            readiness->topics[i].interval_ms > 0 && status_lag_records(mirror, i) == 0 &&
+            readiness->wall_ms - mirror->topics.items[i].stored.followed_ms < FIRST_REPORT_MS)
+            return true;
+    return false;
+}
+
+bool status_read(struct mirror *mirror, struct readiness *out)
+{
+    int64_t until_ms = copy_now_ms(mirror->job) + FIRST_REPORT_MS;
+    do {
+        if (!brokers_retry(&mirror->to, read_status, mirror)) return false;
+        *out = mirror_readiness(mirror);
+        take_comparison(mirror, out);
+    } while (awaits_first_report(mirror, out) && copy_now_ms(mirror->job) < until_ms &&
+             copy_sleep(mirror->job, POLL_MS));
+    return true;
 }

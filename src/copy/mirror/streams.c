@@ -197,6 +197,12 @@ void streams_observe(struct stream_partition *partition, struct stream_goal seen
     streams_check_goal(partition);
 }
 
+bool streams_is_refused(const struct stream_partition *partition)
+{
+    uint64_t round = partition->topic->refused_round;
+    return partition->state == STREAM_UNCHECKED && round > 0 && round >= partition->reached;
+}
+
 struct streams_lag streams_lag(const struct streams *streams, uint64_t round)
 {
     struct streams_lag lag = {0};

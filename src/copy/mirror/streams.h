@@ -126,6 +126,9 @@ static inline bool streams_is_running(const struct stream_partition *partition)
     return partition->state < STREAM_RUNNING_STATES;
 }
 
+/* Whether a cluster has refused its topic, and it has not caught up since. */
+bool streams_is_refused(const struct stream_partition *partition);
+
 /* Copies from `compared`, whose goal was listed in the latest round, between the leaders that the
  * clients' metadata names. If that is not possible yet, it sets `needs_retry`. */
 void streams_start(struct streams *streams,

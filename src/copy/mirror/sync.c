@@ -181,12 +181,22 @@ static enum copy_result start_compared(struct mirror *mirror, bool *needs_scan)
     return result;
 }
 
+/* Each broker applies the metadata in order, so it has the ACLs of a topic that it knows. */
+static enum copy_result create_protected_topics(struct mirror *mirror)
+{
+    enum copy_result listed = mirror_find_empty(mirror);
+    enum copy_result result = mirror_copy_access(mirror);
+    backup_foreach (topic, mirror->topics)
+        if (result == COPY_FAILED && !mirror_has_copy(topic)) topic->obstacle = CONDITION_NO_ACLS;
+    if (result != COPY_RETRY) result = combine(result, mirror_create_topics(mirror));
+    return combine(listed, result);
+}
+
 enum copy_result mirror_start_streams(struct mirror *mirror)
 {
     bool needs_scan = false;
-    enum copy_result result = mirror_copy_access(mirror);
-    /* A new topic needs its ACLs first. */
-    if (result == COPY_OK) result = mirror_create_topics(mirror);
+    mirror_begin_report(mirror);
+    enum copy_result result = create_protected_topics(mirror);
     mirror_select_followed(mirror);
     backup_foreach (topic, mirror->topics)
         if (topic->state == MIRROR_FOLLOWING)

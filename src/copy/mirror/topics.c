@@ -60,6 +60,8 @@ static void forget_survey(struct mirror *mirror)
 {
     arena_free(&mirror->arena);
     mirror->source = mirror->local = mirror->copy = (struct backup_state){0};
+    mirror->checkpoints = (struct mirror_checkpoints){0};
+    mirror->surveyed_ms = copy_wall_ms(mirror->job);
     mirror->synced_ms = 0;
     mirror->promoted_count = 0;
     memset(&mirror->topics, 0, sizeof(mirror->topics));
@@ -216,15 +218,34 @@ static enum copy_result add_partitions(struct brokers *to, const struct backup_t
                          BACKUP_TEXT(topic->target));
 }
 
+static enum copy_result update_configs(struct mirror *mirror, const struct mirror_topic *topic);
+
+/* A record that arrives just before this is kept, and stops its partition at the comparison. */
+static enum copy_result adopt(struct mirror *mirror, const struct mirror_topic *topic)
+{
+    struct view id = backup_config(topic->source, RESTORE_CONFIG);
+    struct backup_state one = {.topics.items = topic->local, .topics.count = 1};
+    enum copy_result result = brokers_set_restore_id(&mirror->to, &one, id);
+    if (result != COPY_OK) return result;
+    copy_warn(mirror->job, "topic \"%.*s\" was empty here, and is now a read-only mirror",
+              BACKUP_TEXT(topic->name));
+    backup_set(&mirror->arena, &topic->local->configs, VIEW(RESTORE_CONFIG), id);
+    return update_configs(mirror, topic);
+}
+
+static enum copy_result create_topic(struct mirror *mirror, const struct mirror_topic *topic)
+{
+    struct backup_topic wanted = wanted_topic(mirror, topic);
+    if (topic->local == NULL) return restore_create_topic(&mirror->to, &mirror->arena, &wanted);
+    return mirror_has_copy(topic) ? add_partitions(&mirror->to, &wanted) : adopt(mirror, topic);
+}
+
 enum copy_result mirror_create_topics(struct mirror *mirror)
 {
     enum copy_result worst = COPY_OK;
     backup_foreach (topic, mirror->topics) {
-        if (topic->state != MIRROR_NEW) continue;
-        struct backup_topic wanted = wanted_topic(mirror, topic);
-        enum copy_result result = topic->local == NULL
-                                      ? restore_create_topic(&mirror->to, &mirror->arena, &wanted)
-                                      : add_partitions(&mirror->to, &wanted);
+        if (topic->state != MIRROR_NEW || topic->obstacle == CONDITION_NO_ACLS) continue;
+        enum copy_result result = create_topic(mirror, topic);
         if (result == COPY_FAILED) {
             topic->state = MIRROR_HIDDEN;
             topic->source->problem =
@@ -261,6 +282,11 @@ void mirror_warn_about_configs(struct mirror *mirror)
         if (topic->local == NULL ||
             (topic->state != MIRROR_FOLLOWING && topic->state != MIRROR_NEW))
             continue;
+        if (topic->local->partitions.count > topic->source->partitions.count)
+            copy_warn(
+                mirror->job,
+                "topic \"%.*s\" has more partitions than in the source, so new records of a key may go to another one",
+                BACKUP_TEXT(topic->name));
         backup_pairs changes = config_changes(mirror, topic);
         backup_foreach (change, changes)
             copy_warn(

@@ -1,0 +1,115 @@
+/* mirror_checkpoints.h - what a mirror stores in its destination, as the offsets of a group.
+ *
+ * The offsets are -1, so that the group has no lag. Their metadata consists of these words:
+ *
+ *   TOPIC-ID SYNCED-MS SINCE-MS END STOP SET     the local topic's id, and a mirror_checkpoint
+ *   LEADER-EPOCH LAST-EPOCH COPY-EPOCH           optional, or "-"
+ *   MIRROR-ID CONDITION FOLLOWED-MS              only for partition 0: a mirror_topic_state
+ *   SURVEYED-MS INTERVAL-MS GROUPS-MS ACLS-MS    only for a mirror's first and last topic:
+ *   MISSING-COUNT CONDITION:NAME,...             a mirror_report
+ *
+ * A reader ignores further words. Release 0.4.0 knows only the first two lines. Times are from the
+ * mirror's wall clock.
+ *
+ * SET is a hash of all partitions that were up to date at SYNCED-MS. The latest time of a set
+ * counts for each partition that names it, so an idle mirror writes only its report. */
+#pragma once
+
+#include "admin/talk.h"
+#include "gen/offset_fetch_response.h"
+
+#define MIRROR_GROUP    "__dohle_mirror"
+#define MIRROR_LEFT_OUT (-1) /* As a time: the mirror's options do not select this. */
+
+/* The numbers are stored. */
+enum mirror_condition {
+    CONDITION_COPYING,
+    CONDITION_SOURCE_DELETED,
+    CONDITION_PENDING, /* The topic, or some of its partitions, must still be created. */
+    /* The others last until the operator acts. */
+    CONDITION_REFUSED,
+    CONDITION_NO_ACLS,
+    CONDITION_CONFLICT,
+    CONDITION_RECREATED,
+    CONDITION_CHAINED,
+    CONDITION_STOPPED,
+    CONDITION_PROMOTING,
+    CONDITION_DEMOTING,
+    CONDITION_OFFLINE,
+    CONDITION_COUNT
+};
+
+/* See struct backup_partition. Zeroed: none is stored. */
+struct mirror_checkpoint {
+    int64_t synced_ms, since_ms, end;
+    uint32_t stop;  /* An enum backup_stop, perhaps of a later release. 0: it runs. */
+    int64_t set;    /* Identifies the partitions that share `synced_ms`, or is 0. */
+    int64_t own_ms; /* The `synced_ms` that was stored for this partition itself. */
+    bool has_epochs;
+    int64_t leader_epoch, last_epoch; /* The source's, when it last agreed with the copy; or -1. */
+    int64_t copy_epoch; /* The leader epoch of the partition that has the copy, or -1. */
+};
+
+struct mirror_topic_state {
+    int64_t mirror_id; /* A hash of the source's cluster id and the selection. 0: none is stored. */
+    enum mirror_condition condition;
+    int64_t followed_ms; /* Since when that mirror has copied it without a break, or 0. */
+};
+
+/* What a mirror knows beyond single topics. */
+struct mirror_report {
+    int64_t mirror_id;          /* 0: there is no report. */
+    int64_t surveyed_ms;        /* It knows of every topic that the source had then. */
+    int64_t interval_ms;        /* 0: it has run only once. */
+    int64_t groups_ms, acls_ms; /* It has copied all that the source had then. 0: never. */
+    int64_t missing_count;      /* Selected topics that have no copy. */
+    struct view missing;        /* As many of them as fit; see mirror_checkpoints_next_missing(). */
+};
+
+struct topic_checkpoints {
+    struct view name;
+    struct uuid id;
+    struct mirror_checkpoint *partitions;
+    uint32_t partition_count;
+    struct mirror_topic_state state;
+};
+
+/* Zeroed: there are none. */
+struct mirror_checkpoints {
+    struct topic_checkpoints *topics; /* By name. */
+    struct mirror_report *reports;    /* The latest of each mirror. */
+    uint32_t topic_count, report_count;
+};
+
+/* For TALK_GROUP(VIEW(MIRROR_GROUP)). */
+struct talk_question mirror_checkpoints_request(void);
+
+/* Takes the checkpoints of the topics in the talk's metadata. All of `out` is in the arena. False:
+ * no memory. */
+MUST_USE bool mirror_checkpoints_parse(const struct talk *talk,
+                                       const struct offset_fetch_response *response,
+                                       struct arena *arena,
+                                       struct mirror_checkpoints *out);
+
+/* Each returns a zeroed value if there is none. */
+struct topic_checkpoints mirror_checkpoints_of(const struct mirror_checkpoints *all,
+                                               struct view topic,
+                                               struct uuid id);
+struct mirror_report mirror_checkpoints_report(const struct mirror_checkpoints *all,
+                                               int64_t mirror_id);
+
+/* Removes the first topic from a report's `missing`. False: none is left. */
+MUST_USE bool mirror_checkpoints_next_missing(struct view *missing,
+                                              struct view *name,
+                                              enum mirror_condition *condition);
+
+/* The metadata of one offset. The last two may be NULL, and a report needs a state. */
+struct mirror_entry {
+    struct uuid topic_id;
+    const struct mirror_checkpoint *checkpoint;
+    const struct mirror_topic_state *state;
+    const struct mirror_report *report;
+};
+
+/* Without memory, it sets the arena's `failed`. */
+struct view mirror_checkpoints_format(struct arena *arena, struct mirror_entry entry);

@@ -1,0 +1,274 @@
+"""A standby is ready when it says so, and says what it lacks when it is not."""
+import json
+import shlex
+import sys
+from pathlib import Path
+
+import pytest
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cli/backup"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "security/acls"))
+import config_client
+import manual
+import problems
+from dohle import Node, until
+from nodes import Cluster
+from secured import PASSWORD, Secured, acl
+from support import SMALL, accepted, batch, commit, committed, contents, dohle, mirror, offset, running, write
+from topic_calls import values_of
+from topic_client import create, delete, fetch, produce_errors
+
+SETTINGS = {**SMALL, "offsets.topic.replication.factor": 1, "dohle.shards": 1}
+TOPIC_AUTHORIZATION_FAILED, POLICY_VIOLATION = 29, 44
+SYNCED, FOLLOWED, SURVEYED, GROUPS, ACLS = 1, 11, 12, 14, 15  # Words of a checkpoint.
+
+
+@pytest.fixture
+def prod():
+    with Node(SETTINGS) as node:
+        create(node, "orders")
+        write(node, "orders", b"a", b"b")
+        commit(node, "billing", "orders", 1)
+        yield node
+
+
+@pytest.fixture
+def standby():
+    with Node(SETTINGS) as node:
+        yield node
+
+
+def alone(command, node, *options, status=0):
+    return dohle("mirror", command, "-b", node.address, *options, status=status)
+
+
+def force(node, *options, status=0):
+    return alone("promote", node, "--without-source", "--yes", *options, status=status)
+
+
+def edit_checkpoint(node, topic, edit):
+    response = accepted(node, "OffsetFetch", 7, {"GroupId": "__dohle_mirror", "Topics": [{"Name": topic, "PartitionIndexes": [0]}]})
+    partition = {"PartitionIndex": 0, "CommittedOffset": -1, "CommittedMetadata": " ".join(edit(values_of(response, "Metadata")[0].split()))}
+    accepted(node, "OffsetCommit", 8, {"GroupId": "__dohle_mirror", "Topics": [{"Name": topic, "Partitions": [partition]}]})
+
+
+def age(node, topic, *positions):
+    edit_checkpoint(node, topic, lambda words: ["1000" if i in positions else word for i, word in enumerate(words)])
+
+
+def test_a_topic_that_was_never_copied_is_named_everywhere(prod, tmp_path):
+    create(prod, "invoices")
+    write(prod, "invoices", b"v")
+    metrics = tmp_path / "metrics"
+    with Node(SETTINGS) as standby:
+        mirror("run", prod, standby, "--once", "-t", "orders")
+        mirror("run", prod, standby, "--once", "--replication-factor", 2, "--metrics-file", metrics, status=1)
+        values = {line.partition("{")[0]: line.split()[-1] for line in metrics.read_text().splitlines()}
+        assert (values["dohle_copy_last_success_timestamp_seconds"], values["dohle_copy_stopped"]) == ("0", "1")
+        for output in (alone("status", standby, status=1), mirror("status", prod, standby, status=1),
+                       mirror("promote", prod, standby, "--yes", "--replication-factor", 2, status=1)):
+            assert 'not ready: topic "invoices"' in output
+        assert "invoices: never copied" in alone("promote", standby, "--without-source", status=2)
+        assert "invoices" not in alone("status", standby, "-t", "orders")
+        assert "invoices" in str(problems.await_present("mirror-not-ready", "-b", standby.address))
+        assert "invoices" in dohle("cluster", "health", "-b", standby.address)
+        mirror("run", prod, standby, "--once", "--exclude-topic", "invoices")
+        assert "\nready for a failover" in alone("status", standby, "--max-lag", 3600)
+
+
+def test_a_topic_that_the_mirror_may_not_read_or_describe(standby, tmp_path):
+    properties = tmp_path / "properties"
+    properties.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=carol\nsasl.password={PASSWORD}\n")
+    with Secured(settings=SETTINGS) as cluster:
+        node = cluster.start()[1]
+        options = ("--from", f"127.0.0.1:{node.sasl_ports[0]}", "--from-config", properties, "--skip", "acls")
+        for topic in ("hidden", "unreadable"):
+            cluster.create_topic(topic, 1, 1)
+            write(node, topic, b"v")
+        cluster.grant(acl("carol", "All Cluster"), acl("carol", "Describe Topic unreadable"), acl("carol", "DescribeConfigs Topic unreadable"))
+        alone("run", standby, "--once", *options, status=1)
+        assert 'not ready: topic "unreadable"' in alone("status", standby, status=1)
+        cluster.grant(acl("carol", "Read Topic unreadable"))
+        assert '"hidden" is not mirrored' in alone("run", standby, "--once", *options)
+        alone("status", standby, "--max-lag", 3600)
+        assert '"hidden" is not mirrored' in alone("promote", standby, "--yes", *options, status=1)
+        alone("promote", standby, "--yes", *options, "--exclude-topic", "hidden")
+
+
+def test_names_that_do_not_fit_are_counted(prod):
+    for index in range(4):
+        create(prod, f"{index}".ljust(200, "x"))
+    with Node({**SETTINGS, "offset.metadata.max.bytes": 500}) as standby:
+        mirror("run", prod, standby, "--once", "-t", "orders")
+        mirror("run", prod, standby, "--once", "--replication-factor", 2, status=1)
+        output = force(standby)
+        assert output.count("never copied") == 1 and "3 more topics have no copy" in output
+
+
+@pytest.mark.parametrize(("part", "words"), [("records", [SYNCED]), ("records", [SURVEYED]), ("group offsets", [FOLLOWED, GROUPS]), ("ACLs", [ACLS])])
+def test_each_part_grows_old(prod, standby, part, words):
+    mirror("run", prod, standby, "--once")
+    age(standby, "orders", *words)
+    assert f"not ready: the {part} of" in alone("status", standby, "--max-lag", 3600, status=1)
+    assert json.loads(alone("status", standby, "--json"))["ready"] is False
+    assert part in str(problems.await_present("mirror-not-ready", "-b", standby.address))
+    if part != "records":
+        mirror("status", prod, standby, "--max-lag", 3600, status=1)
+        assert f"changes to {part} after 1970" in alone("promote", standby, "--without-source", status=2)
+    problems.end("mirror-not-ready", "-b", standby.address, ADDRESS=prod.address)
+    problems.await_ended("mirror-not-ready", "-b", standby.address)
+
+
+def test_checkpoints_without_a_report_count_by_their_own_time(prod, standby):
+    mirror("run", prod, standby, "--once")
+    edit_checkpoint(standby, "orders", lambda words: words[:9])
+    alone("status", standby, "--max-lag", 3600)
+    age(standby, "orders", SYNCED)
+    mirror("status", prod, standby, "--max-lag", 3600, status=1)
+    mirror("promote", prod, standby, "--yes")
+
+
+def test_the_standby_knows_of_deleted_and_recreated_topics(prod, standby):
+    create(prod, "_schemas")
+    mirror("run", prod, standby, "--once")
+    delete(prod, "_schemas")
+    mirror("run", prod, standby, "--once")
+    age(standby, "_schemas", SYNCED)
+    assert "source-deleted" in alone("status", standby, "--max-lag", 3600)
+    create(prod, "_schemas")
+    mirror("run", prod, standby, "--once", status=1)
+    assert "was recreated" in alone("status", standby, status=1)
+    assert "ids of missing schemas" in force(standby)
+
+
+def test_a_promotion_needs_the_offsets_of_a_group_with_members(prod, standby):
+    mirror("run", prod, standby, "--once")
+    accepted(standby, "JoinGroup", 3, {"GroupId": "billing", "SessionTimeoutMs": 1800000, "RebalanceTimeoutMs": 1800000, "ProtocolType": "test",
+                                       "Protocols": [{"Name": "range", "Metadata": b""}]})
+    commit(prod, "billing", "orders", 2)
+    output = mirror("promote", prod, standby, "--yes", status=1)
+    assert "not ready: the group offsets" in output and "--exclude-group" in output
+    commit(prod, "billing", "orders", 1)
+    mirror("promote", prod, standby, "--yes")
+
+
+def test_only_an_empty_topic_is_adopted(prod, standby):
+    for topic, count in (("empty", 1), ("used", 2), ("wider", 3)):
+        create(prod, topic, 2, {"retention.ms": -1})
+        write(prod, topic, b"v", partition=1)
+        create(standby, topic, count)
+    write(standby, "used", b"own", b"own", partition=1)
+    mirror("run", prod, standby, "--once", status=1)
+    assert contents(standby, "empty", 1) == contents(prod, "empty", 1)
+    assert config_client.describe(standby, config_client.TOPIC, "empty")["retention.ms"]["Value"] == "-1"
+    assert [produce_errors(standby, topic, batch(b"v")) for topic in ("empty", "used", "wider")] == [[POLICY_VIOLATION], [0], [0]]
+    assert "used: no mirror here" in alone("promote", standby, "--without-source", status=2)
+    assert 'topic "used" lacks records' in mirror("promote", prod, standby, "--yes", status=1)
+    mirror("promote", prod, standby, "--yes", "--exclude-topic", "used", "--exclude-topic", "wider")
+
+
+def test_a_forgotten_mirror_adopts_nothing(prod, standby):
+    create(prod, "promoted")
+    mirror("run", prod, standby, "--once")
+    force(standby, "-t", "promoted")
+    mirror("run", prod, standby, "--once", status=1)
+    assert write(standby, "promoted", b"v") == 0
+    force(standby)
+    for node in (prod, standby):
+        create(node, "new")
+    mirror("run", prod, standby, "--once", status=1)
+    assert write(standby, "new", b"v") == 0
+
+
+def test_a_promotion_notices_late_records_of_a_topic_that_has_moved(prod, standby):
+    create(prod, "rest")
+    mirror("run", prod, standby, "--once")
+    force(standby, "-t", "orders")
+    write(standby, "orders", b"new", b"new")
+    write(prod, "orders", b"late")
+    assert 'topic "orders" lacks records' in mirror("promote", prod, standby, "--yes", status=1)
+
+
+def test_no_topic_is_readable_before_its_acls():
+    def reads(user, topic):
+        with standby.login(user) as connection:
+            return fetch(connection, topic)["ErrorCode"] != TOPIC_AUTHORIZATION_FAILED
+
+    def run(command, *options, status=0):
+        return mirror(command, prod[1], standby[1], "--once" if command == "run" else "--yes", "--exclude-user", "nobody", *options, status=status)
+
+    with Secured(settings=SETTINGS) as prod, Secured(settings=SETTINGS) as standby:
+        prod.start().grant(acl("alice", "Read Topic *"))
+        standby.start()
+        run("run")
+        for cluster in (prod, standby):
+            cluster.create_topic("pay-own", 1, 1)
+        write(standby[1], "pay-own", b"v")
+        prod.grant(acl("alice", "All Topic pay", prefixed=True, deny=True), acl("bob", "Read Topic *"), acl("bob", "Read Group g"))
+        prod.create_topic("payroll", 1, 1)
+        write(prod[1], "payroll", b"v")
+        run("run", status=1)
+        run("run", "-t", "payroll", "--rename", "payroll=drill")
+        assert offset(standby[1], "payroll") == offset(standby[1], "drill") == 1
+        assert [reads("alice", topic) for topic in ("payroll", "drill", "pay-own")] == [False, False, True]
+        assert [reads("bob", topic) for topic in ("payroll", "pay-own")] == [True, False]
+        assert "not ready: the ACLs" in run("promote", status=1)
+        run("promote", "--exclude-topic", "pay-own")
+
+
+@pytest.mark.parametrize(("side", "forced"), [("source", False), ("standby", False), ("standby", True)])
+def test_an_offline_partition_delays_only_its_own_topic(side, forced):
+    with Cluster(combined=["dohle"], brokers=["dohle"], settings=SETTINGS) as cluster, Node(SETTINGS) as single:
+        cluster.start()
+        prod, standby = (cluster[1], single) if side == "source" else (single, cluster[1])
+        cluster.create_topic("__consumer_offsets", assignment=[[2 if forced else 1]])
+        for topic, broker in (("down", 2), ("up", 1)):
+            cluster.create_topic(topic, assignment=[[broker]])
+            create(single, topic)
+            write(cluster[broker] if side == "source" else single, topic, b"v")
+        mirror("run", prod, standby, "--once")
+        commit(prod, "g", "up", 1)
+        cluster[2].stop()
+        until(lambda: len(accepted(cluster[1], "Metadata", 12, {"Topics": []})["Brokers"]) == 1, "the broker to be fenced")
+        options = ("--without-source", "--timeout", 4) if forced else ("--from", prod.address)
+        command = ("mirror", "promote", "-b", standby.address, "--yes", "-t", "up", "-t", "down", *options)
+        with running(*command):
+            until(lambda: produce_errors(standby, "up", batch(b"v")) == [0], "the other topic's promotion")
+        assert forced or committed(standby, "g", "up") == 1
+        dohle(*command, "--retry-for", 0, status=1)
+        cluster[2].start()
+        dohle(*command)
+        until(lambda: produce_errors(single if side == "source" else cluster[2], "down", batch(b"v")) == [0], "the topic's promotion")
+
+
+def steps(heading, prod, standby):
+    text = "".join(manual.blocks("docs/mirror.md", "sh", heading)).replace("prod:9092", prod.address).replace("standby:9092", standby.address)
+    return [shlex.split(line)[1:] for line in text.splitlines()]
+
+
+def test_the_drill_of_the_manual(prod, standby):
+    *setup, cleanup = steps("Run a failover drill", prod, standby)
+    with running(*steps("Start a mirror", prod, standby)[0]) as process:
+        assert any(line.startswith("mirrored: ") for line in process.stdout)
+        for step in setup:
+            dohle(*step)
+        assert write(standby, "drill.orders", b"v") == 2
+        dohle(*cleanup)
+        write(prod, "orders", b"c")
+        until(lambda: offset(standby, "orders") == 3, "the mirror to go on")
+        assert "\nready for a failover" in dohle(*setup[0])
+
+
+def test_the_migration_of_the_manual(prod, standby):
+    create(prod, "rest")
+    copy, promote, follow, finish = steps("Migrate topic by topic", prod, standby)
+    dohle(*copy)
+    dohle(*promote)
+    assert (write(standby, "orders", b"moved"), committed(standby, "billing", "orders")) == (2, 1)
+    with running(*follow) as process:
+        assert any(line.startswith("mirrored: ") for line in process.stdout)
+        alone("status", standby, "--max-lag", 3600)
+    write(prod, "rest", b"last")
+    dohle("group", "delete", "__dohle_mirror", "-b", standby.address)  # As when a migration outlasts the checkpoints.
+    assert "not mirrored" not in dohle(*finish)
+    assert write(standby, "rest", b"moved") == 1
