@@ -43,6 +43,8 @@ static const struct {
     [DRILL_RUNNING_PRODUCERS] = {"running-producers",      MIRROR, 30},
     [DRILL_RUNNING_CONSUMERS] = {"running-consumers",      MIRROR, 50},
     [DRILL_CONFIG_TOOL] = {"config-tool",            MIRROR, 20},
+    [DRILL_STATUS] = {"status",                 MIRROR, 35},
+    [DRILL_EMPTY_TOPIC] = {"empty-topic",            MIRROR, 15},
     [DRILL_DECOMMISSION] = {"decommission",           MOVES,  40},
     [DRILL_CANCEL] = {"cancel",                 MOVES,  20},
     [DRILL_OWN_THROTTLES] = {"own-throttles",          MOVES,  40},

@@ -50,11 +50,33 @@ static void check(struct script *s, enum promise_kind kind)
 
 /* ---- mirroring ------------------------------------------------------------------------------- */
 
+static bool says_ready(struct script *s, const struct script_task *task, int lag_seconds)
+{
+    bool has_source = script_draw(s->drill, 2) == 0;
+    return script_run(s->drill, task, "mirror status --max-lag %d -b %s%s%s" SCRIPT_COPY_OPTIONS,
+                      lag_seconds, s->to->bootstrap, has_source ? " --from " : "",
+                      has_source ? s->from->bootstrap : "") != NULL;
+}
+
+/* When it says that the standby is ready, it is. */
+static void check_status(struct script *s)
+{
+    struct promise kept = s->promise;
+    if (!s->drill->features[DRILL_STATUS]) return;
+    renew_promise(s);
+    caller_sleep(&s->drill->admin, 3100); /* The lag, and the mirror's interval. */
+    if (says_ready(s, &(struct script_task){.may_refuse = true}, 2))
+        check(s, PROMISE_MIRROR);
+    else
+        s->promise = kept;
+}
+
 static void mirror_once(struct script *s)
 {
     struct script_task task = {s, .before_attempt = renew_promise};
     (void)script_run(s->drill, &task, "mirror run --once %s", s->options);
     check(s, PROMISE_MIRROR);
+    if (s->drill->features[DRILL_STATUS]) (void)says_ready(s, NULL, 3600);
 }
 
 /* As a service manager does. */
@@ -73,6 +95,8 @@ static void mirror_continuously(struct script *s)
         keep_mirror_running(s);
         applications_work(drill, 200);
     }
+    check_status(s);
+    storm_end(drill);
     renew_promise(s);
     script_phase(drill, "the mirror catches up");
     do {
@@ -307,11 +331,16 @@ void drill_mirror(struct drill *drill)
     if (features[DRILL_DISK_LIMIT]) script_limit_disks(s.to, 0, 8 * SITE_DISK_LIMIT_BYTES);
     script_start_production(drill);
     script_await_ready(drill, s.to);
+    if (features[DRILL_EMPTY_TOPIC]) {
+        script_create_topic(drill, s.to, SITE_ORDERS_0);
+        memset(s.to->writable, 0, sizeof(s.to->writable));
+    }
     mirror_once(&s);
     if (features[DRILL_THROTTLED_BACKLOG]) overtake_backlog(&s);
     use_standby_early(&s);
     if (features[DRILL_RECREATED_TOPIC]) script_create_topic(drill, s.from, SITE_SCRATCH);
     applications_work(drill, 300);
+    check_status(&s);
     if (features[DRILL_FOLLOW] || features[DRILL_FORGOTTEN_MIRROR])
         mirror_continuously(&s);
     else if (features[DRILL_RECREATED_TOPIC] || script_draw(drill, 2) == 0)
