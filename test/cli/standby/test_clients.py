@@ -71,8 +71,12 @@ def test_two_producers_with_one_id_lose_no_record(nodes, configs):
         assert produce_errors(standby, topic, batch(b"other", **fields)) == [OUT_OF_ORDER_SEQUENCE_NUMBER]
     assert standby.stop() == 0
     standby.start()
-    assert (offset(standby, "copied"), offset(standby, "own"), write(standby, "own", b"local", **fields)) == (2, 1, 0)
-    assert produce_errors(standby, "copied", batch(b"other", **fields | {"first_ms": NOW_MS + 1})) == [OUT_OF_ORDER_SEQUENCE_NUMBER]
+    assert (offset(standby, "copied"), offset(standby, "own")) == (2, 1)
+    # A producer snapshot has no CRC, so only the producer's own timestamp still identifies a retry.
+    if not configs:
+        assert write(standby, "own", b"local", **fields) == 0
+    for topic in ("copied", "own"):
+        assert produce_errors(standby, topic, batch(b"other", **fields | {"first_ms": NOW_MS + 1})) == [OUT_OF_ORDER_SEQUENCE_NUMBER]
 
 
 @pytest.mark.parametrize("move", [fail_over, back_up_and_restore])

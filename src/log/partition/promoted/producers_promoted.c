@@ -71,10 +71,10 @@ bool log_is_of_other_producer(const struct log *log, const struct log_append *in
                             ? view_of(rebuilt->data, rebuilt->size_bytes)
                             : view_of(in->buf->data + in->at_bytes, verdict->size_bytes);
     enum likeness likeness = compare(verdict, batch, producers_find(&log->producers, id), &stored);
-    /* The source's producers are expected in a former copy. A duplicate is the lesser harm there.
-     */
-    return likeness == LIKENESS_DIFFERENT ||
-           (likeness == LIKENESS_UNKNOWN && in->leader_epoch >= COPY_RANGE_EPOCHS);
+    /* In doubt, a refusal does less harm than a lost batch. The coordinator fences a transactional
+     * producer from the source. */
+    bool is_transactional = (verdict->header.attributes & BATCH_TRANSACTIONAL) != 0;
+    return likeness == LIKENESS_DIFFERENT || (likeness == LIKENESS_UNKNOWN && !is_transactional);
 }
 
 /* Equal sequences prove no retry of a first batch: every producer begins at 0. Nor do they after
