@@ -92,7 +92,8 @@ static bool is_awaited(const struct log_comparison *c, const struct log_peer *pe
 {
     if (peer->state == LOG_PEER_ANSWERED) return !peer->electable && has_more_committed(c, peer);
     if (peer->state == LOG_PEER_UNUSABLE || peer->state == LOG_PEER_DAMAGED) return false;
-    if (c->trusted && !was_emptied(c)) return false;
+    /* What looked like a torn write may be a corrupt batch that a witness has. */
+    if (c->trusted && !was_emptied(c) && !(c->was_truncated && peer->witness)) return false;
     if (!vouched && !c->trusted) return true;
     return c->waited_ms < (peer->state == LOG_PEER_STARTING ? STARTING_WAIT_MS : c->silent_wait_ms);
 }

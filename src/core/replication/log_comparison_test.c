@@ -268,6 +268,18 @@ static void a_shorter_witness_does_not_vouch_for_a_log_that_met_corruption(void 
     assert_int_equal(log_comparison_choose(&comparison).broker, 2); /* It is awaited. */
 }
 
+static void test_a_truncated_log_waits_for_a_witness(void **state)
+{
+    struct log_peer peer = {.id = 2, .state = LOG_PEER_SILENT};
+    struct log_comparison comparison = with_peers(&peer, 1);
+    comparison.trusted = comparison.was_truncated = true;
+    assert_int_equal(choose(comparison), LAST_LEADER);
+    peer.witness = true;
+    assert_int_equal(choose(comparison), WAITS);
+    comparison.waited_ms = GRACE_MS;
+    assert_int_equal(choose(comparison), LAST_LEADER);
+}
+
 static void test_a_corrupt_only_batch_does_not_win_as_a_torn_write(void **state)
 {
     struct log_peer peers[] = {answered(2, (struct log_position){2, 11, 0}, -1),
@@ -331,6 +343,7 @@ int main(void)
         cmocka_unit_test(test_nobody_is_awaited_in_vain),
         cmocka_unit_test(test_a_peer_that_cannot_lead_blocks_only_with_committed_records),
         cmocka_unit_test(test_a_longer_log_wins_if_the_last_leader_has_only_a_gap),
+        cmocka_unit_test(test_a_truncated_log_waits_for_a_witness),
         cmocka_unit_test(test_tagged_fields),
         cmocka_unit_test(test_a_log_that_recovery_has_cut_does_not_replace_a_damaged_witness),
         cmocka_unit_test(test_an_epoch_that_had_no_leader_does_not_defeat_a_longer_log),
