@@ -17,6 +17,10 @@ struct log_survey {
 /* Of a log that is ready, or has failed with LOG_E_DAMAGED. */
 struct log_survey log_survey(const struct log *log);
 
+/* If recovery has set all records aside: the leader epoch that the log had reached at its present
+ * end offset. 0 if that is unknown, and once the replica has appended or led. */
+int32_t log_emptied_epoch(const struct log *log);
+
 /* Of a partition for which logs_replica() has returned LOG_E_DAMAGED. */
 struct log_survey logs_survey_missing(const struct logs *logs,
                                       struct view topic,

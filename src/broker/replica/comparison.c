@@ -11,6 +11,7 @@
 #include "gen/offset_for_leader_epoch_response.h"
 #include "gen/problems.h"
 #include "log/log_missing_head.h"
+#include "log/log_repair.h"
 
 #define PAUSE_MIN_MS         10
 #define PAUSE_MAX_MS         500
@@ -297,6 +298,7 @@ static void item_add(struct round *round, struct replica *replica, uint32_t capa
         .id = node->options.node_id,
         .own = replica_position(replica),
         .own_latest_epoch = log_epoch_latest(replica->log),
+        .emptied_epoch = log_emptied_epoch(replica->log),
         .offline_epoch = state->leader_epoch,
         .may_lack_head = log_may_lack_head(replica->log),
         .may_lack_tail = log_recovered(replica->log)->set_aside,

@@ -44,13 +44,14 @@ static bool was_emptied(const struct log_comparison *c)
 /* A log without records has no epoch to compare, and may have overruled the peer's records before
  * it deleted its own. It has not if it wrote the peer's last record in its last epoch, if it could
  * commit nothing without the peer, or if the peer's high watermark has reached its own. If recovery
- * has set its records aside, any longer log is better. */
+ * has set its records aside, any longer log is better that does not end in an older epoch. */
 static bool continues_empty_log(const struct log_comparison *c, const struct log_peer *peer)
 {
     const struct log_position *other = &peer->position;
     if (other->last_epoch >= 0 && other->last_epoch == c->offline_epoch - 1) return true;
     if (c->was_truncated && peer->witness && c->min_insync > 1) return true;
-    return c->may_lack_tail || other->high_watermark >= MIN(c->own.high_watermark, c->own.end);
+    if (c->may_lack_tail && MAX(other->last_epoch, 0) >= c->emptied_epoch) return true;
+    return other->high_watermark >= MIN(c->own.high_watermark, c->own.end);
 }
 
 /* The last leader had every committed record, so a later epoch alone must not win: its records may
@@ -116,7 +117,7 @@ static bool is_rival(const struct log_comparison *c, const struct log_peer *peer
  * without that batch shows that the peer has no committed copy of it. */
 static bool may_have_truncated_batch(const struct log_comparison *c, const struct log_peer *peer)
 {
-    if (!was_emptied(c) || peer->position.end <= c->own.end ||
+    if ((!was_emptied(c) && c->emptied_epoch == 0) || peer->position.end <= c->own.end ||
         peer->position.last_epoch < c->own_latest_epoch)
         return false;
     for (uint32_t i = 0; i < c->peer_count; i++)

@@ -47,6 +47,7 @@ struct log_comparison {
     int32_t id; /* The last leader. */
     struct log_position own;
     int32_t own_latest_epoch; /* Also one in which it led and wrote nothing. */
+    int32_t emptied_epoch;    /* At its end, before recovery set all records aside; or 0. */
     int32_t offline_epoch;    /* The present leader epoch, which has no leader. */
     bool may_lack_head;       /* Its oldest segments may be missing, so an equal log wins too. */
     bool may_lack_tail;       /* Recovery has set records aside that may have been committed. */

@@ -243,6 +243,32 @@ static void test_a_longer_log_wins_if_recovery_has_emptied_the_last_leaders(void
     assert_int_equal(choose(comparison), 2);
 }
 
+/* Broker 2 went on writing in epoch 0, after the last leader had taken over at offset 38. */
+static void test_an_older_epoch_does_not_continue_an_emptied_log(void **state)
+{
+    struct log_peer peers[] = {answered(2, (struct log_position){0, 50, 38}, -1),
+                               answered(3, (struct log_position){-1, 39, 39}, -1)};
+    peers[0].witness = false;
+    struct log_comparison comparison = with_peers(peers, 2);
+    comparison.own = (struct log_position){-1, 39, 39};
+    comparison.own_latest_epoch = -1;
+    comparison.emptied_epoch = 1;
+    comparison.offline_epoch = 4;
+    comparison.may_lack_tail = true;
+    for (int restarts = 0; restarts < 2; restarts++) {
+        comparison.was_truncated = restarts == 0;
+        peers[0].position = (struct log_position){0, 50, 38};
+        assert_int_equal(choose(comparison), LAST_LEADER);
+        comparison.peer_count = 1;
+        assert_int_equal(choose(comparison), UNDECIDED);
+        comparison.peer_count = 2;
+        peers[0].position = (struct log_position){1, 50, 38};
+        assert_int_equal(choose(comparison), 2);
+        peers[0].position = (struct log_position){0, 50, 40};
+        assert_int_equal(choose(comparison), 2);
+    }
+}
+
 /* The last leader has rolled for a batch at offset 39, and recovery has truncated that batch. */
 static void test_a_longer_log_wins_if_the_last_leader_has_only_a_gap(void **state)
 {
@@ -331,6 +357,7 @@ int main(void)
         cmocka_unit_test(test_a_corrupt_only_batch_does_not_win_as_a_torn_write),
         cmocka_unit_test(test_one_peer),
         cmocka_unit_test(test_a_longer_log_wins_if_recovery_has_emptied_the_last_leaders),
+        cmocka_unit_test(test_an_older_epoch_does_not_continue_an_emptied_log),
         cmocka_unit_test(test_an_equal_log_wins_if_the_oldest_segments_may_be_missing),
         cmocka_unit_test(test_a_tail_that_the_last_leader_has_overruled_does_not_win),
         cmocka_unit_test(test_the_metadata_on_the_disk_decides_between_diverged_tails),

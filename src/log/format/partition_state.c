@@ -102,6 +102,7 @@ int partition_state_read(struct io *io,
         bool valid = parse_line(view_of(bytes.data + from, at - from), &line);
         if (valid && !trusted && line.kind == PARTITION_STATE_HOLE)
             line.kind = PARTITION_STATE_UNPROVEN_HOLE;
+        if (valid && !trusted && line.kind == PARTITION_STATE_EMPTIED) line.first = 0;
         if (valid && (trusted ||
                       (line.kind != PARTITION_STATE_HELD && line.kind != PARTITION_STATE_TOPIC_ID)))
             result = each(context, line);

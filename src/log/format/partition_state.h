@@ -14,7 +14,8 @@
  * | corrupt START END    | The bytes of those offsets were invalid                           |
  * | unreadable START END | They could not be read                                            |
  * | sparse 0 END         | The log may have gaps below END that are no damage                |
- * | emptied 0 END        | Recovery has set all records aside, and the log restarted at END  |
+ * | emptied EPOCH END    | Recovery has set all records aside, and the log restarted at END, |
+ * |                      | in that leader epoch. EPOCH needs the CRC; 0: unknown             |
  * | lost-head START END  | These five are the losses that no operator has accepted yet.      |
  * | lost-tail START END  | See log/log_unaccepted.h.                                         |
  * | lost-segments 0 0    |                                                                   |

@@ -159,7 +159,8 @@ struct log {
     struct log_losses *losses;        /* NULL unless it has lost something (damage.h). */
     enum log_file_state missing_file; /* See missing_head.h. */
     enum log_next_load next_load;
-    struct { /* See healing/scrub.c. */
+    int32_t emptied_epoch; /* See log_emptied_epoch(). */
+    struct {               /* See healing/scrub.c. */
         struct list link;
         int64_t end; /* A scrub that has begun reads the segments that begin below it; else 0. */
         int64_t oldest_wall_ms;   /* Of a closed log: see log_oldest_file_ms(). */

@@ -278,9 +278,11 @@ static int store_emptied(struct load *load)
     load->stored.emptied_end = load->plan.end;
     struct sink text;
     sink_init(&text, load->mem, UINT32_MAX);
-    partition_state_print(
-        &text, (struct partition_state_line){PARTITION_STATE_EMPTIED, 0, load->plan.end});
+    partition_state_print(&text,
+                          (struct partition_state_line){PARTITION_STATE_EMPTIED,
+                                                        load->log->emptied_epoch, load->plan.end});
     unaccepted_losses_print(&load->stored.unaccepted, &text);
+    partition_state_finish(&text);
     int error = text.fault != SINK_OK ? -ENOMEM
                                       : disk_replace(load->io, load_path(load, NULL),
                                                      PARTITION_STATE_NAME, sink_view(&text));

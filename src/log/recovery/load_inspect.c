@@ -172,9 +172,18 @@ static int restore_segments(struct load *load)
     return 0;
 }
 
+/* A log without records keeps no epochs, so this is asked before the plan drops any. */
+static int32_t epoch_at_end(const struct load *load)
+{
+    int32_t epoch = log_epoch_at(load->log, load->plan.end);
+    bool was_emptied = load->stored.emptied_end == load->plan.end;
+    return MAX(epoch, was_emptied ? load->stored.emptied_epoch : 0);
+}
+
 static int restore_state(struct load *load)
 {
     struct log *log = load->log;
+    log->emptied_epoch = epoch_at_end(load);
     int error = restore_segments(load);
     if (error < 0 || load->directory != LOAD_DIR_OWN) return error;
     error = load_verified_end(load);

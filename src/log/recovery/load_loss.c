@@ -81,7 +81,10 @@ static int take_state_line(void *context, struct partition_state_line line)
             stored->restored = (struct offset_span){line.first, line.second};
         return 0;
     case PARTITION_STATE_SCRUB_END: stored->scrub_end = MAX(line.second, 0); return 0;
-    case PARTITION_STATE_EMPTIED: stored->emptied_end = line.second; return 0;
+    case PARTITION_STATE_EMPTIED:
+        stored->emptied_epoch = (int32_t)MIN(line.first, INT32_MAX);
+        stored->emptied_end = line.second;
+        return 0;
     case PARTITION_STATE_SPARSE: stored->sparse_end = line.second; return 0;
     case PARTITION_STATE_HELD:
         (void)gap_held_add(&stored->held, (struct offset_span){line.first, line.second});

@@ -142,6 +142,34 @@ static void an_emptied_log_remembers_its_loss_after_a_scrub(void **state)
     assert_true(log_recovered(crash_and_recover(rig))->set_aside);
 }
 
+static void an_emptied_log_remembers_its_epoch_until_it_leads(void **state)
+{
+    struct rig *rig = *state;
+    assert_int_equal(log_epoch_begin(rig_log(rig), 3), LOG_OK);
+    append(rig, rig_log(rig));
+    rig_stop(rig); /* It stores the epoch. */
+    rig_start(rig);
+    assert_int_equal(log_emptied_epoch(rig_log(rig)), 0);
+    append(rig, rig_log(rig));
+    uint32_t batch_bytes = (uint32_t)log_size_bytes(rig_log(rig)) / 2;
+    rig_crash(rig);
+    flip(rig, 0, batch_bytes + BATCH_HEADER_BYTES, 1);
+    write_checkpoint(rig, START_OFFSETS, 2);
+    assert_int_equal(log_emptied_epoch(recover(rig)), 3);
+    rig_stop(rig);
+    rig_start(rig);
+    struct log *log = rig_log(rig);
+    assert_int_equal(log_emptied_epoch(log), 3);
+    log_scrub(log);
+    while (log_scrub_left_bytes(log) > 0)
+        rig_turn(rig);
+    rig_settle(rig);
+    log = crash_and_recover(rig);
+    assert_int_equal(log_emptied_epoch(log), 3);
+    assert_int_equal(log_epoch_begin(log, 5), LOG_OK);
+    assert_int_equal(log_emptied_epoch(log), 0);
+}
+
 static void an_emptied_log_forgets_its_loss_once_it_has_records(void **state)
 {
     struct rig *rig = *state;
@@ -453,6 +481,7 @@ int main(void)
         TEST(enabling_compaction_does_not_explain_a_confirmed_gap),
         TEST(an_emptied_log_remembers_its_loss_across_restarts),
         TEST(an_emptied_log_remembers_its_loss_after_a_scrub),
+        TEST(an_emptied_log_remembers_its_epoch_until_it_leads),
         TEST(an_emptied_log_forgets_its_loss_once_it_has_records),
         TEST(a_flipped_base_offset_before_a_torn_batch_is_found),
         TEST(a_flipped_base_offset_before_an_invalid_batch_is_found),

@@ -1,6 +1,7 @@
 /* state_store.c - writes a log's state file. After a crash or a failure, the old one stays, which
  * repeats or delays a check, or leaves a segment without evidence until it is scrubbed. */
 #include "log/format/partition_state.h"
+#include "log/log_repair.h"
 #include "log/partition/jobs.h"
 #include "log/partition/loss/damage.h"
 #include "log/partition/partition_dir.h"
@@ -67,6 +68,16 @@ static void store_finish(struct log_work *work, int64_t result)
     store_free(logs->mem, job);
 }
 
+static bool is_emptied(const struct log *log)
+{
+    return log->recovery.set_aside && log->size_bytes == 0 && log_epoch_latest(log) < 0;
+}
+
+int32_t log_emptied_epoch(const struct log *log)
+{
+    return is_emptied(log) ? log->emptied_epoch : 0;
+}
+
 static void print_line(struct sink *text,
                        enum partition_state_kind kind,
                        int64_t first,
@@ -81,8 +92,7 @@ static void print_state(const struct log *log, struct sink *text)
     if (log->scrub.end > 0) print_line(text, PARTITION_STATE_SCRUB_END, 0, log->scrub.end);
     if (log->scrub.sparse_end > 0)
         print_line(text, PARTITION_STATE_SPARSE, 0, log->scrub.sparse_end);
-    if (log->recovery.set_aside && log->size_bytes == 0 && log_epoch_latest(log) < 0)
-        print_line(text, PARTITION_STATE_EMPTIED, 0, log->end);
+    if (is_emptied(log)) print_line(text, PARTITION_STATE_EMPTIED, log->emptied_epoch, log->end);
     for (uint32_t i = 0; i < HELD_SPANS_MAX; i++) {
         struct offset_span span = log->scrub.held.spans[i];
         if (span.start < span.end) print_line(text, PARTITION_STATE_HELD, span.start, span.end);
