@@ -45,10 +45,10 @@ endif
 DOHLE_DEBUG_INFO ?= -g1
 # Sanitizer reports need only line tables, and instrumented code compiles much faster at -O1.
 OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,$(SPEED) $(DOHLE_DEBUG_INFO) $(HARDEN))
-# These mostly wait for a server or a person, so their size matters more than their speed.
+# These mostly wait for a server, a disk or a person, so their size matters more than their speed.
 # Their unwind tables are part of the debug information.
-SMALL    = admin check client console copy http registry schemas security/sasl \
-           $(addprefix broker/,audit clock config fault healing monitoring problems provision raft registry settings telemetry) \
+SMALL    = admin check client console copy http log/healing registry schemas security/sasl tier \
+           $(addprefix broker/,audit clock config fault healing monitoring problems provision raft registry settings telemetry tier) \
            $(addprefix core/,balance raft registry streams_group telemetry) \
            $(addprefix cli/,admin backup client diagnose log mirror node program repair schema server testing tier top wire)
 $(patsubst %,$(B)/src/%/%.o,$(SMALL)): private SPEED = -Os -fno-asynchronous-unwind-tables
