@@ -33,6 +33,14 @@ static bool has_right_epoch(const struct patch_request *request,
            header->leader_epoch <= (after < 0 ? log_epoch_latest(log) : after);
 }
 
+/* Whether the source's batch after the range has an older epoch than the range. Its log has then
+ * diverged, and its gaps say nothing about this one. */
+static bool has_diverged(const struct patch_request *request, const struct batch_header *after)
+{
+    return !request->in_sync && after->magic >= 2 && after->leader_epoch >= 0 &&
+           after->leader_epoch < log_epoch_at(request->log, request->range->end - 1);
+}
+
 /* Whether the batch continues the patch. If not, `patch` says what the source has instead. */
 static bool continues(const struct patch_request *request,
                       const struct batch_header *header,
@@ -46,6 +54,7 @@ static bool continues(const struct patch_request *request,
     if (has_gap && !range->sparse) {
         patch->next = first;
     } else if (first >= range->end) {
+        if (has_diverged(request, header)) return false;
         patch->found.end = range->end; /* Compaction has removed the rest. */
     } else if (log_heal_is_filler(header)) {
         patch->next = MIN(last, range->end) + 1;
