@@ -187,6 +187,45 @@ static void the_log_end_survives_the_removal_of_the_last_batch(void **state)
     assert_int_equal(log_end_assigned(rig_log(rig)), 2);
 }
 
+/* Epoch 2 begins with the segment's last batch, which recovery skips. */
+static void a_healed_batch_shows_where_its_epoch_begins(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    uint32_t second_bytes = log_active(log)->size_bytes;
+    assert_int_equal(log_epoch_begin(log, 2), LOG_OK);
+    append(rig, log);
+    roll(rig, log);
+    append(rig, log);
+    struct disk_path dir = disk_join(rig->dir, "t-0");
+    rig_crash(rig);
+    flip(rig, 0, second_bytes + BATCH_HEADER_BYTES, 1);
+    forget_recovery_point(rig);
+    assert_int_equal(
+        disk_replace(rig->io, rig->dir, "replication-offset-checkpoint", VIEW("0\n1\nt 0 3\n")), 0);
+    assert_int_equal(
+        disk_replace(rig->io, dir.text, "leader-epoch-checkpoint", VIEW("0\n1\n0 0\n")), 0);
+    rig_start(rig);
+    log = rig_log(rig);
+    await_checks(rig, log);
+    assert_int_equal(log_epoch_at(log, 1), 0);
+
+    begin_healing(rig, log, log_damaged_range(log, 0));
+    struct buf *copy = rig_batch(rig, &(struct rig_batch){.count = 1});
+    batch_stamp(copy->data, 1, 2);
+    log_heal_put(rig->logs,
+                 &(struct log_patch){1, 2, copy, view_of(copy->data, copy->size_bytes), 0});
+    buf_release(copy);
+    await_healing(rig);
+    log_heal_commit(rig->logs);
+    await_healing(rig);
+    log_heal_end(rig->logs);
+    await_checks(rig, log);
+    assert_null(log_damaged_range(log, 0));
+    assert_int_equal(log_epoch_at(log, 1), 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_open, rig_close)
 
 int main(void)
@@ -200,6 +239,7 @@ int main(void)
         TEST(a_truncated_batch_can_follow_a_deleted_one_again),
         TEST(fewer_bytes_from_a_less_compacted_copy_are_dirty),
         TEST(batches_from_an_equally_compacted_copy_are_clean),
+        TEST(a_healed_batch_shows_where_its_epoch_begins),
         TEST(the_log_end_survives_the_removal_of_the_last_batch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -222,8 +222,9 @@ static int finish(struct segment_check *check)
                                              .place = LOG_LOSS_CORRUPT,
                                              .at_bytes = check->walk.size_bytes,
                                              .end_bytes = check->walk.size_bytes});
+    int64_t known_at = check->end_unreplayed ? check->walk.end : check->walk.end - 1;
     if (error == 0 && check->batch_count > 1)
-        error = note_epoch(check, epochs_at(&check->epochs, check->walk.end - 1));
+        error = note_epoch(check, epochs_at(&check->epochs, known_at));
     if (check->epochs_bad.end == 0 && loss_list_find(&check->found, LOG_LOSS_HEADER) == NULL)
         check->epochs_bad = check->lone_epoch;
     int64_t last_ms = times->count == 0 ? -1 : index_get_time(times, times->count - 1).timestamp_ms;
