@@ -220,12 +220,27 @@ static enum copy_result add_partitions(struct brokers *to, const struct backup_t
 
 static enum copy_result update_configs(struct mirror *mirror, const struct mirror_topic *topic);
 
-/* A record that arrives just before this is kept, and stops its partition at the comparison. */
+/* A record may arrive until the topic is read-only, and the source's retention would delete it. So
+ * the topic first gets an id that no mirror follows, and keeps it unless it is still empty. */
 static enum copy_result adopt(struct mirror *mirror, const struct mirror_topic *topic)
 {
     struct view id = backup_config(topic->source, RESTORE_CONFIG);
     struct backup_state one = {.topics.items = topic->local, .topics.count = 1};
-    enum copy_result result = brokers_set_restore_id(&mirror->to, &one, id);
+    enum copy_result result = brokers_set_restore_id(&mirror->to, &one, VIEW(MIRROR_DEMOTING_ID));
+    if (result != COPY_OK) return result;
+    struct offset_rows rows = brokers_rows(&mirror->to, &one);
+    brokers_list_offsets(&mirror->to, &rows, OFFSETS_END);
+    result = brokers_check_rows(&mirror->to, &rows);
+    if (result != COPY_OK) return result;
+    backup_foreach (row, rows) {
+        if (row->end == 0) continue;
+        copy_warn(
+            mirror->job,
+            "topic \"%.*s\" got records while it became read-only; to make it writable again, run `dohle mirror promote --without-source --topic %.*s`",
+            BACKUP_TEXT(topic->name), BACKUP_TEXT(topic->name));
+        return COPY_OK;
+    }
+    result = brokers_set_restore_id(&mirror->to, &one, id);
     if (result != COPY_OK) return result;
     copy_warn(mirror->job, "topic \"%.*s\" was empty here, and is now a read-only mirror",
               BACKUP_TEXT(topic->name));
@@ -237,7 +252,8 @@ static enum copy_result create_topic(struct mirror *mirror, const struct mirror_
 {
     struct backup_topic wanted = wanted_topic(mirror, topic);
     if (topic->local == NULL) return restore_create_topic(&mirror->to, &mirror->arena, &wanted);
-    return mirror_has_copy(topic) ? add_partitions(&mirror->to, &wanted) : adopt(mirror, topic);
+    return mirror_is_of_source(mirror, topic) ? add_partitions(&mirror->to, &wanted)
+                                              : adopt(mirror, topic);
 }
 
 enum copy_result mirror_create_topics(struct mirror *mirror)

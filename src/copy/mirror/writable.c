@@ -39,9 +39,11 @@ static bool has_taken_over(const struct mirror *mirror)
 /* With more partitions than in the source, producers would send each key to another one. */
 static bool may_adopt(const struct mirror *mirror, const struct mirror_topic *topic)
 {
-    return topic->state == MIRROR_CONFLICT && topic->source->problem == NULL &&
-           backup_config(topic->local, RESTORE_CONFIG).size == 0 &&
-           !mirror_was_promoted(mirror, topic->local) &&
+    bool is_unused = topic->state == MIRROR_CONFLICT &&
+                     backup_config(topic->local, RESTORE_CONFIG).size == 0 &&
+                     !mirror_was_promoted(mirror, topic->local);
+    bool was_interrupted = topic->state == MIRROR_DEMOTING && topic->source != NULL;
+    return (is_unused || was_interrupted) && topic->source->problem == NULL &&
            topic->local->partitions.count <= topic->source->partitions.count;
 }
 
@@ -59,8 +61,8 @@ enum copy_result mirror_find_empty(struct mirror *mirror)
         for (uint32_t i = 0; is_empty && i < topic->local->partitions.count; i++)
             is_empty = offsets_row_of(&rows, topic->name, (int32_t)i)->end == 0;
         if (!is_empty) continue;
+        mirror->promoted_count -= topic->state == MIRROR_CONFLICT;
         topic->state = MIRROR_NEW;
-        mirror->promoted_count--;
     }
     return brokers_check_rows(&mirror->to, &rows);
 }

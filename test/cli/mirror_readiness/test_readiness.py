@@ -1,17 +1,20 @@
 """A standby is ready when it says so, and says what it lacks when it is not."""
 import json
 import shlex
+import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cli/backup"))
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "security/acls"))
 import config_client
+import holds
 import manual
 import problems
-from dohle import Node, until
+from dohle import DOHLE, Node, until
 from nodes import Cluster
 from secured import PASSWORD, Secured, acl
 from support import SMALL, accepted, batch, commit, committed, contents, dohle, mirror, offset, running, write
@@ -36,6 +39,18 @@ def prod():
 def standby():
     with Node(SETTINGS) as node:
         yield node
+
+
+@pytest.fixture
+def faulty():
+    """A standby that takes fault rules."""
+    with subprocess.Popen([DOHLE, "start", "--test", "--log-level", "error"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
+        ready = json.loads(server.stdout.readline())
+        yield SimpleNamespace(address=ready["bootstrap"], port=ready["port"], control=ready["control"])
+
+
+def fault(server, command):
+    dohle("fault", "--control", server.control, *command.split())
 
 
 def alone(command, node, *options, status=0):
@@ -239,6 +254,39 @@ def test_an_offline_partition_delays_only_its_own_topic(side, forced):
         cluster[2].start()
         dohle(*command)
         until(lambda: produce_errors(single if side == "source" else cluster[2], "down", batch(b"v")) == [0], "the topic's promotion")
+
+
+@pytest.mark.parametrize("remedy", ["promote", "demote"])
+def test_a_record_that_arrives_during_an_adoption_is_kept(prod, faulty, tmp_path, remedy):
+    write(prod, "orders", b"c")
+    accepted(prod, "DeleteRecords", 2, {"Topics": [{"Name": "orders", "Partitions": [{"PartitionIndex": 0, "Offset": 2}]}]})
+    create(faulty, "orders", 1, {"retention.ms": -1})
+    with (holds.requests(faulty.control, "api=IncrementalAlterConfigs") as hold,
+          running("mirror", "run", "--once", "--from", prod.address, "-b", faulty.address) as process):
+        hold.wait()
+        write(faulty, "orders", b"own")
+        own = contents(faulty, "orders")
+        hold.release()
+        output = process.communicate()[0]
+    assert (contents(faulty, "orders"), process.returncode) == (own, 1), output
+    assert config_client.describe(faulty, config_client.TOPIC, "orders")["retention.ms"]["Value"] == "-1"
+    assert f"dohle mirror {remedy}" in output
+    if remedy == "promote":
+        force(faulty, "--topic", "orders")
+        assert write(faulty, "orders", b"v") == 1
+    else:
+        assert "set aside and verified" in mirror("demote", prod, faulty, "--set-aside", tmp_path / "archive", "--yes")
+        mirror("run", prod, faulty, "--once")
+
+
+def test_an_interrupted_adoption_continues(prod, faulty):
+    create(faulty, "orders")
+    fault(faulty, "add api=IncrementalAlterConfigs skip=1 error=TOPIC_AUTHORIZATION_FAILED")
+    mirror("run", prod, faulty, "--once", status=1)
+    assert "demoting" in alone("status", faulty, status=1)
+    fault(faulty, "reset")
+    mirror("run", prod, faulty, "--once")
+    assert contents(faulty, "orders") == contents(prod, "orders")
 
 
 def steps(heading, prod, standby):
