@@ -93,6 +93,10 @@ struct readiness_topic readiness_of_copy(const struct talk *talk, const struct r
         topic.copied_ms[READINESS_ACLS] = report->acls_ms;
         /* The source may have added topics and partitions after the survey. */
         if (report->mirror_id != 0) records_ms = MIN(records_ms, report->surveyed_ms);
+        /* The checkpoints are only those of the partitions that exist. */
+        if (copy->state.condition == CONDITION_PENDING ||
+            copy->state.condition == CONDITION_REFUSED)
+            records_ms = 0;
     }
     readiness_set_records(&topic, records_ms);
     return topic;

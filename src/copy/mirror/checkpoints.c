@@ -59,6 +59,9 @@ enum copy_result mirror_read_reverse_checkpoints(struct mirror *mirror)
 
 int64_t mirror_synced_ms(const struct mirror_topic *topic)
 {
+    if (topic->stored.condition == CONDITION_PENDING ||
+        topic->stored.condition == CONDITION_REFUSED)
+        return 0; /* It may lack whole partitions. */
     int64_t synced_ms = topic->local == NULL ? 0 : INT64_MAX;
     for (uint32_t i = 0; topic->local != NULL && i < topic->local->partitions.count; i++)
         synced_ms = MIN(synced_ms, topic->partitions[i].stored.synced_ms);

@@ -242,6 +242,11 @@ static enum copy_result read_for_round(struct mirror *mirror)
         groups->early_ms = 0;
         return read;
     }
+    backup_foreach (topic, mirror->topics) {
+        if (!topic->lacks_partitions) continue;
+        mirror->groups_read_ms = 0;
+        return read;
+    }
     enum copy_result result = mirror_of_source(mirror, capture_await_commits(&mirror->from));
     if (result == COPY_OK) result = check_no_new_topics(mirror);
     if (result == COPY_OK && !has_stopped_topic(mirror))

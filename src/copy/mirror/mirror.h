@@ -45,7 +45,8 @@ struct mirror_topic {
     struct backup_topic *source, *local;
     struct mirror_partition *partitions; /* One for each local partition. */
     struct mirror_topic_state stored;
-    enum mirror_condition obstacle; /* Why it stays MIRROR_NEW, if above CONDITION_PENDING. */
+    enum mirror_condition obstacle; /* Why it is not created, if above CONDITION_PENDING. */
+    bool lacks_partitions;          /* `source` is cut to the local partitions. */
     bool is_complete;               /* See mirror_find_complete(). */
 };
 
@@ -122,6 +123,10 @@ bool mirror_is_of_source(const struct mirror *mirror, const struct mirror_topic 
 /* Both continue after a topic that fails. What is created gives COPY_RETRY, for a new survey. */
 MUST_USE enum copy_result mirror_create_topics(struct mirror *mirror);
 MUST_USE enum copy_result mirror_update_configs(struct mirror *mirror);
+
+/* After that: copies that still lack partitions become MIRROR_FOLLOWING with those that they have.
+ */
+void mirror_follow_existing(struct mirror *mirror);
 
 /* Names the configs that mirror_update_configs() would change. */
 void mirror_warn_about_configs(struct mirror *mirror);

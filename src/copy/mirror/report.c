@@ -14,7 +14,7 @@ bool mirror_has_copy(const struct mirror_topic *topic)
 enum mirror_condition mirror_condition_of(const struct mirror *mirror,
                                           const struct mirror_topic *topic)
 {
-    switch (topic->state) {
+    switch (topic->lacks_partitions ? MIRROR_NEW : topic->state) {
     case MIRROR_FOLLOWING: return CONDITION_COPYING;
     case MIRROR_NEW:
         return topic->obstacle > CONDITION_PENDING ? topic->obstacle : CONDITION_PENDING;

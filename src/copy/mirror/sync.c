@@ -189,6 +189,7 @@ static enum copy_result create_protected_topics(struct mirror *mirror)
     backup_foreach (topic, mirror->topics)
         if (result == COPY_FAILED && !mirror_has_copy(topic)) topic->obstacle = CONDITION_NO_ACLS;
     if (result != COPY_RETRY) result = combine(result, mirror_create_topics(mirror));
+    mirror_follow_existing(mirror);
     return combine(listed, result);
 }
 

@@ -263,6 +263,8 @@ enum copy_result mirror_create_topics(struct mirror *mirror)
         if (topic->state != MIRROR_NEW || topic->obstacle == CONDITION_NO_ACLS) continue;
         enum copy_result result = create_topic(mirror, topic);
         if (result == COPY_FAILED) {
+            topic->obstacle = CONDITION_REFUSED;
+            if (topic->local != NULL && mirror_is_of_source(mirror, topic)) continue;
             topic->state = MIRROR_HIDDEN;
             topic->source->problem =
                 "this cluster has refused to create it; see the error above, or use --exclude-topic";
@@ -273,6 +275,19 @@ enum copy_result mirror_create_topics(struct mirror *mirror)
                               BACKUP_TEXT(topic->name));
     }
     return worst;
+}
+
+void mirror_follow_existing(struct mirror *mirror)
+{
+    backup_foreach (topic, mirror->topics) {
+        if (topic->state != MIRROR_NEW || topic->local == NULL ||
+            !mirror_is_of_source(mirror, topic) ||
+            topic->local->partitions.count >= topic->source->partitions.count)
+            continue;
+        topic->state = MIRROR_FOLLOWING;
+        topic->lacks_partitions = true;
+        topic->source->partitions.count = topic->local->partitions.count;
+    }
 }
 
 static backup_pairs config_changes(struct mirror *mirror, const struct mirror_topic *topic)

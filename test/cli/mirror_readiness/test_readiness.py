@@ -289,6 +289,25 @@ def test_an_interrupted_adoption_continues(prod, faulty):
     assert contents(faulty, "orders") == contents(prod, "orders")
 
 
+@pytest.mark.parametrize("error", ["TOPIC_AUTHORIZATION_FAILED", "REQUEST_TIMED_OUT"])
+def test_partitions_that_cannot_be_added_do_not_stop_the_others(prod, faulty, error):
+    mirror("run", prod, faulty, "--once")
+    fault(faulty, f"add api=CreatePartitions error={error}")
+    accepted(prod, "CreatePartitions", 3, {"Topics": [{"Name": "orders", "Count": 2, "Assignments": None}], "TimeoutMs": 60000})
+    assert offset(prod, "orders", 1) == write(prod, "orders", b"new", partition=1)
+    write(prod, "orders", b"c")
+    commit(prod, "billing", "orders", 3)
+    accepted(prod, "OffsetCommit", 8, {"GroupId": "billing", "Topics": [{"Name": "orders", "Partitions": [{"PartitionIndex": 1, "CommittedOffset": 1}]}]})
+    with running("mirror", "run", "--from", prod.address, "-b", faulty.address):
+        until(lambda: offset(faulty, "orders") == committed(faulty, "billing", "orders") == 3, "the first partition")
+    assert 'not ready: topic "orders"' in alone("status", faulty, "--max-lag", 3600, status=1)
+    assert "orders: records of any age" in alone("promote", faulty, "--without-source", status=2)
+    mirror("promote", prod, faulty, "--yes", "--retry-for", 0, status=1)
+    fault(faulty, "reset")
+    mirror("promote", prod, faulty, "--yes")
+    assert offset(faulty, "orders", 1) == 1
+
+
 def steps(heading, prod, standby):
     text = "".join(manual.blocks("docs/mirror.md", "sh", heading)).replace("prod:9092", prod.address).replace("standby:9092", standby.address)
     return [shlex.split(line)[1:] for line in text.splitlines()]
