@@ -141,6 +141,7 @@ void streams_fail_with(struct streams *streams,
                   BACKUP_TEXT(topic->name));
     }
     topic->refused_round = streams->round.number;
+    partition->was_refused = true;
     streams_stop(partition, BACKUP_UNCHECKED);
 }
 
@@ -183,6 +184,7 @@ void streams_check_goal(struct stream_partition *partition)
     if (partition->acknowledged < partition->goal.end) return;
     assert(partition->goal.round.number >= partition->reached);
     partition->reached = partition->goal.round.number;
+    partition->was_refused = false;
     copy->synced_ms = partition->goal.round.wall_ms;
     copy->since_ms = MAX(copy->since_ms, copy->synced_ms);
     copy->source.fresh = partition->acknowledged == 0;
@@ -199,8 +201,7 @@ void streams_observe(struct stream_partition *partition, struct stream_goal seen
 
 bool streams_is_refused(const struct stream_partition *partition)
 {
-    uint64_t round = partition->topic->refused_round;
-    return partition->state == STREAM_UNCHECKED && round > 0 && round >= partition->reached;
+    return partition->state == STREAM_UNCHECKED && partition->was_refused;
 }
 
 struct streams_lag streams_lag(const struct streams *streams, uint64_t round)
@@ -215,7 +216,7 @@ struct streams_lag streams_lag(const struct streams *streams, uint64_t round)
                 lag.running += partition->reached < round;
             else if (partition->state == STREAM_STOPPED)
                 lag.stopped++;
-            else if (topic->refused_round > 0 && partition->acknowledged == 0)
+            else if (partition->was_refused && partition->acknowledged == 0)
                 lag.refused++;
             else
                 lag.unchecked++;

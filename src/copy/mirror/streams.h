@@ -55,6 +55,7 @@ struct stream_partition {
     struct stream_leader *leader;    /* NULL unless it runs. */
     struct list link;                /* In the leader's list for its state. */
     struct stream_writer *writer; /* Has all its unacknowledged appends, so they stay in order. */
+    bool was_refused;             /* Since it last reached a round. */
     uint32_t append_count;
     uint64_t turn; /* The number of its leader's backlog requests when it last got records. */
     uint32_t batch_bytes; /* Of the last batch, or 0. */
@@ -126,7 +127,7 @@ static inline bool streams_is_running(const struct stream_partition *partition)
     return partition->state < STREAM_RUNNING_STATES;
 }
 
-/* Whether a cluster has refused its topic, and it has not caught up since. */
+/* Whether a cluster has refused it, and it has not caught up since. */
 bool streams_is_refused(const struct stream_partition *partition);
 
 /* Copies from `compared`, whose goal was listed in the latest round, between the leaders that the

@@ -14,7 +14,7 @@ import config_client
 import holds
 import manual
 import problems
-from dohle import DOHLE, Node, until
+from dohle import DOHLE, Node, run_dohle, until
 from nodes import Cluster
 from secured import PASSWORD, Secured, acl
 from support import SMALL, accepted, batch, commit, committed, contents, dohle, mirror, offset, running, write
@@ -306,6 +306,22 @@ def test_partitions_that_cannot_be_added_do_not_stop_the_others(prod, faulty, er
     fault(faulty, "reset")
     mirror("promote", prod, faulty, "--yes")
     assert offset(faulty, "orders", 1) == 1
+
+
+def test_a_refusal_that_has_ended_is_forgotten(prod, faulty):
+    def status():
+        return run_dohle("mirror", "status", "-b", faulty.address)
+
+    fault(faulty, "add api=Produce error=TOPIC_AUTHORIZATION_FAILED")
+    with running("mirror", "run", "--from", prod.address, "-b", faulty.address, "--interval", 1):
+        until(lambda: "could not read, create or write" in status().stdout, "the refusal")
+        fault(faulty, "reset")
+        until(lambda: "\nready for a failover" in status().stdout, "its end")
+        fault(faulty, "add api=Produce error=NOT_ENOUGH_REPLICAS times=4")
+        with holds.requests(faulty.control, "api=Produce") as hold:
+            write(prod, "orders", b"c")
+            hold.wait()
+            assert status().returncode == 0
 
 
 def steps(heading, prod, standby):
