@@ -186,6 +186,26 @@ static bool source_hides_acls(struct mirror *mirror)
     return true;
 }
 
+static bool any_covers(const struct backup_state *state, struct view topic)
+{
+    backup_foreach (acl, state->acls)
+        if (covers(acl, topic)) return true;
+    return false;
+}
+
+/* DescribeConfigs does not show whether a topic without ACLs is open. */
+static void warn_about_unprotected(const struct mirror *mirror, const struct backup_state *added)
+{
+    backup_foreach (topic, mirror->topics)
+        if (topic->state == MIRROR_NEW && !mirror_has_copy(topic) &&
+            any_covers(&mirror->source, topic->source->name) &&
+            !any_covers(&mirror->local, topic->name) && !any_covers(added, topic->name))
+            copy_warn(
+                mirror->job,
+                "topic \"%.*s\" has ACLs only in the source; if allow.everyone.if.no.acl.found is true here, everyone can read it until you run `dohle acl add`",
+                BACKUP_TEXT(topic->name));
+}
+
 /* With --topic or --rename the operator grants the access. But a wildcard or prefixed ACL here must
  * not open a new copy to those whom the source forbids to read it. */
 static enum copy_result copy_denials(struct mirror *mirror)
@@ -210,8 +230,28 @@ static enum copy_result copy_denials(struct mirror *mirror)
                 covers(acl, topic->source->name))
                 add_literal(mirror, &wanted, *acl, topic->name);
     }
+    warn_about_unprotected(mirror, &wanted);
     sort_acls(&mirror->local);
     return create_missing(mirror, &wanted);
+}
+
+/* Whether copy_denials() of another command, such as a drill, may have made it. */
+static bool protects_renamed_copy(const struct mirror *mirror, const struct backup_acl *acl)
+{
+    return acl->permission == ACL_DENY && acl->operation == ACL_READ &&
+           acl->resource_type == ACL_TOPIC && acl->pattern_type == ACL_LITERAL &&
+           talk_find_topic(&mirror->to.talk, acl->resource) != NULL &&
+           talk_find_topic(&mirror->from.talk, acl->resource) == NULL;
+}
+
+static struct backup_state extra_acls(struct mirror *mirror)
+{
+    struct backup_state extra = subtract_acls(mirror, &mirror->local, &mirror->source);
+    uint32_t kept = 0;
+    backup_foreach (acl, extra.acls)
+        if (!protects_renamed_copy(mirror, acl)) extra.acls.items[kept++] = *acl;
+    extra.acls.count = kept;
+    return extra;
 }
 
 /* It adds DENY entries first and deletes them last, so that an exception is never missing. */
@@ -230,7 +270,7 @@ static enum copy_result copy_acls(struct mirror *mirror)
     sort_acls(local);
     struct backup_state missing = subtract_acls(mirror, source, local);
     if (mirror->promoted_count > 0) return copy_topic_acls(mirror, &missing);
-    struct backup_state extra = subtract_acls(mirror, local, source);
+    struct backup_state extra = extra_acls(mirror);
     bool deletes = selection_matches(&mirror->job->options.delete_extra, VIEW("acls"));
     if ((missing.acls.count > 0 && mirrors_another_cluster(mirror)) ||
         (deletes && extra.acls.count > 0 && refuses_deletion(mirror)))

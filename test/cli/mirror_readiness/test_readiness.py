@@ -324,6 +324,27 @@ def test_a_refusal_that_has_ended_is_forgotten(prod, faulty):
             assert status().returncode == 0
 
 
+def test_a_renamed_copy_keeps_its_denials():
+    def run(*options):
+        return mirror("run", prod[1], standby[1], "--once", *options)
+
+    with Secured(settings=SETTINGS) as prod, Secured(settings=SETTINGS) as standby:
+        prod.start().create_topic("orders", 1, 1)
+        prod.grant(acl("alice", "Read Topic *"))
+        standby.start()
+        assert "has ACLs only in the source" in run("-t", "orders")
+        prod.grant(acl("alice", "Read Topic orders", deny=True))
+        run()
+        assert "warning" not in run("-t", "orders", "--rename", "orders=drill") + run("--delete-extra", "acls")
+        standby.settle()
+        with standby.login("alice") as connection:
+            assert fetch(connection, "drill")["ErrorCode"] == TOPIC_AUTHORIZATION_FAILED
+        delete(standby[1], "drill")
+        standby.settle()
+        run("--delete-extra", "acls")
+        until(lambda: "drill" not in dohle("acl", "list", "-b", standby[1].address), "the ACL's deletion")
+
+
 def steps(heading, prod, standby):
     text = "".join(manual.blocks("docs/mirror.md", "sh", heading)).replace("prod:9092", prod.address).replace("standby:9092", standby.address)
     return [shlex.split(line)[1:] for line in text.splitlines()]
