@@ -30,7 +30,7 @@ const char *readiness_explain(enum mirror_condition condition)
     case CONDITION_NO_ACLS:
         return "the ACLs and quotas must be copied first; `dohle mirror run --once` prints why they were not";
     case CONDITION_CONFLICT:
-        return "it exists here and is no mirror; run `dohle mirror demote`, or use --exclude-topic";
+        return "it exists here and is no mirror; run `dohle mirror demote`, or use --exclude-topic if its applications run here";
     case CONDITION_RECREATED: return "the source's topic was recreated, or is in another cluster";
     case CONDITION_CHAINED:
         return "the source's topic is itself a mirror, or is being restored; use --exclude-topic";

@@ -75,6 +75,19 @@ static enum copy_result demote(void *context)
     return result;
 }
 
+static void warn_about_own_topics(const struct mirror *mirror)
+{
+    backup_foreach (local, mirror->local.topics) {
+        bool is_own = backup_config(local, RESTORE_CONFIG).size == 0;
+        backup_foreach (source, mirror->source.topics)
+            is_own = is_own && !view_equal(source->target, local->name);
+        if (is_own)
+            copy_warn(mirror->job,
+                      "the source does not list topic \"%.*s\", so it stays writable here",
+                      BACKUP_TEXT(local->name));
+    }
+}
+
 int demote_plan(struct mirror *mirror)
 {
     struct copy_job *job = mirror->job;
@@ -86,6 +99,7 @@ int demote_plan(struct mirror *mirror)
         return copy_fail(job, "--topic %s matches no topic of the source", unmatched);
     if (mirror->topics.count == 0)
         return copy_fail(job, "no topic is writable in both clusters; see `dohle mirror status`");
+    warn_about_own_topics(mirror);
     return JOB_OK;
 }
 

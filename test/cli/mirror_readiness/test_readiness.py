@@ -345,6 +345,14 @@ def test_a_renamed_copy_keeps_its_denials():
         until(lambda: "drill" not in dohle("acl", "list", "-b", standby[1].address), "the ACL's deletion")
 
 
+def test_a_demotion_names_the_topics_that_never_reached_the_standby(prod, standby):
+    mirror("run", prod, standby, "--once")
+    create(prod, "late")
+    force(standby)
+    output = mirror("demote", standby, prod, "--yes")
+    assert output.count("stays writable") == 1 and '"late"' in output
+
+
 def steps(heading, prod, standby):
     text = "".join(manual.blocks("docs/mirror.md", "sh", heading)).replace("prod:9092", prod.address).replace("standby:9092", standby.address)
     return [shlex.split(line)[1:] for line in text.splitlines()]
