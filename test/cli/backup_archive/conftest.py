@@ -22,7 +22,7 @@ def source():
 
 @pytest.fixture(scope="session")
 def target():
-    with Node({**SMALL, "log.cleaner.enable": "false"}) as node:
+    with Node({**SMALL, "log.cleaner.enable": "false", "log.initial.task.delay.ms": 86400000}) as node:
         yield node
 
 

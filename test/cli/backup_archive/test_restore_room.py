@@ -89,7 +89,12 @@ def test_a_follower_deletes_nothing_for_a_restore(large, source):
         cluster.settle()
         assert f"broker {follower.id} needs room" in restore(large, leader, status=1)
         assert f"broker {follower.id} needs room" in restore(large, leader, "--no-space-check", status=1)
+        leader.stop()
+        leader.settings["replica.lag.time.max.ms"] = 600000  # From here on, a stall must not shrink the ISR.
+        leader.start()
         lift_limit(follower)
+        cluster.wait_in_sync("large")
+        cluster.settle()
         restore(large, leader)
         cluster.wait_in_sync("large")
         assert offset(leader, "large") == offset(source, "large")

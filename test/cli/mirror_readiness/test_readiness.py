@@ -245,12 +245,13 @@ def test_an_offline_partition_delays_only_its_own_topic(side, forced):
         commit(prod, "g", "up", 1)
         cluster[2].stop()
         until(lambda: len(accepted(cluster[1], "Metadata", 12, {"Topics": []})["Brokers"]) == 1, "the broker to be fenced")
-        options = ("--without-source", "--timeout", 4) if forced else ("--from", prod.address)
+        options = ("--without-source",) if forced else ("--from", prod.address)
         command = ("mirror", "promote", "-b", standby.address, "--yes", "-t", "up", "-t", "down", *options)
-        with running(*command):
+        impatient = ("--timeout", 4) if forced else ()
+        with running(*command, *impatient):
             until(lambda: produce_errors(standby, "up", batch(b"v")) == [0], "the other topic's promotion")
         assert forced or committed(standby, "g", "up") == 1
-        dohle(*command, "--retry-for", 0, status=1)
+        dohle(*command, *impatient, "--retry-for", 0, status=1)
         cluster[2].start()
         dohle(*command)
         until(lambda: produce_errors(single if side == "source" else cluster[2], "down", batch(b"v")) == [0], "the topic's promotion")
