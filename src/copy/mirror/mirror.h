@@ -46,7 +46,7 @@ struct mirror_topic {
     struct mirror_partition *partitions; /* One for each local partition. */
     struct mirror_topic_state stored;
     enum mirror_condition obstacle; /* Why it is not created, if above CONDITION_PENDING. */
-    bool lacks_partitions;          /* `source` is cut to the local partitions. */
+    bool lacks_partitions;          /* If it is followed, `source` is cut to match. */
     bool is_complete;               /* See mirror_find_complete(). */
 };
 

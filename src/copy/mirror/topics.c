@@ -49,6 +49,7 @@ static void add_topic(struct mirror *mirror, struct view name, struct backup_top
     if (source != NULL && source->problem != NULL &&
         (topic.state == MIRROR_NEW || topic.state == MIRROR_FOLLOWING))
         topic.state = MIRROR_HIDDEN;
+    topic.lacks_partitions = topic.state == MIRROR_NEW && topic.local != NULL;
     mirror->promoted_count +=
         source != NULL && (topic.state == MIRROR_CONFLICT || topic.state == MIRROR_PROMOTING);
     if (topic.state == MIRROR_CONFLICT && topic.source == NULL) return;
@@ -252,8 +253,7 @@ static enum copy_result create_topic(struct mirror *mirror, const struct mirror_
 {
     struct backup_topic wanted = wanted_topic(mirror, topic);
     if (topic->local == NULL) return restore_create_topic(&mirror->to, &mirror->arena, &wanted);
-    return mirror_is_of_source(mirror, topic) ? add_partitions(&mirror->to, &wanted)
-                                              : adopt(mirror, topic);
+    return topic->lacks_partitions ? add_partitions(&mirror->to, &wanted) : adopt(mirror, topic);
 }
 
 enum copy_result mirror_create_topics(struct mirror *mirror)
@@ -264,7 +264,7 @@ enum copy_result mirror_create_topics(struct mirror *mirror)
         enum copy_result result = create_topic(mirror, topic);
         if (result == COPY_FAILED) {
             topic->obstacle = CONDITION_REFUSED;
-            if (topic->local != NULL && mirror_is_of_source(mirror, topic)) continue;
+            if (topic->lacks_partitions) continue;
             topic->state = MIRROR_HIDDEN;
             topic->source->problem =
                 "this cluster has refused to create it; see the error above, or use --exclude-topic";
@@ -280,12 +280,8 @@ enum copy_result mirror_create_topics(struct mirror *mirror)
 void mirror_follow_existing(struct mirror *mirror)
 {
     backup_foreach (topic, mirror->topics) {
-        if (topic->state != MIRROR_NEW || topic->local == NULL ||
-            !mirror_is_of_source(mirror, topic) ||
-            topic->local->partitions.count >= topic->source->partitions.count)
-            continue;
+        if (!topic->lacks_partitions) continue;
         topic->state = MIRROR_FOLLOWING;
-        topic->lacks_partitions = true;
         topic->source->partitions.count = topic->local->partitions.count;
     }
 }
