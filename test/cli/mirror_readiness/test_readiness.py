@@ -354,6 +354,14 @@ def test_a_demotion_names_the_topics_that_never_reached_the_standby(prod, standb
     assert output.count("stays writable") == 1 and '"late"' in output
 
 
+def test_a_mirror_without_reports_takes_over_idle_topics(prod, standby):
+    create(prod, "idle")
+    mirror("run", prod, standby, "--once")
+    age(standby, "idle", SYNCED, SURVEYED)
+    edit_checkpoint(standby, "orders", lambda words: words[:9])
+    alone("status", standby, "--max-lag", 3600)
+
+
 def steps(heading, prod, standby):
     text = "".join(manual.blocks("docs/mirror.md", "sh", heading)).replace("prod:9092", prod.address).replace("standby:9092", standby.address)
     return [shlex.split(line)[1:] for line in text.splitlines()]
