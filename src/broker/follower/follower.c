@@ -689,7 +689,10 @@ static bool has_room(struct follower *follower, const struct fetch_response_part
     enum incoming_step step =
         incoming_before_append(replica, data->records.size, data->high_watermark);
     if (step == INCOMING_REMOVE) recopy(follower, CAUSE_OUTDATED, incoming_problem(replica));
-    if (step == INCOMING_WAIT) follower_fail(follower, incoming_problem(replica));
+    if (step == INCOMING_WAIT) {
+        follower->log_start = data->log_start_offset; /* Deleted records may free the room. */
+        follower_fail(follower, incoming_problem(replica));
+    }
     return step == INCOMING_PROCEED;
 }
 
