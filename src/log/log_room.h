@@ -22,3 +22,8 @@ uint64_t logs_stored_bytes(struct logs *logs);
 /* Whether the node could keep all incoming logs and `bytes` more, and stay 1/32 of its limit below
  * the size at which it deletes segments. Always true without a limit. */
 bool logs_have_room(struct logs *logs, uint64_t bytes);
+
+/* Call it before a copy appends `bytes`. If room is getting short, all shards soon delete local
+ * segments that are in tiered storage, which loses no record. Call it again while room is lacking.
+ */
+void logs_request_room(struct logs *logs, uint32_t bytes);

@@ -23,7 +23,7 @@ static bool has_own_records(struct node *node)
         const struct image_topic *topic = (const struct image_topic *)at;
         if (copies_state(node->image, topic->name) != COPIES_MIRRORING &&
             !topic_is_internal(topic->name) && !view_is(topic->name, REMOTE_METADATA_TOPIC) &&
-            !replica_config_of(node, topic->id, topic->name)->log.cleanup_compact)
+            replica_config_of(node, topic->id, topic->name)->log.cleanup_delete)
             return true;
     }
     return false;
@@ -34,8 +34,9 @@ static bool has_own_records(struct node *node)
 bool incoming_copy_must_wait(struct replica *replica, uint32_t bytes)
 {
     struct node *node = replica->node;
-    if (bytes == 0 || !replica_is_restoring(replica) || logs_have_room(node->logs, bytes))
-        return false;
+    if (bytes == 0 || !replica_is_restoring(replica)) return false;
+    logs_request_room(node->logs, bytes);
+    if (logs_have_room(node->logs, bytes)) return false;
     enum copies_state state = copies_state(node->image, log_topic(replica->log));
     return state == COPIES_RESTORING || (state == COPIES_MIRRORING && has_own_records(node));
 }

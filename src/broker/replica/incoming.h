@@ -16,7 +16,7 @@ struct replica;
 void incoming_follow(struct replica *replica, const struct image_partition *state);
 
 /* Whether a restore or mirror must not append `bytes` to this leader or follower, because the
- * broker would soon delete records to make room. */
+ * broker would soon delete records to make room. It also calls logs_request_room(). */
 bool incoming_copy_must_wait(struct replica *replica, uint32_t bytes);
 
 enum incoming_step {

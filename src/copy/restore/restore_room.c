@@ -5,6 +5,7 @@
 #include "admin/moves/log_dirs.h"
 #include "copy/restore/restore_inside.h"
 #include "core/balance/balance_batch.h"
+#include "core/config.h"
 
 struct host {
     struct balance_broker broker;
@@ -69,6 +70,12 @@ static bool has_replica(const struct host *host, const partition_metadata *metad
 {
     return balance_contains(metadata->replica_nodes.items, metadata->replica_nodes.count,
                             host->broker.id);
+}
+
+static bool is_tiered(const struct backup_topic *topic)
+{
+    bool enabled = false;
+    return config_parse_bool(backup_config(topic, "remote.storage.enable"), &enabled) && enabled;
 }
 
 static void hint_at_room(struct copy_job *job, const struct balance_broker *broker)
@@ -139,7 +146,7 @@ enum copy_result restore_check_room(void *context)
     host_list hosts = read_hosts(restore);
     for (struct restore_partition *p = NULL; (p = restore_next(restore, p)) != NULL;) {
         const partition_metadata *metadata = metadata_of(restore, p);
-        if (view_is(backup_config(p->topic, "remote.storage.enable"), "true")) continue;
+        if (is_tiered(p->topic)) continue;
         if (metadata == NULL && p->topic->exists)
             return brokers_later(&restore->brokers, "%.*s-%d is not in the metadata",
                                  BACKUP_TEXT(p->topic->target), p->index);
@@ -153,6 +160,13 @@ enum copy_result restore_check_room(void *context)
     copy_hint(
         restore->job,
         "free some space, or restore less with --topic or --replication-factor; --no-space-check starts anyway");
+    backup_foreach (topic, restore->state.topics) {
+        if (!topic->exists) continue;
+        copy_hint(
+            restore->job,
+            "to change the replicas of a topic that this restore has created, first run `dohle topic delete TOPIC`");
+        break;
+    }
     return COPY_FAILED;
 }
 
@@ -166,8 +180,9 @@ enum copy_result restore_check_followers(void *context)
         const partition_metadata *metadata = metadata_of(restore, p);
         int64_t size_bytes = 0;
         if (metadata == NULL || metadata->replica_nodes.count < 2) continue;
-        /* The sizes decide, because the metadata may lag. But compaction also makes them differ. */
-        if (backup_has_policy(p->topic, "compact") &&
+        /* The sizes decide, because the metadata may lag. But compaction and tiering also make them
+         * differ. */
+        if ((backup_has_policy(p->topic, "compact") || is_tiered(p->topic)) &&
             metadata->isr_nodes.count == metadata->replica_nodes.count)
             continue;
         if (hosts.count == 0) hosts = read_hosts(restore);

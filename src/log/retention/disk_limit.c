@@ -157,6 +157,54 @@ bool logs_have_room(struct logs *logs, uint64_t bytes)
     return max == 0 || logs_stored_bytes(logs) + bytes <= max - max / 16 - max / 32;
 }
 
+/* ---- room for restores and mirrors ----------------------------------------------------------- */
+
+static struct disk_limit *shared_limit(const struct logs *logs)
+{
+    return log_directory_shared(&logs->directories[0])->logs->disk_limit;
+}
+
+/* Two segments ahead, so that the copy rarely has to wait. */
+void logs_request_room(struct logs *logs, uint32_t bytes)
+{
+    uint64_t wanted_bytes = bytes + logs->space.max / 8;
+    if (logs_have_room(logs, wanted_bytes)) return;
+    int64_t now_ms = io_now_ms(logs->io);
+    if (now_ms < logs->disk_limit->eviction.next_request_ms) return;
+    logs->disk_limit->eviction.next_request_ms = now_ms + SPACE_SOON_MS;
+    shared_limit(logs)->eviction.wanted_bytes = wanted_bytes;
+    shared_limit(logs)->eviction.requests++;
+    budget_wake_others(&logs->space.account);
+}
+
+static void evict_visit(void *context, struct map_node *node)
+{
+    uint32_t *spent = context;
+    struct log *log = container_of(node, struct log, node);
+    if (log->incoming || !log->config.remote_storage) return;
+    while (*spent < SPACE_SLICE_LOGS && log_oldest_segment_deletable(log) &&
+           !logs_have_room(log->logs, shared_limit(log->logs)->eviction.wanted_bytes) &&
+           log_delete_oldest_segment(log))
+        *spent += SPACE_DELETION_COST;
+}
+
+/* True: there is more to do. */
+static bool evict_step(struct logs *logs)
+{
+    struct disk_limit *limit = logs->disk_limit;
+    if (!limit->eviction.sweep.active) {
+        uint64_t requests = shared_limit(logs)->eviction.requests;
+        if (requests == limit->eviction.served) return false;
+        limit->eviction.served = requests;
+        limit->eviction.sweep = LOG_SWEEP_START;
+    }
+    struct log_sweep before = limit->eviction.sweep;
+    uint32_t spent = 0;
+    (void)log_sweep_step(&limit->eviction.sweep, &logs->map, evict_visit, &spent);
+    if (spent >= SPACE_SLICE_LOGS) limit->eviction.sweep = before;
+    return limit->eviction.sweep.active;
+}
+
 /* ---- deleting -------------------------------------------------------------------------------- */
 
 /* Deleting a tiered log's segment loses no record, so those go first. Then the oldest. */
@@ -215,9 +263,8 @@ static bool space_free_up(struct logs *logs)
     return true;
 }
 
-int64_t disk_limit_turn(struct logs *logs, int64_t now_ms)
+static int64_t space_turn(struct logs *logs, int64_t now_ms)
 {
-    if (logs->space.max == 0) return INT64_MAX;
     struct disk_limit *limit = logs->disk_limit;
     publish_sizes(logs);
     bool reported = own_report(logs)->oldest != RANK_UNKNOWN;
@@ -242,6 +289,14 @@ int64_t disk_limit_turn(struct logs *logs, int64_t now_ms)
     bool soon = short_of && !logs->space.full;
     limit->next_ms = now_ms + (soon ? SPACE_SOON_MS : SPACE_INTERVAL_MS);
     return limit->next_ms;
+}
+
+int64_t disk_limit_turn(struct logs *logs, int64_t now_ms)
+{
+    if (logs->space.max == 0) return INT64_MAX;
+    bool is_evicting = evict_step(logs);
+    int64_t next_ms = space_turn(logs, now_ms);
+    return is_evicting ? now_ms : next_ms;
 }
 
 void disk_limit_forget(const struct log *log)

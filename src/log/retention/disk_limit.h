@@ -24,6 +24,14 @@ struct disk_limit {
     uint64_t oldest_rank;   /* Of that segment. */
     int64_t next_ms;        /* Monotonic: the next check. */
     int64_t stuck_ms;       /* Monotonic: since when nothing could be deleted, or 0. */
+
+    struct {                           /* For logs_request_room(). */
+        _Atomic uint64_t requests;     /* On the first shard: counts those of all shards. */
+        _Atomic uint64_t wanted_bytes; /* On the first shard: of the latest request. */
+        uint64_t served;               /* `requests` when this shard's sweep began. */
+        int64_t next_request_ms;       /* Monotonic. */
+        struct log_sweep sweep;
+    } eviction;
 };
 
 void disk_limit_init(struct logs *logs);

@@ -6,9 +6,11 @@ import pytest
 from support import SMALL, accepted, backup, contents, dohle, mirror, new_archive, offset, restore, write
 
 # isort: split
+import tiering
 import topic_calls
 from dohle import Node, until
 from nodes import Cluster
+from tier_stores import Folder
 from topic_client import create
 
 LIMIT = {"dohle.disk.max.bytes": 4 << 20}
@@ -87,7 +89,8 @@ def test_a_follower_deletes_nothing_for_a_restore(large, source):
         follower.start()
         cluster.wait_in_sync("large")
         cluster.settle()
-        assert f"broker {follower.id} needs room" in restore(large, leader, status=1)
+        refusal = restore(large, leader, status=1)
+        assert f"broker {follower.id} needs room" in refusal and "dohle topic delete TOPIC" in refusal
         assert f"broker {follower.id} needs room" in restore(large, leader, "--no-space-check", status=1)
         leader.stop()
         leader.settings["replica.lag.time.max.ms"] = 600000  # From here on, a stall must not shrink the ISR.
@@ -99,6 +102,45 @@ def test_a_follower_deletes_nothing_for_a_restore(large, source):
         cluster.wait_in_sync("large")
         assert offset(leader, "large") == offset(source, "large")
         assert offset(follower, "live", 0, -2) == 0
+
+
+def test_a_mirror_deletes_nothing_of_a_topic_with_both_policies(large, source):
+    with Node(SMALL | LIMIT | {"log.cleaner.enable": "false"}) as node:
+        create(node, "windows", 1, {"cleanup.policy": "compact,delete"})
+        fill(node, "windows", 10)
+        until(lambda: "do not fit below" in mirror("run", source, node, "--once", "-t", "large", "--retry-for", 1, status=1), "the broker's refusal")
+        assert offset(node, "windows", 0, -2) == 0
+
+
+def test_a_follower_without_room_resumes_after_delete_records(source):
+    create(source, "trimmed")
+    with Cluster(combined=["dohle"], brokers=["dohle"]) as cluster:
+        leader, follower = cluster.brokers
+        follower.settings |= LIMIT | {"replica.fetch.max.bytes": 1, "log.retention.check.interval.ms": 50, "log.initial.task.delay.ms": 0}
+        cluster.start()
+        cluster.create_topic("live", assignment=[[leader.id]])
+        follower.stop()  # So that the other broker leads.
+        cluster.wait_fenced(follower.id)
+        fill(source, "trimmed", 40)
+        mirror("run", source, leader, "--once", "-t", "trimmed", "--replication-factor", 2)
+        follower.start()
+        until(lambda: "do not fit below" in follower.output(100000), "the follower's warning")
+        accepted(leader, *topic_calls.delete_records("trimmed", [0], 20))
+        cluster.wait_in_sync("trimmed")
+
+
+def test_tiered_topics_may_be_larger_than_the_limit(archive, source, tmp_path):
+    create(source, "deep")
+    for _ in range(10):  # A restore writes each backup's records at once, and an active segment is not uploaded.
+        fill(source, "deep", 9)
+        backup(archive, source, "-t", "deep")
+    with Node(SMALL | tiering.settings(Folder(tmp_path)) | {"dohle.disk.max.bytes": 8 << 20, "dohle.shards": 2}) as node:
+        create(node, "live")
+        fill(node, "live", 10)
+        for name in ("a", "b"):
+            assert report(archive, node, "--rename", f"deep={name}", "--topic-config", "remote.storage.enable=true")["missing"] == []
+            assert (offset(node, name, 0, -2), offset(node, name)) == (0, 90)
+        assert offset(node, "live", 0, -2) == 0
 
 
 def test_records_beyond_retention_are_listed(archive, source, target):
