@@ -240,6 +240,15 @@ static bool replace_lost_state(struct archive_destination *to)
     return true;
 }
 
+/* A manifest whose write has timed out can arrive after that of a later backup. Of the two, the one
+ * that sorts last is valid, so an id begins with the time. */
+static uint64_t new_writer_id(const struct copy_job *job)
+{
+    enum { TIME_BITS = 42 };
+    return (uint64_t)copy_wall_ms(job) << (64 - TIME_BITS) |
+           io_random(job->io, IO_RANDOM_IDS) >> TIME_BITS;
+}
+
 bool archive_destination_open(struct archive *archive,
                               struct arena *arena,
                               struct backup_state *state,
@@ -250,7 +259,7 @@ bool archive_destination_open(struct archive *archive,
     *out = (struct archive_destination){.archive = archive,
                                         .state = state,
                                         .state_arena = arena,
-                                        .id = io_random(archive->job->io, IO_RANDOM_IDS),
+                                        .id = new_writer_id(archive->job),
                                         .checkpoint_ms = copy_now_ms(archive->job) + CHECKPOINT_MS};
     out->base = (struct copier_destination){write_chunk, skip};
     arena_init(&out->arena, arena->mem, 0);

@@ -84,17 +84,21 @@ static int compare_writers(const void *name, const void *manifest)
 }
 
 /* Whether a failed backup has left this data object. Its writer has no manifest with that sequence
- * number, and cannot add one, because another writer has. */
+ * number, and one that arrives late cannot replace that of another writer. */
 static bool is_abandoned(struct prune *prune,
                          const struct archive_listing *manifests,
                          struct view name)
 {
+    bool is_continued = archive_find(prune->archive, archive_sequence(name) + 1) != NULL;
     const struct archive_entry *entry = archive_find(prune->archive, archive_sequence(name));
     struct backup_manifest manifest;
     struct arena scratch;
     if (entry == NULL || manifests->objects.count == 0 ||
         bsearch(name.data, manifests->objects.items, manifests->objects.count,
                 sizeof(struct archive_object), compare_writers) != NULL)
+        return false;
+    if (!is_continued &&
+        compare_writers(name.data, &(struct archive_object){.name = entry->name}) > 0)
         return false;
     arena_init(&scratch, prune->arena.mem, 0);
     bool abandoned =

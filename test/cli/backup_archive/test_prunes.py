@@ -44,6 +44,34 @@ def test_a_prune_deletes_the_data_of_failed_backups_but_not_of_a_running_one(sou
     assert contents(target, "failing") == contents(source, "failing")
 
 
+def test_late_manifests_of_failed_backups_replace_no_point(archive, source, target):
+    create(source, "overtaken")
+    delayed = []
+    for _ in range(10):
+        delayed += [path.rename(archive.parent / path.name) for path in archive.glob("manifests/*")]
+        write(source, "overtaken", b"v")
+        backup(archive, source, "-t", "overtaken")
+    prune_to_one_point(archive)
+    for path in delayed:
+        path.rename(archive / "manifests" / path.name)
+    dohle("backup", "verify", archive)
+    restore(archive, target)
+    assert contents(target, "overtaken") == contents(source, "overtaken")
+
+
+def test_a_prune_keeps_data_whose_late_manifest_would_be_valid(archive, source):
+    create(source, "contested")
+    write(source, "contested", b"v")
+    backup(archive, source, "-t", "contested")
+    rival = archive / "data" / f"{1:012}-{'f' * 16}-000000"
+    rival.write_bytes(b"records")
+    prune_to_one_point(archive)
+    assert rival.exists()
+    backup(archive, source, "-t", "contested")
+    dohle("backup", "prune", archive, "--before", "-1d", "--yes")
+    assert not rival.exists()
+
+
 @pytest.mark.parametrize("versioned", [False, True])
 def test_a_prune_says_that_a_versioned_bucket_frees_nothing(archive, source, versioned):
     for _ in range(2):
