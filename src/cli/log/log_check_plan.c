@@ -71,7 +71,9 @@ static void report_loss(struct check_partition *part, const struct log_loss *los
         check_problem(part, "acknowledged records from offset %lld on may be lost",
                       (long long)loss->start);
     else if (loss->start == loss->end)
-        check_problem(part, "the log is damaged at offset %lld", (long long)loss->start);
+        check_problem(part, "the log is damaged at offset %lld",
+                      (long long)(loss->place == LOG_LOSS_CORRUPT_TAIL ? preview->seen.stop.start
+                                                                       : loss->start));
     else
         check_problem(part, "%soffsets %lld to %lld %s",
                       loss->place == LOG_LOSS_EPOCHS
@@ -111,7 +113,7 @@ static const char *summary_of(const struct log_preview *preview, const struct lo
 {
     const struct log_evidence *seen = &preview->seen;
     if (preview->plan.action == LOG_ACTION_OFFLINE)
-        return seen->end < seen->recovery_point
+        return seen->stop.start < seen->recovery_point
                    ? "fence the log: the damage lies below the recovery point, where all was durable"
                    : "fence the log: it cannot be loaded past the damage";
     if (preview->plan.action == LOG_ACTION_TRUNCATE) return "cut";

@@ -121,7 +121,7 @@ static void load_failed(const struct load *load, int error)
                    "is offline: \"%s\" is %s at offset %lld%s; "
                    "unless another replica leads it, see `dohle repair`",
                    log_path(log, names_segment_file(stop->segment, ".log").text).text,
-                   unreadable ? "unreadable" : "corrupt", (long long)load->seen.end,
+                   unreadable ? "unreadable" : "corrupt", (long long)stop->start,
                    unreadable ? "" : ", below the recovery point");
         log_fail(log, LOG_E_DAMAGED);
     } else if (disk_is_temporary(error)) {

@@ -86,6 +86,9 @@ struct load_replay {
     int32_t previous_epochs[2]; /* Of the last batch and the one before it; 0: none. */
     uint32_t resume_bytes;      /* Where recovery begins in its first segment. */
     bool gap_in_transaction;    /* It has passed removed batches with a transaction open. */
+
+    struct log_obstacle skipped; /* The damage that ends at `skipped_end`. */
+    bool may_lack_transaction;   /* One may have begun there, so the log goes offline. */
 };
 
 /* The segment that recovery has read last. The bytes between the two positions may not be synced.

@@ -82,6 +82,12 @@ static uint32_t first_to_recover(const struct load *load)
     return base == load->seen.recovery_point && !has_snapshot(load, base) ? at - 1 : at;
 }
 
+/* A doubtful producer state must not replace the snapshots and transaction indexes. */
+static bool stores_state(const struct load *load, load_boundary *at_boundary)
+{
+    return at_boundary != NULL && !load->replay.may_lack_transaction;
+}
+
 static int recover_segments(struct load *load, load_boundary *at_boundary)
 {
     struct log *log = load->log;
@@ -90,7 +96,8 @@ static int recover_segments(struct load *load, load_boundary *at_boundary)
     int error = load_resume(load, log->segments[at]);
     if (error == 0 && load->replay.resume_bytes == 0)
         error = load_producers_replay(load, log->producers.offset_end, base);
-    if (error == 0 && at > 0 && at_boundary != NULL) error = at_boundary(load, NULL, base);
+    if (error == 0 && at > 0 && stores_state(load, at_boundary))
+        error = at_boundary(load, NULL, base);
     for (; at + 1 < log->segment_count && error == 0; at++) {
         struct segment *segment = log->segments[at];
         int64_t next_base = log->segments[at + 1]->base;
@@ -100,7 +107,8 @@ static int recover_segments(struct load *load, load_boundary *at_boundary)
         error = load_segment_recover(load, segment);
         if (error < 0 || load->seen.stop.kind != LOG_OBSTACLE_NONE) return error;
         error = load_check_segment_end(load, segment, next_base);
-        if (error == 0 && at_boundary != NULL) error = at_boundary(load, segment, next_base);
+        if (error == 0 && stores_state(load, at_boundary))
+            error = at_boundary(load, segment, next_base);
         segment->sealed = true;
         index_unload(load->mem, &segment->offsets);
         index_unload(load->mem, &segment->times);
@@ -208,6 +216,14 @@ static int restore_state(struct load *load)
     return error;
 }
 
+/* The reading has gone on, because `dohle repair` chooses a replica by the records that it has. */
+static void block_doubtful_replay(struct load *load)
+{
+    if (!load->replay.may_lack_transaction) return;
+    load->seen.stop = load->replay.skipped;
+    load->seen.stop.blocks_replay = true;
+}
+
 int load_inspect(struct load *load, load_boundary *at_boundary)
 {
     struct log_evidence *seen = &load->seen;
@@ -217,9 +233,11 @@ int load_inspect(struct load *load, load_boundary *at_boundary)
         seen->recovery_point = seen->watermark = 0;
     else if (error == 0)
         error = read_files(load, at_boundary);
+    if (error == 0) block_doubtful_replay(load);
     load->plan = log_plan_of(seen, load->policy);
     if (error == 0 && load->plan.action != LOG_ACTION_OFFLINE) error = restore_state(load);
     if (error < 0 && !seen->stop.blocks_replay) return error;
+    block_doubtful_replay(load);
 
     struct log_plan restored = load->plan;
     seen->last_epoch = log_epoch_at(load->log, seen->end - 1);

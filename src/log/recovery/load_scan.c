@@ -104,7 +104,10 @@ static int next_batch(struct load *load, struct batch_walk *walk, struct log_obs
         int64_t end = log_plan_skip(&load->seen, load->policy, damage);
         if (end < 0) return LOG_E_DAMAGED;
         walk->next = end;
-        if (!walk->headers_only && end > damage->producers_end) load->replay.skipped_end = end;
+        if (!walk->headers_only && end > damage->producers_end) {
+            load->replay.skipped = *damage;
+            load->replay.skipped_end = end;
+        }
         struct log_loss range = {.start = damage->start,
                                  .end = end,
                                  .place = LOG_LOSS_CORRUPT,
@@ -172,16 +175,8 @@ static int load_feed_producers(struct load *load, struct index *txns)
     /* Its transaction may have begun in skipped bytes, whose records would pass for committed. */
     if (header->magic >= 2 && (header->attributes & BATCH_TRANSACTIONAL) != 0 &&
         load->replay.skipped_end > MAX(load->seen.checkpoint_start, 0) &&
-        log_plan_prefers_copy(load->policy)) {
-        const struct log *log = load->log;
-        return block_replay(
-            load, (struct log_obstacle){
-                      .kind = LOG_OBSTACLE_INVALID,
-                      .segment = log->segments[log_segment_floor(log, header->base_offset)]->base,
-                      .at_bytes = (uint32_t)load->scan.at,
-                      .rest_bytes = (uint32_t)(load->scan.end - load->scan.at),
-                      .start = batch_last_offset(header) + 1});
-    }
+        log_plan_prefers_copy(load->policy))
+        load->replay.may_lack_transaction = true;
     bool emptied = header->magic >= 2 && header->record_count == 0;
     load_note_gap(load, emptied ? INT64_MAX : header->base_offset);
     return log_replay_producer(load->log, &load->scan, txns);

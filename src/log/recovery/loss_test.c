@@ -421,6 +421,36 @@ static void truncating_a_rolled_segment_is_remembered_as_a_loss(void **state)
     assert_int_equal(log_require_complete(recover(rig)), LOG_E_DAMAGED);
 }
 
+/* The transaction may have begun in the corrupt batch, so the log waits for another copy. */
+static void a_transaction_after_corruption_does_not_hide_later_records(void **state)
+{
+    struct rig *rig = *state;
+    uint32_t batch_bytes = fill(rig, 3);
+    struct log *log = rig_log(rig);
+    (void)rig_append(rig, log,
+                     &(struct rig_batch){.count = 1, .producer_id = 7, .transactional = true});
+    append(rig, log);
+    roll(rig, log);
+    append(rig, log);
+    rig_crash(rig);
+    flip(rig, 0, batch_bytes + BATCH_HEADER_BYTES, 1);
+    forget_recovery_point(rig);
+    write_checkpoint(rig, HIGH_WATERMARKS, 6);
+    for (int start = 0; start < 2; start++) {
+        if (start > 0) rig_crash(rig);
+        log = recover(rig);
+        assert_int_equal(log_open(log), LOG_E_DAMAGED);
+        struct log_survey survey = log_survey(log);
+        assert_int_equal(survey.end, 6);
+        assert_int_equal(survey.hole_start, 1);
+        assert_int_equal(survey.hole_end, 2);
+        assert_non_null(strstr(rig->said, "is corrupt at offset 1,"));
+    }
+    while (log_accept_damage(log) == LOG_E_BUSY)
+        rig_turn(rig);
+    assert_int_equal(log_end_assigned(rig_log(rig)), 6);
+}
+
 /* A compacted log has offsets 0 and 1 in its first segment, and 2 in the next. Returns the size of
  * a batch. */
 static uint32_t crash_with_two_segments(struct rig *rig)
@@ -490,6 +520,7 @@ int main(void)
         TEST(corruption_that_was_recorded_before_the_crash_is_no_torn_write),
         TEST(bytes_after_a_complete_segment_do_not_cost_the_later_segments),
         TEST(truncating_a_rolled_segment_is_remembered_as_a_loss),
+        TEST(a_transaction_after_corruption_does_not_hide_later_records),
         TEST(a_crash_does_not_truncate_a_partly_healed_segment),
         TEST(a_wrong_leader_epoch_is_still_healed_after_a_truncation),
         TEST(a_torn_batch_can_refute_the_gap_before_it),

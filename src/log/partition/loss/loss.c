@@ -56,12 +56,27 @@ static const struct log_loss *hole_at_end(const struct log *log)
     return range != NULL && range->place == LOG_LOSS_HOLE ? range : NULL;
 }
 
+/* Covers the corrupt ranges that loading has passed before `end`. */
+static struct offset_span skipped_offsets(const struct log *log, int64_t end)
+{
+    struct offset_span span = {INT64_MAX, 0};
+    for (uint32_t i = 0; i < log->losses->list.count; i++) {
+        const struct log_loss *range = &log->losses->list.items[i];
+        int64_t start = MAX(range->start, log->losses->intact_start);
+        if (range->place != LOG_LOSS_CORRUPT || start >= MIN(range->end, end)) continue;
+        span.start = MIN(span.start, start);
+        span.end = MAX(span.end, MIN(range->end, end));
+    }
+    return span.end > 0 ? span : (struct offset_span){0};
+}
+
 struct log_survey log_survey(const struct log *log)
 {
     const struct log_loss *corrupt = log_loss_at(log, LOG_LOSS_CORRUPT_TAIL);
     if (corrupt != NULL) {
         const struct log_loss *head = log_loss_at(log, LOG_LOSS_HEAD);
         int64_t start = log->losses->intact_start;
+        struct offset_span skipped = skipped_offsets(log, corrupt->start);
         return (struct log_survey){
             .start = start,
             .local_start = start,
@@ -69,6 +84,8 @@ struct log_survey log_survey(const struct log *log)
             .last_epoch = corrupt->epoch,
             .known_start = head != NULL && !head->sparse ? MIN(head->start, start) : start,
             .known_end = corrupt->end,
+            .hole_start = skipped.start,
+            .hole_end = skipped.end,
         };
     }
     const struct log_loss *last = log->state == LOG_OFFLINE ? hole_at_end(log) : NULL;
