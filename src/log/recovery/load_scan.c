@@ -374,6 +374,47 @@ int load_segment_open(struct load *load, struct segment *segment, const struct l
 
 /* ---- epochs and producers from the batches --------------------------------------------------- */
 
+/* If the batch before the walk's position is corrupt, move to the first intact batch after its
+ * first byte. LOG_OK: it has moved; LOG_NOT_FOUND; or -errno. */
+static int search_past_previous(struct batch_walk *walk, uint32_t previous_bytes)
+{
+    struct scan *scan = walk->scan;
+    scan_seek(scan, scan->file, walk->at_bytes - previous_bytes, walk->size_bytes);
+    scan->crc = true;
+    if (scan_next(scan) != SCAN_BAD) return LOG_NOT_FOUND;
+    walk->at_bytes -= previous_bytes - 1;
+    walk->damage.start = walk->next;
+    walk->state = BATCH_WALK_SEARCHING;
+    walk->doubted = false;
+    while (walk->state == BATCH_WALK_SEARCHING)
+        if (batch_walk_next(walk) == BATCH_WALK_FAILED) return (int)scan->error;
+    return walk->damage.unreadable ? LOG_NOT_FOUND : LOG_OK;
+}
+
+/* As next_batch(), after a batch of `previous_bytes` whose CRC was not checked (0: there is
+ * none). A wrong length leads past intact batches. So unless the offsets
+ * continue, the previous batch's CRC must confirm its length, or the next batch is searched for. */
+static int next_header(struct load *load,
+                       struct batch_walk *walk,
+                       uint32_t previous_bytes,
+                       struct log_obstacle *damage)
+{
+    struct batch_walk search = *walk;
+    int result = next_batch(load, walk, damage);
+    if (result < 0 || previous_bytes == 0 || walk->damage.unreadable) return result;
+    int64_t reached = result == LOG_OK ? load->scan.header.base_offset : INT64_MAX;
+    if (result == LOG_NOT_FOUND) reached = walk->end == INT64_MAX ? load->seen.end : walk->end;
+    if (reached <= search.next) return result;
+    struct batch_header header = load->scan.header;
+    int found = search_past_previous(&search, previous_bytes);
+    if (found < 0) return found;
+    load->scan.header = header;
+    load->scan.at = walk->at_bytes;
+    if (found != LOG_OK || search.next >= reached) return result;
+    *walk = search;
+    return next_batch(load, walk, damage);
+}
+
 static int each_batch(struct load *load,
                       struct offset_span span,
                       enum depth depth,
@@ -391,9 +432,13 @@ static int each_batch(struct load *load,
         struct batch_walk walk = walk_of(load, segment, file, depth);
         struct log_obstacle damage = {0};
         int result = LOG_OK;
-        while (error == 0 && (result = next_batch(load, &walk, &damage)) == LOG_OK &&
-               walk.next <= span.end)
+        uint32_t unchecked_bytes = 0;
+        while (error == 0) {
+            result = next_header(load, &walk, unchecked_bytes, &damage);
+            if (result != LOG_OK || walk.next > span.end) break;
+            if (depth == HEADERS) unchecked_bytes = batch_size(&load->scan.header);
             if (walk.next > span.start) error = feed(load);
+        }
         load_close_file(load, file);
         if (result < 0) return result;
         if (result == LOG_E_DAMAGED && damage.start < span.end &&
