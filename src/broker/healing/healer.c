@@ -402,6 +402,7 @@ static void take_response(struct healer *healer,
         .offset = healer->offset,
         .least = healer->patched_end,
         .in_sync = peer_in_isr && is_in_isr(replica, replica->node->options.node_id),
+        .source_is_current = peer_in_isr || source->kind == SOURCE_REMOTE,
         .cleaned_end = source->kind == SOURCE_REPLICA ? source->reader.peer.cleaned_end : 0,
     };
     int64_t now_ms = io_wall_ms(replica->node->io);

@@ -33,12 +33,14 @@ static bool has_right_epoch(const struct patch_request *request,
            header->leader_epoch <= (after < 0 ? log_epoch_latest(log) : after);
 }
 
-/* Whether the source's batch after the range has an older epoch than the range. Its log has then
- * diverged, and its gaps say nothing about this one. */
-static bool has_diverged(const struct patch_request *request, const struct batch_header *after)
+/* Whether the source's gap before the batch `after` is a gap in this log's history too. That batch
+ * shows it if it has the range's leader epoch, or a later one that this log has. */
+static bool shares_gap(const struct patch_request *request, const struct batch_header *after)
 {
-    return !request->in_sync && after->magic >= 2 && after->leader_epoch >= 0 &&
-           after->leader_epoch < log_epoch_at(request->log, request->range->end - 1);
+    int32_t epoch = after->leader_epoch;
+    if (request->in_sync || after->magic < 2 || epoch < 0) return true;
+    if (epoch < log_epoch_at(request->log, request->range->end - 1)) return false;
+    return request->source_is_current || log_epoch_end(request->log, epoch).epoch == epoch;
 }
 
 /* Whether the batch continues the patch. If not, `patch` says what the source has instead. */
@@ -54,7 +56,7 @@ static bool continues(const struct patch_request *request,
     if (has_gap && !range->sparse) {
         patch->next = first;
     } else if (first >= range->end) {
-        if (has_diverged(request, header)) return false;
+        if (!shares_gap(request, header)) return false;
         patch->found.end = range->end; /* Compaction has removed the rest. */
     } else if (log_heal_is_filler(header)) {
         patch->next = MIN(last, range->end) + 1;
@@ -124,9 +126,10 @@ struct patch patch_of_original(const struct patch_request *request, struct view 
 {
     const struct log_loss *range = request->range;
     struct log_loss batch = {.start = range->batch.start, .end = range->batch.end};
-    struct patch patch = patch_of(&(struct patch_request){request->log, &batch, batch.start,
-                                                          batch.start, request->in_sync, INT64_MAX},
-                                  batches);
+    struct patch patch =
+        patch_of(&(struct patch_request){request->log, &batch, batch.start, batch.start,
+                                         request->in_sync, request->source_is_current, INT64_MAX},
+                 batches);
     patch.may_diverge = false;
     patch.found.start = range->start;
     patch.found.end = is_original(range, patch.found.batches) ? range->end : range->start;

@@ -12,6 +12,9 @@ struct patch_request {
     /* Both replicas are in the ISR, so they have the same committed records. The batches then count
      * even if this log's leader epochs say otherwise, for those may be damaged or incomplete. */
     bool in_sync;
+    /* The source is in the ISR or is the remote storage, so it may have epochs that this log lacks.
+     */
+    bool source_is_current;
     int64_t cleaned_end; /* See struct log_patch. */
 };
 

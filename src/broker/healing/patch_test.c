@@ -63,7 +63,7 @@ static void the_stored_crc_identifies_the_last_batch_of_an_epoch(void **state)
 }
 
 /* The range is offset 1, of epoch 4. The source's next batch is far beyond it. */
-static void a_gap_in_an_older_epoch_is_no_compaction_of_the_range(void **state)
+static void a_gap_in_another_history_is_no_compaction_of_the_range(void **state)
 {
     struct rig *rig = *state;
     struct log *log = rig_log(rig);
@@ -75,8 +75,12 @@ static void a_gap_in_an_older_epoch_is_no_compaction_of_the_range(void **state)
     struct view bytes = view_of(batch->data, batch->size_bytes);
     struct log_loss range = {.start = 1, .end = 2, .sparse = true};
     struct patch_request request = {.log = log, .range = &range, .offset = 1, .least = 1};
-    for (int32_t epoch = 3; epoch <= 5; epoch++) {
+    assert_int_equal(log_epoch_begin(log, 6), LOG_OK);
+    for (int32_t epoch = 3; epoch <= 7; epoch++) {
         batch_stamp(batch->data, 100, epoch);
+        request.source_is_current = false;
+        assert_int_equal(patch_of(&request, bytes).found.end, epoch == 4 || epoch == 6 ? 2 : 1);
+        request.source_is_current = true;
         assert_int_equal(patch_of(&request, bytes).found.end, epoch == 3 ? 1 : 2);
     }
     buf_release(batch);
@@ -85,7 +89,7 @@ static void a_gap_in_an_older_epoch_is_no_compaction_of_the_range(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_gap_in_an_older_epoch_is_no_compaction_of_the_range,
+        cmocka_unit_test_setup_teardown(a_gap_in_another_history_is_no_compaction_of_the_range,
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(a_source_that_lacks_the_next_epoch_may_have_diverged,
                                         rig_open, rig_close),
