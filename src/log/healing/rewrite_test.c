@@ -188,9 +188,8 @@ static void the_log_end_survives_the_removal_of_the_last_batch(void **state)
 }
 
 /* Epoch 2 begins with the segment's last batch, which recovery skips. */
-static void a_healed_batch_shows_where_its_epoch_begins(void **state)
+static void heal_the_start_of_an_epoch(struct rig *rig, int restarts)
 {
-    struct rig *rig = *state;
     struct log *log = rig_log(rig);
     append(rig, log);
     uint32_t second_bytes = log_active(log)->size_bytes;
@@ -209,6 +208,13 @@ static void a_healed_batch_shows_where_its_epoch_begins(void **state)
     rig_start(rig);
     log = rig_log(rig);
     await_checks(rig, log);
+    for (int i = 0; i < restarts; i++) {
+        rig_stop(rig);
+        rig_start(rig);
+        log = rig_log(rig);
+        log_suspect(log, 1);
+        await_checks(rig, log);
+    }
     assert_int_equal(log_epoch_at(log, 1), 0);
 
     begin_healing(rig, log, log_damaged_range(log, 0));
@@ -226,6 +232,16 @@ static void a_healed_batch_shows_where_its_epoch_begins(void **state)
     assert_int_equal(log_epoch_at(log, 1), 2);
 }
 
+static void a_healed_batch_shows_where_its_epoch_begins(void **state)
+{
+    heal_the_start_of_an_epoch(*state, 0);
+}
+
+static void a_healed_batch_keeps_its_epoch_after_a_second_restart(void **state)
+{
+    heal_the_start_of_an_epoch(*state, 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_open, rig_close)
 
 int main(void)
@@ -240,6 +256,7 @@ int main(void)
         TEST(fewer_bytes_from_a_less_compacted_copy_are_dirty),
         TEST(batches_from_an_equally_compacted_copy_are_clean),
         TEST(a_healed_batch_shows_where_its_epoch_begins),
+        TEST(a_healed_batch_keeps_its_epoch_after_a_second_restart),
         TEST(the_log_end_survives_the_removal_of_the_last_batch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -92,7 +92,6 @@ static void describe(struct segment_check *check, const struct segment *segment)
     check->epoch_before = log_epoch_at(log, MAX(segment->base, log->start));
     check->trusts_epochs = segment->epochs == SEGMENT_EPOCHS_AGREE || has_blamed_only_batch(check);
     check->collects_producers = has_unreadable_range(log, segment->base);
-    check->end_unreplayed = check->walk.end <= log->scrub.unreplayed_end;
     producers_init(&check->producers, &check->memory.mem, log->producers.map.seed);
     check->max_timestamp_ms = -1;
     check->offsets = index_new(INDEX_OFFSET_BYTES);

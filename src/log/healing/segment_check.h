@@ -44,8 +44,6 @@ struct segment_check {
     bool trusts_epochs;   /* The segment has SEGMENT_EPOCHS_AGREE. */
     /* The segment had unreadable batches, which loading may have skipped. */
     bool collects_producers;
-    /* Loading may have skipped its last batch, and so have missed the start of an epoch. */
-    bool end_unreplayed;
     uint32_t slice_bytes; /* The limit of the next slice, and then what it has read. */
 
     /* Progress of the job. */

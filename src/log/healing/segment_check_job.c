@@ -222,7 +222,8 @@ static int finish(struct segment_check *check)
                                              .place = LOG_LOSS_CORRUPT,
                                              .at_bytes = check->walk.size_bytes,
                                              .end_bytes = check->walk.size_bytes});
-    int64_t known_at = check->end_unreplayed ? check->walk.end : check->walk.end - 1;
+    /* Loading may have skipped any batch but the log's last, and so the start of an epoch. */
+    int64_t known_at = check->last ? check->walk.end - 1 : check->walk.end;
     if (error == 0 && check->batch_count > 1)
         error = note_epoch(check, epochs_at(&check->epochs, known_at));
     if (check->epochs_bad.end == 0 && loss_list_find(&check->found, LOG_LOSS_HEADER) == NULL)
