@@ -262,12 +262,19 @@ static void move_applications(struct script *s)
 
 /* ---- mirroring back -------------------------------------------------------------------------- */
 
+/* An interrupted demotion may have deleted a topic without creating its successor. The mirror back
+ * must create it, and restore_diverged() must find the old one in the archive. */
 static bool is_demoted(void *context)
 {
     struct script *s = context;
-    return strstr(s->drill->shells[DRILL_FOREGROUND].output, "no topic is writable in both") !=
-               NULL &&
-           promise_has_topics(s->drill, &s->promise, copy_of(s, PROMISE_MIRROR));
+    if (strstr(s->drill->shells[DRILL_FOREGROUND].output, "no topic is writable in both") == NULL)
+        return false;
+    struct promise remaining = s->promise;
+    const struct image *image = script_image(s->drill, s->to);
+    for (uint32_t log = 0; log < SITE_LOGS; log++)
+        if (site_topic_state(image, "", log) == SITE_TOPIC_MISSING)
+            remaining.logs[log].source = NULL;
+    return promise_has_topics(s->drill, &remaining, copy_of(s, PROMISE_MIRROR));
 }
 
 static struct promise_copy diverged_copy(const struct script *s)

@@ -97,8 +97,11 @@ int demote_plan(struct mirror *mirror)
     const char *unmatched = selection_unmatched_topic(job, &mirror->source);
     if (unmatched != NULL)
         return copy_fail(job, "--topic %s matches no topic of the source", unmatched);
-    if (mirror->topics.count == 0)
-        return copy_fail(job, "no topic is writable in both clusters; see `dohle mirror status`");
+    if (mirror->topics.count == 0) {
+        (void)copy_fail(job, "no topic is writable in both clusters; see `dohle mirror status`");
+        copy_hint(job, "after an interrupted demotion, `dohle mirror run` copies what is missing");
+        return JOB_FAILED;
+    }
     warn_about_own_topics(mirror);
     return JOB_OK;
 }

@@ -354,6 +354,16 @@ def test_a_demotion_names_the_topics_that_never_reached_the_standby(prod, standb
     assert output.count("stays writable") == 1 and '"late"' in output
 
 
+def test_a_mirror_back_creates_a_topic_that_a_demotion_has_only_deleted(prod, standby):
+    mirror("run", prod, standby, "--once")
+    force(standby)
+    delete(prod, "orders")
+    until(lambda: "orders" not in dohle("topic", "list", "-b", prod.address), "the deletion")
+    assert "`dohle mirror run` copies what is missing" in mirror("demote", standby, prod, "--yes", status=1)
+    mirror("run", standby, prod, "--once")
+    assert contents(prod, "orders") == contents(standby, "orders")
+
+
 def test_a_mirror_without_reports_takes_over_idle_topics(prod, standby):
     create(prod, "idle")
     mirror("run", prod, standby, "--once")
