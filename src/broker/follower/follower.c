@@ -542,6 +542,14 @@ static void check_start(struct follower *follower, int64_t leader_start)
     follower_resume(follower);
 }
 
+/* Whether the leader may have lost records below `start` that this log shares; see verify.h. */
+static bool precedes_leader(const struct follower *follower, int64_t start, int32_t epoch)
+{
+    const struct log *log = follower->wait.replica->log;
+    return follower->leader_known_start >= 0 && start < log_end_assigned(log) && epoch >= 0 &&
+           epoch == log_epoch_at(log, start);
+}
+
 void follower_listed(struct follower *follower, int64_t offset, int32_t epoch)
 {
     int64_t end = log_end_assigned(follower->wait.replica->log);
@@ -557,6 +565,9 @@ void follower_listed(struct follower *follower, int64_t offset, int32_t epoch)
             follower_fail(follower, kafka_error_name(KAFKA_OFFSET_OUT_OF_RANGE));
     } else if (offset <= MIN(end, follower->verified_end)) {
         enter(follower, FOLLOWER_FIND_END);
+    } else if (precedes_leader(follower, offset, epoch)) {
+        follower->verified_end = offset;
+        follower_resume(follower);
     } else if (follower->leader_known_start >= 0 &&
                log_size_bytes(follower->wait.replica->log) > 0 &&
                !replica_is_candidate(follower->wait.replica)) {
