@@ -39,12 +39,14 @@ int restore_execute(struct restore *restore)
         copy_records,          restore_check_followers, restore_compare,
         restore_groups,        restore_quotas,          restore_open_topics};
     copy_begin_progress(restore->job, &restore->copier.progress);
-    for (size_t i = 0; i < ARRAY_SIZE(steps); i++)
-        if (!brokers_retry(&restore->brokers, steps[i], restore))
-            return copy_fail(
-                restore->job,
-                "the restore is not complete, and its topics refuse producers; to resume it, repeat the command with %s%s",
-                restore->option, restore->choice.accepts_loss ? " --accept-loss" : "");
+    for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+        if (brokers_retry(&restore->brokers, steps[i], restore)) continue;
+        if (steps[i] == copy_records) restore_explain_room(restore);
+        return copy_fail(
+            restore->job,
+            "the restore is not complete, and its topics refuse producers; to resume it, repeat the command with %s%s",
+            restore->option, restore->choice.accepts_loss ? " --accept-loss" : "");
+    }
     return JOB_OK;
 }
 

@@ -59,6 +59,9 @@ MUST_USE bool restore_survey(struct restore *restore);
 MUST_USE enum copy_result restore_copy_intact(struct restore *restore,
                                               struct copier_destination *to);
 
+/* restore_room.c: after a failed copy, names the brokers that have no room for the rest. */
+void restore_explain_room(struct restore *restore);
+
 /* The others are steps for brokers_retry(), and change nothing in the cluster. */
 
 /* restore_room.c: whether the brokers have room for what is still to be restored; and, after the

@@ -138,6 +138,28 @@ static bool fits_somehow(struct copy_job *job, const host_list *hosts, struct de
     return false;
 }
 
+/* What the replicas of the existing partitions still lack. */
+static void add_remaining(struct restore *restore, host_list *hosts)
+{
+    for (struct restore_partition *p = NULL; (p = restore_next(restore, p)) != NULL;) {
+        const partition_metadata *metadata = metadata_of(restore, p);
+        if (metadata == NULL || is_tiered(p->topic)) continue;
+        backup_foreach (host, *hosts)
+            if (has_replica(host, metadata))
+                host->needed_bytes += MAX(p->size_bytes - stored_bytes(host, p), 0);
+    }
+}
+
+/* A full follower in the ISR holds back the high watermark. The leader's errors do not say so: a
+ * write times out, and its repetition does not continue the log. */
+void restore_explain_room(struct restore *restore)
+{
+    if (copy_is_stopping(restore->job) || !brokers_renew(&restore->brokers)) return;
+    host_list hosts = read_hosts(restore);
+    add_remaining(restore, &hosts);
+    (void)fits_each(restore->job, &hosts);
+}
+
 enum copy_result restore_check_room(void *context)
 {
     struct restore *restore = context;
@@ -151,10 +173,8 @@ enum copy_result restore_check_room(void *context)
             return brokers_later(&restore->brokers, "%.*s-%d is not in the metadata",
                                  BACKUP_TEXT(p->topic->target), p->index);
         if (metadata == NULL) add_demand(&demand, &hosts, p);
-        backup_foreach (host, hosts)
-            if (metadata != NULL && has_replica(host, metadata))
-                host->needed_bytes += MAX(p->size_bytes - stored_bytes(host, p), 0);
     }
+    add_remaining(restore, &hosts);
     if (fits_each(restore->job, &hosts) && fits_somehow(restore->job, &hosts, demand))
         return COPY_OK;
     copy_hint(

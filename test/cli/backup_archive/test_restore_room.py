@@ -11,7 +11,7 @@ import topic_calls
 from dohle import Node, until
 from nodes import Cluster
 from tier_stores import Folder
-from topic_client import create
+from topic_client import create, list_offsets
 
 LIMIT = {"dohle.disk.max.bytes": 4 << 20}
 ANYWAY = ("--no-space-check", "--retry-for", 0)
@@ -71,8 +71,9 @@ def test_a_cluster_of_mirrors_keeps_the_newest_records(source):
         until(lambda: offset(node, "ring", 0, -2) > 0, "a deletion")
 
 
-def test_a_follower_deletes_nothing_for_a_restore(large, source):
-    with Cluster(combined=["dohle"], brokers=["dohle"], settings={"replica.lag.time.max.ms": 1000}) as cluster:
+@pytest.mark.parametrize(("lag_ms", "options"), [(1000, ()), (600000, ("--timeout", 3, "--retry-for", 1))], ids=["leaves_the_isr", "stays_in_the_isr"])
+def test_a_follower_deletes_nothing_for_a_restore(large, source, lag_ms, options):
+    with Cluster(combined=["dohle"], brokers=["dohle"], settings={"replica.lag.time.max.ms": lag_ms}) as cluster:
         leader, follower = cluster.brokers
         follower.settings |= LIMIT
         cluster.start()
@@ -91,7 +92,10 @@ def test_a_follower_deletes_nothing_for_a_restore(large, source):
         cluster.settle()
         refusal = restore(large, leader, status=1)
         assert f"broker {follower.id} needs room" in refusal and "dohle topic delete TOPIC" in refusal
-        assert f"broker {follower.id} needs room" in restore(large, leader, "--no-space-check", status=1)
+        for _ in range(5 if options else 1):  # With the short timeout, any request can fail.
+            if "needs room" in (refusal := restore(large, leader, "--no-space-check", *options, status=1)):
+                break
+        assert f"broker {follower.id} needs room" in refusal
         leader.stop()
         leader.settings["replica.lag.time.max.ms"] = 600000  # From here on, a stall must not shrink the ISR.
         leader.start()
@@ -100,7 +104,8 @@ def test_a_follower_deletes_nothing_for_a_restore(large, source):
         cluster.settle()
         restore(large, leader)
         cluster.wait_in_sync("large")
-        assert offset(leader, "large") == offset(source, "large")
+        end = (0, offset(source, "large"))  # A follower that was still in the ISR has become the leader.
+        until(lambda: any(end in list_offsets(node, "large", [0], -1) for node in cluster.brokers), "the end offset")
         assert offset(follower, "live", 0, -2) == 0
 
 
