@@ -4,6 +4,7 @@
 #include "base/view_sort.h"
 #include "broker/config/loggers.h"
 #include "broker/security/auth.h"
+#include "core/acl/acl_default.h"
 #include "core/config.h"
 #include "core/config_login.h"
 #include "core/controller/group_config.h"
@@ -110,7 +111,7 @@ static const struct image_configs *dynamic_configs(const struct describing *d, i
 static bool is_authorizer_config(const struct config_def *def)
 {
     return view_is(config_name(def), "super.users") ||
-           view_is(config_name(def), "allow.everyone.if.no.acl.found");
+           view_is(config_name(def), ACL_DEFAULT_CONFIG);
 }
 
 /* The value that one source gives a broker config, or null. */
@@ -375,9 +376,43 @@ static void describe_if_extra(struct describing *d, struct view name, int8_t sou
     describe_extra(d, name, source);
 }
 
+static bool asks_for_acl_default(const struct describing *d)
+{
+    return d->in->resource_name.size > 0 && d->in->configuration_keys.count > 0 &&
+           wanted(d, VIEW(ACL_DEFAULT_CALLER_KEY));
+}
+
+/* See core/acl/acl_default.h. */
+static bool describe_acl_default(struct describing *d)
+{
+    struct request *request = d->request;
+    struct view given = broker_value(d, CLUSTER_SOURCE_STATIC, VIEW(ACL_DEFAULT_CONFIG));
+    bool allows = false;
+    struct view entries[][2] = {
+        {VIEW(ACL_DEFAULT_CONFIG),
+         !given.null && config_parse_bool(given, &allows) && allows ? VIEW("true") : VIEW("false")},
+        { VIEW(ACL_DEFAULT_CALLER_KEY),
+         JOIN(&request->arena,    request->principal.type,                          VIEW(":"), request->principal.name)}
+    };
+    d->out->configs.items =
+        broker_array(request, ARRAY_SIZE(entries), sizeof(*d->out->configs.items));
+    if (d->out->configs.items == NULL) return false;
+    for (size_t i = 0; i < ARRAY_SIZE(entries); i++) {
+        struct describe_configs_response_describe_configs_resource_result *out =
+            &d->out->configs.items[d->out->configs.count++];
+        entry_init(d, entries[i][0], NULL, out);
+        out->value = utf8_repair(&request->arena, entries[i][1], INT16_MAX);
+        out->config_source = CLUSTER_SOURCE_STATIC;
+        out->is_sensitive = false;
+        out->read_only = true;
+    }
+    return true;
+}
+
 /* The table's configs, and all others that are set dynamically or in the configuration file. */
 static bool describe_broker(struct describing *d)
 {
+    if (asks_for_acl_default(d)) return describe_acl_default(d);
     uint32_t count;
     const struct image_configs *own = dynamic_configs(d, CLUSTER_SOURCE_BROKER);
     const struct image_configs *all = dynamic_configs(d, CLUSTER_SOURCE_BROKER_DEFAULT);
@@ -456,7 +491,8 @@ static int16_t check_topic(struct describing *d)
 
 static int16_t check_broker(struct describing *d)
 {
-    if (!auth_allows(d->request, AUTH_DESCRIBE_CONFIGS, AUTH_CLUSTER, VIEW("kafka-cluster")))
+    enum auth_operation operation = asks_for_acl_default(d) ? AUTH_DESCRIBE : AUTH_DESCRIBE_CONFIGS;
+    if (!auth_allows(d->request, operation, AUTH_CLUSTER, VIEW("kafka-cluster")))
         return KAFKA_CLUSTER_AUTHORIZATION_FAILED;
     d->scope = CONFIG_BROKER;
     if (d->in->resource_name.size == 0) return KAFKA_NONE;

@@ -6,6 +6,7 @@
 
 #include "base/sort.h"
 #include "copy/cluster/capture.h"
+#include "copy/cluster/default_access.h"
 #include "copy/mirror/mirror.h"
 #include "copy/restore/restore.h"
 #include "core/acl/acl.h"
@@ -81,6 +82,12 @@ static int compare_acls(const void *first, const void *second)
     return 0;
 }
 
+static bool is_excluded(const struct mirror *mirror, struct view principal)
+{
+    return sasl_skip(&principal, "User:") &&
+           selection_matches(&mirror->job->options.exclude_user, principal);
+}
+
 /* A state with the selected ACLs that `from` has and `other` lacks. Both lists are sorted. */
 static struct backup_state subtract_acls(struct mirror *mirror,
                                          const struct backup_state *from,
@@ -88,10 +95,7 @@ static struct backup_state subtract_acls(struct mirror *mirror,
 {
     struct backup_state difference = {0};
     backup_foreach (acl, from->acls) {
-        struct view user = acl->principal;
-        if (sasl_skip(&user, "User:") &&
-            selection_matches(&mirror->job->options.exclude_user, user))
-            continue;
+        if (is_excluded(mirror, acl->principal)) continue;
         if (other->acls.count == 0 ||
             bsearch(acl, other->acls.items, other->acls.count, sizeof(*acl), compare_acls) == NULL)
             *BACKUP_ADD(&mirror->arena, difference.acls) = *acl;
@@ -193,65 +197,147 @@ static bool any_covers(const struct backup_state *state, struct view topic)
     return false;
 }
 
-/* DescribeConfigs does not show whether a topic without ACLs is open. */
-static void warn_about_unprotected(const struct mirror *mirror, const struct backup_state *added)
+static bool is_new(const struct mirror_topic *topic)
 {
-    backup_foreach (topic, mirror->topics)
-        if (topic->state == MIRROR_NEW && !mirror_has_copy(topic) &&
-            any_covers(&mirror->source, topic->source->name) &&
-            !any_covers(&mirror->local, topic->name) && !any_covers(added, topic->name))
-            copy_warn(
-                mirror->job,
-                "topic \"%.*s\" has ACLs only in the source; if allow.everyone.if.no.acl.found is true here, everyone can read it until you run `dohle acl add`",
-                BACKUP_TEXT(topic->name));
+    return topic->state == MIRROR_NEW && !mirror_has_copy(topic);
 }
 
-/* With --topic or --rename the operator grants the access. But a wildcard or prefixed ACL here must
- * not open a new copy to those whom the source forbids to read it. */
-static enum copy_result copy_denials(struct mirror *mirror)
+static bool denies_reading(const struct backup_acl *acl)
+{
+    return acl->permission == ACL_DENY && (acl->operation == ACL_READ || acl->operation == ACL_ALL);
+}
+
+/* A wildcard or prefixed ACL here must not open a copy to those whom the source forbids to read. */
+static void add_denials(struct mirror *mirror,
+                        struct backup_state *to,
+                        const struct mirror_topic *topic,
+                        const struct default_access *here)
+{
+    backup_foreach (acl, mirror->source.acls) {
+        struct backup_acl denial = *acl;
+        denial.operation = ACL_READ;
+        if (here->rule == DEFAULT_ACCESS_ALLOW && view_equal(acl->principal, here->caller))
+            continue; /* As in restrict_copy(), which an earlier attempt may have called. */
+        if (denies_reading(acl) && covers(acl, topic->source->name))
+            add_literal(mirror, to, denial, topic->name);
+    }
+}
+
+static struct backup_acl full_access(struct view principal, struct view topic)
+{
+    return (struct backup_acl){topic,       principal, VIEW("*"), ACL_TOPIC,
+                               ACL_LITERAL, ACL_ALL,   ACL_ALLOW};
+}
+
+/* For a copy that everyone could use, so that no grant gives anyone more. Its ACLs go into one
+ * request, because the next attempt would take a part of them for the operator's. */
+static enum copy_result restrict_copy(struct mirror *mirror,
+                                      const struct mirror_topic *topic,
+                                      struct view caller)
 {
     struct backup_state wanted = {0};
-    bool has_new = false;
-    backup_foreach (topic, mirror->topics)
-        has_new |= topic->state == MIRROR_NEW && !mirror_has_copy(topic);
-    enum copy_result result =
-        has_new ? capture_acls(&mirror->to, &mirror->arena, &mirror->local) : COPY_OK;
-    if (result != COPY_OK || !mirror->local.has_authorizer || source_hides_acls(mirror))
-        return result;
-    result = mirror_of_source(mirror, capture_acls(&mirror->from, &mirror->arena, &mirror->source));
-    if (result != COPY_OK) return result;
+    *BACKUP_ADD(&mirror->arena, wanted.acls) = full_access(caller, topic->name);
     backup_foreach (acl, mirror->source.acls) {
-        if (acl->permission != ACL_DENY ||
-            (acl->operation != ACL_READ && acl->operation != ACL_ALL))
+        struct backup_acl copy = *acl;
+        if (!covers(acl, topic->source->name) || view_equal(acl->principal, caller) ||
+            (acl->permission == ACL_ALLOW && is_excluded(mirror, acl->principal)))
             continue;
-        acl->operation = ACL_READ;
-        backup_foreach (topic, mirror->topics)
-            if (topic->state == MIRROR_NEW && !mirror_has_copy(topic) &&
-                covers(acl, topic->source->name))
-                add_literal(mirror, &wanted, *acl, topic->name);
+        /* The mirror must be able to write. */
+        if (acl->permission == ACL_DENY && view_is(acl->principal, "User:*")) {
+            if (!denies_reading(acl)) continue;
+            copy.operation = ACL_READ;
+        }
+        add_literal(mirror, &wanted, copy, topic->name);
     }
-    warn_about_unprotected(mirror, &wanted);
-    sort_acls(&mirror->local);
-    return create_missing(mirror, &wanted);
+    sort_acls(&wanted);
+    return restore_create_acls(&mirror->to, &wanted);
 }
 
-/* Whether copy_denials() of another command, such as a drill, may have made it. */
-static bool protects_renamed_copy(const struct mirror *mirror, const struct backup_acl *acl)
+/* `out` is not valid if this cluster denies by default. Hidden ACLs count as allowing nobody. */
+static enum copy_result read_source_acls(struct mirror *mirror,
+                                         enum default_access_rule here,
+                                         struct default_access *out)
 {
-    return acl->permission == ACL_DENY && acl->operation == ACL_READ &&
-           acl->resource_type == ACL_TOPIC && acl->pattern_type == ACL_LITERAL &&
-           talk_find_topic(&mirror->to.talk, acl->resource) != NULL &&
+    out->rule = DEFAULT_ACCESS_DENY;
+    mirror->source.acls.count = 0;
+    if (source_hides_acls(mirror)) return COPY_OK;
+    enum copy_result result = capture_acls(&mirror->from, &mirror->arena, &mirror->source);
+    out->rule = DEFAULT_ACCESS_ALLOW;
+    if (result == COPY_OK && mirror->source.has_authorizer && here != DEFAULT_ACCESS_DENY)
+        result = default_access_read(&mirror->from, out);
+    return mirror_of_source(mirror, result);
+}
+
+/* With --topic or --rename the operator grants the access, unless a copy would be open to all. */
+static enum copy_result protect_new_copies(struct mirror *mirror)
+{
+    struct backup_state denials = {0};
+    struct default_access here = {0}, source = {0};
+    bool has_new = false;
+    backup_foreach (topic, mirror->topics)
+        has_new |= is_new(topic);
+    enum copy_result result =
+        has_new ? capture_acls(&mirror->to, &mirror->arena, &mirror->local) : COPY_OK;
+    if (result != COPY_OK || !mirror->local.has_authorizer) return result;
+    result = default_access_read(&mirror->to, &here);
+    if (result == COPY_OK) result = read_source_acls(mirror, here.rule, &source);
+    backup_foreach (topic, mirror->topics) {
+        if (result != COPY_OK || !is_new(topic)) continue;
+        enum default_access_rule from =
+            any_covers(&mirror->source, topic->source->name) ? DEFAULT_ACCESS_DENY : source.rule;
+        enum default_access_rule to =
+            any_covers(&mirror->local, topic->name) ? DEFAULT_ACCESS_DENY : here.rule;
+        if (from == DEFAULT_ACCESS_DENY && to == DEFAULT_ACCESS_ALLOW) {
+            result = restrict_copy(mirror, topic, here.caller);
+            continue;
+        }
+        add_denials(mirror, &denials, topic, &here);
+        if (from != DEFAULT_ACCESS_ALLOW && to != DEFAULT_ACCESS_DENY &&
+            !any_covers(&denials, topic->name))
+            copy_warn(
+                mirror->job,
+                "topic \"%.*s\" may be open to more users than in the source, because a broker hides allow.everyone.if.no.acl.found; `dohle acl add` restricts it",
+                BACKUP_TEXT(topic->name));
+    }
+    sort_acls(&mirror->local);
+    return result == COPY_OK ? create_missing(mirror, &denials) : result;
+}
+
+static bool names_local_topic(const struct mirror *mirror, const struct backup_acl *acl)
+{
+    return acl->resource_type == ACL_TOPIC && acl->pattern_type == ACL_LITERAL &&
+           !view_is(acl->resource, "*") &&
            talk_find_topic(&mirror->from.talk, acl->resource) == NULL;
 }
 
-static struct backup_state extra_acls(struct mirror *mirror)
+/* Whether protect_new_copies() of another command, such as a drill, may have made it. That command
+ * may be about to create the topic. */
+static bool protects_renamed_copy(const struct mirror *mirror,
+                                  const struct backup_acl *acl,
+                                  const struct default_access *here)
 {
-    struct backup_state extra = subtract_acls(mirror, &mirror->local, &mirror->source);
+    if (!names_local_topic(mirror, acl)) return false;
+    bool exists = talk_find_topic(&mirror->to.talk, acl->resource) != NULL;
+    if (here->rule != DEFAULT_ACCESS_ALLOW)
+        return exists && acl->permission == ACL_DENY && acl->operation == ACL_READ;
+    struct backup_acl own = full_access(here->caller, acl->resource);
+    return exists || bsearch(&own, mirror->local.acls.items, mirror->local.acls.count, sizeof(own),
+                             compare_acls) != NULL;
+}
+
+static enum copy_result find_extra_acls(struct mirror *mirror, struct backup_state *extra)
+{
+    struct default_access here = {0};
+    bool has_candidate = false;
     uint32_t kept = 0;
-    backup_foreach (acl, extra.acls)
-        if (!protects_renamed_copy(mirror, acl)) extra.acls.items[kept++] = *acl;
-    extra.acls.count = kept;
-    return extra;
+    *extra = subtract_acls(mirror, &mirror->local, &mirror->source);
+    backup_foreach (acl, extra->acls)
+        has_candidate |= names_local_topic(mirror, acl);
+    enum copy_result result = has_candidate ? default_access_read(&mirror->to, &here) : COPY_OK;
+    backup_foreach (acl, extra->acls)
+        if (!protects_renamed_copy(mirror, acl, &here)) extra->acls.items[kept++] = *acl;
+    extra->acls.count = kept;
+    return result;
 }
 
 /* It adds DENY entries first and deletes them last, so that an exception is never missing. */
@@ -270,7 +356,9 @@ static enum copy_result copy_acls(struct mirror *mirror)
     sort_acls(local);
     struct backup_state missing = subtract_acls(mirror, source, local);
     if (mirror->promoted_count > 0) return copy_topic_acls(mirror, &missing);
-    struct backup_state extra = extra_acls(mirror);
+    struct backup_state extra;
+    result = find_extra_acls(mirror, &extra);
+    if (result != COPY_OK) return result;
     bool deletes = selection_matches(&mirror->job->options.delete_extra, VIEW("acls"));
     if ((missing.acls.count > 0 && mirrors_another_cluster(mirror)) ||
         (deletes && extra.acls.count > 0 && refuses_deletion(mirror)))
@@ -342,7 +430,7 @@ static enum copy_result copy_quotas(struct mirror *mirror)
 
 enum copy_result mirror_copy_access(struct mirror *mirror)
 {
-    if (!mirror_has_whole_cluster(mirror->job)) return copy_denials(mirror);
+    if (!mirror_has_whole_cluster(mirror->job)) return protect_new_copies(mirror);
     if (mirror->promoted_count > 0) return copy_acls(mirror);
     if (mirror->job->options.delete_extra.count > 0 && mirrors_another_cluster(mirror))
         return COPY_FAILED;

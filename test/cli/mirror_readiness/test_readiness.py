@@ -22,7 +22,7 @@ from topic_calls import values_of
 from topic_client import create, delete, fetch, produce_errors
 
 SETTINGS = {**SMALL, "offsets.topic.replication.factor": 1, "dohle.shards": 1}
-TOPIC_AUTHORIZATION_FAILED, POLICY_VIOLATION = 29, 44
+TOPIC_AUTHORIZATION_FAILED, CLUSTER_AUTHORIZATION_FAILED, POLICY_VIOLATION = 29, 31, 44
 SYNCED, FOLLOWED, SURVEYED, GROUPS, ACLS = 1, 11, 12, 14, 15  # Words of a checkpoint.
 
 
@@ -333,7 +333,9 @@ def test_a_renamed_copy_keeps_its_denials():
         prod.start().create_topic("orders", 1, 1)
         prod.grant(acl("alice", "Read Topic *"))
         standby.start()
-        assert "has ACLs only in the source" in run("-t", "orders")
+        assert "warning" not in run("-t", "orders")
+        standby.settle()
+        assert "orders" not in dohle("acl", "list", "-b", standby[1].address)
         prod.grant(acl("alice", "Read Topic orders", deny=True))
         run()
         assert "warning" not in run("-t", "orders", "--rename", "orders=drill") + run("--delete-extra", "acls")
@@ -344,6 +346,56 @@ def test_a_renamed_copy_keeps_its_denials():
         standby.settle()
         run("--delete-extra", "acls")
         until(lambda: "drill" not in dohle("acl", "list", "-b", standby[1].address), "the ACL's deletion")
+
+
+def login_of(cluster, user, directory):
+    """The address and the properties file."""
+    path = directory / user
+    path.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username={user}\nsasl.password={PASSWORD}\n")
+    return SimpleNamespace(address=f"127.0.0.1:{cluster[1].sasl_ports[0]}"), path
+
+
+def readers(cluster, topic):
+    cluster.settle()
+    errors = {}
+    for user in ("alice", "bob"):
+        with cluster.login(user) as connection:
+            errors[user] = fetch(connection, topic)["ErrorCode"]
+    return [user for user, error in errors.items() if error != TOPIC_AUTHORIZATION_FAILED]
+
+
+@pytest.mark.parametrize("source_allows", ["true", "false"])
+def test_a_standby_that_allows_everyone_restricts_new_copies(source_allows, tmp_path):
+    setting = "allow.everyone.if.no.acl.found"
+    with Secured(settings=SETTINGS | {setting: source_allows}) as prod, Secured(settings=SETTINGS | {setting: "true"}) as standby:
+        prod.start()
+        for topic in ("orders", "news", "plain", "own"):
+            prod.create_topic(topic, 1, 1)
+        prod.kcat("-P", "-t", "orders", data=b"secret\n")
+        prod.grant(acl("alice", "Read Topic o", prefixed=True), acl("*", "Write Topic orders", deny=True),
+                   acl("*", "Read Topic news"), acl("alice", "All Topic news", deny=True), acl("admin", "All Cluster"))
+        standby.start().grant(acl("carol", "Alter Cluster"), acl("carol", "AlterConfigs Cluster"),
+                              acl("carol", "All Topic copy.own"), acl("bob", "Read Topic copy.own"))
+        address, login = login_of(standby, "carol", tmp_path)
+        mirror("run", prod[1], address, "-F", login, "--once", "--rename", "*=copy.*")
+        expected = {"orders": ["alice"], "news": ["bob"], "own": ["bob"], "plain": ["alice", "bob"] if source_allows == "true" else []}
+        assert {topic: readers(standby, f"copy.{topic}") for topic in expected} == expected
+        mirror("promote", prod[1], address, "-F", login, "--yes", "-t", "orders", "--rename", "*=copy.*")
+        assert contents(standby[1], "copy.orders") == contents(prod[1], "orders")
+
+        prod.grant(acl("bob", "DescribeConfigs Topic news"))
+        address, login = login_of(prod, "bob", tmp_path)
+        assert "may not read the source's ACLs" in mirror("run", address, standby[1], "--from-config", login, "--once", "-t", "news", "--skip", "groups")
+        assert readers(standby, "news") == []
+
+        mirror("run", prod[1], standby[1], "--once", "--delete-extra", "acls", "--exclude-topic", "copy.*")
+        assert {topic: readers(standby, f"copy.{topic}") for topic in expected} == expected
+
+        def describe(user, *keys):
+            return standby.ask(user, "DescribeConfigs", 4, {"Resources": [{"ResourceType": 4, "ResourceName": "1", "ConfigurationKeys": list(keys)}]})["Results"][0]
+
+        assert [config["Value"] for config in describe("admin", setting)["Configs"]] == [None]
+        assert describe("bob", "dohle.caller.principal")["ErrorCode"] == CLUSTER_AUTHORIZATION_FAILED
 
 
 def test_a_demotion_names_the_topics_that_never_reached_the_standby(prod, standby):
