@@ -36,6 +36,7 @@ struct producer {
     bool commit, sent_large_batch;
     int64_t added_at;  /* The metadata offset when the batch's partition was added. */
     bool stale_leader; /* The last Produce went to a broker that had not applied it. */
+    bool stale_add;    /* The last AddPartitionsToTxn went to a deposed coordinator. */
     struct batch_plan {
         uint32_t partition, count;
         struct chance content; /* A retry draws the same records from it. */
@@ -144,7 +145,10 @@ static void send_to_coordinator(struct producer *self, int16_t api, const void *
     int32_t node_id = self->type == KEYED_TRANSACTIONAL
                           ? actor_coordinator(actor, ACTOR_TRANSACTION, actor->name)
                           : world_any_broker(actor->world, &actor->chance);
-    if (node_id != 0) actor_send(actor, node_id, api, 3, request);
+    if (node_id == 0) return;
+    if (api == API_ADD_PARTITIONS_TO_TXN)
+        self->stale_add = inspect_uses_deposed_coordinator(actor->world, node_id);
+    actor_send(actor, node_id, api, 3, request);
 }
 
 static void send_init(struct producer *self)
@@ -211,13 +215,13 @@ static void step(struct actor *actor)
 /* A timeout ends the producer's epoch. A leader that has deleted the producer's batches accepts any
  * sequence, also that of a delayed retry, and then rejects the next one. A leader with old metadata
  * may verify the batch with a former coordinator, which does not know that the partition was added.
- */
+ * A former coordinator also confirms a partition of a transaction that its successor has ended. */
 static bool succeeded(struct producer *self, int16_t error)
 {
     bool fenced = error == KAFKA_PRODUCER_FENCED || error == KAFKA_INVALID_PRODUCER_EPOCH ||
                   error == KAFKA_INVALID_TXN_STATE || error == KAFKA_INVALID_PRODUCER_ID_MAPPING;
-    bool unverified =
-        error == KAFKA_TRANSACTION_ABORTABLE && self->state == PRODUCE && self->stale_leader;
+    bool unverified = error == KAFKA_TRANSACTION_ABORTABLE && self->state == PRODUCE &&
+                      (self->stale_leader || self->stale_add);
     bool forgotten = error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER &&
                      keyed_partition(self->actor.world, self->batch.partition)->start > 0;
     if (!((fenced || unverified) && self->type == KEYED_TRANSACTIONAL) && !forgotten)
