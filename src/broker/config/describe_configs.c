@@ -388,11 +388,13 @@ static bool describe_acl_default(struct describing *d)
     struct request *request = d->request;
     struct view given = broker_value(d, CLUSTER_SOURCE_STATIC, VIEW(ACL_DEFAULT_CONFIG));
     bool allows = false;
+    struct view setting =
+        !given.null && config_parse_bool(given, &allows) && allows ? VIEW("true") : VIEW("false");
+    struct view caller =
+        JOIN(&request->arena, request->principal.type, VIEW(":"), request->principal.name);
     struct view entries[][2] = {
-        {VIEW(ACL_DEFAULT_CONFIG),
-         !given.null && config_parse_bool(given, &allows) && allows ? VIEW("true") : VIEW("false")},
-        { VIEW(ACL_DEFAULT_CALLER_KEY),
-         JOIN(&request->arena,    request->principal.type,                          VIEW(":"), request->principal.name)}
+        {VIEW(ACL_DEFAULT_CONFIG),     setting},
+        {VIEW(ACL_DEFAULT_CALLER_KEY), caller }
     };
     d->out->configs.items =
         broker_array(request, ARRAY_SIZE(entries), sizeof(*d->out->configs.items));
