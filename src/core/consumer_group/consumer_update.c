@@ -174,7 +174,7 @@ static enum groups_result update_applied(struct group_followup *followup,
     if (result != GROUPS_OK) return result;
     struct engine_group *group = engine_group_find(f->groups, &consumer_group_type, f->group_id);
     assert(group != NULL);
-    if (followup->converts)
+    if (followup->converts != NULL)
         list_foreach (link, &group->base.member_list)
             engine_member_renew(engine_member_at(link), step->now_ms);
     set_timers(engine_member_find(group, f->member_id), f);
@@ -185,7 +185,8 @@ void consumer_update_finish(struct consumer_update *u)
 {
     const struct engine_heartbeat *h = &u->h;
     struct consumer_followup f = {
-        .base = {.applied = update_applied, .converts = u->upgraded},
+        .base.applied = update_applied,
+        .base.converts = u->upgraded ? groups_find(h->groups, h->group_id) : NULL,
         .groups = h->groups,
         .group_id = h->group_id,
         .member_id = h->member_id,

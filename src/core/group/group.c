@@ -248,7 +248,7 @@ void group_reset(struct group *group, const struct group_type *type)
 void group_forget(struct group *group)
 {
     const struct group_followup *followup = group->groups->followup;
-    bool keeps_history = followup != NULL && followup->converts;
+    bool keeps_history = followup != NULL && followup->converts != NULL;
     if (group->offsets.count == 0 && !keeps_history)
         group_free(group);
     else

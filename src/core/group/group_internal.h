@@ -71,7 +71,8 @@ struct group_followup {
                                   enum groups_result result);
     /* Undo the step. NULL: there is nothing to undo. */
     void (*failed)(struct group_followup *followup, enum kafka_error error);
-    bool converts; /* The records delete the group and recreate it with another type. */
+    /* The group that the records delete and recreate in place with another type; NULL: none. */
+    struct group *converts;
 };
 
 struct groups {

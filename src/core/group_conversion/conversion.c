@@ -230,7 +230,7 @@ bool conversion_downgrade(struct consumer_group *group,
         step->arena->failed = true;
     group_draft_free(draft);
     *followup = (struct downgrade_followup){
-        .base = {downgrade_applied, downgrade_failed, .converts = true},
+        .base = {downgrade_applied, downgrade_failed, .converts = base},
         .groups = base->groups,
         .group_id = base->id, /* The group is converted in place. */
         .member_id = joining == NULL ? VIEW_NULL : joining->h.member_id,

@@ -431,6 +431,56 @@ static void downgrade(void **state) /* T104 */
     assert_int_equal(got.count, 2);
 }
 
+/* Connection 7 has input that has been waiting since the time in `context`. */
+static int64_t blocked_watermark(void *context, uint64_t connection_id, struct view group_id)
+{
+    return connection_id == 7 ? *(const int64_t *)context : INT64_MAX;
+}
+
+static void beat_on_connection_7(struct crig *rig, const char *id, int32_t generation)
+{
+    struct group_heartbeat in = {VIEW("g"), view_of_string(id), VIEW_NULL, generation, rig->now, 7};
+    assert_int_equal(group_heartbeat(rig->groups, &in), KAFKA_NONE);
+}
+
+/* Whether the member outlasts its session and rebalance timeouts. */
+static bool outlasts_timeouts(struct crig *rig, const char *id, int64_t blocked_ms)
+{
+    rig->now += 11000;
+    for (;;) {
+        struct step step;
+        crig_begin(rig, &step, 0);
+        step.watermark = blocked_watermark;
+        step.watermark_context = &blocked_ms;
+        if (!groups_tick(rig->groups, &step)) break;
+        crig_commit(rig, &step);
+    }
+    return group_find_member(crig_group(rig), view_of_string(id)) != NULL;
+}
+
+static void waiting_input_postpones_timeouts_after_an_upgrade(void **state)
+{
+    struct crig *rig = *state;
+    crig_topic(rig, "foo", 2);
+    const char *id = classic(rig, foo_0(rig));
+    beat_on_connection_7(rig, id, 1);
+    crig_join(rig, "M", "foo");
+    assert_non_null(crig_consumer(rig));
+    assert_true(outlasts_timeouts(rig, id, rig->now));
+    assert_false(outlasts_timeouts(rig, id, INT64_MAX));
+}
+
+static void waiting_input_postpones_timeouts_after_a_downgrade(void **state)
+{
+    struct crig *rig = *state;
+    const char *id = mixed(rig);
+    beat_on_connection_7(rig, id, 3);
+    crig_beat(rig, "N", (struct crig_beat){.epoch = -1});
+    assert_null(crig_consumer(rig));
+    assert_true(outlasts_timeouts(rig, id, rig->now));
+    assert_false(outlasts_timeouts(rig, id, INT64_MAX));
+}
+
 static void eviction(void **state) /* T169, 13.5 */
 {
     struct crig *rig = *state;
@@ -577,6 +627,8 @@ int main(void)
         CASE(upgrade_answers_who_waits),
         CASE(no_upgrade),
         CASE(downgrade),
+        CASE(waiting_input_postpones_timeouts_after_an_upgrade),
+        CASE(waiting_input_postpones_timeouts_after_a_downgrade),
         CASE(eviction),
         CASE(eviction_stays),
         CASE(static_downgrade),

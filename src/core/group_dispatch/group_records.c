@@ -57,10 +57,46 @@ enum groups_result groups_load(struct groups *groups,
     return apply_record(groups, arena, &record, place);
 }
 
+/* A conversion recreates the members from records. Their timers must go on waiting for the input
+ * of their connections, which no record has. */
+struct saved_connections {
+    struct saved_connections *next;
+    struct view member_id;
+    uint64_t connections[2];
+};
+
+static enum groups_result save_connections(const struct group *group,
+                                           struct arena *arena,
+                                           struct saved_connections **list)
+{
+    list_foreach (link, &group->member_list) {
+        const struct group_member *member = container_of(link, struct group_member, link);
+        struct saved_connections *saved = arena_get(arena, sizeof(*saved));
+        if (saved == NULL) return GROUPS_E_MEMORY;
+        saved->next = *list;
+        saved->member_id = arena_copy(arena, member->id);
+        memcpy(saved->connections, member->connections, sizeof(saved->connections));
+        *list = saved;
+    }
+    return arena->failed ? GROUPS_E_MEMORY : GROUPS_OK;
+}
+
+static void restore_connections(struct group *group, const struct saved_connections *saved)
+{
+    for (; saved != NULL; saved = saved->next) {
+        struct group_member *member = group_find_member(group, saved->member_id);
+        if (member != NULL)
+            memcpy(member->connections, saved->connections, sizeof(saved->connections));
+    }
+}
+
 enum groups_result groups_apply(struct groups *groups, const struct step *step, int64_t offset)
 {
     struct group_followup *followup = groups->followup;
-    enum groups_result result = GROUPS_OK;
+    struct group *converted = followup == NULL ? NULL : followup->converts;
+    struct saved_connections *saved = NULL;
+    enum groups_result result =
+        converted == NULL ? GROUPS_OK : save_connections(converted, step->arena, &saved);
     for (uint32_t i = 0; i < step->record_count && result == GROUPS_OK; i++) {
         const struct step_record *record = &step->records[i];
         struct groups_place place = {.offset = offset + i, .producer_id = -1};
@@ -71,6 +107,7 @@ enum groups_result groups_apply(struct groups *groups, const struct step *step, 
     groups->followup = NULL;
     if (followup != NULL && followup->applied != NULL)
         result = followup->applied(followup, step, result);
+    if (result == GROUPS_OK) restore_connections(converted, saved);
     assert(result == GROUPS_OK || result == GROUPS_E_MEMORY); /* A step writes valid records. */
     return result;
 }
