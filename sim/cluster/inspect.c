@@ -62,6 +62,22 @@ static bool replaces_deleted_damage(const struct world *world,
            batch_crc_valid(header, batch);
 }
 
+/* The position of the first intact batch that reaches `offset`, or else 0. */
+static uint32_t search_batch(struct view segment, int64_t offset)
+{
+    for (uint32_t at = 0; at < segment.size; at++) {
+        struct batch_scan scan = batch_scan_of(view_of(segment.data + at, segment.size - at));
+        struct batch_header header;
+        struct view batch;
+        if (!batch_next(&scan, &header, &batch) ||
+            batch_check(batch, BATCH_CHECK_CRC, &header) != RECORD_OK)
+            continue;
+        if (batch_last_offset(&header) >= offset) return at;
+        at += batch.size - 1;
+    }
+    return 0;
+}
+
 static void verify_segment(struct world *world,
                            const struct server *server,
                            struct world_partition *partition,
@@ -71,9 +87,13 @@ static void verify_segment(struct world *world,
 {
     struct ledger *ledger = &partition->ledger;
     struct world_replica *replica = &partition->replicas[server->id - 1];
-    struct batch_scan scan = batch_scan_of(storage_peek_segment(server->base.machine, log, base));
+    struct view segment = storage_peek_segment(server->base.machine, log, base);
+    struct batch_scan scan = batch_scan_of(segment);
     struct batch_header header;
     struct view batch;
+    /* Recovery keeps an incomplete batch of deleted records, and the log goes on after it. */
+    if (world->counts[FAULT_DAMAGE] > 0 && base < log->start && replica->verified >= log->start)
+        scan.at = search_batch(segment, log->start);
     replica->segment_base = base;
     while (batch_next(&scan, &header, &batch) && header.base_offset < end) {
         if (batch_last_offset(&header) < replica->verified) continue;

@@ -75,6 +75,30 @@ static void torn_tail_is_cut(void **state)
     }
 }
 
+/* The length of the incomplete batch leads into the batches that are appended after it. */
+static void an_incomplete_deleted_batch_hides_no_later_one(void **state)
+{
+    struct rig *rig = *state;
+    rig_fill(rig, rig_log(rig), 5, 200);
+    log_set_high_watermark(rig_log(rig), 5);
+    assert_int_equal(log_delete_records(rig_log(rig), 5), LOG_OK);
+    rig_stop(rig);
+    char path[128];
+    (void)snprintf(path, sizeof(path), "%s/t-0/00000000000000000000.log", rig->dir);
+    assert_int_equal(truncate(path, 700), 0);
+    for (int round = 1; round <= 4; round++) {
+        rig_start(rig);
+        struct log *log = rig_log(rig);
+        assert_int_equal(log_start(log), 5);
+        rig_fill(rig, log, 3, 100);
+        assert_int_equal(rig_read_all(rig, log, 5), round * 3);
+        if (round == 2)
+            rig_stop(rig);
+        else
+            rig_crash(rig);
+    }
+}
+
 /* Case 75: damage above the recovery point cuts the log there. */
 static void flipped_byte(void **state)
 {
@@ -383,6 +407,7 @@ int main(void)
         LOG_TEST(clean_stop_and_start),
         LOG_TEST(crash_and_recovery),
         LOG_TEST(torn_tail_is_cut),
+        LOG_TEST(an_incomplete_deleted_batch_hides_no_later_one),
         LOG_TEST(flipped_byte),
         LOG_TEST(bad_indexes_are_made_anew),
         LOG_TEST(epochs_of_before_the_recovery_point),
