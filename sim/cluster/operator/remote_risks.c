@@ -114,6 +114,17 @@ bool remote_risks_damaged(const struct world *world, const char *key)
     return false;
 }
 
+/* Whether a replica, which may be down now, has begun its last check of the copy. */
+static bool was_checked(const struct world *world, const struct tier_parsed_key *parsed)
+{
+    for (uint32_t log = 0; log < HISTORY_LOGS_MAX; log++) {
+        const struct remote_checked *checked = &world->mistakes.risks.checked[log];
+        if (uuid_equal(checked->topic_id, parsed->partition.topic_id))
+            return checked->end > parsed->offset_first;
+    }
+    return false;
+}
+
 /* Whether every running replica still has the segment's records, and has not begun its last check
  * of the copy. No broker could prevent a loss by later damage. */
 static bool replicas_can_notice(const struct world *world, const struct tier_parsed_key *parsed)
@@ -127,7 +138,8 @@ static bool replicas_can_notice(const struct world *world, const struct tier_par
         if (!log_is_ready(log) || !log_is_tiered(log) ||
             MAX(log->local_start, log->recheck.wanted_end) > parsed->offset_first)
             return false;
-        holders++;
+        /* A replica that has yet to fetch the records cannot stand in for one that is down. */
+        holders += log->end > parsed->offset_first || !was_checked(world, parsed);
     }
     return holders > 0;
 }
