@@ -12,7 +12,8 @@ static inline bool unclean_election_follows(const struct replica *replica, int64
     const struct image_partition *partition = replica_metadata(replica);
     if (partition == NULL) return false;
     int32_t epoch = log_epoch_at(replica->log, offset);
-    /* The leader has every record of its own epoch, so this one is corrupt and may be any. */
-    if (epoch >= partition->leader_epoch) epoch = 0;
+    /* The leader has every record of its own epoch, so this one is corrupt and may be any.
+     * That stays so after the controller has raised the partition's epoch above it. */
+    if (epoch >= partition->leader_epoch || epoch == replica->unknown_epoch) epoch = 0;
     return epoch < partition->unclean_epoch_max;
 }

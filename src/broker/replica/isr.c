@@ -269,6 +269,7 @@ static bool add_replica(struct alter *alter, struct replica *replica)
 {
     if (is_ahead_of_metadata(replica)) {
         if (!add_raise(alter, replica)) return false;
+        replica->unknown_epoch = log_epoch_latest(replica->log);
         list_remove(&replica->isr);
         return true;
     }

@@ -95,6 +95,7 @@ struct replica {
     uint32_t schema_rules_seen;     /* config_changes was this. */
     uint32_t config_epoch;          /* replicas.config_epoch when the log was last configured. */
     int32_t in_sync_epoch;          /* See isr_history_removal_is_verified(); 0: unknown. */
+    int32_t unknown_epoch;          /* Of its log, which the metadata had not reached; or 0. */
     int64_t acked_end;              /* End offset of acknowledged records, including acks=0. */
     uint64_t awaited_room_bytes;    /* What its copy needs below the disk limit, or 0. */
     struct repair repair;
