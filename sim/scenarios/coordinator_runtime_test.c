@@ -5,8 +5,10 @@
 
 #include "broker/broker.h"
 #include "broker/controller/controller.h"
-#include "broker/coordinator/coordinator.h"
+#include "broker/coordinator/coordinator_inside.h"
+#include "broker/group/group_coordinator.h"
 #include "broker/metadata/metadata.h"
+#include "broker/transaction/transaction_inside.h"
 #include "gen/partition_change_record.h"
 #include "sim/scenarios/stage.h"
 
@@ -340,6 +342,44 @@ static void refuses_appends_below_minimum_isr(void **state)
     image_undo(node->image, node->image_offset);
 }
 
+static void expect_list(struct stage *stage, const char *api, enum kafka_error error)
+{
+    static const char field[] = "'errorCode':";
+    io_wake(stage->cluster.io);
+    call(stage, api, "{}");
+    const char *found = strstr(client_caller_answer(stage->caller), field);
+    assert_non_null(found);
+    assert_int_equal(strtol(found + strlen(field), NULL, 10), error);
+}
+
+static void list_while_unloaded(struct stage *stage, const char *api, struct coordinator_part *part)
+{
+    const int64_t backoff_ms = 20000; /* Longer than a call. */
+    expect_list(stage, api, KAFKA_NONE);
+    coordinator_part_reload(part);
+    shard_timer_set(part->node->shard, &part->retry_timer, io_now_ms(part->node->io) + backoff_ms);
+    expect_list(stage, api, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    stage_pass(stage, backoff_ms);
+    expect_list(stage, api, KAFKA_NONE);
+    coordinator_part_fail(part, "a record is corrupt");
+    expect_list(stage, api, KAFKA_COORDINATOR_NOT_AVAILABLE);
+}
+
+static void list_groups_fails_on_an_unloaded_leader(void **state)
+{
+    struct stage *stage = *state;
+    struct coordinator *groups = group_coordinator(stage->cluster.node->peers[0]);
+    list_while_unloaded(stage, "ListGroups 4", coordinator_at(groups, 1));
+}
+
+static void list_transactions_fails_on_an_unloaded_leader(void **state)
+{
+    struct stage *stage = *state;
+    struct coordinator *transactions = transaction_coordinator(stage->cluster.node->peers[0]);
+    call(stage, "FindCoordinator 3", "{'key': 't', 'keyType': 1}");
+    list_while_unloaded(stage, "ListTransactions 0", coordinator_at(transactions, 1));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -352,6 +392,8 @@ int main(void)
         TEST(corrupt_partition_stays_unloaded_until_recreated),
         TEST(topic_is_recreated_smaller_during_a_read),
         TEST(refuses_appends_below_minimum_isr),
+        TEST(list_groups_fails_on_an_unloaded_leader),
+        TEST(list_transactions_fails_on_an_unloaded_leader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

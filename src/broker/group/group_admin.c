@@ -4,6 +4,7 @@
  * Each may touch many coordinator partitions. The response is built in slices, every part of it is
  * deferred by its partition, and the last part to be released sends it. */
 #include "broker/broker.h"
+#include "broker/coordinator/coordinator_listing.h"
 #include "broker/group/group_coordinator.h"
 #include "broker/group/group_share.h"
 #include "broker/group/group_timeline.h"
@@ -472,14 +473,14 @@ static void list_one(struct gather *gather, const struct group_listed *listed)
 /* How many places the answer needs, and whether it can be given. */
 static enum kafka_error list_count(struct coordinator *coordinator, uint32_t *parts, size_t *groups)
 {
-    struct coordinator_part *part;
     if (coordinator == NULL) return KAFKA_COORDINATOR_NOT_AVAILABLE;
-    for (*parts = 0; (part = coordinator_at(coordinator, *parts)) != NULL; (*parts)++) {
-        enum kafka_error error = coordinator_status(part);
+    for (*parts = 0;; (*parts)++) {
+        struct coordinator_part *part = coordinator_at(coordinator, *parts);
+        enum kafka_error error = coordinator_listing_status(coordinator, part);
         if (error == KAFKA_NONE) *groups += groups_count(group_coordinator_groups(part));
         if (error != KAFKA_NONE && error != KAFKA_NOT_COORDINATOR) return error;
+        if (part == NULL) return KAFKA_NONE;
     }
-    return KAFKA_NONE;
 }
 
 static void list_fail(struct gather_part *part, enum kafka_error error)

@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "broker/coordinator/coordinator_listing.h"
 #include "broker/replica/replica_request.h"
 #include "broker/security/auth.h"
 #include "broker/transaction/transaction_inside.h"
@@ -112,12 +113,12 @@ static void list_next(struct request *request)
     struct coordinator *coordinator = transaction_coordinator(node_of(request->shard));
     while (listing->response.error_code == KAFKA_NONE && !request->arena.failed) {
         struct coordinator_part *part = coordinator_at(coordinator, listing->part_next++);
-        if (part == NULL) {
+        enum kafka_error status = coordinator_listing_status(coordinator, part);
+        if (part == NULL && status == KAFKA_NOT_COORDINATOR) {
             if (in->producer_id_filters.count == 0 && in->transactional_id_pattern.size == 0) break;
             io_compute(request->shard->io, &listing->job, IO_COMPUTE_LONG, filter_run, listing);
             return;
         }
-        enum kafka_error status = coordinator_status(part);
         if (status == KAFKA_NONE) {
             copy_partition(listing, coordinator_machine(part));
             coordinator_hold(part, &listing->hold);
