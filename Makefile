@@ -47,13 +47,14 @@ DOHLE_DEBUG_INFO ?= -g1
 OPT     ?= $(if $(SAN)$(TSAN),-O1 -g1,$(SPEED) $(DOHLE_DEBUG_INFO) $(HARDEN))
 # These mostly wait for a server, a disk or a person, so their size matters more than their speed.
 # Their unwind tables are part of the debug information.
-SMALL    = admin check client console copy http log/healing registry schemas security/sasl tier \
+SMALL    = admin check client console copy http log/healing log/replica registry schemas security/sasl security/tls tier \
            $(addprefix broker/,audit clock config fault healing monitoring problems provision raft registry settings telemetry tier) \
            $(addprefix core/,balance raft registry streams_group telemetry) \
            $(addprefix cli/,admin backup client diagnose log mirror node program repair schema server testing tier top wire)
 $(patsubst %,$(B)/src/%/%.o,$(SMALL)): private SPEED = -Os -fno-asynchronous-unwind-tables
-# Schema validation runs for every record.
+# Schema validation runs for every record, and a TLS session for every request.
 $(B)/src/schemas/data/%.o: private SPEED = -O2
+$(B)/src/security/tls/tls_session.o: private SPEED = -O2
 SPEED    = -O2
 # Some compilers define _FORTIFY_SOURCE themselves.
 HARDEN   = -fPIE -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
