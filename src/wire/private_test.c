@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "gen/tags/activity.h"
+#include "gen/tags/console_session.h"
 #include "gen/tags/disk_report.h"
 #include "gen/tags/expected_offset.h"
 #include "gen/tags/failover_report.h"
@@ -121,6 +122,16 @@ static void small_values_have_the_released_bytes(void **state)
     check(&wire_private_mirrored_deletion, NULL, "dd4e00", "0+");
     check(&wire_private_expected_offset, &(int64_t){258}, "de4e08 0000000000000102", "8+");
     check(&wire_private_from_config_tool, NULL, "df4e00", "0+");
+    check(&wire_private_console_session_request,
+          &(struct console_session_request){
+              .action = 2, .owner = 3, .revision = 4, .ciphertext = VIEW("a")},
+          "e54e22 02 00000000000000000000000000000000 0000000000000003 0000000000000004 61", "33+");
+    check(
+        &wire_private_console_session,
+        &(struct console_session){
+            .owner = 3, .revision = 4, .expiry_ms = 5, .ciphertext = VIEW("a")},
+        "e54e29 00000000000000000000000000000000 0000000000000003 0000000000000004 0000000000000005 61",
+        "40+");
     check(&wire_private_formation_member, &(int32_t){258}, "994e04 00000102", "4+");
     check(&wire_private_fetch_ahead, &(uint32_t){UINT32_MAX}, "a94e04 ffffffff", "4+");
     check(&wire_private_wall_clock, &(int64_t){258}, "974e08 0000000000000102", "8+");

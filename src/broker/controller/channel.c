@@ -8,6 +8,8 @@
 #include "broker/outbound.h"
 #include "broker/raft/raft.h"
 #include "core/config.h"
+#include "gen/allocate_producer_ids_request.h"
+#include "gen/tags/console_session.h"
 #include "net/listener.h"
 
 #define DEFAULT_TIMEOUT_MS 60000
@@ -15,7 +17,7 @@
 #define RETRY_MIN_MS       5
 #define RETRY_MAX_MS       200
 
-enum queue_kind { QUEUE_HEARTBEAT, QUEUE_BROKER, QUEUE_FORWARDING, QUEUE_COUNT };
+enum queue_kind { QUEUE_HEARTBEAT, QUEUE_BROKER, QUEUE_FORWARDING, QUEUE_CONSOLE, QUEUE_COUNT };
 
 /* The calls of one connection. Only the first is ever in flight. */
 struct channel_queue {
@@ -277,6 +279,10 @@ static enum queue_kind queue_for(const struct controller_call *call)
     if (channel_enveloped(call) || call->api_key == API_CREATE_TOPICS) return QUEUE_FORWARDING;
     if (call->api_key == API_BROKER_HEARTBEAT || call->api_key == API_BROKER_REGISTRATION)
         return QUEUE_HEARTBEAT;
+    if (call->api_key == API_ALLOCATE_PRODUCER_IDS &&
+        console_session_request_present(
+            ((const struct allocate_producer_ids_request *)call->in)->tags))
+        return QUEUE_CONSOLE;
     return QUEUE_BROKER;
 }
 

@@ -2,8 +2,8 @@
  *
  * A call goes to this node's controller while that is active, and otherwise to the leader of the
  * metadata quorum. It is sent again after NOT_CONTROLLER, a lost connection or a change of leader,
- * until its timeout. Heartbeats, the broker's other requests and forwarded requests each have their
- * own connection, opened on first use, so that none waits for another.
+ * until its timeout. Heartbeats, the broker's other requests, forwarded requests and console
+ * sessions each have their own connection, opened on first use, so that none waits for another.
  *
  * A response can arrive before the metadata that it reports. CreateTopics, DeleteTopics and
  * AssignReplicasToDirs then wait up to 2 s for this node's image.

@@ -7,9 +7,12 @@
 #include "broker/api_error.h"
 #include "broker/controller/controller_inside.h"
 #include "broker/security/api_checks.h"
+#include "core/controller/cluster_console.h"
 #include "core/raft/quorum_answer.h"
 #include "gen/add_raft_voter_request.h"
 #include "gen/add_raft_voter_response.h"
+#include "gen/allocate_producer_ids_request.h"
+#include "gen/allocate_producer_ids_response.h"
 #include "gen/broker_heartbeat_request.h"
 #include "gen/broker_heartbeat_response.h"
 
@@ -32,6 +35,29 @@ enum step_result controller_step_heartbeat(struct controller *c,
             out->is_caught_up ? "caught up" : "behind", out->is_fenced ? "fenced" : "unfenced",
             out->should_shut_down ? ", shutdown approved" : "");
     return result;
+}
+
+/* The request also carries the console's sessions. Only a logout may use a full disk's reserve. */
+enum step_result controller_step_producer_ids(struct controller *c,
+                                              struct step *step,
+                                              const void *request,
+                                              void *response)
+{
+    const struct allocate_producer_ids_request *in = request;
+    struct allocate_producer_ids_response *out = response;
+    struct console_session_request wanted;
+    struct console_session session;
+    if (!console_session_request_read(in->tags, &wanted))
+        return cluster_allocate_producer_ids(c->cluster, step, in, out);
+    wire_defaults(&wire_allocate_producer_ids_response, out);
+    if (wanted.ciphertext.size > 0 && logs_dir_full(c->node->logs, c->node->options.metadata_dir)) {
+        out->error_code = KAFKA_UNKNOWN_SERVER_ERROR;
+        return STEP_DONE;
+    }
+    if (cluster_console_step(cluster_image(c->cluster), step, &wanted, &session) != STEP_DONE)
+        return STEP_E_MEMORY;
+    out->tags = console_session_encode(step->arena, &session);
+    return out->tags.null ? STEP_E_MEMORY : STEP_DONE;
 }
 
 /* What is committed, as every read. */

@@ -31,11 +31,12 @@ enum image_kind {
     IMAGE_TOPIC,
     IMAGE_PARTITION,
     IMAGE_CONFIGS,      /* All overrides of one resource. */
-    IMAGE_QUOTA,        /* These five are kept as their records (struct image_raw). */
+    IMAGE_QUOTA,        /* These six are kept as their records (struct image_raw). */
     IMAGE_PRODUCER_IDS, /* At most one. */
     IMAGE_ACL,
     IMAGE_SCRAM,
     IMAGE_TOKEN,
+    IMAGE_SESSION, /* Of the web console. A snapshot by Kafka or an older release omits them. */
     IMAGE_KINDS
 };
 
@@ -295,8 +296,8 @@ MUST_USE struct image_freeze *image_freeze_begin(struct image *image, struct ima
 
 /* Look at the next `objects` objects at most and write those that have not been: brokers,
  * controllers, topics each followed by its partitions, configs, quotas, producer ids, ACLs, SCRAM,
- * tokens; each kind in the order in which its objects came. The settings of one resource are one
- * object. */
+ * tokens, sessions; each kind in the order in which its objects came. The settings of one resource
+ * are one object. */
 MUST_USE enum image_freeze_result image_freeze_slice(struct image_freeze *freeze, uint32_t objects);
 
 /* End a freeze, finished or not. Returns NULL; of NULL, nothing happens. */

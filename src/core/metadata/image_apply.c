@@ -18,6 +18,7 @@
 #include "gen/delegation_token_record.h"
 #include "gen/feature_level_record.h"
 #include "gen/fence_broker_record.h"
+#include "gen/no_op_record.h"
 #include "gen/partition_change_record.h"
 #include "gen/partition_record.h"
 #include "gen/producer_ids_record.h"
@@ -27,6 +28,7 @@
 #include "gen/remove_delegation_token_record.h"
 #include "gen/remove_topic_record.h"
 #include "gen/remove_user_scram_credential_record.h"
+#include "gen/tags/console_session.h"
 #include "gen/topic_record.h"
 #include "gen/unfence_broker_record.h"
 #include "gen/unregister_broker_record.h"
@@ -452,6 +454,13 @@ static enum image_result image_prepare_raw(struct image *image, const struct ste
         const struct remove_access_control_entry_record *acl = value;
         return image_apply_raw(image, IMAGE_ACL, image_uuid_key(&acl->id), NULL);
     }
+    case IMAGE_RECORD_NO_OP: {
+        const struct no_op_record *carrier = value;
+        struct console_session session;
+        if (!console_session_read(carrier->tags, &session)) return IMAGE_OK;
+        return image_apply_raw(image, IMAGE_SESSION, image_uuid_key(&session.id),
+                               session.ciphertext.size > 0 ? record : NULL);
+    }
     case IMAGE_RECORD_QUOTA: return image_apply_quota(image, record);
     case IMAGE_RECORD_PRODUCER_IDS: return image_apply_producer_ids(image, record);
     default: return image_faulty(image, "an unknown record type");
@@ -492,7 +501,6 @@ static enum image_result image_prepare_record(struct image *image,
     case IMAGE_RECORD_CLEAR_ELR: return image_apply_clear_elr(image, value);
     case IMAGE_RECORD_FEATURE: return image_apply_feature(image, value);
     case IMAGE_RECORD_CONFIG: return image_apply_config(image, value);
-    case IMAGE_RECORD_NO_OP:
     case IMAGE_RECORD_ZK_MIGRATION: return IMAGE_OK;
     default: return image_prepare_raw(image, record);
     }

@@ -1,4 +1,4 @@
-/* image_credentials.c - SCRAM credentials and delegation tokens of the metadata image. */
+/* image_credentials.c - SCRAM credentials, delegation tokens and console sessions of the image. */
 #include "core/metadata/image_credentials.h"
 
 #include "core/metadata/image_internal.h"
@@ -30,4 +30,11 @@ const struct delegation_token_record *image_credentials_token(const struct image
                                                               struct arena *arena)
 {
     return find(image, IMAGE_TOKEN, token_id, arena);
+}
+
+const struct no_op_record *image_credentials_session(const struct image *image,
+                                                     struct uuid id,
+                                                     struct arena *arena)
+{
+    return find(image, IMAGE_SESSION, view_of(&id, sizeof(id)), arena);
 }

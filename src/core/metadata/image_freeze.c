@@ -28,7 +28,7 @@ struct image_freeze {
 /* Features come first, at once. */
 static const enum image_kind freeze_order[] = {
     IMAGE_BROKER,       IMAGE_CONTROLLER, IMAGE_TOPIC, IMAGE_CONFIGS, IMAGE_QUOTA,
-    IMAGE_PRODUCER_IDS, IMAGE_ACL,        IMAGE_SCRAM, IMAGE_TOKEN,
+    IMAGE_PRODUCER_IDS, IMAGE_ACL,        IMAGE_SCRAM, IMAGE_TOKEN,   IMAGE_SESSION,
 };
 
 /* Write an object that has not been, without its partitions. */

@@ -40,6 +40,7 @@ def top_level(**fields):
 
 SHARE_STATE = top_level(GroupId="g", Topics=[{"Partitions": [{}]}])
 CARRIERS = {
+    "AllocateProducerIdsRequest": Carrier(0, top_level(BrokerId=-1), to_controller=True),
     "AlterPartitionRequest.PartitionData": Carrier(3, lambda tags: {"BrokerId": 9, "Topics": [{"Partitions": [{"_tags": tags}]}]}, to_controller=True),
     "AlterReplicaLogDirsRequest": Carrier(2, top_level(Dirs=[{"Topics": [{"Name": "t", "Partitions": [0]}]}])),
     "AlterShareGroupOffsetsRequest": Carrier(0, top_level(GroupId="j", Topics=[{"TopicName": "t", "Partitions": [{}]}])),
@@ -70,6 +71,7 @@ CARRIERS = {
 CASES = {
     "ActivityRequest": (b"t", "ActivityEntries"),
     "AssignmentCondition": (b"\1", None),
+    "ConsoleSessionRequest": (bytes(33), "ConsoleSession"),
     "DesignatedLeader": (struct.pack(">i", 1), None),
     "DiskReportRequest": (b"", "DiskReport"),
     "ExpectedOffset": (bytes(8), None),
