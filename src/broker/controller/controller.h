@@ -49,6 +49,7 @@ struct controller_call {
     struct controller_route route;
     struct list link; /* The controller's. */
     int64_t wait_offset;
+    struct audit_effect *effects; /* Of the appended records, until they are logged. */
 };
 
 /* Validation of config changes that only the running broker can do: step_caller.judge and
