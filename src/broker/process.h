@@ -67,6 +67,10 @@ struct process {
     _Atomic bool stop_requested; /* The controlled shutdown is to begin, in SERVING. */
     _Atomic bool handed_over;    /* It has ended: the shards' threads return. */
     _Atomic int error;           /* Negative errno once the node has failed. */
+
+    /* On the first shard: token renewals that the console has yet to store. They extend DRAINING.
+     */
+    uint32_t console_renewals;
 };
 
 /* The metadata log or the controller has new work: run both at the end of this iteration, or in the

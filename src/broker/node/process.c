@@ -124,7 +124,8 @@ static bool is_drained(const struct node *node)
 static void advance_draining(struct process *process)
 {
     struct node *first = process->peers[0];
-    if (!all_shards(process, is_drained) && io_now_ms(first->io) < process->deadline_ms) return;
+    bool drained = all_shards(process, is_drained) && process->console_renewals == 0;
+    if (!drained && io_now_ms(first->io) < process->deadline_ms) return;
     process->deadline_ms = INT64_MAX;
     raft_stop(process->raft);
     end_controller_calls(first);
