@@ -21,6 +21,7 @@
 #include "gen/tags/heal_set_aside.h"
 #include "gen/tags/least_epoch.h"
 #include "gen/tags/log_position.h"
+#include "gen/tags/login_groups.h"
 #include "gen/tags/mirrored.h"
 #include "gen/tags/problem_list.h"
 #include "gen/tags/produce_condition.h"
@@ -120,6 +121,7 @@ static void small_values_have_the_released_bytes(void **state)
     check(&wire_private_mirrored_commit, NULL, "dd4e00", "0+");
     check(&wire_private_mirrored_share_offsets, NULL, "dd4e00", "0+");
     check(&wire_private_mirrored_deletion, NULL, "dd4e00", "0+");
+    check(&wire_private_login_groups, &VIEW("a\0"), "e14e02 6100", "0+");
     check(&wire_private_expected_offset, &(int64_t){258}, "de4e08 0000000000000102", "8+");
     check(&wire_private_from_config_tool, NULL, "df4e00", "0+");
     check(&wire_private_console_session_request,

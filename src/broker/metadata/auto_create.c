@@ -209,6 +209,7 @@ static void creation_copy(struct creation *creation,
     creation->principal = client->principal;
     creation->principal.type = arena_copy(arena, client->principal.type);
     creation->principal.name = arena_copy(arena, client->principal.name);
+    creation->principal.groups = arena_copy(arena, client->principal.groups);
     creation->call.on_behalf_of = &creation->principal;
     creation->call.client_id = arena_copy(arena, client->client_id);
 }

@@ -61,14 +61,17 @@ void authentication_close(struct connection *connection)
 bool authentication_set_principal(struct connection *connection, const struct principal *principal)
 {
     struct authentication *auth = connection->auth;
-    struct view type = principal->type, name = principal->name;
-    struct buf *copy = buf_new(connection->shard->mem, type.size + name.size);
+    struct view type = principal->type, name = principal->name, groups = principal->groups;
+    struct buf *copy = buf_new(connection->shard->mem, type.size + name.size + groups.size);
     if (copy == NULL) return false;
     if (type.size > 0) memcpy(copy->data, type.data, type.size);
     if (name.size > 0) memcpy(copy->data + type.size, name.data, name.size);
+    if (groups.size > 0) memcpy(copy->data + type.size + name.size, groups.data, groups.size);
     buf_release(auth->principal);
     auth->principal = copy;
     auth->type_bytes = type.size;
+    auth->name_bytes = name.size;
+    auth->login_serial++;
     auth->token_authenticated = principal->token_authenticated;
     return true;
 }

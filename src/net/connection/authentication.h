@@ -29,8 +29,9 @@ enum authentication_state {
 /* Only connections of secured listeners have one. */
 struct authentication {
     struct connection *connection;
-    struct buf *principal; /* Type, then name; requests hold it too. NULL: anonymous. */
-    uint32_t type_bytes;
+    struct buf *principal; /* Type, name and groups; requests hold it too. NULL: anonymous. */
+    uint32_t type_bytes, name_bytes;
+    uint32_t login_serial;
     bool token_authenticated;
     uint8_t state;            /* enum authentication_state */
     uint8_t frames;           /* Since it was last READY. */
@@ -55,8 +56,8 @@ void authentication_begin(struct connection *connection);
 /* NULL on a PLAINTEXT listener, and once the request's connection has closed. */
 struct authentication *authentication_of(const struct request *request);
 
-/* Later requests of the connection carry a copy of this type, name and token flag. The listener
- * must not be PLAINTEXT. False: no memory; the caller closes the connection. */
+/* Later requests of the connection carry a copy of this type, name, groups and token flag. The
+ * listener must not be PLAINTEXT. False: no memory; the caller closes the connection. */
 MUST_USE bool authentication_set_principal(struct connection *connection,
                                            const struct principal *principal);
 

@@ -45,7 +45,10 @@ static void set_principal(struct request *request, const struct connection *conn
     }
     struct buf *buf = request->principal_buf = buf_hold(auth->principal);
     principal->type = view_of(buf->data, auth->type_bytes);
-    principal->name = view_of(buf->data + auth->type_bytes, buf->size_bytes - auth->type_bytes);
+    principal->name = view_of(buf->data + auth->type_bytes, auth->name_bytes);
+    uint32_t groups_at = auth->type_bytes + auth->name_bytes;
+    principal->groups = view_of(buf->data + groups_at, buf->size_bytes - groups_at);
+    principal->login_serial = auth->login_serial;
     principal->token_authenticated = auth->token_authenticated;
 }
 

@@ -81,6 +81,9 @@ MUST_USE bool sasl_profile_prefetch(const struct sasl_profile *profile);
 /* Refreshes those keys on a thread until the profile is closed. False: there is no thread. */
 MUST_USE bool sasl_profile_start(const struct sasl_profile *profile);
 
+/* Does it take the groups of a login from its token? */
+bool sasl_profile_reads_groups(const struct sasl_profile *profile);
+
 struct sasl_login {
     enum sasl_mechanism mechanism;
     struct view username, password;
@@ -136,6 +139,7 @@ struct sasl_exchange {
     /* Results, constant or in the arena. */
     struct view output; /* Null: no token. */
     struct view user;   /* Only claimed, until SASL_COMPLETE. */
+    struct view groups; /* Of `user`, as in core/acl/acl_groups.h. */
     bool token_authenticated;
     int64_t expiry_wall_ms; /* Of the credential; 0: none. */
     const char *reason;     /* Of a failure, for the log. Has no secret, but is not escaped. */
