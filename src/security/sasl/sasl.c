@@ -96,15 +96,28 @@ static void enable(struct sasl_profile *profile, struct sasl_settings *settings)
     if (mechanism == SASL_GSSAPI) profile->kerberos = kerberos_server_open(settings);
 }
 
+struct sasl_profile *sasl_profile_closed(struct arena *arena)
+{
+    struct sasl_profile *profile = arena_get(arena, sizeof(*profile));
+    if (profile == NULL) return NULL;
+    profile->secret = sasl_random(arena, 32);
+    profile->token_max_bytes = TOKEN_MAX_BYTES;
+    return profile;
+}
+
+struct view sasl_enabled_mechanisms(struct sasl_settings *settings)
+{
+    settings->mechanism = SASL_MECHANISMS;
+    return sasl_setting(settings, "sasl.enabled.mechanisms");
+}
+
 struct sasl_profile *sasl_profile_open(struct sasl_settings *settings)
 {
-    struct sasl_profile *profile = arena_get(settings->arena, sizeof(*profile));
+    struct sasl_profile *profile = sasl_profile_closed(settings->arena);
     if (!sasl_settings_valid(settings) || profile == NULL) return NULL;
     settings->mechanism = SASL_MECHANISMS;
-    profile->secret = sasl_random(settings->arena, 32);
     profile->failure_delay_ms =
         sasl_setting_number(settings, "connection.failed.authentication.delay.ms");
-    profile->token_max_bytes = TOKEN_MAX_BYTES;
     if (!sasl_setting_given(settings, "sasl.server.max.receive.size").null)
         profile->token_max_bytes =
             (uint32_t)sasl_setting_number(settings, "sasl.server.max.receive.size");
@@ -112,7 +125,7 @@ struct sasl_profile *sasl_profile_open(struct sasl_settings *settings)
         say(settings->say, SAY_WARN, SAY_IN_CONFIG,
             "listener %s: sasl.jaas.config is ignored without the prefix listener.name.NAME.MECHANISM.",
             settings->listener);
-    struct view rest = config_list(sasl_setting(settings, "sasl.enabled.mechanisms")), name;
+    struct view rest = config_list(sasl_enabled_mechanisms(settings)), name;
     uint32_t shadowed_line = 0;
     while (config_list_next(&rest, &name) && select_mechanism(settings, name)) {
         enable(profile, settings);

@@ -75,6 +75,12 @@ struct sasl_profile {
 MUST_USE struct sasl_profile *sasl_profile_open(struct sasl_settings *settings);
 void sasl_profile_close(struct sasl_profile *profile); /* Accepts NULL. */
 
+/* A profile without any mechanism, in the arena. NULL: no memory. */
+MUST_USE struct sasl_profile *sasl_profile_closed(struct arena *arena);
+
+/* The listener's sasl.enabled.mechanisms, constant or in the settings' arena. */
+struct view sasl_enabled_mechanisms(struct sasl_settings *settings);
+
 /* Downloads the OAUTHBEARER keys now rather than at the first login. Blocks. False: logged. */
 MUST_USE bool sasl_profile_prefetch(const struct sasl_profile *profile);
 
