@@ -3,8 +3,11 @@
 #include "core/config.h"
 #include "gen/alter_configs_request.h"
 #include "gen/alter_configs_response.h"
+#include "gen/config_record.h"
 #include "gen/incremental_alter_configs_request.h"
 #include "gen/incremental_alter_configs_response.h"
+
+#define OPERATION_APPEND 2 /* SUBTRACT follows. */
 
 static const struct resource {
     int8_t type;
@@ -28,10 +31,10 @@ static const struct resource *resource_of(int8_t type)
 }
 
 /* A refused value can be anything, and so can a broker's free text, such as a URL with a login. */
-static bool is_public(const struct audit_writer *w, const struct audit_config *config)
+static bool is_public(const struct audit_config *config, int16_t outcome)
 {
     double number;
-    if (w->outcome != KAFKA_NONE) return false;
+    if (outcome != KAFKA_NONE) return false;
     if (config->resource_type == IMAGE_RESOURCE_BROKER_LOGGER) return true;
     const struct config_def *def =
         config_resolve(resource_of(config->resource_type)->scope, config->name);
@@ -42,13 +45,23 @@ static bool is_public(const struct audit_writer *w, const struct audit_config *c
            config_parse_double(config->value, &number);
 }
 
+static void put_config(struct audit_line *line, const struct audit_config *config, int16_t outcome)
+{
+    audit_line_field(line, config->verb, config->name);
+    if (config->value.null) return;
+    audit_line_format(line, "=");
+    audit_line_value(line, is_public(config, outcome) ? config->value : VIEW("[hidden]"));
+}
+
 void audit_config(struct audit_writer *w, const struct audit_config *config)
 {
     audit_detail(w);
-    audit_line_field(&w->line, config->verb, config->name);
-    if (config->value.null) return;
-    audit_line_format(&w->line, "=");
-    audit_line_value(&w->line, is_public(w, config) ? config->value : VIEW("[hidden]"));
+    put_config(&w->line, config, w->outcome);
+}
+
+static void put_resource(struct audit_line *line, int8_t type, struct view name)
+{
+    audit_line_field(line, resource_of(type)->field, name.size > 0 ? name : VIEW("<default>"));
 }
 
 static bool begin_resource(struct audit_writer *w, int8_t type, struct view name)
@@ -56,7 +69,7 @@ static bool begin_resource(struct audit_writer *w, int8_t type, struct view name
     /* A silent logger counts no failures. */
     if (!say_on(&w->log, SAY_INFO, SAY_IN_AUDIT) || !audit_begin(w, audit_outcome(w, name, type)))
         return false;
-    audit_line_field(&w->line, resource_of(type)->field, name.size > 0 ? name : VIEW("<default>"));
+    put_resource(&w->line, type, name);
     return true;
 }
 
@@ -105,4 +118,38 @@ void audit_incremental_alter_configs(struct audit_writer *w,
                 w, &(struct audit_config){resource->resource_type, verb, config->name, value});
         }
     }
+}
+
+/* ---- effects --------------------------------------------------------------------------------- */
+
+enum audit_unnamed_configs audit_unnamed_configs(const struct request *request)
+{
+    if (request->api->key == API_CREATE_TOPICS) return AUDIT_UNNAMED_NONE;
+    if (request->api->key == API_ALTER_CONFIGS) return AUDIT_UNNAMED_DELETIONS;
+    if (request->api->key != API_INCREMENTAL_ALTER_CONFIGS) return AUDIT_UNNAMED_ALL;
+    const struct incremental_alter_configs_request *in = request->message;
+    audit_foreach (resource, in->resources)
+        audit_foreach (config, resource->configs)
+            if (config->config_operation >= OPERATION_APPEND) return AUDIT_UNNAMED_LISTS;
+    return AUDIT_UNNAMED_NONE;
+}
+
+static bool is_unnamed(const struct config_record *record, enum audit_unnamed_configs unnamed)
+{
+    if (unnamed == AUDIT_UNNAMED_DELETIONS) return record->value.null;
+    if (unnamed != AUDIT_UNNAMED_LISTS) return unnamed == AUDIT_UNNAMED_ALL;
+    const struct config_def *def =
+        config_resolve(resource_of(record->resource_type)->scope, record->name);
+    return def != NULL && def->type == CONFIG_LIST;
+}
+
+void audit_config_effect(struct audit_line *out,
+                         const struct config_record *record,
+                         enum audit_unnamed_configs unnamed)
+{
+    if (!is_unnamed(record, unnamed)) return;
+    struct audit_config config = {record->resource_type, record->value.null ? "delete" : "set",
+                                  record->name, record->value};
+    put_resource(out, record->resource_type, record->resource_name);
+    put_config(out, &config, KAFKA_NONE);
 }

@@ -6,11 +6,16 @@
 #include "gen/delete_groups_response.h"
 #include "gen/delete_share_group_offsets_request.h"
 #include "gen/delete_share_group_offsets_response.h"
+#include "gen/leave_group_request.h"
+#include "gen/leave_group_response.h"
 #include "gen/offset_commit_request.h"
 #include "gen/offset_commit_response.h"
 #include "gen/offset_delete_request.h"
 #include "gen/offset_delete_response.h"
 #include "gen/tags/mirrored.h"
+#include "security/sasl/text.h"
+
+#define MEMBER_SUFFIX_BYTES 37U /* A hyphen and a UUID. */
 
 /* An administrator commits without being a member. So does a consumer that assigns its partitions
  * itself, and only the frequency tells the two apart. */
@@ -61,6 +66,35 @@ void audit_delete_groups(struct audit_writer *w, const void *request, const void
     audit_foreach (group, in->groups_names)
         if (audit_begin(w, audit_outcome(w, *group, 0)))
             audit_line_field(&w->line, "group", *group);
+}
+
+/* A member that leaves sends its own id, which in a classic group begins with its instance id or
+ * client id. Kafka's admin client also says so in its default reason. */
+static bool is_removal(const struct leave_group_request_member_identity *member,
+                       struct view client_id)
+{
+    struct view id = member->member_id;
+    if (id.size == 0) return member->group_instance_id.size > 0;
+    if (member->reason.size > 0 && sasl_contains(member->reason, "by an admin")) return true;
+    if (id.size <= MEMBER_SUFFIX_BYTES) return false;
+    id.size -= MEMBER_SUFFIX_BYTES;
+    return !view_equal(id, client_id) && !view_equal(id, member->group_instance_id);
+}
+
+void audit_leave_group(struct audit_writer *w, const void *request, const void *response)
+{
+    const struct leave_group_request *in = request;
+    const struct leave_group_response *out = response;
+    w->error = out->error_code;
+    audit_line_field(&w->context, "group", in->group_id);
+    for (int32_t i = 0; i < out->members.count; i++)
+        audit_result(w, VIEW(""), i, out->members.items[i].error_code);
+    audit_foreach (member, in->members) {
+        int16_t outcome = audit_outcome(w, VIEW(""), (int32_t)(member - in->members.items));
+        if (!is_removal(member, w->event->client_id) || !audit_begin(w, outcome)) continue;
+        if (member->member_id.size > 0) audit_line_field(&w->line, "member", member->member_id);
+        audit_line_field(&w->line, "instance", member->group_instance_id);
+    }
 }
 
 void audit_alter_share_group_offsets(struct audit_writer *w,

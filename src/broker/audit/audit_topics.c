@@ -12,20 +12,36 @@
 #include "gen/write_txn_markers_request.h"
 #include "gen/write_txn_markers_response.h"
 
+#define HIGH_WATERMARK (-1) /* As an offset in DeleteRecords. */
+
+/* The response has the values that the cluster's defaults have led to. */
+static void put_size(struct audit_writer *w,
+                     const struct create_topics_request_creatable_topic *topic,
+                     const struct create_topics_response *out)
+{
+    int32_t count = MAX(topic->num_partitions, topic->assignments.count);
+    int32_t factor = topic->replication_factor;
+    int64_t index = w->outcome == KAFKA_NONE ? audit_value(w, topic->name, 0) : -1;
+    if (index >= 0) {
+        count = MAX(count, out->topics.items[index].num_partitions);
+        factor = MAX(factor, out->topics.items[index].replication_factor);
+    }
+    if (count > 0) audit_line_format(&w->line, " partition-count=%d", count);
+    if (factor > 0) audit_line_format(&w->line, " replication-factor=%d", factor);
+}
+
 void audit_create_topics(struct audit_writer *w, const void *request, const void *response)
 {
     const struct create_topics_request *in = request;
     const struct create_topics_response *out = response;
     if (in->validate_only) return;
     audit_foreach (result, out->topics)
-        audit_result(w, result->name, 0, result->error_code);
+        audit_result_with_value(w, (struct audit_result){result->name, 0, result->error_code,
+                                                         result - out->topics.items});
     audit_foreach (topic, in->topics) {
         if (!audit_begin(w, audit_outcome(w, topic->name, 0))) continue;
         audit_line_field(&w->line, "topic", topic->name);
-        int32_t count = MAX(topic->num_partitions, topic->assignments.count);
-        if (count > 0) audit_line_format(&w->line, " partition-count=%d", count);
-        if (topic->replication_factor > 0)
-            audit_line_format(&w->line, " replication-factor=%d", topic->replication_factor);
+        put_size(w, topic, out);
         audit_foreach (config, topic->configs)
             audit_config(w, &(struct audit_config){IMAGE_RESOURCE_TOPIC, "set", config->name,
                                                    config->value});
@@ -74,11 +90,22 @@ void audit_delete_records(struct audit_writer *w, const void *request, const voi
     if (mirrored_deletion_present(in->tags)) audit_note_mirror(w);
     audit_foreach (topic, out->topics)
         audit_foreach (result, topic->partitions)
-            audit_result(w, topic->name, result->partition_index, result->error_code);
+            audit_result_with_value(w, (struct audit_result){topic->name, result->partition_index,
+                                                             result->error_code,
+                                                             result->low_watermark});
     audit_foreach (topic, in->topics)
         audit_foreach (partition, topic->partitions)
             if (audit_partition(w, topic->name, partition->partition_index, "offsets"))
                 audit_line_format(&w->line, ":%lld", (long long)partition->offset);
+    audit_end(w);
+    audit_line_format(&w->context, " effect=true");
+    audit_foreach (topic, in->topics)
+        audit_foreach (partition, topic->partitions) {
+            if (partition->offset != HIGH_WATERMARK) continue;
+            int64_t start = audit_value(w, topic->name, partition->partition_index);
+            if (start > 0 && audit_partition(w, topic->name, partition->partition_index, "offsets"))
+                audit_line_format(&w->line, ":%lld", (long long)start);
+        }
 }
 
 /* An administrator aborts a hanging transaction. */

@@ -12,18 +12,17 @@
 
 /* ---- results --------------------------------------------------------------------------------- */
 
-struct audit_result {
-    struct view name;
-    int32_t number;
-    int16_t error;
-};
-
 static void free_results(struct audit_writer *w)
 {
     if (w->results != NULL) mem_put(w->node->mem, w->results, w->result_room * sizeof(*w->results));
 }
 
 void audit_result(struct audit_writer *w, struct view name, int32_t number, int16_t error)
+{
+    audit_result_with_value(w, (struct audit_result){name, number, error, -1});
+}
+
+void audit_result_with_value(struct audit_writer *w, struct audit_result result)
 {
     if (w->result_count == w->result_room) {
         uint32_t room = MAX(2 * w->result_room, 8u);
@@ -34,7 +33,7 @@ void audit_result(struct audit_writer *w, struct view name, int32_t number, int1
         w->results = larger;
         w->result_room = room;
     }
-    w->results[w->result_count++] = (struct audit_result){name, number, error};
+    w->results[w->result_count++] = result;
 }
 
 static int compare_items(const struct audit_result *a, const struct audit_result *b)
@@ -52,14 +51,15 @@ static int compare_results(const void *first, const void *second)
 }
 
 /* Most responses keep the order of the request, and are never sorted. */
-int16_t audit_outcome(struct audit_writer *w, struct view name, int32_t number)
+static const struct audit_result *find_result(struct audit_writer *w,
+                                              struct view name,
+                                              int32_t number)
 {
     const struct audit_result wanted = {.name = name, .number = number};
-    if (w->error != KAFKA_NONE) return w->error;
     if (!w->sorted && w->next_result < w->result_count &&
         compare_items(&w->results[w->next_result], &wanted) == 0)
-        return w->results[w->next_result++].error;
-    if (w->result_count == 0) return AUDIT_UNKNOWN;
+        return &w->results[w->next_result++];
+    if (w->result_count == 0) return NULL;
     if (!w->sorted) sort_items(w->results, w->result_count, sizeof(wanted), compare_results);
     w->sorted = true;
     uint32_t low = 0, high = w->result_count - 1;
@@ -70,13 +70,26 @@ int16_t audit_outcome(struct audit_writer *w, struct view name, int32_t number)
         else
             high = middle;
     }
-    if (compare_items(&w->results[low], &wanted) != 0) return AUDIT_UNKNOWN;
-    return w->results[low].error;
+    return compare_items(&w->results[low], &wanted) == 0 ? &w->results[low] : NULL;
+}
+
+int16_t audit_outcome(struct audit_writer *w, struct view name, int32_t number)
+{
+    if (w->error != KAFKA_NONE) return w->error;
+    const struct audit_result *result = find_result(w, name, number);
+    if (result == NULL) return AUDIT_UNKNOWN;
+    return result->error;
+}
+
+int64_t audit_value(struct audit_writer *w, struct view name, int32_t number)
+{
+    const struct audit_result *result = find_result(w, name, number);
+    return result != NULL ? result->value : -1;
 }
 
 /* ---- lines ----------------------------------------------------------------------------------- */
 
-static void end_line(struct audit_writer *w)
+void audit_end(struct audit_writer *w)
 {
     if (w->line.size_bytes > 0) say(&w->log, SAY_INFO, SAY_IN_AUDIT, "%s", w->line.text);
     audit_line_truncate(&w->line, 0);
@@ -99,7 +112,7 @@ static const char *outcome_name(int16_t outcome)
 
 bool audit_begin(struct audit_writer *w, int16_t outcome)
 {
-    end_line(w);
+    audit_end(w);
     if (w->event->response == NULL) outcome = AUDIT_UNKNOWN;
     if (w->counter == NULL || w->outcome != outcome) {
         bool may_have_changed = outcome == KAFKA_NONE || outcome == KAFKA_REQUEST_TIMED_OUT ||
@@ -148,7 +161,7 @@ static bool count_mirrored(struct audit_writer *w, struct view topic, int16_t ou
     if (!w->from_mirror || image_topic(w->node->image, topic) == NULL ||
         copies_state(w->node->image, topic) != COPIES_MIRRORING)
         return false;
-    end_line(w);
+    audit_end(w);
     put_request(w);
     audit_line_format(&w->line, " outcome=%s", outcome_name(outcome));
     audit_line_field(&w->line, "client", w->event->client_id);
@@ -216,7 +229,7 @@ void audit_log(struct node *node, const struct audit_event *event)
     struct audit_writer w = {.node = node, .event = event, .log = *node->say};
     node->process->apis[event->api->key].audit(
         &w, event->request, event->response != NULL ? event->response : empty_response);
-    end_line(&w);
+    audit_end(&w);
     free_results(&w);
 }
 

@@ -14,6 +14,13 @@
     for (const __typeof__(*(array).items) *(item) = (array).items;                                 \
          (array).count > 0 && (item) < (array).items + (array).count; (item)++)
 
+struct audit_result {
+    struct view name;
+    int32_t number;
+    int16_t error;
+    int64_t value; /* Anything else that the line needs from the response, such as an offset. */
+};
+
 struct audit_writer {
     struct node *node;
     const struct audit_event *event;
@@ -35,12 +42,19 @@ struct audit_writer {
 
 /* Notes the result of the item with this name and number, such as a topic and a partition. */
 void audit_result(struct audit_writer *w, struct view name, int32_t number, int16_t error);
+void audit_result_with_value(struct audit_writer *w, struct audit_result result);
+
+/* -1: the response does not have the item. */
+int64_t audit_value(struct audit_writer *w, struct view name, int32_t number);
 
 /* Kafka's error code, or AUDIT_UNKNOWN. */
 int16_t audit_outcome(struct audit_writer *w, struct view name, int32_t number);
 
 /* Logs the previous line and begins another. False: the item was only counted, so add nothing. */
 MUST_USE bool audit_begin(struct audit_writer *w, int16_t outcome);
+
+/* Logs the present line, so that no further partition joins it. */
+void audit_end(struct audit_writer *w);
 
 /* Call it before each of any number of fields. A long line is logged, and continued on another that
  * repeats all before the first such field. */
@@ -73,3 +87,18 @@ struct audit_config {
     struct view name, value;
 };
 void audit_config(struct audit_writer *w, const struct audit_config *config);
+
+/* Which of the configs that a request stores its own line does not show. */
+enum audit_unnamed_configs {
+    AUDIT_UNNAMED_NONE,
+    AUDIT_UNNAMED_DELETIONS,
+    AUDIT_UNNAMED_LISTS,
+    AUDIT_UNNAMED_ALL,
+};
+enum audit_unnamed_configs audit_unnamed_configs(const struct request *request);
+
+/* Adds the record's resource and change to `out`, if it is one of those. */
+struct config_record;
+void audit_config_effect(struct audit_line *out,
+                         const struct config_record *record,
+                         enum audit_unnamed_configs unnamed);

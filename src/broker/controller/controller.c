@@ -10,6 +10,7 @@
 
 #include <errno.h>
 
+#include "broker/audit/audit_effects.h"
 #include "broker/controller/controller_inside.h"
 #include "broker/controller/controller_steps.h"
 #include "broker/controller/controller_tokens.h"
@@ -37,6 +38,12 @@
 /* The part of a session that counts as a pause of the controller, and that brokers get after it. */
 #define PAUSE_FRACTION 4
 
+static void call_end(struct controller *c, struct controller_call *call, int16_t error)
+{
+    audit_effects_log(c->node, &call->effects, error);
+    call->done(call, error);
+}
+
 /* A response never precedes the records that it depends on in this node's own image. */
 static void complete_calls(struct controller *c)
 {
@@ -45,7 +52,7 @@ static void complete_calls(struct controller *c)
         struct controller_call *call = container_of(c->waits.next, struct controller_call, link);
         if (serving && call->wait_offset > c->node->image_offset) return;
         list_remove(&call->link);
-        call->done(call, serving ? KAFKA_NONE : KAFKA_NOT_CONTROLLER);
+        call_end(c, call, serving ? KAFKA_NONE : KAFKA_NOT_CONTROLLER);
     }
 }
 
@@ -55,12 +62,6 @@ static void call_wait(struct controller *c, struct controller_call *call)
 {
     call->wait_offset = controller_log_end(c);
     list_append(&c->waits, &call->link);
-}
-
-static void call_end(struct controller *c, struct controller_call *call, int16_t error)
-{
-    (void)c;
-    call->done(call, error);
 }
 
 static bool call_allows(void *context, int8_t operation, int8_t type, struct view name)
@@ -75,6 +76,7 @@ static bool call_refused(struct controller *c, struct controller_call *call, int
 {
     if (result == LOG_E_BUSY) return false;
     int16_t error = controller_refused_error(result);
+    audit_effects_log(c->node, &call->effects, error); /* Earlier steps may not be committed. */
     if (controller_refuse_items(c, call, error)) {
         if (call->client != NULL) request_error(call->client, error);
         error = KAFKA_NONE;
@@ -100,6 +102,20 @@ static enum step_result call_step(struct controller *c,
     return controller_step(c, step, call);
 }
 
+static int call_append(struct controller *c,
+                       struct controller_call *call,
+                       struct step *step,
+                       int how)
+{
+    const struct audit_effect *earlier = call->effects;
+    if (call->client != NULL)
+        audit_effects_add_step(&call->effects, call->client, cluster_image(c->cluster), step);
+    int result = controller_commit_step(c, step, how);
+    if (result != LOG_OK && !controller_stopped(c))
+        audit_effects_drop(c->node, &call->effects, earlier);
+    return result;
+}
+
 /* False: it cannot be decided now, and is the first of the next turn. */
 static bool call_decide(struct controller *c, struct controller_call *call)
 {
@@ -111,7 +127,7 @@ static bool call_decide(struct controller *c, struct controller_call *call)
     if (call->client != NULL) request_work(call->client);
     while (result == STEP_MORE && taken == LOG_OK && c->unapplied == NULL) {
         result = call_step(c, &step, call);
-        if (result != STEP_E_MEMORY) taken = controller_commit_step(c, &step, how);
+        if (result != STEP_E_MEMORY) taken = call_append(c, call, &step, how);
     }
     if (call->client != NULL) request_rest(call->client);
     if (controller_stopped(c))

@@ -1,4 +1,5 @@
 /* transaction_operation.c - runs one decision for a request; see transaction_inside.h. */
+#include "broker/audit/audit_effects.h"
 #include "broker/transaction/transaction_inside.h"
 #include "core/metadata/copies.h"
 
@@ -38,6 +39,34 @@ static struct list *waiters_for(const struct transaction_operation *operation,
     return transaction_completion_waiters(transactions_find(&m->all, operation->in.id));
 }
 
+/* The request may time out before its records are committed, so its effects wait separately. */
+struct pending_effects {
+    struct coordinator_hold hold;
+    struct node *node;
+    struct audit_effect *effects;
+};
+
+static void effects_committed(struct coordinator_hold *hold, enum kafka_error error)
+{
+    struct pending_effects *pending = container_of(hold, struct pending_effects, hold);
+    audit_effects_log(pending->node, &pending->effects, (int16_t)error);
+    mem_put(pending->node->mem, pending, sizeof(*pending));
+}
+
+static void log_when_committed(struct transaction_operation *operation,
+                               struct coordinator_part *part)
+{
+    struct node *node = node_of(operation->request->shard);
+    struct pending_effects *pending = mem_get(node->mem, sizeof(*pending));
+    if (pending == NULL) {
+        audit_effects_log(node, &operation->effects, KAFKA_UNKNOWN_SERVER_ERROR);
+        return;
+    }
+    *pending = (struct pending_effects){{.done = effects_committed}, node, operation->effects};
+    operation->effects = NULL;
+    coordinator_hold(part, &pending->hold);
+}
+
 static void run(struct transaction_operation *operation)
 {
     struct node *node = node_of(operation->request->shard);
@@ -57,9 +86,11 @@ static void run(struct transaction_operation *operation)
     operation->error = operation->decide(operation, &m->all, &step);
     error = coordinator_commit(part, &step);
     if (error != KAFKA_NONE) {
+        audit_effects_drop(node, &operation->effects, NULL);
         operation->done(operation, error);
         return;
     }
+    if (operation->effects != NULL) log_when_committed(operation, part);
     struct list *waiters = waiters_for(operation, m);
     if (waiters == NULL) { /* Errors too: an uncommitted record must not fence a producer. */
         coordinator_hold(part, &operation->hold);

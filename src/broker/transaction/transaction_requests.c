@@ -1,4 +1,5 @@
 /* transaction_requests.c - InitProducerId, AddOffsetsToTxn and EndTxn. */
+#include "broker/audit/audit_effects.h"
 #include "broker/group/group_coordinator.h"
 #include "broker/produce/produce.h"
 #include "broker/security/auth.h"
@@ -66,13 +67,26 @@ static enum kafka_error init_validate(const struct request *request)
     return valid || in->enable2_pc ? KAFKA_NONE : KAFKA_INVALID_TRANSACTION_TIMEOUT;
 }
 
+static void note_abort(struct transaction_operation *operation, const struct transaction *aborted)
+{
+    struct audit_line fields = {0};
+    audit_line_field(&fields, "transactional-id", operation->in.id);
+    audit_line_format(&fields, " producer-id=%lld marker=abort",
+                      (long long)aborted->now.producer.id);
+    audit_effects_add(&operation->effects, operation->request, &fields);
+}
+
 static enum kafka_error init_decide(struct transaction_operation *operation,
                                     struct transactions *all,
                                     struct step *step)
 {
     const struct init_producer_id_request *in = operation->request->message;
-    return transaction_init(all, step, &operation->in,
-                            in->enable2_pc ? INT32_MAX : in->transaction_timeout_ms);
+    enum kafka_error error = transaction_init(
+        all, step, &operation->in, in->enable2_pc ? INT32_MAX : in->transaction_timeout_ms);
+    /* An administrator aborts a transaction with the same request as the producer's successor. */
+    if (error == KAFKA_CONCURRENT_TRANSACTIONS && step->record_count > 0)
+        note_abort(operation, transactions_find(all, operation->in.id));
+    return error;
 }
 
 static void init_done(struct transaction_operation *operation, enum kafka_error error)
