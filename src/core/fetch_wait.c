@@ -9,14 +9,23 @@ void fetch_findings_add(struct fetch_findings *sum, const struct fetch_findings 
     sum->urgent |= findings->urgent;
     sum->opening |= findings->opening;
     sum->downloading |= findings->downloading;
-    sum->unsynced |= findings->unsynced;
+    sum->readable_directories |= findings->readable_directories;
+    sum->unsynced_directories |= findings->unsynced_directories;
+    sum->sync_started_ms = MAX(sum->sync_started_ms, findings->sync_started_ms);
+}
+
+static int64_t sync_until_ms(const struct fetch_wait *wait, const struct fetch_findings *findings)
+{
+    bool delays_others = (findings->readable_directories & ~findings->unsynced_directories) != 0;
+    return delays_others ? findings->sync_started_ms + FETCH_SLOW_SYNC_MS : wait->disk_until_ms;
 }
 
 int64_t fetch_respond_at_ms(const struct fetch_wait *wait,
                             const struct fetch_findings *findings,
                             int64_t now_ms)
 {
-    if (findings->unsynced && now_ms < wait->disk_until_ms) return wait->disk_until_ms;
+    if (findings->unsynced_directories != 0 && now_ms < sync_until_ms(wait, findings))
+        return sync_until_ms(wait, findings);
     if (findings->urgent) return now_ms;
     /* A partition that is still loading does not delay the records of the others. */
     if (findings->has_records) {

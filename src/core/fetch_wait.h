@@ -5,6 +5,10 @@
 
 #include "base/base.h"
 
+/* A sync delays the records of other log directories only until it has run for so long. Without any
+ * delay, a client of two healthy disks would often miss a record that it has just written. */
+#define FETCH_SLOW_SYNC_MS 50
+
 /* What some partitions offer to a request. Zero: nothing. */
 struct fetch_findings {
     /* Bytes in the log that the request may read, as stored. Each partition counts up to its own
@@ -15,7 +19,11 @@ struct fetch_findings {
     bool urgent;      /* The client must act, for example on an error. */
     bool opening;     /* A log or an index is being loaded. */
     bool downloading; /* Records in remote storage are. */
-    bool unsynced;    /* Acknowledged records that belong in the response wait for a sync. */
+
+    /* Sets of log directories, with one bit for each index. */
+    uint32_t readable_directories; /* They have records that the request may read. */
+    uint32_t unsynced_directories; /* Acknowledged records for the response wait for their sync. */
+    int64_t sync_started_ms; /* Of the latest such sync, or the request's arrival if earlier. */
 };
 
 /* What the request waits for. Times are on the monotonic clock. */

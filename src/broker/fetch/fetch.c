@@ -263,6 +263,7 @@ void fetch_start(struct fetch *fetch, int32_t max_wait_ms)
     request->parked = fetch;
     request->gone = fetch_gone;
     request->patience_ms = MAX(max_wait_ms, 0);
+    fetch->started_ms = now_ms;
     fetch->wait.until_ms = now_ms + request->patience_ms;
     fetch->wait.disk_until_ms = now_ms + REPLICA_WAIT_MS;
     fetch->last_round = max_wait_ms <= 0;

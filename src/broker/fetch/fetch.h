@@ -176,6 +176,7 @@ struct fetch {
     struct fetch_session *session; /* NULL: none. */
     struct fetch_waker *waker;     /* Counted. NULL if only the home shard has items. */
     uint32_t max_bytes;
+    int64_t started_ms; /* Monotonic. */
     struct fetch_wait wait;
     bool full; /* Every item is in the response. */
 

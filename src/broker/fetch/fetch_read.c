@@ -3,7 +3,8 @@
  * The first partition with records may exceed the limits by one batch; no other one does.
  *
  * Kafka returns every record that was acknowledged before the fetch arrived. A consumer's fetch
- * that reaches the high watermark therefore also waits until such records are synced.
+ * that reaches the high watermark therefore also waits until such records are synced, unless a slow
+ * sync would delay the records of another log directory.
  *
  * Records in remote storage are sent as soon as they have arrived, whatever min_bytes says, and
  * never delay the records of other partitions. */
@@ -11,6 +12,7 @@
 #include "broker/fetch/fetch_old.h"
 #include "broker/replica/replica_request.h"
 #include "broker/security/auth.h"
+#include "log/directory/activity.h"
 #include "log/log_missing_head.h"
 #include "record/batch.h"
 
@@ -276,6 +278,21 @@ static int16_t read_partition(struct fetch_item *item)
     return error != KAFKA_NONE ? error : find_range(item, read, unsynced);
 }
 
+static void add_directory(const struct fetch_item *item, struct fetch_part *part)
+{
+    _Static_assert(LOG_DIRS_MAX <= 32, "a set of directories is one word");
+    struct fetch_findings *findings = &part->findings;
+    bool readable = item->range.size_bytes > 0 || item->range.available_bytes > 0;
+    if (!readable && !item->unsynced) return;
+    uint32_t directory = log_directory(item->wait.replica->log);
+    if (readable) findings->readable_directories |= UINT32_C(1) << directory;
+    if (!item->unsynced) return;
+    int64_t started_ms = logs_dir_sync_started_ms(part->node->logs, directory);
+    started_ms = MIN(started_ms, part->fetch->started_ms);
+    findings->unsynced_directories |= UINT32_C(1) << directory;
+    findings->sync_started_ms = MAX(findings->sync_started_ms, started_ms);
+}
+
 static void add_findings(const struct fetch_item *item, struct fetch_part *part)
 {
     const struct log_range *range = &item->range;
@@ -288,7 +305,7 @@ static void add_findings(const struct fetch_item *item, struct fetch_part *part)
     }
     findings->has_records |= range->size_bytes > 0;
     findings->backlog |= range->continues;
-    findings->unsynced |= item->unsynced;
+    if (item->error == KAFKA_NONE) add_directory(item, part);
     findings->urgent |=
         item->error != KAFKA_NONE || item->diverging || item->read_replica >= 0 || is_remote(item);
 }
