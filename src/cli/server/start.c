@@ -3,6 +3,7 @@
  * SIGTERM and SIGINT drain and stop; a second one ends the process at once. The handler's only
  * state is static, as a signal carries none. */
 #include "cli/node/start.h"
+#include "cli/server/start_memory.h"
 #include "cli/server/start_notify.h"
 #include "cli/server/start_tap.h"
 #include "sys/capacity.h"
@@ -32,7 +33,6 @@
 #include "console/console.h"
 #include "console/web/web.h"
 #include "io/posix/posix.h"
-#include "sys/memory.h"
 #include "sys/platform/platform.h"
 #include "text/json_writer.h"
 
@@ -73,7 +73,7 @@ struct start {
     int64_t exec_us; /* When the program was executed, on the monotonic clock. */
     struct say say;
     struct say_levels levels;
-    struct mem mem;
+    struct start_memory memory;
     struct arena config;
     struct settings settings;
     struct start_test test;
@@ -436,19 +436,6 @@ static enum cli_exit serve(struct start *start)
     return CLI_OK;
 }
 
-/* What the program takes beside the node's memory: itself, its libraries, its threads' stacks. */
-#define START_OWN_BYTES (24 * 1024 * 1024)
-
-/* dohle.memory.max: the node's memory ends below it, and malloc gives back what is free. */
-static void limit_memory(struct start *start)
-{
-    int64_t most = settings_number(&start->settings, "dohle.memory.max");
-    memory_init(&start->mem, 0);
-    if (most == 0) return;
-    memory_init(&start->mem, (uint64_t)MAX(most - START_OWN_BYTES, START_OWN_BYTES));
-    platform_conserve_memory();
-}
-
 static int32_t socket_buffer(const struct start *start, const char *name, bool send)
 {
     struct posix_buffer_setting setting = {name, settings_number(&start->settings, name), send};
@@ -457,8 +444,9 @@ static int32_t socket_buffer(const struct start *start, const char *name, bool s
 
 static enum cli_exit run_node(struct start *start)
 {
-    limit_memory(start);
     start->shard_count = (uint32_t)settings_number(&start->settings, "dohle.shards");
+    start_memory_init(&start->memory, settings_number(&start->settings, "dohle.memory.max"),
+                      start->shard_count);
     struct posix_buffers buffers = {
         .accepted_send = socket_buffer(start, "socket.send.buffer.bytes", true),
         .accepted_receive = socket_buffer(start, "socket.receive.buffer.bytes", false),
@@ -466,7 +454,7 @@ static enum cli_exit run_node(struct start *start)
     };
     enum cli_exit code = start_tap_begin(start->cli, &start->tap);
     for (uint32_t i = 0; i < start->shard_count && code == CLI_OK; i++) {
-        start->ios[i] = posix_new(&start->mem);
+        start->ios[i] = posix_new(&start->memory.mem);
         if (start->ios[i] == NULL)
             code = (enum cli_exit)cli_fail(start->cli, CLI_FAILED,
                                            "could not create the event loop: %s", strerror(errno));

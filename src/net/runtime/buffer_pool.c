@@ -1,10 +1,15 @@
 /* buffer_pool.c - see buffer_pool.h. */
 #include "net/runtime/buffer_pool.h"
 
-static bool is_pooled(const struct buffer_pool *pool, uint32_t size_bytes)
+static bool is_pooled(uint32_t size_bytes)
 {
-    return size_bytes >= BUFFER_POOL_MIN_BYTES && size_bytes <= BUFFER_POOL_MAX_BYTES &&
-           pool->shard->mem->limit_bytes == 0;
+    return size_bytes >= BUFFER_POOL_MIN_BYTES && size_bytes <= BUFFER_POOL_MAX_BYTES;
+}
+
+/* From half of its limit on, a node slows its clients. The pool must not be the cause. */
+static bool has_spare_memory(const struct mem *mem)
+{
+    return mem->limit_bytes == 0 || mem_used(mem) + BUFFER_POOL_BYTES < mem->limit_bytes / 2;
 }
 
 /* The caller gets the pool's reference. */
@@ -45,7 +50,7 @@ void buffer_pool_free(struct buffer_pool *pool)
 struct buf *buffer_pool_take(struct buffer_pool *pool, uint32_t size_bytes)
 {
     /* Newest first: it is the most likely to be in the CPU cache. */
-    for (uint32_t i = is_pooled(pool, size_bytes) ? pool->count : 0; i-- > 0;) {
+    for (uint32_t i = is_pooled(size_bytes) ? pool->count : 0; i-- > 0;) {
         const struct buf *buf = pool->slots[i].buf;
         if (buf->size_bytes >= size_bytes && buf->size_bytes <= 2 * size_bytes && !buf_shared(buf))
             return remove_slot(pool, i);
@@ -55,8 +60,8 @@ struct buf *buffer_pool_take(struct buffer_pool *pool, uint32_t size_bytes)
 
 struct buf *buffer_pool_release(struct buffer_pool *pool, struct buf *buf)
 {
-    if (buf == NULL || !is_pooled(pool, buf->size_bytes)) return buf_release(buf);
-    while (pool->count == BUFFER_POOL_SLOTS ||
+    if (buf == NULL || !is_pooled(buf->size_bytes)) return buf_release(buf);
+    while (pool->count == BUFFER_POOL_SLOTS || !has_spare_memory(pool->shard->mem) ||
            budget_total(&pool->bytes) + buf->size_bytes > pool->bytes.limit) {
         if (pool->count == 0) return buf_release(buf);
         buf_release(remove_slot(pool, 0));

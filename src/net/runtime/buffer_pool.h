@@ -2,7 +2,7 @@
  *
  * malloc returns large blocks to the kernel, so each new one costs a page fault per page, which is
  * more than receiving into it. The pool frees a buffer that was not reused for BUFFER_POOL_IDLE_MS,
- * and keeps none on a node with a memory limit.
+ * and keeps none while the node uses nearly half of its memory limit, or more.
  *
  * Thread: the shard's. Other holders of a buffer may release it on any thread. */
 #pragma once

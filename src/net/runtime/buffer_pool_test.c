@@ -41,12 +41,18 @@ static void memory_is_bounded_and_returned(void **state)
     assert_int_equal(mem_used(mem), before);
 }
 
-static void nothing_is_kept_under_a_memory_limit(void **state)
+static void buffers_are_kept_only_while_memory_is_spare(void **state)
 {
     struct buffer_pool *pool = pool_of(*state);
-    pool->shard->mem->limit_bytes = UINT32_MAX;
-    buffer_pool_release(pool, buffer_pool_take(pool, LARGE));
-    assert_int_equal(pool->count, 0);
+    for (int round = 0; round < 2; round++) {
+        pool->shard->mem->limit_bytes = UINT32_MAX;
+        buffer_pool_release(pool, buffer_pool_take(pool, LARGE));
+        buffer_pool_release(pool, buffer_pool_take(pool, LARGE / 4));
+        assert_int_equal(pool->count, 2);
+        pool->shard->mem->limit_bytes = UINT64_C(2) * BUFFER_POOL_BYTES;
+        buffer_pool_release(pool, buffer_pool_take(pool, LARGE));
+        assert_int_equal(pool->count, 0);
+    }
 }
 
 int main(void)
@@ -54,7 +60,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         RIG_TEST(reuse_waits_for_the_last_holder),
         RIG_TEST(memory_is_bounded_and_returned),
-        RIG_TEST(nothing_is_kept_under_a_memory_limit),
+        RIG_TEST(buffers_are_kept_only_while_memory_is_spare),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

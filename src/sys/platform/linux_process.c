@@ -108,11 +108,18 @@ uint32_t platform_descriptors_max(void)
     return INT32_MAX;
 }
 
-void platform_conserve_memory(void)
+void platform_limit_heaps(struct platform_heaps heaps)
 {
-#ifdef __GLIBC__ /* musl always works that way. */
-    (void)mallopt(M_ARENA_MAX, 1);
-    (void)mallopt(M_MMAP_THRESHOLD, 64 * 1024);
-    (void)mallopt(M_TRIM_THRESHOLD, 256 * 1024);
+#ifdef __GLIBC__
+    (void)mallopt(M_ARENA_MAX, (int)heaps.count);
+    (void)mallopt(M_MMAP_THRESHOLD, (int)heaps.mapped_bytes);
+    (void)mallopt(M_TRIM_THRESHOLD, (int)heaps.spare_bytes);
+#endif
+}
+
+void platform_trim_heaps(void)
+{
+#ifdef __GLIBC__
+    (void)malloc_trim(0);
 #endif
 }

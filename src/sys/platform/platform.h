@@ -329,8 +329,18 @@ struct platform_usage platform_usage(void);
 /* The most descriptors that a process can use, whatever its limit of open files says. */
 uint32_t platform_descriptors_max(void);
 
-/* Makes malloc() return free memory early, at some cost in speed. */
-void platform_conserve_memory(void);
+/* Only glibc's malloc() keeps much free memory, so these two calls do nothing elsewhere. */
+struct platform_heaps {
+    uint32_t count;        /* The threads share so many heaps, each with one lock. */
+    uint32_t mapped_bytes; /* A block of this size or more is in no heap. At most 32 MiB. */
+    uint32_t spare_bytes;  /* The free memory that a heap may keep at its end. */
+};
+
+/* Call it before other threads start. */
+void platform_limit_heaps(struct platform_heaps heaps);
+
+/* Returns the free pages between the heaps' blocks to the kernel. It visits every free block. */
+void platform_trim_heaps(void);
 
 /* Directories in which the system describes itself, in Linux's formats. NULL: it has none. */
 struct platform_directories {

@@ -143,6 +143,10 @@ uint32_t platform_descriptors_max(void)
     return DESCRIPTORS_MAX;
 }
 
-void platform_conserve_memory(void)
+void platform_limit_heaps(struct platform_heaps heaps)
+{
+}
+
+void platform_trim_heaps(void)
 {
 }
