@@ -6,6 +6,11 @@
 
 #include "log/log.h"
 
-/* Right after log_append() has returned LOG_DUPLICATE for `in`, which has `prepared`: whether the
- * batch only shares its sequences with the stored one, and must not be acknowledged. O(size). */
-bool log_is_of_other_producer(const struct log *log, const struct log_append *in);
+/* Call it right after log_append() has returned LOG_DUPLICATE for `in`, which has `prepared`.
+ *
+ * - LOG_DUPLICATE: the log has this very batch.
+ * - LOG_E_SEQUENCE: the stored batch differs, or is no longer there.
+ * - LOG_LATER, LOG_E_MEMORY, -errno: as for log_read(). Repeat the append.
+ *
+ * O(size). */
+MUST_USE int log_confirm_duplicate(struct log *log, const struct log_append *in);

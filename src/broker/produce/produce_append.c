@@ -291,9 +291,8 @@ void produce_append(struct produce_part *part)
             .prepared = &part->prepared,
         };
         result = log_append(part->wait.replica->log, &in, &appended);
-        if (UNLIKELY(result == LOG_DUPLICATE) && copies_have_existed(node->image) &&
-            log_is_of_other_producer(part->wait.replica->log, &in))
-            result = LOG_E_SEQUENCE;
+        if (UNLIKELY(result == LOG_DUPLICATE) && copies_have_existed(node->image))
+            result = log_confirm_duplicate(part->wait.replica->log, &in);
     }
     if (result == LOG_E_BUSY) result = produce_wait_for_room(part);
     if (result == LOG_E_FULL) (void)verification_expect_retry(part->wait.replica, part->records);

@@ -90,7 +90,7 @@ static int append_producer(const struct append *append,
                               (header->attributes & BATCH_TRANSACTIONAL) == 0;
     int result =
         may_be_from_source
-            ? producers_check_promoted(&log->producers, &log->epochs, verdict, batch, &first_time)
+            ? producers_check_promoted(append->log, verdict, batch, &first_time)
             : producers_check(&log->producers, header, &marker, append->in->origin, &first_time);
     if (result == LOG_DUPLICATE) {
         out->offset_first = first_time.offset_last - first_time.offset_delta;

@@ -72,11 +72,27 @@ def test_two_producers_with_one_id_lose_no_record(nodes, configs):
     assert standby.stop() == 0
     standby.start()
     assert (offset(standby, "copied"), offset(standby, "own")) == (2, 1)
-    # A producer snapshot has no CRC, so only the producer's own timestamp still identifies a retry.
-    if not configs:
-        assert write(standby, "own", b"local", **fields) == 0
-    for topic in ("copied", "own"):
-        assert produce_errors(standby, topic, batch(b"other", **fields | {"first_ms": NOW_MS + 1})) == [OUT_OF_ORDER_SEQUENCE_NUMBER]
+    # A producer snapshot has no CRC, so these are compared with the log.
+    for topic, at in (("copied", 1), ("own", 0)):
+        assert produce_errors(standby, topic, batch(b"other", **fields)) == [OUT_OF_ORDER_SEQUENCE_NUMBER]
+        assert write(standby, topic, b"local", **fields) == at
+
+
+@pytest.mark.parametrize("timestamps", ["CreateTime", "LogAppendTime"])
+def test_a_restarted_standby_compares_batches_of_one_id_with_the_copied_ones(nodes, timestamps):
+    prod, standby = nodes
+    fields = {"pid": producer_id(prod), "producer_epoch": 0, "first_ms": NOW_MS}
+    for topic in ("kept", "deleted"):
+        create(prod, topic, 1, {"message.timestamp.type": timestamps})
+        for sequence in range(2):
+            write(prod, topic, b"source", sequence=sequence, **fields)
+    fail_over(prod, standby)
+    assert standby.stop() == 0
+    standby.start()
+    assert offset(standby, "kept") == 2
+    assert [write(standby, "kept", value, sequence=1, **fields) for value in (b"source", b"local")] == [1, 2]
+    accepted(standby, *delete_records("deleted", [0], 2))
+    assert write(standby, "deleted", b"local", sequence=1, **fields) == 2
 
 
 @pytest.mark.parametrize("move", [fail_over, back_up_and_restore])

@@ -2,6 +2,7 @@
 #include "log/partition/promoted/producers_promoted.h"
 
 #include "base/copy_ranges.h"
+#include "log/log_remote.h"
 #include "log/partition/partition.h"
 #include "log/shared_ids.h"
 #include "record/crc.h"
@@ -18,8 +19,6 @@ static int check_as(const struct producers *producers,
     return producers_check(producers, &header, &(struct producer_marker){0}, LOG_CLIENT,
                            first_time);
 }
-
-enum likeness { LIKENESS_SAME, LIKENESS_DIFFERENT, LIKENESS_UNKNOWN };
 
 /* The CRC that the batch would have had, with this producer id and largest timestamp. */
 static uint32_t crc_as(const struct batch_verdict *verdict,
@@ -39,26 +38,26 @@ static uint32_t crc_as(const struct batch_verdict *verdict,
                         batch.data + sizeof(head), batch.size - sizeof(head));
 }
 
-/* Compares a client's batch with the stored one that has the same sequences. */
-static enum likeness compare(const struct batch_verdict *verdict,
-                             struct view batch,
-                             const struct producer *producer,
-                             const struct producer_batch *stored)
+/* Whether the log has a client's batch as `stored`, which has the same sequences. LOG_DUPLICATE,
+ * LOG_E_SEQUENCE if nothing proves that, or LOG_LATER, LOG_E_MEMORY or -errno. */
+static int confirm(struct log *log,
+                   const struct batch_verdict *verdict,
+                   struct view batch,
+                   const struct producer *producer,
+                   const struct producer_batch *stored)
 {
-    uint32_t crc = 0;
+    struct batch_header header = {.max_timestamp = stored->timestamp_ms};
     for (uint8_t i = 0; i < producer->batch_count; i++)
-        if (producer->batches[i].offset_last == stored->offset_last) crc = producer->crcs[i];
-    if (crc != 0 && crc == crc_as(verdict, batch, producer, stored->timestamp_ms))
-        return LIKENESS_SAME;
-    /* The source's compressor may give other bytes for the same records. */
-    bool source_has_compressed = producer->id != verdict->header.producer_id &&
-                                 verdict->codec != batch_codec(&verdict->header);
-    if (crc != 0 && !source_has_compressed) return LIKENESS_DIFFERENT;
-    if (verdict->append_time || verdict->max_timestamp_ms < 0) return LIKENESS_UNKNOWN;
-    return verdict->max_timestamp_ms == stored->timestamp_ms ? LIKENESS_SAME : LIKENESS_DIFFERENT;
+        if (producer->batches[i].offset_last == stored->offset_last) header.crc = producer->crcs[i];
+    /* A producer snapshot has no CRC. */
+    int result = header.crc != 0 ? LOG_OK : log_read_header(log, stored->offset_last, &header);
+    if (result == LOG_LATER || result == LOG_E_MEMORY || result < 0) return result;
+    return result == LOG_OK && header.crc == crc_as(verdict, batch, producer, header.max_timestamp)
+               ? LOG_DUPLICATE
+               : LOG_E_SEQUENCE;
 }
 
-bool log_is_of_other_producer(const struct log *log, const struct log_append *in)
+int log_confirm_duplicate(struct log *log, const struct log_append *in)
 {
     const struct batch_verdict *verdict = &in->prepared->verdict;
     const struct buf *rebuilt = in->prepared->rebuilt;
@@ -66,23 +65,11 @@ bool log_is_of_other_producer(const struct log *log, const struct log_append *in
     struct producer_batch stored;
     if (id >= COPY_RANGE_PRODUCER_ID_MIN ||
         check_as(&log->producers, verdict->header, id, &stored) != LOG_DUPLICATE)
-        return false;
+        return LOG_DUPLICATE; /* The id is unique, or a copied batch was already compared. */
     struct view batch = rebuilt != NULL
                             ? view_of(rebuilt->data, rebuilt->size_bytes)
                             : view_of(in->buf->data + in->at_bytes, verdict->size_bytes);
-    enum likeness likeness = compare(verdict, batch, producers_find(&log->producers, id), &stored);
-    /* In doubt, a refusal does less harm than a lost batch. The coordinator fences a transactional
-     * producer from the source. */
-    bool is_transactional = (verdict->header.attributes & BATCH_TRANSACTIONAL) != 0;
-    return likeness == LIKENESS_DIFFERENT || (likeness == LIKENESS_UNKNOWN && !is_transactional);
-}
-
-/* Equal sequences prove no retry of a first batch: every producer begins at 0. Nor do they after
- * the id has been used here. */
-static bool is_retry(const struct batch_header *header, enum likeness likeness, bool is_newer)
-{
-    return likeness == LIKENESS_SAME ||
-           (likeness == LIKENESS_UNKNOWN && is_newer && header->base_sequence > 0);
+    return confirm(log, verdict, batch, producers_find(&log->producers, id), &stored);
 }
 
 static int64_t last_offset(const struct producer *producer)
@@ -111,12 +98,13 @@ static bool has_been_away(const struct epochs *epochs,
             header->base_sequence > own->batches[own->batch_count - 1].sequence_last);
 }
 
-int producers_check_promoted(const struct producers *producers,
-                             const struct epochs *epochs,
+int producers_check_promoted(struct log *log,
                              const struct batch_verdict *verdict,
                              struct view batch,
                              struct producer_batch *first_time)
 {
+    const struct producers *producers = &log->producers;
+    const struct epochs *epochs = &log->epochs;
     const struct batch_header *header = &verdict->header;
     int64_t id = header->producer_id;
     assert(id >= 0 && (header->attributes & BATCH_TRANSACTIONAL) == 0);
@@ -133,10 +121,10 @@ int producers_check_promoted(const struct producers *producers,
             continue;
         bool is_newer = last_offset(copied) > last_offset(own);
         int as_copied = check_as(producers, *header, copied->id, &stored);
-        if (as_copied == LOG_DUPLICATE && (is_newer || result == LOG_E_SEQUENCE) &&
-            is_retry(header, compare(verdict, batch, copied, &stored), is_newer)) {
-            *first_time = stored;
-            return LOG_DUPLICATE;
+        if (as_copied == LOG_DUPLICATE && (is_newer || result == LOG_E_SEQUENCE)) {
+            int confirmed = confirm(log, verdict, batch, copied, &stored);
+            if (confirmed == LOG_DUPLICATE) *first_time = stored;
+            if (confirmed != LOG_E_SEQUENCE) return confirmed;
         }
         /* It has returned from the other cluster. */
         if (as_copied == LOG_OK && is_newer) result = LOG_OK;
