@@ -697,8 +697,7 @@ static bool has_all_deletions(struct follower *follower,
 static bool has_room(struct follower *follower, const struct fetch_response_partition_data *data)
 {
     struct replica *replica = follower->wait.replica;
-    enum incoming_step step =
-        incoming_before_append(replica, data->records.size, data->high_watermark);
+    enum incoming_step step = incoming_before_append(replica, data->records, data->high_watermark);
     if (step == INCOMING_REMOVE) recopy(follower, CAUSE_OUTDATED, incoming_problem(replica));
     if (step == INCOMING_WAIT) {
         follower->log_start = data->log_start_offset; /* Deleted records may free the room. */

@@ -1,11 +1,13 @@
 /* incoming.c - see incoming.h. */
 #include "broker/replica/incoming.h"
 
+#include "base/copy_ranges.h"
 #include "broker/broker.h"
 #include "broker/replica/replica_inside.h"
 #include "core/metadata/copies.h"
 #include "core/tier/remote_record.h"
 #include "log/log_room.h"
+#include "record/batch.h"
 
 void incoming_follow(struct replica *replica, const struct image_partition *state)
 {
@@ -29,14 +31,19 @@ static bool has_own_records(struct node *node)
     return false;
 }
 
+/* Returns whether the room is there already. */
+static bool request_room(struct node *node, uint32_t bytes)
+{
+    logs_request_room(node->logs, bytes);
+    return logs_have_room(node->logs, bytes);
+}
+
 /* A cluster that has only mirrors uses its limit as retention, because a standby needs the newest
  * records most. A promotion writes only markers, and must work on a full broker. */
 bool incoming_copy_must_wait(struct replica *replica, uint32_t bytes)
 {
     struct node *node = replica->node;
-    if (bytes == 0 || !replica_is_restoring(replica)) return false;
-    logs_request_room(node->logs, bytes);
-    if (logs_have_room(node->logs, bytes)) return false;
+    if (bytes == 0 || !replica_is_restoring(replica) || request_room(node, bytes)) return false;
     enum copies_state state = copies_state(node->image, log_topic(replica->log));
     return state == COPIES_RESTORING || (state == COPIES_MIRRORING && has_own_records(node));
 }
@@ -63,12 +70,29 @@ enum incoming_step incoming_before_fetch(struct replica *replica)
     return INCOMING_WAIT;
 }
 
+/* Whether a follower has missed these records of a restore or mirror that has ended. They are
+ * committed, so no producer waits for it. */
+static bool is_late_copy(struct replica *replica, struct view records, int64_t high_watermark)
+{
+    struct batch_scan scan = batch_scan_of(records);
+    struct batch_header header;
+    struct view batch;
+    return high_watermark > log_end_assigned(replica->log) && batch_next(&scan, &header, &batch) &&
+           !copy_range_is_writable(copy_range_of(header.leader_epoch)) &&
+           copies_state(replica->node->image, log_topic(replica->log)) != COPIES_MIRRORING;
+}
+
 enum incoming_step incoming_before_append(struct replica *replica,
-                                          uint32_t bytes,
+                                          struct view records,
                                           int64_t high_watermark)
 {
-    if (!log_is_incoming(replica->log))
-        return incoming_copy_must_wait(replica, bytes) ? INCOMING_WAIT : INCOMING_PROCEED;
+    uint32_t bytes = records.size;
+    if (!log_is_incoming(replica->log)) {
+        bool must_wait = is_late_copy(replica, records, high_watermark)
+                             ? !request_room(replica->node, bytes)
+                             : incoming_copy_must_wait(replica, bytes);
+        return must_wait ? INCOMING_WAIT : INCOMING_PROCEED;
+    }
     /* A replica at the high watermark is exempt: the leader may have added it to the ISR. */
     if (high_watermark <= log_end_assigned(replica->log) ||
         logs_have_room(replica->node->logs, bytes))

@@ -7,7 +7,7 @@
  * Thread: the shard's. */
 #pragma once
 
-#include "base/base.h"
+#include "base/reader.h"
 
 struct image_partition;
 struct replica;
@@ -29,10 +29,10 @@ enum incoming_step {
  * show that the logs agree and that the leader has not added the replica to the ISR. */
 MUST_USE enum incoming_step incoming_before_fetch(struct replica *replica);
 
-/* For a response with `bytes` of records.
+/* For a response with these records.
  * INCOMING_REMOVE: request a replacement. */
 MUST_USE enum incoming_step incoming_before_append(struct replica *replica,
-                                                   uint32_t bytes,
+                                                   struct view records,
                                                    int64_t high_watermark);
 
 /* Why the follower does not proceed, and what to do about it; a literal. */

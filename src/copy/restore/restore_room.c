@@ -190,8 +190,7 @@ enum copy_result restore_check_room(void *context)
     return COPY_FAILED;
 }
 
-/* A follower without room has left the ISR. Once its topic is writable, it would delete records to
- * catch up. */
+/* A follower without room has left the ISR, and would not return to it. */
 enum copy_result restore_check_followers(void *context)
 {
     struct restore *restore = context;

@@ -109,6 +109,23 @@ def test_a_follower_deletes_nothing_for_a_restore(large, source, lag_ms, options
         assert offset(follower, "live", 0, -2) == 0
 
 
+def test_a_follower_that_missed_the_restore_deletes_nothing(large):
+    with Cluster(combined=["dohle"], brokers=["dohle"]) as cluster:
+        leader, follower = cluster.brokers
+        follower.settings |= LIMIT
+        cluster.start()
+        cluster.create_topic("live", assignment=[[follower.id]])
+        cluster.kcat("-P", "-t", "live", "-X", "batch.num.messages=1", data=(b"x" * 100000 + b"\n") * 10)
+        follower.stop()
+        cluster.wait_fenced(follower.id)
+        restore(large, leader, "--replication-factor", 2)
+        follower.start()
+        until(lambda: "do not fit below" in follower.output(100000) or offset(follower, "live", 0, -2) > 0, "the follower to reach its limit")
+        lift_limit(follower)
+        cluster.wait_in_sync("large")
+        assert offset(follower, "live", 0, -2) == 0
+
+
 def test_a_mirror_deletes_nothing_of_a_topic_with_both_policies(large, source):
     with Node(SMALL | LIMIT | {"log.cleaner.enable": "false"}) as node:
         create(node, "windows", 1, {"cleanup.policy": "compact,delete"})
