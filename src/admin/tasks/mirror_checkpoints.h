@@ -36,6 +36,7 @@ enum mirror_condition {
     CONDITION_PROMOTING,
     CONDITION_DEMOTING,
     CONDITION_OFFLINE,
+    CONDITION_EXTRA_PARTITIONS, /* It is copied, but has more partitions than its source. */
     CONDITION_COUNT
 };
 

@@ -40,6 +40,8 @@ const char *readiness_explain(enum mirror_condition condition)
     case CONDITION_DEMOTING:
         return "its demotion is not complete; run `dohle mirror demote --set-aside ARCHIVE` again";
     case CONDITION_OFFLINE: return "a partition is offline here; see `dohle repair`";
+    case CONDITION_EXTRA_PARTITIONS:
+        return "it has more partitions than in the source, so new records of a key may go to another one; add them there with `dohle topic alter`, or delete the copy";
     default: return NULL;
     }
 }
@@ -66,7 +68,9 @@ static enum mirror_condition condition_of(const struct talk *talk,
 {
     if (view_is(copy->restore_id, RESTORE_PROMOTING_ID)) return CONDITION_PROMOTING;
     if (view_is(copy->restore_id, RESTORE_MIRROR_PREFIX "demoting")) return CONDITION_DEMOTING;
-    if (copy->state.condition > CONDITION_PENDING) return copy->state.condition;
+    if (copy->state.condition > CONDITION_PENDING &&
+        copy->state.condition != CONDITION_EXTRA_PARTITIONS)
+        return copy->state.condition;
     if (copy->is_stopped) return CONDITION_STOPPED;
     return readiness_is_offline(talk, copy->name) ? CONDITION_OFFLINE : copy->state.condition;
 }
@@ -193,8 +197,10 @@ static void give_reason(const struct readiness *readiness,
                         struct readiness_verdict *out)
 {
     if (topic->condition >= CONDITION_PENDING) {
-        (void)snprintf(out->reason, sizeof(out->reason), "topic \"%.*s\" is not mirrored: %s",
-                       SASL_ARG(topic->name), readiness_explain(topic->condition));
+        (void)snprintf(
+            out->reason, sizeof(out->reason), "topic \"%.*s\" %s: %s", SASL_ARG(topic->name),
+            topic->condition == CONDITION_EXTRA_PARTITIONS ? "differs" : "is not mirrored",
+            readiness_explain(topic->condition));
         return;
     }
     assert(late < READINESS_PARTS);
@@ -307,7 +313,13 @@ int16_t readiness_read(struct talk *talk, struct readiness *out)
         const topic_metadata *metadata = talk_find_topic(talk, in->resource_name);
         struct view id = in->configs.count == 1 ? in->configs.items->value : VIEW_EMPTY;
         struct readiness_copy copy = {in->resource_name, .restore_id = id};
-        if (metadata == NULL || !sasl_skip(&id, RESTORE_MIRROR_PREFIX)) continue;
+        if (metadata == NULL || id.size == 0) continue;
+        if (!sasl_skip(&id, RESTORE_MIRROR_PREFIX)) {
+            out->restoring_count++;
+            out->restoring_topic = copy.name;
+            out->restoring_id = id;
+            continue;
+        }
         if (out->count == 0) error = fetch_checkpoints(talk, &stored);
         if (error != KAFKA_NONE) return error;
         take_checkpoints(&stored, metadata->topic_id, &copy);
@@ -319,10 +331,28 @@ int16_t readiness_read(struct talk *talk, struct readiness *out)
     return error;
 }
 
+/* A restore id begins with the options that resume it. */
+static bool add_unfinished_restore(struct talk *talk,
+                                   const struct readiness *readiness,
+                                   struct cluster_problems *list)
+{
+    if (readiness->restoring_count == 0) return true;
+    struct view id = readiness->restoring_id;
+    struct view options = sasl_until(&id, '/');
+    struct view detail = sasl_format(
+        &talk->arena,
+        "the restore of topic \"%.*s\" with %.*s has not finished; unfinished topics: %u",
+        SASL_ARG(readiness->restoring_topic), SASL_ARG(options), readiness->restoring_count);
+    return !talk->arena.failed &&
+           cluster_problems_add(talk, list, -1,
+                                problem_report_of(PROBLEM_RESTORE_UNFINISHED, sasl_string(detail)));
+}
+
 bool readiness_add_problem(struct talk *talk, struct cluster_problems *list)
 {
     struct readiness readiness;
     int16_t error = readiness_read(talk, &readiness);
+    if (!add_unfinished_restore(talk, &readiness, list)) return false;
     if (error != KAFKA_NONE) {
         coverage_add_gap(
             list->coverage,

@@ -38,6 +38,9 @@ struct readiness {
     struct readiness_topic *topics;
     uint32_t count, capacity;
     uint32_t unnamed_count; /* Further topics without a copy. */
+    /* From readiness_read(): the topics of unfinished restores, and one with its restore id. */
+    uint32_t restoring_count;
+    struct view restoring_topic, restoring_id;
 };
 
 /* What the standby has of a mirror topic. */
@@ -86,6 +89,6 @@ int64_t readiness_lag_ms(const struct readiness *readiness, int64_t copied_ms);
 const char *readiness_part_name(enum readiness_part part);
 const char *readiness_explain(enum mirror_condition condition);
 
-/* Adds PROBLEM_MIRROR_NOT_READY, or a gap to `list->coverage`, if there is reason to. False: no
- * memory. */
+/* Adds PROBLEM_MIRROR_NOT_READY, PROBLEM_RESTORE_UNFINISHED, or a gap to `list->coverage`, if there
+ * is reason to. False: no memory. */
 MUST_USE bool readiness_add_problem(struct talk *talk, struct cluster_problems *list);

@@ -166,13 +166,13 @@ static bool update_state(const struct mirror *mirror, struct mirror_topic *topic
                                      0};
     if (topic->state == MIRROR_FOLLOWING && is_refused(mirror, topic->source))
         now.condition = CONDITION_REFUSED;
-    if (now.condition == CONDITION_COPYING)
+    if (now.condition == CONDITION_COPYING || now.condition == CONDITION_EXTRA_PARTITIONS)
         now.followed_ms = old.mirror_id == now.mirror_id && old.followed_ms > 0
                               ? MIN(old.followed_ms, mirror->surveyed_ms)
                               : mirror->surveyed_ms;
     topic->stored = now;
-    return now.condition != CONDITION_COPYING || now.mirror_id != old.mirror_id ||
-           now.followed_ms != old.followed_ms;
+    return now.condition != CONDITION_COPYING || now.condition != old.condition ||
+           now.mirror_id != old.mirror_id || now.followed_ms != old.followed_ms;
 }
 
 static void add_changed(struct mirror *mirror, struct mirror_topic *topic, struct commit *commit)

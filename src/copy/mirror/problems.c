@@ -11,6 +11,7 @@ static const char *topic_problem(const struct mirror *mirror, const struct mirro
         return "this user may no longer describe it in the source; change its ACLs there, or use --exclude-topic";
     if (topic->state == MIRROR_NO_SOURCE && mirror->job->options.from != NULL) return NULL;
     enum mirror_condition condition = mirror_condition_of(mirror, topic);
+    if (condition == CONDITION_EXTRA_PARTITIONS) return NULL; /* Its records are mirrored. */
     return condition > CONDITION_PENDING ? readiness_explain(condition) : NULL;
 }
 

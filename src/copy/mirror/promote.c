@@ -177,7 +177,10 @@ static bool is_ready(struct mirror *mirror)
     struct readiness readiness = {&mirror->arena, .wall_ms = copy_wall_ms(mirror->job)};
     backup_foreach (topic, mirror->topics) {
         if (topic->is_complete || topic->state == MIRROR_NO_SOURCE) continue;
-        readiness_add(&readiness, mirror_readiness_of(mirror, topic));
+        struct readiness_topic found = mirror_readiness_of(mirror, topic);
+        /* Nothing is missing, and the plan has warned about the partitions. */
+        if (found.condition == CONDITION_EXTRA_PARTITIONS) found.condition = CONDITION_COPYING;
+        readiness_add(&readiness, found);
         if (topic->state == MIRROR_CONFLICT || topic->state == MIRROR_PROMOTING)
             (void)copy_fail(
                 mirror->job,

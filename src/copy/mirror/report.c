@@ -15,7 +15,10 @@ enum mirror_condition mirror_condition_of(const struct mirror *mirror,
                                           const struct mirror_topic *topic)
 {
     switch (topic->lacks_partitions ? MIRROR_NEW : topic->state) {
-    case MIRROR_FOLLOWING: return CONDITION_COPYING;
+    case MIRROR_FOLLOWING:
+        return topic->local->partitions.count > topic->source->partitions.count
+                   ? CONDITION_EXTRA_PARTITIONS
+                   : CONDITION_COPYING;
     case MIRROR_NEW:
         return topic->obstacle > CONDITION_PENDING ? topic->obstacle : CONDITION_PENDING;
     case MIRROR_HIDDEN: return CONDITION_REFUSED;
@@ -86,7 +89,8 @@ struct readiness_topic mirror_readiness_of(const struct mirror *mirror,
                                   topic->stored,
                                   mirror->report};
     /* A survey does not show that fetches or appends are refused. */
-    if (condition != CONDITION_COPYING || topic->stored.condition != CONDITION_REFUSED)
+    if ((condition != CONDITION_COPYING && condition != CONDITION_EXTRA_PARTITIONS) ||
+        topic->stored.condition != CONDITION_REFUSED)
         copy.state.condition = condition;
     if (copy.report.mirror_id != copy.state.mirror_id)
         copy.report = mirror_checkpoints_report(&mirror->checkpoints, copy.state.mirror_id);

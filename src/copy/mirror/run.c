@@ -65,6 +65,8 @@ static bool notify(struct run *run, struct stream_round round)
     for (enum readiness_part part = 0; part < READINESS_PARTS; part++)
         if (verdict.copied_ms[part] != MIRROR_LEFT_OUT)
             ready_ms = MIN(ready_ms, verdict.copied_ms[part]);
+    for (uint32_t i = 0; i < readiness.count; i++)
+        if (readiness.topics[i].condition == CONDITION_EXTRA_PARTITIONS) ready_ms = 0;
     if (ready_ms > 0) run->ready_ms = ready_ms;
     return run->observer(
         run->context, run->mirror,

@@ -80,6 +80,7 @@ const char *status_state_name(const struct mirror *mirror,
         !mirror_is_of_source(mirror, topic))
         return "other-source";
     switch (readiness->topics[index].condition) {
+    case CONDITION_EXTRA_PARTITIONS:
     case CONDITION_COPYING: return "mirror";
     case CONDITION_SOURCE_DELETED: return "source-deleted";
     case CONDITION_PENDING: return "pending";

@@ -3,9 +3,10 @@ import json
 import time
 
 import pytest
-from support import SMALL, accepted, backup, contents, dohle, mirror, new_archive, offset, restore, write
+from support import SMALL, accepted, backup, contents, dohle, mirror, new_archive, offset, restore, running, write
 
 # isort: split
+import problems
 import tiering
 import topic_calls
 from dohle import Node, until
@@ -59,6 +60,16 @@ def test_a_leader_deletes_nothing_for_a_restore_or_mirror(large, source):
         mirror(*copy)
         assert contents(node, "large") == contents(node, "mirrored") == contents(source, "large")
         assert offset(node, "live", 0, -2) == 0
+
+
+def test_an_unfinished_restore_is_a_named_problem(large):
+    with Node(SMALL) as node:
+        with running("restore", large, "-b", node.address, "--yes", "--rate", 1):
+            problems.await_present("restore-unfinished", "-b", node.address)
+        offset(node, "large")
+        assert 'topic "large" with --point 1 has not finished' in dohle("cluster", "health", "-b", node.address)
+        problems.end("restore-unfinished", "-b", node.address, "--yes", ARCHIVE=large, NUMBER=1)
+        problems.await_ended("restore-unfinished", "-b", node.address)
 
 
 def test_a_cluster_of_mirrors_keeps_the_newest_records(source):

@@ -398,6 +398,23 @@ def test_a_standby_that_allows_everyone_restricts_new_copies(source_allows, tmp_
         assert describe("bob", "dohle.caller.principal")["ErrorCode"] == CLUSTER_AUTHORIZATION_FAILED
 
 
+def test_a_copy_with_extra_partitions_is_not_ready(prod, standby):
+    def grow(node, count):
+        dohle("topic", "alter", "orders", "--partitions", count, "-b", node.address)
+        offset(node, "orders", count - 1)
+
+    mirror("run", prod, standby, "--once")
+    grow(standby, 2)
+    assert "more partitions" in mirror("status", prod, standby, status=1)
+    mirror("run", prod, standby, "--once")
+    assert "more partitions" in str(problems.await_present("mirror-not-ready", "-b", standby.address))
+    grow(prod, 2)
+    mirror("run", prod, standby, "--once")
+    assert "\nready for a failover" in alone("status", standby)
+    grow(standby, 3)
+    assert "more partitions" in mirror("promote", prod, standby, "--yes")
+
+
 def test_a_demotion_names_the_topics_that_never_reached_the_standby(prod, standby):
     mirror("run", prod, standby, "--once")
     create(prod, "late")
