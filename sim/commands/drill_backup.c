@@ -128,8 +128,10 @@ static void damage_object(struct script *s)
 {
     struct drill *drill = s->drill;
     char key[IO_OBJECT_KEY_BYTES];
-    uint32_t index = script_draw(drill, sim_object_count(drill->sim));
-    (void)snprintf(key, sizeof(key), "%s", sim_object_key(drill->sim, index));
+    do { /* Nothing reads a confirmation's content. */
+        uint32_t index = script_draw(drill, sim_object_count(drill->sim));
+        (void)snprintf(key, sizeof(key), "%s", sim_object_key(drill->sim, index));
+    } while (strstr(key, "confirmed/") != NULL);
     struct view bytes = sim_object_peek(drill->sim, key);
     s->is_data_damaged = strstr(key, "data/") != NULL;
     if (s->is_data_damaged) note_spans(s, bytes);

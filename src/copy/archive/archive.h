@@ -35,6 +35,7 @@ struct archive {
     archive_entries entries; /* In order; those in `listed`. */
     BACKUP_LIST(struct archive_span) listed; /* Sequence numbers. */
     int64_t shortcut;                        /* The highest sequence number in "latest/". */
+    bool is_contested; /* Another manifest has the sequence number of the latest one. */
     size_t cached_bytes;
     struct arena base; /* Of the last base state that was read. */
     struct view base_name, base_text;
@@ -67,6 +68,10 @@ MUST_USE bool archive_entries_from(struct archive *archive,
                                    int64_t sequence,
                                    struct arena *arena,
                                    archive_entries *out);
+
+/* The name of the object that confirms the manifest with this valid name. The result is in `out`.
+ */
+struct view archive_confirmation_name(struct view manifest, char out[ARCHIVE_NAME_BYTES]);
 
 /* Adds an object to "latest/" if the last one is far behind. A failure only slows readers down. */
 void archive_update_shortcut(struct archive *archive);

@@ -114,6 +114,25 @@ static bool is_only_writer(struct archive_destination *to)
     return false;
 }
 
+/* Keeps a manifest that arrives later from replacing the one just written. Only the first of a
+ * sequence number can have been alone, so no two are confirmed. */
+static bool confirm_manifest(struct archive_destination *to)
+{
+    struct archive *archive = to->archive;
+    char name[ARCHIVE_NAME_BYTES];
+    if (!is_only_writer(to)) return false;
+    if (archive->is_contested) {
+        (void)copy_fail(
+            archive->job,
+            "another backup is writing to %s, or its last write was delayed; the archive is intact, so repeat this command",
+            archive->location);
+        return false;
+    }
+    return archive_store_put(&archive->store,
+                             archive_confirmation_name(archive->latest->name, name), VIEW("\n")) &&
+           archive_store_flush(&archive->store);
+}
+
 /* Writes all that the next manifest names, and completes that except for its name. */
 static bool put_content(struct archive_destination *to)
 {
@@ -160,7 +179,7 @@ static bool put_manifest(struct archive_destination *to, const char *kind, int64
     to->chunk_count = 0;
     to->checkpoint_ms = copy_now_ms(to->archive->job) + CHECKPOINT_MS;
     arena_reset(&to->arena);
-    if (!started || !archive_store_flush(store) || !is_only_writer(to)) return false;
+    if (!started || !archive_store_flush(store) || !confirm_manifest(to)) return false;
     archive_update_shortcut(to->archive);
     return true;
 }
@@ -240,8 +259,8 @@ static bool replace_lost_state(struct archive_destination *to)
     return true;
 }
 
-/* A manifest whose write has timed out can arrive after that of a later backup. Of the two, the one
- * that sorts last is valid, so an id begins with the time. */
+/* Release 0.4.0 ignores confirmations, and takes the manifest that sorts last. So an id begins with
+ * the time. */
 static uint64_t new_writer_id(const struct copy_job *job)
 {
     enum { TIME_BITS = 42 };

@@ -30,6 +30,13 @@ int64_t archive_sequence(struct view name)
     return view_is(directory, "latest") ? SEQUENCE_MAX - number : number;
 }
 
+struct view archive_confirmation_name(struct view manifest, char out[ARCHIVE_NAME_BYTES])
+{
+    (void)snprintf(out, ARCHIVE_NAME_BYTES, "confirmed/%.*s", SEQUENCE_DIGITS + 1 + ID_DIGITS,
+                   (const char *)manifest.data + strlen("manifests/"));
+    return view_of_string(out);
+}
+
 /* What follows "DIRECTORY/SEQUENCE-ID" in a valid name. */
 static const char *suffix_of(struct view name)
 {
@@ -68,6 +75,15 @@ static int64_t highest_manifest(const struct archive_listing *listing)
     return sequence;
 }
 
+static bool is_highest_contested(const struct archive_listing *listing)
+{
+    int64_t highest = highest_manifest(listing);
+    uint32_t count = 0;
+    backup_foreach (object, listing->objects)
+        count += highest >= 0 && entry_of(object).sequence == highest;
+    return count > 1;
+}
+
 /* ---- adding entries -------------------------------------------------------------------------- */
 
 /* The index of the first entry that is not below `sequence`. */
@@ -101,28 +117,51 @@ static int64_t decided_end(const struct archive_listing *listing)
     return is_single ? later + 1 : listing->from;
 }
 
-/* Of several manifests with one number, keeps the parent of the next manifest, or else the last. */
+/* Of several manifests with one number, the valid one is the parent of the `next` one, which may be
+ * NULL, or else the confirmed one, or else the last. `*out` is NULL if damage hides the answer. */
+static bool choose_valid(struct archive *archive,
+                         archive_entries rivals,
+                         const struct archive_entry *next,
+                         struct arena *scratch,
+                         const struct archive_entry **out)
+{
+    struct archive_listing marks = {scratch, "confirmed/", .from = rivals.items[0]->sequence};
+    struct backup_manifest child = {0};
+    char name[ARCHIVE_NAME_BYTES];
+    enum archive_result read =
+        next != NULL ? archive_read_manifest(archive, next, scratch, &child) : ARCHIVE_OK;
+    if (read == ARCHIVE_FAILED) return false;
+    backup_foreach (rival, rivals) {
+        *out = *rival;
+        if (read == ARCHIVE_OK && view_equal(child.parent, (*rival)->name)) return true;
+    }
+    if (read == ARCHIVE_DAMAGED) *out = NULL;
+    while (marks.objects.count == 0 && !marks.is_complete)
+        if (!archive_store_list_page(&archive->store, &marks, 1)) return false;
+    backup_foreach (rival, rivals) {
+        struct view wanted = archive_confirmation_name((*rival)->name, name);
+        backup_foreach (mark, marks.objects)
+            if (view_equal(mark->name, wanted)) *out = *rival;
+    }
+    return true;
+}
+
 static bool drop_superseded(struct archive *archive, archive_entries *found, struct arena *scratch)
 {
     const struct archive_entry **items = found->items;
-    for (uint32_t next = found->count; next > 1; next--) {
-        if (items[next - 2]->sequence != items[next - 1]->sequence) continue;
-        struct backup_manifest child = {0};
-        enum archive_result read =
-            next < found->count ? archive_read_manifest(archive, items[next], scratch, &child)
-                                : ARCHIVE_OK;
-        if (read == ARCHIVE_FAILED) return false;
-        if (read == ARCHIVE_DAMAGED) { /* Nothing tells which is valid, so all count as lost. */
-            uint32_t first = next - 2;
-            while (first > 0 && items[first - 1]->sequence == items[first]->sequence)
-                first--;
-            memmove(&items[first], &items[next], (found->count - next) * sizeof(void *));
-            found->count -= next - first;
-            next = first + 1;
-            continue;
-        }
-        uint32_t dropped = view_equal(child.parent, items[next - 2]->name) ? next - 1 : next - 2;
-        memmove(&items[dropped], &items[dropped + 1], (--found->count - dropped) * sizeof(void *));
+    for (uint32_t first = found->count; first > 0;) {
+        uint32_t end = first--;
+        while (first > 0 && items[first - 1]->sequence == items[first]->sequence)
+            first--;
+        if (end - first == 1) continue;
+        const struct archive_entry *valid = NULL;
+        if (!choose_valid(archive, (archive_entries){&items[first], .count = end - first},
+                          end < found->count ? items[end] : NULL, scratch, &valid))
+            return false;
+        uint32_t kept_end = first;
+        if (valid != NULL) items[kept_end++] = valid;
+        memmove(&items[kept_end], &items[end], (found->count - end) * sizeof(void *));
+        found->count -= end - kept_end;
     }
     return true;
 }
@@ -242,6 +281,7 @@ bool archive_refresh(struct archive *archive)
         archive->pruned = highest_mark(&listings[0], archive->pruned);
         listed = add_entries(archive, &listings[1], INT64_MAX);
         archive->lookup_failed = !listed;
+        archive->is_contested = is_highest_contested(&listings[1]);
         uint32_t count = archive->entries.count;
         archive->latest = count == 0 ? NULL : archive->entries.items[count - 1];
     }

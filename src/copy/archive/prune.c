@@ -28,7 +28,9 @@ static void keep(struct prune *prune, struct view name)
 static void keep_data(struct chain *chain, const struct backup_manifest *manifest)
 {
     struct prune *prune = container_of(chain, struct prune, chain);
+    char name[ARCHIVE_NAME_BYTES];
     keep(prune, manifest->name);
+    keep(prune, archive_confirmation_name(manifest->name, name));
     backup_foreach (object, manifest->objects)
         backup_foreach (chunk, object->chunks) {
             if (backup_chunk_owner(chain->state, chunk) == NULL) continue;
@@ -112,8 +114,10 @@ static bool is_abandoned(struct prune *prune,
 static bool find_unneeded(struct prune *prune)
 {
     enum { DATA, MANIFESTS };
-    static const char *const directories[] = {
-        [DATA] = "data/", [MANIFESTS] = "manifests/", "states/", "latest/", "damaged/", "pruned/"};
+    static const char *const directories[] = {[DATA] = "data/", [MANIFESTS] = "manifests/",
+                                              "states/",        "confirmed/",
+                                              "latest/",        "damaged/",
+                                              "pruned/"};
     struct archive_listing listings[ARRAY_SIZE(directories)];
     for (size_t i = 0; i < ARRAY_SIZE(listings); i++)
         listings[i] = (struct archive_listing){&prune->arena, .directory = directories[i]};

@@ -1,8 +1,9 @@
 """A prune beside other commands, after failed backups, and on a damaged archive."""
 import pytest
-from support import backup, contents, dohle, new_archive, objects_of, prune_to_one_point, restore, write
+from support import backup, batch, contents, dohle, new_archive, objects_of, prune_to_one_point, restore, write
 
 # isort: split
+import handmade
 import s3_mock
 from topic_client import create
 
@@ -57,6 +58,36 @@ def test_late_manifests_of_failed_backups_replace_no_point(archive, source, targ
     dohle("backup", "verify", archive)
     restore(archive, target)
     assert contents(target, "overtaken") == contents(source, "overtaken")
+
+
+@pytest.mark.parametrize("later_points", [0, 2])
+def test_a_late_manifest_with_the_highest_id_replaces_no_point(archive, source, target, later_points):
+    create(source, topic := f"confirmed{later_points}")
+    write(source, topic, b"old", b"acknowledged")
+    for _ in range(1 + later_points):
+        backup(archive, source, "-t", topic)
+    prune_to_one_point(archive)
+    assert len(list(archive.glob("confirmed/*"))) <= len(list(archive.glob("manifests/*")))
+    handmade.add_point(archive, topic, batch(b"old"), 0, 1, writer=(1 << 64) - 1)
+    restore(archive, target)
+    assert contents(target, topic) == contents(source, topic)
+    assert backup(archive, source, "-t", topic)["addedRecords"] == 0
+    dohle("backup", "verify", archive)
+
+
+def test_a_manifest_that_was_not_alone_is_not_confirmed(source):
+    class Rival(s3_mock.Handler):
+        def s3(self, path):
+            if self.command == "PUT" and "manifests/" in path:
+                store.objects[f"manifests/{1:012}-{0:016x}-1.point"] = b"never read"
+            return super().s3(path)
+
+    create(source, "rivalled")
+    with s3_mock.S3Mock() as store:
+        store.RequestHandlerClass = Rival
+        command = ("backup", "create", "s3://bucket", "--s3-endpoint", store.url, "-b", source.address, "-t", "rivalled")
+        assert "repeat this command" in dohle(*command, status=1)
+        assert "restore point 2 " in dohle(*command)
 
 
 def test_a_prune_keeps_data_whose_late_manifest_would_be_valid(archive, source):
