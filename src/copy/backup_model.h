@@ -201,7 +201,10 @@ struct backup_state {
     backup_pairs selection;     /* The options of the run, such as "topic", and their values. */
     backup_departures departed; /* In order. */
     int64_t departed_since; /* The list has each `last_point` from here on. 0: there is no list. */
-    bool has_authorizer;    /* Not stored: the ACLs were read from one. */
+    /* What its authorizer does with a topic that no ACL covers. Neither: unknown, or it has none.
+     */
+    bool denies_by_default, allows_by_default;
+    bool has_authorizer; /* Not stored: the ACLs were read from one. */
 };
 
 /* All batches that a partition had from offset `start` to below `end`. */

@@ -148,6 +148,8 @@ static const struct member state_members[] = {
     LIST("quotas", state, quotas, quota),
     LIST("selection", state, selection, pair),
     LIST("departed", state, departed, departed),
+    OPTIONAL("deniesByDefault", state, denies_by_default, BOOLEAN),
+    OPTIONAL("allowsByDefault", state, allows_by_default, BOOLEAN),
     OPTIONAL("departedSince", state, departed_since, INTEGER),
     {0}};
 static const struct member chunk_members[] = {

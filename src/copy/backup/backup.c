@@ -10,6 +10,7 @@
 #include "copy/backup/survey.h"
 #include "copy/cluster/capture.h"
 #include "copy/cluster/cluster_source.h"
+#include "copy/cluster/default_access.h"
 #include "copy/cluster/freshness.h"
 #include "copy/cluster/hidden_topics.h"
 #include "copy/selection.h"
@@ -123,6 +124,19 @@ static enum copy_result catch_up(void *context)
     return COPY_FAILED;
 }
 
+static enum copy_result capture_access(struct backup *backup)
+{
+    struct backup_state *state = &backup->state;
+    struct default_access access = {.rule = DEFAULT_ACCESS_UNKNOWN};
+    enum copy_result result = capture_acls(&backup->brokers, &backup->arena, state);
+    if (result == COPY_OK && state->has_authorizer)
+        result = default_access_read(&backup->brokers, &access);
+    if (result != COPY_OK) return result;
+    state->denies_by_default = access.rule == DEFAULT_ACCESS_DENY;
+    state->allows_by_default = access.rule == DEFAULT_ACCESS_ALLOW;
+    return COPY_OK;
+}
+
 static enum copy_result reach_point(void *context)
 {
     struct backup *backup = context;
@@ -131,7 +145,7 @@ static enum copy_result reach_point(void *context)
     enum copy_result result = capture_topics(brokers, &backup->arena, &backup->state);
     if (result == COPY_OK && !brokers->job->options.allow_stale)
         result = freshness_confirm(brokers, "back up what is there with --allow-stale");
-    if (result == COPY_OK) result = capture_acls(brokers, &backup->arena, &backup->state);
+    if (result == COPY_OK) result = capture_access(backup);
     if (result == COPY_OK) result = capture_quotas(brokers, &backup->arena, &backup->state);
     if (result == COPY_OK) result = capture_groups(brokers, &backup->arena, &backup->state);
     if (result == COPY_OK) result = copy_records(backup);

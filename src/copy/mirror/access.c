@@ -2,11 +2,8 @@
  *
  * An entry that only the local cluster has may be its own, or one that the source has deleted.
  * Nothing shows which, so the operator decides with --delete-extra and --exclude-user. */
-#include <stdlib.h>
-
-#include "base/sort.h"
 #include "copy/cluster/capture.h"
-#include "copy/cluster/default_access.h"
+#include "copy/cluster/protection.h"
 #include "copy/mirror/mirror.h"
 #include "copy/restore/restore.h"
 #include "core/acl/acl.h"
@@ -14,7 +11,6 @@
 #include "gen/delete_acls_response.h"
 #include "gen/describe_acls_response.h"
 #include "gen/describe_client_quotas_request.h"
-#include "security/sasl/text.h"
 
 #define FILTERS_PER_REQUEST 1000U
 
@@ -67,27 +63,6 @@ static bool refuses_deletion(const struct mirror *mirror)
     return false;
 }
 
-/* DENY sorts before ALLOW. */
-static int compare_acls(const void *first, const void *second)
-{
-    const struct backup_acl *a = first;
-    const struct backup_acl *b = second;
-    const int64_t differences[] = {
-        a->permission - b->permission,          a->resource_type - b->resource_type,
-        a->pattern_type - b->pattern_type,      a->operation - b->operation,
-        view_compare(a->resource, b->resource), view_compare(a->principal, b->principal),
-        view_compare(a->host, b->host)};
-    for (size_t i = 0; i < ARRAY_SIZE(differences); i++)
-        if (differences[i] != 0) return differences[i] < 0 ? -1 : 1;
-    return 0;
-}
-
-static bool is_excluded(const struct mirror *mirror, struct view principal)
-{
-    return sasl_skip(&principal, "User:") &&
-           selection_matches(&mirror->job->options.exclude_user, principal);
-}
-
 /* A state with the selected ACLs that `from` has and `other` lacks. Both lists are sorted. */
 static struct backup_state subtract_acls(struct mirror *mirror,
                                          const struct backup_state *from,
@@ -95,10 +70,8 @@ static struct backup_state subtract_acls(struct mirror *mirror,
 {
     struct backup_state difference = {0};
     backup_foreach (acl, from->acls) {
-        if (is_excluded(mirror, acl->principal)) continue;
-        if (other->acls.count == 0 ||
-            bsearch(acl, other->acls.items, other->acls.count, sizeof(*acl), compare_acls) == NULL)
-            *BACKUP_ADD(&mirror->arena, difference.acls) = *acl;
+        if (protection_is_excluded(mirror->job, acl)) continue;
+        if (!protection_has(other, *acl)) *BACKUP_ADD(&mirror->arena, difference.acls) = *acl;
     }
     return difference;
 }
@@ -129,34 +102,17 @@ static enum copy_result delete_acls(struct brokers *to,
     return result;
 }
 
-static void sort_acls(struct backup_state *state)
-{
-    sort_items(state->acls.items, state->acls.count, sizeof(struct backup_acl), compare_acls);
-}
-
-static bool covers(const struct backup_acl *acl, struct view topic)
-{
-    if (acl->resource_type != ACL_TOPIC) return false;
-    if (acl->pattern_type == ACL_PREFIXED) topic.size = MIN(topic.size, acl->resource.size);
-    return view_equal(acl->resource, topic) ||
-           (acl->pattern_type == ACL_LITERAL && view_is(acl->resource, "*"));
-}
-
-static void add_literal(struct mirror *mirror,
-                        struct backup_state *to,
-                        struct backup_acl acl,
-                        struct view topic)
-{
-    acl.pattern_type = ACL_LITERAL;
-    acl.resource = topic;
-    *BACKUP_ADD(&mirror->arena, to->acls) = acl;
-}
-
 static enum copy_result create_missing(struct mirror *mirror, struct backup_state *wanted)
 {
-    sort_acls(wanted);
+    protection_sort(wanted);
     struct backup_state missing = subtract_acls(mirror, wanted, &mirror->local);
     return restore_create_acls(&mirror->to, &missing);
+}
+
+static bool is_copied(const struct mirror *mirror, const struct mirror_topic *topic)
+{
+    return topic->state == MIRROR_NEW ||
+           (topic->local != NULL && mirror_is_of_source(mirror, topic));
 }
 
 /* The source no longer decides who uses a cluster with writable topics. So each copy gets the ACLs
@@ -168,10 +124,8 @@ static enum copy_result copy_topic_acls(struct mirror *mirror, const struct back
     backup_foreach (acl, missing->acls) {
         is_complete &= acl->resource_type == ACL_TOPIC;
         backup_foreach (topic, mirror->topics)
-            if ((topic->state == MIRROR_NEW ||
-                 (topic->local != NULL && mirror_is_of_source(mirror, topic))) &&
-                covers(acl, topic->name))
-                add_literal(mirror, &wanted, *acl, topic->name);
+            if (is_copied(mirror, topic) && protection_covers(acl, topic->name))
+                *BACKUP_ADD(&mirror->arena, wanted.acls) = protection_literal(*acl, topic->name);
     }
     enum copy_result result = create_missing(mirror, &wanted);
     if (result == COPY_OK && is_complete) mirror->report.acls_ms = mirror->surveyed_ms;
@@ -190,21 +144,9 @@ static bool source_hides_acls(struct mirror *mirror)
     return true;
 }
 
-static bool any_covers(const struct backup_state *state, struct view topic)
-{
-    backup_foreach (acl, state->acls)
-        if (covers(acl, topic)) return true;
-    return false;
-}
-
 static bool is_new(const struct mirror_topic *topic)
 {
     return topic->state == MIRROR_NEW && !mirror_has_copy(topic);
-}
-
-static bool denies_reading(const struct backup_acl *acl)
-{
-    return acl->permission == ACL_DENY && (acl->operation == ACL_READ || acl->operation == ACL_ALL);
 }
 
 /* A wildcard or prefixed ACL here must not open a copy to those whom the source forbids to read. */
@@ -217,40 +159,10 @@ static void add_denials(struct mirror *mirror,
         struct backup_acl denial = *acl;
         denial.operation = ACL_READ;
         if (here->rule == DEFAULT_ACCESS_ALLOW && view_equal(acl->principal, here->caller))
-            continue; /* As in restrict_copy(), which an earlier attempt may have called. */
-        if (denies_reading(acl) && covers(acl, topic->source->name))
-            add_literal(mirror, to, denial, topic->name);
+            continue; /* As in protection_for(), which an earlier attempt may have called. */
+        if (protection_denies_reading(acl) && protection_covers(acl, topic->source->name))
+            *BACKUP_ADD(&mirror->arena, to->acls) = protection_literal(denial, topic->name);
     }
-}
-
-static struct backup_acl full_access(struct view principal, struct view topic)
-{
-    return (struct backup_acl){topic,       principal, VIEW("*"), ACL_TOPIC,
-                               ACL_LITERAL, ACL_ALL,   ACL_ALLOW};
-}
-
-/* For a copy that everyone could use, so that no grant gives anyone more. Its ACLs go into one
- * request, because the next attempt would take a part of them for the operator's. */
-static enum copy_result restrict_copy(struct mirror *mirror,
-                                      const struct mirror_topic *topic,
-                                      struct view caller)
-{
-    struct backup_state wanted = {0};
-    *BACKUP_ADD(&mirror->arena, wanted.acls) = full_access(caller, topic->name);
-    backup_foreach (acl, mirror->source.acls) {
-        struct backup_acl copy = *acl;
-        if (!covers(acl, topic->source->name) || view_equal(acl->principal, caller) ||
-            (acl->permission == ACL_ALLOW && is_excluded(mirror, acl->principal)))
-            continue;
-        /* The mirror must be able to write. */
-        if (acl->permission == ACL_DENY && view_is(acl->principal, "User:*")) {
-            if (!denies_reading(acl)) continue;
-            copy.operation = ACL_READ;
-        }
-        add_literal(mirror, &wanted, copy, topic->name);
-    }
-    sort_acls(&wanted);
-    return restore_create_acls(&mirror->to, &wanted);
 }
 
 /* `out` is not valid if this cluster denies by default. Hidden ACLs count as allowing nobody. */
@@ -283,46 +195,112 @@ static enum copy_result protect_new_copies(struct mirror *mirror)
     if (result == COPY_OK) result = read_source_acls(mirror, here.rule, &source);
     backup_foreach (topic, mirror->topics) {
         if (result != COPY_OK || !is_new(topic)) continue;
-        enum default_access_rule from =
-            any_covers(&mirror->source, topic->source->name) ? DEFAULT_ACCESS_DENY : source.rule;
+        enum default_access_rule from = protection_any_covers(&mirror->source, topic->source->name)
+                                            ? DEFAULT_ACCESS_DENY
+                                            : source.rule;
         enum default_access_rule to =
-            any_covers(&mirror->local, topic->name) ? DEFAULT_ACCESS_DENY : here.rule;
+            protection_any_covers(&mirror->local, topic->name) ? DEFAULT_ACCESS_DENY : here.rule;
         if (from == DEFAULT_ACCESS_DENY && to == DEFAULT_ACCESS_ALLOW) {
-            result = restrict_copy(mirror, topic, here.caller);
+            struct backup_state wanted =
+                protection_for(&mirror->to, &mirror->source, topic->source, here.caller);
+            result = restore_create_acls(&mirror->to, &wanted);
             continue;
         }
         add_denials(mirror, &denials, topic, &here);
-        if (from != DEFAULT_ACCESS_ALLOW && to != DEFAULT_ACCESS_DENY &&
-            !any_covers(&denials, topic->name))
-            copy_warn(
-                mirror->job,
-                "topic \"%.*s\" may be open to more users than in the source, because a broker hides allow.everyone.if.no.acl.found; `dohle acl add` restricts it",
-                BACKUP_TEXT(topic->name));
+        if (protection_any_covers(&denials, topic->name) ||
+            (from == DEFAULT_ACCESS_DENY && here.rule == DEFAULT_ACCESS_ALLOW))
+            *BACKUP_ADD(&mirror->arena, denials.acls) = protection_marker(topic->name);
+        else if (from != DEFAULT_ACCESS_ALLOW && to != DEFAULT_ACCESS_DENY)
+            protection_warn_unknown(mirror->job, topic->name);
     }
-    sort_acls(&mirror->local);
+    protection_sort(&mirror->local);
     return result == COPY_OK ? create_missing(mirror, &denials) : result;
 }
 
-static bool names_local_topic(const struct mirror *mirror, const struct backup_acl *acl)
+/* ---- a mirror of the whole cluster ----------------------------------------------------------- */
+
+static bool gets_acl(const struct mirror *mirror, struct view topic)
 {
-    return acl->resource_type == ACL_TOPIC && acl->pattern_type == ACL_LITERAL &&
-           !view_is(acl->resource, "*") &&
-           talk_find_topic(&mirror->from.talk, acl->resource) == NULL;
+    backup_foreach (acl, mirror->source.acls)
+        if (protection_covers(acl, topic) && !protection_is_excluded(mirror->job, acl)) return true;
+    return false;
 }
 
-/* Whether protect_new_copies() of another command, such as a drill, may have made it. That command
- * may be about to create the topic. */
-static bool protects_renamed_copy(const struct mirror *mirror,
-                                  const struct backup_acl *acl,
-                                  const struct default_access *here)
+/* A topic that no ACL here covers, or would after a deletion. */
+struct uncovered {
+    struct view name;
+    enum { UNCOVERED_NEW, UNCOVERED_EXISTING, UNCOVERED_BY_DELETION } kind;
+};
+typedef BACKUP_LIST(struct uncovered) uncovered_list;
+
+/* A deletion also concerns the topics that another mirror has copied, or is about to. */
+static uncovered_list find_uncovered(struct mirror *mirror, const struct backup_state *deleted)
 {
-    if (!names_local_topic(mirror, acl)) return false;
-    bool exists = talk_find_topic(&mirror->to.talk, acl->resource) != NULL;
-    if (here->rule != DEFAULT_ACCESS_ALLOW)
-        return exists && acl->permission == ACL_DENY && acl->operation == ACL_READ;
-    struct backup_acl own = full_access(here->caller, acl->resource);
-    return exists || bsearch(&own, mirror->local.acls.items, mirror->local.acls.count, sizeof(own),
-                             compare_acls) != NULL;
+    const struct talk *talks[] = {&mirror->from.talk, &mirror->to.talk};
+    uncovered_list found = {0};
+    backup_foreach (topic, mirror->topics)
+        if (is_copied(mirror, topic) && !protection_any_covers(&mirror->local, topic->name) &&
+            !gets_acl(mirror, topic->name))
+            *BACKUP_ADD(&mirror->arena, found) =
+                (struct uncovered){topic->name, is_new(topic) ? UNCOVERED_NEW : UNCOVERED_EXISTING};
+    for (size_t i = 0; i < ARRAY_SIZE(talks); i++)
+        backup_foreach (topic, talks[i]->metadata->topics)
+            if (protection_any_covers(deleted, topic->name) && !gets_acl(mirror, topic->name) &&
+                (i == 0 || talk_find_topic(talks[0], topic->name) == NULL))
+                *BACKUP_ADD(&mirror->arena, found) = (struct uncovered){
+                    backup_copy(&mirror->arena, topic->name), UNCOVERED_BY_DELETION};
+    return found;
+}
+
+/* The same ACLs do not give the same access if only this cluster allows everyone by default. */
+static enum copy_result protect_uncovered(struct mirror *mirror, const struct backup_state *deleted)
+{
+    uncovered_list topics = find_uncovered(mirror, deleted);
+    struct default_access here, source;
+    struct backup_state wanted = {0};
+    if (topics.count == 0 || !mirror->local.has_authorizer) return COPY_OK;
+    enum copy_result result = default_access_read(&mirror->to, &here);
+    if (result != COPY_OK || here.rule == DEFAULT_ACCESS_DENY) return result;
+    result = mirror_of_source(mirror, default_access_read(&mirror->from, &source));
+    if (result != COPY_OK) return result;
+    backup_foreach (topic, topics) {
+        enum default_access_rule from =
+            protection_any_covers(&mirror->source, topic->name) ? DEFAULT_ACCESS_DENY : source.rule;
+        if (from == DEFAULT_ACCESS_DENY && here.rule == DEFAULT_ACCESS_ALLOW) {
+            protection_warn_restricted(mirror->job, topic->name);
+            *BACKUP_ADD(&mirror->arena, wanted.acls) = protection_marker(topic->name);
+            if (topic->kind != UNCOVERED_BY_DELETION)
+                *BACKUP_ADD(&mirror->arena, wanted.acls) =
+                    protection_full_access(here.caller, topic->name);
+        } else if (from != DEFAULT_ACCESS_ALLOW && topic->kind != UNCOVERED_EXISTING) {
+            protection_warn_unknown(mirror->job, topic->name);
+        }
+    }
+    return restore_create_acls(&mirror->to, &wanted);
+}
+
+static bool names_one_topic(const struct backup_acl *acl)
+{
+    return acl->resource_type == ACL_TOPIC && acl->pattern_type == ACL_LITERAL &&
+           !view_is(acl->resource, "*");
+}
+
+/* Whether an ACL that the source lacks must stay. Another command, such as a drill, may be about to
+ * create a topic that has a marker. */
+static bool protects_copy(const struct mirror *mirror,
+                          const struct backup_acl *acl,
+                          const struct default_access *here)
+{
+    if (!names_one_topic(acl)) return false;
+    struct backup_acl marker = protection_marker(acl->resource);
+    bool is_marked = protection_has(&mirror->local, marker);
+    bool allows_everyone = here->rule == DEFAULT_ACCESS_ALLOW;
+    if (view_equal(acl->principal, marker.principal)) return true;
+    if (talk_find_topic(&mirror->from.talk, acl->resource) != NULL)
+        return is_marked && allows_everyone && view_equal(acl->principal, here->caller) &&
+               acl->operation == ACL_ALL && acl->permission == ACL_ALLOW;
+    return (is_marked || talk_find_topic(&mirror->to.talk, acl->resource) != NULL) &&
+           (allows_everyone || (acl->permission == ACL_DENY && acl->operation == ACL_READ));
 }
 
 static enum copy_result find_extra_acls(struct mirror *mirror, struct backup_state *extra)
@@ -332,10 +310,10 @@ static enum copy_result find_extra_acls(struct mirror *mirror, struct backup_sta
     uint32_t kept = 0;
     *extra = subtract_acls(mirror, &mirror->local, &mirror->source);
     backup_foreach (acl, extra->acls)
-        has_candidate |= names_local_topic(mirror, acl);
+        has_candidate |= names_one_topic(acl);
     enum copy_result result = has_candidate ? default_access_read(&mirror->to, &here) : COPY_OK;
     backup_foreach (acl, extra->acls)
-        if (!protects_renamed_copy(mirror, acl, &here)) extra->acls.items[kept++] = *acl;
+        if (!protects_copy(mirror, acl, &here)) extra->acls.items[kept++] = *acl;
     extra->acls.count = kept;
     return result;
 }
@@ -352,10 +330,14 @@ static enum copy_result copy_acls(struct mirror *mirror)
     if (result != COPY_OK || !source->has_authorizer) return result;
     result = capture_acls(&mirror->to, &mirror->arena, local);
     if (result != COPY_OK) return result;
-    sort_acls(source);
-    sort_acls(local);
+    protection_sort(source);
+    protection_sort(local);
     struct backup_state missing = subtract_acls(mirror, source, local);
-    if (mirror->promoted_count > 0) return copy_topic_acls(mirror, &missing);
+    const struct backup_state none = {0};
+    if (mirror->promoted_count > 0) {
+        result = protect_uncovered(mirror, &none);
+        return result == COPY_OK ? copy_topic_acls(mirror, &missing) : result;
+    }
     struct backup_state extra;
     result = find_extra_acls(mirror, &extra);
     if (result != COPY_OK) return result;
@@ -363,7 +345,8 @@ static enum copy_result copy_acls(struct mirror *mirror)
     if ((missing.acls.count > 0 && mirrors_another_cluster(mirror)) ||
         (deletes && extra.acls.count > 0 && refuses_deletion(mirror)))
         return COPY_FAILED;
-    result = restore_create_acls(&mirror->to, &missing);
+    result = protect_uncovered(mirror, deletes ? &extra : &none);
+    if (result == COPY_OK) result = restore_create_acls(&mirror->to, &missing);
     while (result == COPY_OK && deletes && extra.acls.count > 0) {
         uint32_t count = MIN(extra.acls.count, FILTERS_PER_REQUEST);
         extra.acls.count -= count;

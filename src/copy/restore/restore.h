@@ -38,6 +38,7 @@ struct restore {
     struct restore_choice choice;
     struct arena arena;
     struct backup_state state;         /* What is to be restored, with the configs to create. */
+    struct backup_state access;        /* Only the point's ACLs, even if `state` leaves them out. */
     const struct archive_entry *point; /* `from` has the next one if this one is extended. */
     int64_t time_ms;                   /* That is restored; wall clock. */
     char option[40]; /* That chooses the same again: "--point 7" or "--at MILLISECONDS". */
@@ -82,6 +83,7 @@ MUST_USE enum copy_result restore_groups(void *context);
 /* restore_access.c. The check drops the quotas that the cluster has already. */
 MUST_USE enum copy_result restore_check_access(void *context);
 MUST_USE enum copy_result restore_quotas(void *context);
+MUST_USE enum copy_result restore_protect_topics(void *context);
 MUST_USE enum copy_result restore_acls(void *context);
 
 /* ---- parts that a mirror uses too ------------------------------------------------------------ */

@@ -1,6 +1,7 @@
 /* restore_access.c - adds a restore point's ACLs and quotas to those of the cluster. */
 #include "broker/security/auth.h"
 #include "copy/cluster/capture.h"
+#include "copy/cluster/protection.h"
 #include "copy/restore/restore.h"
 #include "gen/alter_client_quotas_request.h"
 #include "gen/alter_client_quotas_response.h"
@@ -107,6 +108,35 @@ enum copy_result restore_quotas(void *context)
     backup_foreach (quota, restore->state.quotas)
         if (result == COPY_OK)
             result = restore_change_quota(&restore->brokers, quota, RESTORE_QUOTA_SET);
+    return result;
+}
+
+/* A cluster that allows everyone by default must not open the topics that the source restricted. */
+enum copy_result restore_protect_topics(void *context)
+{
+    struct restore *restore = context;
+    const struct backup_state *state = &restore->state;
+    struct brokers *to = &restore->brokers;
+    struct backup_state local = {0};
+    struct default_access here = {0};
+    if (restore->access.acls.count == 0 && !state->denies_by_default) return COPY_OK;
+    enum copy_result result = capture_acls(to, &restore->arena, &local);
+    if (result == COPY_OK && local.has_authorizer) result = default_access_read(to, &here);
+    backup_foreach (topic, state->topics) {
+        if (result != COPY_OK || here.rule == DEFAULT_ACCESS_DENY) break;
+        if (protection_any_covers(&local, topic->target) ||
+            protection_any_covers(state, topic->target))
+            continue;
+        bool was_restricted =
+            state->denies_by_default || protection_any_covers(&restore->access, topic->name);
+        if (was_restricted && here.rule == DEFAULT_ACCESS_ALLOW) {
+            struct backup_state wanted = protection_for(to, &restore->access, topic, here.caller);
+            protection_warn_restricted(restore->job, topic->target);
+            result = restore_create_acls(to, &wanted);
+        } else if (was_restricted || !state->allows_by_default) {
+            protection_warn_unknown(restore->job, topic->target);
+        }
+    }
     return result;
 }
 

@@ -107,6 +107,7 @@ static int select_topics(struct restore *restore)
     if (unmatched != NULL) return JOB_FAILED;
     selection_apply(job, state);
     warn_about_kept(restore);
+    restore->access.acls = state->acls;
     if (job->options.topic.count > 0 || selection_skips(job, "acls")) state->acls.count = 0;
     if (job->options.topic.count > 0 || selection_skips(job, "quotas")) state->quotas.count = 0;
     return JOB_OK;

@@ -17,7 +17,7 @@ import problems
 from dohle import DOHLE, Node, run_dohle, until
 from nodes import Cluster
 from secured import PASSWORD, Secured, acl
-from support import SMALL, accepted, batch, commit, committed, contents, dohle, mirror, offset, running, write
+from support import SMALL, accepted, backup, batch, commit, committed, contents, dohle, mirror, new_archive, offset, restore, running, write
 from topic_calls import values_of
 from topic_client import create, delete, fetch, produce_errors
 
@@ -342,10 +342,11 @@ def test_a_renamed_copy_keeps_its_denials():
         standby.settle()
         with standby.login("alice") as connection:
             assert fetch(connection, "drill")["ErrorCode"] == TOPIC_AUTHORIZATION_FAILED
-        delete(standby[1], "drill")
+        delete(standby[1], "drill")  # As just before the next drill creates it.
         standby.settle()
         run("--delete-extra", "acls")
-        until(lambda: "drill" not in dohle("acl", "list", "-b", standby[1].address), "the ACL's deletion")
+        standby.create_topic("drill", 1, 1)
+        assert readers(standby, "drill") == []
 
 
 def login_of(cluster, user, directory):
@@ -396,6 +397,52 @@ def test_a_standby_that_allows_everyone_restricts_new_copies(source_allows, tmp_
 
         assert [config["Value"] for config in describe("admin", setting)["Configs"]] == [None]
         assert describe("bob", "dohle.caller.principal")["ErrorCode"] == CLUSTER_AUTHORIZATION_FAILED
+
+
+@pytest.fixture
+def unequal():
+    """A source that denies by default, and a destination that allows everyone. Carol is no super user there."""
+    with Secured(settings=SETTINGS) as prod, Secured(settings=SETTINGS | {"allow.everyone.if.no.acl.found": "true"}) as standby:
+        prod.start()
+        for topic in ("orders", "plain"):
+            prod.create_topic(topic, 1, 1)
+            prod.kcat("-P", "-t", topic, data=b"secret\n")
+        prod.grant(acl("alice", "Read Topic orders"), acl("carol", "All Topic orders"))
+        yield prod, standby.start()
+
+
+def test_another_login_deletes_no_acl_of_a_copy_that_does_not_exist_yet(unequal, tmp_path):
+    prod, standby = unequal
+    address, login = login_of(standby, "carol", tmp_path)
+    mirror("run", prod[1], address, "-F", login, "--once", "-t", "orders", "--rename", "orders=drill", "--topic-config", "retention.ms=refused", status=1)
+    standby.settle()
+    mirror("run", prod[1], standby[1], "--once", "--delete-extra", "acls")
+    standby.create_topic("drill", 1, 1)
+    assert readers(standby, "drill") == ["alice"]
+
+
+def test_a_whole_mirror_opens_no_topic_that_the_source_denies_by_default(unequal, tmp_path):
+    prod, standby = unequal
+    address, login = login_of(standby, "carol", tmp_path)
+    for _ in range(2):
+        mirror("run", prod[1], address, "-F", login, "--once", "--delete-extra", "acls")
+        assert (readers(standby, "orders"), readers(standby, "plain")) == (["alice"], [])
+    assert contents(standby[1], "plain") == contents(prod[1], "plain")
+    everything = {"ResourceTypeFilter": 1, "ResourceNameFilter": None, "PatternTypeFilter": 1, "PrincipalFilter": None, "HostFilter": None, "Operation": 1,
+                  "PermissionType": 1}
+    accepted(prod[1], "DeleteAcls", 3, {"Filters": [everything]})
+    prod.settle()
+    mirror("run", prod[1], standby[1], "--once", "--delete-extra", "acls")
+    assert readers(standby, "orders") == readers(standby, "plain") == []
+
+
+def test_a_restore_opens_no_topic_that_the_source_denies(unequal, tmp_path):
+    prod, standby = unequal
+    address, login = login_of(standby, "carol", tmp_path)
+    backup(archive := new_archive(), prod[1])
+    for options in ((), ("-t", "orders", "--rename", "orders=renamed"), ("-t", "plain", "--rename", "plain=open", "--skip", "acls")):
+        restore(archive, address, "-F", login, *options)
+    assert [readers(standby, topic) for topic in ("orders", "plain", "renamed", "open")] == [["alice"], [], ["alice"], ["alice", "bob"]]
 
 
 def test_a_copy_with_extra_partitions_is_not_ready(prod, standby):

@@ -1,0 +1,36 @@
+/* protection.h - keeps a copy from being open to more users than its source.
+ *
+ * With allow.everyone.if.no.acl.found, any ACL on a topic closes it to the users without a grant.
+ * A protected copy has a marker: an ACL that denies a principal whom nobody uses. No mirror deletes
+ * a marker, so the order of concurrent commands does not matter. */
+#pragma once
+
+#include "copy/cluster/default_access.h"
+
+/* DENY sorts before ALLOW. */
+void protection_sort(struct backup_state *state);
+bool protection_has(const struct backup_state *sorted, struct backup_acl acl);
+
+bool protection_covers(const struct backup_acl *acl, struct view topic);
+bool protection_any_covers(const struct backup_state *state, struct view topic);
+bool protection_denies_reading(const struct backup_acl *acl);
+
+/* Whether --exclude-user names its principal. */
+bool protection_is_excluded(const struct copy_job *job, const struct backup_acl *acl);
+
+/* The results borrow the arguments' text. */
+struct backup_acl protection_marker(struct view topic);
+struct backup_acl protection_full_access(struct view principal, struct view topic);
+struct backup_acl protection_literal(struct backup_acl acl, struct view topic);
+
+/* The sorted ACLs for a copy that everyone could use, so that no grant gives anyone more: the
+ * marker, those of the source's topic, and all access for `caller`. They are in the client's arena.
+ * Create them in one request, because the next attempt would take a part for the operator's. */
+struct backup_state protection_for(struct brokers *to,
+                                   const struct backup_state *source,
+                                   const struct backup_topic *topic,
+                                   struct view caller);
+
+/* Warns that a copy was restricted, or that it may be open because a default is unknown. */
+void protection_warn_restricted(struct copy_job *job, struct view topic);
+void protection_warn_unknown(struct copy_job *job, struct view topic);
