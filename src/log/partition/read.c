@@ -457,11 +457,18 @@ int log_read_header(struct log *log, int64_t offset, struct batch_header *out)
     struct scan scan;
     scan_begin(&scan, log->logs->io, log->logs->mem, READ_WINDOW_BYTES);
     scan_seek(&scan, range.file, range.at_bytes, (uint64_t)range.at_bytes + range.size_bytes);
-    scan.cached = true; /* log_read() has just read that page. */
+    scan.cached = true;
     enum scan_result found = scan_next(&scan);
     *out = scan.header;
     if (found != SCAN_BATCH) result = found == SCAN_FAILED ? scan_failure(&scan) : LOG_E_DAMAGED;
     scan_end(&scan);
+    if (result == LOG_LATER) { /* log_read() has used a hint, and the page is not cached. */
+        uint32_t at_bytes = (uint32_t)range.at_bytes;
+        struct batch_search find = {
+            .by_position = true, .position = at_bytes, .at_bytes = at_bytes, .expect_last = -1};
+        result =
+            lookup_start(log, log->segments[log_segment_floor(log, range.offset_first)], &find);
+    }
     log_range_release(&range);
     return result;
 }

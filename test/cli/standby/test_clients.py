@@ -1,10 +1,13 @@
 """The requests of clients that have outlived a failover or a restore."""
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import config_client
+import holds
 import pytest
 from copies import GROUP_ID_NOT_FOUND, OUT_OF_ORDER_SEQUENCE_NUMBER, OWN_IDS, RANGE, UNKNOWN_MEMBER_ID, epoch_end, leader_epoch, producer_id, promote
 from dohle import Node, until
+from nodes import Cluster
 from support import SMALL, Producer, accepted, backup, batch, commit, committed, dohle, mirror, new_archive, offset, restore, write
 from topic_calls import delete_records, errors_of
 from topic_client import ask, create, produce_errors
@@ -76,6 +79,22 @@ def test_two_producers_with_one_id_lose_no_record(nodes, configs):
     for topic, at in (("copied", 1), ("own", 0)):
         assert produce_errors(standby, topic, batch(b"other", **fields)) == [OUT_OF_ORDER_SEQUENCE_NUMBER]
         assert write(standby, topic, b"local", **fields) == at
+
+
+def test_a_retry_waits_for_a_stored_batch_that_is_not_cached():
+    with Node(SMALL) as prod, Cluster(combined=["dohle"]) as cluster, ThreadPoolExecutor() as pool:
+        files = holds.Files.of(standby := cluster[1])
+        cluster.start()
+        create(prod, "t")
+        send(prod, old := producer_id(prod), 0)
+        back_up_and_restore(prod, standby)
+        assert standby.stop() == 0
+        standby.start()
+        assert (offset(standby, "t"), send(standby, old, 0)) == (1, 0)
+        with files.reads("*/t-0/*.log") as hold:
+            retry = pool.submit(send, standby, old, 0)
+            hold.wait()
+        assert retry.result() == 0
 
 
 @pytest.mark.parametrize("timestamps", ["CreateTime", "LogAppendTime"])
