@@ -3,7 +3,7 @@ import json
 import time
 
 import pytest
-from support import SMALL, accepted, backup, contents, dohle, mirror, new_archive, offset, restore, running, write
+from support import SMALL, accepted, backup, contents, dohle, mirror, new_archive, offset, restore, write
 
 # isort: split
 import problems
@@ -64,8 +64,11 @@ def test_a_leader_deletes_nothing_for_a_restore_or_mirror(large, source):
 
 def test_an_unfinished_restore_is_a_named_problem(large):
     with Node(SMALL) as node:
-        with running("restore", large, "-b", node.address, "--yes", "--rate", 1):
-            problems.await_present("restore-unfinished", "-b", node.address)
+        data = next(large.glob("data/*"))
+        hidden = data.rename(large.parent / "hidden")
+        restore(large, node, status=1)
+        hidden.rename(data)
+        problems.await_present("restore-unfinished", "-b", node.address)
         offset(node, "large")
         assert 'topic "large" with --point 1 has not finished' in dohle("cluster", "health", "-b", node.address)
         problems.end("restore-unfinished", "-b", node.address, "--yes", ARCHIVE=large, NUMBER=1)
