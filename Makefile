@@ -11,7 +11,8 @@
 #   make DOHLE_DEBUG_INFO=-g   with the variables, for a debugger (use with B=)
 #   make CC=clang  the other compiler
 #   make PLATFORM=posix   without Linux's own calls: src/sys/platform/README.md
-#   make LTO=1     link-time optimization with gcc, as in the packages (use with B=)
+#   make build/guided/dohle   the profile-guided program, as in the packages; needs gcc and Python
+#   make LTO=1     link-time optimization of all code, with gcc (use with B=)
 #   make SAN=1     sanitizers in everything (use with B=); TSAN=1: the thread sanitizer instead
 
 B      ?= build
@@ -261,19 +262,19 @@ $(B)/commit.c: FORCE
 	@"$(ROOT)/tools/commit-id" $@
 
 $(B)/commit.o: $(B)/commit.c
-	$(call step,CC)$(CC) $(CFLAGS) -c $< -o $@
+	$(call step,CC)$(CC) $(CFLAGS) -DDOHLE_BUILD='"unguided"' -c $< -o $@
 
 .PHONY: FORCE
 
 # The variants for packages are linked from the same objects.
-$(B)/dohle-shared-openssl: SHARED_OPENSSL = 1
+$(B)/dohle-shared-openssl $(B)/guided/dohle-shared-openssl: SHARED_OPENSSL = 1
 # For packaging/bundle.py: looks for libraries in ../lib first, and runs on glibc 2.34. Packed
 # relocations would need 2.36, and the static libgcc 2.35.
-$(B)/dohle-portable: private PORTABLE = 1
-$(B)/dohle-portable: private LDFLAGS += -Wl,--disable-new-dtags,-rpath,'$$ORIGIN/../lib'
+$(B)/dohle-portable $(B)/guided/dohle-portable: private PORTABLE = 1
+$(B)/dohle-portable $(B)/guided/dohle-portable: private LDFLAGS += -Wl,--disable-new-dtags,-rpath,'$$ORIGIN/../lib'
 # It contains libprotobuf, since the shared one would need the system's libstdc++.
-$(B)/dohle-portable: private PROTOBUF = $(ADAPTER) -l:libprotobuf.a
-$(B)/dohle-portable: $(B)/src/serde/protobuf_linked.o $(ADAPTER)
+$(B)/dohle-portable $(B)/guided/dohle-portable: private PROTOBUF = $(ADAPTER) -l:libprotobuf.a
+$(B)/dohle-portable $(B)/guided/dohle-portable: $(B)/src/serde/protobuf_linked.o $(ADAPTER)
 # The rename lets running tests start the program while an edit makes another suite link it again.
 $(B)/dohle $(B)/dohle-shared-openssl $(B)/dohle-portable: $(CLI:%.c=$(B)/%.o) $(B)/commit.o $(B)/libdohle.a $(B)/libgen.a
 	$(call step,LINK)$(CC) $(LDFLAGS) $(filter %.o,$^) $(LINK_ALL) $(PROTOBUF) $(LIBS) -o $@.new
@@ -304,6 +305,43 @@ $(B)/posix/rules: $(B)/test/node/platform/rules.o
 $(B)/posix/platform_test $(B)/posix/rules: $(PLATFORM_posix:%.c=$(B)/%.o) $(B)/libdohle.a
 	@mkdir -p $(@D)
 	$(call step,LINK)$(CC) $(LDFLAGS) $(DARWIN_RULES) $(filter %.o,$^) $(B)/libdohle.a -Wl,--no-as-needed $(call libs,cmocka) -o $@
+
+# ---- profile-guided programs: packaging/README.md -----------------------------------------------
+# Only the code that Produce and Fetch requests run is compiled again: in training/ with counters, and then in
+# guided/ with their values. These objects precede the archives, whose versions of them are then not linked.
+GUIDED_FOLDERS = base wire record sys sys/platform io io/posix net net/* broker core/replication \
+                 $(addprefix log/,directory format journal partition segment shard) \
+                 $(addprefix broker/,activity fetch follower node produce quota replica shard)
+GUIDED ?= $(filter $(wildcard $(GUIDED_FOLDERS:%=src/%/*.c)),$(SOURCES)) src/core/fetch_wait.c src/security/tls/tls_session.c
+UNGUIDED = $(CLI:%.c=$(B)/%.o) $(B)/libdohle.a $(B)/libgen.a
+# gcc identifies a file's counters and static functions by -dumpbase, which ccache does not take into account.
+# The ordinary objects are checked for warnings. The counters cause false ones.
+COMPILE_GUIDED = CCACHE_DISABLE=1 $(CC) $(CPPFLAGS) $(CFLAGS) -Wno-error -Wno-maybe-uninitialized -dumpbase $(B)/profile/$* -c $< -o $@
+
+$(B)/training/%.o: %.c | $(GEN_STAMP)
+	@mkdir -p $(@D)
+	$(call step,CC)$(COMPILE_GUIDED) -MMD -MP -fprofile-generate -fprofile-update=atomic
+
+$(B)/training/dohle: $(GUIDED:%.c=$(B)/training/%.o) $(UNGUIDED) | $(B)/commit.o
+	$(call step,LINK)$(CC) $(LDFLAGS) -fprofile-generate $(filter %.o,$^) $(B)/commit.o $(LINK_ALL) $(LIBS) -o $@
+
+# EMULATOR is the command that runs the output of a cross compiler.
+$(B)/profile/complete: $(GUIDED:%.c=$(B)/training/%.o) packaging/train.py | $(B)/training/dohle
+	@rm -rf $(@D)
+	$(call step,RUN)python3 packaging/train.py $(EMULATOR) $(B)/training/dohle
+	@touch $@
+
+# With partial training, a function that the load did not run is optimized as usual, instead of for size.
+$(B)/guided/%.o: %.c $(B)/profile/complete
+	@mkdir -p $(@D)
+	$(call step,CC)$(COMPILE_GUIDED) -flto -fprofile-use -fprofile-partial-training -Werror=missing-profile
+
+$(B)/guided/commit.o: $(B)/commit.c
+	@mkdir -p $(@D)
+	$(call step,CC)$(CC) $(CFLAGS) -DDOHLE_BUILD='"profile-guided"' -c $< -o $@
+
+$(addprefix $(B)/guided/,dohle dohle-shared-openssl dohle-portable): $(GUIDED:%.c=$(B)/guided/%.o) $(B)/guided/commit.o $(UNGUIDED)
+	$(call step,LINK)$(CC) $(LDFLAGS) -flto=auto $(SECTIONS) $(filter %.o,$^) $(LINK_ALL) $(PROTOBUF) $(LIBS) -o $@
 
 # ---- the simulator: make sim ARGS="FIRST COUNT [--world=controller] [--trace] [--twice]" -----------
 $(B)/sim/seeds: $(B)/sim/seeds.o $(B)/libsim.a $(B)/libcli.a $(B)/libdohle.a $(B)/libgen.a
@@ -390,4 +428,4 @@ clean:
 	rm -rf $(B)
 
 # Only this build's own dependency files: other builds live below build/ and may be running.
--include $(shell find $(addprefix $(B)/,src gen sim bench test static) -type f -name '*.d' 2>/dev/null)
+-include $(shell find $(addprefix $(B)/,src gen sim bench test static training) -type f -name '*.d' 2>/dev/null)

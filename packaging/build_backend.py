@@ -1,4 +1,5 @@
-"""The PEP 517 backend: `pip install` of a checkout or a git URL runs `packaging/package wheel`.
+"""The PEP 517 backend: `pip install` of a checkout or a git URL runs `packaging/package wheel --unguided`.
+That starts no servers during an installation.
 
 `--config-settings binary=FILE` packages an existing dohle-portable instead of compiling.
 """
@@ -32,7 +33,7 @@ def build_wheel(wheel_directory: str, config_settings: dict[str, str] | None = N
         sys.exit(f"Building Dohle needs Debian packages that are not installed. Run: sudo apt-get install {' '.join(missing)}")
     binary = (config_settings or {}).get("binary")
     with tempfile.TemporaryDirectory() as out:
-        subprocess.run([str(ROOT / "packaging/package"), "wheel", "--out", out, *(["--binary", binary] if binary else [])], check=True)
+        subprocess.run([str(ROOT / "packaging/package"), "wheel", "--out", out, *(["--binary", binary] if binary else ["--unguided"])], check=True)
         [wheel] = Path(out).iterdir()
         shutil.move(wheel, Path(wheel_directory, wheel.name))
     return wheel.name

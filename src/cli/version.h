@@ -7,3 +7,6 @@
 /* The commit that was built; see tools/commit-id. Only the program links it, so that a new commit
  * rebuilds no library. */
 extern const char version_commit[];
+
+/* "profile-guided" or "unguided". */
+extern const char version_build[];

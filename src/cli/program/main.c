@@ -126,6 +126,7 @@ static int dispatch(struct cli *cli, int argc, char **argv)
         /* Scripts parse this line, so new fields go at its end. */
         printf("dohle %s (speaks the protocol of Apache Kafka %s) commit %s\n", DOHLE_VERSION,
                DOHLE_KAFKA_VERSION, version_commit);
+        if (argc > 1 && strcmp(argv[1], "--build") == 0) printf("build: %s\n", version_build);
         return CLI_OK;
     }
     if (strcmp(argv[0], "help") == 0) return print_help(cli, argc - 1, argv + 1);
