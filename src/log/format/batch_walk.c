@@ -125,6 +125,18 @@ static enum verdict confirm_offset(struct batch_walk *walk)
     return INVALID;
 }
 
+/* Whether the damaged header leads to the position and the offset of the batch just read, even if
+ * one of its bits has flipped. */
+static bool follows_damaged_batch(const struct batch_walk *walk, uint32_t at_bytes)
+{
+    uint32_t distance = at_bytes - walk->damage.at_bytes;
+    int64_t count = walk->scan->header.base_offset - walk->next;
+    int flips = __builtin_popcount((distance - BATCH_AT_LEADER_EPOCH) ^ walk->claimed.length);
+    if (distance < BATCH_HEADER_BYTES || count == 0) return false;
+    if (count == walk->claimed.offset_count) return flips <= 1;
+    return !walk->sparse && count == walk->claimed.record_count && flips == 0;
+}
+
 /* A batch that continues the offsets is confirmed by that. Any other needs its successor. */
 static inline enum verdict examine(struct batch_walk *walk, uint32_t at_bytes)
 {
@@ -134,7 +146,7 @@ static inline enum verdict examine(struct batch_walk *walk, uint32_t at_bytes)
     if (!is_about_bytes(walk->scan, result)) return UNDECIDED;
     if (result != SCAN_BATCH || !fits(walk, header)) return INVALID;
     if (header->magic < 2 || (!searching && header->base_offset == walk->next)) return INTACT;
-    return confirm_offset(walk);
+    return searching && follows_damaged_batch(walk, at_bytes) ? INTACT : confirm_offset(walk);
 }
 
 static enum batch_walk_step end_search(struct batch_walk *walk, uint32_t at_bytes, int64_t offset)
@@ -147,6 +159,21 @@ static enum batch_walk_step end_search(struct batch_walk *walk, uint32_t at_byte
     return BATCH_WALK_DAMAGE;
 }
 
+/* False: scan->error. */
+static bool read_claims(struct batch_walk *walk)
+{
+    struct scan *scan = walk->scan;
+    memset(&walk->claimed, 0, sizeof(walk->claimed));
+    if (walk->size_bytes - walk->damage.at_bytes < BATCH_HEADER_BYTES) return true;
+    scan_seek(scan, scan->file, walk->damage.at_bytes, walk->size_bytes);
+    struct view header = scan_peek(scan, BATCH_HEADER_BYTES);
+    if (header.null) return disk_is_unreadable(scan->error);
+    walk->claimed.length = load_be32(header.data + BATCH_AT_LENGTH);
+    walk->claimed.offset_count = (int64_t)load_be32(header.data + BATCH_AT_LAST_OFFSET_DELTA) + 1;
+    walk->claimed.record_count = load_be32(header.data + BATCH_AT_RECORD_COUNT);
+    return true;
+}
+
 /* Most damage leaves the length of a batch as it was, which saves the search. */
 static enum batch_walk_step begin_search(struct batch_walk *walk)
 {
@@ -155,6 +182,7 @@ static enum batch_walk_step begin_search(struct batch_walk *walk)
     walk->damage.at_bytes = walk->at_bytes++;
     walk->state = BATCH_WALK_SEARCHING;
     walk->doubted = false;
+    if (!read_claims(walk)) return BATCH_WALK_FAILED;
     enum scan_result result = read_at(walk, walk->damage.at_bytes, false);
     if (!is_about_bytes(scan, result)) return BATCH_WALK_FAILED;
     uint32_t after = (uint32_t)scan->at;

@@ -42,7 +42,11 @@ struct batch_walk {
     enum { BATCH_WALK_READING, BATCH_WALK_SEARCHING } state;
     uint32_t distrusted_bytes; /* No search ends below this position. */
     uint32_t batch_end_bytes;  /* Where `damage.batch` ends by its header. */
-    bool doubted;              /* The search has passed a batch only because a gap follows it. */
+    struct {
+        uint32_t length;
+        int64_t offset_count, record_count;
+    } claimed;    /* By the header at the start of the damage; all 0 if it cannot be read. */
+    bool doubted; /* The search has passed a batch only because a gap follows it. */
 };
 
 MUST_USE enum batch_walk_step batch_walk_next(struct batch_walk *walk);

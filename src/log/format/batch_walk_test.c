@@ -178,6 +178,24 @@ static void a_batch_between_two_damaged_ones_is_kept(void **state)
     io_disk_close(sample.io, sample.file);
 }
 
+static void no_two_damaged_headers_hide_the_batch_between_them(void **state)
+{
+    static struct sample sample;
+    sample_make(&sample, *state, 5);
+    for (uint32_t one = 0; one < BATCH_AT_BASE_TIMESTAMP * 8; one++) {
+        sample.bytes[one / 8] ^= (uint8_t)(1U << one % 8);
+        for (uint32_t other = 0; other < BATCH_AT_LEADER_EPOCH * 8; other++) {
+            uint8_t *after = sample.bytes + sample.at_bytes[2] + other / 8;
+            *after ^= (uint8_t)(1U << other % 8);
+            uint32_t intact = intact_batches(&sample, sample.bytes);
+            if (intact >> 1 != ALL_BUT(4U) >> 1) fail_msg("bits %u and %u: %x", one, other, intact);
+            *after ^= (uint8_t)(1U << other % 8);
+        }
+        sample.bytes[one / 8] ^= (uint8_t)(1U << one % 8);
+    }
+    io_disk_close(sample.io, sample.file);
+}
+
 static void a_wrong_base_offset_does_not_confirm_another(void **state)
 {
     static struct sample sample;
@@ -247,6 +265,8 @@ int main(void)
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(a_batch_between_two_damaged_ones_is_kept, rig_open,
                                         rig_close),
+        cmocka_unit_test_setup_teardown(no_two_damaged_headers_hide_the_batch_between_them,
+                                        rig_open, rig_close),
         cmocka_unit_test_setup_teardown(a_wrong_base_offset_does_not_confirm_another, rig_open,
                                         rig_close),
         cmocka_unit_test_setup_teardown(no_pair_of_flipped_base_offsets_is_served, rig_open,
