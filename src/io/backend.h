@@ -21,6 +21,8 @@ struct io_backend {
     uint32_t (*writes_now)(struct io *io);
     void (*wake)(struct io *io);
     void (*submit)(struct io *io, struct io_op *op);
+    /* `op` is a job without a function, whose argument is the struct io_durable_write. */
+    bool (*write_durable)(struct io *io, struct io_op *op);
     void (*free)(struct io *io);
 
     uint32_t (*files_max)(struct io *io);

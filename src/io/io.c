@@ -1,5 +1,6 @@
 /* io.c - the public face of the seam: forwards to the backend chosen at start. */
 #include "io/backend.h"
+#include "io/durable_write.h"
 #include "io/file_checksum.h"
 
 #include <errno.h>
@@ -262,6 +263,20 @@ void io_compute(struct io *io,
     op->job.argument = argument;
     op->job.lane = (uint8_t)lane;
     io_submit(io, op, IO_JOB);
+}
+
+bool io_write_durable(struct io *io, struct io_op *op, struct io_durable_write *write)
+{
+    assert(op->done != NULL);
+    assert(!op->in_flight);
+    assert(op->disk < IO_DISKS_MAX);
+    op->kind = IO_JOB;
+    op->job.run = NULL;
+    op->job.argument = write;
+    op->job.lane = IO_COMPUTE_JOURNAL;
+    op->in_flight = io->backend->write_durable(io, op);
+    io->disk_jobs[op->disk] += op->in_flight;
+    return op->in_flight;
 }
 
 uint32_t io_disk_files_max(struct io *io)

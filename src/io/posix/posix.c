@@ -222,19 +222,20 @@ static void disk_stop(struct posix_disk *disk)
         posix_lane_stop(&disk->lanes[i]);
 }
 
-static bool lane_stalls(const struct posix *p, const struct lane *lane)
+static bool sync_stalls(const struct posix *p, int64_t began_us)
 {
-    int64_t began_us = atomic_load_explicit(&lane->began_us, memory_order_relaxed);
     return began_us != 0 && p->now_ms * 1000 - began_us >= POSIX_STALL_US;
 }
 
 static bool disk_stalls(const struct posix *p, uint8_t index)
 {
     const struct posix_disk *disk = p->disks[index];
-    int64_t awaits_ms = p->io.awaits_sync_ms[index];
-    if (awaits_ms != 0 && (p->now_ms - awaits_ms) * 1000 >= POSIX_STALL_US) return true;
+    if (sync_stalls(p, p->io.awaits_sync_ms[index] * 1000) ||
+        sync_stalls(p, p->durable.began_us[index]))
+        return true;
     for (uint32_t i = POSIX_LANE_SYNC; i <= POSIX_LANE_CHECKPOINT; i++)
-        if (lane_stalls(p, &disk->lanes[i])) return true;
+        if (sync_stalls(p, atomic_load_explicit(&disk->lanes[i].began_us, memory_order_relaxed)))
+            return true;
     return false;
 }
 
@@ -464,6 +465,8 @@ static uint32_t posix_turn(struct io *io, int64_t until_ms)
     int count = platform_poller_wait(p->poller, timeout_ms, events);
     (void)atomic_exchange(&p->loop, POSIX_LOOP_RUNNING); /* Acquires what a waker wrote. */
     posix_clocks(p);
+    /* Also without an event, because the end of such a write interrupts the wait. */
+    if (p->durable.queue != NULL) posix_durable_writes_collect(p);
     uint32_t called = 0;
     for (int i = 0; i < count; i++)
         called += dispatch(p, &events[i]);
@@ -487,6 +490,7 @@ static void posix_free(struct io *io)
         free(p->disks[i]);
     }
     disk_stop(&p->first_disk);
+    posix_durable_writes_close(p);
     posix_bury(p);
     platform_poller_free(p->poller);
     pthread_mutex_destroy(&p->lock);
@@ -504,6 +508,7 @@ const struct io_backend posix_backend = {
     .writes_now = posix_writes_now,
     .wake = posix_wake,
     .submit = posix_submit,
+    .write_durable = posix_write_durable,
     .free = posix_free,
     .files_max = posix_files_max,
     .open = posix_open,

@@ -66,6 +66,14 @@ struct posix_disk {
     uint32_t lane_writes; /* In flight in POSIX_LANE_WRITE; later ones must follow them. */
 };
 
+/* The writes of io_write_durable() that are in flight, by disk. */
+struct posix_durable_writes {
+    struct platform_writes *queue; /* Made at first use. */
+    int64_t retry_ms;              /* None is started before this time. */
+    struct io_op *ops[IO_DISKS_MAX];
+    int64_t began_us[IO_DISKS_MAX]; /* 0: none. */
+};
+
 /* io_wake() makes a system call only if the event loop is waiting. */
 enum posix_loop { POSIX_LOOP_RUNNING, POSIX_LOOP_WAITING, POSIX_LOOP_WOKEN };
 
@@ -91,6 +99,7 @@ struct posix {
     struct lane compute[IO_COMPUTE_LANES];
     struct posix_disk *disks[IO_DISKS_MAX]; /* Made at first use, but for the first. */
     struct posix_disk first_disk;
+    struct posix_durable_writes durable;
     _Atomic int64_t uncached_until_us[POSIX_DEVICE_SLOTS]; /* See posix_cache.c. */
     uint64_t random[IO_RANDOM_STREAMS][4];
 };
@@ -205,6 +214,11 @@ int posix_writev_all(int fd,
                      int64_t *done);
 /* Bytes read, fewer only at the end of the file. */
 int64_t posix_readv(int fd, const struct iovec *iov, uint32_t count, uint64_t offset);
+
+/* posix_durable_write.c */
+bool posix_write_durable(struct io *io, struct io_op *op);
+void posix_durable_writes_collect(struct posix *p); /* Moves those that have ended to `done`. */
+void posix_durable_writes_close(struct posix *p);   /* Waits for those in flight. */
 
 /* posix_device.c */
 struct io_device *posix_device(struct io *io, const char *path);

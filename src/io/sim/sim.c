@@ -380,6 +380,7 @@ const struct io_backend sim_backend = {
     .turn = sim_turn,
     .wake = sim_wake,
     .submit = sim_submit,
+    .write_durable = sim_write_durable,
     .free = sim_shard_end,
     .object_open = sim_object_open,
     .open = sim_open,

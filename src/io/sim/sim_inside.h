@@ -28,6 +28,7 @@ enum sim_site {
     SIM_SITE_TURN,
     SIM_SITE_CLOCK,
     SIM_SITE_OBJECT,
+    SIM_SITE_DURABLE_WRITE,
     SIM_SITES
 };
 
@@ -298,6 +299,9 @@ void sim_note(struct sim_node *node, const struct sim_trace *trace);
 void sim_schedule(struct sim_world *world, int64_t at_us, struct sim_event event);
 void sim_forget_shard(struct sim_world *world, const struct sim_shard *shard);
 int64_t sim_node_wall_ms(const struct sim_node *node);
+
+/* sim_durable_write.c */
+bool sim_write_durable(struct io *io, struct io_op *op);
 
 /* sim_node.c: a node's memory and its end. */
 void sim_node_free(struct sim_node *node);

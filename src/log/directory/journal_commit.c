@@ -1,6 +1,8 @@
 /* journal_commit.c - see journal_commit.h. */
 #include "log/directory/journal_commit.h"
 
+#include <errno.h>
+
 #include "log/directory/activity.h"
 #include "log/directory/journal_checkpoint.h"
 #include "log/journal/journal_files.h"
@@ -94,6 +96,25 @@ static void commit_done(struct io_op *op)
             path_of(directory).text);
 }
 
+static void commit_in_job(struct journal_committer *committer)
+{
+    committer->op.done = commit_done;
+    io_compute(committer->directory->logs->io, &committer->op, IO_COMPUTE_JOURNAL, commit_run,
+               committer->journal.member.ring);
+}
+
+static void submitted_done(struct io_op *op)
+{
+    struct journal_committer *committer = container_of(op, struct journal_committer, op);
+    if (op->result == -EAGAIN) {
+        commit_in_job(committer);
+        return;
+    }
+    op->result = journal_ring_submitted_end(committer->journal.member.ring,
+                                            committer->directory->logs->io, (int)op->result);
+    commit_done(op);
+}
+
 /* ---- the start of a commit ------------------------------------------------------------------- */
 
 static int64_t look_again_ms(const struct log_journal *journal, int64_t now_ms)
@@ -131,10 +152,10 @@ static int64_t commit_turn(struct journal_committer *committer, int64_t now_ms)
                                                                        : INT64_MAX;
     }
     committer->job = progress->durable < progress->head ? JOURNAL_JOB_ENTRIES : JOURNAL_JOB_HEADER;
-    committer->op.done = commit_done;
+    committer->op.done = submitted_done;
     committer->op.disk = (uint8_t)directory->index;
     logs->in_flight++;
-    io_compute(logs->io, &committer->op, IO_COMPUTE_JOURNAL, commit_run, member->ring);
+    if (!journal_ring_submit(member->ring, logs->io, &committer->op)) commit_in_job(committer);
     return INT64_MAX;
 }
 

@@ -1,8 +1,8 @@
 /* journal_commit.h - a shard's part in the commits of a log directory's journal.
  *
  * One commit is in flight for all shards, and what is written meanwhile joins the next. Any shard
- * may start it, and its job runs on that shard's JOURNAL thread. Each shard then acknowledges its
- * own records. journal/journal_ring.h has the rules that the shards share.
+ * may start it, and submits it to the kernel or to its own JOURNAL thread. Each shard then
+ * acknowledges its own records. journal/journal_ring.h has the rules that the shards share.
  *
  * A failed journal takes the log directory offline on every shard, and so does a shard whose log
  * directory fails for another reason. Thread: the shard's. */

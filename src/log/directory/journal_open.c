@@ -300,8 +300,8 @@ int log_journal_open(struct log_directory *directory,
     creator->full_sectors = ring_sectors(logs);
     creator->header =
         (struct journal_header){.start = JOURNAL_FIRST_POSITION, .directory_id = directory->id};
-    if (logs->options.journal_syncs_per_s == 0) return create_at_startup(creator);
     ring->filesystem = io_disk_filesystem(logs->io, directory->path);
+    if (logs->options.journal_syncs_per_s == 0) return create_at_startup(creator);
     if (ring->filesystem != IO_FILESYSTEM_OTHER)
         journal_ring_set_state(member, JOURNAL_RING_WATCHING);
     return 0;

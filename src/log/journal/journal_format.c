@@ -181,20 +181,33 @@ int journal_write_header(struct io *io, struct io_file *file, const struct journ
     return write_sectors(io, file, page, JOURNAL_PAGE_SECTORS, 0);
 }
 
-int journal_write_commit(struct io *io,
-                         struct io_file *file,
-                         const struct journal_header *header,
-                         uint64_t position,
-                         struct journal_buffer *buffer)
+bool journal_prepare_commit(const struct journal_header *header,
+                            uint64_t position,
+                            const struct journal_buffer *buffer,
+                            struct io_durable_write *out)
 {
     uint32_t count = journal_commit_sectors(buffer->payload_bytes);
     assert(count > 0);
     assert(position + count <= header->start + header->ring_sectors);
     buffer_finish(buffer, position, count);
     uint32_t first = before_wrap(header, position, count);
-    int error =
-        write_sectors(io, file, buffer->sectors, first, journal_file_offset(header, position));
-    if (error < 0 || first == count) return error;
+    out->bytes = (struct iovec){buffer->sectors, (size_t)first * JOURNAL_SECTOR_BYTES};
+    out->offset = journal_file_offset(header, position);
+    return first == count;
+}
+
+int journal_write_commit(struct io *io,
+                         struct io_file *file,
+                         const struct journal_header *header,
+                         uint64_t position,
+                         struct journal_buffer *buffer)
+{
+    struct io_durable_write write;
+    bool whole = journal_prepare_commit(header, position, buffer, &write);
+    int error = io_disk_write_direct(io, file, &write.bytes, 1, write.offset);
+    if (error < 0 || whole) return error;
+    uint32_t count = journal_commit_sectors(buffer->payload_bytes);
+    uint32_t first = before_wrap(header, position, count);
     return write_sectors(io, file, sector_at(buffer, first), count - first, JOURNAL_PAGE_BYTES);
 }
 

@@ -52,6 +52,7 @@
 #pragma once
 
 #include "base/limits.h"
+#include "io/durable_write.h"
 #include "log/format/disk.h"
 
 #define JOURNAL_VERSION            2U
@@ -130,6 +131,13 @@ MUST_USE int journal_write_commit(struct io *io,
                                   const struct journal_header *header,
                                   uint64_t position,
                                   struct journal_buffer *buffer);
+
+/* Make the commit ready for io_write_durable(), and set the bytes and the offset of `out`. False:
+ * it needs two writes, because it wraps around the ring. */
+MUST_USE bool journal_prepare_commit(const struct journal_header *header,
+                                     uint64_t position,
+                                     const struct journal_buffer *buffer,
+                                     struct io_durable_write *out);
 
 /* Write empty sectors from `from_sectors` of the ring up to `until_sectors`; whole pages. */
 MUST_USE int journal_write_empty(struct io *io,

@@ -7,6 +7,10 @@
 #define GUARD_INTERVAL_MS 100
 #define LEAD_SECTORS_MAX  (UINT64_C(2) * 1024 * 1024 / JOURNAL_SECTOR_BYTES)
 
+/* The checksums of a larger commit would delay the event loop, and a job adds little to its cost.
+ */
+#define SUBMITTED_BYTES_MAX (256U * 1024U)
+
 #define FIRST_SHARD ((journal_shards)1)
 
 /* ---- the lock -------------------------------------------------------------------------------- */
@@ -372,9 +376,16 @@ bool journal_ring_start_commit(struct journal_member *member, bool may_grow, int
     return true;
 }
 
-/* ---- the job --------------------------------------------------------------------------------- */
+/* ---- running a commit ------------------------------------------------------------------------ */
 
-/* Only the job changes the header and `file_sectors`, so it reads them without the lock. */
+/* Only the end of a commit changes the header and `file_sectors`, so they are read without the
+ * lock. */
+static bool changes_header(const struct journal_ring *ring)
+{
+    const struct journal_header *next = &ring->commit.header, *on_disk = &ring->progress.header;
+    return next->start != on_disk->start || next->ring_sectors != on_disk->ring_sectors;
+}
+
 static int write_commit(struct journal_ring *ring, struct io *io)
 {
     struct journal_commit *commit = &ring->commit;
@@ -384,8 +395,7 @@ static int write_commit(struct journal_ring *ring, struct io *io)
         error = journal_write_commit(io, ring->file, on_disk, commit->position, &commit->buffer);
     if (error == 0)
         error = journal_write_empty(io, ring->file, ring->file_sectors, commit->file_sectors);
-    if (error == 0 && (commit->header.start != on_disk->start ||
-                       commit->header.ring_sectors != on_disk->ring_sectors))
+    if (error == 0 && changes_header(ring))
         error = journal_write_header(io, ring->file, &commit->header);
     return error;
 }
@@ -418,12 +428,12 @@ static journal_shards end_synced(struct journal_ring *ring)
     return concerned | begin_checkpoint(ring);
 }
 
-int journal_ring_commit(struct journal_ring *ring, struct io *io)
+enum commit_step { STEP_WRITE, STEP_SYNC };
+
+/* `result` is that of `step`, the last one that was tried. */
+static int end_commit(struct journal_ring *ring, struct io *io, enum commit_step step, int result)
 {
-    int result = write_commit(ring, io);
-    bool written = result == 0;
-    bool displaced = written && is_displaced(ring, io);
-    if (written) result = io_disk_sync(io, ring->file);
+    bool displaced = result == 0 && is_displaced(ring, io);
     int64_t now_us = io_now_us(io);
 
     struct journal_progress *progress = lock(ring);
@@ -438,17 +448,45 @@ int journal_ring_commit(struct journal_ring *ring, struct io *io)
         if (displaced && before == JOURNAL_RING_OPEN)
             result = (int)(progress->state = JOURNAL_RING_DISPLACED);
         concerned = end_synced(ring);
-    } else if (!written && (disk_is_full(result) || io_is_shortage(result))) {
+    } else if (step == STEP_WRITE && (disk_is_full(result) || io_is_shortage(result))) {
         progress->commit = JOURNAL_COMMIT_POSTPONED;
         progress->retry_ms = now_us / 1000 + RETRY_MS;
         concerned = ring->commit.shards;
     } else {
-        enter_failed(progress, result, written ? "sync" : "write");
+        enter_failed(progress, result, step == STEP_SYNC ? "sync" : "write");
     }
     if (progress->state != before) concerned = ring->attached;
-    concerned &= ~(UINT64_C(1) << ring->commit.starter); /* The end of its job wakes it. */
+    concerned &= ~(UINT64_C(1) << ring->commit.starter); /* The end of its operation wakes it. */
     publish(ring);
     pthread_mutex_unlock(&ring->lock);
     wake(ring, concerned);
     return result;
+}
+
+int journal_ring_commit(struct journal_ring *ring, struct io *io)
+{
+    int error = write_commit(ring, io);
+    if (error < 0) return end_commit(ring, io, STEP_WRITE, error);
+    return end_commit(ring, io, STEP_SYNC, io_disk_sync(io, ring->file));
+}
+
+/* The event loop then checks the journal's name. A local file system keeps the name of an open file
+ * in memory, but another one may ask its server, and listing the guard may read from the disk. */
+bool journal_ring_submit(struct journal_ring *ring, struct io *io, struct io_op *op)
+{
+    struct journal_commit *commit = &ring->commit;
+    if (ring->filesystem == IO_FILESYSTEM_OTHER || commit->checks_guard) return false;
+    if (commit->shards != UINT64_C(1) << commit->starter ||
+        commit->buffer.payload_bytes > SUBMITTED_BYTES_MAX)
+        return false;
+    if (changes_header(ring) || commit->file_sectors != ring->file_sectors) return false;
+    commit->write.file = ring->file;
+    return journal_prepare_commit(&commit->header, commit->position, &commit->buffer,
+                                  &commit->write) &&
+           io_write_durable(io, op, &commit->write);
+}
+
+int journal_ring_submitted_end(struct journal_ring *ring, struct io *io, int result)
+{
+    return end_commit(ring, io, STEP_SYNC, result);
 }

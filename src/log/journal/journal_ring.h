@@ -2,7 +2,8 @@
  *
  * Shards add entries to the next commit. One commit runs at a time, as a job of whichever shard
  * starts it. The job publishes the result itself and wakes the shards that it concerns, so no
- * acknowledgement passes through another shard's event loop.
+ * acknowledgement passes through another shard's event loop. A small commit with only the
+ * entries of its own shard needs no job: that shard submits it to the kernel as one durable write.
  *
  * A journal that is created under load starts with a part of its ring. Commits append empty sectors
  * a little ahead of their own, and the commit after that sync puts the new size in the header.
@@ -84,7 +85,7 @@ struct journal_member {
     struct journal_progress progress;
 };
 
-/* The input of the job of a commit. */
+/* The running commit. */
 struct journal_commit {
     struct journal_buffer buffer; /* May be empty. */
     uint64_t position;
@@ -93,12 +94,13 @@ struct journal_commit {
     journal_shards shards; /* Those with entries in it. */
     uint32_t starter;
     bool checks_guard;
+    struct io_durable_write write; /* If it runs without a job. */
 };
 
 struct journal_ring {
     /* Set by the first shard while the state is not OPEN or DISPLACED. */
     const char *directory;
-    enum io_filesystem filesystem; /* Only if it is WATCHING at first. */
+    enum io_filesystem filesystem;
     struct io_file *file;
     struct io *shard_io[NET_SHARDS_MAX];
 
@@ -198,11 +200,18 @@ MUST_USE enum journal_add_result journal_ring_add(struct journal_member *member,
 /* Whether there are entries, a header or empty sectors to write. */
 bool journal_commit_is_needed(const struct journal_progress *progress, bool may_grow);
 
-/* The shard is ready for the next commit. True: it must call journal_ring_commit() in a job. False:
+/* The shard is ready for the next commit. True: it must run it with the calls below. False:
  * none is needed, one runs, or it is before `await_until_ms` and another shard is awaited. */
 MUST_USE bool journal_ring_start_commit(struct journal_member *member,
                                         bool may_grow,
                                         int64_t await_until_ms);
+
+/* Start the commit with io_write_durable(). False: it needs journal_ring_commit() in a job, as it
+ * does if `op` ends with -EAGAIN. */
+MUST_USE bool journal_ring_submit(struct journal_ring *ring, struct io *io, struct io_op *op);
+
+/* End a submitted commit with any other result. Returns what journal_ring_commit() would. */
+MUST_USE int journal_ring_submitted_end(struct journal_ring *ring, struct io *io, int result);
 
 /* Write and sync the commit. 0; JOURNAL_RING_DISPLACED if it was the first to notice that; or
  * -errno. Blocks. */
