@@ -20,6 +20,11 @@
  * the next segment has little to wait for. */
 #define WRITE_BEHIND_BYTES (4u * 1024u * 1024u)
 
+/* The same near a segment's end, because the first write to the next one waits for its last sync.
+ */
+#define LAST_WRITE_BEHIND_BYTES (512u * 1024u)
+#define SEGMENT_END_BYTES       (UINT64_C(16) * 1024 * 1024)
+
 #define PROBE_AFTER_MS 500
 
 static struct log_write *write_get(struct logs *logs)
@@ -99,6 +104,14 @@ void log_write_put(struct log_write *write, struct buf *buf, struct iovec piece,
 
 static void write_submit(struct log_write *write);
 
+static uint32_t write_behind_bytes(const struct segment *segment)
+{
+    uint64_t limit = MIN((uint64_t)segment->log->config.segment_bytes,
+                         (uint64_t)segment->log->logs->space.segment_max);
+    return segment->written_bytes + SEGMENT_END_BYTES > limit ? LAST_WRITE_BEHIND_BYTES
+                                                              : WRITE_BEHIND_BYTES;
+}
+
 /* False: it has to wait for the journal, and nothing has changed. */
 static bool write_finish(struct log_write *write)
 {
@@ -129,7 +142,7 @@ static bool write_finish(struct log_write *write)
     /* With a journal, a direct write is committed at once, and this would ask for a checkpoint. */
     if (directory->journal == NULL &&
         (log->commit_eager ||
-         segment->written_bytes - segment->flushed_bytes >= WRITE_BEHIND_BYTES))
+         segment->written_bytes - segment->flushed_bytes >= write_behind_bytes(segment)))
         directory->commit_wanted = true;
     write_release(log->logs, write);
     return true;
