@@ -14,6 +14,10 @@
 #define SLICE_SEGMENTS     6U
 #define SLICE_PAUSE_MAX_MS 20
 
+/* With so much in the running and the next commit, the journal is saturated. A slice is then twice
+ * as large as those commits, or else the checkpoint would fall behind them. */
+#define SATURATED_BYTES (UINT64_C(1) << 20U)
+
 /* So many segments of a log directory cost a fraction of the CPU time if they are synced with their
  * whole file system, and each has little to write. */
 #define WHOLE_SEGMENTS 1024U
@@ -29,11 +33,18 @@ static struct segment *segment_of(struct list *node)
     return container_of(node, struct segment, journal.link);
 }
 
+static uint64_t uncommitted_bytes(const struct log_journal *journal)
+{
+    const struct journal_progress *progress = &journal->member.progress;
+    return (progress->head - progress->durable) * JOURNAL_SECTOR_BYTES + progress->filling_bytes;
+}
+
 /* Writes wait for the journal of a slow device. That device is idle during the latency of every
  * commit, so small slices without pauses cost less than a late and hurried checkpoint. */
 static bool is_saturated(const struct log_directory *directory)
 {
-    return !list_empty(&directory->unjournaled) &&
+    return (!list_empty(&directory->unjournaled) ||
+            uncommitted_bytes(directory->journal) > SATURATED_BYTES) &&
            io_device_lacks_operations(directory->device, io_now_ms(directory->logs->io));
 }
 
@@ -127,6 +138,23 @@ static bool checkpoint_flush(struct journal_committer *committer, uint32_t count
     return remains;
 }
 
+/* How many segments this shard flushes at a time while the checkpoint keeps up. */
+static uint32_t slice_segments(struct journal_committer *committer)
+{
+    uint32_t shards = logs_other_shards(committer->directory->logs) + 1;
+    uint64_t uncommitted = uncommitted_bytes(&committer->journal), bytes = 0;
+    uint32_t usual = MAX(SLICE_SEGMENTS / shards, 1U), count = 0;
+    if (uncommitted <= SATURATED_BYTES || !is_saturated(committer->directory)) return usual;
+    list_foreach (node, &committer->journal.segments) {
+        const struct segment *segment = segment_of(node);
+        if (count >= IO_SYNCS_AT_ONCE / shards || bytes >= 2 * uncommitted) break;
+        if (!awaits_flush(segment)) continue;
+        bytes += segment->written_bytes - segment->flushed_bytes;
+        count++;
+    }
+    return MAX(count, usual);
+}
+
 static void warn_about_descriptors(struct journal_committer *committer)
 {
     const struct logs *logs = committer->directory->logs;
@@ -164,7 +192,7 @@ static int64_t checkpoint_continue(struct journal_committer *committer, int64_t 
         committer->slice_running = false;
         committer->slice_ms = now_ms + MIN(now_ms - committer->slice_ms, SLICE_PAUSE_MAX_MS);
     }
-    uint32_t count = MAX(SLICE_SEGMENTS / (logs_other_shards(committer->directory->logs) + 1), 1U);
+    uint32_t count = slice_segments(committer);
     if (member->progress.checkpoint == JOURNAL_HURRIED)
         count = UINT32_MAX;
     else if (has_reached(committer, LEVEL_BEHIND))

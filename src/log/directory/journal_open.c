@@ -13,6 +13,9 @@
 /* The journal is created as soon as the syncs that the rate allows in this time are used up. */
 #define WINDOW_MS 3000
 
+/* A node with a lower memory limit makes no large commits. */
+#define LARGE_COMMITS_MEMORY_MIN (UINT64_C(512) << 20U)
+
 static struct journal_member *member_of(const struct journal_creator *creator)
 {
     return &creator->committer->journal.member;
@@ -30,13 +33,19 @@ static uint64_t file_bytes(const struct journal_creator *creator)
     return JOURNAL_PAGE_BYTES + creator->full_sectors * JOURNAL_SECTOR_BYTES;
 }
 
-/* A commit must leave room in the ring, and its two buffers must suit a small memory limit. */
+/* A commit must leave room in the ring, and its two buffers must suit a small memory limit. What
+ * only large commits use is not resident before the first one. */
 static bool allocate_buffers(const struct journal_creator *creator)
 {
     const struct log_directory *directory = creator->committer->directory;
     uint64_t unsynced_max = directory->unsynced_max * (logs_other_shards(directory->logs) + 1);
-    uint64_t sectors = MIN(creator->full_sectors / 4, unsynced_max / 16 / JOURNAL_SECTOR_BYTES);
-    sectors = MIN(sectors, (uint64_t)JOURNAL_COMMIT_SECTORS_MAX);
+    uint64_t sectors = MIN(creator->full_sectors / 4, (uint64_t)JOURNAL_COMMIT_SECTORS_MAX);
+    uint64_t memory_max = directory->logs->mem->limit_bytes;
+    /* A small machine or disk has lowered the limit on unsynced data. */
+    if (unsynced_max > LOG_UNSYNCED_MAX / 8 * 7 &&
+        (memory_max == 0 || memory_max >= LARGE_COMMITS_MEMORY_MIN))
+        sectors = MAX(sectors, MIN(creator->full_sectors / 8, (uint64_t)JOURNAL_LARGE_SECTORS_MAX));
+    sectors = MIN(sectors, unsynced_max / 16 / JOURNAL_SECTOR_BYTES);
     return journal_ring_allocate(member_of(creator)->ring, directory->logs->mem,
                                  MAX((uint32_t)sectors / JOURNAL_PAGE_SECTORS, 1U) *
                                      JOURNAL_PAGE_SECTORS);

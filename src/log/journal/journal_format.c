@@ -9,6 +9,9 @@
 
 #define MAGIC "DOHLEJNL"
 
+#define VERSION       2U
+#define VERSION_LARGE 4U
+
 #define HEADER_AT_MAGIC   4U
 #define HEADER_AT_VERSION 12U
 #define HEADER_AT_RING    16U
@@ -71,7 +74,7 @@ static size_t block_bytes(uint32_t sectors)
 bool journal_buffer_init(struct journal_buffer *buffer, struct mem *mem, uint32_t sectors)
 {
     assert(sectors > 0 && sectors % JOURNAL_PAGE_SECTORS == 0);
-    assert(sectors <= JOURNAL_COMMIT_SECTORS_MAX);
+    assert(sectors <= JOURNAL_LARGE_SECTORS_MAX);
     *buffer = (struct journal_buffer){.sectors_max = sectors};
     buffer->block = mem_get(mem, block_bytes(sectors));
     if (buffer->block == NULL) return false;
@@ -173,7 +176,7 @@ int journal_write_header(struct io *io, struct io_file *file, const struct journ
 {
     _Alignas(IO_DIRECT_BYTES) uint8_t page[JOURNAL_PAGE_BYTES] = {0};
     memcpy(page + HEADER_AT_MAGIC, MAGIC, sizeof(MAGIC) - 1);
-    store_be32(page + HEADER_AT_VERSION, JOURNAL_VERSION);
+    store_be32(page + HEADER_AT_VERSION, header->large_commits ? VERSION_LARGE : VERSION);
     store_be64(page + HEADER_AT_RING, header->ring_sectors);
     store_be64(page + HEADER_AT_START, header->start);
     memcpy(page + HEADER_AT_ID, &header->directory_id, sizeof(header->directory_id));
@@ -188,6 +191,7 @@ bool journal_prepare_commit(const struct journal_header *header,
 {
     uint32_t count = journal_commit_sectors(buffer->payload_bytes);
     assert(count > 0);
+    assert(count <= journal_sectors_max(header));
     assert(position + count <= header->start + header->ring_sectors);
     buffer_finish(buffer, position, count);
     uint32_t first = before_wrap(header, position, count);
@@ -285,7 +289,9 @@ int journal_read_header(struct journal_reader *reader)
         memcmp(sector + HEADER_AT_MAGIC, MAGIC, sizeof(MAGIC) - 1) != 0)
         return damaged_at(reader, 0);
     reader->version = load_be32(sector + HEADER_AT_VERSION);
-    if (reader->version < 1 || reader->version > JOURNAL_VERSION) return JOURNAL_E_VERSION;
+    header->large_commits = reader->version == VERSION_LARGE;
+    if (reader->version != 1 && reader->version != VERSION && !header->large_commits)
+        return JOURNAL_E_VERSION;
     memcpy(&header->directory_id, sector + HEADER_AT_ID, sizeof(header->directory_id));
     header->ring_sectors = load_be64(sector + HEADER_AT_RING);
     header->start = load_be64(sector + HEADER_AT_START);

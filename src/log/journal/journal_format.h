@@ -1,4 +1,4 @@
-/* journal_format.h - the file format of the journal. Version 2 is written; 1 and 2 are read.
+/* journal_format.h - the file format of the journal. Versions 2 and 4 are written; 1 is read too.
  *
  * A journal holds copies of bytes that were appended to segment files and may not be synced there.
  * It is a header page and a ring of 512-byte sectors, each written and synced before its first use.
@@ -23,9 +23,8 @@
  *     12    4  the payload size of its commit, in bytes
  *     16  496  the next part of that payload
  *
- * A commit has the smallest multiple of 8 sectors that holds its payload, and at most 1024. So it
- * shares no page with another. The next commit follows it directly. A payload is one or more
- * entries:
+ * A commit has the smallest multiple of 8 sectors that holds its payload, so it shares no page
+ * with another. The next commit follows it directly. A payload is one or more entries:
  *
  *      0    4  partition
  *      4    8  base offset of the segment
@@ -41,6 +40,10 @@
  *
  * The 28 bytes from 21+T on identify the log that the entry continues. Version 1 lacks them.
  *
+ * A commit has at most 1024 sectors, or 8192 in version 4, which differs in nothing else. The
+ * header has version 4 before such a large commit is written, and until `start` has passed it.
+ * Version 3 is never assigned, because the tests of earlier releases use it as an unknown version.
+ *
  * Reading begins at `start` and ends at the first commit with a sector that names another commit.
  * A commit is written only after the previous one is synced, and a disk writes a sector completely
  * or not at all. So a power failure can leave only the last commit incomplete, and cannot cause a
@@ -55,11 +58,11 @@
 #include "io/durable_write.h"
 #include "log/format/disk.h"
 
-#define JOURNAL_VERSION            2U
 #define JOURNAL_SECTOR_BYTES       512U
 #define JOURNAL_PAGE_SECTORS       8U
 #define JOURNAL_PAGE_BYTES         4096U
 #define JOURNAL_COMMIT_SECTORS_MAX 1024U
+#define JOURNAL_LARGE_SECTORS_MAX  8192U
 #define JOURNAL_FIRST_POSITION     8U
 
 /* The part of an entry that names its segment. */
@@ -79,6 +82,7 @@ struct journal_header {
     uint64_t ring_sectors;
     uint64_t start;
     struct uuid directory_id; /* Zero: not known. */
+    bool large_commits;       /* Version 4. */
 };
 
 struct journal_entry {
@@ -102,6 +106,12 @@ struct journal_buffer {
     uint32_t sectors_max; /* A multiple of JOURNAL_PAGE_SECTORS. */
     uint32_t payload_bytes;
 };
+
+/* The format's limit for one commit. */
+static inline uint32_t journal_sectors_max(const struct journal_header *header)
+{
+    return header->large_commits ? JOURNAL_LARGE_SECTORS_MAX : JOURNAL_COMMIT_SECTORS_MAX;
+}
 
 /* False: no memory. */
 MUST_USE bool journal_buffer_init(struct journal_buffer *buffer, struct mem *mem, uint32_t sectors);
@@ -150,7 +160,8 @@ uint64_t journal_file_offset(const struct journal_header *header, uint64_t posit
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* The caller sets the first three fields. The buffer has JOURNAL_COMMIT_SECTORS_MAX sectors. */
+/* The caller sets the first three fields. Only the entries need the buffer, with
+ * journal_sectors_max() sectors. */
 struct journal_reader {
     struct io *io;
     struct io_file *file;

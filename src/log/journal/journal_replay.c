@@ -55,10 +55,12 @@ static int compare_entry(struct replayer *replayer, const struct journal_entry *
 static int compare_entries(struct replayer *replayer)
 {
     struct journal_reader *reader = &replayer->reader;
-    if (!journal_buffer_init(&reader->buffer, io_mem(replayer->io), JOURNAL_COMMIT_SECTORS_MAX))
+    int result = journal_read_header(reader);
+    if (result != 0) return result;
+    if (!journal_buffer_init(&reader->buffer, io_mem(replayer->io),
+                             journal_sectors_max(&reader->header)))
         return -ENOMEM;
     struct journal_entry entry;
-    int result = journal_read_header(reader);
     while (result == 0 && (result = journal_read_entry(reader, &entry)) == 0)
         result = compare_entry(replayer, &entry);
     return result == JOURNAL_END ? journal_verify_end(reader) : result;
@@ -251,6 +253,7 @@ static int write_entry(struct replayer *replayer, const struct journal_entry *en
     return 0;
 }
 
+/* Only those that were compared: the last commit of a killed node can reach the file late. */
 static int write_entries(struct replayer *replayer)
 {
     struct journal_entry entry;

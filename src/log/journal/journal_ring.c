@@ -124,6 +124,12 @@ void journal_ring_free(struct journal_ring *ring, struct io *io)
     ring->file = NULL;
 }
 
+static uint32_t sectors_allowed(const struct journal_ring *ring,
+                                const struct journal_header *header)
+{
+    return MIN(ring->filling.sectors_max, journal_sectors_max(header));
+}
+
 void journal_ring_open(struct journal_member *member,
                        const struct journal_header *header,
                        uint64_t full_sectors)
@@ -137,13 +143,14 @@ void journal_ring_open(struct journal_member *member,
         .state = JOURNAL_RING_OPEN,
         .header = *header,
         .full_sectors = full_sectors,
-        .commit_sectors_max = ring->filling.sectors_max,
+        .commit_sectors_max = sectors_allowed(ring, header),
         .head = header->start,
         .durable = header->start,
         .checkpoint_end = header->start,
         .flushed = header->start,
     };
     ring->file_sectors = header->ring_sectors;
+    ring->large_end = 0;
     unlock_changed(member, 0);
 }
 
@@ -265,7 +272,7 @@ static bool has_used_share(const struct journal_member *member)
     const struct journal_ring *ring = member->ring;
     journal_shards others = ring->contending & ~journal_member_bit(member);
     return others != 0 && member->filling_bytes * (uint32_t)(__builtin_popcountll(others) + 1) >=
-                              ring->filling.sectors_max * JOURNAL_SECTOR_BYTES;
+                              ring->progress.commit_sectors_max * JOURNAL_SECTOR_BYTES;
 }
 
 static enum journal_add_result add_entry(struct journal_member *member,
@@ -278,14 +285,23 @@ static enum journal_add_result add_entry(struct journal_member *member,
     if (ring->progress.state != JOURNAL_RING_OPEN) return JOURNAL_REFUSED;
     if ((ring->filling_shards & journal_member_bit(member)) == 0) member->filling_bytes = 0;
     if (has_used_share(member)) return JOURNAL_COMMIT_FULL;
-    if (journal_buffer_add(filling, entry, pieces, free_sectors(&ring->progress))) {
+    uint32_t sectors = journal_commit_sectors(filling->payload_bytes + bytes);
+    uint64_t room = MIN(free_sectors(&ring->progress), (uint64_t)ring->progress.commit_sectors_max);
+    if (journal_buffer_add(filling, entry, pieces, room)) {
         member->filling_bytes += bytes;
         return JOURNAL_ADDED;
     }
     if (journal_commit_sectors(bytes) > filling->sectors_max) return JOURNAL_REFUSED;
-    return journal_commit_sectors(filling->payload_bytes + bytes) > filling->sectors_max
-               ? JOURNAL_COMMIT_FULL
-               : JOURNAL_RING_FULL;
+    return sectors > MIN(filling->sectors_max, JOURNAL_COMMIT_SECTORS_MAX) ? JOURNAL_COMMIT_FULL
+                                                                           : JOURNAL_RING_FULL;
+}
+
+static bool needs_large_commit(const struct journal_ring *ring, enum journal_add_result result)
+{
+    const struct journal_buffer *filling = &ring->filling;
+    return filling->sectors_max > JOURNAL_COMMIT_SECTORS_MAX &&
+           (result == JOURNAL_COMMIT_FULL ||
+            journal_commit_sectors(filling->payload_bytes) > JOURNAL_COMMIT_SECTORS_MAX);
 }
 
 enum journal_add_result journal_ring_add(struct journal_member *member,
@@ -303,6 +319,7 @@ enum journal_add_result journal_ring_add(struct journal_member *member,
     } else if (result != JOURNAL_REFUSED) {
         ring->refused |= journal_member_bit(member);
     }
+    if (needs_large_commit(ring, result)) ring->large_end = progress->head + 1;
     unlock(member);
     return result;
 }
@@ -318,7 +335,8 @@ bool journal_commit_is_needed(const struct journal_progress *progress, bool may_
     return progress->filling_bytes > 0 || progress->commit == JOURNAL_COMMIT_POSTPONED ||
            progress->flushed > progress->header.start ||
            (may_grow && can_grow(progress) &&
-            progress->header.ring_sectors < progress->head + progress->commit_sectors_max);
+            progress->header.ring_sectors <
+                progress->head + MIN(progress->commit_sectors_max, JOURNAL_COMMIT_SECTORS_MAX));
 }
 
 /* To what size the commit that starts now extends the ring. */
@@ -326,10 +344,12 @@ static uint64_t growth_target(const struct journal_ring *ring, bool may_grow)
 {
     const struct journal_progress *progress = &ring->progress;
     uint64_t lead = journal_ring_lead_sectors(progress->full_sectors);
-    if (!may_grow || !can_grow(progress) || ring->file_sectors >= progress->head + lead)
+    uint64_t sectors = journal_commit_sectors(ring->commit.buffer.payload_bytes);
+    /* New sectors are usable only two commits later, so large commits need more of them ahead. */
+    uint64_t ahead = progress->header.large_commits ? MAX(lead, 4 * sectors) : lead;
+    if (!may_grow || !can_grow(progress) || ring->file_sectors >= progress->head + ahead)
         return ring->file_sectors;
-    uint64_t step =
-        MAX(lead / 8, UINT64_C(2) * journal_commit_sectors(ring->commit.buffer.payload_bytes));
+    uint64_t step = MAX(lead / 8, 2 * sectors);
     step = (step + JOURNAL_PAGE_SECTORS - 1) / JOURNAL_PAGE_SECTORS * JOURNAL_PAGE_SECTORS;
     return MIN(ring->file_sectors + step, progress->full_sectors);
 }
@@ -366,6 +386,10 @@ bool journal_ring_start_commit(struct journal_member *member, bool may_grow, int
     commit->header = progress->header;
     commit->header.start = progress->flushed;
     commit->header.ring_sectors = ring->file_sectors;
+    commit->header.large_commits = ring->large_end > commit->header.start;
+    /* Until this commit is synced, the disk may have either header. */
+    progress->commit_sectors_max =
+        MIN(progress->commit_sectors_max, sectors_allowed(ring, &commit->header));
     commit->file_sectors = growth_target(ring, may_grow);
     commit->starter = member->shard;
     commit->checks_guard = now_ms - ring->guard_checked_ms >= GUARD_INTERVAL_MS;
@@ -383,7 +407,8 @@ bool journal_ring_start_commit(struct journal_member *member, bool may_grow, int
 static bool changes_header(const struct journal_ring *ring)
 {
     const struct journal_header *next = &ring->commit.header, *on_disk = &ring->progress.header;
-    return next->start != on_disk->start || next->ring_sectors != on_disk->ring_sectors;
+    return next->start != on_disk->start || next->ring_sectors != on_disk->ring_sectors ||
+           next->large_commits != on_disk->large_commits;
 }
 
 static int write_commit(struct journal_ring *ring, struct io *io)
@@ -422,6 +447,7 @@ static journal_shards end_synced(struct journal_ring *ring)
         concerned |= ring->users;
     }
     progress->header = commit->header;
+    progress->commit_sectors_max = sectors_allowed(ring, &progress->header);
     progress->awaited = commit->shards;
     ring->file_sectors = commit->file_sectors;
     commit->buffer.payload_bytes = 0;

@@ -13,6 +13,9 @@
  * past those entries. Only when that is synced may the ring be overwritten there, and the segments
  * be changed.
  *
+ * When entries overflow a commit, that commit puts `large_commits` in the header, if the buffers
+ * are large enough. The checkpoint that covers the last large commit takes it out again.
+ *
  * Every commit checks that the journal still has its name, and one in 100 ms that it has its guard.
  * If not, the journal is displaced: this commit and later ones make nothing durable.
  *
@@ -59,10 +62,10 @@ struct journal_progress {
 
     struct journal_header header; /* As it is on disk. */
     uint64_t full_sectors;        /* The ring grows to this size, and does not wrap before. */
-    uint32_t commit_sectors_max;
-    uint32_t filling_bytes; /* The payload of the next commit so far. */
-    uint64_t head;          /* The position of the next commit. */
-    uint64_t durable;       /* The entries below this position are durable. */
+    uint32_t commit_sectors_max;  /* Of the next commit. */
+    uint32_t filling_bytes;       /* The payload of the next commit so far. */
+    uint64_t head;                /* The position of the next commit. */
+    uint64_t durable;             /* The entries below this position are durable. */
 
     enum journal_commit_state commit;
     int64_t started_us; /* Of the running commit. */
@@ -110,6 +113,7 @@ struct journal_ring {
     struct journal_buffer filling;
     struct journal_commit commit;
     uint64_t file_sectors; /* How much of the ring is synced in the file. */
+    uint64_t large_end;    /* No commit from this position on has needed to be large. */
     int64_t guard_checked_ms;
     journal_shards attached;       /* They may add entries. */
     journal_shards users;          /* They have segments with entries. */
