@@ -391,6 +391,7 @@ bool journal_ring_start_commit(struct journal_member *member, bool may_grow, int
     progress->commit_sectors_max =
         MIN(progress->commit_sectors_max, sectors_allowed(ring, &commit->header));
     commit->file_sectors = growth_target(ring, may_grow);
+    commit->users = ring->users;
     commit->starter = member->shard;
     commit->checks_guard = now_ms - ring->guard_checked_ms >= GUARD_INTERVAL_MS;
     if (commit->checks_guard) ring->guard_checked_ms = now_ms;
@@ -502,7 +503,8 @@ bool journal_ring_submit(struct journal_ring *ring, struct io *io, struct io_op 
 {
     struct journal_commit *commit = &ring->commit;
     if (ring->filesystem == IO_FILESYSTEM_OTHER || commit->checks_guard) return false;
-    if (commit->shards != UINT64_C(1) << commit->starter ||
+    /* Only this event loop can end the commit, and other shards must not depend on it. */
+    if (commit->users != UINT64_C(1) << commit->starter || commit->buffer.payload_bytes == 0 ||
         commit->buffer.payload_bytes > SUBMITTED_BYTES_MAX)
         return false;
     if (changes_header(ring) || commit->file_sectors != ring->file_sectors) return false;

@@ -2,8 +2,8 @@
  *
  * Shards add entries to the next commit. One commit runs at a time, as a job of whichever shard
  * starts it. The job publishes the result itself and wakes the shards that it concerns, so no
- * acknowledgement passes through another shard's event loop. A small commit with only the
- * entries of its own shard needs no job: that shard submits it to the kernel as one durable write.
+ * acknowledgement passes through another shard's event loop. A shard that has the journal to itself
+ * submits small commits to the kernel instead, each as one durable write.
  *
  * A journal that is created under load starts with a part of its ring. Commits append empty sectors
  * a little ahead of their own, and the commit after that sync puts the new size in the header.
@@ -95,6 +95,7 @@ struct journal_commit {
     struct journal_header header;
     uint64_t file_sectors; /* It extends the ring in the file to this size. */
     journal_shards shards; /* Those with entries in it. */
+    journal_shards users;  /* Those with entries anywhere in the journal, when it started. */
     uint32_t starter;
     bool checks_guard;
     struct io_durable_write write; /* If it runs without a job. */
