@@ -25,8 +25,8 @@ SECTOR, PAGE = 512, 4096
 Records = dict[int, list[bytes]]
 
 
-def entries(journal: Path) -> Iterator[tuple[Path, int, bytes]]:
-    """(segment file, byte position, bytes) of each entry."""
+def commits(journal: Path) -> Iterator[bytes]:
+    """The payload of each commit."""
     data = journal.read_bytes()
 
     def sector(at: int) -> bytes:
@@ -35,21 +35,28 @@ def entries(journal: Path) -> Iterator[tuple[Path, int, bytes]]:
 
     magic, version, ring, position = struct.unpack_from(">8sIQQ", sector(0), 4)
     assert (magic, len(data)) == (b"DOHLEJNL", PAGE + ring * SECTOR)
-    head = {1: 21, 2: 49}[version]
     while True:
         commit, size = struct.unpack_from(">QI", sector(PAGE + position % ring * SECTOR), 4)
         count = -(-size // (8 * 496)) * 8
         sectors = [sector(PAGE + (position + i) % ring * SECTOR) for i in range(count)]
         if commit != position or any(struct.unpack_from(">Q", one, 4)[0] != position for one in sectors):
             return
-        payload = b"".join(one[16:] for one in sectors)[:size]
+        assert count <= (8192 if version == 4 else 1024)
+        yield b"".join(one[16:] for one in sectors)[:size]
+        position += count
+
+
+def entries(journal: Path) -> Iterator[tuple[Path, int, bytes]]:
+    """(segment file, byte position, bytes) of each entry."""
+    head = {1: 21, 2: 49, 4: 49}[struct.unpack_from(">I", journal.read_bytes(), 12)[0]]
+    for commit in commits(journal):
+        payload = commit
         while payload:
             partition, base, length = struct.unpack_from(">IQB", payload)
             at, size = struct.unpack_from(">II", payload, 13 + length)
             topic, end = payload[13:13 + length].decode(), head + length + size
             yield journal.parent / f"{topic}-{partition}/{base:020}.log", at, payload[head + length:end]
             payload = payload[end:]
-        position += count
 
 
 def directories(node: Node) -> list[Path]:

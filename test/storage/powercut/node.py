@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """A real node under `powercut`.
 
-    node.py write DIR SHARDS        produces until it is killed; prints PARTITION OFFSET VALUE for each acknowledged record
+    node.py write DIR SHARDS LOAD   produces until it is killed; prints PARTITION OFFSET VALUE for each acknowledged record
     node.py check DIR SHARDS ACKS   starts the node, and fails unless a consumer gets every one of them
 
-The node creates its journal under load, grows and wraps it, rolls segments, and may keep only some of them open.
+The node creates its journal under load, grows and wraps it, and rolls segments. With the load `small`, it may keep only some of them open.
+With `bursts`, it also makes large commits. The file $POWERCUT_NOTES gets a line for each kind of commit that a cut has met.
 """
 import os
 import random
@@ -15,25 +16,35 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
+import io_uring  # noqa: E402
 from batches import batch  # noqa: E402
 from dohle import Node  # noqa: E402
 from kmsg import Connection  # noqa: E402
 
 PARTITIONS, PRODUCERS = 96, 3
 SMALL_SIZES, LARGE_SIZE = range(20, 600, 9), 40000  # A record's size identifies its value.
+BURST_SIZE, BURST_PAUSE_S = 16000, 0.08
 RETRIABLE = (3, 5, 6)  # The topic or its leader is not known yet.
 
 
-def node_of(directory: str, shards: str) -> Node:
-    return Node({"dohle.shards": shards, "dohle.journal.auto.syncs.per.second": "2", "dohle.journal.bytes": "1048576"}, data=directory)
+def node_of(directory: str, shards: str, journal_mib: int = 1) -> Node:
+    return Node({"dohle.shards": shards, "dohle.journal.auto.syncs.per.second": "2", "dohle.journal.bytes": journal_mib << 20}, data=directory)
 
 
-def produce(node: Node, batches: dict[int, bytes]) -> None:
+def note(text: str) -> None:
+    with open(os.environ.get("POWERCUT_NOTES", os.devnull), "a") as notes:
+        print(text, file=notes)
+
+
+def produce(node: Node, batches: dict[int, bytes], bursts: bool = False) -> None:
     with Connection(node.port) as client:
         while True:
             sizes = {partition: random.choice(SMALL_SIZES) for partition in random.sample(range(PARTITIONS), random.choice((1, 8, 40)))}
             if random.random() < 0.3:
                 sizes[random.randrange(2)] = LARGE_SIZE
+            if bursts:
+                time.sleep(random.uniform(0, BURST_PAUSE_S))
+                sizes = dict.fromkeys(range(PARTITIONS), BURST_SIZE)
             data = [{"Index": partition, "Records": batches[size]} for partition, size in sizes.items()]
             response = client.ask("Produce", 9, {"Acks": -1, "TimeoutMs": 60000, "TopicData": [{"Name": "t", "PartitionData": data}]})
             for part in response["Responses"][0]["PartitionResponses"]:
@@ -43,11 +54,12 @@ def produce(node: Node, batches: dict[int, bytes]) -> None:
                     assert part["ErrorCode"] in RETRIABLE, part
 
 
-def write(directory: str, shards: str) -> None:
+def write(directory: str, shards: str, load: str) -> None:
     limit = 200 + 40 * int(shards)  # About 30 open segments for one shard, and 8 for each of eight.
-    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
-    batches = {size: batch(values=(b"x" * size,), first_ms=int(time.time() * 1000)) for size in (*SMALL_SIZES, LARGE_SIZE)}
-    node = node_of(directory, shards)
+    if load == "small":
+        resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
+    batches = {size: batch(values=(b"x" * size,), first_ms=int(time.time() * 1000)) for size in (*SMALL_SIZES, LARGE_SIZE, BURST_SIZE)}
+    node = node_of(directory, shards, {"small": 1, "bursts": 12}[load])
     os.unlink(node.log.name)  # This process will be killed.
     node.start()
     with Connection(node.port) as client:
@@ -55,12 +67,20 @@ def write(directory: str, shards: str) -> None:
         client.ask("CreateTopics", 5, {"Topics": [topic], "timeoutMs": 60000})
     for _ in range(PRODUCERS):
         threading.Thread(target=produce, args=(node, batches)).start()
+    if load == "bursts":
+        threading.Thread(target=produce, args=(node, batches, True)).start()
+    while io_uring.counts(node)[1] == 0:
+        time.sleep(0.02)
+    note("cuts after commits through io_uring")
 
 
 def check(directory: str, shards: str, acks: str) -> None:
     promised = set(Path(acks).read_bytes().splitlines())
     if not promised:
         return
+    journal = Path(directory, ".dohle-journal.0")
+    if journal.exists():
+        note(f"cuts with a journal of version {int.from_bytes(journal.read_bytes()[12:16], 'big')}")
     with node_of(directory, shards) as node:
         read = node.kcat("-C", "-t", "t", "-e", "-q", "-X", "check.crcs=true", "-X", "fetch.wait.max.ms=10", "-f", "%p %o %S\n")
     if lost := promised - set(read.splitlines()):
