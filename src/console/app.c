@@ -1,7 +1,6 @@
 /* app.c - web console requests: access checks, and a thread for each API call.
  *
  * A connection is suspended while its thread runs, so the listener keeps serving health checks. */
-#include <netdb.h>
 #include <openssl/crypto.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -31,6 +30,7 @@ struct console_call {
     struct http_peer *peer; /* NULL without TLS. */
     pthread_t thread;
     bool started;
+    bool forwarded; /* By a trusted proxy. */
     uint32_t slot; /* In http->calls, while the thread runs. */
     int fd;        /* See console_watch(). Under the console's lock. */
 };
@@ -88,15 +88,8 @@ static bool is_local_host(const char *host)
 static void identify_peer(struct console_call *call)
 {
     struct console_request *request = &call->request;
-    const union MHD_ConnectionInfo *info = call->http->library.MHD_get_connection_info(
-        call->connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
-    const struct sockaddr *address = info == NULL ? NULL : info->client_addr;
-    if (address != NULL)
-        (void)getnameinfo(address,
-                          address->sa_family == AF_INET ? sizeof(struct sockaddr_in)
-                                                        : sizeof(struct sockaddr_in6),
-                          request->peer, sizeof(request->peer), NULL, 0, NI_NUMERICHOST);
-    request->remote = !http_is_loopback(request->peer);
+    call->forwarded = proxy_find_user(call->http, call->connection, request->peer);
+    request->remote = call->forwarded || !http_is_loopback(request->peer);
     static const char *const proxy_headers[] = {"Forwarded",        "X-Forwarded-For",
                                                 "X-Forwarded-Host", "X-Forwarded-Proto",
                                                 "X-Real-IP",        "Via"};
@@ -109,27 +102,41 @@ static bool is_api(const struct console_request *request)
     return strncmp(request->path, CONSOLE_API, strlen(CONSOLE_API)) == 0;
 }
 
+/* The first entry of a trusted proxy's header, which describes the browser's request; else empty. */
+static struct view forwarded_value(const struct console_call *call, const char *name)
+{
+    const char *value = call->forwarded ? header(call, name) : "";
+    return view_of(value, (uint32_t)strcspn(value, ", "));
+}
+
 static bool validate(struct console_call *call, const char *method, struct view authority, bool tls)
 {
     struct console_request *request = &call->request;
+    struct view outer_host = forwarded_value(call, "X-Forwarded-Host");
+    struct view outer_scheme = forwarded_value(call, "X-Forwarded-Proto");
     char named[320];
+    if (outer_host.size > 0) authority = outer_host;
+    if (outer_scheme.size > 0) tls = view_is(outer_scheme, "https");
     if (!authority.null)
         (void)snprintf(named, sizeof(named), "%.*s", (int)authority.size,
                        (const char *)authority.data);
     const char *host = authority.null ? header(call, "Host") : named;
     const char *origin = request->origin;
     const char *scheme = tls ? "https://" : "http://";
-    if (!tls && (request->remote || !is_local_host(host)))
+    if (!tls && call->forwarded && !is_local_host(host))
+        return console_fail(request, 403, "the proxy must serve the console with HTTPS, and send X-Forwarded-Proto: https");
+    if (!tls && !call->forwarded && (request->remote || !is_local_host(host)))
         return console_fail(
             request, 403,
             "this listener serves the console only to localhost; use an SSH tunnel, or set dohle.console.https.listener");
+    if (request->path[0] == '\0') return console_fail(request, 308, "add a slash to the address");
     if (!is_api(request))
         return strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0 ||
                console_fail(request, 405, "method not allowed; use GET or HEAD");
     if (strcmp(method, "POST") != 0)
         return console_fail(request, 405, "method not allowed; use POST");
     if (strncmp(origin, scheme, strlen(scheme)) != 0 || strcmp(origin + strlen(scheme), host) != 0)
-        return console_fail(request, 403, "the Origin header must be the console's own address");
+        return console_fail(request, 403, "the Origin header must be the console's own address; a proxy must pass the Host header on");
     return true;
 }
 
@@ -143,9 +150,10 @@ struct console_call *app_begin(const struct console_endpoint *endpoint,
     struct console_call *call = calloc(1, sizeof(*call));
     if (call == NULL) return NULL;
     struct console_request *request = &call->request;
+    const char *path = proxy_app_path(&endpoint->http->console->options.app, target.path);
     *call = (struct console_call){.http = endpoint->http, .connection = connection, .fd = -1};
     *request = (struct console_request){.console = call->http->console,
-                                        .path = target.path,
+                                        .path = path != NULL ? path : target.path,
                                         .authorization = header(call, "Authorization"),
                                         .origin = header(call, "Origin"),
                                         .status = 200,
@@ -198,6 +206,10 @@ static enum MHD_Result respond(struct console_call *call)
     if (request->response.failed) console_fail(request, 500, "the response is too large");
     bool reference = strncmp(request->path, "/console/protocol/", 18) == 0;
     const char *allowed = is_api(request) ? "POST" : "GET, HEAD";
+    struct view base = request->console->options.app.base_path;
+    char location[CONSOLE_BASE_PATH_BYTES + 2] = "";
+    if (request->status == 308 && base.size > 0)
+        (void)snprintf(location, sizeof(location), "%.*s/", (int)base.size, (const char *)base.data);
     const char *const headers[][2] = {
         {"Content-Type",                 request->type                            },
         {"Content-Security-Policy",      reference ? POLICY_REFERENCE : POLICY_APP},
@@ -205,6 +217,8 @@ static enum MHD_Result respond(struct console_call *call)
         {"Cross-Origin-Resource-Policy", "same-origin"                            },
         {"Cache-Control",                "no-store"                               },
         {"Connection",                   "close"                                  },
+        {"Location", location},
+        {"Retry-After", request->repeatable ? "0" : NULL},
         {"Allow",                        request->status == 405 ? allowed : NULL  },
     };
     enum MHD_Result result =

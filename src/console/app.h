@@ -5,14 +5,16 @@
 #include "text/out.h"
 
 #define CONSOLE_API "/console/api/"
+#define CONSOLE_PEER_BYTES 48
+#define CONSOLE_BASE_PATH_BYTES 200
 
 /* Has passed the peer, Host and Origin checks. Everything is borrowed until the handler returns. */
 struct console_request {
     struct console *console;
-    const char *path;          /* Not decoded. */
+    const char *path;          /* Not decoded, and without the base path. */
     const char *authorization; /* The header, or "". */
     const char *origin;        /* The same. */
-    char peer[48];             /* Numeric. */
+    char peer[CONSOLE_PEER_BYTES]; /* Numeric. Behind a trusted proxy, the user's address. */
     bool remote;               /* The peer is not a loopback address. */
     struct mem mem;            /* Bounds this request's memory. */
     struct out body;
@@ -20,6 +22,7 @@ struct console_request {
     int status; /* The response; 200 unless the handler changes it. */
     const char *type;
     struct out response;
+    bool repeatable; /* After an error: nothing has changed, and another node may serve the call. */
 };
 
 struct console_app {
@@ -28,6 +31,9 @@ struct console_app {
     /* POST below CONSOLE_API, on a thread of its own. May block. */
     void (*post)(void *context, struct console_request *request);
     void *context;
+    /* `host` is numeric, or empty. Any thread. */
+    bool (*is_trusted_proxy)(void *context, const char *host);
+    struct view base_path; /* Such as "/kafka", or empty. Borrowed. */
 };
 
 /* Replaces the response with a plain text error. Returns false. */

@@ -12,11 +12,14 @@
 #define HTTP_HEAD_BYTES (32U << 10)
 #define HTTP_BODY_MAX   (256ull * 1024 * 1024) /* Holds /metrics at all its cardinality limits. */
 
-static bool is_for_app(const struct console_endpoint *endpoint, const char *path)
+/* The users of the console's proxy get neither metrics nor explain pages. */
+static bool is_for_app(const struct console_endpoint *endpoint, struct MHD_Connection *connection, const char *path)
 {
+    const struct console_app *app = &endpoint->http->console->options.app;
+    char user[CONSOLE_PEER_BYTES];
     if (endpoint->kind != CONSOLE_TCP) return endpoint->kind == CONSOLE_TLS;
-    return endpoint->http->console->options.app.get != NULL &&
-           (strcmp(path, "/") == 0 || strncmp(path, "/console/", 9) == 0);
+    if (app->get == NULL || strcmp(path, "/healthz") == 0 || strcmp(path, "/readyz") == 0) return false;
+    return proxy_app_path(app, path) != NULL || proxy_find_user(endpoint->http, connection, user);
 }
 
 static void completed(void *endpoint,
@@ -45,7 +48,7 @@ static enum MHD_Result asked(void *context,
     (void)version;
     if (*request == NULL) { /* The first call has the head only. */
         *request = context;
-        if (is_for_app(endpoint, target.path))
+        if (is_for_app(endpoint, connection, target.path))
             *request = app_begin(endpoint, connection, method, target);
         return *request != NULL ? MHD_YES : MHD_NO;
     }

@@ -34,6 +34,13 @@ struct console_http {
 /* http.c */
 struct http_handler http_handler_of(struct console_http *http, enum console_socket kind);
 
+/* proxy.c: sets the user's numeric address. True: a trusted proxy has forwarded the request. */
+bool proxy_find_user(const struct console_http *http, struct MHD_Connection *connection, char out[CONSOLE_PEER_BYTES]);
+
+/* The rest of `path` after the base path, which a proxy may have removed already. "": only the
+ * final slash is missing. NULL: it is not a path of the web console. */
+const char *proxy_app_path(const struct console_app *app, const char *path);
+
 /* One web console request: its head (NULL: no memory), each further callback, its completion. */
 struct console_call *app_begin(const struct console_endpoint *endpoint,
                                struct MHD_Connection *connection,

@@ -21,24 +21,29 @@ const VERSIONS = {
 /** @typedef {keyof typeof VERSIONS} Api */
 
 /** @type {Record<number, string>} */
-export const errorNames = await (await fetch("/console/protocol/errors.json")).json();
+export const errorNames = await (await fetch("console/protocol/errors.json")).json();
+
+/** The key of the session token in localStorage. Several clusters can share a host, each under its own path. */
+export const SESSION = `authorization${new URL(".", location.href).pathname.slice(0, -1)}`;
 
 /** @param {number} ms */
 export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** @param {string} name @param {Message} input @returns {Promise<Message>} */
 export async function call(name, input = {}) {
-  const authorization = localStorage.getItem("authorization") ?? "";
+  const authorization = localStorage.getItem(SESSION) ?? "";
   for (let attempt = 1; ; attempt++) {
-    const response = await fetch(`/console/api/${name}`, { method: "POST", headers: { authorization }, body: JSON.stringify(input) })
+    const response = await fetch(`console/api/${name}`, { method: "POST", headers: { authorization }, body: JSON.stringify(input) })
       .catch(() => Promise.reject(new Error("The node is not reachable.")));
     if (response.ok) return response.json();
-    if (response.status === 401 && name !== "login") {
-      localStorage.removeItem("authorization");
+    // Such a call has not run, so a write can be repeated too. A load balancer may then choose another node.
+    const repeat = attempt < 20 && (response.status === 429 || response.headers.get("Retry-After") === "0");
+    const ended = response.status === 401 ? name !== "login" : response.status === 421 && name === "status" && !repeat;
+    if (ended) {
+      localStorage.removeItem(SESSION);
       dispatchEvent(new Event("refresh"));
     }
-    // After 429 the call has not run, so a write can be repeated too.
-    if (response.status !== 429 || attempt === 20) throw new Error((await response.text()).trim());
+    if (!repeat) throw new Error((await response.text()).trim());
     await sleep(25 * attempt);
   }
 }

@@ -1,6 +1,6 @@
 // Routing, login and the theme.
 import { acls, transactions } from "./admin.js";
-import { call } from "./api.js";
+import { call, SESSION } from "./api.js";
 import { broker, brokers, overview } from "./cluster.js";
 import { group, groups } from "./groups.js";
 import { load } from "./load.js";
@@ -27,10 +27,10 @@ async function finishSignOn() {
   if (!state) return;
   const begun = JSON.parse(sessionStorage.getItem("sso") ?? "{}");
   sessionStorage.removeItem("sso");
-  history.replaceState(null, "", `/${begun.hash ?? ""}`);
+  history.replaceState(null, "", `${location.pathname}${begun.hash ?? ""}`);
   // Without the state, any link could put its own text on this page.
   if (error && state === begun.state) throw new Error(`The identity provider refused the login: ${description ?? error}`);
-  localStorage.setItem("authorization", (await call("sso-finish", { ticket: begun.ticket, state, code, iss })).authorization);
+  localStorage.setItem(SESSION, (await call("sso-finish", { ticket: begun.ticket, state, code, iss })).authorization);
 }
 
 /** @param {Page} page @param {string} enabled The listener's mechanisms, if this node knows them. @param {boolean} sso */
@@ -46,17 +46,17 @@ function login(page, enabled, sso) {
     choice("Mechanism", "mechanism", offered),
     field("These are a delegation token's id and HMAC", "token", { type: "checkbox" }),
   ], "Log in", async (values) => {
-    localStorage.setItem("authorization", (await call("login", values)).authorization);
+    localStorage.setItem(SESSION, (await call("login", values)).authorization);
     refresh();
   }))));
   page.root.querySelector("input")?.focus();
 }
 
-function logout() {
-  return call("logout").finally(() => {
-    localStorage.removeItem("authorization");
-    refresh();
-  });
+async function logout() {
+  const problem = await call("logout").then(() => null, notice);
+  localStorage.removeItem(SESSION);
+  await render();
+  if (problem) document.querySelector("main")?.append(problem);
 }
 
 function switchTheme() {
@@ -75,6 +75,7 @@ async function render() {
   try {
     const status = await call("status");
     const page = { root, query: new URLSearchParams(query.join("?")), node: status.node };
+    document.querySelector("#cluster")?.replaceChildren(status.cluster ?? "");
     document.querySelector("#account")?.replaceChildren(status.user ? `${status.user} on node ${status.node}` : `Node ${status.node}`,
       button("Refresh", refresh), button("Light or dark", switchTheme), status.user && button("Log out", logout));
     const route = routes.get(path);

@@ -39,7 +39,7 @@ export async function protocol(page) {
     output.replaceChildren();
     output.append(...show(await call("decode", { text, message, version: Number(version || -1) })));
   };
-  heading(page, "Protocol", h("a", { href: "/console/protocol/index.html" }, "Reference of all APIs, records and errors →"));
+  heading(page, "Protocol", h("a", { href: "console/protocol/index.html" }, "Reference of all APIs, records and errors →"));
   page.root.append(h("div", "card inline", form([
     area("One frame with its size prefix: hex, base64, a dump of xxd or Wireshark, or a byte literal", "text", EXAMPLE),
     field("API, if it is a response", "api", { placeholder: "Metadata" }), field("Version of the response", "version", { type: "number", min: "0" }),

@@ -74,7 +74,7 @@ export function go(hash) {
 
 /** @param {Page} page @param {string} title @param {Child[]} actions */
 export function heading(page, title, ...actions) {
-  if (page.root.isConnected) document.title = `${title} · Dohle`;
+  if (page.root.isConnected) document.title = `${title} · ${document.querySelector("#cluster")?.textContent || "Dohle"}`;
   page.root.prepend(h("header", "", h("h1", "", title), ...actions));
 }
 

@@ -37,6 +37,7 @@
 #include "broker/tier/tier.h"
 
 #define DRAIN_MS 200 /* For requests in progress at shutdown; long polls are not waited for. */
+#define CONSOLE_RENEWAL_MS 5000 /* Longer, while the console waits for an identity provider. */
 
 static void enter(struct process *process, enum process_state state)
 {
@@ -113,6 +114,7 @@ void node_shutdown(struct process *process)
     }
     shard_unlisten(first->shard);
     process->deadline_ms = io_now_us(first->io) / 1000 + DRAIN_MS;
+    if (process->console_renewals > 0) process->deadline_ms += CONSOLE_RENEWAL_MS;
     enter(process, PROCESS_DRAINING);
 }
 

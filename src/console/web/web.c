@@ -5,6 +5,8 @@
 #include "console/web/web_call.h"
 #include "console/web/web_schemas.h"
 #include "core/config.h"
+#include "core/metadata/image.h"
+#include "sys/memory.h"
 #include "net/listener.h"
 #include "net/transport/transport.h"
 #include "security/sasl/text.h"
@@ -83,6 +85,8 @@ static void post(void *context, struct console_request *request)
     call.dial = (struct dial){.fd = -1, .mem = &request->mem, .security = &call.security};
     arena_init(&call.arena, &request->mem, 0);
     (void)dispatch(&call);
+    bool serving = call.route.stopping != NULL && !*call.route.stopping;
+    if (request->status >= 502 && !serving && !call.has_written) request->repeatable = true;
     console_watch(request, -1);
     dial_close(&call.dial);
     tls_context_release(call.security.tls);
@@ -137,6 +141,11 @@ static bool configure_https(struct settings *settings, struct console_options *o
         best = MAX(best, rank);
     }
     if (path.size > 0 || best > 0) return true;
+    if (settings->controller_only) {
+        say(settings->say, SAY_WARN, SAY_IN_CONFIG, "dohle.console.https.listener has no effect on a node without the broker role, unless %s is set", setting);
+        options->tls_address = NULL;
+        return true;
+    }
     settings_fault(settings, setting,
                    "dohle.console.https.listener needs a PEM file with a key and its certificate, "
                    "or a broker listener with TLS");
@@ -152,8 +161,9 @@ bool web_configure(struct settings *settings, struct console_options *options)
         return false;
     }
     *web = (struct web){.settings = settings, .lock = PTHREAD_MUTEX_INITIALIZER};
-    options->app = (struct console_app){web_file, post, web};
-    if (!web_schemas_configure(web) || !web_sso_configure(web)) return false;
+    memory_init(&web->mem, 0);
+    options->app = (struct console_app){.get = web_file, .post = post, .context = web};
+    if (!web_schemas_configure(web) || !web_sso_configure(web) || !web_address_configure(web, &options->app)) return false;
     struct view address = settings_value(settings, "dohle.console.https.listener");
     if (address.size == 0) return true;
     options->tls_address = (const char *)address.data;
@@ -165,6 +175,6 @@ void web_free(struct web *web)
     if (web == NULL) return;
     tls_context_release(web->tls);
     serde_free(web->serde);
-    web_sessions_free(web);
+    image_free(web->local_sessions);
     free(web);
 }

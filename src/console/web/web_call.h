@@ -11,7 +11,6 @@
 #include "console/web/web.h"
 #include "security/sasl/oidc.h"
 
-#define WEB_SESSIONS_MAX 256
 #define WEB_ANY_BROKER   (-1)
 /* Logins, and again renewals, that may wait for the identity provider. Leaves threads for others.
  */
@@ -24,9 +23,13 @@ struct web {
     _Atomic int login_count; /* In progress. */
     struct oidc_client sso;  /* Without its profile. An empty id: single sign-on is off. */
     _Atomic int sso_login_count;  /* In progress. */
+    _Atomic int renewal_count;    /* Of sessions' tokens, in progress. */
+    _Atomic int64_t silence_end_ms; /* Until then, a session is read without the controller. */
+    struct view trusted_proxies;
+    bool profile_requested; /* On the first shard; see web_route.c. */
     pthread_mutex_t lock;         /* For the rest, which is created on first use. */
-    struct web_session *sessions; /* WEB_SESSIONS_MAX of them. */
-    int renewal_count;            /* Of sessions' tokens, in progress. */
+    struct mem mem;
+    struct image *local_sessions; /* What no controller has stored. In `mem`. */
     struct tls_context *tls;
 };
 
@@ -39,6 +42,7 @@ struct web_route {
     bool tls, sasl;
     const struct sasl_profile *profile; /* Of that listener on this node, or NULL. */
     const struct api *apis;             /* By key. */
+    const _Atomic bool *stopping; /* This node shuts down. */
     struct dial_host address;
     char name[256]; /* In the broker's certificate. */
 };
@@ -53,6 +57,7 @@ struct web_call {
     struct sasl_login login; /* If route.sasl. */
     struct client_security security;
     struct dial dial;
+    bool has_written; /* It has sent a request that may change something. */
     struct serde *serde; /* Owned. For the built-in schema registry, with the user's login. */
 };
 
@@ -75,9 +80,15 @@ MUST_USE bool web_route(struct web_call *call, int32_t broker_id);
 /* Sets `sso`. False: an error was logged. */
 MUST_USE bool web_sso_configure(struct web *web);
 
+/* Sets the base path and the trusted proxies, after `sso`. False: an error was logged. */
+MUST_USE bool web_address_configure(struct web *web, struct console_app *app);
+
+/* The path of an absolute URL, or empty; and whether the console can be served under a path. */
+struct view web_path_of(struct view url);
+bool web_is_base_path(struct view path);
+
 /* Creates a session with a copy of the tokens, and responds as a login does. */
 MUST_USE bool web_session_open(struct web_call *call, const struct oidc_tokens *tokens);
-void web_sessions_free(struct web *web);
 
 /* Sets `login` from the session that the Authorization header names. Renews a token that is due. */
 MUST_USE bool web_session_resume(struct web_call *call);

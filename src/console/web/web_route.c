@@ -90,6 +90,7 @@ static const char *find(const struct node *node, struct web_call *call, int32_t 
         .sasl = protocol == LISTENER_SASL_PLAINTEXT || protocol == LISTENER_SASL_SSL,
         .profile = sasl_node_profile(node->process, endpoint->name),
         .apis = node->process->apis,
+        .stopping = &node->process->stop_requested,
         .address.port = endpoint->port,
     };
     (void)snprintf(route->listener, sizeof(route->listener), "%.*s", (int)endpoint->name.size,
@@ -101,10 +102,22 @@ static const char *find(const struct node *node, struct web_call *call, int32_t 
     return route->name[0] == '\0' ? "a broker has registered an invalid host" : NULL;
 }
 
+/* A dedicated controller lacks the brokers' listener, but validates tokens with its settings. */
+static void open_profile(struct node *node, struct web *web, struct web_route *route)
+{
+    struct node_listener listener = {.protocol = LISTENER_SASL_SSL};
+    if (!node->options.controller_only || !route->sasl || web->sso.id.size == 0 || web->profile_requested) return;
+    web->profile_requested = true;
+    memcpy(listener.name, route->listener, sizeof(listener.name));
+    if (sasl_node_listen(node, &listener) == 0)
+        route->profile = sasl_node_profile(node->process, view_of_string(listener.name));
+}
+
 static void fill(struct shard *shard, void *argument)
 {
     struct lookup *lookup = argument;
     lookup->error = find(node_of(shard), lookup->call, lookup->broker_id);
+    if (lookup->error == NULL) open_profile(node_of(shard), lookup->call->web, &lookup->call->route);
     lookup->host_acls = authorizer_has_host_acls(node_of(shard));
 }
 

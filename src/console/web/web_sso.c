@@ -1,6 +1,4 @@
 /* web_sso.c - single sign-on: the settings, and the two calls around the visit to the provider. */
-#include <openssl/rand.h>
-
 #include "console/web/web_call.h"
 #include "core/config.h"
 #include "http/address.h"
@@ -15,14 +13,15 @@
 
 /* ---- settings -------------------------------------------------------------------------------- */
 
-/* The console is at the root of its listener, and without TLS serves only this machine. */
+/* Without TLS, the console serves only this machine. */
 static bool is_console_url(struct view url)
 {
     char host[64];
+    struct view path = web_path_of(url);
     bool tls = sasl_skip(&url, "https://");
     if (!tls && !sasl_skip(&url, "http://")) return false;
     struct view authority = sasl_until(&url, '/');
-    if (url.null || url.size > 0 || !sasl_in_range(authority, '-', 'z') ||
+    if (!web_is_base_path(path) || path.data[path.size - 1] != '/' || !sasl_in_range(authority, '-', 'z') ||
         sasl_contains(authority, "@") || sasl_contains(authority, "?"))
         return false;
     char end = sasl_skip(&authority, "[") ? ']' : ':';
@@ -73,14 +72,13 @@ bool web_sso_configure(struct web *web)
     if (!is_console_url(client->redirect_url))
         return refuse_setting(
             settings, REDIRECT_URL,
-            "must be https://HOST:PORT/ or http://localhost:PORT/, with the final slash");
+            "must be https://HOST:PORT/ or http://localhost:PORT/, with the final slash, also after a path");
     if (!has_openid(client->scope)) return refuse_setting(settings, SCOPE, "must include openid");
-    if (!has_oauth_listener(settings))
+    if (!settings->controller_only && !has_oauth_listener(settings))
         return refuse_setting(
             settings, CLIENT_ID,
             "needs a broker listener on this node with OAUTHBEARER in sasl.enabled.mechanisms");
-    return RAND_bytes(client->key, sizeof(client->key)) == 1 ||
-           refuse_setting(settings, CLIENT_ID, "could not generate a random key");
+    return true;
 }
 
 /* ---- calls ----------------------------------------------------------------------------------- */
@@ -102,7 +100,7 @@ static bool is_origin_of(const char *origin, struct view url)
         !sasl_is_ignoring_case(view_of(url.data, (uint32_t)strlen(origin)), origin))
         return false;
     struct view rest = view_of(url.data + strlen(origin), url.size - (uint32_t)strlen(origin));
-    return view_is(rest, "/") || view_is(rest, sasl_skip(&url, "https:") ? ":443/" : ":80/");
+    return sasl_skip(&rest, "/") || sasl_skip(&rest, sasl_skip(&url, "https:") ? ":443/" : ":80/");
 }
 
 /* After true, the call counts as waiting for the provider until end_request(). */

@@ -187,7 +187,7 @@ static struct view derive(const struct oidc_client *client,
 {
     struct view input = sasl_format(arena, "%s %.*s", purpose, SASL_ARG(ticket));
     return sasl_base64url(
-        arena, sasl_hmac(arena, SASL_SCRAM_SHA_256, view_of(client->key, OIDC_KEY_BYTES), input));
+        arena, sasl_hmac(arena, SASL_SCRAM_SHA_256, client->id, input));
 }
 
 struct oidc_result oidc_begin(const struct oidc_client *client,

@@ -2,7 +2,7 @@
  *
  * The provider is the issuer that a listener expects, and tokens are verified with that listener's
  * keys. A login in progress takes no memory: its state, nonce and code verifier are derived from a
- * ticket, which the browser keeps, and a key, which it does not know.
+ * random ticket, which only the browser tab keeps. So any node can finish the login.
  *
  * Results are in the arena. Thread: any that may block. */
 #pragma once
@@ -14,7 +14,6 @@
 struct oidc_client {
     const struct sasl_profile *profile;          /* Of the listener; may be NULL. */
     struct view id, secret, scope, redirect_url; /* A public client has an empty secret. */
-    uint8_t key[OIDC_KEY_BYTES];                 /* Random. */
 };
 
 struct oidc_result {
