@@ -50,6 +50,28 @@ external:
 registry:
   enabled: false
 
+# The web console, with HTTPS at port 9645 of the Service NAME-console. Needs scram, so that users log in.
+console:
+  enabled: false
+  # Shown on every page. Empty: the release's name.
+  clusterName: ""
+  # The console's path in the browser, such as /kafka/.
+  path: /
+  # The addresses or CIDR blocks of the ingress controller's pods. The audit trail then has each user's own address.
+  trustedProxies: []
+  # A Secret with settings as environment variables, such as KAFKA_DOHLE_CONSOLE_OIDC_CLIENT_SECRET.
+  secretName: ""
+  service:
+    type: ClusterIP
+    annotations: {}
+  ingress:
+    # Empty: there is no Ingress.
+    host: ""
+    className: ""
+    # A Secret with the certificate for that host. Empty: the ingress controller's default.
+    tlsSecretName: ""
+    annotations: {}
+
 # Tiered storage, for topics with remote.storage.enable=true.
 tier:
   # s3://BUCKET/PREFIX

@@ -54,6 +54,19 @@ start: | {{- include "dohle.start" . | nindent 2 }}
 {{- if (.Values.registry).enabled }}
 {{- $_ := set $all "dohle.registry.security.listener.name" "CLIENT" }}
 {{- end }}
+{{- if (.Values.console).enabled }}
+{{- $path := printf "%s/" (.Values.console.path | default "" | trimSuffix "/") }}
+{{- $all = mergeOverwrite $all (dict
+    "dohle.console.enable" "true"
+    "dohle.console.https.listener" "[::]:9645"
+    "dohle.console.listener.name" "CLIENT"
+    "dohle.console.base.path" $path
+    "dohle.console.cluster.name" (.Values.console.clusterName | default .Release.Name)
+    "dohle.console.trusted.proxies" (join "," .Values.console.trustedProxies)) }}
+{{- if and (.Values.console.ingress).host (get .Values.settings "dohle.console.oidc.client.id") }}
+{{- $_ := set $all "dohle.console.oidc.redirect.url" (printf "https://%s%s" .Values.console.ingress.host $path) }}
+{{- end }}
+{{- end }}
 {{- if .Values.tier.url }}
 {{- $all = merge $all (dict
     "dohle.tier.url" .Values.tier.url

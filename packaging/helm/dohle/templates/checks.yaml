@@ -4,6 +4,12 @@
 {{- if and (not .Values.tier.url) (or .Values.tier.endpoint .Values.tier.region .Values.tier.secretName) }}{{ fail "the other values of tier need tier.url" }}{{ end }}
 {{- $reserved := list "listeners" "advertised.listeners" "listener.security.protocol.map" "controller.listener.names" "inter.broker.listener.name" "node.id" "process.roles" "log.dir" "log.dirs" "controller.quorum.voters" "dohle.http.listener" (ternary "config.providers" "" (ne .Values.tls.secretName "")) }}
 {{- if (.Values.registry).enabled }}{{ $reserved = append $reserved "dohle.registry.listener" }}{{ end }}
+{{- if (.Values.console).enabled }}
+{{- $reserved = append $reserved "dohle.console.https.listener" }}
+{{- if not .Values.scram.secretName }}{{ fail "console.enabled needs scram.secretName: without a SASL listener, nobody can log in" }}{{ end }}
+{{- if get .Values.settings "dohle.console.oidc.client.secret" }}{{ fail "settings: dohle.console.oidc.client.secret would be stored in a ConfigMap; put it into the Secret of console.secretName, as KAFKA_DOHLE_CONSOLE_OIDC_CLIENT_SECRET" }}{{ end }}
+{{- else if or (.Values.console).secretName ((.Values.console).ingress).host }}{{ fail "the other values of console need console.enabled" }}
+{{- end }}
 {{- range $name, $value := .Values.settings }}
 {{- if has $name $reserved }}{{ fail (printf "settings: the chart sets %s itself; remove it" $name) }}{{ end }}
 {{- if and (hasSuffix ".replication.factor" $name) (gt (int $value) (int $.Values.brokers.replicas)) }}{{ fail (printf "settings: %s is above brokers.replicas" $name) }}{{ end }}

@@ -48,13 +48,19 @@ spec:
             - {name: DOHLE_SOCKET_DIR, value: /var/lib/kafka/data/log}
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
-          {{- if and $.Values.tier.secretName (eq $role "broker") }}
-          envFrom: [{secretRef: {name: {{ quote $.Values.tier.secretName }}}}]
+          {{- with compact (list (ternary $.Values.tier.secretName "" (eq $role "broker")) ($.Values.console).secretName) }}
+          envFrom:
+            {{- range . }}
+            - secretRef: {name: {{ quote . }}}
+            {{- end }}
           {{- end }}
           ports:
             - {name: http, containerPort: 9644}
             {{- if and ($.Values.registry).enabled (eq $role "broker") }}
             - {name: registry, containerPort: 8081}
+            {{- end }}
+            {{- if and ($.Values.console).enabled (eq $role "broker") }}
+            - {name: console, containerPort: 9645}
             {{- end }}
           # An empty voter serves no HTTP until all voters have started.
           startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 2, failureThreshold: 1800}
