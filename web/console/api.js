@@ -29,6 +29,14 @@ export const SESSION = `authorization${new URL(".", location.href).pathname.slic
 /** @param {number} ms */
 export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
+/** A load balancer may choose another node for the next attempt. @param {Response} response @param {string} name @param {Message} input */
+function mayRepeat({ status, headers }, name, input) {
+  // Such a call has changed nothing, so a write can be repeated too.
+  if (status === 429 || headers.get("Retry-After") === "0") return true;
+  const fromProxy = [502, 503].includes(status) && !headers.has("Cross-Origin-Resource-Policy");
+  return fromProxy && (name !== "kafka" || /^(Metadata|List|Find)|Describe/.test(input.api));
+}
+
 /** @param {string} name @param {Message} input @returns {Promise<Message>} */
 export async function call(name, input = {}) {
   const authorization = localStorage.getItem(SESSION) ?? "";
@@ -36,8 +44,7 @@ export async function call(name, input = {}) {
     const response = await fetch(`console/api/${name}`, { method: "POST", headers: { authorization }, body: JSON.stringify(input) })
       .catch(() => Promise.reject(new Error("The node is not reachable.")));
     if (response.ok) return response.json();
-    // Such a call has not run, so a write can be repeated too. A load balancer may then choose another node.
-    const repeat = attempt < 20 && (response.status === 429 || response.headers.get("Retry-After") === "0");
+    const repeat = attempt < 20 && mayRepeat(response, name, input);
     const ended = response.status === 401 ? name !== "login" : response.status === 421 && name === "status" && !repeat;
     if (ended) {
       localStorage.removeItem(SESSION);
