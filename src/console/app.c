@@ -31,8 +31,8 @@ struct console_call {
     pthread_t thread;
     bool started;
     bool forwarded; /* By a trusted proxy. */
-    uint32_t slot; /* In http->calls, while the thread runs. */
-    int fd;        /* See console_watch(). Under the console's lock. */
+    uint32_t slot;  /* In http->calls, while the thread runs. */
+    int fd;         /* See console_watch(). Under the console's lock. */
 };
 
 bool console_fail(struct console_request *request, int status, const char *format, ...)
@@ -102,7 +102,8 @@ static bool is_api(const struct console_request *request)
     return strncmp(request->path, CONSOLE_API, strlen(CONSOLE_API)) == 0;
 }
 
-/* The first entry of a trusted proxy's header, which describes the browser's request; else empty. */
+/* The first entry of a trusted proxy's header, which describes the browser's request; else empty.
+ */
 static struct view forwarded_value(const struct console_call *call, const char *name)
 {
     const char *value = call->forwarded ? header(call, name) : "";
@@ -124,7 +125,9 @@ static bool validate(struct console_call *call, const char *method, struct view 
     const char *origin = request->origin;
     const char *scheme = tls ? "https://" : "http://";
     if (!tls && call->forwarded && !is_local_host(host))
-        return console_fail(request, 403, "the proxy must serve the console with HTTPS, and send X-Forwarded-Proto: https");
+        return console_fail(
+            request, 403,
+            "the proxy must serve the console with HTTPS, and send X-Forwarded-Proto: https");
     if (!tls && !call->forwarded && (request->remote || !is_local_host(host)))
         return console_fail(
             request, 403,
@@ -136,7 +139,9 @@ static bool validate(struct console_call *call, const char *method, struct view 
     if (strcmp(method, "POST") != 0)
         return console_fail(request, 405, "method not allowed; use POST");
     if (strncmp(origin, scheme, strlen(scheme)) != 0 || strcmp(origin + strlen(scheme), host) != 0)
-        return console_fail(request, 403, "the Origin header must be the console's own address; a proxy must pass the Host header on");
+        return console_fail(
+            request, 403,
+            "the Origin header must be the console's own address; a proxy must pass the Host header on");
     return true;
 }
 
@@ -209,7 +214,8 @@ static enum MHD_Result respond(struct console_call *call)
     struct view base = request->console->options.app.base_path;
     char location[CONSOLE_BASE_PATH_BYTES + 2] = "";
     if (request->status == 308 && base.size > 0)
-        (void)snprintf(location, sizeof(location), "%.*s/", (int)base.size, (const char *)base.data);
+        (void)snprintf(location, sizeof(location), "%.*s/", (int)base.size,
+                       (const char *)base.data);
     const char *const headers[][2] = {
         {"Content-Type",                 request->type                            },
         {"Content-Security-Policy",      reference ? POLICY_REFERENCE : POLICY_APP},
@@ -217,8 +223,8 @@ static enum MHD_Result respond(struct console_call *call)
         {"Cross-Origin-Resource-Policy", "same-origin"                            },
         {"Cache-Control",                "no-store"                               },
         {"Connection",                   "close"                                  },
-        {"Location", location},
-        {"Retry-After", request->repeatable ? "0" : NULL},
+        {"Location",                     location                                 },
+        {"Retry-After",                  request->repeatable ? "0" : NULL         },
         {"Allow",                        request->status == 405 ? allowed : NULL  },
     };
     enum MHD_Result result =

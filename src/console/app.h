@@ -4,19 +4,19 @@
 #include "net/shard.h"
 #include "text/out.h"
 
-#define CONSOLE_API "/console/api/"
-#define CONSOLE_PEER_BYTES 48
+#define CONSOLE_API             "/console/api/"
+#define CONSOLE_PEER_BYTES      48
 #define CONSOLE_BASE_PATH_BYTES 200
 
 /* Has passed the peer, Host and Origin checks. Everything is borrowed until the handler returns. */
 struct console_request {
     struct console *console;
-    const char *path;          /* Not decoded, and without the base path. */
-    const char *authorization; /* The header, or "". */
-    const char *origin;        /* The same. */
+    const char *path;              /* Not decoded, and without the base path. */
+    const char *authorization;     /* The header, or "". */
+    const char *origin;            /* The same. */
     char peer[CONSOLE_PEER_BYTES]; /* Numeric. Behind a trusted proxy, the user's address. */
-    bool remote;               /* The peer is not a loopback address. */
-    struct mem mem;            /* Bounds this request's memory. */
+    bool remote;                   /* The peer is not a loopback address. */
+    struct mem mem;                /* Bounds this request's memory. */
     struct out body;
 
     int status; /* The response; 200 unless the handler changes it. */

@@ -13,12 +13,15 @@
 #define HTTP_BODY_MAX   (256ull * 1024 * 1024) /* Holds /metrics at all its cardinality limits. */
 
 /* The users of the console's proxy get neither metrics nor explain pages. */
-static bool is_for_app(const struct console_endpoint *endpoint, struct MHD_Connection *connection, const char *path)
+static bool is_for_app(const struct console_endpoint *endpoint,
+                       struct MHD_Connection *connection,
+                       const char *path)
 {
     const struct console_app *app = &endpoint->http->console->options.app;
     char user[CONSOLE_PEER_BYTES];
     if (endpoint->kind != CONSOLE_TCP) return endpoint->kind == CONSOLE_TLS;
-    if (app->get == NULL || strcmp(path, "/healthz") == 0 || strcmp(path, "/readyz") == 0) return false;
+    if (app->get == NULL || strcmp(path, "/healthz") == 0 || strcmp(path, "/readyz") == 0)
+        return false;
     return proxy_app_path(app, path) != NULL || proxy_find_user(endpoint->http, connection, user);
 }
 

@@ -35,7 +35,9 @@ struct console_http {
 struct http_handler http_handler_of(struct console_http *http, enum console_socket kind);
 
 /* proxy.c: sets the user's numeric address. True: a trusted proxy has forwarded the request. */
-bool proxy_find_user(const struct console_http *http, struct MHD_Connection *connection, char out[CONSOLE_PEER_BYTES]);
+bool proxy_find_user(const struct console_http *http,
+                     struct MHD_Connection *connection,
+                     char out[CONSOLE_PEER_BYTES]);
 
 /* The rest of `path` after the base path, which a proxy may have removed already. "": only the
  * final slash is missing. NULL: it is not a path of the web console. */

@@ -1,4 +1,5 @@
-/* proxy.c - who has sent a request, and to which path, if a proxy is in front of the web console. */
+/* proxy.c - who has sent a request, and to which path, if a proxy is in front of the web console.
+ */
 #include <arpa/inet.h>
 #include <netdb.h>
 #include <stdio.h>
@@ -11,7 +12,8 @@ struct chain {
     uint32_t length;
 };
 
-/* An entry may have a port, as in 192.0.2.1:4711 or [2001:db8::1]:4711. Sets "" for anything else. */
+/* An entry may have a port, as in 192.0.2.1:4711 or [2001:db8::1]:4711. Sets "" for anything else.
+ */
 static void parse_entry(const char *text, size_t size, char out[CONSOLE_PEER_BYTES])
 {
     char entry[64];
@@ -19,12 +21,17 @@ static void parse_entry(const char *text, size_t size, char out[CONSOLE_PEER_BYT
     (void)snprintf(entry, sizeof(entry), "%.*s", (int)size, text);
     int family = strchr(entry, ':') == strrchr(entry, ':') ? AF_INET : AF_INET6;
     entry[strcspn(entry, family == AF_INET ? ":" : "]")] = '\0';
-    if (inet_pton(family, entry + (entry[0] == '['), bytes) != 1 || inet_ntop(family, bytes, out, CONSOLE_PEER_BYTES) == NULL) out[0] = '\0';
+    if (inet_pton(family, entry + (entry[0] == '['), bytes) != 1 ||
+        inet_ntop(family, bytes, out, CONSOLE_PEER_BYTES) == NULL)
+        out[0] = '\0';
 }
 
 /* Each proxy appends its own peer, to the list or as another header. The user is the last entry
  * that is not a trusted proxy: earlier ones may be the user's invention. */
-static enum MHD_Result read_header(void *context, enum MHD_ValueKind kind, const char *name, const char *value)
+static enum MHD_Result read_header(void *context,
+                                   enum MHD_ValueKind kind,
+                                   const char *name,
+                                   const char *value)
 {
     struct chain *chain = context;
     if (value == NULL || strcasecmp(name, "X-Forwarded-For") != 0) return MHD_YES;
@@ -39,14 +46,20 @@ static enum MHD_Result read_header(void *context, enum MHD_ValueKind kind, const
     return MHD_YES;
 }
 
-bool proxy_find_user(const struct console_http *http, struct MHD_Connection *connection, char out[CONSOLE_PEER_BYTES])
+bool proxy_find_user(const struct console_http *http,
+                     struct MHD_Connection *connection,
+                     char out[CONSOLE_PEER_BYTES])
 {
     struct chain chain = {.app = &http->console->options.app};
-    const union MHD_ConnectionInfo *info = http->library.MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+    const union MHD_ConnectionInfo *info =
+        http->library.MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
     const struct sockaddr *address = info == NULL ? NULL : info->client_addr;
     out[0] = '\0';
     if (address == NULL) return false;
-    (void)getnameinfo(address, address->sa_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6), out, CONSOLE_PEER_BYTES, NULL, 0, NI_NUMERICHOST);
+    (void)getnameinfo(address,
+                      address->sa_family == AF_INET ? sizeof(struct sockaddr_in)
+                                                    : sizeof(struct sockaddr_in6),
+                      out, CONSOLE_PEER_BYTES, NULL, 0, NI_NUMERICHOST);
     if (!chain.app->is_trusted_proxy(chain.app->context, out)) return false;
     http->library.MHD_get_connection_values(connection, MHD_HEADER_KIND, read_header, &chain);
     if (chain.user[0] != '\0') memcpy(out, chain.user, sizeof(chain.user));
@@ -61,7 +74,8 @@ static bool is_app_path(const char *path)
 const char *proxy_app_path(const struct console_app *app, const char *path)
 {
     struct view base = app->base_path;
-    if (base.size > 0 && strncmp(path, (const char *)base.data, base.size) == 0 && (path[base.size] == '\0' || is_app_path(path + base.size)))
+    if (base.size > 0 && strncmp(path, (const char *)base.data, base.size) == 0 &&
+        (path[base.size] == '\0' || is_app_path(path + base.size)))
         return path + base.size;
     return is_app_path(path) ? path : NULL;
 }

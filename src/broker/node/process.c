@@ -36,7 +36,7 @@
 #include "broker/shard/spread.h"
 #include "broker/tier/tier.h"
 
-#define DRAIN_MS 200 /* For requests in progress at shutdown; long polls are not waited for. */
+#define DRAIN_MS           200 /* For requests in progress at shutdown; long polls are not waited for. */
 #define CONSOLE_RENEWAL_MS 5000 /* Longer, while the console waits for an identity provider. */
 
 static void enter(struct process *process, enum process_state state)

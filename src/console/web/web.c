@@ -6,10 +6,10 @@
 #include "console/web/web_schemas.h"
 #include "core/config.h"
 #include "core/metadata/image.h"
-#include "sys/memory.h"
 #include "net/listener.h"
 #include "net/transport/transport.h"
 #include "security/sasl/text.h"
+#include "sys/memory.h"
 
 #define ANONYMOUS_BODY_BYTES 8192u
 #define PARSED_BYTES         (32u * 1024u * 1024u)
@@ -142,7 +142,9 @@ static bool configure_https(struct settings *settings, struct console_options *o
     }
     if (path.size > 0 || best > 0) return true;
     if (settings->controller_only) {
-        say(settings->say, SAY_WARN, SAY_IN_CONFIG, "dohle.console.https.listener has no effect on a node without the broker role, unless %s is set", setting);
+        say(settings->say, SAY_WARN, SAY_IN_CONFIG,
+            "dohle.console.https.listener has no effect on a node without the broker role, unless %s is set",
+            setting);
         options->tls_address = NULL;
         return true;
     }
@@ -163,7 +165,9 @@ bool web_configure(struct settings *settings, struct console_options *options)
     *web = (struct web){.settings = settings, .lock = PTHREAD_MUTEX_INITIALIZER};
     memory_init(&web->mem, 0);
     options->app = (struct console_app){.get = web_file, .post = post, .context = web};
-    if (!web_schemas_configure(web) || !web_sso_configure(web) || !web_address_configure(web, &options->app)) return false;
+    if (!web_schemas_configure(web) || !web_sso_configure(web) ||
+        !web_address_configure(web, &options->app))
+        return false;
     struct view address = settings_value(settings, "dohle.console.https.listener");
     if (address.size == 0) return true;
     options->tls_address = (const char *)address.data;

@@ -39,7 +39,9 @@ bool web_is_base_path(struct view path)
 {
     for (uint32_t i = 0; i < path.size; i++)
         if (strchr("?#\\", path.data[i]) != NULL) return false;
-    return sasl_in_range(path, '!', '~') && path.data[0] == '/' && path.size <= CONSOLE_BASE_PATH_BYTES && !sasl_contains(path, "//") && !sasl_contains(path, "/.");
+    return sasl_in_range(path, '!', '~') && path.data[0] == '/' &&
+           path.size <= CONSOLE_BASE_PATH_BYTES && !sasl_contains(path, "//") &&
+           !sasl_contains(path, "/.");
 }
 
 struct view web_path_of(struct view url)
@@ -63,6 +65,7 @@ bool web_address_configure(struct web *web, struct console_app *app)
     app->is_trusted_proxy = is_trusted;
     web->trusted_proxies = settings_value(web->settings, TRUSTED_PROXIES);
     if (are_blocks(web->trusted_proxies)) return true;
-    settings_fault(web->settings, TRUSTED_PROXIES, "must be IP addresses or CIDR blocks, separated by commas");
+    settings_fault(web->settings, TRUSTED_PROXIES,
+                   "must be IP addresses or CIDR blocks, separated by commas");
     return false;
 }

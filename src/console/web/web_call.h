@@ -11,7 +11,7 @@
 #include "console/web/web.h"
 #include "security/sasl/oidc.h"
 
-#define WEB_ANY_BROKER   (-1)
+#define WEB_ANY_BROKER (-1)
 /* Logins, and again renewals, that may wait for the identity provider. Leaves threads for others.
  */
 #define WEB_PROVIDER_CALLS_MAX 3
@@ -22,12 +22,12 @@ struct web {
     _Atomic int task_count;  /* In progress. */
     _Atomic int login_count; /* In progress. */
     struct oidc_client sso;  /* Without its profile. An empty id: single sign-on is off. */
-    _Atomic int sso_login_count;  /* In progress. */
-    _Atomic int renewal_count;    /* Of sessions' tokens, in progress. */
+    _Atomic int sso_login_count;    /* In progress. */
+    _Atomic int renewal_count;      /* Of sessions' tokens, in progress. */
     _Atomic int64_t silence_end_ms; /* Until then, a session is read without the controller. */
     struct view trusted_proxies;
     bool profile_requested; /* On the first shard; see web_route.c. */
-    pthread_mutex_t lock;         /* For the rest, which is created on first use. */
+    pthread_mutex_t lock;   /* For the rest, which is created on first use. */
     struct mem mem;
     struct image *local_sessions; /* What no controller has stored. In `mem`. */
     struct tls_context *tls;
@@ -42,7 +42,7 @@ struct web_route {
     bool tls, sasl;
     const struct sasl_profile *profile; /* Of that listener on this node, or NULL. */
     const struct api *apis;             /* By key. */
-    const _Atomic bool *stopping; /* This node shuts down. */
+    const _Atomic bool *stopping;       /* This node shuts down. */
     struct dial_host address;
     char name[256]; /* In the broker's certificate. */
 };
@@ -57,7 +57,7 @@ struct web_call {
     struct sasl_login login; /* If route.sasl. */
     struct client_security security;
     struct dial dial;
-    bool has_written; /* It has sent a request that may change something. */
+    bool has_written;    /* It has sent a request that may change something. */
     struct serde *serde; /* Owned. For the built-in schema registry, with the user's login. */
 };
 

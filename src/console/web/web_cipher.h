@@ -20,7 +20,13 @@ struct web_credentials {
 };
 
 /* Empty if it fails. No two results are equal. */
-struct view web_cipher_encrypt(struct arena *arena, struct view token, const struct web_credentials *in);
+struct view web_cipher_encrypt(struct arena *arena,
+                               struct view token,
+                               const struct web_credentials *in);
 
-/* False: it was not encrypted with this token, or is of an unknown version. NUL follows each text. */
-MUST_USE bool web_cipher_decrypt(struct arena *arena, struct view token, struct view ciphertext, struct web_credentials *out);
+/* False: it was not encrypted with this token, or is of an unknown version. NUL follows each text.
+ */
+MUST_USE bool web_cipher_decrypt(struct arena *arena,
+                                 struct view token,
+                                 struct view ciphertext,
+                                 struct web_credentials *out);

@@ -71,7 +71,10 @@ static bool await(struct exchange *exchange, int64_t until_ms)
     return completed;
 }
 
-enum web_controller_result web_controller_send(struct web_call *call, const struct console_session_request *request, struct web_deadlines deadlines, struct console_session *out)
+enum web_controller_result web_controller_send(struct web_call *call,
+                                               const struct console_session_request *request,
+                                               struct web_deadlines deadlines,
+                                               struct console_session *out)
 {
     struct exchange *exchange = calloc(1, sizeof(*exchange));
     if (exchange == NULL) return WEB_CONTROLLER_UNKNOWN;
@@ -80,8 +83,16 @@ enum web_controller_result web_controller_send(struct web_call *call, const stru
     memory_init(&exchange->mem, 0);
     arena_init(&exchange->arena, &exchange->mem, 0);
     wire_defaults(&wire_allocate_producer_ids_response, &exchange->out);
-    exchange->in = (struct allocate_producer_ids_request){.broker_id = -1, .broker_epoch = -1, .tags = console_session_request_encode(&exchange->arena, request)};
-    exchange->call = (struct controller_call){.api_key = wire_allocate_producer_ids_request.api_key, .in = &exchange->in, .out = &exchange->out, .arena = &exchange->arena, .timeout_ms = deadlines.delivery_ms, .done = complete};
+    exchange->in = (struct allocate_producer_ids_request){
+        .broker_id = -1,
+        .broker_epoch = -1,
+        .tags = console_session_request_encode(&exchange->arena, request)};
+    exchange->call = (struct controller_call){.api_key = wire_allocate_producer_ids_request.api_key,
+                                              .in = &exchange->in,
+                                              .out = &exchange->out,
+                                              .arena = &exchange->arena,
+                                              .timeout_ms = deadlines.delivery_ms,
+                                              .done = complete};
     bool sent = !exchange->arena.failed && console_on_shard(call->http, 0, submit, &exchange->call);
     if (sent && !await(exchange, clock_now_ms() + deadlines.wait_ms)) return WEB_CONTROLLER_UNKNOWN;
     enum web_controller_result result = WEB_CONTROLLER_UNKNOWN;

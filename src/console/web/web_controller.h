@@ -5,8 +5,9 @@
 #include "core/controller/cluster_console.h"
 
 struct web_deadlines {
-    int32_t wait_ms;     /* For the response. */
-    int32_t delivery_ms; /* The node tries to reach a controller for this long, also after the wait. */
+    int32_t wait_ms; /* For the response. */
+    int32_t
+        delivery_ms; /* The node tries to reach a controller for this long, also after the wait. */
 };
 
 enum web_controller_result {
@@ -17,4 +18,7 @@ enum web_controller_result {
 
 /* Blocks. After WEB_CONTROLLER_DONE, `out` is the committed session, in the call's arena. Does not
  * set the call's response. */
-enum web_controller_result web_controller_send(struct web_call *call, const struct console_session_request *request, struct web_deadlines deadlines, struct console_session *out);
+enum web_controller_result web_controller_send(struct web_call *call,
+                                               const struct console_session_request *request,
+                                               struct web_deadlines deadlines,
+                                               struct console_session *out);

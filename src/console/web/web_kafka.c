@@ -95,7 +95,8 @@ void *web_exchange(struct web_call *call,
     void *response = arena_get(&call->arena, question.api->response->size_bytes);
     if (response == NULL) console_fail(call->http, 500, "out of memory");
     if (response == NULL || !web_connect(call)) return NULL;
-    call->has_written |= call->route.apis[message->api_key].audit != NULL || message->api_key == API_PRODUCE;
+    call->has_written |=
+        call->route.apis[message->api_key].audit != NULL || message->api_key == API_PRODUCE;
     /* A request that is valid in its own version need not be encodable in an older one. */
     bool offered =
         version <= call->dial.apis[message->api_key].max && version <= question.api->stable_max;

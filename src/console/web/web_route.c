@@ -106,7 +106,9 @@ static const char *find(const struct node *node, struct web_call *call, int32_t 
 static void open_profile(struct node *node, struct web *web, struct web_route *route)
 {
     struct node_listener listener = {.protocol = LISTENER_SASL_SSL};
-    if (!node->options.controller_only || !route->sasl || web->sso.id.size == 0 || web->profile_requested) return;
+    if (!node->options.controller_only || !route->sasl || web->sso.id.size == 0 ||
+        web->profile_requested)
+        return;
     web->profile_requested = true;
     memcpy(listener.name, route->listener, sizeof(listener.name));
     if (sasl_node_listen(node, &listener) == 0)
@@ -117,7 +119,8 @@ static void fill(struct shard *shard, void *argument)
 {
     struct lookup *lookup = argument;
     lookup->error = find(node_of(shard), lookup->call, lookup->broker_id);
-    if (lookup->error == NULL) open_profile(node_of(shard), lookup->call->web, &lookup->call->route);
+    if (lookup->error == NULL)
+        open_profile(node_of(shard), lookup->call->web, &lookup->call->route);
     lookup->host_acls = authorizer_has_host_acls(node_of(shard));
 }
 

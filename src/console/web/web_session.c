@@ -14,13 +14,19 @@
 static struct web_credentials credentials_of(const struct oidc_tokens *tokens)
 {
     int64_t wall_ms = clock_wall_ms();
-    return (struct web_credentials){.mechanism = SASL_OAUTHBEARER, .user = tokens->user, .secret = tokens->access_token, .refresh_token = tokens->refresh_token,
-        .token_expiry_wall_ms = tokens->expiry_wall_ms, .renewal_wall_ms = wall_ms + ((tokens->expiry_wall_ms - wall_ms) / 2)};
+    return (struct web_credentials){.mechanism = SASL_OAUTHBEARER,
+                                    .user = tokens->user,
+                                    .secret = tokens->access_token,
+                                    .refresh_token = tokens->refresh_token,
+                                    .token_expiry_wall_ms = tokens->expiry_wall_ms,
+                                    .renewal_wall_ms =
+                                        wall_ms + ((tokens->expiry_wall_ms - wall_ms) / 2)};
 }
 
 static bool token_has_expired(const struct web_credentials *credentials)
 {
-    return credentials->mechanism == SASL_OAUTHBEARER && credentials->token_expiry_wall_ms <= clock_wall_ms();
+    return credentials->mechanism == SASL_OAUTHBEARER &&
+           credentials->token_expiry_wall_ms <= clock_wall_ms();
 }
 
 static bool is_found(enum web_store_result result)
@@ -31,24 +37,29 @@ static bool is_found(enum web_store_result result)
 static enum web_store_result load(struct web_call *call, struct web_session *out)
 {
     enum web_store_result result = web_store_read(call, out);
-    if (is_found(result) && token_has_expired(&out->credentials) && out->credentials.refresh_token.size == 0) return WEB_STORE_MISSING;
+    if (is_found(result) && token_has_expired(&out->credentials) &&
+        out->credentials.refresh_token.size == 0)
+        return WEB_STORE_MISSING;
     return result;
 }
 
 static bool refuse_elsewhere(struct web_call *call, const struct web_session *session)
 {
     call->http->repeatable = true;
-    return console_fail(call->http, 421, "this login works only on node %d; log in again", session->node_id);
+    return console_fail(call->http, 421, "this login works only on node %d; log in again",
+                        session->node_id);
 }
 
 /* ---- renewal --------------------------------------------------------------------------------- */
 
-/* A provider may accept each refresh token only once, so one call in the cluster claims the renewal first. */
+/* A provider may accept each refresh token only once, so one call in the cluster claims the renewal
+ * first. */
 static enum web_store_result renew(struct web_call *call, struct web_session *session)
 {
     struct web_credentials *credentials = &session->credentials;
     struct oidc_client client = call->web->sso;
-    struct oidc_tokens tokens = {.user = credentials->user, .refresh_token = credentials->refresh_token};
+    struct oidc_tokens tokens = {.user = credentials->user,
+                                 .refresh_token = credentials->refresh_token};
     char name[300];
     client.profile = call->route.profile;
     credentials->renewing = true;
@@ -60,7 +71,9 @@ static enum web_store_result renew(struct web_call *call, struct web_session *se
         *credentials = credentials_of(&tokens);
         return web_store_replace(call, session);
     }
-    say(call->web->settings->say, SAY_INFO, SAY_IN_CONSOLE, "could not renew the console login of %s: %s", say_bytes(tokens.user, name, sizeof(name)), result.error);
+    say(call->web->settings->say, SAY_INFO, SAY_IN_CONSOLE,
+        "could not renew the console login of %s: %s", say_bytes(tokens.user, name, sizeof(name)),
+        result.error);
     if (result.outcome == REFRESH_REFUSED) {
         (void)web_store_delete(call, session);
         return WEB_STORE_MISSING;
@@ -88,11 +101,14 @@ static enum web_store_result try_to_renew(struct web_call *call, struct web_sess
 {
     enum web_store_result result = WEB_STORE_CONFLICT;
     bool delayed = false;
-    if (call->web->sso.id.size == 0 || oidc_check_listener(call->route.profile) != NULL) return WEB_STORE_ELSEWHERE;
-    if (++call->web->renewal_count <= WEB_PROVIDER_CALLS_MAX && console_on_shard(call->http, 0, delay_shutdown, &delayed) && delayed) {
+    if (call->web->sso.id.size == 0 || oidc_check_listener(call->route.profile) != NULL)
+        return WEB_STORE_ELSEWHERE;
+    if (++call->web->renewal_count <= WEB_PROVIDER_CALLS_MAX &&
+        console_on_shard(call->http, 0, delay_shutdown, &delayed) && delayed) {
         result = renew(call, session);
         if (!console_on_shard(call->http, 0, allow_shutdown, NULL))
-            say(call->web->settings->say, SAY_DEBUG, SAY_IN_CONSOLE, "the node did not respond after a token renewal");
+            say(call->web->settings->say, SAY_DEBUG, SAY_IN_CONSOLE,
+                "the node did not respond after a token renewal");
     }
     call->web->renewal_count--;
     return result;
@@ -100,21 +116,29 @@ static enum web_store_result try_to_renew(struct web_call *call, struct web_sess
 
 /* Only a call renews a token, so an unused session times out at the provider. While one call does,
  * or while there is no controller, calls go on with the old token. */
-static bool keep_token_valid(struct web_call *call, struct web_session *session, enum web_store_result result)
+static bool keep_token_valid(struct web_call *call,
+                             struct web_session *session,
+                             enum web_store_result result)
 {
     const struct web_credentials *credentials = &session->credentials;
-    if (credentials->refresh_token.size > 0 && credentials->renewal_wall_ms <= clock_wall_ms() && (result == WEB_STORE_DONE || token_has_expired(credentials)))
+    if (credentials->refresh_token.size > 0 && credentials->renewal_wall_ms <= clock_wall_ms() &&
+        (result == WEB_STORE_DONE || token_has_expired(credentials)))
         result = try_to_renew(call, session);
     if (result == WEB_STORE_MISSING) return console_fail(call->http, 401, "log in first");
     if (!token_has_expired(credentials)) return true;
     if (result == WEB_STORE_UNAVAILABLE)
-        return console_fail(call->http, 401, "your token has expired, and no controller can store a new one; log in again");
+        return console_fail(
+            call->http, 401,
+            "your token has expired, and no controller can store a new one; log in again");
     if (result == WEB_STORE_ELSEWHERE) {
         call->http->repeatable = true;
-        return console_fail(call->http, 421, "your token has expired, and this node cannot renew it; give all nodes the same dohle.console.oidc.* settings");
+        return console_fail(
+            call->http, 421,
+            "your token has expired, and this node cannot renew it; give all nodes the same dohle.console.oidc.* settings");
     }
-    return console_fail(call->http, credentials->renewing || result == WEB_STORE_CONFLICT ? 429 : 502,
-               "your token has expired, and the identity provider has not renewed it yet; try again");
+    return console_fail(
+        call->http, credentials->renewing || result == WEB_STORE_CONFLICT ? 429 : 502,
+        "your token has expired, and the identity provider has not renewed it yet; try again");
 }
 
 /* ---- calls ----------------------------------------------------------------------------------- */
@@ -126,9 +150,14 @@ bool web_session_resume(struct web_call *call)
     if (result == WEB_STORE_ELSEWHERE) return refuse_elsewhere(call, &session);
     if (result == WEB_STORE_MISSING) return console_fail(call->http, 401, "log in first");
     if (!is_found(result))
-        return console_fail(call->http, 503, "this node does not know your login, and no controller responds; try again");
+        return console_fail(
+            call->http, 503,
+            "this node does not know your login, and no controller responds; try again");
     if (!keep_token_valid(call, &session, result)) return false;
-    call->login = (struct sasl_login){.mechanism = session.credentials.mechanism, .username = session.credentials.user, .password = session.credentials.secret, .delegation_token = session.credentials.delegation_token};
+    call->login = (struct sasl_login){.mechanism = session.credentials.mechanism,
+                                      .username = session.credentials.user,
+                                      .password = session.credentials.secret,
+                                      .delegation_token = session.credentials.delegation_token};
     return true;
 }
 
@@ -157,11 +186,15 @@ static bool admit(struct web_call *call, struct web_credentials credentials)
 {
     struct web_session session = {.credentials = credentials};
     char name[300];
-    if (!web_store_create(call, &session)) return console_fail(call->http, 500, "could not create a session");
+    if (!web_store_create(call, &session))
+        return console_fail(call->http, 500, "could not create a session");
     say(call->web->settings->say, SAY_INFO, SAY_IN_CONSOLE, "console login from %s as %s%s",
         call->http->peer, say_bytes(credentials.user, name, sizeof(name)),
-        session.node_id == WEB_EVERY_NODE ? "" : "; no controller has stored it, so it works only on this node");
-    JSON_ELEMENT(&(struct json_writer){.out = call->out}, JSON_STRING("authorization", session.token));
+        session.node_id == WEB_EVERY_NODE
+            ? ""
+            : "; no controller has stored it, so it works only on this node");
+    JSON_ELEMENT(&(struct json_writer){.out = call->out},
+                 JSON_STRING("authorization", session.token));
     return true;
 }
 
@@ -196,7 +229,10 @@ bool web_login(struct web_call *call)
                 call->http->peer);
         return false;
     }
-    return admit(call, (struct web_credentials){.mechanism = login->mechanism, .delegation_token = login->delegation_token, .user = login->username, .secret = login->password});
+    return admit(call, (struct web_credentials){.mechanism = login->mechanism,
+                                                .delegation_token = login->delegation_token,
+                                                .user = login->username,
+                                                .secret = login->password});
 }
 
 bool web_logout(struct web_call *call)
@@ -205,7 +241,9 @@ bool web_logout(struct web_call *call)
     enum web_store_result result = web_store_delete(call, &session);
     if (result == WEB_STORE_ELSEWHERE) return refuse_elsewhere(call, &session);
     if (result != WEB_STORE_DONE)
-        return console_fail(call->http, 503, "no controller has stored the logout, so other nodes may still accept this session");
+        return console_fail(
+            call->http, 503,
+            "no controller has stored the logout, so other nodes may still accept this session");
     out_text(call->out, "{}");
     return true;
 }

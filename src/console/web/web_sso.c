@@ -21,8 +21,9 @@ static bool is_console_url(struct view url)
     bool tls = sasl_skip(&url, "https://");
     if (!tls && !sasl_skip(&url, "http://")) return false;
     struct view authority = sasl_until(&url, '/');
-    if (!web_is_base_path(path) || path.data[path.size - 1] != '/' || !sasl_in_range(authority, '-', 'z') ||
-        sasl_contains(authority, "@") || sasl_contains(authority, "?"))
+    if (!web_is_base_path(path) || path.data[path.size - 1] != '/' ||
+        !sasl_in_range(authority, '-', 'z') || sasl_contains(authority, "@") ||
+        sasl_contains(authority, "?"))
         return false;
     char end = sasl_skip(&authority, "[") ? ']' : ':';
     struct view name = sasl_until(&authority, end);

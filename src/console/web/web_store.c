@@ -1,4 +1,5 @@
-/* web_store.c - see web_store.h. A token is "Bearer RANDOM", with ".NODE" if only that node has it. */
+/* web_store.c - see web_store.h. A token is "Bearer RANDOM", with ".NODE" if only that node has it.
+ */
 #include "console/web/web_store.h"
 
 #include "base/bytes.h"
@@ -17,9 +18,12 @@
 #define SILENCE_MS   5000 /* For this long after a timeout, reads do not wait for a controller. */
 
 /* The caller checks the arena. */
-static struct console_session_request request_for(struct arena *arena, const struct web_session *session, enum console_session_action action)
+static struct console_session_request request_for(struct arena *arena,
+                                                  const struct web_session *session,
+                                                  enum console_session_action action)
 {
-    struct console_session_request request = {.action = (uint8_t)action, .revision = session->revision, .ciphertext = VIEW_EMPTY};
+    struct console_session_request request = {
+        .action = (uint8_t)action, .revision = session->revision, .ciphertext = VIEW_EMPTY};
     struct view id = sasl_hmac(arena, SASL_SCRAM_SHA_256, session->token, VIEW("id"));
     if (!arena->failed) memcpy(&request.id, id.data, sizeof(request.id));
     if (action == CONSOLE_SESSION_READ || action == CONSOLE_SESSION_DELETE) return request;
@@ -31,25 +35,32 @@ static struct console_session_request request_for(struct arena *arena, const str
 }
 
 /* Runs the controller's step on this console's own image. False: out of memory. */
-static bool apply_locally(struct web_call *call, const struct console_session_request *request, struct console_session *out)
+static bool apply_locally(struct web_call *call,
+                          const struct console_session_request *request,
+                          struct console_session *out)
 {
     struct web *web = call->web;
     struct step step;
     step_begin(&step, &call->arena, clock_now_ms(), clock_wall_ms());
     pthread_mutex_lock(&web->lock);
     if (web->local_sessions == NULL) web->local_sessions = image_new(&web->mem, 0);
-    bool done = web->local_sessions != NULL && cluster_console_step(web->local_sessions, &step, request, out) == STEP_DONE;
+    bool done = web->local_sessions != NULL &&
+                cluster_console_step(web->local_sessions, &step, request, out) == STEP_DONE;
     for (uint32_t i = 0; done && i < step.record_count; i++)
         done = image_apply(web->local_sessions, &step.records[i], 0, 0) == IMAGE_OK;
     pthread_mutex_unlock(&web->lock);
     return done;
 }
 
-static bool change(struct web_call *call, const struct web_session *session, const struct console_session_request *request, struct console_session *out)
+static bool change(struct web_call *call,
+                   const struct web_session *session,
+                   const struct console_session_request *request,
+                   struct console_session *out)
 {
     if (call->arena.failed) return false;
     if (session->node_id != WEB_EVERY_NODE) return apply_locally(call, request, out);
-    return web_controller_send(call, request, (struct web_deadlines){WRITE_MS, DELIVERY_MS}, out) == WEB_CONTROLLER_DONE;
+    return web_controller_send(call, request, (struct web_deadlines){WRITE_MS, DELIVERY_MS}, out) ==
+           WEB_CONTROLLER_DONE;
 }
 
 static bool create_on(struct web_call *call, struct web_session *session, int32_t node_id)
@@ -57,8 +68,9 @@ static bool create_on(struct web_call *call, struct web_session *session, int32_
     struct arena *arena = &call->arena;
     struct view random = sasl_base64url(arena, sasl_random(arena, RANDOM_BYTES));
     session->node_id = node_id;
-    session->token = node_id == WEB_EVERY_NODE ? sasl_format(arena, "Bearer %.*s", SASL_ARG(random))
-                                               : sasl_format(arena, "Bearer %.*s.%d", SASL_ARG(random), node_id);
+    session->token = node_id == WEB_EVERY_NODE
+                         ? sasl_format(arena, "Bearer %.*s", SASL_ARG(random))
+                         : sasl_format(arena, "Bearer %.*s.%d", SASL_ARG(random), node_id);
     struct console_session_request request = request_for(arena, session, CONSOLE_SESSION_CREATE);
     struct console_session stored;
     return change(call, session, &request, &stored) && stored.ciphertext.size > 0;
@@ -66,7 +78,8 @@ static bool create_on(struct web_call *call, struct web_session *session, int32_
 
 bool web_store_create(struct web_call *call, struct web_session *session)
 {
-    return create_on(call, session, WEB_EVERY_NODE) || create_on(call, session, call->route.node_id);
+    return create_on(call, session, WEB_EVERY_NODE) ||
+           create_on(call, session, call->route.node_id);
 }
 
 /* DONE, MISSING or ELSEWHERE. */
@@ -77,16 +90,21 @@ static enum web_store_result parse_token(const struct web_call *call, struct web
     *out = (struct web_session){.token = rest, .node_id = WEB_EVERY_NODE};
     if (sasl_until(&rest, '.').size != TOKEN_BYTES) return WEB_STORE_MISSING;
     if (rest.null) return WEB_STORE_DONE;
-    if (!config_parse_int64(rest, &node_id) || node_id < 0 || node_id > INT32_MAX) return WEB_STORE_MISSING;
+    if (!config_parse_int64(rest, &node_id) || node_id < 0 || node_id > INT32_MAX)
+        return WEB_STORE_MISSING;
     out->node_id = (int32_t)node_id;
     return node_id == call->route.node_id ? WEB_STORE_DONE : WEB_STORE_ELSEWHERE;
 }
 
 /* Returns `found`, unless the session does not exist. */
-static enum web_store_result take(struct web_call *call, const struct console_session *stored, enum web_store_result found, struct web_session *out)
+static enum web_store_result take(struct web_call *call,
+                                  const struct console_session *stored,
+                                  enum web_store_result found,
+                                  struct web_session *out)
 {
     out->revision = stored->revision;
-    if (web_cipher_decrypt(&call->arena, out->token, stored->ciphertext, &out->credentials)) return found;
+    if (web_cipher_decrypt(&call->arena, out->token, stored->ciphertext, &out->credentials))
+        return found;
     return call->arena.failed ? WEB_STORE_UNAVAILABLE : WEB_STORE_MISSING;
 }
 
@@ -98,13 +116,15 @@ struct lookup {
 static void fill(struct shard *shard, void *argument)
 {
     struct lookup *lookup = argument;
-    *lookup->session = cluster_console_find(node_of(shard)->image, lookup->session->id, clock_wall_ms(), lookup->arena);
+    *lookup->session = cluster_console_find(node_of(shard)->image, lookup->session->id,
+                                            clock_wall_ms(), lookup->arena);
 }
 
 static bool find_in_metadata(struct web_call *call, struct uuid id, struct console_session *out)
 {
     out->id = id;
-    return console_on_shard(call->http, 0, fill, &(struct lookup){&call->arena, out}) && out->ciphertext.size > 0;
+    return console_on_shard(call->http, 0, fill, &(struct lookup){&call->arena, out}) &&
+           out->ciphertext.size > 0;
 }
 
 enum web_store_result web_store_read(struct web_call *call, struct web_session *out)
@@ -118,16 +138,19 @@ enum web_store_result web_store_read(struct web_call *call, struct web_session *
     if (stored.ciphertext.size > 0) return WEB_STORE_MISSING; /* See delete_later(). */
     if (clock_now_ms() < call->web->silence_end_ms && find_in_metadata(call, request.id, &stored))
         return take(call, &stored, WEB_STORE_UNCONFIRMED, out);
-    enum web_controller_result result = web_controller_send(call, &request, (struct web_deadlines){READ_MS, READ_MS}, &stored);
+    enum web_controller_result result =
+        web_controller_send(call, &request, (struct web_deadlines){READ_MS, READ_MS}, &stored);
     if (result == WEB_CONTROLLER_DONE) return take(call, &stored, WEB_STORE_DONE, out);
     call->web->silence_end_ms = clock_now_ms() + SILENCE_MS;
-    if (find_in_metadata(call, request.id, &stored)) return take(call, &stored, WEB_STORE_UNCONFIRMED, out);
+    if (find_in_metadata(call, request.id, &stored))
+        return take(call, &stored, WEB_STORE_UNCONFIRMED, out);
     return result == WEB_CONTROLLER_REFUSED ? WEB_STORE_MISSING : WEB_STORE_UNAVAILABLE;
 }
 
 enum web_store_result web_store_replace(struct web_call *call, struct web_session *session)
 {
-    struct console_session_request request = request_for(&call->arena, session, CONSOLE_SESSION_REPLACE);
+    struct console_session_request request =
+        request_for(&call->arena, session, CONSOLE_SESSION_REPLACE);
     struct console_session stored;
     if (!change(call, session, &request, &stored)) return WEB_STORE_UNAVAILABLE;
     bool ours = view_equal(stored.ciphertext, request.ciphertext);
@@ -140,9 +163,13 @@ static void delete_later(struct web_call *call, const struct console_session_req
 {
     struct console_session stored;
     if (!find_in_metadata(call, request->id, &stored)) return;
-    struct console_session_request mark = {.action = CONSOLE_SESSION_CREATE, .id = stored.id, .owner = ~stored.owner, .ciphertext = sasl_random(&call->arena, RANDOM_BYTES)};
+    struct console_session_request mark = {.action = CONSOLE_SESSION_CREATE,
+                                           .id = stored.id,
+                                           .owner = ~stored.owner,
+                                           .ciphertext = sasl_random(&call->arena, RANDOM_BYTES)};
     if (apply_locally(call, &mark, &stored) && view_equal(stored.ciphertext, mark.ciphertext))
-        (void)web_controller_send(call, request, (struct web_deadlines){0, CONSOLE_SESSION_MS}, &stored);
+        (void)web_controller_send(call, request, (struct web_deadlines){0, CONSOLE_SESSION_MS},
+                                  &stored);
 }
 
 enum web_store_result web_store_delete(struct web_call *call, struct web_session *out)

@@ -17,10 +17,11 @@ struct web_session {
 
 enum web_store_result {
     WEB_STORE_DONE,
-    WEB_STORE_UNCONFIRMED, /* Read from this node's metadata, because no controller could confirm it. */
+    WEB_STORE_UNCONFIRMED, /* Read from this node's metadata, because no controller could confirm
+                              it. */
     WEB_STORE_MISSING,
-    WEB_STORE_CONFLICT,    /* Another call has replaced it. `session` now has that revision. */
-    WEB_STORE_ELSEWHERE,   /* Only the node `node_id` has it. */
+    WEB_STORE_CONFLICT,  /* Another call has replaced it. `session` now has that revision. */
+    WEB_STORE_ELSEWHERE, /* Only the node `node_id` has it. */
     WEB_STORE_UNAVAILABLE,
 };
 
@@ -31,7 +32,8 @@ MUST_USE bool web_store_create(struct web_call *call, struct web_session *sessio
 MUST_USE enum web_store_result web_store_read(struct web_call *call, struct web_session *out);
 
 /* DONE, MISSING, CONFLICT or UNAVAILABLE. */
-MUST_USE enum web_store_result web_store_replace(struct web_call *call, struct web_session *session);
+MUST_USE enum web_store_result web_store_replace(struct web_call *call,
+                                                 struct web_session *session);
 
 /* Ends the session of the call's Authorization header, if there is one. DONE, ELSEWHERE or
  * UNAVAILABLE. After the last, this node refuses the session, and tells the next controller. */

@@ -186,8 +186,7 @@ static struct view derive(const struct oidc_client *client,
                           struct arena *arena)
 {
     struct view input = sasl_format(arena, "%s %.*s", purpose, SASL_ARG(ticket));
-    return sasl_base64url(
-        arena, sasl_hmac(arena, SASL_SCRAM_SHA_256, client->id, input));
+    return sasl_base64url(arena, sasl_hmac(arena, SASL_SCRAM_SHA_256, client->id, input));
 }
 
 struct oidc_result oidc_begin(const struct oidc_client *client,

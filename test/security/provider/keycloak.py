@@ -59,8 +59,8 @@ class Keycloak:
         self.signal(signal.SIGTERM)
         self.process.wait(300)
 
-    def send(self, path: str, data: bytes | None = None, headers: dict[str, str] | None = None) -> Any:
-        with urllib.request.urlopen(urllib.request.Request(self.url + path, data, headers or {}), timeout=300) as response:
+    def send(self, path: str, data: bytes | None = None, headers: dict[str, str] | None = None, method: str | None = None) -> Any:
+        with urllib.request.urlopen(urllib.request.Request(self.url + path, data, headers or {}, method=method), timeout=300) as response:
             return json.loads(response.read() or "null")
 
     def token(self, name: str = "company", **form: str) -> Any:
@@ -68,8 +68,11 @@ class Keycloak:
         return self.send(f"/realms/{name}/protocol/openid-connect/token", urllib.parse.urlencode(form).encode())["access_token"]
 
     def create(self, path: str, body: object) -> None:
+        self.admin("POST", path, json.dumps(body).encode())
+
+    def admin(self, method: str, path: str, body: bytes | None = None) -> Any:
         token = self.token("master", grant_type="password", client_id="admin-cli", username="admin", password=CLIENT_SECRET)
-        self.send(f"/admin/realms{path}", json.dumps(body).encode(), {"Authorization": f"Bearer {token}", "Content-Type": "application/json"})
+        return self.send(f"/admin/realms{path}", body, {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}, method)
 
     def rotate_key(self) -> None:
         self.create("/company/components", {"name": "next", "providerId": "rsa-generated", "providerType": "org.keycloak.keys.KeyProvider",

@@ -1,0 +1,34 @@
+"""Kafka and 0.4.0 read a metadata log and a snapshot with sessions, and logins work while they are the controller."""
+from unittest.mock import patch
+
+import kafka
+import nodes
+import pytest
+from fixture import SECURED, SecuredCluster
+from history import released_program
+from logins import at, log_in, statuses
+
+
+@pytest.mark.parametrize("older", ["32b6168b", "kafka"])
+def test_a_rollback_of_the_controller(older):
+    if older == "kafka" and (reason := kafka.available()):
+        pytest.skip(reason)
+    settings = SECURED | {"metadata.log.max.record.bytes.between.snapshots": 8192}
+    with SecuredCluster(controllers=["dohle"], brokers=["dohle"] * 2, settings=settings) as cluster:
+        controller = cluster.start("--release-version", "4.0")[101]
+        ended = log_in(cluster[1], "admin")
+        nodes.wait_for("a snapshot", lambda: log_in(cluster[1]) and any(path.stat().st_size > 4096 for path in controller.directory.glob("*/*.checkpoint")))
+        at(cluster[1], ended).call("logout")
+        kept = log_in(cluster[1])
+        cluster.settle()
+        assert controller.stop() == 0
+        if older == "kafka":
+            controller.start("kafka")
+        else:
+            with patch.object(nodes, "DOHLE", released_program(older)):
+                controller.start()
+        cluster.create_topic("t", replicas=2)
+        assert [statuses(cluster.brokers, token) for token in (kept, ended, log_in(cluster[1]))] == [[200, 200], [401, 401], [200, 421]]
+        controller.stop()
+        controller.start("dohle")
+        assert [statuses(cluster.nodes, token) for token in (ended, log_in(cluster[1]))] == [[401] * 3, [200] * 3]
