@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "broker/security/sasl_node.h"
+#include "core/acl/acl_groups.h"
 #include "registry/call.h"
 #include "security/sasl/crypto.h"
 #include "security/sasl/text.h"
@@ -94,6 +95,7 @@ static bool scram_user_is_valid(struct login *login)
     if (sasl_secrets_equal(login->token.password, login->password) &&
         login->token.expiry_wall_ms > exchange->wall_ms) {
         exchange->user = login->token.owner;
+        exchange->groups = ACL_GROUPS_UNREAD;
         return true;
     }
     exchange->user = login->user;
@@ -143,6 +145,7 @@ static bool authenticate(struct registry_call *call,
         (sasl_is_ignoring_case(scheme, "Basic") && basic_is_valid(&login, authorization)) ||
         (sasl_is_ignoring_case(scheme, "Bearer") && bearer_is_valid(&login, authorization));
     call->principal.name = arena_copy(&call->request, exchange->user);
+    call->principal.groups = arena_copy(&call->request, exchange->groups);
     bool unavailable = login.unavailable || exchange->arena.failed || call->request.failed;
     if (!valid && !unavailable)
         http_peer_log(call->peer, "failed authentication",

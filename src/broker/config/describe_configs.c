@@ -5,6 +5,7 @@
 #include "broker/config/loggers.h"
 #include "broker/security/auth.h"
 #include "core/acl/acl_default.h"
+#include "core/acl/acl_groups.h"
 #include "core/config.h"
 #include "core/config_login.h"
 #include "core/controller/group_config.h"
@@ -392,14 +393,18 @@ static bool describe_acl_default(struct describing *d)
         !given.null && config_parse_bool(given, &allows) && allows ? VIEW("true") : VIEW("false");
     struct view caller =
         JOIN(&request->arena, request->principal.type, VIEW(":"), request->principal.name);
+    struct view readers =
+        acl_groups_readers_name(acl_groups_readers(node_of(request->shard)->image));
     struct view entries[][2] = {
-        {VIEW(ACL_DEFAULT_CONFIG),     setting},
-        {VIEW(ACL_DEFAULT_CALLER_KEY), caller }
+        {VIEW(ACL_DEFAULT_CONFIG),      setting},
+        {VIEW(ACL_DEFAULT_CALLER_KEY),  caller },
+        {VIEW(ACL_DEFAULT_READERS_KEY), readers}
     };
+    size_t count = ARRAY_SIZE(entries) - !wanted(d, VIEW(ACL_DEFAULT_READERS_KEY));
     d->out->configs.items =
         broker_array(request, ARRAY_SIZE(entries), sizeof(*d->out->configs.items));
     if (d->out->configs.items == NULL) return false;
-    for (size_t i = 0; i < ARRAY_SIZE(entries); i++) {
+    for (size_t i = 0; i < count; i++) {
         struct describe_configs_response_describe_configs_resource_result *out =
             &d->out->configs.items[d->out->configs.count++];
         entry_init(d, entries[i][0], NULL, out);

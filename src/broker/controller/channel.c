@@ -7,6 +7,7 @@
 #include "broker/controller/channel_inside.h"
 #include "broker/outbound.h"
 #include "broker/raft/raft.h"
+#include "broker/security/authorizer.h"
 #include "core/config.h"
 #include "gen/allocate_producer_ids_request.h"
 #include "gen/tags/console_session.h"
@@ -107,6 +108,17 @@ static void back_off(struct channel_queue *queue)
     queue->channel->stats.retries++;
 }
 
+static void deny_for_lack_of_groups(struct channel_queue *queue, struct controller_call *call)
+{
+    struct node *node = queue->channel->node;
+    uint32_t dropped;
+    if (say_allowed(&queue->channel->errors, io_now_ms(node->io), &dropped))
+        say(node->say, SAY_WARN, SAY_IN_AUTHORIZER,
+            "denied a %s request, because controller %d would ignore a DENY ACL of the client's groups; upgrade the controllers, or remove that ACL with `dohle acl remove`",
+            wire_api(call->api_key)->name, queue->leader_id);
+    fail(call, KAFKA_CLUSTER_AUTHORIZATION_FAILED);
+}
+
 static void remote_done(struct net_call *rpc, struct net_response *response)
 {
     struct channel_queue *queue = container_of(rpc, struct channel_queue, rpc);
@@ -127,6 +139,11 @@ static void remote_done(struct net_call *rpc, struct net_response *response)
     if (error == KAFKA_NONE) {
         call->route.deadline_ms = io_now_ms(node->io) + APPLY_WAIT_MS;
         list_append(&queue->channel->applying, &dequeue(call)->link);
+        return;
+    }
+    if (error == KAFKA_PRINCIPAL_DESERIALIZATION_FAILURE && call->client != NULL &&
+        authorizer_needs_groups(call->client)) {
+        deny_for_lack_of_groups(queue, call);
         return;
     }
     if (say_allowed(&queue->channel->errors, io_now_ms(node->io), &dropped))
@@ -156,7 +173,9 @@ static const void *build_envelope(struct net_call *rpc, int16_t version, struct 
     (void)version;
     queue->inner_version = net_client_version(queue->client, call->api_key, oldest,
                                               (int16_t)MAX(call->version, oldest));
-    return queue->inner_version < 0 ? NULL : channel_envelope(call, queue->inner_version, scratch);
+    return queue->inner_version < 0
+               ? NULL
+               : channel_envelope(queue->channel->node, call, queue->inner_version, scratch);
 }
 
 static void on_peer_event(void *process, enum net_peer_event event)

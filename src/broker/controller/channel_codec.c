@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <string.h>
 
+#include "broker/security/authorizer.h"
 #include "gen/api/keys.h"
 #include "gen/default_principal_data.h"
 #include "gen/envelope_request.h"
@@ -11,6 +12,7 @@
 #include "gen/errors.h"
 #include "gen/request_header.h"
 #include "gen/response_header.h"
+#include "gen/tags/login_groups.h"
 #include "wire/walk.h"
 
 /* `prefix`, then the message. Null without memory. */
@@ -43,11 +45,32 @@ static int32_t correlation_id(const struct controller_call *call)
     return call->client != NULL ? call->client->correlation_id : 0;
 }
 
-const void *channel_envelope(const struct controller_call *call,
+static struct view encode_principal(const struct node *node,
+                                    const struct controller_call *call,
+                                    const struct principal *who,
+                                    struct arena *arena)
+{
+    uint8_t version[2] = {0, 0};
+    struct default_principal_data principal = {
+        .type = who->type,
+        .name = who->name,
+        .token_authenticated = who->token_authenticated,
+        .tags = VIEW_EMPTY,
+    };
+    if (authorizer_uses_groups(node))
+        principal.tags = login_groups_encode(arena, authorizer_groups(node, who->groups));
+    /* A call without a client was authorized by this broker. */
+    if (call->client != NULL && authorizer_needs_groups(call->client))
+        store_be16(version, PRINCIPAL_VERSION_WITH_GROUPS);
+    return encode_after(arena, view_of(version, 2), wire_form(&wire_default_principal_data, 0),
+                        &principal);
+}
+
+const void *channel_envelope(const struct node *node,
+                             const struct controller_call *call,
                              int16_t version,
                              struct arena *arena)
 {
-    static const uint8_t principal_version[2] = {0, 0};
     const struct wire_api *api = wire_api(call->api_key);
     const struct principal *who =
         call->client != NULL ? &call->client->principal : call->on_behalf_of;
@@ -60,19 +83,12 @@ const void *channel_envelope(const struct controller_call *call,
         .client_id = call->client != NULL ? call->client->client_id : call->client_id,
         .tags = VIEW_EMPTY,
     };
-    struct default_principal_data principal = {
-        .type = who->type,
-        .name = who->name,
-        .token_authenticated = who->token_authenticated,
-        .tags = VIEW_EMPTY,
-    };
     const struct wire_form *header_form =
         wire_form(&wire_request_header, wire_request_header_version(api, version));
     wire_defaults(&wire_envelope_request, out);
     out->request_data = encode_after(arena, encode_after(arena, VIEW_EMPTY, header_form, &header),
                                      wire_form(api->request, version), call->in);
-    out->request_principal = encode_after(arena, view_of(principal_version, 2),
-                                          wire_form(&wire_default_principal_data, 0), &principal);
+    out->request_principal = encode_principal(node, call, who, arena);
     out->client_host_address = encode_address(arena, *who);
     return arena->failed ? NULL : out;
 }

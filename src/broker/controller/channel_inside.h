@@ -4,6 +4,10 @@
 #include "broker/controller/controller.h"
 #include "net/client/client.h"
 
+/* A forwarded principal with this version has the layout of version 0. A controller that would
+ * ignore its LoginGroups does not know the version, and refuses the Envelope. */
+#define PRINCIPAL_VERSION_WITH_GROUPS 10081
+
 /* Is the call made for a client, and therefore sent in an Envelope? */
 static inline bool channel_enveloped(const struct controller_call *call)
 {
@@ -15,7 +19,8 @@ static inline bool channel_enveloped(const struct controller_call *call)
 bool channel_applied(const struct image *image, const struct controller_call *call);
 
 /* The Envelope request for the call at `version`, in `arena`. NULL without memory. */
-const void *channel_envelope(const struct controller_call *call,
+const void *channel_envelope(const struct node *node,
+                             const struct controller_call *call,
                              int16_t version,
                              struct arena *arena);
 

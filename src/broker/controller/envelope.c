@@ -8,11 +8,14 @@
 
 #include "broker/audit/audit_trail.h"
 #include "broker/broker.h"
+#include "broker/controller/channel_inside.h"
+#include "core/acl/acl_groups.h"
 #include "gen/default_principal_data.h"
 #include "gen/envelope_request.h"
 #include "gen/envelope_response.h"
 #include "gen/request_header.h"
 #include "gen/response_header.h"
+#include "gen/tags/login_groups.h"
 
 /* What authorization, quotas and the audit log read of a request. */
 struct origin {
@@ -45,12 +48,16 @@ static bool envelope_principal(struct request *request, struct view bytes, struc
     struct default_principal_data principal;
     if (bytes.null || bytes.size < 2) return false;
     int16_t version = (int16_t)load_be16(bytes.data);
+    if (version == PRINCIPAL_VERSION_WITH_GROUPS) version = 0;
     const struct wire_form *form = wire_form(&wire_default_principal_data, version);
     struct reader in = reader_of(view_of(bytes.data + 2, bytes.size - 2));
     if (form == NULL || !wire_decode(&in, form, &request->arena, &principal)) return false;
     out->type = principal.type;
     out->name = principal.name;
     out->token_authenticated = principal.token_authenticated;
+    struct view groups;
+    out->groups =
+        login_groups_read(principal.tags, &groups) ? acl_groups_checked(groups) : ACL_GROUPS_UNREAD;
     return true;
 }
 

@@ -3,6 +3,7 @@
 
 #include "broker/monitoring/explain.h"
 #include "broker/security/audit.h"
+#include "broker/security/sasl_node.h"
 #include "text/json_writer.h"
 
 enum word { PRINCIPAL, OPERATION, RESOURCE, HOST, WORDS };
@@ -10,6 +11,8 @@ enum word { PRINCIPAL, OPERATION, RESOURCE, HOST, WORDS };
 struct access {
     uint8_t bytes[1500];
     struct view words[WORDS];
+    struct view tail;    /* The path after the words. */
+    bool ignores_groups; /* The question has groups, but this node reads none. */
     struct acl_query query;
     struct authorizer_decision decision;
 };
@@ -24,7 +27,36 @@ static bool split(struct view rest, struct access *access)
         access->words[i] = view_of(at, explain_percent_decode(word, at));
         at += access->words[i].size;
     }
-    return rest.size == 0;
+    access->tail = rest;
+    return true;
+}
+
+/* The tail is empty, "unknown-groups" or "member-of/NAME...". The principal Group:NAME stands for a
+ * member without ACLs of its own. False: the tail is invalid. */
+static bool parse_groups(const struct node *node, struct access *access, struct arena *arena)
+{
+    struct acl_query *query = &access->query;
+    struct view rest = access->tail;
+    struct view word = VIEW_EMPTY;
+    struct view *names = arena_get(arena, (rest.size + 1) * sizeof(*names));
+    uint8_t *at = arena_get(arena, rest.size + 1);
+    uint32_t count = 0;
+    bool unknown = view_is(rest, "unknown-groups");
+    if (arena->failed ||
+        (authorizer_next_item(&rest, '/', &word) && !unknown && !view_is(word, "member-of")))
+        return false;
+    for (; authorizer_next_item(&rest, '/', &word); at += names[count++].size)
+        names[count] = view_of(at, explain_percent_decode(word, at));
+    if (acl_groups_is_principal(access->words[PRINCIPAL])) {
+        names[count++] = query->principal_name;
+        query->principal_type = PRINCIPAL_USER;
+        query->principal_name = VIEW_EMPTY;
+    }
+    access->ignores_groups = count > 0 && !sasl_node_reads_groups(node->process) &&
+                             !(node->options.controller_only && authorizer_uses_groups(node));
+    query->groups = unknown || access->ignores_groups ? authorizer_groups(node, ACL_GROUPS_UNREAD)
+                                                      : acl_groups_of(arena, names, count);
+    return !arena->failed;
 }
 
 /* NULL, or what is wrong. */
@@ -49,12 +81,19 @@ static const char *parse(struct view rest, struct access *access)
 static int explain(struct shard *shard, struct view rest, struct out *out, struct access *access)
 {
     const char *problem = parse(rest, access);
-    if (problem != NULL) {
+    struct arena arena;
+    arena_init(&arena, shard->mem, 0);
+    if (problem == NULL && !parse_groups(node_of(shard), access, &arena))
+        problem = arena.failed
+                      ? "out of memory"
+                      : "only /unknown-groups or /member-of/NAME... may follow the address";
+    if (problem == NULL)
+        access->decision = authorizer_decide(node_of(shard), &access->query);
+    else
         out_format(out, "%s\n", problem);
-        return 400;
-    }
-    access->decision = authorizer_decide(node_of(shard), &access->query);
-    return 200;
+    access->query.groups = VIEW_EMPTY;
+    arena_free(&arena);
+    return problem == NULL ? 200 : 400;
 }
 
 static void put_code(struct out *out, enum acl_element element, int8_t code)
@@ -102,7 +141,8 @@ static void put_acl(struct out *out, const struct access_control_entry_record *a
 
 static bool has_fix(const struct access *access)
 {
-    return !access->decision.allowed && access->decision.rule != AUTHORIZER_NOT_READY;
+    return !access->decision.allowed && access->decision.rule != AUTHORIZER_NOT_READY &&
+           !access->ignores_groups;
 }
 
 static void put_fix(struct out *out, const struct access *access)
@@ -139,6 +179,17 @@ static const char *reason(const struct authorizer_decision *decision)
     }
 }
 
+/* NULL: there is nothing to add. */
+static const char *note(const struct node *node, const struct access *access)
+{
+    if (access->ignores_groups) return "this node does not read groups; set " ACL_GROUPS_CONFIG;
+    if (access->tail.size > 0 || acl_groups_is_principal(access->words[PRINCIPAL]) ||
+        access->decision.rule == AUTHORIZER_SUPER_USER || !authorizer_has_group_acls(node) ||
+        !authorizer_uses_groups(node))
+        return NULL;
+    return "this is for a login in no group; name its groups with --member-of";
+}
+
 int explain_access_text(struct shard *shard, struct view rest, struct out *out)
 {
     struct access access;
@@ -155,6 +206,8 @@ int explain_access_text(struct shard *shard, struct view rest, struct out *out)
         out_text(out, "\n  to change that: ");
         put_fix(out, &access);
     }
+    const char *remark = note(node_of(shard), &access);
+    if (remark != NULL) out_format(out, "\n  note: %s", remark);
     out_char(out, '\n');
     return status;
 }
@@ -168,12 +221,14 @@ int explain_access_json(struct shard *shard, struct view rest, struct out *out)
     bool by_acl = access.decision.rule == AUTHORIZER_MATCHING_ACL;
     if (by_acl) put_acl(&acl, &access.decision.acl);
     if (has_fix(&access)) put_fix(&fix, &access);
+    const char *remark = note(node_of(shard), &access);
     JSON_LINE(out, JSON_BOOL("allowed", access.decision.allowed),
               JSON_TEXT("rule", audit_rule_name(&access.decision)),
               JSON_TEXT("reason", reason(&access.decision)),
               JSON_NULLABLE("host", access.words[HOST]),
               JSON_NULLABLE("acl", by_acl ? out_so_far(&acl) : VIEW_NULL),
-              JSON_NULLABLE("fix", has_fix(&access) ? out_so_far(&fix) : VIEW_NULL));
+              JSON_NULLABLE("fix", has_fix(&access) ? out_so_far(&fix) : VIEW_NULL),
+              JSON_IF(remark != NULL, JSON_TEXT("note", remark)));
     out_free(&acl);
     out_free(&fix);
     return status;

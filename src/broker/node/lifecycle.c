@@ -11,7 +11,9 @@
 #include "broker/node/node_inside.h"
 #include "broker/node/peer_probes.h"
 #include "broker/raft/raft.h"
+#include "broker/security/sasl_node.h"
 #include "broker/shard/shards.h"
+#include "core/acl/acl_groups.h"
 #include "core/controller/suspicion.h"
 #include "core/metadata/feature.h"
 #include "core/replication/log_comparison.h"
@@ -102,7 +104,7 @@ static void fill_features(struct lifecycle *life)
         life->features[i].max_supported_version = ranges[i].max;
     }
     life->registration.features.items = life->features;
-    assert(count + 3 <= ARRAY_SIZE(life->features));
+    assert(count + 4 <= ARRAY_SIZE(life->features));
     life->features[count++] = (struct broker_registration_request_feature){
         .name = VIEW(LOG_COMPARISON_FEATURE), .max_supported_version = 1};
     if (life->fast_failover)
@@ -111,6 +113,9 @@ static void fill_features(struct lifecycle *life)
     if (life->fast_failover && life->registration.listeners.count > 1)
         life->features[count++] = (struct broker_registration_request_feature){
             .name = view_of_string(life->inter_broker_feature), .max_supported_version = 1};
+    if (sasl_node_reads_groups(life->node->process))
+        life->features[count++] = (struct broker_registration_request_feature){
+            .name = VIEW(ACL_GROUPS_FEATURE), .max_supported_version = 1};
     life->registration.features.count = (int32_t)count;
 }
 

@@ -8,6 +8,7 @@
 #include "broker/clock/clock_check.h"
 #include "broker/disks.h"
 #include "broker/raft/raft.h"
+#include "broker/security/authorizer.h"
 #include "broker/tier/tier.h"
 #include "broker/tier_options.h"
 #include "core/metadata/copies.h"
@@ -103,6 +104,26 @@ static void check_clock(struct subject subject, const struct node *node)
                difference.node_id);
 }
 
+/* The other brokers may be Kafka, so the first active one that reads groups reports them. */
+static void check_group_readers(struct subject subject, const struct node *node)
+{
+    int32_t reporter_id = INT32_MAX;
+    const struct image_object *object = NULL;
+    if (!authorizer_has_group_acls(node)) return;
+    while ((object = image_next(node->image, IMAGE_BROKER, object)) != NULL) {
+        const struct image_node *broker = (const struct image_node *)object;
+        if (!broker->fenced && acl_groups_read_by(object))
+            reporter_id = MIN(reporter_id, broker->id);
+    }
+    if (reporter_id != node->options.node_id) return;
+    while ((object = image_next(node->image, IMAGE_BROKER, object)) != NULL) {
+        const struct image_node *broker = (const struct image_node *)object;
+        if (!broker->fenced && !acl_groups_read_by(object))
+            report(subject, PROBLEM_GROUPS_CLAIM_MISSING,
+                   "it reads the groups of tokens, but broker %d does not", broker->id);
+    }
+}
+
 void problems_of_node(struct node *node, struct problem_sink *sink)
 {
     struct subject subject = {.sink = sink, .topic = VIEW_EMPTY, .partition = -1};
@@ -112,6 +133,7 @@ void problems_of_node(struct node *node, struct problem_sink *sink)
     for (uint32_t i = 0; i < logs_dir_count(node->logs); i++)
         check_set_aside(subject, node, i);
     check_quorum(subject, node);
+    check_group_readers(subject, node);
     check_clock(subject, node);
 }
 

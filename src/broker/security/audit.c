@@ -118,11 +118,15 @@ static void log_decision(const struct request *request,
     if (suppressed > 0)
         (void)snprintf(more, sizeof(more), "; %u earlier denials were not logged", suppressed);
     say(node_of(request->shard)->say, level, SAY_IN_AUTHORIZER,
-        "Principal = %s:%s is %s operation = %s from host = %s on resource = %s:LITERAL:%s for request = %s with resourceRefCount = 1 based on rule %s%s%s",
+        "Principal = %s:%s is %s operation = %s from host = %s on resource = %s:LITERAL:%s for request = %s with resourceRefCount = 1 based on rule %s%s%s%s",
         field_of(query->principal_type).text, field_of(query->principal_name).text,
         decision->allowed ? "Allowed" : "Denied", acl_name(ACL_OPERATIONS, query->operation),
         request->principal.host, types[query->resource_type], field_of(query->resource_name).text,
-        request->api->name, audit_rule_name(decision), acl, more);
+        request->api->name, audit_rule_name(decision), acl,
+        decision->allowed || acl_groups_known(query->groups)
+            ? ""
+            : "; the groups of this login are unknown",
+        more);
 }
 
 void audit_decision(struct audit *audit,

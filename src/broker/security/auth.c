@@ -12,6 +12,7 @@ static struct acl_query query_of(const struct request *request,
     return (struct acl_query){
         .principal_type = request->principal.type,
         .principal_name = request->principal.name,
+        .groups = authorizer_groups(node_of(request->shard), request->principal.groups),
         .address = authorizer_network(view_of_string(request->principal.host)),
         .operation = (int8_t)operation,
         .resource_type = (int8_t)resource,
@@ -32,8 +33,8 @@ __attribute__((noinline)) static bool check(const struct request *request,
     return decision.allowed;
 }
 
-/* Produce and Fetch repeat the same checks. A connection's principal and address never change once
- * it may send them, so what was allowed stays allowed until an ACL changes. */
+/* Produce and Fetch repeat the same checks. What a connection was allowed stays allowed until
+ * an ACL changes, or until it reauthenticates, which may change its groups. */
 __attribute__((noinline)) static bool check_cached(const struct request *request,
                                                    enum auth_operation operation,
                                                    enum auth_resource resource,
@@ -48,11 +49,13 @@ __attribute__((noinline)) static bool check_cached(const struct request *request
         &authorizer->cache[map_hash(request->connection_id, name) % AUTHORIZER_CACHE_SLOTS];
     uint32_t shape = name.size << 16 | (uint32_t)operation << 8 | resource;
     if (grant->connection_id == request->connection_id &&
+        grant->login_serial == request->principal.login_serial &&
         grant->generation == authorizer->generation && grant->shape == shape &&
         memcmp(grant->name, name.data, name.size) == 0)
         return true;
     if (!check(request, operation, resource, name, false)) return false;
     grant->connection_id = request->connection_id;
+    grant->login_serial = request->principal.login_serial;
     grant->generation = authorizer->generation;
     grant->shape = shape;
     memcpy(grant->name, name.data, name.size);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "broker/security/authorizer_inside.h"
+#include "broker/security/sasl_node.h"
 #include "core/config.h"
 #include "net/listener.h"
 
@@ -111,18 +112,26 @@ static void image_changed(struct image_watch *watch, const struct image_change *
     struct authorizer *authorizer = container_of(watch, struct authorizer, watch);
     const struct node *node = authorizer->node;
     struct access_control_entry_record acl;
+    if (change->kind == IMAGE_BROKER &&
+        acl_groups_read_by(change->before) != acl_groups_read_by(change->now)) {
+        authorizer->group_reader_count += acl_groups_read_by(change->now);
+        authorizer->group_reader_count -= acl_groups_read_by(change->before);
+        authorizer->generation++;
+    }
     if (change->kind != IMAGE_ACL) return;
     bool logged = node->index == 0 && node->process->state == PROCESS_SERVING;
     authorizer->generation++;
     if (change->before != NULL) {
         acl_decode(change->before, &acl);
         authorizer->host_acl_count -= !view_is(acl.host, "*");
+        authorizer->group_acl_count -= acl_groups_is_principal(acl.principal);
         if (authorizer->index != NULL) acl_index_remove(authorizer->index, &acl);
         if (logged) audit_change(node->say, "removed", &acl);
     }
     if (change->now != NULL) {
         acl_decode(change->now, &acl);
         authorizer->host_acl_count += !view_is(acl.host, "*");
+        authorizer->group_acl_count += acl_groups_is_principal(acl.principal);
         index_add(authorizer, &acl);
         if (logged) audit_change(node->say, "added", &acl);
     }
@@ -189,6 +198,51 @@ struct authorizer_stats authorizer_stats(const struct node *node)
     return (struct authorizer_stats){
         image_count(node->image, IMAGE_ACL),
         node->authorizer == NULL ? 0 : node->authorizer->audit.denied_count};
+}
+
+/* ---- groups ---------------------------------------------------------------------------------- */
+
+bool authorizer_has_group_acls(const struct node *node)
+{
+    return node->authorizer != NULL && node->authorizer->group_acl_count > 0;
+}
+
+bool authorizer_uses_groups(const struct node *node)
+{
+    if (sasl_node_reads_groups(node->process)) return true;
+    return node->authorizer != NULL ? node->authorizer->group_reader_count > 0
+                                    : acl_groups_readers(node->image) != ACL_READERS_NONE;
+}
+
+struct view authorizer_groups(const struct node *node, struct view groups)
+{
+    if (!view_equal(groups, ACL_GROUPS_UNREAD)) return groups;
+    return authorizer_uses_groups(node) ? ACL_GROUPS_UNKNOWN : VIEW_EMPTY;
+}
+
+bool authorizer_needs_groups(const struct request *client)
+{
+    struct node *node = node_of(client->shard);
+    const struct principal *who = &client->principal;
+    const struct api *api = node_api(node, client->api->key);
+    struct acl_query query = {.groups = authorizer_groups(node, who->groups),
+                              .address = authorizer_network(view_of_string(who->host))};
+    if (query.groups.size == 0) return false;
+    if (node->authorizer == NULL) return image_count(node->image, IMAGE_ACL) > 0;
+    if (authorizer_is_super_user(node, who->type, who->name)) return false;
+    if (!authorizer_ready(node)) return true;
+    for (uint32_t i = 0; i < api->permission_count; i++) {
+        query.operation = api->permissions[i].operation;
+        query.resource_type = api->permissions[i].resource;
+        if (acl_index_group_denies_any(node->authorizer->index, &query)) return true;
+    }
+    /* These can set dohle.restore.id, which needs a permission that their rows do not list. */
+    int16_t key = client->api->key;
+    query.operation = ACL_ALTER;
+    query.resource_type = ACL_CLUSTER;
+    return (key == API_CREATE_TOPICS || key == API_ALTER_CONFIGS ||
+            key == API_INCREMENTAL_ALTER_CONFIGS) &&
+           acl_index_group_denies_any(node->authorizer->index, &query);
 }
 
 /* ---- lifetime -------------------------------------------------------------------------------- */

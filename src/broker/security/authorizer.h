@@ -24,6 +24,20 @@ bool authorizer_is_super_user(const struct node *node, struct view type, struct 
 /* Can a decision depend on the client's address? False without an authorizer. */
 bool authorizer_has_host_acls(const struct node *node);
 
+/* False without an authorizer. */
+bool authorizer_has_group_acls(const struct node *node);
+
+/* Does this node, or any registered broker, take groups from tokens? */
+bool authorizer_uses_groups(const struct node *node);
+
+/* A principal's groups for a query. Unread groups are unknown if the cluster uses groups, so that a
+ * user cannot avoid a DENY ACL by choosing a node or a kind of login. Otherwise there are none. */
+struct view authorizer_groups(const struct node *node, struct view groups);
+
+/* Could a controller that ignores groups allow this client's request, which a group's DENY ACL
+ * forbids? It goes by the permissions of the API, whichever resources the request names. */
+bool authorizer_needs_groups(const struct request *client);
+
 enum authorizer_rule {
     AUTHORIZER_DISABLED,
     AUTHORIZER_SUPER_USER,

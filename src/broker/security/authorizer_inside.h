@@ -10,6 +10,7 @@
 struct authorizer_grant {
     uint64_t connection_id;
     uint64_t generation;
+    uint32_t login_serial;
     uint32_t shape; /* The name's size, the operation and the resource type; 0: unused. */
     uint8_t name[AUTHORIZER_CACHE_NAME_BYTES];
 };
@@ -21,11 +22,13 @@ struct authorizer_user {
 struct authorizer {
     struct node *node;
     struct image_watch watch;
-    struct acl_index *index; /* NULL after an allocation failed, until it is rebuilt. */
-    int64_t rebuild_ms;      /* The earliest time for that. */
-    uint64_t generation;     /* Counts ACL changes. */
-    uint32_t host_acl_count; /* ACLs whose host is not `*`. */
-    bool caught_up;          /* With the metadata log, once. */
+    struct acl_index *index;     /* NULL after an allocation failed, until it is rebuilt. */
+    int64_t rebuild_ms;          /* The earliest time for that. */
+    uint64_t generation;         /* Counts the changes that can alter a decision. */
+    uint32_t host_acl_count;     /* ACLs whose host is not `*`. */
+    uint32_t group_acl_count;    /* ACLs of Group:NAME. */
+    uint32_t group_reader_count; /* Brokers with ACL_GROUPS_FEATURE. */
+    bool caught_up;              /* With the metadata log, once. */
     bool allow_if_none_found;
     struct audit audit;
     struct authorizer_grant cache[AUTHORIZER_CACHE_SLOTS];

@@ -139,6 +139,7 @@ static void complete(struct inbound *in)
     }
     struct principal principal = {.type = PRINCIPAL_USER,
                                   .name = exchange->user,
+                                  .groups = exchange->groups,
                                   .token_authenticated = exchange->token_authenticated};
     if (!authentication_set_principal(request->connection, &principal)) {
         request_close(request, "not enough memory for authentication");

@@ -309,6 +309,13 @@ void sasl_node_close(struct process *process)
     }
 }
 
+bool sasl_node_reads_groups(const struct process *process)
+{
+    for (const struct sasl_listener *at = process->sasl; at != NULL; at = at->next)
+        if (at->profile != NULL && sasl_profile_reads_groups(at->profile)) return true;
+    return false;
+}
+
 struct sasl_node_stats sasl_node_stats(const struct process *process)
 {
     struct sasl_node_stats stats = {0};

@@ -39,6 +39,9 @@ const char *sasl_node_validate(const struct node *node,
 /* What a listener accepts, until the node closes; NULL: it does not use SASL. Any thread. */
 const struct sasl_profile *sasl_node_profile(const struct process *process, struct view listener);
 
+/* Does any listener take groups from tokens? Any thread. */
+bool sasl_node_reads_groups(const struct process *process);
+
 /* Totals of inbound authentications over all listeners. Any thread. */
 struct sasl_node_stats {
     uint64_t successful, failed;

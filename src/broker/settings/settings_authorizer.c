@@ -29,6 +29,7 @@ void settings_check_authorizer(struct settings *settings)
     if (!authorizer_next_item(&rest, '\n', &item)) {
         warn_if_given(settings, VIEW("super.users"));
         warn_if_given(settings, VIEW("allow.everyone.if.no.acl.found"));
+        warn_if_given(settings, VIEW(ACL_GROUPS_CONFIG));
         return;
     }
     if (!view_is(item, AUTHORIZER_CLASS))

@@ -8,3 +8,6 @@
  * principal under this key, and ACL_DEFAULT_CONFIG as "true" or "false". Like DescribeAcls, this
  * needs the Describe permission on the cluster. */
 #define ACL_DEFAULT_CALLER_KEY "dohle.caller.principal"
+
+/* If the request names this key too, a third entry has acl_groups_readers_name() of the cluster. */
+#define ACL_DEFAULT_READERS_KEY "dohle.group.readers"

@@ -5,7 +5,7 @@
 struct name {
     struct map_node node; /* A principal's key is the part after its type. */
     struct map *map;
-    struct list entries;
+    struct list entries; /* A resource has those of groups first. */
     uint64_t serial;
     uint32_t size_bytes;
     uint8_t text[];
@@ -25,6 +25,7 @@ struct entry {
     struct name *resource, *principal;
     struct acl_network network;
     int8_t type, pattern, operation, permission;
+    bool of_group;
     uint32_t host_bytes;
     uint8_t host[];
 };
@@ -35,7 +36,7 @@ struct acl_index {
     struct length *lengths[ACL_TYPE_END];
     struct map principals;
     struct map entries;
-    struct list all;
+    struct list group_denials, others; /* Each entry is in one of these. */
     uint64_t serial;
 };
 
@@ -150,9 +151,13 @@ static bool entry_link(struct acl_index *index, struct entry *entry)
         length_remove(index, entry);
         return false;
     }
-    list_append(&entry->resource->entries, &entry->in_resource);
+    if (entry->of_group)
+        list_prepend(&entry->resource->entries, &entry->in_resource);
+    else
+        list_append(&entry->resource->entries, &entry->in_resource);
     list_append(&entry->principal->entries, &entry->in_principal);
-    list_append(&index->all, &entry->in_index);
+    bool denies_group = entry->of_group && entry->permission != ACL_ALLOW;
+    list_append(denies_group ? &index->group_denials : &index->others, &entry->in_index);
     return true;
 }
 
@@ -197,6 +202,7 @@ bool acl_index_add(struct acl_index *index,
         .pattern = acl->pattern_type,
         .operation = acl->operation,
         .permission = acl->permission_type,
+        .of_group = acl_groups_is_principal(acl->principal),
         .host_bytes = acl->host.size,
     };
     if (acl->host.size > 0) memcpy(entry->host, acl->host.data, acl->host.size);
@@ -240,14 +246,17 @@ struct acl_index *acl_index_new(struct mem *mem, uint64_t seed)
     }
     map_init(&index->principals, mem, seed);
     map_init(&index->entries, mem, seed);
-    list_init(&index->all);
+    list_init(&index->group_denials);
+    list_init(&index->others);
     return index;
 }
 
 struct acl_index *acl_index_free(struct acl_index *index)
 {
     if (index == NULL) return NULL;
-    list_foreach (link, &index->all)
+    list_foreach (link, &index->group_denials)
+        entry_remove(index, container_of(link, struct entry, in_index));
+    list_foreach (link, &index->others)
         entry_remove(index, container_of(link, struct entry, in_index));
     for (uint32_t type = 0; type < ACL_TYPE_END; type++) {
         map_free(&index->resources[type][0]);
@@ -304,12 +313,31 @@ static void search_entry(struct search *search, const struct entry *entry)
         search->deny = entry;
 }
 
+static void search_group_entry(struct search *search, const struct entry *entry)
+{
+    struct view groups = search->query->groups;
+    assert(entry->of_group);
+    if (acl_groups_known(groups) ? acl_groups_contain(groups, entry->principal->node.key)
+                                 : entry->permission != ACL_ALLOW)
+        search_entry(search, entry);
+}
+
+static void search_groups(struct search *search, const struct name *resource)
+{
+    list_foreach (link, &resource->entries) {
+        const struct entry *entry = container_of(link, struct entry, in_resource);
+        if (!entry->of_group) return;
+        search_group_entry(search, entry);
+    }
+}
+
 static void search_pattern(struct search *search, int8_t pattern, struct view text)
 {
     const struct name *resource =
         find_resource(search->index, search->query->resource_type, pattern, text);
     if (resource == NULL) return;
     search->covered = true;
+    if (search->query->groups.size > 0) search_groups(search, resource);
     for (uint32_t i = 0; i < ARRAY_SIZE(search->principals); i++)
         for (struct map_node *node = first_entry(search->index, resource, search->principals[i]);
              node != NULL; node = next_duplicate(node))
@@ -370,14 +398,33 @@ static bool allows_some_name(struct search search, const struct entry *entry)
     return search.deny == NULL;
 }
 
+/* `principal` may be NULL. */
+static bool allows_principal(const struct search *search, const struct name *principal)
+{
+    if (principal == NULL) return false;
+    list_foreach (link, &principal->entries)
+        if (allows_some_name(*search, container_of(link, struct entry, in_principal))) return true;
+    return false;
+}
+
 bool acl_index_allows_any(const struct acl_index *index, const struct acl_query *query)
 {
     struct search search = search_begin(index, query);
-    for (uint32_t i = 0; i < ARRAY_SIZE(search.principals); i++) {
-        if (search.principals[i] == NULL) continue;
-        list_foreach (link, &search.principals[i]->entries)
-            if (allows_some_name(search, container_of(link, struct entry, in_principal)))
-                return true;
+    for (uint32_t i = 0; i < ARRAY_SIZE(search.principals); i++)
+        if (allows_principal(&search, search.principals[i])) return true;
+    for (struct view rest = query->groups, name; acl_groups_next(&rest, &name);)
+        if (allows_principal(&search, find_principal(index, VIEW(ACL_GROUP_TYPE), name)))
+            return true;
+    return false;
+}
+
+bool acl_index_group_denies_any(const struct acl_index *index, const struct acl_query *query)
+{
+    struct search search = {.index = index, .query = query};
+    list_foreach (link, &index->group_denials) {
+        const struct entry *entry = container_of(link, struct entry, in_index);
+        if (entry->type == query->resource_type) search_group_entry(&search, entry);
+        if (search.deny != NULL) return true;
     }
     return false;
 }

@@ -2,10 +2,11 @@
  * StandardAuthorizer on them.
  *
  * A decision takes one hash lookup for each distinct prefix length in use and a few more, and then
- * visits only the ACLs of that principal on that resource. Pure. Thread: the owner's. */
+ * visits only the ACLs of that principal on that resource. For a login with groups, it also visits
+ * the ACLs of all groups on that resource. Pure. Thread: the owner's. */
 #pragma once
 
-#include "core/acl/acl.h"
+#include "core/acl/acl_groups.h"
 
 enum acl_family { ACL_NO_HOST, ACL_ANY_HOST, ACL_IPV4, ACL_IPV6 };
 
@@ -18,6 +19,7 @@ struct acl_network {
 
 struct acl_query {
     struct view principal_type, principal_name;
+    struct view groups; /* See acl_groups.h. */
     struct acl_network address;
     int8_t operation;
     int8_t resource_type;
@@ -55,5 +57,9 @@ enum acl_result acl_index_decide(const struct acl_index *index,
                                  struct access_control_entry_record *deciding);
 
 /* Does an ACL for exactly this operation, or ALL, allow it on some name that no DENY covers? The
- * query's name is ignored. O(ACLs of the principal). */
+ * query's name is ignored. O(ACLs of the principal and its groups). */
 bool acl_index_allows_any(const struct acl_index *index, const struct acl_query *query);
+
+/* Does a DENY ACL of one of the query's groups forbid the operation on some name? The query's name
+ * is ignored. O(DENY ACLs of all groups). */
+bool acl_index_group_denies_any(const struct acl_index *index, const struct acl_query *query);

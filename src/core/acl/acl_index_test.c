@@ -7,7 +7,12 @@
 #define PICK(array) ((array)[pick(ARRAY_SIZE(array))])
 
 static const char *const names[] = {"*", "a", "ab", "abc", "b", "*a"};
-static const char *const principals[] = {"User:a", "User:b", "User:*", "Group:a", "Group:*"};
+static const char *const principals[] = {"User:a",  "User:b",   "User:*",  "Group:a",
+                                         "Group:*", "Group:ab", "Group:c", "group:a"};
+static const char *const groups[] = {"Group:c",      "Group:ab", "Group:*",
+                                     "Group:zzzzzz", "Group:a",  "Group:b"};
+#define UNKNOWN UINT32_MAX
+static uint32_t member_of; /* Bit n for groups[n], or UNKNOWN. */
 static const int8_t operations[] = {ACL_READ, ACL_WRITE, ACL_DESCRIBE, ACL_ALTER_CONFIGS,
                                     ACL_DESCRIBE_CONFIGS};
 
@@ -53,6 +58,39 @@ static bool has_operation(const struct access_control_entry_record *acl, int8_t 
            (acl->permission_type == ACL_ALLOW && implied == operation);
 }
 
+static bool applies_to_groups(const struct access_control_entry_record *acl)
+{
+    if (member_of == UNKNOWN && acl->permission_type == ACL_ALLOW) return false;
+    for (uint32_t i = 0; i < ARRAY_SIZE(groups); i++)
+        if ((member_of >> i & 1) && view_is(acl->principal, groups[i])) return true;
+    return false;
+}
+
+static struct view pick_groups(struct arena *arena)
+{
+    struct view chosen[ARRAY_SIZE(groups)];
+    uint32_t chosen_count = 0;
+    member_of = pick(3) == 0 ? 0 : pick(1U << ARRAY_SIZE(groups));
+    if (pick(6) == 0) member_of = UNKNOWN;
+    for (uint32_t i = 0; i < ARRAY_SIZE(groups); i++)
+        if (member_of >> i & 1)
+            chosen[chosen_count++] = view_of_string(groups[i] + strlen("Group:"));
+    if (member_of == UNKNOWN) return ACL_GROUPS_UNKNOWN;
+    return acl_groups_checked(acl_groups_of(arena, chosen, chosen_count));
+}
+
+static bool scan_group_denials(const struct acl_query *query)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        const struct access_control_entry_record *acl = &model[i].acl;
+        if (acl->resource_type == query->resource_type && acl->permission_type == ACL_DENY &&
+            applies_to_groups(acl) && has_operation(acl, query->operation) &&
+            (model[i].host->clients >> query->address.bytes[3] & 1))
+            return true;
+    }
+    return false;
+}
+
 static enum acl_result scan(const struct acl_query *query, const char *principal)
 {
     enum acl_result result = ACL_NONE_FOUND;
@@ -61,7 +99,9 @@ static enum acl_result scan(const struct acl_query *query, const char *principal
         if (acl->resource_type != query->resource_type || !covers(acl, query->resource_name))
             continue;
         if (result == ACL_NONE_FOUND) result = ACL_NONE_MATCHED;
-        if (!view_is(acl->principal, principal) && !view_is(acl->principal, "User:*")) continue;
+        if (!view_is(acl->principal, principal) && !view_is(acl->principal, "User:*") &&
+            !applies_to_groups(acl))
+            continue;
         if (!(model[i].host->clients >> query->address.bytes[3] & 1) ||
             !has_operation(acl, query->operation))
             continue;
@@ -91,7 +131,7 @@ static void change(struct acl_index *index)
     count += acl_index_add(index, acl, host->network);
 }
 
-static enum acl_result compare(const struct acl_index *index)
+static enum acl_result compare(const struct acl_index *index, struct view login_groups)
 {
     /* Each name of an ACL, a name below each, and an unrelated one. */
     static const char *const resources[] = {"",   "a",   "ab",   "abc", "b",   "*a", "*z",
@@ -102,6 +142,7 @@ static enum acl_result compare(const struct acl_index *index)
         .address = {ACL_IPV4, 32, {10, 0, 0, (uint8_t)pick(8)}},
           .resource_type = ACL_TOPIC
     };
+    query.groups = login_groups;
     query.operation = PICK(operations);
     query.resource_name = view_of_string(PICK(resources));
     assert_true(acl_split(view_of_string(principal), &query.principal_type, &query.principal_name));
@@ -111,6 +152,7 @@ static enum acl_result compare(const struct acl_index *index)
         assert_true(covers(&deciding, query.resource_name));
         assert_int_equal(deciding.permission_type, result == ACL_DENIED ? ACL_DENY : ACL_ALLOW);
     }
+    assert_int_equal(acl_index_group_denies_any(index, &query), scan_group_denials(&query));
     bool any = false;
     query.operation = ACL_WRITE;
     for (size_t i = 0; i < ARRAY_SIZE(resources); i++) {
@@ -131,12 +173,26 @@ static void test_random_changes_with_failing_allocations(void **state)
     for (uint32_t i = 0; i < 50000; i++) {
         mem.fail_in = pick(8);
         change(index);
-        seen[compare(index)]++;
+        mem.fail_in = -1;
+        struct arena arena;
+        arena_init(&arena, &mem.mem, 0);
+        seen[compare(index, pick_groups(&arena))]++;
+        arena_free(&arena);
     }
     for (size_t i = 0; i < ARRAY_SIZE(seen); i++)
         assert_true(seen[i] > 500);
     assert_null(acl_index_free(index));
     assert_int_equal(mem_used(&mem.mem), 0);
+}
+
+static void test_an_invalid_list_of_groups_is_unknown(void **state)
+{
+    const struct view lists[] = {VIEW("a"), VIEW("a\0b"), VIEW("b\0a\0"), VIEW("a\0\0b\0"),
+                                 ACL_GROUPS_UNREAD};
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+        assert_true(view_equal(acl_groups_checked(lists[i]), ACL_GROUPS_UNKNOWN));
+    assert_false(acl_groups_known(acl_groups_of(NULL, &VIEW("a\0b"), 1)));
+    assert_false(acl_groups_contain(ACL_GROUPS_UNKNOWN, VIEW("")));
 }
 
 static void test_names(void **state)
@@ -157,6 +213,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_random_changes_with_failing_allocations),
+        cmocka_unit_test(test_an_invalid_list_of_groups_is_unknown),
         cmocka_unit_test(test_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

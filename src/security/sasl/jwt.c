@@ -150,6 +150,7 @@ struct jwt_validator *jwt_validator_open(struct sasl_settings *settings)
 {
     struct jwt_validator *out = arena_get(settings->arena, sizeof(*out));
     if (out == NULL) return NULL;
+    jwt_groups_open(settings, out);
     strimzi_apply(settings, &out->strimzi);
     if (!sasl_settings_valid(settings)) return NULL;
     if (!wants_verification(settings)) {
@@ -283,6 +284,7 @@ const char *jwt_validate(const struct jwt_validator *validator,
         subject = config_trim(subject);
     if (config_trim(subject).size == 0) return "the subject claim is missing or blank";
     exchange->user = sasl_copy(&exchange->arena, subject);
+    exchange->groups = jwt_groups(validator, jwt, &exchange->arena);
     exchange->expiry_wall_ms = jwt_time_ms(jwt, "exp");
     return validate_times(validator, jwt, exchange->wall_ms);
 }

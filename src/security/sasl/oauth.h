@@ -49,14 +49,25 @@ struct jwt_validator {
     struct view audiences, issuer, required_scope; /* Empty: any. */
     int64_t skew_ms;
     struct strimzi_rules strimzi;
+    struct view groups_claim; /* Empty: groups are not read. */
+    bool groups_optional;     /* A token without that claim is in no group. */
 };
 
 struct jwt_validator *jwt_validator_open(struct sasl_settings *settings);
 
-/* Sets the exchange's `user` and `expiry_wall_ms`, or its `message` to the error JSON. */
+/* Sets the exchange's `user`, `groups` and `expiry_wall_ms`, or its `message` to the error JSON. */
 const char *jwt_validate(const struct jwt_validator *validator,
                          const struct jwt *jwt,
                          struct sasl_exchange *exchange);
+
+/* ---- jwt_groups.c ---- */
+
+void jwt_groups_open(struct sasl_settings *settings, struct jwt_validator *out);
+
+/* The groups of a valid token, as in core/acl/acl_groups.h; constant or in the arena. */
+struct view jwt_groups(const struct jwt_validator *validator,
+                       const struct jwt *jwt,
+                       struct arena *arena);
 
 /* ---- strimzi.c ---- */
 

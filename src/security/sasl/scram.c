@@ -1,6 +1,7 @@
 /* scram.c - SCRAM-SHA-256 and SCRAM-SHA-512 (RFC 5802), with Kafka's tokenauth extension.
  *
  * As in Kafka there is no channel binding and no SASLprep. */
+#include "core/acl/acl_groups.h"
 #include "security/sasl/inside.h"
 
 #define EXTENSIONS_MAX 16
@@ -105,6 +106,7 @@ static void find_credential(struct sasl_exchange *exchange, struct view name)
         return;
     }
     exchange->user = token ? credential->owner : name;
+    if (token) exchange->groups = ACL_GROUPS_UNREAD;
     if (credential->iterations < SCRAM_ITERATIONS_MIN)
         scram->invalid = "the credential has fewer than 4096 iterations";
 }
