@@ -204,6 +204,7 @@ struct backup_state {
     /* What its authorizer does with a topic that no ACL covers. Neither: unknown, or it has none.
      */
     bool denies_by_default, allows_by_default;
+    bool denies_groups;  /* `acls` has a DENY for a Group:NAME, and the cluster has enforced it. */
     bool has_authorizer; /* Not stored: the ACLs were read from one. */
 };
 

@@ -145,6 +145,7 @@ static const struct member state_members[] = {
     LIST("producers", state, producers, producer),
     LIST("groups", state, groups, group),
     LIST("acls", state, acls, acl),
+    OPTIONAL("deniesGroups", state, denies_groups, BOOLEAN),
     LIST("quotas", state, quotas, quota),
     LIST("selection", state, selection, pair),
     LIST("departed", state, departed, departed),

@@ -3,6 +3,7 @@
 
 #include "base/map.h"
 #include "copy/cluster/cluster_source.h"
+#include "copy/cluster/default_access.h"
 #include "copy/cluster/freshness.h"
 #include "copy/rename.h"
 #include "copy/selection.h"
@@ -235,11 +236,24 @@ const struct describe_acls_response *capture_describe_acls(struct brokers *broke
     return brokers_ask(brokers, -1, &wire_describe_acls_request, &request, 3);
 }
 
+static enum copy_result note_group_denials(struct brokers *brokers, struct backup_state *state)
+{
+    backup_foreach (acl, state->acls) {
+        if (acl->permission != ACL_DENY || !acl_groups_is_principal(acl->principal)) continue;
+        struct default_access access;
+        enum copy_result result = default_access_read(brokers, &access);
+        state->denies_groups = access.group_readers != ACL_READERS_NONE;
+        return result;
+    }
+    return COPY_OK;
+}
+
 enum copy_result capture_acls(struct brokers *brokers,
                               struct arena *arena,
                               struct backup_state *state)
 {
     state->acls.count = 0;
+    state->denies_groups = false;
     if (selection_skips(brokers->job, "acls") ||
         !talk_offers(&brokers->talk, &wire_describe_acls_request))
         return COPY_OK;
@@ -258,6 +272,7 @@ enum copy_result capture_acls(struct brokers *brokers,
                                      in->permission_type};
             *BACKUP_ADD(arena, state->acls) = acl;
         }
+    if (response->error_code == KAFKA_NONE) return note_group_denials(brokers, state);
     return brokers_check(brokers, response->error_code, VIEW_NULL,
                          "read the ACLs (--skip acls leaves them out)");
 }

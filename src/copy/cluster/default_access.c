@@ -20,10 +20,11 @@ static enum default_access_rule rule_of(const topic_configs *result)
 enum copy_result default_access_read(struct brokers *brokers, struct default_access *out)
 {
     struct arena *arena = &brokers->talk.arena;
-    struct view keys[] = {VIEW(ACL_DEFAULT_CONFIG), VIEW(ACL_DEFAULT_CALLER_KEY)};
+    struct view keys[] = {VIEW(ACL_DEFAULT_CONFIG), VIEW(ACL_DEFAULT_CALLER_KEY),
+                          VIEW(ACL_DEFAULT_READERS_KEY)};
     const struct metadata_response *metadata = brokers->talk.metadata;
     enum copy_result result = COPY_RETRY;
-    *out = (struct default_access){DEFAULT_ACCESS_DENY, VIEW_EMPTY};
+    *out = (struct default_access){DEFAULT_ACCESS_DENY, VIEW_EMPTY, ACL_READERS_NONE};
     backup_foreach (broker, metadata->brokers) {
         struct describe_configs_request_describe_configs_resource resource = {
             RESOURCE_BROKER, sasl_format(arena, "%d", broker->node_id),
@@ -36,6 +37,10 @@ enum copy_result default_access_read(struct brokers *brokers, struct default_acc
         struct view caller = brokers_config(response->results.items, VIEW(ACL_DEFAULT_CALLER_KEY));
         if (caller.size > 0) out->caller = backup_copy(arena, caller);
         out->rule = MAX(out->rule, rule_of(response->results.items));
+        enum acl_group_readers readers = acl_groups_readers_of(
+            brokers_config(response->results.items, VIEW(ACL_DEFAULT_READERS_KEY)));
+        out->group_readers =
+            result == COPY_OK && readers != out->group_readers ? ACL_READERS_SOME : readers;
         result = COPY_OK;
     }
     return result;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "copy/cluster/brokers.h"
+#include "core/acl/acl_groups.h"
 
 struct default_access {
     /* If the brokers differ, the last of these counts. */
@@ -11,6 +12,7 @@ struct default_access {
         DEFAULT_ACCESS_ALLOW
     } rule;
     struct view caller; /* This command's principal, in the client's arena; or empty. */
+    enum acl_group_readers group_readers;
 };
 
 /* Asks each broker. COPY_RETRY: none has responded. */

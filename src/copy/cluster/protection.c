@@ -5,7 +5,7 @@
 
 #include "base/sort.h"
 #include "copy/selection.h"
-#include "core/acl/acl.h"
+#include "core/acl/acl_groups.h"
 #include "security/sasl/text.h"
 
 #define MARKER_PRINCIPAL "User:__dohle_copy"
@@ -41,6 +41,15 @@ bool protection_any_covers(const struct backup_state *state, struct view topic)
 {
     backup_foreach (acl, state->acls)
         if (protection_covers(acl, topic)) return true;
+    return false;
+}
+
+bool protection_denies_group(const struct backup_state *source, struct view topic)
+{
+    backup_foreach (acl, source->acls)
+        if (acl->permission == ACL_DENY && acl_groups_is_principal(acl->principal) &&
+            protection_covers(acl, topic))
+            return true;
     return false;
 }
 

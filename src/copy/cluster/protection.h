@@ -34,3 +34,6 @@ struct backup_state protection_for(struct brokers *to,
 /* Warns that a copy was restricted, or that it may be open because a default is unknown. */
 void protection_warn_restricted(struct copy_job *job, struct view topic);
 void protection_warn_unknown(struct copy_job *job, struct view topic);
+
+/* Whether a DENY ACL for a Group:NAME covers the topic. */
+bool protection_denies_group(const struct backup_state *source, struct view topic);

@@ -180,6 +180,14 @@ static enum copy_result read_source_acls(struct mirror *mirror,
     return mirror_of_source(mirror, result);
 }
 
+static bool denies_new_topic_to_group(const struct mirror *mirror)
+{
+    backup_foreach (topic, mirror->topics)
+        if (is_new(topic) && protection_denies_group(&mirror->source, topic->source->name))
+            return true;
+    return false;
+}
+
 /* With --topic or --rename the operator grants the access, unless a copy would be open to all. */
 static enum copy_result protect_new_copies(struct mirror *mirror)
 {
@@ -193,6 +201,8 @@ static enum copy_result protect_new_copies(struct mirror *mirror)
     if (result != COPY_OK || !mirror->local.has_authorizer) return result;
     result = default_access_read(&mirror->to, &here);
     if (result == COPY_OK) result = read_source_acls(mirror, here.rule, &source);
+    if (result == COPY_OK && denies_new_topic_to_group(mirror))
+        result = restore_check_group_denials(&mirror->to, &mirror->source);
     backup_foreach (topic, mirror->topics) {
         if (result != COPY_OK || !is_new(topic)) continue;
         enum default_access_rule from = protection_any_covers(&mirror->source, topic->source->name)
@@ -333,15 +343,21 @@ static enum copy_result copy_acls(struct mirror *mirror)
     protection_sort(source);
     protection_sort(local);
     struct backup_state missing = subtract_acls(mirror, source, local);
+    enum copy_result enforced = restore_check_group_denials(&mirror->to, source);
     const struct backup_state none = {0};
     if (mirror->promoted_count > 0) {
-        result = protect_uncovered(mirror, &none);
+        result = enforced == COPY_OK ? protect_uncovered(mirror, &none) : enforced;
         return result == COPY_OK ? copy_topic_acls(mirror, &missing) : result;
     }
+    /* While exceptions would be ignored, it only adds DENY entries. */
+    while (enforced != COPY_OK && missing.acls.count > 0 &&
+           missing.acls.items[missing.acls.count - 1].permission == ACL_ALLOW)
+        missing.acls.count--;
     struct backup_state extra;
     result = find_extra_acls(mirror, &extra);
     if (result != COPY_OK) return result;
-    bool deletes = selection_matches(&mirror->job->options.delete_extra, VIEW("acls"));
+    bool deletes =
+        enforced == COPY_OK && selection_matches(&mirror->job->options.delete_extra, VIEW("acls"));
     if ((missing.acls.count > 0 && mirrors_another_cluster(mirror)) ||
         (deletes && extra.acls.count > 0 && refuses_deletion(mirror)))
         return COPY_FAILED;
@@ -352,6 +368,7 @@ static enum copy_result copy_acls(struct mirror *mirror)
         extra.acls.count -= count;
         result = delete_acls(&mirror->to, &extra.acls.items[extra.acls.count], count);
     }
+    if (result == COPY_OK) result = enforced;
     if (result != COPY_OK) return result;
     if (extra.acls.count > mirror->extra_acls)
         copy_warn(

@@ -122,3 +122,7 @@ struct talk_question restore_group_request(const struct backup_group *part, stru
 
 /* A step whose context is a struct brokers. */
 MUST_USE enum copy_result restore_check_administrator(void *context);
+
+/* Fails if the cluster would ignore a group's DENY ACL that the source of `state` has enforced. */
+MUST_USE enum copy_result restore_check_group_denials(struct brokers *brokers,
+                                                      const struct backup_state *state);

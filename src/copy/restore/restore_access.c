@@ -1,6 +1,7 @@
 /* restore_access.c - adds a restore point's ACLs and quotas to those of the cluster. */
 #include "broker/security/auth.h"
 #include "copy/cluster/capture.h"
+#include "copy/cluster/default_access.h"
 #include "copy/cluster/protection.h"
 #include "copy/restore/restore.h"
 #include "gen/alter_client_quotas_request.h"
@@ -69,6 +70,20 @@ enum copy_result restore_check_administrator(void *context)
     return COPY_FAILED;
 }
 
+enum copy_result restore_check_group_denials(struct brokers *brokers,
+                                             const struct backup_state *state)
+{
+    struct default_access here;
+    if (!state->denies_groups) return COPY_OK;
+    enum copy_result result = default_access_read(brokers, &here);
+    if (result != COPY_OK || here.group_readers == ACL_READERS_ALL) return result;
+    (void)copy_fail(
+        brokers->job,
+        "this cluster would ignore the source's DENY ACLs for groups; set %s on each of its brokers, or use --skip acls",
+        ACL_GROUPS_CONFIG);
+    return COPY_FAILED;
+}
+
 enum copy_result restore_check_access(void *context)
 {
     struct restore *restore = context;
@@ -77,6 +92,8 @@ enum copy_result restore_check_access(void *context)
     if (result != COPY_OK || restore->state.acls.count == 0) return result;
     const struct describe_acls_response *response = capture_describe_acls(&restore->brokers);
     if (response == NULL) return COPY_RETRY;
+    if (response->error_code == KAFKA_NONE)
+        return restore_check_group_denials(&restore->brokers, &restore->state);
     return brokers_check(&restore->brokers, response->error_code, response->error_message,
                          "restore the ACLs (--skip acls leaves them out)");
 }
@@ -130,6 +147,9 @@ enum copy_result restore_protect_topics(void *context)
         bool was_restricted =
             state->denies_by_default || protection_any_covers(&restore->access, topic->name);
         if (was_restricted && here.rule == DEFAULT_ACCESS_ALLOW) {
+            if (protection_denies_group(&restore->access, topic->name))
+                result = restore_check_group_denials(to, state);
+            if (result != COPY_OK) break;
             struct backup_state wanted = protection_for(to, &restore->access, topic, here.caller);
             protection_warn_restricted(restore->job, topic->target);
             result = restore_create_acls(to, &wanted);
