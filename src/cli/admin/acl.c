@@ -5,12 +5,15 @@
 
 #include "broker/security/authorizer.h"
 #include "cli/client/talk_open.h"
+#include "core/acl/acl_default.h"
 #include "gen/create_acls_request.h"
 #include "gen/create_acls_response.h"
 #include "gen/delete_acls_request.h"
 #include "gen/delete_acls_response.h"
 #include "gen/describe_acls_request.h"
 #include "gen/describe_acls_response.h"
+#include "gen/describe_configs_request.h"
+#include "gen/describe_configs_response.h"
 #include "text/json_writer.h"
 #include "text/table.h"
 
@@ -126,12 +129,45 @@ static void warn_if_ineffective(struct cli *cli, const struct access_control_ent
             cli,
             "* is a wildcard only as a whole literal name; for a prefix, omit it and use --prefixed");
     if ((acl->resource_type == ACL_TOPIC && memchr(name.data, ',', name.size) != NULL) ||
-        memmem(acl->principal.data, acl->principal.size, ",User:", 6) != NULL)
+        memmem(acl->principal.data, acl->principal.size, ",User:", 6) != NULL ||
+        memmem(acl->principal.data, acl->principal.size, ",Group:", 7) != NULL)
         cli_warn(cli, "a comma is part of the name; add one ACL for each principal and topic");
     if (authorizer_network(acl->host).family == ACL_NO_HOST)
         cli_warn(cli, "the host is not an IP address or CIDR block, so this ACL matches no client");
-    if (acl->principal.size < 5 || memcmp(acl->principal.data, "User:", 5) != 0)
+    if (view_is(acl->principal, "Group:*"))
+        cli_warn(cli, "Group:* is not a wildcard; for everyone, use User:*");
+    if (!acl_groups_is_principal(acl->principal) &&
+        (acl->principal.size < 5 || memcmp(acl->principal.data, "User:", 5) != 0))
         cli_warn(cli, "clients authenticate as User:NAME, and the type is case-sensitive");
+}
+
+/* Warns unless every broker applies the ACLs of groups. Silent if it cannot find out. */
+static void warn_about_group_readers(struct talk *talk)
+{
+    struct view keys[] = {VIEW(ACL_DEFAULT_CALLER_KEY), VIEW(ACL_DEFAULT_READERS_KEY)};
+    char name[12];
+    if (talk->metadata == NULL || talk->metadata->brokers.count <= 0) return;
+    int32_t id = talk->metadata->brokers.items[0].node_id;
+    (void)snprintf(name, sizeof(name), "%d", id);
+    struct describe_configs_request_describe_configs_resource broker = {
+        IMAGE_RESOURCE_BROKER, view_of_string(name), .configuration_keys.items = keys,
+        .configuration_keys.count = ARRAY_SIZE(keys)};
+    struct describe_configs_request request = {.resources.items = &broker, .resources.count = 1};
+    const struct describe_configs_response *response =
+        talk_try(talk, TALK_BROKER(id),
+                 &(struct talk_question){&wire_describe_configs_request, &request, 4, NULL});
+    if (response == NULL || response->results.count != 1) return;
+    const struct describe_configs_response_describe_configs_result *result =
+        response->results.items;
+    if (result->error_code != KAFKA_NONE) return;
+    for (int32_t i = 0; i < result->configs.count; i++)
+        if (view_is(result->configs.items[i].name, ACL_DEFAULT_READERS_KEY) &&
+            acl_groups_readers_of(result->configs.items[i].value) == ACL_READERS_ALL)
+            return;
+    cli_warn(
+        talk->cli,
+        "ACLs for a group need %s on every broker; without it, clients authenticate as User:NAME only",
+        ACL_GROUPS_CONFIG);
 }
 
 static int add(struct talk *talk, const struct acls *acls)
@@ -167,6 +203,8 @@ static int add(struct talk *talk, const struct acls *acls)
         else if (code == CLI_OK)
             code = fail(talk, "CreateAcls", result->error_code, result->error_message);
     }
+    if (code == CLI_OK && acl_groups_is_principal(acls->items->principal))
+        warn_about_group_readers(talk);
     return code;
 }
 
@@ -348,7 +386,7 @@ const struct cli_command command_acl_add = {
     .arguments = CHANGE_ARGUMENTS,
     .about =
         "Adds an ACL for each operation on each resource.\n\n"
-        "PRINCIPAL is User:NAME, or User:* for everyone. OPERATIONS is a comma-separated list of all, read, write, create, delete, alter, describe, cluster-action, describe-configs, alter-configs, idempotent-write, create-tokens, describe-tokens and two-phase-commit.\n\n"
+        "PRINCIPAL is User:NAME, User:* for everyone, or Group:NAME for the logins whose token lists that group. OPERATIONS is a comma-separated list of all, read, write, create, delete, alter, describe, cluster-action, describe-configs, alter-configs, idempotent-write, create-tokens, describe-tokens and two-phase-commit.\n\n"
         "RESOURCE is topic:NAME, group:NAME, transactional-id:NAME, delegation-token:ID, user:PRINCIPAL or cluster. The name * means every resource of its type.",
     .options = change_options,
     .words_min = 3,
@@ -356,6 +394,8 @@ const struct cli_command command_acl_add = {
     .run = run_add,
     .examples = "# Let alice consume a topic as a member of a group.\n"
                 "dohle acl add User:alice read topic:orders group:billing\n"
+                "# Let the members of an identity provider's group read a topic.\n"
+                "dohle acl add Group:analysts read topic:orders\n"
                 "# Let bob produce to every topic whose name begins with \"logs-\".\n"
                 "dohle acl add User:bob write topic:logs- --prefixed",
 };

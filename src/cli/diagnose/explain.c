@@ -18,18 +18,18 @@ static bool append(char *path, const char *text)
     return true;
 }
 
-/* Ask for `/explain/WHAT/WORD...` with the command's words. */
-static int ask(struct cli *cli, const char *what, uint32_t words)
+/* Ask for `/explain/WHAT/WORD...`. */
+static int ask_with(struct cli *cli, const char *what, const char *const *words, uint32_t count)
 {
     char path[ASK_PATH_BYTES] = "";
     struct ask_target target;
     enum cli_exit code = ask_where(cli, &target);
     if (code != CLI_OK) return (int)code;
     (void)snprintf(path, sizeof(path), "/explain/%s%s", cli_has(cli, "json") ? "" : "text/", what);
-    for (uint32_t i = 0; i < words; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         bool fits = strlen(path) + 2 < sizeof(path);
         if (fits) (void)snprintf(path + strlen(path), 2, "/");
-        if (!fits || !append(path, cli->words[i]))
+        if (!fits || !append(path, words[i]))
             return cli_fail(cli, CLI_USAGE, "the ids are too long");
     }
     int status = ask_get(&target, path, &cli->out);
@@ -49,6 +49,11 @@ static int ask(struct cli *cli, const char *what, uint32_t words)
         return CLI_FAILED;
     }
     return status == 200 ? CLI_OK : CLI_FAILED;
+}
+
+static int ask(struct cli *cli, const char *what, uint32_t count)
+{
+    return ask_with(cli, what, cli->words, count);
 }
 
 static int run_member(struct cli *cli)
@@ -145,12 +150,24 @@ const struct cli_command command_explain_broker = {
 
 static int run_access(struct cli *cli)
 {
-    cli->words[3] = cli_has(cli, "host") ? cli_value(cli, "host") : "127.0.0.1";
-    return ask(cli, "access", 4);
+    /* More words than these would not fit in the path. */
+    const char *words[ASK_PATH_BYTES] = {cli->words[0], cli->words[1], cli->words[2]};
+    uint32_t count = 3;
+    words[count++] = cli_has(cli, "host") ? cli_value(cli, "host") : "127.0.0.1";
+    if (cli_has(cli, "unknown-groups") && cli_has(cli, "member-of"))
+        return cli_fail(cli, CLI_USAGE, "--unknown-groups cannot be used with --member-of");
+    if (cli_has(cli, "unknown-groups")) words[count++] = "unknown-groups";
+    if (cli_has(cli, "member-of")) words[count++] = "member-of";
+    for (int at = 0;
+         count < ARRAY_SIZE(words) && (words[count] = cli_next(cli, "member-of", &at)) != NULL;)
+        count++;
+    return ask_with(cli, "access", words, count);
 }
 
 static const struct cli_option access_options[] = {
     CLI_OPTION("host", 0, "ADDRESS", "The client's IP address (default: 127.0.0.1)."),
+    CLI_OPTION("member-of", 0, "NAME", "A group that the login's token lists. May be repeated."),
+    CLI_FLAG("unknown-groups", 0, "The login's groups are unknown, as with a delegation token."),
     ASK_OPTIONS,
     CLI_FLAG("json", 0, "Print one line of JSON."),
     CLI_OPTIONS_END,

@@ -20,6 +20,7 @@
 #include "cli/log/log_journals.h"
 #include "cli/node/start.h"
 #include "cli/tier/session.h"
+#include "core/acl/acl_groups.h"
 #include "core/metadata/feature.h"
 #include "io/posix/posix.h"
 #include "registry/takeover.h"
@@ -127,6 +128,39 @@ static void check_replicas(struct migration *m)
                alone);
 }
 
+/* The settings name the claim, with or without a listener's prefix. */
+static bool names_groups_claim(struct migration *m)
+{
+    for (uint32_t i = 0; i < m->settings.given.count; i++) {
+        const struct property *given = &m->settings.given.items[i];
+        const struct config_def *def = config_resolve(CONFIG_BROKER, given->name);
+        if (def != NULL && view_is(config_name(def), ACL_GROUPS_CONFIG) && given->value.size > 0)
+            return true;
+    }
+    return false;
+}
+
+static void check_group_acls(struct migration *m)
+{
+    if (!names_groups_claim(m) && acl_groups_readers(m->node.image) == ACL_READERS_NONE) return;
+    for (const struct image_object *object = NULL;
+         (object = image_next(m->node.image, IMAGE_ACL, object)) != NULL;) {
+        struct access_control_entry_record acl;
+        char principal[256];
+        char resource[256];
+        acl_decode(object, &acl);
+        if (!acl_groups_is_principal(acl.principal)) continue;
+        REPORT(m, WARN,
+               "only Dohle applies the ACL %s %s %s %s:%s%s; on Kafka, the group's members %s",
+               acl_name(ACL_PERMISSIONS, acl.permission_type),
+               say_bytes(acl.principal, principal, sizeof(principal)),
+               acl_name(ACL_OPERATIONS, acl.operation), acl_name(ACL_TYPES, acl.resource_type),
+               say_bytes(acl.resource_name, resource, sizeof(resource)),
+               acl.pattern_type == ACL_PREFIXED ? " (prefixed)" : "",
+               acl.permission_type == ACL_ALLOW ? "need ACLs of their own" : "are not denied this");
+    }
+}
+
 static void check_metadata(struct migration *m)
 {
     const char *path = m->settings.log_dirs[m->settings.metadata_dir];
@@ -148,6 +182,7 @@ static void check_metadata(struct migration *m)
         settings_value(&m->settings, "authorizer.class.name").size == 0)
         REPORT(m, WARN,
                "the cluster has ACLs, but without authorizer.class.name this node enforces none");
+    check_group_acls(m);
     check_replicas(m);
 }
 
