@@ -6,7 +6,7 @@ import kmsg
 from cases import CASES, DENIALS, IDEMPOTENT, TOPIC_ID, produce, streams_join, t
 from dohle import ROOT
 from nodes import wait_for
-from secured import OPERATIONS, Secured, acl, errors, values
+from secured import OPERATIONS, Secured, errors, values
 
 TABLE = {row["name"]: row for row in json.loads((ROOT / "schema/apis.json").read_text())}
 SERVED = {*TABLE, "ApiVersions"}
@@ -61,7 +61,7 @@ def join(cluster, api, body):
 def prepare(cluster, apis):
     """Returns the id of topic t."""
     topic_id = cluster.create_topic("t", replicas=1, configs={"retention.ms": -1})  # The records have an old timestamp.
-    cluster.grant(*(acl(user, permission) for permissions, user in USERS.items() for permission in sorted(permissions)))
+    cluster.grant(*(each for permissions, user in USERS.items() for each in cluster.acls_for(user, permissions)))
     cluster.until_accepted("Produce", 9, produce())
     cluster.until_accepted("InitProducerId", 4, IDEMPOTENT)
     cluster.until_accepted("FindCoordinator", 3, {"Key": "g"})
@@ -107,10 +107,10 @@ def as_expected(case, denial, response):
     return not denied and all(repr(name) in text for name in case.needs.values() if isinstance(name, str))
 
 
-def run(apis=SERVED, settings=None, **nodes):
+def run(apis=SERVED, settings=None, cluster_class=Secured, **nodes):
     """Returns the error codes and authorized operations of each request by its label, and a list of unexpected results."""
     results, failures = {}, []
-    with Secured(USERS.values(), {**SETTINGS, **(settings or {})}, **nodes) as cluster:
+    with cluster_class(USERS.values(), {**SETTINGS, **(settings or {})}, **nodes) as cluster:
         topic_id = prepare(cluster.start(), apis)
         only_dohle = all(node.kind == "dohle" for node in cluster.nodes)  # Kafka's messages differ from request to request.
         for number, case in enumerate(CASES):

@@ -80,6 +80,10 @@ class Secured(Cluster):
         assert response["ErrorCode"] == 0, response
         return kmsg.response_of(api, version, response["ResponseData"])[1]
 
+    def acls_for(self, user, permissions):
+        """The ACLs that give a user exactly these permissions."""
+        return [acl(user, permission) for permission in sorted(permissions)]
+
     def grant(self, *acls):
         """Returns when the broker and the controller have these ACLs and all earlier metadata."""
         name = f"marker-{next(self.markers)}"
