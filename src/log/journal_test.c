@@ -93,10 +93,9 @@ static void one_commit_serves_all_partitions(void **state)
     fixture_free(f);
 }
 
-/* Nothing waits for this checkpoint, so a commit of the journal never competes with all of it. */
-static void a_timed_checkpoint_flushes_a_few_segments_at_a_time(void **state)
+/* The most segments that a timed checkpoint flushes at a time, if a sync takes `sync_ms`. */
+static uint64_t largest_slice(uint32_t sync_ms)
 {
-    (void)state;
     struct fixture *f = fixture_new(false);
     struct rig *rig = f->run.rig;
     struct log *logs[PARTITIONS];
@@ -106,17 +105,28 @@ static void a_timed_checkpoint_flushes_a_few_segments_at_a_time(void **state)
         rig_append(rig, logs[i], &(struct rig_batch){.count = 1, .value_bytes = SMALL_BYTES});
     rig_settle(rig);
     struct io_counts first = io_counts(rig->io);
-    int64_t until_ms = io_now_ms(rig->io) + 11000;
+    uint64_t largest = 0;
+    sim_node_slow_disk(f->run.node, 0, sync_ms);
+    int64_t until_ms = io_now_ms(rig->io) + 20000;
     while (io_now_ms(rig->io) < until_ms) {
         uint64_t files = io_counts(rig->io).commit_files;
         rig_turn(rig);
-        assert_in_range(io_counts(rig->io).commit_files - files, 0, 6);
+        largest = MAX(largest, io_counts(rig->io).commit_files - files);
         if (io_counts(rig->io).commit_files > files) expect_partitions_after_a_power_cut(f);
     }
     assert_true(list_empty(&f->run.log->directory->journal->segments));
     assert_int_equal(io_counts(rig->io).commit_files - first.commit_files, PARTITIONS);
     expect_partitions_after_a_power_cut(f);
     fixture_free(f);
+    return largest;
+}
+
+/* Nothing waits for this checkpoint, so a commit of the journal never competes with all of it. */
+static void a_timed_checkpoint_flushes_a_few_segments_at_a_time(void **state)
+{
+    (void)state;
+    assert_int_equal(largest_slice(100), 1);
+    assert_int_equal(largest_slice(500), 6); /* One at a time would take the whole interval. */
 }
 
 /* Two of these writes fill a commit, and eight the ring. */

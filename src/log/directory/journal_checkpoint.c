@@ -184,6 +184,15 @@ static void checkpoint_join(struct journal_committer *committer, int64_t now_ms)
         journal_ring_hurry(&journal->member);
 }
 
+/* Whether the running checkpoint can afford slices of one segment, which delay commits least. */
+static bool has_time(const struct journal_committer *committer, int64_t now_ms)
+{
+    const struct log_journal *journal = &committer->journal;
+    return now_ms < journal->oldest_ms + INTERVAL_MS / 2 && !journal->busy &&
+           journal->seal_position < journal->member.progress.header.start &&
+           !is_saturated(committer->directory) && !has_reached(committer, LEVEL_STARTS);
+}
+
 static int64_t checkpoint_continue(struct journal_committer *committer, int64_t now_ms)
 {
     struct journal_member *member = &committer->journal.member;
@@ -199,6 +208,8 @@ static int64_t checkpoint_continue(struct journal_committer *committer, int64_t 
         count = IO_SYNCS_AT_ONCE;
     else if (now_ms < committer->slice_ms && !is_saturated(committer->directory))
         return committer->slice_ms;
+    else if (has_time(committer, now_ms))
+        count = 1;
     committer->slice_running = checkpoint_flush(committer, count);
     committer->slice_ms = now_ms;
     if (committer->slice_running) return INT64_MAX;
