@@ -87,17 +87,16 @@ static bool may_send(const struct drive *drive)
     return !drive->ending && (limit == 0 || drive->sent < limit);
 }
 
-/* Closed loop: as many as the depth allows, in one send. */
+/* Closed loop: as many as the depth allows, in few sends. */
 static void fill(struct drive_link *link)
 {
     int64_t now_ns = drive_now_ns();
     uint32_t depth = link->follower ? 1 : link->drive->options->depth;
-    if (link->wants_out) return;
-    while (
-        may_send(link->drive) && link->sent - link->answered < depth &&
-        (link->out.size_bytes == 0 || link->out.size_bytes + link->frame.size <= DRIVE_BURST_BYTES))
+    while (!link->wants_out && may_send(link->drive) && link->sent - link->answered < depth) {
         queue(link, now_ns);
-    if (link->out.size_bytes > 0) flush(link);
+        if (link->out.size_bytes + link->frame.size > DRIVE_BURST_BYTES) flush(link);
+    }
+    if (!link->wants_out && link->out.size_bytes > 0) flush(link);
 }
 
 /* Open loop: the next request waits for its socket. It keeps its scheduled time, and copying a long
