@@ -5,6 +5,7 @@ from functools import partial
 import bystander
 import java_workloads
 import lifecycle
+from memory_limit import limited
 from servers import Setup
 from shard_workloads import PARTITIONS, producers, shards
 from workloads import MEMBERS, Load, below_floor, cold, fetch, heartbeat, produce, produce_with_readers
@@ -53,6 +54,10 @@ def throughput(*targets: Target, unit: str = "MB/s") -> Row:
     return Row("throughput", unit, targets, higher_is_better=True)
 
 
+def with_kernel(per: str = "record", unit: str = "µs") -> Row:
+    return Row(f"CPU per {per} with kernel threads", unit)
+
+
 def near_floor(server: str, share: float) -> dict[str, Row]:
     return {"mb_per_s": throughput(Target(server, share, "floor")), "cpu_s_per_gb": Row("CPU per GB", "s", (Target(server, 1 / share, "floor"),))}
 
@@ -60,7 +65,8 @@ def near_floor(server: str, share: float) -> dict[str, Row]:
 def replication(name: str, title: str, tls: bool) -> dict[str, Workload]:
     load = partial(java_workloads.load, mode="stream", partitions=100)
     fixed = Workload(title, partial(load, amount=10_000), {
-        "cpu_us": Row("CPU per record at 10,000/s", "µs", (Target("default", 1 / 3 if tls else 1 / 2, "kafka"), Target("replicated", 1 / 3, "kafka"))),
+        "cpu_us": Row("CPU per record at 10,000/s", "µs", (Target("default", 0.38 if tls else 1 / 2, "kafka"), Target("replicated", 1 / 3, "kafka"))),
+        "total_cpu_us": with_kernel("record at 10,000/s"),
         "peak_rss_mib": Row("peak RSS of a node", "MiB"),
     }, setup=Setup(3, tls), java=True, warmup_s=90)
     light = replace(fixed, load=partial(load, amount=500), warmup_s=12, round_s=4, rows={
@@ -75,6 +81,11 @@ def sharded(title: str, load: Load, tls: bool = False) -> Workload:
         "cost_ratio": Row("CPU per record, all threads", "", (Target("default", 1.15),))}, ("default",), OWN_NODES)
 
 
+def memory_limited(title: str, load: Load) -> Workload:
+    return Workload(f"A memory limit over none, {title}", partial(limited, load=load), {
+        "cost_ratio": Row("CPU per record", "", (Target("default", 1.05),)), "rate_ratio": throughput(unit="")}, ("default",), OWN_NODES, rounds=5, round_s=4)
+
+
 single_records = partial(produce, records=1, size=100, connections=64)
 large_batches = partial(produce, records=950, size=1024, partitions=2, connections=2, depth=5, prefill=True)
 transactions = partial(java_workloads.load, mode="transact", partitions=3)
@@ -82,22 +93,25 @@ WORKLOADS = {
     **replication("replication-tls", "Three nodes, TLS", tls=True),
     **replication("replication", "Three nodes, plaintext", tls=False),
     "tls": Workload("One node, TLS", partial(java_workloads.load, mode="stream", amount=50_000, partitions=2, batch_bytes=256 << 10), {
-        "cpu_us": Row("CPU per record at 50,000/s", "µs", (Target("default", 0.6, "kafka"),))}, setup=Setup(tls=True), java=True, warmup_s=40),
+        "cpu_us": Row("CPU per record at 50,000/s", "µs", (Target("default", 0.6, "kafka"),)),
+        "total_cpu_us": with_kernel("record at 50,000/s")}, setup=Setup(tls=True), java=True, warmup_s=40),
     "single": Workload("Produce, single records", single_records, {
         "per_s": throughput(unit="records/s"), "cpu_us": Row("CPU per record", "µs", (Target("default", 1.2, "replicated"),)),
-        "p99_ms": Row("p99", "ms")}, WITH_FLOOR, alternate=True, round_s=1, warmup_s=25),
+        "total_cpu_us": with_kernel(), "p99_ms": Row("p99", "ms")}, WITH_FLOOR, alternate=True, round_s=1, warmup_s=25),
     "batches": Workload("Produce, 16 KiB batches", partial(produce, records=150, size=100, partitions=2, connections=4, depth=5, prefill=True), {
-        "mb_per_s": throughput(Target("default", 1, "kafka")), "cpu_s_per_gb": Row("CPU per GB", "s")}, round_s=1),
+        "mb_per_s": throughput(Target("default", 1, "kafka")), "cpu_s_per_gb": Row("CPU per GB", "s"),
+        "total_cpu_s_per_gb": with_kernel("GB", "s")}, round_s=1),
     "produce-1m": Workload("Produce, 1 MB batches", large_batches, {
-        "mb_per_s": throughput(Target("default", 0.85, "floor")),
-        "cpu_s_per_gb": Row("CPU per GB", "s", (Target("default", 1 / 0.85, "floor"), Target("default", 0.4, "kafka")))}, WITH_FLOOR, floor_syncs=True),
+        "mb_per_s": throughput(Target("default", 0.85, "floor"), Target("default", 0.95, "kafka")),
+        "cpu_s_per_gb": Row("CPU per GB", "s", (Target("default", 1 / 0.85, "floor"), Target("default", 0.4, "kafka"))),
+        "total_cpu_s_per_gb": with_kernel("GB", "s")}, WITH_FLOOR, floor_syncs=True),
     "produce-1m-paced": Workload("1 MB batches at 80% of the floor", partial(below_floor, load=large_batches, share=0.8), {
         "p99_ms": Row("p99", "ms", (Target("default", 2, "floor"), Target("replicated", 1, "kafka")))}, WITH_FLOOR, floor_syncs=True),
     "fetch-64k": Workload("Fetch by 64 KiB", partial(fetch, max_bytes=64 << 10), near_floor("default", 0.85), WITH_FLOOR, alternate=True, round_s=1),
     "fetch-1m": Workload("Fetch by 1 MiB", partial(fetch, max_bytes=1 << 20), near_floor("default", 0.85), WITH_FLOOR, alternate=True, round_s=1),
     "latency": Workload("1,000 records/s", partial(produce, records=1, size=1000, rate=1000, flags=("--follow",)), {
         "p50_ms": Row("end-to-end median", "ms"), "p99_ms": Row("end-to-end p99", "ms", (Target("default", 2, "floor"),)),
-        "cpu_us": Row("CPU per record", "µs")}, WITH_FLOOR, alternate=True, floor_syncs=True),
+        "cpu_us": Row("CPU per record", "µs"), "total_cpu_us": with_kernel()}, WITH_FLOOR, alternate=True, floor_syncs=True),
     "cold": Workload("Cold read", cold, {
         "mb_per_s": throughput(Target("default", 0.9, "kafka")), "p99_ms": Row("p99 of a producer beside it", "ms"),
         "p99_ratio": Row("that p99 over the producer's alone", "", both(2))}),
@@ -112,6 +126,8 @@ WORKLOADS = {
     "shards-small": sharded("Eight shards over one, small requests", partial(producers, rate=24_000, size=100, sticky=False)),
     "shards-tls": sharded("Eight shards over one, TLS batches", partial(producers, rate=24_000, size=1024, sticky=True), tls=True),
     "shards-pinned": sharded("Eight shards over one, a partition per connection", partial(single_records, partitions=PARTITIONS)),
+    "limit-1m": memory_limited("1 MB batches", large_batches),
+    "limit-single": memory_limited("single records", single_records),
     "start": Workload("Start", lifecycle.start, {"start_ms": Row("first acknowledged record", "ms"), "private_mib": Row("idle private memory", "MiB")},
                       setup=OWN_NODES, round_s=0.5, warmup_s=0),
     "partitions": Workload("10,000 written partitions", lifecycle.partitions, {

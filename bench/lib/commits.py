@@ -3,7 +3,6 @@ at a fixed rate. Prints a Markdown table with a row for every combination of the
 import argparse
 import contextlib
 import itertools
-import os
 import statistics
 import subprocess
 import sys
@@ -13,10 +12,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import partial
 
+import builds
 import cpu
 import guard
 import kafka
 import loop_devices
+import sections
 import servers
 import tables
 import warmup
@@ -29,7 +30,7 @@ PRODUCER = "build/bench/producer"
 RECORD_BYTES, NODES, DEVICE_BYTES = 1024, 3, 4 << 30
 KAFKA_WARMUP_S = (40, 240)  # Least and most.
 HEADER = ["File system", "Partitions", "Sync delay, ms", "Server", "Records/s", "Median, ms", "p99, ms", "First p99, ms", "Bytes written per byte",
-          "Writes/s per device", "CPU per record, µs", "Rounds dropped"]
+          "Writes/s per device", "CPU per record, µs", "With kernel threads, µs", "Rounds dropped"]
 
 
 @dataclass(frozen=True)
@@ -103,7 +104,8 @@ def measure(case: Case, options: argparse.Namespace) -> list[str]:
         remarks += ["a replica left the ISR"] * bool(cluster.out_of_sync("t"))
     rate, median, p99, cost = (statistics.median(figures[key] for figures in rounds) for key in ("per_s", "p50_ms", "p99_ms", "cpu_us"))
     values = rate, median, p99, first["p99_ms"], size / NODES / (producer.records * RECORD_BYTES), writes / NODES / elapsed_s, cost
-    return [*map(tables.number, values), "; ".join([str(sum(dropped for _, dropped in results)), *remarks])]
+    total = tables.number(statistics.median(figures["total_cpu_us"] for figures in rounds)) if "total_cpu_us" in rounds[0] else ""
+    return [*map(tables.number, values), total, "; ".join([str(sum(dropped for _, dropped in results)), *remarks])]
 
 
 def parse(words: list[str]) -> argparse.Namespace:
@@ -116,21 +118,23 @@ def parse(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="a broker setting for all rows")
     parser.add_argument("--client", action="append", default=[], metavar="KEY=VALUE", help="a librdkafka setting")
     parser.add_argument("--rate", type=int, default=5000, help="records per second (default: 5000)")
-    parser.add_argument("--seconds", type=float, default=5, help="length of a round (default: 5)")
+    parser.add_argument("--seconds", type=float, default=10, help="length of a round (default: 10, so that each has a checkpoint of the journal)")
     parser.add_argument("--rounds", type=int, default=3, help="default: 3")
     parser.add_argument("--first-seconds", type=float, default=3, metavar="SECONDS", help="the start of the load, which has its own p99 (default: 3)")
     parser.add_argument("--warmup", type=float, default=0, metavar="SECONDS", help="of Dohle, after that (default: 0); Kafka runs until it is warm")
     parser.add_argument("--retry-seconds", type=float, default=30, metavar="SECONDS", help="for each row, to repeat disturbed rounds (default: 30)")
+    sections.add_option(parser)
     options = parser.parse_args(words)
     if min(*options.partitions, options.rate, options.seconds, options.first_seconds, options.rounds) <= 0 or min(*options.sync_delays, options.warmup, options.retry_seconds) < 0:
         parser.error("--partitions, --rate, --seconds, --first-seconds and --rounds must be positive, and the other numbers 0 or more")
     settings = [*options.set, *(setting for variant in options.variant for setting in variant.split())]
     if not all("=" in setting for setting in [*settings, *options.client]):
         parser.error("expected settings as KEY=VALUE")
+    if options.publish and (options.set or options.client or options.rate != parser.get_default("rate")):
+        parser.error("the published table does not show --set, --client or --rate; leave them out, or --publish")
     if reason := loop_devices.unavailable(options.file_systems) or ("kafka" in options.servers and kafka.available()):
         parser.error(reason)
-    if "DOHLE" not in os.environ or not (ROOT / PRODUCER).exists():
-        subprocess.run(["make", "-s", f"-j{os.cpu_count()}", "build/dohle", PRODUCER], cwd=ROOT, check=True)
+    builds.make(PRODUCER)
     if unknown := servers.unknown_setting([setting.partition("=")[0] for setting in settings]):
         parser.error(f"unknown setting {unknown}; see dohle config list")
     return options
@@ -139,7 +143,7 @@ def parse(words: list[str]) -> argparse.Namespace:
 def main(words: list[str]) -> int:
     options, failed = parse(words), False
     chosen = [(server, "") for server in options.servers] + [("default", variant) for variant in options.variant]
-    print(tables.table(HEADER, []), flush=True)
+    section = sections.Section("commits", HEADER, options.publish)
     with guard.Guard():
         loop_devices.make_mounts_private()
         for file_system, partitions, delay_ms, server in itertools.product(options.file_systems, options.partitions, options.sync_delays, chosen):
@@ -149,6 +153,6 @@ def main(words: list[str]) -> int:
                     figures = measure(case, options)
             except Exception:  # The other rows are still worth measuring.
                 traceback.print_exc()
-                figures, failed = ["failed", *[""] * 7], True
-            print(f"| {' | '.join([*case.cells(), *figures])} |", flush=True)
+                figures, failed = ["failed", *[""] * 8], True
+            section.add(case.cells(), figures)
     return int(failed)

@@ -1,31 +1,27 @@
 """The published run. It saves after each measurement, so workloads can be run separately and merged."""
 import argparse
 import contextlib
-import hashlib
 import math
 import os
-import platform
 import shutil
-import subprocess
 import tempfile
 import time
-from datetime import UTC, datetime
 from functools import partial
-from pathlib import Path
 
+import builds
 import guard
 import kafka
 import loop_devices
 import measure
+import provenance
 import servers
 import tables
+import trial
 import workloads
 from catalog import PUBLISHED, SHORT, WORKLOADS
-from dohle import ROOT
 from warmup import Plan, RetryBudget
 
 RETRY_MINUTES, WARMUP_MINUTES = 15, 15
-SOURCES = ("src", "schema", "Makefile")
 NEW_JVM_WARMUP_S = 40
 DOHLE_WARMUP_S, JAVA_CLIENT_WARMUP_S = (1, 1), (3, 6)  # Least and most.
 
@@ -43,31 +39,16 @@ def plan(name: str, server: servers.Server, *, max_warmup_s: float, retries: Ret
     return Plan(least_s, most_s, workload.round_s, workload.rounds, sync=True, retries=retries)
 
 
-def output(*command: str) -> str:
-    return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False).stdout.strip()
-
-
-def environment(loop_file_system: str | None = None) -> dict[str, str]:
-    models = [line.partition(":")[2].strip() for line in Path("/proc/cpuinfo").read_text().splitlines() if "model name" in line]
-    memory_gib = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / (1 << 30)
-    file_system = output("df", "--output=fstype", tempfile.gettempdir()).split()[-1]
-    if loop_file_system:
-        file_system = f"{loop_devices.TITLES[loop_file_system]} on a loop device over {file_system}"
-    kafka_version = next(kafka.LIBS.glob("kafka_2*.jar")).stem.partition("-")[2]
-    java_version = output("java", "--version").split()[1]
-    modified = output("git", "diff", "HEAD", "--", *SOURCES)
-    return {"date": datetime.now(UTC).date().isoformat(),
-            "revision": output("git", "rev-parse", "--short", "HEAD") + ("-modified" if modified else ""),
-            "sources": hashlib.sha256((output("git", "ls-tree", "HEAD", *SOURCES) + modified).encode()).hexdigest()[:16],
-            "machine": f"{os.cpu_count()} cores ({models[0] if models else platform.machine()}), {memory_gib:.0f} GiB, "
-                       f"Linux {platform.release().partition('-')[0]}, {file_system}",
-            "kafka": f"Apache Kafka {kafka_version} on Java {java_version}"}
-
-
-def run_and_publish(names: list[str], results: measure.Json, max_warmup_s: float, retry_s: float = 0) -> int:
+def run_and_publish(names: list[str], results: measure.Json, max_warmup_s: float, retry_s: float = 0, baseline: str | None = None) -> int:
     """Adds the workloads to `results`, in place of earlier measurements."""
     started, planner = time.monotonic(), partial(plan, max_warmup_s=max_warmup_s, retries=RetryBudget(retry_s))
-    for name, server, result in measure.run(names, {name: servers.Server(name) for name in servers.NAMES}, planner):
+    chosen = {name: servers.Server(name) for name in servers.NAMES}
+    if baseline:
+        chosen[servers.BASELINE] = servers.Server("default", program=baseline)
+    for name, server, result in measure.run(names, chosen, planner):
+        if server == servers.BASELINE:
+            trial.report(name, server, result, verbose=False)
+            continue
         results["workloads"].setdefault(name, {})[server] = result
         tables.save(results)
         print(f"{time.monotonic() - started:4.0f} s  {name} {server}: warm-up {result.get('warmup_s', 0)} s; discarded rounds: {result.get('discarded', 0)};",
@@ -88,6 +69,7 @@ def main(words: list[str]) -> int:
     parser.add_argument("--retry-minutes", type=float, default=RETRY_MINUTES, metavar="MINUTES",
                         help=f"extra time to repeat rounds that other processes or the hypervisor disturbed (default: {RETRY_MINUTES})")
     parser.add_argument("--file-system", choices=list(loop_devices.MKFS), help="measure on a loop device in TMPDIR with this file system; needs root")
+    trial.add_baseline_option(parser)
     options = parser.parse_intermixed_args(words)
     if options.file_system and (reason := loop_devices.unavailable([options.file_system])):
         parser.error(reason)
@@ -95,22 +77,22 @@ def main(words: list[str]) -> int:
         parser.error("--minutes must be a positive number, and --retry-minutes a positive number or 0")
     if unknown := set(options.names) - set(PUBLISHED):
         parser.error(f"unknown workload {min(unknown)}; choose from {', '.join(PUBLISHED)}")
-    if variables := {"DOHLE", "DOHLE_SHARDS", "JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS"} & set(os.environ):
-        parser.error(f"published figures describe the default build and JVM: unset {' '.join(sorted(variables))}, or use ./dev bench try")
+    if variables := {"DOHLE_SHARDS", "JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS"} & set(os.environ):
+        parser.error(f"published figures describe the default settings and JVM: unset {' '.join(sorted(variables))}, or use ./dev bench try")
     if reason := kafka.available():
         parser.error(f"Apache Kafka is not available ({reason}); ./dev bench try measures Dohle alone")
     if shutil.disk_usage(tempfile.gettempdir()).free < workloads.DISK_LIMIT_BYTES:
         parser.error(f"{tempfile.gettempdir()} has less than {workloads.DISK_LIMIT_BYTES >> 30} GiB free; set TMPDIR to another disk")
     names = [name for name in PUBLISHED if name in options.names] or (SHORT if options.short else PUBLISHED)
-    results: measure.Json = {**environment(options.file_system), "workloads": {}}
+    print("Building and installing the plotting library.", flush=True)
+    builds.make(*workloads.PROGRAMS)
+    results: measure.Json = {**provenance.of_run(options.file_system), "workloads": {}}
     if options.names and not options.new and (earlier := tables.load()):
-        if differing := [key for key in ("sources", "machine", "kafka") if earlier[key] != results[key]]:
+        if differing := provenance.differences(earlier, results):
             parser.error(f"the recorded run of {earlier['revision']} differs in: {', '.join(differing)}; add --new, or use ./dev bench try")
         results = earlier
-    print("Building and installing the plotting library.", flush=True)
-    subprocess.run(["make", "-s", f"-j{os.cpu_count()}", "build", *workloads.PROGRAMS], cwd=ROOT, check=True)
     tables.install_matplotlib()
     with guard.Guard() as directory, contextlib.ExitStack() as mounts:
         if options.file_system:
             mounts.enter_context(loop_devices.as_temporary_directory(directory, options.file_system, workloads.DISK_LIMIT_BYTES))
-        return run_and_publish(names, results, options.minutes * 60, options.retry_minutes * 60)
+        return run_and_publish(names, results, options.minutes * 60, options.retry_minutes * 60, options.baseline)

@@ -8,6 +8,7 @@ from pathlib import Path
 TICK_S = 1 / os.sysconf("SC_CLK_TCK")
 COMPILER_NAMES = ("C1 CompilerThre", "C2 CompilerThre", "Sweeper thread")
 COMPILER_NICE = -10
+PROC, PF_KTHREAD = Path("/proc"), 0x200000
 
 
 def process_s(pids: list[int]) -> float:
@@ -25,6 +26,20 @@ def benchmark_s() -> tuple[float, float]:
                 user += int(fields[11]) + int(fields[13])
                 system += int(fields[12]) + int(fields[14])
     return user * TICK_S, (user + system) * TICK_S
+
+
+class KernelThreads:
+    """They write back pages and complete I/O for the servers, and for any other process. A container cannot see them."""
+
+    def __init__(self) -> None:
+        self.seen_s: dict[str, float] = {}  # Keeps the threads that have exited, so that the sum never falls.
+
+    def cpu_s(self) -> float:
+        for pid in filter(str.isdigit, os.listdir(PROC)):
+            with contextlib.suppress(OSError):  # The process has exited.
+                if int((PROC / pid / "stat").read_bytes().rsplit(b") ", 1)[1].split()[6]) & PF_KTHREAD:
+                    self.seen_s[pid] = int((PROC / pid / "schedstat").read_text().split()[0]) / 1e9
+        return sum(self.seen_s.values())
 
 
 class Compilers:
@@ -65,6 +80,7 @@ class Meter:
         self.pids = server_pids
         self.server_compilers, self.client_compilers = Compilers(server_pids), Compilers(client_pids)
         self.compilers = Compilers(server_pids + client_pids)
+        self.kernel = KernelThreads()
 
     def read(self) -> dict[str, float]:
         """Counters of CPU seconds.
@@ -78,6 +94,8 @@ class Meter:
         if self.pids:
             server = process_s(self.pids)
             counters.update(server=server, client=own - server, machine=user + nice + system + irq + softirq - (own - server))
+            if kernel_s := self.kernel.cpu_s():
+                counters["kernel"] = kernel_s
         if self.server_compilers.threads:
             counters["jit"] = self.server_compilers.cpu_s()
         if self.client_compilers.threads:

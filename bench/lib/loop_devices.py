@@ -56,6 +56,21 @@ def as_temporary_directory(directory: Path, file_system: str, size_bytes: int) -
         yield
 
 
+@contextlib.contextmanager
+def dirty_pages_limited(path: Path, size_bytes: int) -> Iterator[None]:
+    """Makes writers wait once the device of `path` has so much in the page cache. Needs Linux 6.2.
+
+    A loop device keeps the limit for its next user. So the shell that removes it outlives a killed benchmark, without the guard's mark.
+    """
+    device = path.stat().st_dev
+    settings = Path(f"/sys/class/bdi/{os.major(device)}:{os.minor(device)}")
+    restore = "; ".join(f"echo {int((settings / name).read_text())} >{name}" for name in ("strict_limit", "max_ratio_fine"))
+    with subprocess.Popen(["/bin/sh", "-c", f"read line; {restore}"], cwd=settings, env={}, stdin=subprocess.PIPE, start_new_session=True):
+        (settings / "max_bytes").write_text(str(size_bytes))
+        (settings / "strict_limit").write_text("1")
+        yield
+
+
 def written(paths: list[Path]) -> tuple[int, int]:
     """Syncs the file systems, and returns the write operations and the bytes that their devices have completed."""
     subprocess.run(["sync", "--file-system", *paths], check=True)

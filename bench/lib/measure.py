@@ -12,10 +12,16 @@ import cpu
 import warmup
 from catalog import WORKLOADS, Workload
 from java_workloads import CLIENT
-from servers import Server
+from servers import BASELINE, Server
 
 Json = dict[str, Any]
 Job = tuple[str, list[str]]  # A workload, and the servers that take turns in it.
+
+
+def servers_of(name: str) -> tuple[str, ...]:
+    """A workload that starts its own nodes cannot run the baseline."""
+    workload = WORKLOADS[name]
+    return (*workload.servers, BASELINE) if workload.setup.nodes and "default" in workload.servers else workload.servers
 
 
 def jobs(names: list[str], server_names: list[str]) -> list[Job]:
@@ -24,10 +30,10 @@ def jobs(names: list[str], server_names: list[str]) -> list[Job]:
     for setup, group in itertools.groupby(sorted(names, key=lambda name: WORKLOADS[name].setup), lambda name: WORKLOADS[name].setup):
         stage: list[Job] = []
         for name in group:
-            chosen = [server for server in WORKLOADS[name].servers if server in server_names]
+            chosen = [server for server in servers_of(name) if server in server_names]
             stage += [(name, chosen)] if WORKLOADS[name].alternate and chosen else [(name, [server]) for server in chosen]
         if setup.nodes > 1:
-            stage.sort(key=lambda job: WORKLOADS[job[0]].servers.index(job[1][0]))
+            stage.sort(key=lambda job: servers_of(job[0]).index(job[1][0]))
         result += stage
     return result
 

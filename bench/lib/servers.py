@@ -4,6 +4,7 @@ import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from unittest import mock
 
 from certificates import Authority
 from dohle import DOHLE, ROOT, Node
@@ -12,6 +13,7 @@ from nodes import Cluster, Member, wait_for
 Settings = dict[str, object]
 
 NAMES = ("default", "replicated", "kafka", "floor")
+BASELINE = "baseline"  # Another program in its default mode. Its results are never published.
 SEGMENT_BYTES, RETENTION_BYTES = 128 << 20, 256 << 20
 SETTINGS: Settings = {
     # Retention by size bounds the disk use. The records have a fixed, old timestamp.
@@ -46,9 +48,9 @@ def unknown_setting(keys: list[str]) -> str | None:
                  and subprocess.run([DOHLE, "config", "explain", key], capture_output=True, check=False).returncode != 0), None)
 
 
-def new_cluster(server: str, nodes: int, settings: Settings | None = None) -> Cluster:
+def new_cluster(server: str, nodes: int, settings: Settings | None = None, network: object = None) -> Cluster:
     """Combined nodes, not yet started."""
-    cluster = Cluster(combined=["kafka" if server == "kafka" else "dohle"] * nodes,
+    cluster = Cluster(combined=["kafka" if server == "kafka" else "dohle"] * nodes, network=network,
                       settings={**SETTINGS, **OWN_SETTINGS[server], "min.insync.replicas": min(2, nodes), **(settings or {})})
     cluster.jvm = JVM_OPTIONS
     return cluster
@@ -82,8 +84,8 @@ class Server:
 
     cluster: Cluster
 
-    def __init__(self, name: str, settings: Settings | None = None, small: bool = False) -> None:
-        self.name, self.settings, self.small = name, settings or {}, small
+    def __init__(self, name: str, settings: Settings | None = None, small: bool = False, program: str = DOHLE) -> None:
+        self.name, self.settings, self.small, self.program = name, settings or {}, small, program
         self.nodes: list[Member | Floor] = []
         self.client_settings: Settings = {}
         self.librdkafka_settings: Settings = {}
@@ -99,7 +101,8 @@ class Server:
             if setup.tls:
                 ca = Authority(self.cluster.directory)
                 self.client_settings, self.librdkafka_settings = enable_tls(self.cluster, ca), dict(ca.librdkafka())
-            self.nodes = self.cluster.start().nodes
+            with mock.patch("nodes.DOHLE", self.program):
+                self.nodes = self.cluster.start().nodes
 
     def close(self) -> None:
         """Removes the processes and their data. The server can be started again."""

@@ -15,7 +15,7 @@ from dohle import ROOT
 from measure import Json
 from warmup import MAX_FOREIGN_CORES
 
-RESULTS = ROOT / "bench/results/latest.json"
+RESULTS, SECTIONS = ROOT / "bench/results/latest.json", ROOT / "bench/results/sections.json"
 PAGE, PLOT, README = ROOT / "docs/performance.md", ROOT / "docs/performance.svg", ROOT / "README.md"
 TARGETS = ROOT / "bench/targets.md"
 VENV, REQUIREMENTS = ROOT / "build/plot-venv", ROOT / "bench/requirements.txt"
@@ -23,7 +23,8 @@ NOISY = 1.25  # The range is shown if the largest round exceeds the smallest by 
 SERVER_TITLES = {"default": "Dohle default", "replicated": "Dohle `replicated`", "kafka": "Kafka", "floor": "Floor"}
 SHORT_TITLES = {"default": "default", "replicated": "`replicated`", "kafka": "Kafka", "floor": "floor"}
 NO_RESULTS = "No figures are recorded. `./dev bench` measures them."
-HEADLINES = [("replication-tls", "cpu_us"), ("replication-tls-light", "p99_ms"), ("replication-tls", "peak_rss_mib"),
+ORIGIN = "Measured on {date} with the {build} build of revision {revision}; {kafka}; {machine}."
+HEADLINES = [("replication-tls", "cpu_us"), ("replication-tls", "total_cpu_us"), ("replication-tls-light", "p99_ms"), ("replication-tls", "peak_rss_mib"),
              ("single", "cpu_us"), ("tls", "cpu_us"), ("produce-1m", "mb_per_s"), ("fetch-1m", "mb_per_s"), ("start", "start_ms")]
 MIN_SERVED_SHARE = 0.95  # Of a fixed rate.
 MAX_BUSY_SHARE = 0.9  # Of the machine's cores, at a fixed rate.
@@ -32,6 +33,11 @@ MAX_BUSY_SHARE = 0.9  # Of the machine's cores, at a fixed rate.
 def load() -> Json:
     """The environment of the run, and under "workloads" the results by workload and server."""
     return json.loads(RESULTS.read_text()) if RESULTS.exists() else {}
+
+
+def load_sections() -> Json:
+    """By the name of a block of the page: the origin of its table, the "header" and the "rows". See sections.py."""
+    return json.loads(SECTIONS.read_text()) if SECTIONS.exists() else {}
 
 
 def save(results: Json) -> None:
@@ -116,7 +122,9 @@ def verdict(results: Json, name: str, key: str, target: Target) -> str:
 
 
 def rows(results: Json) -> list[tuple[str, str]]:
-    return [(name, key) for name in PUBLISHED if measurements(results, name) for key in WORKLOADS[name].rows]
+    """Without the figures that no server has, such as the kernel's threads in a container."""
+    return [(name, key) for name in PUBLISHED for key in WORKLOADS[name].rows
+            if any("error" in result or key in result["rounds"] for result in measurements(results, name).values())]
 
 
 def discarded_rounds(results: Json) -> str:
@@ -130,7 +138,7 @@ def discarded_rounds(results: Json) -> str:
 
 
 def notes(results: Json) -> str:
-    lines = ["Measured on {date} at revision {revision}; {kafka}; {machine}.".format(**results)]
+    lines = [ORIGIN.format(**results)]
     if shares := [share for name in PUBLISHED if (share := median(results, name, "jit_share", "kafka")) is not None]:
         lines.append(f"Kafka's JIT compilers took {min(shares):.1%} to {max(shares):.1%} of Kafka's CPU time. The table leaves that time out.")
     if counts := discarded_rounds(results):
@@ -169,7 +177,7 @@ def headlines(results: Json) -> str:
                  ([title(*row), *(cell(results, *row, server) for server in servers)] for row in sound))
     return (f"{text}\n\nOnly Dohle's default mode syncs to disk before it acknowledges; `dohle.ack.durability=replicated` is the like-for-like column.\n"
             "The CPU of three nodes is their sum, with replication factor 3. RSS excludes the page cache, and Kafka's mostly reflects its heap.\n"
-            f"{results['kafka']}, untuned, with a 1 GiB heap; nodes and clients share {results['machine']}.\n"
+            f"Dohle's {results['build']} build; {results['kafka']}, untuned, with a 1 GiB heap; nodes and clients share {results['machine']}.\n"
             "Medians, with the range where rounds differ by over 25%. [Method and all figures](docs/performance.md).")
 
 
@@ -200,6 +208,7 @@ def draw(results: Json, path: Path) -> None:
 def outdated(results: Json) -> dict[Path, str]:
     """The new text of each document whose generated blocks differ from the results."""
     blocks = [(PAGE, "comparison", comparison(results)), (TARGETS, "targets", targets(results))]
+    blocks += [(PAGE, name, f"{table(section['header'], section['rows'])}\n\n{ORIGIN.format(**section)}") for name, section in load_sections().items()]
     if results:
         blocks.append((README, "headline figures", headlines(results)))
     texts = {path: path.read_text() for path, _, _ in blocks}
@@ -214,9 +223,13 @@ def outdated(results: Json) -> dict[Path, str]:
     return {path: text for path, text in texts.items() if text != path.read_text()}
 
 
-def write(results: Json) -> None:
+def write_documents(results: Json) -> None:
     for path, text in outdated(results).items():
         path.write_text(text)
+
+
+def write(results: Json) -> None:
+    write_documents(results)
     if plot_outdated(results):
         draw(results, PLOT)
 

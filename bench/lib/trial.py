@@ -1,14 +1,15 @@
-"""Runs workloads briefly and prints all their figures. Builds and publishes nothing. DOHLE=PATH selects the binary."""
+"""Runs workloads briefly and prints all their figures. Builds what it needs, and publishes nothing. DOHLE=PATH selects the binary."""
 import argparse
-from pathlib import Path
+import os
 
+import builds
 import guard
 import kafka
 import measure
+import provenance
 import servers
 import tables
 from catalog import WORKLOADS
-from dohle import DOHLE, ROOT
 from warmup import Plan
 from workloads import PROGRAMS
 
@@ -23,6 +24,14 @@ def report(name: str, server: str, result: measure.Json, verbose: bool) -> None:
         print(f"{name} {server:10}", *(f"{key}={tables.number(value)}" for key, value in zip(result["rounds"], values, strict=True)), flush=True)
 
 
+def add_baseline_option(parser: argparse.ArgumentParser) -> None:
+    def program(path: str) -> str:
+        if not os.path.isfile(path) or not os.access(path, os.X_OK):
+            raise argparse.ArgumentTypeError(f"{path} is not a program")
+        return os.path.abspath(path)
+    parser.add_argument("--baseline", type=program, metavar="PATH", help="also print the figures of this program, unless a workload starts its own nodes")
+
+
 def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="./dev bench try", description=__doc__)
     parser.add_argument("names", nargs="+", choices=[*WORKLOADS, *servers.NAMES], metavar="NAME",
@@ -33,6 +42,7 @@ def main(words: list[str]) -> int:
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="a broker setting")
     parser.add_argument("--small", action="store_true", help="little data and few partitions, for a smoke run")
     parser.add_argument("--verbose", action="store_true", help="also print the warm-up rounds")
+    add_baseline_option(parser)
     options = parser.parse_intermixed_args(words)
     names = [name for name in WORKLOADS if name in options.names]
     named_servers = [name for name in servers.NAMES if name in options.names]
@@ -40,10 +50,9 @@ def main(words: list[str]) -> int:
         parser.error("expected a workload, positive --rounds and --seconds, a --warmup of 0 or more, and settings as KEY=VALUE")
     if unused := [server for server in named_servers if not measure.jobs(names, [server])]:
         parser.error(f"none of these workloads runs on {unused[0]}")
-    if not Path(DOHLE).exists() or not all((ROOT / program).exists() for program in PROGRAMS):
-        parser.error(f"build first: make build/dohle {' '.join(PROGRAMS)}")
     if ("kafka" in named_servers or any(WORKLOADS[name].java for name in names)) and (reason := kafka.available()):
         parser.error(f"Apache Kafka is not available ({reason})")
+    builds.make(*PROGRAMS)
 
     def plan(name: str, _: servers.Server) -> Plan:
         warmup_s = options.warmup if WORKLOADS[name].warmup_s else 0
@@ -53,6 +62,10 @@ def main(words: list[str]) -> int:
     if unknown := servers.unknown_setting(list(settings)):
         parser.error(f"unknown setting {unknown}; see dohle config list")
     chosen = {name: servers.Server(name, settings, options.small) for name in named_servers or ("default", "replicated", "floor")}
+    print(f"Dohle is {provenance.describe()}.", flush=True)
+    if options.baseline:
+        chosen[servers.BASELINE] = servers.Server("default", settings, options.small, options.baseline)
+        print(f"The baseline is {provenance.describe(options.baseline)}.", flush=True)
     with guard.Guard():
         for name, server, result in measure.run(names, chosen, plan):
             report(name, server, result, options.verbose)

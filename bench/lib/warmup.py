@@ -35,7 +35,10 @@ class Plan:
 
 
 def metered(run_round: Round, meter: cpu.Meter, seconds: float) -> Figures:
-    """One round with the meter's figures. The compilers' share is taken out of every figure whose name starts with cpu_."""
+    """One round with the meter's figures. The compilers' share is taken out of every figure whose name starts with cpu_.
+
+    Each of these also gets a figure total_cpu_..., which includes the kernel's threads.
+    """
     before, started = meter.read(), time.monotonic()
     figures = run_round(seconds)
     elapsed_s = time.monotonic() - started
@@ -44,6 +47,9 @@ def metered(run_round: Round, meter: cpu.Meter, seconds: float) -> Figures:
         usage["busy_share"] = (usage["machine_cores"] + usage.get("client_cores", 0)) / len(os.sched_getaffinity(0))
     if "jit_cores" in usage:
         usage["jit_share"] = usage.pop("jit_cores") / usage["server_cores"]
+    if "kernel_cores" in usage and usage["server_cores"]:
+        factor = 1 - usage.get("jit_share", 0) + usage["kernel_cores"] / usage["server_cores"]
+        usage |= {f"total_{key}": value * factor for key, value in figures.items() if key.startswith("cpu_")}
     return {key: value * (1 - usage.get("jit_share", 0)) if key.startswith("cpu_") else value for key, value in figures.items()} | usage
 
 

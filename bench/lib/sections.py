@@ -1,0 +1,45 @@
+"""The tables of docs/performance.md that have their own commands, and the option --publish of these commands."""
+import argparse
+import json
+
+import kafka
+import provenance
+import tables
+
+
+def add_option(parser: argparse.ArgumentParser) -> None:
+    parser.allow_abbrev = False  # bench/run chooses the build by this word.
+    parser.add_argument("--publish", action="store_true", help="measure the profile-guided build, and write the rows into docs/performance.md")
+
+
+def in_order(rows: list[list[str]], label_count: int) -> list[list[str]]:
+    """Sorted by their labels: numbers by value, and others by their first appearance."""
+    def rank(label: str, column: int) -> int:
+        digits = label.replace(",", "")
+        return int(digits) if digits.isdigit() else [row[column] for row in rows].index(label)
+    return sorted(rows, key=lambda row: [rank(row[column], column) for column in range(label_count)])
+
+
+class Section:
+    """Prints a table row by row. If it publishes, each row replaces the stored one with the same labels, and all rows of another origin."""
+
+    def __init__(self, name: str, header: list[str], publish: bool) -> None:
+        if publish and (reason := kafka.available()):
+            raise SystemExit(f"Apache Kafka is not available ({reason}); leave out --publish")
+        self.name, self.header, self.origin = name, header, provenance.of_run() if publish else None
+        print(tables.table(header, []), flush=True)
+
+    def show(self, labels: list[str], figures: list[str]) -> None:
+        print(f"| {' | '.join([*labels, *figures])} |", flush=True)
+
+    def add(self, labels: list[str], figures: list[str]) -> None:
+        self.show(labels, figures)
+        if self.origin is None:
+            return
+        sections = tables.load_sections()
+        stored = sections.get(self.name, {})
+        kept = [] if provenance.differences(stored, self.origin) or stored["header"] != self.header else stored["rows"]
+        rows = list({tuple(row[:len(labels)]): row for row in [*kept, [*labels, *figures]]}.values())
+        sections[self.name] = {**self.origin, "header": self.header, "rows": in_order(rows, len(labels))}
+        tables.SECTIONS.write_text(json.dumps(sections, indent=1, ensure_ascii=False) + "\n")
+        tables.write_documents(tables.load())
