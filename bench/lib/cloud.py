@@ -8,11 +8,13 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from unittest import mock
 
 import builds
 import cloud_waits
+import cpu
 import guard
 import kafka
 import loop_devices
@@ -20,10 +22,11 @@ import nodes
 import sections
 import servers
 import tables
+import warmup
 from dohle import DOHLE, ROOT
 from java_workloads import CLIENT
 from java_workloads import RECORD_BYTES as JAVA_RECORD_BYTES
-from nodes import wait_for
+from nodes import Member, wait_for
 from workloads import PROGRAMS, replay
 
 DISK = "build/bench/cloud_disk"
@@ -31,9 +34,10 @@ DISK_BYTES, OPERATIONS_PER_S, BYTES_PER_S, LATENCY_US = 16 << 30, 3000, 125_000_
 PARTITIONS, RECORD_BYTES = 300, 1000
 # Without a limit, Kafka would fill the page cache while the disk is idle. Dohle limits its unsynced data itself.
 KAFKA_DIRTY_BYTES = 256 << 20
-KAFKA_WARMUP_S, WARMUP_S, PAUSE_INTERVAL_S = 20, 8, 4
+KAFKA_WARMUP = warmup.Plan(min_warmup_s=30, max_warmup_s=120, round_s=0, rounds=0)
+WARMUP_S, PAUSE_INTERVAL_S = 8, 4
 LOAD_S_MAX = 100  # Of all loads together, or else the disk could fill.
-HEADER = ["Load", "Server", "MB/s", "Writes/s", "Bytes written per byte"]
+HEADER = ["Load", "Server", "MB/s", "Writes/s", "Bytes written per byte", "Cores busy"]
 LOADS = {"16k": "16 KiB batches", "4k": "4 KiB batches", "overload": "16 KiB, five times as many in flight", "pause": "The same, paused for 1 s of every 4 s",
          "java": "The Java producer"}
 
@@ -55,47 +59,56 @@ def cloud_disk(path: Path) -> Iterator[Path]:
         yield path
 
 
-def run_round(disk: Path, load: Callable[[], float]) -> tuple[float, float, float]:
-    """MB/s, writes per second and amplification. A round ends when its records are on the disk, so the page cache hides nothing."""
+def run_round(disk: Path, load: Callable[[float], float], seconds: float) -> warmup.Figures:
+    """`load` returns the bytes of its records. A round ends when its records are on the disk, so the page cache hides nothing."""
     before, started = loop_devices.written([disk]), time.monotonic()
-    size_bytes = load()
+    size_bytes = load(seconds)
     writes, written_bytes = (after - earlier for after, earlier in zip(loop_devices.written([disk]), before, strict=True))
     elapsed_s = time.monotonic() - started
-    return size_bytes / 1e6 / elapsed_s, writes / elapsed_s, written_bytes / size_bytes
+    return {"mb_per_s": size_bytes / 1e6 / elapsed_s, "writes_per_s": writes / elapsed_s, "amplification": written_bytes / size_bytes}
+
+
+def warm_up_kafka(node: Member, meter: cpu.Meter) -> None:
+    """With small records, which fill little of the disk."""
+    def load(seconds: float) -> warmup.Figures:
+        result = replay("produce", node, topic="t", partitions=PARTITIONS, connections=PARTITIONS, records=16, size=10, seconds=seconds)
+        return {"cpu_us": result["server_cpu_s"] * 1e6 / max(result["requests"], 1)}
+    warmup.warm_up(partial(warmup.metered, load, meter), meter.compilers, KAFKA_WARMUP)
 
 
 def measure_writes(mode: str, disk: Path, options: argparse.Namespace) -> Iterator[tuple[str, list[str]]]:
-    def batches(records: int, depth: int = 1, seconds: float = options.seconds) -> float:
+    def batches(records: int, depth: int, seconds: float) -> float:
         return replay("produce", node, topic="t", partitions=PARTITIONS, connections=PARTITIONS, records=records, size=RECORD_BYTES, depth=depth,
                       seconds=seconds)["all"] * records * RECORD_BYTES
 
-    def java(seconds: float = options.seconds) -> float:
+    def java(seconds: float) -> float:
         return CLIENT.run("stream", seconds, 0)["count"] * JAVA_RECORD_BYTES
 
-    def paused() -> float:
-        for start_s in range(0, int(options.seconds) - 1, PAUSE_INTERVAL_S):
+    def paused(seconds: float) -> float:
+        for start_s in range(0, int(seconds) - 1, PAUSE_INTERVAL_S):
             threading.Timer(start_s + 0.5, node.pause).start()
             threading.Timer(start_s + 1.5, node.resume).start()
-        return batches(16, 5)
+        return batches(16, 5, seconds)
 
-    loads: dict[str, Callable[[], float]] = {
-        "16k": lambda: batches(16), "4k": lambda: batches(4), "overload": lambda: batches(16, 5), "pause": paused, "java": java}
+    loads: dict[str, Callable[[float], float]] = {
+        "16k": partial(batches, 16, 1), "4k": partial(batches, 4, 1), "overload": partial(batches, 16, 5), "pause": paused, "java": java}
     limit = loop_devices.dirty_pages_limited(disk, KAFKA_DIRTY_BYTES) if mode == "kafka" else contextlib.nullcontext()
     with limit, servers.new_cluster(mode, 1, {"log.segment.bytes": 1 << 30}) as cluster:
         node = cluster[1]
         node.directory = disk / "data"
         replay("create", cluster.start()[1], topic="t", partitions=PARTITIONS)
+        meter = cpu.Meter([node.process.pid], [])
         if mode == "kafka":
-            batches(1, seconds=KAFKA_WARMUP_S)
-        batches(16, seconds=WARMUP_S)
+            warm_up_kafka(node, meter)
+        batches(16, 1, WARMUP_S)
         for name in options.loads:
             with contextlib.ExitStack() as stack:
                 if name == "java":
                     replay("create", node, topic="java", partitions=PARTITIONS)
                     stack.enter_context(CLIENT.connected(cluster, "java"))
                     java(WARMUP_S)
-                figures = run_round(disk, loads[name])
-            yield LOADS[name], [tables.number(value) for value in figures]
+                figures = warmup.metered(partial(run_round, disk, loads[name]), meter, options.seconds)
+            yield LOADS[name], [*(tables.number(figures[key]) for key in ("mb_per_s", "writes_per_s", "amplification")), f"{figures['busy_share']:.0%}"]
 
 
 def fill(section: sections.Section, names: list[str], measure: Callable[[str, Path], Iterator[tuple[str, list[str]]]]) -> None:
