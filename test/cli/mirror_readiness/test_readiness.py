@@ -443,6 +443,8 @@ def test_a_restore_opens_no_topic_that_the_source_denies(unequal, tmp_path):
     for options in ((), ("-t", "orders", "--rename", "orders=renamed"), ("-t", "plain", "--rename", "plain=open", "--skip", "acls")):
         restore(archive, address, "-F", login, *options)
     assert [readers(standby, topic) for topic in ("orders", "plain", "renamed", "open")] == [["alice"], [], ["alice"], ["alice", "bob"]]
+    metadata = min(standby[1].directory.glob("__cluster_metadata-0/*.log")).read_bytes()
+    assert metadata.index(b"User:alice") < metadata.index(b"dohle.restore.id"), "no broker knows a topic without its ACLs"
 
 
 def test_a_copy_with_extra_partitions_is_not_ready(prod, standby):
