@@ -111,13 +111,20 @@ def measure_writes(mode: str, disk: Path, options: argparse.Namespace) -> Iterat
             yield LOADS[name], [*(tables.number(figures[key]) for key in ("mb_per_s", "writes_per_s", "amplification")), f"{figures['busy_share']:.0%}"]
 
 
+def each_server(names: list[str]) -> Iterator[tuple[str, str]]:
+    """Yields a title and a mode, while nodes start with that server's program."""
+    for name in names:
+        with mock.patch.object(nodes, "DOHLE", DOHLE if name in servers.NAMES else Path(name).resolve()):
+            yield tables.SERVER_TITLES.get(name, Path(name).name), name if name in servers.NAMES else "default"
+
+
 def fill(section: sections.Section, names: list[str], measure: Callable[[str, Path], Iterator[tuple[str, list[str]]]]) -> None:
     """A name may be the path of another program, whose rows are not published."""
-    for name in names:
-        mode, program, emit = (name, DOHLE, section.add) if name in servers.NAMES else ("default", os.path.abspath(name), section.show)
-        with mock.patch.object(nodes, "DOHLE", program), cloud_disk(Path(tempfile.mkdtemp(), "disk")) as disk:
+    for name, (title, mode) in zip(names, each_server(names), strict=True):
+        emit = section.add if name in servers.NAMES else section.show
+        with cloud_disk(Path(tempfile.mkdtemp(), "disk")) as disk:
             for row, figures in measure(mode, disk):
-                emit([row, tables.SERVER_TITLES.get(name, Path(name).name)], figures)
+                emit([row, title], figures)
     print()
 
 
