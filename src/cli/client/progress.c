@@ -22,20 +22,6 @@ const char *client_count_text(uint64_t number, char out[CLIENT_NUMBER_BYTES])
     return out;
 }
 
-const char *client_bytes_text(uint64_t bytes, char out[CLIENT_NUMBER_BYTES])
-{
-    static const char *const units[] = {"bytes", "KiB", "MiB", "GiB", "TiB"};
-    double number = (double)bytes;
-    size_t unit = 0;
-    while (number >= 1024 && unit + 1 < ARRAY_SIZE(units)) {
-        number /= 1024;
-        unit++;
-    }
-    (void)snprintf(out, CLIENT_NUMBER_BYTES, unit == 0 ? "%.0f %s" : "%.1f %s", number,
-                   bytes == 1 ? "byte" : units[unit]);
-    return out;
-}
-
 void client_progress_begin(struct client_progress *progress)
 {
     *progress = (struct client_progress){.part = -1};

@@ -1,7 +1,7 @@
-/* progress.h - counts and sizes as text, and the progress line of a long transfer. */
+/* progress.h - counts as text, and the progress line of a long transfer. */
 #pragma once
 
-#include "base/base.h"
+#include "client/bytes_text.h"
 
 /* A line on standard error that tells how far it is, if that is a terminal. */
 struct client_progress {
@@ -16,7 +16,5 @@ void client_progress_tell(struct client_progress *progress);
 /* Take the line away. */
 void client_progress_end(struct client_progress *progress);
 
-/* "12,345" and "3.4 MiB", in the buffer given. */
-#define CLIENT_NUMBER_BYTES 40
+/* "12,345", in the buffer given. */
 const char *client_count_text(uint64_t number, char out[CLIENT_NUMBER_BYTES]);
-const char *client_bytes_text(uint64_t bytes, char out[CLIENT_NUMBER_BYTES]);

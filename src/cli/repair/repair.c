@@ -1,11 +1,9 @@
-/* repair.c - the arguments of `dohle repair`, and what it says about set-aside records. */
+/* repair.c - the arguments of `dohle repair`. */
 #include "cli/repair/repair.h"
 
 #include <string.h>
 
-#include "cli/client/progress.h"
 #include "core/config.h"
-#include "log/format/names.h"
 
 /* By enum repair_choice, from its second value on. */
 static const char *const choice_options[] = {
@@ -13,63 +11,6 @@ static const char *const choice_options[] = {
     "keep-copy",   "force-replay", "restore-meta", "set-metadata-aside", "copy-metadata-from",
     NULL,
 };
-
-bool repair_selects(const struct repair_run *run, const struct survey_set_aside *entry)
-{
-    if (run->name != NULL && !view_is(entry->name, run->name)) return false;
-    if (run->topic.null) return true;
-    /* A name that was shortened may be another topic's too, so only --name selects it. */
-    return view_equal(entry->topic, run->topic) &&
-           (run->partition < 0 || run->partition == entry->partition);
-}
-
-static void list_deletion(struct repair_run *run,
-                          int32_t broker,
-                          const struct survey_set_aside *entry)
-{
-    char only[32] = "", arguments[400];
-    if (broker >= 0) (void)snprintf(only, sizeof(only), " --broker %d", broker);
-    (void)snprintf(arguments, sizeof(arguments), "repair --delete-set-aside --name %.*s%s",
-                   (int)entry->name.size, (const char *)entry->name.data, only);
-    findings_choice(run, arguments, "Delete them for good:");
-}
-
-void repair_list_set_aside(struct repair_run *run,
-                           int32_t broker,
-                           const struct survey_set_aside *entry)
-{
-    char size[CLIENT_NUMBER_BYTES], on[32] = "", from[48] = "";
-    int name_size = (int)entry->name.size, directory_size = (int)entry->directory.size;
-    const char *name = (const char *)entry->name.data;
-    const char *directory = (const char *)entry->directory.data;
-    (void)client_bytes_text(entry->size_bytes, size);
-    if (broker >= 0) (void)snprintf(on, sizeof(on), " on broker %d", broker);
-    if (entry->offset_first >= 0)
-        (void)snprintf(from, sizeof(from), ", from offset %lld on", (long long)entry->offset_first);
-    findings_name(run, PROBLEM_RECORDS_SET_ASIDE);
-    if (entry->topic.size > 0)
-        findings_note(run, "%.*s-%d has records set aside%s: %s%s", (int)entry->topic.size,
-                      (const char *)entry->topic.data, entry->partition, on, size, from);
-    else
-        findings_note(run, "A journal was set aside%s: %s", on, size);
-    findings_fact(run, "%.*s/%.*s is not in use, and may hold the only copy of some records.",
-                  directory_size, directory, name_size, name);
-    if (entry->topic.size > 0 && entry->offset_first < 0)
-        findings_fact(run, "It has no whole batch, so it cannot be read as a log.");
-    else if (entry->topic.size > 0)
-        findings_choice(run, NULL,
-                        "Read them on that machine: dohle log dump --value 0 %.*s/%.*s/*.log",
-                        directory_size, directory, name_size, name);
-    if (broker >= 0 && entry->topic.size > 0 && entry->offset_first >= 0)
-        findings_choice(
-            run, NULL,
-            "If the partition is offline and needs them, stop the broker, and run `dohle repair --node-config FILE` on its machine.");
-    else if (broker >= 0 && entry->topic.size == 0)
-        findings_choice(
-            run, NULL,
-            "If a partition is offline and you have its missing files, stop the broker and put them back. Then run `dohle repair --node-config FILE` on its machine.");
-    list_deletion(run, broker, entry);
-}
 
 void repair_keep_set_aside(struct repair_run *run,
                            int32_t broker,
@@ -79,19 +20,7 @@ void repair_keep_set_aside(struct repair_run *run,
     findings_problem(run, "%.*s/%.*s was not deleted, because %s may need it.",
                      (int)entry->directory.size, (const char *)entry->directory.data,
                      (int)entry->name.size, (const char *)entry->name.data, who);
-    list_deletion(run, broker, entry);
-}
-
-void repair_add_option(char *command, size_t capacity, struct repair_option option)
-{
-    static const char plain[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=.,:/@";
-    const char *value = option.value;
-    size_t used = strlen(command);
-    if (value == NULL) return;
-    const char *quote = value[strspn(value, plain)] == '\0' ? "" : "'";
-    (void)snprintf(command + used, capacity - used, " --%s %s%s%s", option.name, quote,
-                   strchr(value, '\'') == NULL ? value : "...", quote);
+    repair_list_deletion(run, broker, entry);
 }
 
 static int read_selection(struct repair_run *run)
@@ -152,7 +81,9 @@ static const char *selection_conflict_of(const struct repair_run *run, bool stop
 static int run_repair(struct cli *cli)
 {
     static const char *const places[] = {"bootstrap", "client-config", "node-config", "data"};
-    struct repair_run run = {.cli = cli};
+    struct findings_printer printer = {0};
+    struct repair_run run = {
+        .cli = cli, .sink = &printer.sink, .node_config = cli_value(cli, "node-config")};
     const char *given = NULL;
     if (read_selection(&run) != CLI_OK || cli_only_one(cli, choice_options, &given) != CLI_OK)
         return CLI_USAGE;
@@ -165,6 +96,7 @@ static int run_repair(struct cli *cli)
     for (size_t i = 0; i < ARRAY_SIZE(places); i++)
         repair_add_option(run.where, sizeof(run.where),
                           (struct repair_option){places[i], cli_value(cli, places[i])});
+    run.is_stopped = stopped;
     return stopped ? repair_node(&run) : repair_cluster(&run);
 }
 

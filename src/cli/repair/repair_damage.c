@@ -8,56 +8,10 @@
 #define POLL_MIN_US 50000U
 #define POLL_MAX_US 2000000U
 
-/* What the selected replicas of one broker still have to do, and what they have healed. */
-struct backlog {
-    const struct repair_run *run;
-    uint64_t replicas, bytes;
-    uint64_t healed_ranges;
-};
-
-static bool selects(const struct repair_run *run, struct view topic, int32_t partition)
-{
-    return (run->topic.null || view_equal(run->topic, topic)) &&
-           (run->partition < 0 || run->partition == partition);
-}
-
-static void count_copy(void *context,
-                       struct view topic,
-                       int32_t partition,
-                       const struct replica_copy *copy)
-{
-    struct backlog *backlog = context;
-    if (!selects(backlog->run, topic, partition)) return;
-    backlog->healed_ranges += copy->healed_ranges;
-    backlog->replicas += copy->scrub_left_bytes > 0;
-    backlog->bytes += copy->scrub_left_bytes;
-}
-
-static struct backlog backlog_of(const struct repair_run *run, const struct survey_broker *broker)
-{
-    struct backlog backlog = {.run = run};
-    if (broker->report != NULL && (run->broker < 0 || run->broker == broker->id))
-        survey_each_copy(broker->report, count_copy, &backlog);
-    return backlog;
-}
-
-void repair_list_scrubs(struct repair_run *run, const struct survey *survey)
-{
-    for (int32_t i = 0; i < survey->broker_count; i++) {
-        char size[CLIENT_NUMBER_BYTES];
-        struct backlog backlog = backlog_of(run, &survey->brokers[i]);
-        if (backlog.bytes <= backlog.replicas) continue; /* It only heals, which is listed. */
-        findings_note(run, "Broker %d is scrubbing %llu %s, and has %s left to read.",
-                      survey->brokers[i].id, (unsigned long long)backlog.replicas,
-                      backlog.replicas == 1 ? "replica" : "replicas",
-                      client_bytes_text(backlog.bytes, size));
-    }
-}
-
 void repair_list_healed(struct repair_run *run, const struct survey *survey)
 {
     for (int32_t i = 0; i < survey->broker_count; i++) {
-        uint64_t count = backlog_of(run, &survey->brokers[i]).healed_ranges;
+        uint64_t count = repair_backlog_of(run, &survey->brokers[i]).healed_ranges;
         if (count > 0)
             findings_done(run, "broker %d has healed %llu damaged %s; its log names the files",
                           survey->brokers[i].id, (unsigned long long)count,
@@ -100,11 +54,11 @@ bool repair_await_brokers(struct repair_run *run, struct survey *survey)
         if (!survey_take(talk, survey))
             return cli_fail(run->cli, CLI_FAILED, "%s", talk->problem) == CLI_OK;
         for (int32_t i = 0; run->choice == CHOICE_SCRUB && i < before.broker_count; i++)
-            if (total_bytes == 0 || backlog_of(run, &before.brokers[i]).bytes > 0)
+            if (total_bytes == 0 || repair_backlog_of(run, &before.brokers[i]).bytes > 0)
                 check_connection(run, &before.brokers[i], survey);
         uint64_t left_bytes = 0;
         for (int32_t i = 0; i < survey->broker_count; i++)
-            left_bytes += backlog_of(run, &survey->brokers[i]).bytes;
+            left_bytes += repair_backlog_of(run, &survey->brokers[i]).bytes;
         if (left_bytes == 0) break;
         total_bytes = MAX(total_bytes, left_bytes);
         if (shows) show_progress(left_bytes, total_bytes);
@@ -129,7 +83,8 @@ static bool scrub_topic(const struct repair_run *run,
         const partition_metadata *state = &topic->partitions.items[i];
         struct image_ids replicas = {state->replica_nodes.items,
                                      (uint32_t)MAX(state->replica_nodes.count, 0)};
-        if (selects(run, topic->name, state->partition_index) && image_ids_have(replicas, broker))
+        if (repair_selects_partition(run, topic->name, state->partition_index) &&
+            image_ids_have(replicas, broker))
             indexes[count++] = state->partition_index;
     }
     return count == 0 || survey_act_on_all(survey, REPAIR_ACTION_SCRUB, &target, indexes, count);

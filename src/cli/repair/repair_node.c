@@ -579,7 +579,7 @@ int repair_node(struct repair_run *run)
     if (code == CLI_OK)
         code = (int)start_options_of_formatted(cli, &settings, node.io, &node.options);
     if (code == CLI_OK) code = visit_node(&node);
-    if (code == CLI_OK && run->choice == CHOICE_LIST && !run->is_json)
+    if (code == CLI_OK && run->choice == CHOICE_LIST && !cli_has(run->cli, "json"))
         cli_hint(
             cli,
             "the records were not checked; `dohle log check DIR` checks those of a log directory");

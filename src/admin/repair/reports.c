@@ -1,7 +1,7 @@
-/* repair_reports.c - the problems that the brokers and the quorum report by name. */
+/* reports.c - the problems that the brokers and the quorum report by name. */
+#include "admin/repair/listing.h"
 #include "admin/tasks/cluster_health.h"
 #include "admin/tasks/readiness.h"
-#include "cli/repair/repair.h"
 #include "gen/describe_log_dirs_request.h"
 
 #define FACTS_MAX   10 /* Of one problem, in text. */
@@ -108,9 +108,10 @@ static void list_name(struct repair_run *run, const struct cluster_problem *firs
     }
     findings_begin_named(run, name, severity);
     for (const struct cluster_problem *at = first; at != NULL; at = at->next)
-        if (has_name(run, at, name) && (++count <= FACTS_MAX || run->is_json))
+        if (has_name(run, at, name) && (++count <= FACTS_MAX || run->layout != FINDINGS_BRIEF))
             findings_fact(run, "%s", cluster_problems_describe(at).bytes);
-    if (count > FACTS_MAX && !run->is_json) findings_fact(run, "and %d more", count - FACTS_MAX);
+    if (count > FACTS_MAX && run->layout == FINDINGS_BRIEF)
+        findings_fact(run, "and %d more", count - FACTS_MAX);
     if (one_partition)
         findings_repair_partition(run, problem_find(name), first->report.topic,
                                   first->report.partition);
@@ -128,6 +129,27 @@ static bool is_first_of_its_name(const struct repair_run *run,
     return at == problem;
 }
 
+void repair_list_report(struct repair_run *run, const struct cluster_problem *problem)
+{
+    const struct problem_report *report = &problem->report;
+    run->next.name = report->name;
+    findings_about(run, report->topic, report->partition);
+    (report->severity == SEVERITY_ERROR ? findings_problem : findings_note)(
+        run, "%s", cluster_problems_describe(problem).bytes);
+    findings_repair_partition(run, problem_find(report->name), report->topic, report->partition);
+}
+
+static void list_separately(struct repair_run *run, const struct cluster_problems *list)
+{
+    /* A fenced broker is another one than those that did not respond. */
+    run->listed[PROBLEM_BROKER_DOWN] = false;
+    for (const struct cluster_problem *at = list->first; at != NULL; at = at->next) {
+        enum problem problem = problem_find(at->report.name);
+        if (is_selected(run, &at->report) && (problem == PROBLEM_COUNT || !run->listed[problem]))
+            repair_list_report(run, at);
+    }
+}
+
 bool repair_reports(struct repair_run *run, const struct survey *survey)
 {
     struct cluster_selection only = {run->topic, run->partition};
@@ -141,9 +163,14 @@ bool repair_reports(struct repair_run *run, const struct survey *survey)
     }
     /* The quorum comes last, because a request that it does not answer ends the connection. */
     if (run->topic.null && run->broker < 0 &&
-        !(add_fenced_brokers(survey->talk, &list) && readiness_add_problem(survey->talk, &list) &&
+        !(add_fenced_brokers(survey->talk, &list) &&
+          (run->layout == FINDINGS_SEPARATE || readiness_add_problem(survey->talk, &list)) &&
           cluster_health_check_quorum(survey->talk, &list)))
         return false;
+    if (run->layout == FINDINGS_SEPARATE) {
+        list_separately(run, &list);
+        return true;
+    }
     /* A broker that is down explains that. It is also no problem of the leader that reports it. */
     if (run->listed[PROBLEM_BROKER_DOWN] || run->broker >= 0)
         run->listed[PROBLEM_PARTITION_UNDER_REPLICATED] = true;

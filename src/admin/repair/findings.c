@@ -1,0 +1,171 @@
+/* findings.c - see findings.h. */
+#include "admin/repair/findings.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+struct text {
+    char bytes[4608];
+};
+
+#define FORMAT(text, format)                                                                       \
+    do {                                                                                           \
+        va_list list;                                                                              \
+        va_start(list, format);                                                                    \
+        (void)vsnprintf((text).bytes, sizeof((text).bytes), format, list);                         \
+        va_end(list);                                                                              \
+    } while (0)
+
+static void begin_finding(struct repair_run *run,
+                          enum finding_kind kind,
+                          const char *format,
+                          const struct text *text)
+{
+    run->next.kind = kind;
+    run->next.format = format;
+    run->next.text = text->bytes;
+    run->sink->begin(run, &run->next);
+    run->next = (struct finding){0};
+}
+
+void findings_about(struct repair_run *run, struct view topic, int32_t partition)
+{
+    run->next.topic = topic;
+    run->next.partition = partition;
+}
+
+void findings_name(struct repair_run *run, enum problem problem)
+{
+    run->next.name = view_of_string(problem_defs[problem].name);
+    run->listed[problem] = true;
+}
+
+void findings_begin_named(struct repair_run *run, struct view name, enum problem_severity severity)
+{
+    enum problem problem = problem_find(name);
+    const char *summary = problem < PROBLEM_COUNT
+                              ? problem_defs[problem].summary
+                              : "A broker reports a problem that only its later release explains.";
+    run->next.name = name;
+    if (problem < PROBLEM_COUNT) run->listed[problem] = true;
+    (severity == SEVERITY_ERROR ? findings_problem : findings_note)(run, "%s", summary);
+}
+
+void findings_problem(struct repair_run *run, const char *format, ...)
+{
+    struct text text;
+    FORMAT(text, format);
+    run->problem_count++;
+    begin_finding(run, FINDING_PROBLEM, format, &text);
+}
+
+void findings_note(struct repair_run *run, const char *format, ...)
+{
+    struct text text;
+    FORMAT(text, format);
+    run->note_count++;
+    begin_finding(run, FINDING_NOTE, format, &text);
+}
+
+void findings_done(struct repair_run *run, const char *format, ...)
+{
+    struct text text;
+    FORMAT(text, format);
+    run->done_count++;
+    begin_finding(run, FINDING_DONE, format, &text);
+}
+
+void findings_fact(struct repair_run *run, const char *format, ...)
+{
+    struct text text;
+    FORMAT(text, format);
+    run->sink->fact(run, text.bytes);
+}
+
+void findings_choice(struct repair_run *run, const char *arguments, const char *format, ...)
+{
+    struct text text, command;
+    FORMAT(text, format);
+    (void)snprintf(command.bytes, sizeof(command.bytes), "dohle %s%s", arguments ?: "", run->where);
+    run->sink->choice(run, text.bytes, arguments == NULL ? NULL : command.bytes);
+}
+
+/* FILE becomes the node's, if this command was given it. A command without FILE is for the cluster.
+ */
+static struct text command_of(const struct repair_run *run, const char *pattern)
+{
+    static const char of_node[] = " --node-config FILE";
+    const char *file = strstr(pattern, " FILE"), *option = strstr(pattern, of_node);
+    const char *config = run->node_config;
+    bool stopped = run->is_stopped;
+    struct text text;
+    if (stopped && option != NULL)
+        (void)snprintf(text.bytes, sizeof(text.bytes), "%.*s%s%s", (int)(option - pattern), pattern,
+                       run->where, option + strlen(of_node));
+    else if (config != NULL && file != NULL && strpbrk(config, " \t\n'\"\\$`&;|<>()*?[#~") == NULL)
+        (void)snprintf(text.bytes, sizeof(text.bytes), "%.*s %s%s", (int)(file - pattern), pattern,
+                       config, file + strlen(" FILE"));
+    else
+        (void)snprintf(text.bytes, sizeof(text.bytes), "%s%s", pattern,
+                       stopped || file != NULL ? "" : run->where);
+    return text;
+}
+
+static void put_repair(struct repair_run *run, enum problem problem, const char *command)
+{
+    if (run->layout != FINDINGS_SEPARATE)
+        findings_fact(run, "Records at risk: %s", problem_defs[problem].risk);
+    run->sink->choice(run, problem_defs[problem].repair, command);
+}
+
+void findings_repair(struct repair_run *run, enum problem problem)
+{
+    if (problem < PROBLEM_COUNT)
+        put_repair(run, problem, command_of(run, problem_defs[problem].command).bytes);
+}
+
+/* Whether a shell and the option parser take it as it is. */
+static bool is_plain_word(struct view word)
+{
+    for (uint32_t i = 0; i < word.size; i++)
+        if (isalnum(word.data[i]) == 0 && word.data[i] != '.' && word.data[i] != '_' &&
+            (i == 0 || word.data[i] != '-'))
+            return false;
+    return word.size > 0;
+}
+
+void findings_repair_partition(struct repair_run *run,
+                               enum problem problem,
+                               struct view topic,
+                               int32_t partition)
+{
+    const char *command = problem == PROBLEM_COUNT ? "" : problem_defs[problem].command;
+    const char *at = strstr(command, "TOPIC");
+    struct text filled;
+    char rest[200];
+    if (at == NULL || !is_plain_word(topic)) {
+        findings_repair(run, problem);
+        return;
+    }
+    const char *after = at + strlen("TOPIC"), *index = strstr(after, "PARTITION");
+    if (index != NULL)
+        (void)snprintf(rest, sizeof(rest), "%.*s%d%s", (int)(index - after), after, partition,
+                       index + strlen("PARTITION"));
+    (void)snprintf(filled.bytes, sizeof(filled.bytes), "%.*s%.*s%s%s", (int)(at - command), command,
+                   (int)topic.size, (const char *)topic.data, index != NULL ? rest : after,
+                   run->where);
+    put_repair(run, problem, filled.bytes);
+}
+
+void repair_add_option(char *command, size_t capacity, struct repair_option option)
+{
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=.,:/@";
+    const char *value = option.value;
+    size_t used = strlen(command);
+    if (value == NULL) return;
+    const char *quote = value[strspn(value, plain)] == '\0' ? "" : "'";
+    (void)snprintf(command + used, capacity - used, " --%s %s%s%s", option.name, quote,
+                   strchr(value, '\'') == NULL ? value : "...", quote);
+}
