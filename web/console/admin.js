@@ -1,6 +1,9 @@
 // Settings, transactions and ACLs.
 import { brokerIds, check, kafka, propagated, task } from "./api.js";
-import { button, card, choice, confirmation, count, deleteButton, dialog, field, form, gradually, h, heading, notice, pill, refresh, section, table, time } from "./ui.js";
+import { onCluster } from "./permissions.js";
+import { watchProblem } from "./problems.js";
+import { button, card, choice, confirmation, count, deleteButton, dialog, field, form, gradually, h, heading, notice, pill, refresh, section,
+  table, time, unless } from "./ui.js";
 /** @import {Message} from "./api.js" */
 /** @import {Page} from "./ui.js" */
 
@@ -73,8 +76,8 @@ export function lossNotice(topic) {
   return element;
 }
 
-/** @param {Page} page @param {keyof typeof CONFIG_RESOURCES} kind @param {string} resourceName */
-export function configs(page, kind, resourceName) {
+/** @param {Page} page @param {keyof typeof CONFIG_RESOURCES} kind @param {string} resourceName @param {string} refused Why the user may not edit them. */
+export function configs(page, kind, resourceName, refused) {
   const resource = { resourceType: CONFIG_RESOURCES[kind], resourceName };
   const broker = kind === "Broker" ? Number(resourceName) : undefined;
   /** @param {string[] | null} configurationKeys @returns {Promise<Message[]>} */
@@ -98,10 +101,10 @@ export function configs(page, kind, resourceName) {
     return dialog("Change an internal topic", notice(`With this change, ${resourceName} can delete its records. Then ${loss}.`, "warn"),
       confirmation(resourceName, "Save", save));
   }));
-  return section(page, "Settings", async () => table(await describe(null), [
+  return section(page, "Settings", async () => h("div", "", refused && h("p", "muted", refused), table(await describe(null), [
     ["Name", (c) => c.name, (c) => h("span", { title: c.documentation ?? "" }, c.name)], ["Value", (c) => shown(c, c.value), valueOf],
-    ["Source", (c) => sourceName(c.configSource), sourceOf], ["", () => NaN, (c) => (c.readOnly ? "" : button("Edit", () => edit(c)))],
-  ], "No settings.", page));
+    ["Source", (c) => sourceName(c.configSource), sourceOf], ["", () => NaN, (c) => (c.readOnly ? "" : unless(refused, button("Edit", () => edit(c))))],
+  ], "No settings.", page)));
 }
 
 /** @param {number} coordinator @returns {Promise<Message[]>} */
@@ -118,6 +121,7 @@ async function listTransactions(coordinator) {
 /** @param {Page} page */
 export async function transactions(page) {
   heading(page, "Transactions");
+  watchProblem(page, "transaction-hanging"); // No coordinator lists those.
   /** @type {Message[][]} */
   const lists = [];
   const parts = (await brokerIds()).map(async (broker) => lists.push(await listTransactions(broker)));
@@ -139,7 +143,7 @@ const findAcls = async (like) => (await kafka("DescribeAcls", filterOf(like))).r
 
 function addDialog() {
   dialog("Add ACL", form([
-    field("Principal", "principal", { required: true, placeholder: "User:alice" }), choice("Permission", "permission", PERMISSIONS.slice(2), "Allow"),
+    field("Principal", "principal", { required: true, placeholder: "User:NAME or Group:NAME" }), choice("Permission", "permission", PERMISSIONS.slice(2), "Allow"),
     choice("Operation", "operation", OPERATIONS.slice(2), "Read"), choice("Resource type", "type", RESOURCES.slice(2)),
     field("Resource name", "resource", { required: true, placeholder: "orders, * or kafka-cluster" }), choice("Pattern", "pattern", PATTERNS.slice(3)),
     field("Host", "host", { required: true, value: "*" }),
@@ -162,12 +166,13 @@ const deleteAcl = (acl) => deleteButton("ACL",
   });
 
 /** @param {Page} page */
-export function acls(page) {
-  heading(page, "ACLs", button("Add ACL", addDialog, "primary"));
+export async function acls(page) {
+  const refused = await onCluster("Alter");
+  heading(page, "ACLs", unless(refused, button("Add ACL", addDialog, "primary")));
   return section(page, "", async () => table(await findAcls(ANY_ACL), [
     ["Principal", (a) => a.principal],
     ["Permission", (a) => PERMISSIONS[a.permissionType], (a) => (PERMISSIONS[a.permissionType] === "Allow" ? pill("Allow", "good") : pill("Deny", "bad"))],
     ["Operation", (a) => OPERATIONS[a.operation]], ["Resource type", (a) => RESOURCES[a.resourceType]], ["Name", (a) => a.resourceName],
-    ["Pattern", (a) => PATTERNS[a.patternType]], ["Host", (a) => a.host], ["", () => NaN, deleteAcl],
+    ["Pattern", (a) => PATTERNS[a.patternType]], ["Host", (a) => a.host], ["", () => NaN, (a) => unless(refused, deleteAcl(a))],
   ], "There are no ACLs yet.", page));
 }

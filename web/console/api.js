@@ -3,7 +3,8 @@
 /** @typedef {Record<string, any>} Message */
 /** @typedef {{topic: string, partitionIndex: number, leaderId: number, replicaNodes: number[], isrNodes: number[],
  *   state?: string}} Partition `state` is set by replication(). */
-/** @typedef {{name: string, errorCode: number, isInternal: boolean, partitions: Partition[]}} Topic */
+/** @typedef {{name: string, errorCode: number, isInternal: boolean, isCopy?: boolean, topicAuthorizedOperations?: number,
+ *   partitions: Partition[]}} Topic */
 /** @typedef {{clusterId: string, brokers: Message[], topics: Topic[]}} Metadata */
 
 export const LATEST = -1;
@@ -16,7 +17,7 @@ const VERSIONS = {
   CreateTopics: 7, DeleteTopics: 5, ListOffsets: 7, Produce: 9, FindCoordinator: 3, ListGroups: 5,
   DeleteGroups: 2, ListTransactions: 0, DescribeTransactions: 0, DescribeAcls: 3, CreateAcls: 3, DeleteAcls: 3,
   DeleteRecords: 2, OffsetCommit: 8, OffsetDelete: 0, AlterShareGroupOffsets: 0, DeleteShareGroupOffsets: 0,
-  DescribeClientQuotas: 1, AlterClientQuotas: 1,
+  DescribeGroups: 5, DescribeClientQuotas: 1, AlterClientQuotas: 1,
 };
 /** @typedef {keyof typeof VERSIONS} Api */
 
@@ -112,7 +113,7 @@ export async function gather(lists) {
 
 /** @param {string[]} [names] All topics if omitted. */
 export async function metadata(names) {
-  const request = { topics: names?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: false };
+  const request = { topics: names?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: false, includeTopicAuthorizedOperations: Boolean(names) };
   const cluster = /** @type {Metadata} */ (await kafka("Metadata", request));
   for (const topic of cluster.topics) {
     topic.partitions.sort((a, b) => a.partitionIndex - b.partitionIndex);

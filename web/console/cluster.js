@@ -1,18 +1,21 @@
 // The overview, the brokers and the quorum.
 import { configs } from "./admin.js";
-import { LATEST, call, check, flatten, isDenied, kafka, offsets, sleep, sum, task } from "./api.js";
+import { LATEST, call, check, flatten, kafka, offsets, sleep, sum, task } from "./api.js";
 import { ratePlot, timeline } from "./charts.js";
-import { nameOf, replication } from "./figures.js";
+import { replication } from "./figures.js";
+import { onCluster } from "./permissions.js";
+import { Check, notChecked, problemList, update } from "./problems.js";
 import { partitionColumns } from "./topics.js";
 import { Table, card, count, h, heading, link, notice, pill, poll, section, size, table, tiles, time } from "./ui.js";
 /** @import {Message, Partition} from "./api.js" */
 /** @import {Page} from "./ui.js" */
+/** @import {Problem} from "./problems.js" */
 /** @import {Mark} from "./charts.js" */
 
-const PROBLEMS_SHOWN = 5;
+const HEALTH_LINES = 5;
 const QUORUM_WAIT_MS = 3000;
-/** Problems that are shown in red. */
-const SEVERE = /is (offline|hung|full|stalled|unavailable|not reachable)|does not respond|are rejected|could not check/;
+const MANY_PARTITIONS = 1000;
+const SLOW_POLL_MS = 15000; // With that many partitions.
 /** @type {Record<string, string>} */
 const REASONS = {
   "nothing was heard of it for a session": "no heartbeat within the session timeout",
@@ -42,67 +45,87 @@ const brokerTable = () => new Table([
   ["Address", (b) => `${b.host}:${b.port}`], ["Rack", (b) => b.rack ?? "–"], ["Leaders", (b) => b.leaders], ["Replicas", (b) => b.replicas],
 ], "No broker is registered.");
 
-/** @param {string} problem Of `dohle cluster health`. */
-const toneOf = (problem) => (SEVERE.test(problem) ? "bad" : "warn");
+/**
+ * Adds what only `dohle cluster health` finds, such as stalled partitions and the disks of Kafka brokers.
+ * @param {Problem[]} problems @param {Message} [checked] @returns {Problem[]}
+ */
+function withHealth(problems, checked) {
+  if (!checked || checked.health.healthy) return problems;
+  const { health, writesBlocked } = checked;
+  const explained = health.names.length && health.names.every((/** @type {string} */ name) => problems.some((problem) => problem.name === name));
+  if (explained && !writesBlocked) return problems;
+  const [text, ...facts] = health.problems.slice(0, HEALTH_LINES);
+  /** @type {Problem} */
+  const failure = { name: "", severity: writesBlocked ? "error" : "note", count: 1, affected: [],
+    summary: writesBlocked ? "Some partitions do not accept writes with acks=all." : "The health check fails.",
+    examples: [{ text, facts, choices: [{ text: "This command has the whole list:", command: "dohle cluster health" }] }] };
+  return [...problems, failure].sort((a, b) => a.severity.localeCompare(b.severity));
+}
+
+/** @param {Problem[]} problems @param {string[]} gaps @param {Message} [health] */
+function verdict(problems, gaps, health) {
+  if (problems.some((problem) => problem.severity === "error")) return pill("Degraded", "bad");
+  if (problems.length) return pill(health?.healthy ? "Needs attention" : "Degraded", "warn");
+  if (gaps.length) return pill("Not fully checked");
+  return health ? pill("Healthy", "good") : pill("Checking");
+}
 
 /**
- * The checks take up to a few seconds, so the page does not wait for them. The controller is the quorum's leader; Metadata names any broker.
- * @param {HTMLElement} state @param {HTMLElement} alerts @param {Record<string, HTMLElement>} figures
+ * The controller is the quorum's leader; Metadata names any broker.
+ * @param {Check} latest @param {HTMLElement} state @param {HTMLElement} alerts @param {HTMLElement} controller
  */
-function watchHealth(state, alerts, figures) {
-  let denied = false; // Each further attempt would add a line to the audit log.
+function watchHealth(latest, state, alerts, controller) {
   const list = alerts.appendChild(h("div"));
-  state.append(pill("Checking"));
-  /** Without Describe on the cluster, only the metadata is known. */
-  const ofMetadata = async () => {
-    const partitions = (await replication()).topics.flatMap((topic) => topic.partitions).filter((p) => p.state !== "In sync");
-    const offline = partitions.filter((p) => p.state === "Offline").length;
-    return { offline, underReplicated: partitions.length - offline, problems: partitions.map((p) => `${nameOf(p)} is ${p.state?.toLowerCase()}`) };
+  /** @type {Message | undefined} */
+  let checked;
+  /** @type {string[]} */
+  let healthGaps = [];
+  const show = () => {
+    const [problems, gaps] = [withHealth(latest.result.problems, checked), [...new Set([...latest.result.notChecked ?? [], ...healthGaps])]];
+    state.replaceChildren(verdict(problems, gaps, checked?.health));
+    update(list, problemList(problems), notChecked(gaps));
   };
-  void poll(alerts, 5000, async () => {
-    const quorum = denied ? null : await Promise.race([loadQuorum().catch((error) => void (denied = isDenied(error))), sleep(QUORUM_WAIT_MS)]);
-    /** @type {{problems: string[], offline: number, underReplicated: number, setAsideBytes?: number}} */
-    const { problems, offline, underReplicated, setAsideBytes } = await (denied ? ofMetadata() : task("health").then(({ result }) => result)).catch((error) => {
-      state.replaceChildren();
-      throw error;
-    });
-    figures.Controller.textContent = quorum ? `Node ${quorum.leaderId}` : "–";
-    figures["Under-replicated"].textContent = count(underReplicated);
-    figures.Offline.textContent = count(offline);
-    state.replaceChildren(problems.length ? pill("Degraded", offline || problems.some((text) => SEVERE.test(text)) ? "bad" : "warn") : pill("Healthy", "good"));
-    list.replaceChildren(...problems.slice(0, PROBLEMS_SHOWN).map((problem) => notice(problem, toneOf(problem))));
-    if (problems.length > PROBLEMS_SHOWN) list.append(notice("There are more problems; run dohle cluster health.", "warn"));
-    if (problems.some((text) => /is (offline|unavailable)/.test(text))) list.append(notice("Run dohle repair to see the ways out, and what each would lose.", "warn"));
-    else if (setAsideBytes) list.append(notice("Records are set aside; run dohle repair to list them.", "warn"));
+  show();
+  latest.watch(alerts, async () => {
+    if (latest.result.denied) checked = undefined;
+    show();
+    if (latest.result.denied || !alerts.isConnected) return;
+    const quorum = await Promise.race([loadQuorum().catch(() => null), sleep(QUORUM_WAIT_MS)]);
+    controller.textContent = quorum ? `Node ${quorum.leaderId}` : "–";
+    [checked, healthGaps] = await task("health", { writes: true }).then(({ result }) => [result, result.health.notChecked ?? []],
+      () => [undefined, ["stalled partitions, because the health check failed"]]);
+    show();
   });
 }
 
 /** @param {Page} page */
 export async function overview(page) {
   const [state, alerts, summary, plots, nodes] = [h("span"), h("div"), h("div"), h("div", "columns"), brokerTable()];
+  const [findings, controller] = [new Check(), h("span", "", "–")];
   /** @type {Table<Partition>} */
-  const problems = new Table([["Topic", (p) => p.topic, (p) => link("topic", p.topic)], ...partitionColumns], "");
+  const problems = new Table([["Topic", (p) => p.topic, (p) => link("topic", p.topic)], ...partitionColumns(findings)], "");
   const attention = card("Partitions that need attention", problems.element);
   /** @type {Partition[]} */
   let watched = [];
   const clusterId = h("span", "muted");
   heading(page, "Overview", h("span", "toolbar", clusterId, state));
   attention.hidden = true;
-  page.root.append(alerts, h("div", "", summary), plots, card("Brokers", nodes.element), attention);
-  const figures = { Controller: h("span", "", "–"), "Under-replicated": h("span", "", "–"), Offline: h("span", "", "–") };
-  watchHealth(state, alerts, figures);
-  await poll(summary.parentElement ?? page.root, 5000, async () => {
+  page.root.append(h("div", "", summary), alerts, plots, card("Brokers", nodes.element), attention);
+  watchHealth(findings, state, alerts, controller);
+  await poll(summary.parentElement ?? page.root, () => (watched.length > MANY_PARTITIONS ? SLOW_POLL_MS : 5000), async () => {
     const cluster = await loadCluster();
     const unhealthy = cluster.partitions.filter((p) => p.state !== "In sync");
+    const offline = unhealthy.filter((p) => p.state === "Offline").length;
     clusterId.textContent = `Cluster ${cluster.clusterId}`;
     const active = cluster.nodes.filter((b) => !b.isFenced).length;
-    summary.replaceChildren(tiles({ Brokers: `${active} of ${cluster.nodes.length}`, Topics: cluster.topics.length, Partitions: cluster.partitions.length, ...figures }));
+    summary.replaceChildren(tiles({ Brokers: `${active} of ${cluster.nodes.length}`, Topics: cluster.topics.length, Partitions: cluster.partitions.length,
+      Controller: controller, "Under-replicated": unhealthy.length - offline, Offline: offline }));
     nodes.show(cluster.nodes);
     problems.show(unhealthy);
     attention.hidden = !unhealthy.length;
     watched = cluster.topics.filter((topic) => !topic.isInternal).flatMap((topic) => topic.partitions);
   });
-  const intervalMs = watched.length > 1000 ? 5000 : 1000;
+  const intervalMs = watched.length > MANY_PARTITIONS ? SLOW_POLL_MS : 1000;
   /** @type {ReturnType<typeof offsets> | undefined} */
   let latest;
   let produced = 0;
@@ -115,7 +138,7 @@ export async function overview(page) {
       produced += sum(watched.map((p) => Math.max(0, end(p) - before(p)) || 0));
       return [produced];
     }),
-    ratePlot(plots, { title: `Listener traffic of node ${page.node}`, labels: ["Received", "Sent"], format: size, intervalMs }, async () => {
+    ratePlot(plots, { title: `Listener traffic of node ${page.node}`, labels: ["Received", "Sent"], format: size, intervalMs: 1000 }, async () => {
       const traffic = await call("traffic");
       return [traffic.received, traffic.sent];
     }),
@@ -192,16 +215,17 @@ export async function broker(page) {
   await Promise.all([section(page, "Log directories", async () => {
     /** @type {Message[]} */
     const directories = (await kafka("DescribeLogDirs", { topics: null }, Number(id))).results;
-    /** @type {string[]} */
-    const problems = (await task("health", { broker: Number(id) })).result.problems;
+    /** @type {{problems: string[], names: string[]}} */
+    const { problems, names } = (await task("health", { broker: Number(id) })).result;
+    const tone = names.join() === "disk-slow" ? "warn" : "bad";
     /** @param {Message} directory */
     const stateOf = (directory) => problems.find((text) => text.includes(`"${directory.logDir}" `))?.replace(/^.*" /, "") ?? "";
     const others = problems.filter((text) => !directories.some((directory) => text.includes(`"${directory.logDir}" `)));
     /** @param {Message} directory */
     const used = (directory) => sum(flatten(directory.topics ?? []).map((p) => p.partitionSize));
-    return h("div", "", ...others.map((text) => notice(text, toneOf(text))), table(directories, [
-      ["Path", (d) => d.logDir], ["State", stateOf, (d) => (stateOf(d) ? pill(stateOf(d).replace(/^is /, ""), toneOf(stateOf(d))) : pill("Online", "good"))],
+    return h("div", "", ...others.map((text) => notice(text, tone)), table(directories, [
+      ["Path", (d) => d.logDir], ["State", stateOf, (d) => (stateOf(d) ? pill(stateOf(d).replace(/^is /, ""), tone) : pill("Online", "good"))],
       ["Logs", used, (d) => size(used(d))], ["Free", (d) => d.usableBytes, (d) => size(d.usableBytes)],
     ], "The broker reports no directories."));
-  }), configs(page, "Broker", id)]);
+  }), onCluster("AlterConfigs").then((reason) => configs(page, "Broker", id, reason))]);
 }

@@ -5,7 +5,7 @@ import { brokerIds, flatten, gather, groupBy, kafka, sum, task } from "./api.js"
 /**
  * `lag` is missing if the offsets could not be read. `members` is empty unless `describe` is set.
  * @typedef {{groupId: string, groupState: string, type: string, coordinator: number, describe?: boolean, positions: Row[], members: Message[],
- *   lag?: {records: number, unknown: number, uncommitted: number}}} Group
+ *   lag?: {records: number | null, unknown: number, uncommitted: number}}} Group
  */
 /** @typedef {{remoteBytes: number, lagBytes: number, failing: boolean, copyProblem: string, deleteProblem: string}} Remote NaN is unknown. */
 

@@ -4,18 +4,21 @@ import { configs } from "./admin.js";
 import { timeline } from "./charts.js";
 import { listGroups, loadGroups, nameOf } from "./figures.js";
 import { deleteOffsetsDialog, resetDialog } from "./offsets.js";
-import { Table, button, card, count, deleteButton, go, gradually, h, heading, link, pill, poll, table, tabs, tiles } from "./ui.js";
+import { onGroup } from "./permissions.js";
+import { Table, button, card, count, deleteButton, explainDisabled, go, gradually, h, heading, link, pill, poll, table, tabs, tiles, unless } from "./ui.js";
 /** @import {Message} from "./api.js" */
 /** @import {Group, Row} from "./figures.js" */
 /** @import {Column, Page} from "./ui.js" */
 /** @import {Mark} from "./charts.js" */
 
+const MIRROR_GROUP = "__dohle_mirror";
 const EVENT_ID_BYTES = 94; // GROUP_EVENT_ID_BYTES of the server.
 /** @type {Record<string, string>} */
 const TONES = { Stable: "good", Empty: "", Dead: "bad" };
 
 /** @param {Group} entry */
-const lagText = ({ lag }) => `${lag?.unknown ? "at least " : ""}${count(lag?.records ?? NaN)}`;
+const lagText = ({ groupId, lag }) => (groupId === MIRROR_GROUP ? h("a", { href: "#/mirrors" }, "See Mirrors")
+  : `${lag?.unknown ? "at least " : ""}${count(lag?.records ?? NaN)}`);
 /** @param {number} offset */
 const known = (offset) => (offset < 0 ? NaN : offset);
 
@@ -91,13 +94,17 @@ export async function group(page) {
   const entry = (await listGroups((await kafka("FindCoordinator", { key: id })).nodeId)).find((g) => g.groupId === id);
   if (!entry) throw new Error("There is no such group.");
   const tab = page.query.get("tab") ?? "Overview";
-  actions.append(button("Reset offsets", () => resetDialog(entry)), button("Delete offsets", () => deleteOffsetsDialog(entry), "danger"),
-    deleteButton("group", `The offsets of ${id} will be deleted. This cannot be undone.`, "delete", async () => {
+  const refused = await onGroup(id, entry.coordinator);
+  const reserved = id === MIRROR_GROUP ? "This group holds the checkpoints of the mirror topics, which a failover needs." : "";
+  actions.append(unless(reserved || refused("Read"), button("Reset offsets", () => resetDialog(entry))),
+    unless(reserved || refused("Delete"), button("Delete offsets", () => deleteOffsetsDialog(entry), "danger")),
+    unless(reserved || refused("Delete"), deleteButton("group", `The offsets of ${id} will be deleted. This cannot be undone.`, "delete", async () => {
       check((await kafka("DeleteGroups", { groupsNames: [id] }, entry.coordinator)).results[0]);
       go("#/groups");
-    }));
+    })));
+  explainDisabled(page);
   page.root.append(tabs("group", id, ["Overview", "Settings"], tab));
-  if (tab === "Settings") return configs(page, "Group", id);
+  if (tab === "Settings") return configs(page, "Group", id, refused("AlterConfigs"));
   /** @type {Table<Message>} */
   const members = new Table([["Member", (m) => m.id], ["Instance", (m) => m.instance ?? "–"],
     ["Client", (m) => m.client], ["Host", (m) => m.host], ["Assignment", assignmentText]], "The group has no members.");
@@ -111,7 +118,7 @@ export async function group(page) {
     if (!entry.lag) throw new Error(errors);
     if (errors) incomplete(errors.split("\n")[0]);
     const { uncommitted } = entry.lag;
-    const lag = h("span", "", lagText(entry), uncommitted ? h("small", "muted", `not counting ${count(uncommitted)} without a commit`) : "");
+    const lag = h("span", "", lagText(entry), uncommitted && !reserved ? h("small", "muted", `not counting ${count(uncommitted)} without a commit`) : "");
     summary.replaceChildren(tiles({ State: entry.groupState, Type: entry.type, Members: entry.members.length, "Total lag": lag, Coordinator: `Broker ${entry.coordinator}` }));
     members.show(entry.members);
     positions.show(entry.positions);

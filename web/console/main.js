@@ -4,6 +4,7 @@ import { call, SESSION } from "./api.js";
 import { broker, brokers, overview } from "./cluster.js";
 import { group, groups } from "./groups.js";
 import { load } from "./load.js";
+import { mirrors } from "./problems.js";
 import { protocol } from "./protocol.js";
 import { quotas } from "./quotas.js";
 import { subject, subjects } from "./subjects.js";
@@ -11,7 +12,8 @@ import { topic, topics } from "./topics.js";
 import { button, card, choice, field, form, h, heading, notice, refresh } from "./ui.js";
 /** @import {Page} from "./ui.js" */
 
-const routes = new Map(Object.entries({ "": overview, load, brokers, broker, topics, topic, subjects, subject, groups, group, transactions, acls, quotas, protocol }));
+const routes = new Map(Object.entries({ "": overview, load, brokers, broker, topics, topic, mirrors, subjects, subject,
+  groups, group, transactions, acls, quotas, protocol }));
 const MECHANISMS = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"];
 const html = document.documentElement;
 

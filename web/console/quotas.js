@@ -1,6 +1,7 @@
 // Client quotas.
 import { check, kafka, propagated } from "./api.js";
-import { button, choice, count, deleteButton, dialog, field, form, h, heading, refresh, section, size, table } from "./ui.js";
+import { onCluster } from "./permissions.js";
+import { button, choice, count, deleteButton, dialog, field, form, h, heading, refresh, section, size, table, unless } from "./ui.js";
 /** @import {Message} from "./api.js" */
 /** @import {Column, Page} from "./ui.js" */
 /** @typedef {{entityType: string, entityName: string | null}[]} Entity A null name is the default. */
@@ -50,10 +51,10 @@ function addDialog() {
   }));
 }
 
-/** @param {Quota} quota */
-const actions = ({ entity, key, value }) => h("span", "", button("Edit", () =>
-  dialog(key, h("p", "muted", `For ${describe(entity)}.`), form([valueField(value)], "Save", (values) => alter(entity, key, parseValue(values.value))))),
-" ", deleteButton("quota", `${key} of ${describe(entity)} will be removed.`, "delete", () => alter(entity, key)));
+/** @param {Quota} quota @param {string} refused */
+const actions = ({ entity, key, value }, refused) => h("span", "", unless(refused, button("Edit", () =>
+  dialog(key, h("p", "muted", `For ${describe(entity)}.`), form([valueField(value)], "Save", (values) => alter(entity, key, parseValue(values.value)))))),
+" ", unless(refused, deleteButton("quota", `${key} of ${describe(entity)} will be removed.`, "delete", () => alter(entity, key))));
 
 /** @param {[string, string]} type @returns {Column<Quota>} */
 function entityColumn([type, label]) {
@@ -63,11 +64,12 @@ function entityColumn([type, label]) {
 }
 
 /** @param {Page} page */
-export function quotas(page) {
-  heading(page, "Quotas", button("Set quota", addDialog, "primary"));
+export async function quotas(page) {
+  const refused = await onCluster("AlterConfigs");
+  heading(page, "Quotas", unless(refused, button("Set quota", addDialog, "primary")));
   return section(page, "", async () => table(await findQuotas([]), [
     ...TYPES.map(entityColumn), ["Quota", (q) => q.key],
     ["Value", (q) => q.value, (q) => (q.key.endsWith("_byte_rate") ? `${count(q.value)} (${size(q.value)}/s)` : String(q.value))],
-    ["", () => "", actions],
+    ["", () => "", (q) => actions(q, refused)],
   ], "There are no quotas yet.", page));
 }

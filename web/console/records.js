@@ -2,7 +2,7 @@
 import { EARLIEST, LATEST, byLeader, bytesOf, check, fetchRecords, groupBy, metadata, offsets } from "./api.js";
 import { beginning, filtersOf, isUndecoded, preview, textOf, viewer, weightOf } from "./fields.js";
 import { download, resendAllDialog, resendDialog, whole } from "./produce.js";
-import { Table, button, card, choice, count, dialog, field, form, go, h, notice, parseInteger, parseTime, poll, save, taskButton, time, url } from "./ui.js";
+import { Table, button, card, choice, count, dialog, field, form, go, h, notice, parseInteger, parseTime, poll, save, taskButton, time, unless, url } from "./ui.js";
 /** @import {Message, Partition} from "./api.js" */
 /** @import {Item} from "./fields.js" */
 /** @import {Page} from "./ui.js" */
@@ -12,14 +12,15 @@ const KEPT_BYTES = 64e6;
 const SCAN_MS = 3000;
 const FIRST_PAGE = 50;
 
-/** @param {string} topic @param {Item} item */
-function inspect(topic, item) {
+/** @param {string} topic @param {Item} item @param {string} refused Why the user may not resend it. */
+function inspect(topic, item, refused) {
   const status = h("div");
   const warning = item.transaction ? `The transaction of this record is ${item.transaction}.` : "";
   const saveValue = async () => save(`${topic}-${item.partition}-${item.offset}.bin`, [bytesOf((await whole(topic, item)).value?.data ?? "")]);
   dialog(`Partition ${item.partition}, offset ${item.offset}`, h("p", "toolbar", h("span", "muted", time(item.time)),
     taskButton("Download record", status, () => download(topic, [item])), item.value ? taskButton("Download value", status, saveValue) : "",
-    button("Resend", () => resendDialog(topic, [item], warning && `${warning} All consumers will see the copy.`))), warning && notice(warning, "warn"), status,
+    unless(refused, button("Resend", () => resendDialog(topic, [item], warning && `${warning} All consumers will see the copy.`)))),
+  warning && notice(warning, "warn"), status,
   viewer("Key", item.key), viewer("Value", item.value), ...item.headers.map((header) => viewer(`Header ${textOf(header.key)}`, header.value)));
 }
 
@@ -213,8 +214,8 @@ function searchForm(id, query) {
   }));
 }
 
-/** @param {Page} page @param {string} id @param {Partition[]} partitions */
-export async function records(page, id, partitions) {
+/** @param {Page} page @param {string} id @param {Partition[]} partitions @param {string} refused Why the user may not resend records. */
+export async function records(page, id, partitions, refused) {
   const query = Object.fromEntries(page.query);
   const { from = "Newest", at = "", partition = "" } = query;
   page.root.append(searchForm(id, query));
@@ -227,7 +228,7 @@ export async function records(page, id, partitions) {
     ["Time", (r) => r.time, (r) => time(r.time)], ["Partition", (r) => r.partition],
     ["Offset", (r) => r.offset, (r) => (r.transaction ? h("span", "", String(r.offset), h("small", "muted note", r.transaction)) : String(r.offset))],
     ["Key", (r) => beginning(r.key), (r) => preview(r.key)], ["Value", (r) => beginning(r.value), (r) => preview(r.value)],
-    ["", () => 0, (r) => button("Open", () => inspect(id, r))],
+    ["", () => 0, (r) => button("Open", () => inspect(id, r, refused))],
   ], filtered ? "None of the records read matches. Choose Oldest to search from the start." : "No records here. Produce one, or start the live tail.", from === "Newest" ? -1 : 1);
   const [progress, failure] = [h("span", "muted"), h("div")];
   const more = button("Read more", () => load(reader.read(100)));
@@ -236,7 +237,7 @@ export async function records(page, id, partitions) {
     return load(reader.readOlder(reader.shown.length + 100)).finally(() => { older.disabled = false; });
   });
   const exports = h("span", "toolbar end", taskButton("Download", failure, () => download(id, reader.shown)),
-    button("Resend all", () => resendAllDialog(id, reader.shown)));
+    unless(refused, button("Resend all", () => resendAllDialog(id, reader.shown))));
   const tail = button("Live tail", () => {
     tail.ariaPressed = String(tail.ariaPressed !== "true");
     list.order = { column: 0, direction: -1 };

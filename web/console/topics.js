@@ -1,30 +1,28 @@
 // The list of topics, and one topic.
 import { configs, lossNotice } from "./admin.js";
 import { EARLIEST, LATEST, TIMEOUT_MS, check, groupBy, kafka, metadata, offsets, propagated, sum } from "./api.js";
-import { healthOf, replication, sizes } from "./figures.js";
+import { replication, sizes } from "./figures.js";
 import { consumers } from "./groups.js";
 import { liveColumns } from "./load.js";
 import { deleteRecordsDialog } from "./offsets.js";
+import { onAnyTopic, refusal } from "./permissions.js";
+import { Check, counted, mirrorTiles, notChecked, problemList, stateColumn, update } from "./problems.js";
 import { produceDialog } from "./produce.js";
 import { records } from "./records.js";
-import { area, button, card, confirmation, dialog, field, form, go, gradually, h, heading, link, pairs, pill, size, table, tableView, tabs, tiles, url } from "./ui.js";
+import { area, button, card, confirmation, dialog, explainDisabled, field, form, go, gradually, h, heading, link, notice, pairs, pill, size,
+  table, tableView, tabs, tiles, unless, url } from "./ui.js";
 /** @import {Partition, Topic} from "./api.js" */
 /** @import {Remote} from "./figures.js" */
 /** @import {Column, Page} from "./ui.js" */
 
-/** @type {Record<string, string>} */
-const TONES = { Offline: "bad", "Under-replicated": "warn", "In sync": "good" };
-
-/** @param {Partition[]} partitions */
-const healthPill = (partitions) => pill(healthOf(partitions), TONES[healthOf(partitions)]);
 /** @param {Partition[]} partitions */
 const bounds = (partitions) => Promise.all([offsets(partitions, EARLIEST), offsets(partitions, LATEST)]);
 /** @param {string} name */
 const exists = async (name) => !(await metadata([name])).topics[0].errorCode;
 
-/** @type {Column<Partition>[]} */
-export const partitionColumns = [
-  ["Partition", (p) => p.partitionIndex], ["State", (p) => healthOf([p]), (p) => healthPill([p])],
+/** @param {Check} findings @returns {Column<Partition>[]} */
+export const partitionColumns = (findings) => [
+  ["Partition", (p) => p.partitionIndex], stateColumn((p) => findings.labels([p])),
   ["Leader", (p) => String(p.leaderId), (p) => (p.leaderId < 0 ? "–" : link("broker", p.leaderId))],
   ["Replicas", (p) => p.replicaNodes.join(", ")], ["ISR", (p) => p.isrNodes.join(", ")],
 ];
@@ -43,10 +41,21 @@ function createDialog() {
   }));
 }
 
+/** The affected topics may be on any page of the list, so each problem links to a filter. @param {Check} findings */
+function problemLinks(findings) {
+  const links = findings.result.problems.filter(({ name, affected }) => name && affected.length).map(({ name, severity, affected }) =>
+    h("a", { href: url("topics", { q: name }), className: `pill ${severity === "error" ? "bad" : "warn"}` },
+      `${name}: ${counted(new Set(affected.map(([id]) => id)).size, "topic")}`));
+  return links.length ? h("p", "pills", ...links) : "";
+}
+
 /** @param {Page} page */
 export async function topics(page) {
-  heading(page, "Topics", button("Create topic", createDialog, "primary"));
-  const cluster = await replication();
+  const [create, findings, alerts] = [button("Create topic", createDialog, "primary"), new Check(), h("div")];
+  heading(page, "Topics", create);
+  const [cluster, reason] = await Promise.all([replication(), onAnyTopic("Create")]);
+  unless(reason, create);
+  explainDisabled(page);
   /** @type {Map<Partition, number>} */
   const counts = new Map();
   const parts = groupBy(cluster.topics.flatMap((t) => t.partitions), (p) => p.leaderId).map(async ([, led]) => {
@@ -56,10 +65,14 @@ export async function topics(page) {
   const live = liveColumns("topics", (/** @type {Topic} */ t) => t.name);
   const view = tableView(cluster.topics, [
     ["Topic", (t) => t.name, (t) => h("span", "", link("topic", t.name), " ", t.isInternal ? pill("internal") : "")],
-    ["State", (t) => healthOf(t.partitions), (t) => healthPill(t.partitions)], ["Partitions", (t) => t.partitions.length],
+    stateColumn((t) => findings.labels(t.partitions, t.isCopy)), ["Partitions", (t) => t.partitions.length],
     ["Replication factor", (t) => t.partitions[0]?.replicaNodes.length ?? NaN], ["Records (at most)", (t) => sum(t.partitions.map((p) => counts.get(p) ?? NaN))],
     live.size, ...live.rates,
-  ], "There are no topics that you may describe. Create one to get started.", page);
+  ], `There are no topics that you may describe.${reason ? "" : " Create one to get started."}`, page);
+  findings.watch(page.root.appendChild(h("div", "", alerts)), () => {
+    update(alerts, problemLinks(findings), notChecked(findings.result.notChecked));
+    view.render(view.start);
+  });
   await gradually(page.root, parts, () => [card("", view.show(cluster.topics))]);
   live.watch(view);
 }
@@ -91,17 +104,28 @@ function tieredStorage(partitions, bytes) {
   };
 }
 
-/** @param {Page} page @param {Topic} entry */
-async function partitionsTab(page, entry) {
+/** @param {Page} page @param {Topic} entry @param {Check} findings */
+async function partitionsTab(page, entry, findings) {
   const [[start, end], bytes] = await Promise.all([bounds(entry.partitions), sizes(entry)]);
   const tiered = entry.partitions.some(bytes.remote) ? tieredStorage(entry.partitions, bytes) : null;
   const live = liveColumns("partitions", (/** @type {Partition} */ p) => p.partitionIndex, entry.name);
   const sizeTitle = tiered ? "Local size" : "Size";
+  const view = tableView(entry.partitions, [...partitionColumns(findings), ["Start offset", start], ["End offset", end],
+    [sizeTitle, bytes.leader, (p) => size(bytes.leader(p))], ...live.rates], "No partitions.", page);
   page.root.append(tiles({ Partitions: entry.partitions.length, "Records (at most)": sum(entry.partitions.map((p) => end(p) - start(p))),
     [sizeTitle]: size(sum(entry.partitions.map(bytes.leader))), [tiered ? "Local with replicas" : "Size with replicas"]: size(sum(entry.partitions.map(bytes.total))),
     ...tiered?.figures }),
-  card("", live.watch(tableView(entry.partitions, [...partitionColumns, ["Start offset", start], ["End offset", end],
-    [sizeTitle, bytes.leader, (p) => size(bytes.leader(p))], ...live.rates], "No partitions.", page))), tiered?.card ?? "");
+  card("", live.watch(view)), tiered?.card ?? "");
+  return view;
+}
+
+/** @param {string} id */
+function deleteDialog(id) {
+  dialog("Delete topic", h("p", "", `All records of ${id} will be deleted. This cannot be undone.`), lossNotice(id), confirmation(id, "Delete", async () => {
+    check((await kafka("DeleteTopics", { topicNames: [id], timeoutMs: TIMEOUT_MS })).responses[0]);
+    await propagated(async () => !(await exists(id)));
+    go("#/topics");
+  }));
 }
 
 /** @param {Page} page */
@@ -111,15 +135,25 @@ export async function topic(page) {
   const actions = h("div", "toolbar");
   heading(page, id, actions);
   const entry = check((await metadata([id])).topics[0]);
-  actions.append(button("Produce a record", () => produceDialog(id), "primary"), button("Delete records", () => deleteRecordsDialog(id), "danger"),
-    button("Delete topic", () => dialog("Delete topic", h("p", "", `All records of ${id} will be deleted. This cannot be undone.`), lossNotice(id),
-      confirmation(id, "Delete", async () => {
-        check((await kafka("DeleteTopics", { topicNames: [id], timeoutMs: TIMEOUT_MS })).responses[0]);
-        await propagated(async () => !(await exists(id)));
-        go("#/topics");
-      })), "danger"));
+  const refused = refusal(entry.topicAuthorizedOperations, "this topic");
+  const produce = unless(refused("Write"), button("Produce a record", () => produceDialog(id), "primary"));
+  actions.append(produce, unless(refused("Delete"), button("Delete records", () => deleteRecordsDialog(id), "danger")),
+    unless(refused("Delete"), button("Delete topic", () => deleteDialog(id), "danger")));
+  explainDisabled(page);
+  const [findings, alerts] = [new Check(id), h("div")];
+  /** @type {Awaited<ReturnType<typeof partitionsTab>> | undefined} */
+  let view;
+  findings.watch(page.root.appendChild(h("div", "", alerts)), () => {
+    const mirror = findings.mirrors.get(id);
+    update(alerts, problemList(findings.result.problems, true), notChecked(findings.result.notChecked), mirror ? mirrorTiles(mirror) : "");
+    unless(refused("Write") || (mirror?.hasCopy ? "A mirror topic is read-only until it is promoted." : ""), produce);
+    explainDisabled(page);
+    view?.render(view.start);
+  });
   page.root.append(tabs("topic", id, ["Records", "Partitions", "Consumers", "Settings"], tab));
-  if (tab === "Settings") return configs(page, "Topic", id);
-  if (tab === "Consumers") return consumers(page, id);
-  return tab === "Partitions" ? partitionsTab(page, (await replication(id)).topics[0] ?? entry) : records(page, id, entry.partitions);
+  if (tab === "Settings") await configs(page, "Topic", id, refused("AlterConfigs"));
+  else if (tab === "Consumers") await consumers(page, id);
+  else if (tab === "Partitions") view = await partitionsTab(page, (await replication(id)).topics[0] ?? entry, findings);
+  else if (refused("Read")) page.root.append(notice(`Not authorized. ${refused("Read")}`, "warn"));
+  else await records(page, id, entry.partitions, refused("Write") && await onAnyTopic("Write"));
 }

@@ -66,6 +66,17 @@ export const tiles = (figures) => h("dl", "tiles", ...Object.entries(figures).ma
   h("div", "", h("dt", "", name), h("dd", "", typeof value === "number" ? count(value) : value))));
 export const refresh = () => dispatchEvent(new Event("refresh"));
 
+/** Disables the button if there is a reason. @param {string} reason @param {HTMLButtonElement} element */
+export const unless = (reason, element) => Object.assign(element, { disabled: Boolean(reason), title: reason });
+
+/** Says below the heading why its buttons are disabled, because a touch screen has no tooltips. @param {Page} page */
+export function explainDisabled(page) {
+  const header = page.root.querySelector("header");
+  const reasons = new Set([...header?.querySelectorAll("button") ?? []].map((element) => element.title).filter(Boolean));
+  header?.querySelector(".reasons")?.remove();
+  if (reasons.size) header?.append(h("p", "muted reasons", [...reasons].join(" ")));
+}
+
 /** @param {string} hash */
 export function go(hash) {
   if (location.hash !== hash) history.pushState(null, "", hash);
@@ -76,6 +87,7 @@ export function go(hash) {
 export function heading(page, title, ...actions) {
   if (page.root.isConnected) document.title = `${title} · ${document.querySelector("#cluster")?.textContent || "Dohle"}`;
   page.root.prepend(h("header", "", h("h1", "", title), ...actions));
+  explainDisabled(page);
 }
 
 /** @param {string} path @param {string} id @param {string[]} names @param {string} current */
@@ -89,7 +101,7 @@ export async function section(page, title, load) {
 
 /**
  * Runs `update` now, and then repeatedly while `element` is shown. Errors appear in the element.
- * @param {HTMLElement} element @param {number} ms @param {() => Promise<unknown>} update
+ * @param {HTMLElement} element @param {number | (() => number)} ms @param {() => Promise<unknown>} update
  */
 export async function poll(element, ms, update) {
   const status = element.appendChild(h("div"));
@@ -100,7 +112,8 @@ export async function poll(element, ms, update) {
   });
   await once();
   void (async () => {
-    for (await sleep(ms); element.isConnected && !denied; await sleep(ms)) if (!document.hidden) await once();
+    const pause = () => sleep(typeof ms === "number" ? ms : ms());
+    for (await pause(); element.isConnected && !denied; await pause()) if (!document.hidden) await once();
   })();
 }
 

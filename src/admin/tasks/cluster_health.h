@@ -27,6 +27,7 @@ struct health {
     struct coverage coverage;
     struct replication replication;
     int problems, partitions, offline, under_replicated, under_min_isr;
+    int stalled;                      /* Partitions that commit nothing. */
     bool leader_moved;                /* A broker no longer leads what the metadata says. */
     int unavailable, set_aside_count; /* Leaders that return errors; -stray entries. */
     uint64_t set_aside_bytes;

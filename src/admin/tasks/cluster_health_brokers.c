@@ -352,6 +352,7 @@ static void report_topic(struct health *health,
         const struct led_partition *led = &broker->led[at][i];
         int32_t index = topic->partitions.items[i].partition_index;
         health->leader_moved |= led->error == KAFKA_NOT_LEADER_OR_FOLLOWER;
+        health->stalled += led->error == KAFKA_NONE && !led->committed && responds(broker);
         health->unavailable += led->error != KAFKA_NONE;
         if (led->error != KAFKA_NONE)
             cluster_health_problem(health, "%.*s-%d is unavailable: its leader %d returns %s", size,

@@ -21,6 +21,22 @@ const char *readiness_part_name(enum readiness_part part)
     return names[part];
 }
 
+const char *readiness_state_name(enum mirror_condition condition)
+{
+    switch (condition) {
+    case CONDITION_EXTRA_PARTITIONS:
+    case CONDITION_COPYING: return "mirror";
+    case CONDITION_SOURCE_DELETED: return "source-deleted";
+    case CONDITION_PENDING: return "pending";
+    case CONDITION_PROMOTING: return "promoting";
+    case CONDITION_DEMOTING: return "demoting";
+    case CONDITION_STOPPED:
+    case CONDITION_RECREATED: return "stopped";
+    case CONDITION_OFFLINE: return "offline";
+    default: return "not-mirrored";
+    }
+}
+
 const char *readiness_explain(enum mirror_condition condition)
 {
     switch (condition) {
@@ -348,19 +364,24 @@ static bool add_unfinished_restore(struct talk *talk,
                                 problem_report_of(PROBLEM_RESTORE_UNFINISHED, sasl_string(detail)));
 }
 
-bool readiness_add_problem(struct talk *talk, struct cluster_problems *list)
+bool readiness_read_or_add_gap(struct talk *talk, struct coverage *coverage, struct readiness *out)
 {
-    struct readiness readiness;
-    int16_t error = readiness_read(talk, &readiness);
-    if (!add_unfinished_restore(talk, &readiness, list)) return false;
-    if (error != KAFKA_NONE) {
+    int16_t error = readiness_read(talk, out);
+    if (error != KAFKA_NONE)
         coverage_add_gap(
-            list->coverage,
+            coverage,
             "the mirror topics, because their configs or the offsets of group " MIRROR_GROUP
             " cannot be read (%s)",
             kafka_error_name(error));
-        return true;
-    }
+    return error == KAFKA_NONE;
+}
+
+bool readiness_add_problem(struct talk *talk, struct cluster_problems *list)
+{
+    struct readiness readiness;
+    bool complete = readiness_read_or_add_gap(talk, list->coverage, &readiness);
+    if (!add_unfinished_restore(talk, &readiness, list)) return false;
+    if (!complete) return true;
     struct readiness_verdict verdict = readiness_decide(&readiness, 0);
     if (verdict.is_ready) return true;
     struct view detail = sasl_format(&talk->arena, "not ready for a failover: %s", verdict.reason);

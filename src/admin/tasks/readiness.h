@@ -68,6 +68,11 @@ void readiness_add_missing(struct readiness *readiness, const struct mirror_chec
  * without copies, and reports nothing. Returns Kafka's error code. */
 MUST_USE int16_t readiness_read(struct talk *talk, struct readiness *out);
 
+/* The same. False: it failed, and `coverage` has a gap with the reason. */
+MUST_USE bool readiness_read_or_add_gap(struct talk *talk,
+                                        struct coverage *coverage,
+                                        struct readiness *out);
+
 struct readiness_verdict {
     bool is_ready;
     uint32_t failed_count;              /* Topics that need the operator. */
@@ -88,6 +93,9 @@ int64_t readiness_lag_ms(const struct readiness *readiness, int64_t copied_ms);
 /* Static texts, such as "group offsets". The second is NULL if nothing is wrong. */
 const char *readiness_part_name(enum readiness_part part);
 const char *readiness_explain(enum mirror_condition condition);
+
+/* A static word, such as "promoting". */
+const char *readiness_state_name(enum mirror_condition condition);
 
 /* Adds PROBLEM_MIRROR_NOT_READY, PROBLEM_RESTORE_UNFINISHED, or a gap to `list->coverage`, if there
  * is reason to. False: no memory. */

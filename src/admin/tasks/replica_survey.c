@@ -52,7 +52,8 @@ static const char *ask_brokers(struct talk *talk, struct survey *survey)
     for (int polls = 1;; polls++) {
         bool listing = false;
         for (int32_t i = 0; i < survey->broker_count; i++) {
-            if (calls[i].error == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
+            survey->denied = calls[i].error == KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+            if (survey->denied)
                 return "CLUSTER_AUTHORIZATION_FAILED: this user may not describe the cluster";
             if (calls[i].response != NULL &&
                 take_report(talk, &survey->brokers[i], calls[i].response))
@@ -72,7 +73,8 @@ static const char *ask_brokers(struct talk *talk, struct survey *survey)
 bool survey_take(struct talk *talk, struct survey *out)
 {
     int32_t count = MAX(talk->metadata->brokers.count, 0);
-    *out = (struct survey){talk, talk_get(talk, (size_t)count * sizeof(*out->brokers)), count};
+    *out = (struct survey){talk, talk_get(talk, (size_t)count * sizeof(*out->brokers)),
+                           .broker_count = count};
     if (out->brokers == NULL) {
         (void)snprintf(talk->problem, sizeof(talk->problem), "out of memory");
         return false;

@@ -20,6 +20,7 @@ struct survey {
     struct talk *talk;
     struct survey_broker *brokers; /* The unfenced ones. */
     int32_t broker_count;
+    bool denied; /* The user may not describe the cluster. */
 };
 
 struct survey_partition {

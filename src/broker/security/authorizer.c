@@ -288,3 +288,12 @@ void authorizer_close(struct node *node)
     node->authorizer =
         mem_put(node->mem, authorizer, authorizer_bytes(authorizer->super_user_count));
 }
+
+bool authorizer_allows_any(struct node *node, struct acl_query query)
+{
+    /* Any name covers super users and allow.everyone.if.no.acl.found. */
+    query.resource_name = VIEW("?");
+    if (authorizer_decide(node, &query).allowed) return true;
+    query.resource_name = VIEW("*");
+    return authorizer_ready(node) && acl_index_allows_any(node->authorizer->index, &query);
+}

@@ -56,6 +56,10 @@ struct authorizer_decision {
 /* Neither logs nor counts. */
 struct authorizer_decision authorizer_decide(struct node *node, const struct acl_query *query);
 
+/* Is the operation allowed on at least one resource of its type? Ignores the resource's name, and
+ * neither logs nor counts. Requires an authorizer. */
+bool authorizer_allows_any(struct node *node, struct acl_query query);
+
 /* Parse `*`, an IP address or a CIDR block. Anything else is ACL_NO_HOST. Any thread. */
 struct acl_network authorizer_network(struct view host);
 

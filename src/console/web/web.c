@@ -26,6 +26,7 @@ static const struct handler {
     {"logout",          web_logout,           true },
     {"kafka",           web_kafka,            false},
     {"task",            web_task,             false},
+    {"permissions",     web_permissions,      false},
     {"fetch",           web_fetch,            false},
     {"batch",           web_batch,            false},
     {"topic-schemas",   web_schemas_of_topic, false},

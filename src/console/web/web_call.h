@@ -117,6 +117,7 @@ bool web_sso_begin(struct web_call *call);
 bool web_sso_finish(struct web_call *call);
 bool web_logout(struct web_call *call);
 bool web_kafka(struct web_call *call);
+bool web_permissions(struct web_call *call);
 bool web_fetch(struct web_call *call);
 bool web_batch(struct web_call *call);
 bool web_subjects(struct web_call *call);

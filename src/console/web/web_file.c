@@ -27,6 +27,8 @@
     X(quotas, "quotas.js") \
     X(subjects, "subjects.js") \
     X(diff, "diff.js") \
+    X(problems, "problems.js") \
+    X(permissions, "permissions.js") \
     X(load, "load.js") \
     X(plot, "vendor/uPlot.iife.min.js") \
     X(plot_style, "vendor/uPlot.min.css") \

@@ -4,12 +4,15 @@
 #include <unistd.h>
 
 #include "admin/moves/moves_status.h"
+#include "admin/repair/summary.h"
 #include "admin/tasks/activity.h"
 #include "admin/tasks/cluster_health.h"
 #include "admin/tasks/group.h"
 #include "admin/tasks/group_offsets.h"
+#include "admin/tasks/mirror_checkpoints.h"
 #include "admin/tasks/replication.h"
 #include "admin/tasks/topic_guard.h"
+#include "base/copy_ranges.h"
 #include "broker/settings/settings.h"
 #include "console/web/web_call.h"
 #include "gen/list_partition_reassignments_response.h"
@@ -64,8 +67,22 @@ static bool health(struct task *task)
     if (checked == NULL) return false;
     task->talk.deadline_ms = clock_now_ms() + TIMEOUT_MS;
     (void)cluster_health_check(&task->talk, web_number(task->call->input, "broker"), checked);
+    if (flag_of(task->call->input, "writes"))
+        JSON_PUT(&task->result, JSON_OBJECT(NULL),
+                 JSON_BOOL("writesBlocked",
+                           checked->stalled + checked->unavailable + checked->under_min_isr > 0),
+                 JSON_RAW("health", VIEW_EMPTY));
     cluster_health_put_json(task->result.out, checked);
     return true;
+}
+
+static bool problems(struct task *task)
+{
+    const struct web_call *call = task->call;
+    struct summary_request request = {.topic = web_text(call->input, "topic"),
+                                      .denied = flag_of(call->input, "denied"),
+                                      .secured = call->route.sasl || call->route.tls};
+    return summary_put_json(&task->talk, request, &task->result);
 }
 
 static bool moves(struct task *task)
@@ -97,10 +114,14 @@ static bool topics(struct task *task)
     for (int32_t t = 0; t < metadata->topics.count; t++) {
         const topic_metadata *topic = &metadata->topics.items[t];
         if (!only.null && !view_equal(only, topic->name)) continue;
+        bool is_copy =
+            topic->partitions.count > 0 &&
+            !copy_range_is_writable(copy_range_of(topic->partitions.items->leader_epoch));
         bool internal =
             topic->is_internal || topic_guard_loss(topic->name, registry_topic(task)) != NULL;
         JSON_PUT(w, JSON_OBJECT(NULL), JSON_STRING("name", topic->name),
-                 JSON_BOOL("isInternal", internal), JSON_ARRAY("partitions"));
+                 JSON_BOOL("isInternal", internal), JSON_IF(is_copy, JSON_BOOL("isCopy", true)),
+                 JSON_ARRAY("partitions"));
         for (int32_t i = 0; i < topic->partitions.count; i++) {
             const partition_metadata *p = &topic->partitions.items[i];
             JSON_ELEMENT(w, JSON_STRING("topic", topic->name),
@@ -156,7 +177,8 @@ static void put_assigned(void *w, struct view topic, int32_t partition)
     JSON_ELEMENT(w, JSON_STRING("topic", topic), JSON_INT("partitionIndex", partition));
 }
 
-static void put_group(struct task *task, const struct group_description *group)
+/* A mirror's checkpoints say nothing about how many records it lacks. */
+static void put_group(struct task *task, struct view id, const struct group_description *group)
 {
     struct json_writer *w = &task->result;
     struct group_lag lag = group_total_lag(&group->offsets);
@@ -175,7 +197,8 @@ static void put_group(struct task *task, const struct group_description *group)
     JSON_PUT(w, JSON_END);
     put_rows(w, "positions", &group->offsets);
     if (group->owners != NULL) /* Else the offsets could not be fetched. */
-        JSON_PUT(w, JSON_OBJECT("lag"), JSON_INT("records", lag.records),
+        JSON_PUT(w, JSON_OBJECT("lag"),
+                 JSON_INT_OR_NULL("records", view_is(id, MIRROR_GROUP) ? -1 : lag.records),
                  JSON_UINT("unknown", lag.unknown), JSON_UINT("uncommitted", lag.uncommitted),
                  JSON_END);
     JSON_PUT(w, JSON_END);
@@ -211,7 +234,7 @@ static bool groups(struct task *task)
     JSON_PUT(&task->result, JSON_ARRAY(NULL));
     for (size_t i = 0; i < count; i++) {
         (void)offsets_report(&task->talk, &all[i].offsets);
-        put_group(task, &all[i]);
+        put_group(task, web_text(json_object_array_get_idx(list, i), "groupId"), &all[i]);
     }
     return true;
 }
@@ -405,6 +428,7 @@ bool web_task(struct web_call *call)
         bool (*body)(struct task *task);
     } tasks[] = {
         {"health",        health       },
+        {"problems",      problems     },
         {"moves",         moves        },
         {"topics",        topics       },
         {"topic-loss",    topic_loss   },

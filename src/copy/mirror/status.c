@@ -79,17 +79,7 @@ const char *status_state_name(const struct mirror *mirror,
     if (topic != NULL && topic->state == MIRROR_NO_SOURCE && readiness->has_source &&
         !mirror_is_of_source(mirror, topic))
         return "other-source";
-    switch (readiness->topics[index].condition) {
-    case CONDITION_EXTRA_PARTITIONS:
-    case CONDITION_COPYING: return "mirror";
-    case CONDITION_SOURCE_DELETED: return "source-deleted";
-    case CONDITION_PENDING: return "pending";
-    case CONDITION_PROMOTING: return "promoting";
-    case CONDITION_DEMOTING: return "demoting";
-    case CONDITION_RECREATED: return "stopped";
-    case CONDITION_OFFLINE: return "offline";
-    default: return "not-mirrored";
-    }
+    return readiness_state_name(readiness->topics[index].condition);
 }
 
 /* A partition that has all of the source's records is up to date, whatever its checkpoint says. */

@@ -1,0 +1,55 @@
+/* web_permissions.c - what the user may do on the cluster, or on at least one topic.
+ *
+ * No Kafka request tells the second, nor the first to a user who may not describe the cluster. So
+ * this asks the node's authorizer. The result only disables buttons: the brokers still decide each
+ * request. */
+#include "broker/security/auth.h"
+#include "broker/security/authorizer.h"
+#include "console/web/web_call.h"
+#include "text/json_writer.h"
+
+struct permissions {
+    struct acl_query user;
+    bool known;
+    int32_t cluster, any_topic; /* Bits by operation, as in Kafka's responses. */
+};
+
+static void fill(struct shard *shard, void *argument)
+{
+    static const int8_t operations[] = {ACL_WRITE, ACL_CREATE, ACL_ALTER, ACL_ALTER_CONFIGS};
+    struct permissions *out = argument;
+    struct node *node = node_of(shard);
+    out->known =
+        node->authorizer != NULL && authorizer_ready(node) && !authorizer_has_host_acls(node);
+    for (size_t i = 0; out->known && i < ARRAY_SIZE(operations); i++) {
+        struct acl_query query = out->user;
+        query.operation = operations[i];
+        query.resource_type = AUTH_CLUSTER;
+        query.resource_name = AUTH_CLUSTER_NAME;
+        if (authorizer_decide(node, &query).allowed) out->cluster |= 1 << operations[i];
+        query.resource_type = AUTH_TOPIC;
+        if (authorizer_allows_any(node, query)) out->any_topic |= 1 << operations[i];
+    }
+}
+
+/* False: only the brokers know the principal. */
+static bool identify(struct web_call *call, struct acl_query *out)
+{
+    *out = (struct acl_query){.principal_type = PRINCIPAL_USER,
+                              .principal_name =
+                                  call->route.sasl ? call->login.username : PRINCIPAL_ANONYMOUS,
+                              .address = authorizer_network(VIEW("127.0.0.1"))};
+    if (call->route.sasl && call->login.mechanism == SASL_OAUTHBEARER) return false;
+    return !call->login.delegation_token;
+}
+
+bool web_permissions(struct web_call *call)
+{
+    struct permissions permissions = {0};
+    if (!web_connect(call)) return false; /* A broker verifies the login. */
+    if (identify(call, &permissions.user) && !console_on_shard(call->http, 0, fill, &permissions))
+        return console_fail(call->http, 503, "the node is not responding");
+    JSON_LINE(call->out, JSON_IF(permissions.known, JSON_INT("cluster", permissions.cluster)),
+              JSON_IF(permissions.known, JSON_INT("anyTopic", permissions.any_topic)));
+    return true;
+}

@@ -1,0 +1,186 @@
+// The findings of `dohle repair`, which the node sums and orders, and the mirror topics.
+import { task } from "./api.js";
+import { healthOf } from "./figures.js";
+import { card, count, h, heading, link, notice, pill, poll, tableView, tiles, url } from "./ui.js";
+/** @import {Partition} from "./api.js" */
+/** @import {Child, Column, Page} from "./ui.js" */
+/** @typedef {"error" | "note"} Severity */
+/** @typedef {{text: string, facts: string[], choices: {text: string, command?: string}[]}} Finding */
+/**
+ * @typedef {{name: string, severity: Severity, count: number, summary?: string, risk?: string, examples: Finding[],
+ *   affected: [string, number, Severity][]}} Problem
+ */
+/** @typedef {{topic: string, state: string, ready: boolean, hasCopy: boolean, ageMs: Record<string, number | null>}} Mirror */
+/** @typedef {{problems: Problem[], mirrors: Mirror[] | null, notChecked?: string[], replicasChecked: boolean, denied?: boolean}} Result */
+/** @typedef {[string, string]} Label A text and its tone. */
+
+const PAUSE_MS = 10000;
+const DENIED_PAUSE_MS = 30000;
+const TOPICS_SHOWN = 4;
+const TONES = { error: "bad", note: "warn" };
+/** The state of a topic shows these in its own words. @type {Record<string, string>} */
+const STATES = { "partition-offline": "Offline", "partition-under-replicated": "Under-replicated", "mirror-not-ready": "Mirror: not ready" };
+const PARTS = { records: "Records", "group offsets": "Group offsets", ACLs: "ACLs" };
+
+/** @param {number} number @param {string} noun */
+export const counted = (number, noun) => `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
+/** Shows what is between backticks as code. @param {string} text */
+const prose = (text) => text.split("`").map((part, i) => (i % 2 ? h("code", "", part) : part));
+
+/** The latest check of the cluster or of one topic. */
+export class Check {
+  /** @type {Result} */
+  result = { problems: [], mirrors: null, replicasChecked: false };
+  /** @type {Map<string, {partition: number, label: Label}[]>} */
+  marks = new Map();
+  /** @type {Map<string, Mirror>} */
+  mirrors = new Map();
+
+  /** @param {string} [topic] */
+  constructor(topic) {
+    this.topic = topic;
+  }
+
+  /** After a failure, the known problems remain, and nothing counts as checked. */
+  async load() {
+    this.result = await task("problems", { topic: this.topic, denied: this.result.denied }).then(({ result }) => result, (error) =>
+      ({ ...this.result, mirrors: null, replicasChecked: false, notChecked: [`the present state, because the check failed: ${error.message}`] }));
+    this.mirrors = new Map(this.result.mirrors?.map((mirror) => [mirror.topic, mirror]));
+    this.marks.clear();
+    for (const { name, affected } of this.result.problems) {
+      for (const [topic, partition, severity] of affected) {
+        if (!this.marks.has(topic)) this.marks.set(topic, []);
+        this.marks.get(topic)?.push({ partition, label: [STATES[name] ?? (name || "Under-replicated"), TONES[severity]] });
+      }
+    }
+  }
+
+  /** A check can take seconds, so no page waits for it. @param {HTMLElement} parent @param {() => unknown} show */
+  watch(parent, show) {
+    void poll(parent, () => (this.result.denied ? DENIED_PAUSE_MS : PAUSE_MS), () => this.load().then(show));
+  }
+
+  /** Worst first. @param {Partition[]} partitions All of one topic, or one. @returns {Label[]} */
+  labels(partitions, isCopy = false) {
+    const [{ topic, partitionIndex } = { topic: "", partitionIndex: -1 }, state] = [partitions[0], healthOf(partitions)];
+    const marks = this.marks.get(topic)?.filter(({ partition }) => partitions.length > 1 || partition < 0 || partition === partitionIndex) ?? [];
+    const labels = marks.map(({ label }) => label);
+    if (state !== "In sync") labels.push([state, state === "Offline" ? "bad" : "warn"]);
+    const mirror = this.mirrors.get(topic);
+    if (!labels.length) labels.push([state, this.result.replicasChecked && (!isCopy || mirror) ? "good" : ""]);
+    if (isCopy && mirror?.ready) labels.push([`Mirror: copied ${age(mirror, "records")}`, ""]);
+    if (isCopy && !mirror) labels.push([this.result.mirrors ? "Being restored" : "Copy: not checked", ""]);
+    const seen = new Set();
+    return labels.sort((a, b) => Number(b[1] === "bad") - Number(a[1] === "bad")).filter(([text]) => !seen.has(text) && seen.add(text));
+  }
+}
+
+/** Sorts by severity, and a filter finds the problems' names. @template T @param {(row: T) => Label[]} labelsOf @returns {Column<T>} */
+export function stateColumn(labelsOf) {
+  const names = new Map(Object.entries(STATES).map(([name, state]) => [state, name]));
+  /** @param {Label} label */
+  const key = ([text, tone]) => `${{ bad: "error", warn: "note" }[tone] ?? "ok"} ${names.get(text) ?? ""} ${text}`;
+  /** @param {Label} label */
+  const show = ([text, tone]) => Object.assign(pill(text, tone), text === "In sync" && !tone ? { title: "Not checked for other problems" } : {});
+  return ["State", (row) => labelsOf(row).map(key).join(" "), (row) => h("span", "pills", ...labelsOf(row).map(show))];
+}
+
+/** Keeps the selection if nothing has changed, and otherwise what the user has unfolded. @param {HTMLElement} parent @param {Child[]} children */
+export function update(parent, ...children) {
+  const before = new Map([...parent.querySelectorAll("details")].map((fold) => [fold.dataset.key, fold.open]));
+  const next = h("div", "", ...children);
+  for (const fold of next.querySelectorAll("details")) fold.open = before.get(fold.dataset.key) ?? fold.open;
+  const merge = (/** @type {Node} */ old, /** @type {Node} */ now) => {
+    const [olds, nows] = [[...old.childNodes], [...now.childNodes]];
+    for (const extra of olds.slice(nows.length)) extra.remove();
+    nows.forEach((child, i) => {
+      if (!olds[i]) old.appendChild(child);
+      else if (olds[i].cloneNode().isEqualNode(child.cloneNode())) merge(olds[i], child);
+      else olds[i].replaceWith(child);
+    });
+  };
+  merge(parent, next);
+}
+
+/** @param {string} key @param {string} className @param {Child[]} title @param {Child[]} children */
+function folded(key, className, title, ...children) {
+  const element = h("details", className, h("summary", "", ...title), ...children);
+  element.dataset.key = key;
+  return element;
+}
+
+/** Advice that the first finding has given is not repeated. @param {Finding} finding @param {Finding} [first] */
+function findingOf({ text, facts, choices }, first) {
+  const own = choices.filter((choice) => !first?.choices.some((given) => given.text === choice.text && given.command === choice.command));
+  return h("div", "finding", h("p", "subject", ...prose(text)), ...facts.map((fact) => h("p", "", ...prose(fact))),
+    ...own.flatMap((choice) => [h("p", "muted", ...prose(choice.text)), choice.command ? h("code", "command", choice.command) : ""]));
+}
+
+/** @param {Problem} problem @param {boolean} ofTopic The page is that of the only affected topic. @param {boolean} open */
+function problemOf({ name, severity, count: total, summary, risk, examples, affected }, ofTopic, open) {
+  const topics = [...new Set(affected.map(([topic]) => topic))];
+  const partitions = new Set(affected.filter(([, index]) => index >= 0).map(([topic, index]) => `${topic} ${index}`)).size;
+  const extent = [partitions && counted(partitions, "partition"), !ofTopic && topics.length && counted(topics.length, "topic")].filter(Boolean).join(" in ");
+  const links = topics.slice(0, TOPICS_SHOWN).flatMap((topic) => [", ", link("topic", topic)]).slice(1);
+  if (topics.length > TOPICS_SHOWN) links.push(" and ", h("a", { href: url("topics", { q: name }) }, `${count(topics.length - TOPICS_SHOWN)} more`));
+  const [first, ...others] = examples;
+  const key = name || (summary ?? first.text.replace(/\d/g, ""));
+  const element = folded(key, `problem ${severity}`, [pill(severity === "error" ? "Error" : "Note", TONES[severity]), " ", name && h("strong", "", name), " ",
+    h("span", "", ...prose(summary ?? first.text)), " ", h("span", "muted extent", extent || (total > 1 ? `${count(total)} times` : ""))],
+  !ofTopic && topics.length ? h("p", "", "Affects ", ...links, ".") : "", risk ? h("p", "muted", "Records at risk: ", ...prose(risk)) : "", findingOf(first),
+  total > 1 ? folded(`${key} others`, "", [`${count(total - 1)} more`], ...others.map((finding) => findingOf(finding, first)),
+    total > examples.length ? h("p", "muted", ...prose(`\`dohle repair --json\` lists the other ${count(total - examples.length)}.`)) : "") : "");
+  element.open = open;
+  return element;
+}
+
+/** Errors are unfolded, and so are notes if there are few problems. @param {Problem[]} problems */
+export const problemList = (problems, ofTopic = false) => (problems.length
+  ? h("section", { className: "card problems", ariaLabel: "Problems" },
+    ...problems.map((problem) => problemOf(problem, ofTopic, problem.severity === "error" || problems.length <= 2))) : "");
+
+/** @param {string[]} gaps */
+export const notChecked = (gaps = []) => (gaps.length ? h("p", "notice unchecked", h("strong", "", "Not checked: "), `${gaps.join("; ").replace(/\.$/, "")}.`) : "");
+
+/** Shows the problems of one name on a page. @param {Page} page @param {string} name @param {(check: Check) => unknown} [show] */
+export function watchProblem(page, name, show) {
+  const [check, box] = [new Check(), h("div", "", h("p", "muted", "Checking for problems…"))];
+  check.watch(page.root.appendChild(h("div", "", box)), () => {
+    update(box, problemList(check.result.problems.filter((problem) => problem.name === name)), notChecked(check.result.notChecked));
+    show?.(check);
+  });
+}
+
+/** When the standby last had all of this part. @param {Mirror} mirror @param {string} part */
+function age(mirror, part) {
+  const ms = mirror.ageMs[part];
+  if (ms === undefined) return "Not mirrored";
+  if (ms === null) return "Unknown";
+  const [unit, step] = Object.entries({ days: 864e5, h: 36e5, min: 6e4 }).find(([, length]) => ms >= 2 * length) ?? ["s", 1000];
+  return `${count(Math.max(1, Math.round(ms / step)))} ${unit} ago`;
+}
+
+/** @param {Mirror} mirror */
+const readiness = (mirror) => (mirror.ready ? pill("Ready", "good") : pill("Not ready", "warn"));
+
+/** @param {Mirror} mirror */
+export const mirrorTiles = (mirror) => tiles({ "Mirror state": mirror.state, Failover: readiness(mirror),
+  ...Object.fromEntries(Object.entries(PARTS).map(([part, title]) => [`${title} copied`, age(mirror, part)])) });
+
+/** @param {Page} page */
+export function mirrors(page) {
+  heading(page, "Mirrors");
+  /** @type {Column<Mirror>[]} */
+  const columns = [["Topic", (m) => m.topic, (m) => (m.hasCopy ? link("topic", m.topic) : m.topic)], ["State", (m) => m.state],
+    ["Failover", (m) => (m.ready ? "Ready" : "Not ready"), readiness]];
+  for (const [part, title] of Object.entries(PARTS)) columns.push([`${title} copied`, (m) => m.ageMs[part] ?? Number.MAX_VALUE, (m) => age(m, part)]);
+  const list = h("div");
+  /** @type {ReturnType<typeof tableView<Mirror>> | undefined} */
+  let view;
+  watchProblem(page, "mirror-not-ready", ({ result }) => {
+    if (result.mirrors && view?.rows.length) return view.show(result.mirrors);
+    view = result.mirrors ? tableView(result.mirrors, columns, "There are no mirror topics that you may describe.", page) : undefined;
+    return list.replaceChildren(view ? card("", view.element) : notice("The state of the mirror topics is unknown.", "warn"));
+  });
+  page.root.append(list);
+}
