@@ -116,10 +116,12 @@ export async function overview(page) {
     const cluster = await loadCluster();
     const unhealthy = cluster.partitions.filter((p) => p.state !== "In sync");
     const offline = unhealthy.filter((p) => p.state === "Offline").length;
+    // The metadata still has a leader that does not respond.
+    const unreachable = findings.result.problems.find(({ name }) => name === "partition-offline")?.count ?? 0;
     clusterId.textContent = `Cluster ${cluster.clusterId}`;
     const active = cluster.nodes.filter((b) => !b.isFenced).length;
     summary.replaceChildren(tiles({ Brokers: `${active} of ${cluster.nodes.length}`, Topics: cluster.topics.length, Partitions: cluster.partitions.length,
-      Controller: controller, "Under-replicated": unhealthy.length - offline, Offline: offline }));
+      Controller: controller, "Under-replicated": unhealthy.length - offline, Offline: Math.max(offline, unreachable) }));
     nodes.show(cluster.nodes);
     problems.show(unhealthy);
     attention.hidden = !unhealthy.length;

@@ -104,12 +104,13 @@ static void take_finding(struct repair_run *run, const struct finding *finding)
 {
     struct summary *summary = container_of(run, struct summary, run);
     struct arena *arena = &summary->talk->arena;
+    bool named = may_name(summary, finding->topic);
+    summary->example = NULL;
+    if (!named && !run->topic.null) return; /* Even a count would confirm the selected name. */
     struct total *total = total_of(summary, finding);
     struct entry *entry = arena_get(arena, sizeof(*entry));
     assert(finding->kind != FINDING_DONE);
-    summary->example = NULL;
     if (total == NULL || entry == NULL) return;
-    bool named = may_name(summary, finding->topic);
     if (named && finding->topic.size > 0) entry->topic = arena_copy(arena, finding->topic);
     entry->partition = finding->partition;
     list_init(&entry->lines);

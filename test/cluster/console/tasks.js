@@ -326,6 +326,9 @@ async function denied() {
     ["topic", "blobs", "Resend all", null, {}, "Send 3 records"], ["quotas", "", "Set quota", null, { user: "guest", value: "1" }, "Save"],
   ]) {
     await open(path, { id });
+    const control = page.getByRole("button", { name: action, exact: true });
+    assert.ok(await control.isDisabled(), action);
+    await control.evaluate((element) => { element.disabled = false; }); // As if the permission had ended after the page was opened.
     await click(action);
     if (values) await preview(values);
     await submit(answer, button);

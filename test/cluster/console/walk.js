@@ -197,6 +197,7 @@ async function withoutPermissions() {
     await see("Not authorized");
     assert.equal(await page.locator(".track, td code").count(), 0);
   }
+  await see("Not fully checked", ".pill");
   await shot("guest");
   await open("load");
   await see("the totals and the clients of other users are hidden");
@@ -211,7 +212,7 @@ async function hungDisk() {
   symlinkSync("-1", delay); // See test/lib/sync_delay.c.
   try {
     await open("");
-    await see(`node ${id}: the log directory "${directory}" is hung`, ".notice");
+    await see(`node ${id}: the log directory "${directory}" is hung`, ".problem.error:has-text('disk-hung')");
     await see("Degraded", ".pill");
     await shot("hung-disk");
     await open("broker", { id });
