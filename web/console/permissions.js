@@ -37,3 +37,10 @@ export async function onAnyTopic(operation) {
   if (!lacks((await local).anyTopic, operation) || (operation === "Create" && !await onCluster(operation, local))) return "";
   return `You have the ${operation} permission on no topic.`;
 }
+
+/** Delete on the cluster lets a user delete any topic. Brokers do not report it, but it usually comes with All. */
+export async function mayDeleteAllTopics() {
+  const local = ofNode();
+  const { cluster } = await local;
+  return cluster === undefined ? !await onCluster("Alter", local) : !lacks(cluster, "Delete");
+}

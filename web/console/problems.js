@@ -27,6 +27,9 @@ export const counted = (number, noun) => `${count(number)} ${noun}${number === 1
 /** Shows what is between backticks as code. @param {string} text */
 const prose = (text) => text.split("`").map((part, i) => (i % 2 ? h("code", "", part) : part));
 
+/** With a frozen broker, the checks of pages that the user has left would take all connections. @type {Promise<unknown>} */
+let running = Promise.resolve();
+
 /** The latest check of the cluster or of one topic. */
 export class Check {
   /** @type {Result} */
@@ -57,7 +60,19 @@ export class Check {
 
   /** A check can take seconds, so no page waits for it. @param {HTMLElement} parent @param {() => unknown} show */
   watch(parent, show) {
-    void poll(parent, () => (this.result.denied ? DENIED_PAUSE_MS : PAUSE_MS), () => this.load().then(show));
+    void poll(parent, () => (this.result.denied ? DENIED_PAUSE_MS : PAUSE_MS), () => {
+      const next = running.then(async () => parent.isConnected && await this.load());
+      running = next.catch(() => {});
+      return next.then(show);
+    });
+  }
+
+  /** It replaces "In sync", which would read as in sync with the source. @param {string} topic @returns {Label} */
+  copyLabel(topic) {
+    const mirror = this.mirrors.get(topic);
+    if (!mirror) return [this.result.mirrors ? "Being restored" : "Copy: not checked", ""];
+    if (!mirror.ready) return [STATES["mirror-not-ready"], "warn"];
+    return [`Mirror: ready, ${age(mirror, "records")}`, this.result.replicasChecked ? "good" : ""];
   }
 
   /** Worst first. @param {Partition[]} partitions All of one topic, or one. @returns {Label[]} */
@@ -66,10 +81,8 @@ export class Check {
     const marks = this.marks.get(topic)?.filter(({ partition }) => partitions.length > 1 || partition < 0 || partition === partitionIndex) ?? [];
     const labels = marks.map(({ label }) => label);
     if (state !== "In sync") labels.push([state, state === "Offline" ? "bad" : "warn"]);
-    const mirror = this.mirrors.get(topic);
-    if (!labels.length) labels.push([state, this.result.replicasChecked && (!isCopy || mirror) ? "good" : ""]);
-    if (isCopy && mirror?.ready) labels.push([`Mirror: copied ${age(mirror, "records")}`, ""]);
-    if (isCopy && !mirror) labels.push([this.result.mirrors ? "Being restored" : "Copy: not checked", ""]);
+    if (isCopy) labels.push(this.copyLabel(topic));
+    if (!labels.length) labels.push([state, this.result.replicasChecked ? "good" : ""]);
     const seen = new Set();
     return labels.sort((a, b) => Number(b[1] === "bad") - Number(a[1] === "bad")).filter(([text]) => !seen.has(text) && seen.add(text));
   }
@@ -79,7 +92,7 @@ export class Check {
 export function stateColumn(labelsOf) {
   const names = new Map(Object.entries(STATES).map(([name, state]) => [state, name]));
   /** @param {Label} label */
-  const key = ([text, tone]) => `${{ bad: "error", warn: "note" }[tone] ?? "ok"} ${names.get(text) ?? ""} ${text}`;
+  const key = ([text, tone]) => `${{ bad: "!", warn: "?" }[tone] ?? "~"} ${names.get(text) ?? ""} ${text}`;
   /** @param {Label} label */
   const show = ([text, tone]) => Object.assign(pill(text, tone), text === "In sync" && !tone ? { title: "Not checked for other problems" } : {});
   return ["State", (row) => labelsOf(row).map(key).join(" "), (row) => h("span", "pills", ...labelsOf(row).map(show))];
@@ -110,26 +123,33 @@ function folded(key, className, title, ...children) {
 }
 
 /** Advice that the first finding has given is not repeated. @param {Finding} finding @param {Finding} [first] */
-function findingOf({ text, facts, choices }, first) {
+function findingOf({ text, facts, choices }, first, risk = "") {
   const own = choices.filter((choice) => !first?.choices.some((given) => given.text === choice.text && given.command === choice.command));
   return h("div", "finding", h("p", "subject", ...prose(text)), ...facts.map((fact) => h("p", "", ...prose(fact))),
-    ...own.flatMap((choice) => [h("p", "muted", ...prose(choice.text)), choice.command ? h("code", "command", choice.command) : ""]));
+    risk && h("p", "muted", "Records at risk: ", ...prose(risk)),
+    ...own.flatMap((choice) => [h("p", "", ...prose(choice.text)), choice.command ? h("code", "command", choice.command) : ""]));
+}
+
+/** What a folded problem says about its place. @param {Problem} problem @param {string[]} topics */
+function extentOf({ count: total, affected, examples }, topics) {
+  const partitions = new Set(affected.filter(([, index]) => index >= 0).map(([topic, index]) => `${topic} ${index}`)).size;
+  if (total > affected.length) return total > 1 ? `${count(total)} times` : /^(node|broker|controller) \d+/i.exec(examples[0].text)?.[0] ?? "";
+  return `${partitions ? `${counted(partitions, "partition")} of ` : ""}${topics.length > 1 ? counted(topics.length, "topic") : topics[0]}`;
 }
 
 /** @param {Problem} problem @param {boolean} ofTopic The page is that of the only affected topic. @param {boolean} open */
-function problemOf({ name, severity, count: total, summary, risk, examples, affected }, ofTopic, open) {
+function problemOf(problem, ofTopic, open) {
+  const { name, severity, count: total, summary, risk, examples, affected } = problem;
   const topics = [...new Set(affected.map(([topic]) => topic))];
-  const partitions = new Set(affected.filter(([, index]) => index >= 0).map(([topic, index]) => `${topic} ${index}`)).size;
-  const extent = [partitions && counted(partitions, "partition"), !ofTopic && topics.length && counted(topics.length, "topic")].filter(Boolean).join(" in ");
   const links = topics.slice(0, TOPICS_SHOWN).flatMap((topic) => [", ", link("topic", topic)]).slice(1);
   if (topics.length > TOPICS_SHOWN) links.push(" and ", h("a", { href: url("topics", { q: name }) }, `${count(topics.length - TOPICS_SHOWN)} more`));
   const [first, ...others] = examples;
   const key = name || (summary ?? first.text.replace(/\d/g, ""));
   const element = folded(key, `problem ${severity}`, [pill(severity === "error" ? "Error" : "Note", TONES[severity]), " ", name && h("strong", "", name), " ",
-    h("span", "", ...prose(summary ?? first.text)), " ", h("span", "muted extent", extent || (total > 1 ? `${count(total)} times` : ""))],
-  !ofTopic && topics.length ? h("p", "", "Affects ", ...links, ".") : "", risk ? h("p", "muted", "Records at risk: ", ...prose(risk)) : "", findingOf(first),
+    h("span", "", ...prose(summary ?? first.text)), " ", h("span", "muted extent", extentOf(problem, topics))],
+  !ofTopic && topics.length ? h("p", "", "Affects ", ...links, ".") : "", findingOf(summary ? first : { ...first, text: "" }, undefined, risk),
   total > 1 ? folded(`${key} others`, "", [`${count(total - 1)} more`], ...others.map((finding) => findingOf(finding, first)),
-    total > examples.length ? h("p", "muted", ...prose(`\`dohle repair --json\` lists the other ${count(total - examples.length)}.`)) : "") : "");
+    total > examples.length ? h("p", "muted", ...prose("The page of each topic, or `dohle repair --json`, has the rest.")) : "") : "");
   element.open = open;
   return element;
 }
@@ -154,7 +174,7 @@ export function watchProblem(page, name, show) {
 /** When the standby last had all of this part. @param {Mirror} mirror @param {string} part */
 function age(mirror, part) {
   const ms = mirror.ageMs[part];
-  if (ms === undefined) return "Not mirrored";
+  if (ms === undefined) return "Excluded";
   if (ms === null) return "Unknown";
   const [unit, step] = Object.entries({ days: 864e5, h: 36e5, min: 6e4 }).find(([, length]) => ms >= 2 * length) ?? ["s", 1000];
   return `${count(Math.max(1, Math.round(ms / step)))} ${unit} ago`;

@@ -5,7 +5,7 @@ import { replication, sizes } from "./figures.js";
 import { consumers } from "./groups.js";
 import { liveColumns } from "./load.js";
 import { deleteRecordsDialog } from "./offsets.js";
-import { onAnyTopic, refusal } from "./permissions.js";
+import { mayDeleteAllTopics, onAnyTopic, refusal } from "./permissions.js";
 import { Check, counted, mirrorTiles, notChecked, problemList, stateColumn, update } from "./problems.js";
 import { produceDialog } from "./produce.js";
 import { records } from "./records.js";
@@ -138,7 +138,7 @@ export async function topic(page) {
   const refused = refusal(entry.topicAuthorizedOperations, "this topic");
   const produce = unless(refused("Write"), button("Produce a record", () => produceDialog(id), "primary"));
   actions.append(produce, unless(refused("Delete"), button("Delete records", () => deleteRecordsDialog(id), "danger")),
-    unless(refused("Delete"), button("Delete topic", () => deleteDialog(id), "danger")));
+    unless(refused("Delete") && await mayDeleteAllTopics() ? "" : refused("Delete"), button("Delete topic", () => deleteDialog(id), "danger")));
   explainDisabled(page);
   const [findings, alerts] = [new Check(id), h("div")];
   /** @type {Awaited<ReturnType<typeof partitionsTab>> | undefined} */

@@ -51,10 +51,13 @@ struct summary {
 /* Among problems of one severity, these come first: lost records, and then causes before effects.
  */
 static const enum problem urgent[] = {
-    PROBLEM_RECORDS_LOST,          PROBLEM_QUORUM_DIVERGED,     PROBLEM_QUORUM_NO_LEADER,
-    PROBLEM_LOG_DIRECTORY_OFFLINE, PROBLEM_DISK_HUNG,           PROBLEM_DISK_FULL,
-    PROBLEM_BROKER_DOWN,           PROBLEM_PARTITION_OFFLINE,   PROBLEM_REPLICA_DAMAGED,
-    PROBLEM_REPLICA_OFFLINE,       PROBLEM_TRANSACTION_HANGING, PROBLEM_MIRROR_NOT_READY,
+    PROBLEM_RECORDS_LOST,        PROBLEM_QUORUM_DIVERGED,
+    PROBLEM_QUORUM_NO_LEADER,    PROBLEM_LOG_DIRECTORY_OFFLINE,
+    PROBLEM_DISK_HUNG,           PROBLEM_DISK_FULL,
+    PROBLEM_BROKER_DOWN,         PROBLEM_PARTITION_OFFLINE,
+    PROBLEM_REPLICA_DAMAGED,     PROBLEM_REPLICA_OFFLINE,
+    PROBLEM_TRANSACTION_HANGING, PROBLEM_MIRROR_NOT_READY,
+    PROBLEM_VOTER_OUT_OF_SYNC,   PROBLEM_PARTITION_UNDER_REPLICATED,
 };
 
 /* Set-aside records outlive their topic, and a mirror reports topics that it has not created. */
@@ -111,7 +114,9 @@ static void take_finding(struct repair_run *run, const struct finding *finding)
     struct entry *entry = arena_get(arena, sizeof(*entry));
     assert(finding->kind != FINDING_DONE);
     if (total == NULL || entry == NULL) return;
-    if (named && finding->topic.size > 0) entry->topic = arena_copy(arena, finding->topic);
+    const topic_metadata *topic =
+        finding->topic.size > 0 ? talk_find_topic(summary->talk, finding->topic) : NULL;
+    if (topic != NULL) entry->topic = topic->name;
     entry->partition = finding->partition;
     list_init(&entry->lines);
     list_init(&entry->link);

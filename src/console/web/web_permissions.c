@@ -16,7 +16,8 @@ struct permissions {
 
 static void fill(struct shard *shard, void *argument)
 {
-    static const int8_t operations[] = {ACL_WRITE, ACL_CREATE, ACL_ALTER, ACL_ALTER_CONFIGS};
+    static const int8_t operations[] = {ACL_WRITE, ACL_CREATE, ACL_DELETE, ACL_ALTER,
+                                        ACL_ALTER_CONFIGS};
     struct permissions *out = argument;
     struct node *node = node_of(shard);
     out->known =

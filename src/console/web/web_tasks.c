@@ -439,7 +439,10 @@ bool web_task(struct web_call *call)
     };
     for (size_t i = 0; i < ARRAY_SIZE(tasks); i++) {
         if (!view_is(web_text(call->input, "name"), tasks[i].name)) continue;
-        bool done = ++call->web->task_count <= (int)RUNNING_MAX
+        /* Many pages check for problems in the background, which must leave room for their lists.
+         */
+        int limit = (int)RUNNING_MAX - (tasks[i].body == problems ? 2 : 0);
+        bool done = ++call->web->task_count <= limit
                         ? run(call, tasks[i].body)
                         : console_fail(call->http, 429, "too many tasks at once; try again");
         call->web->task_count--;

@@ -15,8 +15,8 @@ async function login(user) {
 async function problems() {
   await open("");
   await see("Degraded", "header .bad");
-  await see(/^Error records-lost .* 2 partitions in 2 topics/, ".problem:first-child");
-  await see("12 partitions in 1 topic", ".problem:nth-child(2)");
+  await see(/^Error records-lost .* 2 partitions of 2 topics/, ".problem:first-child");
+  await see("12 partitions of clicks", ".problem:nth-child(2)");
   await see("--accept-loss --bootstrap", ".command");
   await see("broker 2", ".unchecked");
   await shot("incident-overview");
