@@ -70,7 +70,7 @@ export class Check {
   /** It replaces "In sync", which would read as in sync with the source. @param {string} topic @returns {Label} */
   copyLabel(topic) {
     const mirror = this.mirrors.get(topic);
-    if (!mirror) return [this.result.mirrors ? "Being restored" : "Copy: not checked", ""];
+    if (!mirror) return [this.result.mirrors ? "Read-only copy" : "Copy: not checked", ""];
     if (!mirror.ready) return [STATES["mirror-not-ready"], "warn"];
     return [`Mirror: ready, ${age(mirror, "records")}`, this.result.replicasChecked ? "good" : ""];
   }

@@ -146,7 +146,8 @@ export async function topic(page) {
   findings.watch(page.root.appendChild(h("div", "", alerts)), () => {
     const mirror = findings.mirrors.get(id);
     update(alerts, problemList(findings.result.problems, true), notChecked(findings.result.notChecked), mirror ? mirrorTiles(mirror) : "");
-    unless(refused("Write") || (mirror?.hasCopy ? "A mirror topic is read-only until it is promoted." : ""), produce);
+    const restoring = findings.result.problems.some(({ name }) => name === "restore-unfinished") ? "The topic is read-only until its restore has finished." : "";
+    unless(refused("Write") || (mirror?.hasCopy ? "A mirror topic is read-only until it is promoted." : restoring), produce);
     explainDisabled(page);
     view?.render(view.start);
   });

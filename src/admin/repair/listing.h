@@ -2,7 +2,6 @@
 #pragma once
 
 #include "admin/repair/findings.h"
-#include "admin/tasks/cluster_problems.h"
 #include "admin/tasks/replica_survey.h"
 
 /* Before the survey: have the brokers open the selected logs. False: it failed, which was reported.
@@ -15,9 +14,6 @@ MUST_USE bool repair_list(struct repair_run *run, const struct survey *survey);
 /* reports.c: list the selected problems that the brokers and the quorum report, unless a
  * finding has had their name. False: no memory. */
 MUST_USE bool repair_reports(struct repair_run *run, const struct survey *survey);
-
-/* One finding for one report. */
-void repair_list_report(struct repair_run *run, const struct cluster_problem *problem);
 
 /* ---- partitions ------------------------------------------------------------------------------ */
 

@@ -88,6 +88,7 @@ static void list_silent_broker(struct repair_run *run, struct talk *talk, int32_
     findings_name(run, PROBLEM_BROKER_DOWN);
     findings_problem(run, "Broker %d does not respond: %s", id,
                      talk_broker_problem(talk, id) ?: "the request failed");
+    if (run->layout == FINDINGS_SEPARATE) findings_repair(run, PROBLEM_BROKER_DOWN);
 }
 
 void repair_each_set_aside(struct repair_run *run,

@@ -57,6 +57,7 @@ static bool ask_brokers(struct repair_run *run,
         if (response == NULL) {
             findings_name(run, PROBLEM_BROKER_DOWN);
             findings_problem(run, "Broker %d does not respond: %s", id, calls[i].problem);
+            if (run->layout == FINDINGS_SEPARATE) findings_repair(run, PROBLEM_BROKER_DOWN);
             coverage_add_down_broker(&run->coverage, id);
             continue;
         }
@@ -129,7 +130,7 @@ static bool is_first_of_its_name(const struct repair_run *run,
     return at == problem;
 }
 
-void repair_list_report(struct repair_run *run, const struct cluster_problem *problem)
+static void list_report(struct repair_run *run, const struct cluster_problem *problem)
 {
     const struct problem_report *report = &problem->report;
     run->next.name = report->name;
@@ -146,7 +147,7 @@ static void list_separately(struct repair_run *run, const struct cluster_problem
     for (const struct cluster_problem *at = list->first; at != NULL; at = at->next) {
         enum problem problem = problem_find(at->report.name);
         if (is_selected(run, &at->report) && (problem == PROBLEM_COUNT || !run->listed[problem]))
-            repair_list_report(run, at);
+            list_report(run, at);
     }
 }
 

@@ -222,17 +222,38 @@ static void put_problems(struct json_writer *out, const struct summary *summary)
 
 /* ---- mirror topics --------------------------------------------------------------------------- */
 
+static void list_topic(struct repair_run *run,
+                       enum problem problem,
+                       struct view topic,
+                       const char *text)
+{
+    findings_name(run, problem);
+    findings_about(run, topic, -1);
+    (problem_defs[problem].severity == SEVERITY_ERROR ? findings_problem : findings_note)(run, "%s",
+                                                                                          text);
+    findings_repair(run, problem);
+}
+
+static void list_restores(struct repair_run *run, const struct readiness *all)
+{
+    char text[PROBLEM_DETAIL_BYTES];
+    for (const struct readiness_restore *at = all->restoring; at != NULL; at = at->next) {
+        if (!repair_selects_partition(run, at->topic, -1)) continue;
+        (void)snprintf(text, sizeof(text),
+                       "the restore of topic \"%.*s\" with %.*s has not finished",
+                       SASL_ARG(at->topic), SASL_ARG(at->options));
+        list_topic(run, PROBLEM_RESTORE_UNFINISHED, at->topic, text);
+    }
+}
+
 /* Lists a finding unless `part` is ready. */
 static bool check_readiness(struct repair_run *run, const struct readiness *part, struct view topic)
 {
     struct readiness_verdict verdict = readiness_decide(part, 0);
     if (verdict.is_ready) return true;
-    findings_name(run, PROBLEM_MIRROR_NOT_READY);
-    findings_about(run, topic, -1);
-    (problem_defs[PROBLEM_MIRROR_NOT_READY].severity == SEVERITY_ERROR
-         ? findings_problem
-         : findings_note)(run, "Not ready for a failover: %s.", verdict.reason);
-    findings_repair(run, PROBLEM_MIRROR_NOT_READY);
+    char text[sizeof(verdict.reason) + 32];
+    (void)snprintf(text, sizeof(text), "not ready for a failover: %s", verdict.reason);
+    list_topic(run, PROBLEM_MIRROR_NOT_READY, topic, text);
     return false;
 }
 
@@ -258,7 +279,9 @@ static void put_mirrors(struct summary *summary, struct json_writer *out)
 {
     struct repair_run *run = &summary->run;
     struct readiness all;
-    if (!readiness_read_or_add_gap(summary->talk, &run->coverage, &all)) {
+    bool complete = readiness_read_or_add_gap(summary->talk, &run->coverage, &all);
+    list_restores(run, &all);
+    if (!complete) {
         JSON_PUT(out, JSON_NULL("mirrors"));
         return;
     }

@@ -331,9 +331,11 @@ int16_t readiness_read(struct talk *talk, struct readiness *out)
         struct readiness_copy copy = {in->resource_name, .restore_id = id};
         if (metadata == NULL || id.size == 0) continue;
         if (!sasl_skip(&id, RESTORE_MIRROR_PREFIX)) {
+            struct readiness_restore *restore = arena_get(&talk->arena, sizeof(*restore));
+            if (restore == NULL) return KAFKA_UNKNOWN_SERVER_ERROR;
+            *restore = (struct readiness_restore){out->restoring, copy.name, sasl_until(&id, '/')};
+            out->restoring = restore;
             out->restoring_count++;
-            out->restoring_topic = copy.name;
-            out->restoring_id = id;
             continue;
         }
         if (out->count == 0) error = fetch_checkpoints(talk, &stored);
@@ -347,18 +349,16 @@ int16_t readiness_read(struct talk *talk, struct readiness *out)
     return error;
 }
 
-/* A restore id begins with the options that resume it. */
 static bool add_unfinished_restore(struct talk *talk,
                                    const struct readiness *readiness,
                                    struct cluster_problems *list)
 {
     if (readiness->restoring_count == 0) return true;
-    struct view id = readiness->restoring_id;
-    struct view options = sasl_until(&id, '/');
     struct view detail = sasl_format(
         &talk->arena,
         "the restore of topic \"%.*s\" with %.*s has not finished; unfinished topics: %u",
-        SASL_ARG(readiness->restoring_topic), SASL_ARG(options), readiness->restoring_count);
+        SASL_ARG(readiness->restoring->topic), SASL_ARG(readiness->restoring->options),
+        readiness->restoring_count);
     return !talk->arena.failed &&
            cluster_problems_add(talk, list, -1,
                                 problem_report_of(PROBLEM_RESTORE_UNFINISHED, sasl_string(detail)));

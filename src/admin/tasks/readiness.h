@@ -27,6 +27,11 @@ struct readiness_topic {
     int64_t mirror_id, interval_ms;
 };
 
+struct readiness_restore {
+    struct readiness_restore *next;
+    struct view topic, options; /* The options resume it. */
+};
+
 /* Set the first two members, and leave the others zeroed. Without memory, the functions set the
  * arena's `failed`. They borrow all names. */
 struct readiness {
@@ -38,9 +43,9 @@ struct readiness {
     struct readiness_topic *topics;
     uint32_t count, capacity;
     uint32_t unnamed_count; /* Further topics without a copy. */
-    /* From readiness_read(): the topics of unfinished restores, and one with its restore id. */
+    /* From readiness_read(): the topics of unfinished restores. */
     uint32_t restoring_count;
-    struct view restoring_topic, restoring_id;
+    struct readiness_restore *restoring;
 };
 
 /* What the standby has of a mirror topic. */

@@ -6,6 +6,8 @@
 #include "broker/security/auth.h"
 #include "broker/security/authorizer.h"
 #include "console/web/web_call.h"
+#include "security/sasl/text.h"
+#include "sys/clock.h"
 #include "text/json_writer.h"
 
 struct permissions {
@@ -24,6 +26,7 @@ static void fill(struct shard *shard, void *argument)
         node->authorizer != NULL && authorizer_ready(node) && !authorizer_has_host_acls(node);
     for (size_t i = 0; out->known && i < ARRAY_SIZE(operations); i++) {
         struct acl_query query = out->user;
+        query.groups = authorizer_groups(node, query.groups);
         query.operation = operations[i];
         query.resource_type = AUTH_CLUSTER;
         query.resource_name = AUTH_CLUSTER_NAME;
@@ -33,6 +36,23 @@ static void fill(struct shard *shard, void *argument)
     }
 }
 
+/* Validates the user's token as the listener does. */
+static bool read_token(struct web_call *call, struct acl_query *out)
+{
+    struct sasl_exchange exchange = {.mechanism = SASL_OAUTHBEARER,
+                                     .profile = call->route.profile,
+                                     .thread = SASL_THREAD_BLOCKING,
+                                     .wall_ms = clock_wall_ms()};
+    if (oidc_check_listener(exchange.profile) != NULL) return false;
+    arena_init(&exchange.arena, call->arena.mem, 0);
+    struct view message = sasl_format(&call->arena, "n,,\001auth=Bearer %.*s\001\001",
+                                      SASL_ARG(call->login.password));
+    bool valid = sasl_step(&exchange, message) == SASL_COMPLETE;
+    if (valid) out->groups = sasl_copy(&call->arena, exchange.groups);
+    sasl_exchange_free(&exchange);
+    return valid && !call->arena.failed;
+}
+
 /* False: only the brokers know the principal. */
 static bool identify(struct web_call *call, struct acl_query *out)
 {
@@ -40,7 +60,7 @@ static bool identify(struct web_call *call, struct acl_query *out)
                               .principal_name =
                                   call->route.sasl ? call->login.username : PRINCIPAL_ANONYMOUS,
                               .address = authorizer_network(VIEW("127.0.0.1"))};
-    if (call->route.sasl && call->login.mechanism == SASL_OAUTHBEARER) return false;
+    if (call->route.sasl && call->login.mechanism == SASL_OAUTHBEARER) return read_token(call, out);
     return !call->login.delegation_token;
 }
 

@@ -21,6 +21,9 @@ async function logIn() {
 
 async function denied() {
   await open("topic", { id: "orders", tab: "Partitions" }, options.broker);
+  await see("You lack the Delete permission");
+  // As if the permission had ended after the page was opened.
+  await page.getByRole("button", { name: "Delete topic", disabled: true }).evaluate((element) => { element.disabled = false; });
   await click("Delete topic");
   await submit({ word: "orders" }, "Delete");
   await see("Not authorized", "dialog");

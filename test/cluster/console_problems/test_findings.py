@@ -5,7 +5,9 @@ import shlex
 import problems
 import pytest
 from dohle import Node, check_dohle, until
-from incident import ALTER_CONFIGS, CREATE, NAMES, WRITE, Client, by_name, check, incident, options
+from incident import ALTER_CONFIGS, CREATE, NAMES, SECURED, TOPIC, WRITE, Client, SecuredCluster, accepted, acl, by_name, check, incident, options
+from openid import OpenIdProvider
+from services import Key
 from topic_client import create
 
 pytestmark = pytest.mark.logs_errors("records-lost")
@@ -24,6 +26,28 @@ def test_a_healthy_node_has_no_finding_and_no_gap():
         clear = {"denied": False, "mirrors": [], "problems": [], "replicasChecked": True}
         until(lambda: client.call("task", name="problems")["result"] == clear, "a complete check")
         assert client.call("permissions") == {}
+
+
+def test_each_topic_of_an_unfinished_restore_is_marked():
+    with Node(http=True) as node:
+        for topic in "a", "b":
+            create(node, topic, 1, {"dohle.restore.id": "--backup 1/archive"})
+        client = Client(node.http)
+        for topic, expected in (None, ["a", "b"]), ("a", ["a"]):
+            problem = by_name(client.call("task", name="problems", topic=topic)["result"])["restore-unfinished"]
+            assert sorted(name for name, _, _ in problem["affected"]) == expected
+
+
+def test_permissions_follow_the_groups_of_a_token():
+    with SecuredCluster(combined=["dohle"], settings=SECURED) as own, OpenIdProvider(Key(own.directory / "key"), f"http://{own[1].http}/") as provider:
+        own[1].settings = {**provider.settings(), "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER", "dohle.oauthbearer.groups.claim": "groups"}
+        accepted(own.start()[1], "CreateAcls", 3, {"Creations": [acl("", CREATE, TOPIC, "t", Principal="Group:developers")]})
+        own.settle()
+        for group, expected in ("developers", 1 << CREATE), ("readers", 0):
+            provider.changes, client = {"access": {"groups": [group]}}, Client(own[1].http)
+            begun = client.call("sso-begin")
+            client.headers["Authorization"] = client.call("sso-finish", ticket=begun["ticket"], **provider.authorize(begun["url"]))["authorization"]
+            assert client.call("permissions") == {"cluster": 0, "anyTopic": expected}
 
 
 def test_problems_are_those_of_the_command_worst_first(cluster):
