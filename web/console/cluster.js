@@ -95,7 +95,7 @@ function watchHealth(latest, state, alerts, controller) {
     [checked, healthGaps] = await task("health", { writes: true }).then(({ result }) => [result, result.health.notChecked ?? []],
       () => [undefined, ["stalled partitions, because the health check failed"]]);
     show();
-  });
+  }, 5000);
 }
 
 /** @param {Page} page */

@@ -59,8 +59,8 @@ export class Check {
   }
 
   /** A check can take seconds, so no page waits for it. @param {HTMLElement} parent @param {() => unknown} show */
-  watch(parent, show) {
-    void poll(parent, () => (this.result.denied ? DENIED_PAUSE_MS : PAUSE_MS), () => {
+  watch(parent, show, pauseMs = PAUSE_MS) {
+    void poll(parent, () => (this.result.denied ? DENIED_PAUSE_MS : pauseMs), () => {
       const next = running.then(async () => parent.isConnected && await this.load());
       running = next.catch(() => {});
       return next.then(show);
@@ -133,7 +133,7 @@ function findingOf({ text, facts, choices }, first, risk = "") {
 /** What a folded problem says about its place. @param {Problem} problem @param {string[]} topics */
 function extentOf({ count: total, affected, examples }, topics) {
   const partitions = new Set(affected.filter(([, index]) => index >= 0).map(([topic, index]) => `${topic} ${index}`)).size;
-  if (total > affected.length) return total > 1 ? `${count(total)} times` : /^(node|broker|controller) \d+/i.exec(examples[0].text)?.[0] ?? "";
+  if (total > affected.length) return total > 1 ? counted(total, "finding") : /^(node|broker|controller) \d+/i.exec(examples[0].text)?.[0] ?? "";
   return `${partitions ? `${counted(partitions, "partition")} of ` : ""}${topics.length > 1 ? counted(topics.length, "topic") : topics[0]}`;
 }
 

@@ -1,5 +1,6 @@
 """A secured standby with lost records, a stopped broker, a hanging transaction and a dead mirror."""
 import contextlib
+import functools
 import sys
 from pathlib import Path
 
@@ -42,8 +43,13 @@ def options(cluster):
     return "-b", cluster[1].address, "--client-config", path
 
 
+@functools.cache
+def session(cluster, user):
+    return Client(cluster[1].http).login(user)
+
+
 def check(cluster, user="admin", **fields):
-    return Client(cluster[1].http).login(user).call("task", name="problems", **fields)["result"]
+    return session(cluster, user).call("task", name="problems", **fields)["result"]
 
 
 def by_name(result):
@@ -98,7 +104,9 @@ def incident():
         mirror_once(cluster)
 
         def is_complete():
-            found = by_name(check(cluster))
+            found = by_name(result := check(cluster))
+            if len(result["notChecked"]) > 1:  # More than the stopped broker.
+                return False
             return {*NAMES, "records-set-aside"} <= set(found) and [found[name]["count"] for name in NAMES[:2]] == [2, 12]
 
         until(is_complete, lambda: f"all problems in {check(cluster)}")
