@@ -11,6 +11,7 @@
 #include "sys/file.h"
 #include "sys/library.h"
 #include "sys/platform/platform.h"
+#include "sys/trust.h"
 #include "text/out.h"
 
 #define TIMEOUT_MS    5000 /* To connect, and again for the response. */
@@ -207,6 +208,18 @@ static int on_socket(void *context, curl_socket_t fd, curlsocktype purpose)
     return CURL_SOCKOPT_OK;
 }
 
+static bool set_trust(const struct endpoint *endpoint, CURL *curl)
+{
+    const struct functions *lib = endpoint->curl;
+    __typeof__(curl_easy_setopt) *set = lib->curl_easy_setopt;
+    if (!endpoint->ca.null)
+        return !(set_pem(lib, curl, CURLOPT_CAINFO_BLOB, endpoint->ca) ||
+                 set(curl, CURLOPT_CAPATH, NULL) || set(curl, CURLOPT_CAINFO, NULL));
+    struct trust_locations trust = trust_default_locations();
+    return !((trust.file != NULL && set(curl, CURLOPT_CAINFO, trust.file)) ||
+             (trust.directory != NULL && set(curl, CURLOPT_CAPATH, trust.directory)));
+}
+
 /* libcurl verifies the certificate and host name. */
 static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct response *body)
 {
@@ -224,9 +237,7 @@ static CURLcode perform(const struct endpoint *endpoint, CURL *curl, struct resp
         set(curl, CURLOPT_XFERINFOFUNCTION, progress) ||
         set(curl, CURLOPT_XFERINFODATA, endpoint) || !set_route(endpoint, curl))
         return CURLE_FAILED_INIT;
-    if (!endpoint->ca.null && (set_pem(lib, curl, CURLOPT_CAINFO_BLOB, endpoint->ca) ||
-                               set(curl, CURLOPT_CAPATH, NULL) || set(curl, CURLOPT_CAINFO, NULL)))
-        return CURLE_SSL_CACERT_BADFILE;
+    if (!set_trust(endpoint, curl)) return CURLE_SSL_CACERT_BADFILE;
     if (endpoint->crl_path.size > 0 && set(curl, CURLOPT_CRLFILE, sasl_string(endpoint->crl_path)))
         return CURLE_SSL_CRL_BADFILE;
     if (endpoint->key.size > 0 && (set_pem(lib, curl, CURLOPT_SSLCERT_BLOB, endpoint->chain) ||

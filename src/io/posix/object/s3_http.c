@@ -10,6 +10,7 @@
 #include "io/posix/object/s3_text.h"
 #include "sys/memory.h"
 #include "sys/platform/platform.h"
+#include "sys/trust.h"
 
 #define BODY_BYTES_MAX     (8u * 1024 * 1024) /* A page of 1,000 encoded keys takes up to 4 MiB. */
 #define BUFFER_BYTES       (128L * 1024)
@@ -175,8 +176,11 @@ static size_t on_body(char *bytes, size_t one, size_t size, void *context)
 static bool configure_tls(CURL *easy, const struct s3_http_request *request)
 {
     __typeof__(curl_easy_setopt) *set = s3_library()->curl_easy_setopt;
-    if (request->ca_file != NULL &&
-        (set(easy, CURLOPT_CAINFO, request->ca_file) || set(easy, CURLOPT_CAPATH, NULL)))
+    struct trust_locations trust = {.file = request->ca_file};
+    if (trust.file == NULL) trust = trust_default_locations();
+    if ((trust.file != NULL && set(easy, CURLOPT_CAINFO, trust.file)) ||
+        ((trust.file != NULL || trust.directory != NULL) &&
+         set(easy, CURLOPT_CAPATH, trust.directory)))
         return false;
     return !request->skip_certificate_check ||
            !(set(easy, CURLOPT_SSL_VERIFYPEER, 0L) || set(easy, CURLOPT_SSL_VERIFYHOST, 0L));

@@ -118,8 +118,7 @@ char *s3_trim(char *text)
 
 const char *s3_default_ca_file(struct arena *arena)
 {
-    const char *path = s3_environment(arena, "AWS_CA_BUNDLE");
-    return path != NULL ? path : s3_environment(arena, "SSL_CERT_FILE");
+    return s3_environment(arena, "AWS_CA_BUNDLE");
 }
 
 /* ---- XML ------------------------------------------------------------------------------------- */

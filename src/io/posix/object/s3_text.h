@@ -26,7 +26,7 @@ const char *s3_amazon_dual_stack_domain(const char *region); /* For services oth
 /* Removes the white space around a text, in place. */
 char *s3_trim(char *text);
 
-/* The CA file that the environment names, or NULL. */
+/* The CA file that AWS_CA_BUNDLE names, or NULL. */
 const char *s3_default_ca_file(struct arena *arena);
 
 /* One element, without namespaces. */
