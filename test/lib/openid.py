@@ -66,7 +66,7 @@ class OpenIdHandler(Handler):
 
     def do_POST(self) -> None:
         form = dict(parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode()))
-        client = [form.get("client_id"), ""]
+        client = [form.get("client_id"), form.get("client_secret", "")]
         if "Authorization" in self.headers:
             client = [unquote(part) for part in base64.b64decode(self.headers["Authorization"].split()[1]).decode().split(":")]
         self.respond(*(self.server.redeem(form) if client == [CLIENT_ID, self.server.secret] else (401, {"error": "invalid_client"})))

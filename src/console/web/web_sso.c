@@ -9,6 +9,7 @@
 #define CLIENT_ID     "dohle.console.oidc.client.id"
 #define CLIENT_SECRET "dohle.console.oidc.client.secret"
 #define REDIRECT_URL  "dohle.console.oidc.redirect.url"
+#define PARAMETERS    "dohle.console.oidc.authorization.parameters"
 #define SCOPE         "dohle.console.oidc.scope"
 
 /* ---- settings -------------------------------------------------------------------------------- */
@@ -29,13 +30,6 @@ static bool is_console_url(struct view url)
     struct view name = sasl_until(&authority, end);
     (void)snprintf(host, sizeof(host), "%.*s", SASL_ARG(name));
     return tls || strcmp(host, "localhost") == 0 || http_is_loopback(host);
-}
-
-static bool has_openid(struct view scopes)
-{
-    while (!scopes.null)
-        if (view_is(sasl_until(&scopes, ' '), "openid")) return true;
-    return false;
 }
 
 static bool has_oauth_listener(struct settings *settings)
@@ -64,17 +58,21 @@ bool web_sso_configure(struct web *web)
     *client = (struct oidc_client){.id = settings_value(settings, CLIENT_ID),
                                    .secret = settings_value(settings, CLIENT_SECRET),
                                    .scope = settings_value(settings, SCOPE),
+                                   .parameters = settings_value(settings, PARAMETERS),
                                    .redirect_url = settings_value(settings, REDIRECT_URL)};
     if (client->id.size == 0)
         return (client->secret.size == 0 && client->redirect_url.size == 0 &&
-                settings_given(settings, VIEW(SCOPE)).null) ||
+                client->parameters.size == 0 && settings_given(settings, VIEW(SCOPE)).null) ||
                refuse_setting(settings, CLIENT_ID,
                               "the other dohle.console.oidc.* settings need it");
     if (!is_console_url(client->redirect_url))
         return refuse_setting(
             settings, REDIRECT_URL,
             "must be https://HOST:PORT/ or http://localhost:PORT/, with the final slash, also after a path");
-    if (!has_openid(client->scope)) return refuse_setting(settings, SCOPE, "must include openid");
+    const char *problem = oidc_check_parameters(client->parameters);
+    if (problem != NULL) return refuse_setting(settings, PARAMETERS, problem);
+    if (!oidc_has_scope(client, "openid"))
+        return refuse_setting(settings, SCOPE, "must include openid");
     if (!settings->controller_only && !has_oauth_listener(settings))
         return refuse_setting(
             settings, CLIENT_ID,

@@ -48,8 +48,9 @@ static bool repeats_request(struct arena *arena, struct view text, const struct 
     if (sasl_skip(&basic, "Authorization: Basic ") && repeats(arena, text, basic)) return true;
     for (struct view rest = endpoint->form; !rest.null;) {
         struct view value = sasl_until(&rest, '&'), name = sasl_until(&value, '=');
-        if (config_list_has(VIEW("assertion,client_assertion,code,code_verifier,refresh_token"),
-                            name) &&
+        if (config_list_has(
+                VIEW("assertion,client_assertion,client_secret,code,code_verifier,refresh_token"),
+                name) &&
             repeats(arena, text, value))
             return true;
     }
@@ -97,6 +98,7 @@ struct grant grant_request(const struct endpoint *endpoint, struct view secret, 
     if (out.error != NULL) {
         const struct view reasons[] = {member(arena, response, "error"),
                                        member(arena, response, "error_description")};
+        out.error_code = reasons[0];
         out.outcome =
             !untrusted && is_temporary(status, reasons[0]) ? REFRESH_UNAVAILABLE : REFRESH_REFUSED;
         for (size_t i = 0; i < ARRAY_SIZE(reasons); i++)

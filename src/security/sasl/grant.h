@@ -8,6 +8,7 @@
 struct grant {
     enum refresh_outcome outcome;
     const char *error;      /* Unless it succeeded: printable, with the provider's reason. */
+    struct view error_code; /* The provider's, such as invalid_scope; or null. Not printable. */
     int64_t retry_after_ms; /* The pause that the provider asks for after a failure, or 0. */
     struct view access_token, id_token, refresh_token; /* One of the first two is not empty. */
     int64_t lifetime_ms;                               /* 0: not stated. */

@@ -232,6 +232,14 @@ static const char *validate_form(const struct jwt_validator *validator, const st
     return NULL;
 }
 
+bool jwt_has_audience(const struct jwt_validator *validator, const struct jwt *jwt)
+{
+    struct view rest = config_list(validator->audiences), audience;
+    while (config_list_next(&rest, &audience))
+        if (jwt_has(jwt->claims, "aud", audience)) return true;
+    return validator->audiences.size == 0;
+}
+
 static const char *validate_signed(const struct jwt_validator *validator, const struct jwt *jwt)
 {
     const char *error = jwks_verify(validator->keys, jwt);
@@ -244,12 +252,9 @@ static const char *validate_signed(const struct jwt_validator *validator, const 
         return "the typ or token_type claim is not Bearer; see oauth.check.access.token.type";
     if (!scopes_valid(json_object_object_get(jwt->claims, sasl_string(validator->scope_claim))))
         return "the scope claim has a blank or duplicate value";
-    struct view rest = config_list(validator->audiences), audience;
-    while (config_list_next(&rest, &audience))
-        if (jwt_has(jwt->claims, "aud", audience)) return NULL;
-    return validator->audiences.size > 0
-               ? "the aud claim is not in sasl.oauthbearer.expected.audience"
-               : NULL;
+    return jwt_has_audience(validator, jwt)
+               ? NULL
+               : "the aud claim is not in sasl.oauthbearer.expected.audience";
 }
 
 static const char *validate_unsigned(const struct jwt_validator *validator,

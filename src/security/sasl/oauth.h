@@ -55,6 +55,9 @@ struct jwt_validator {
 
 struct jwt_validator *jwt_validator_open(struct sasl_settings *settings);
 
+/* Whether the aud claim has one of the expected audiences, if there are any. */
+bool jwt_has_audience(const struct jwt_validator *validator, const struct jwt *jwt);
+
 /* Sets the exchange's `user`, `groups` and `expiry_wall_ms`, or its `message` to the error JSON. */
 const char *jwt_validate(const struct jwt_validator *validator,
                          const struct jwt *jwt,

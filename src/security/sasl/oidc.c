@@ -61,12 +61,20 @@ static struct endpoint endpoint_at(const struct oidc_client *client, struct view
     return endpoint;
 }
 
-/* Sets `out` to the URL with this name in the provider's configuration. */
+/* From the provider's OpenID configuration. */
+struct provider {
+    struct view url;
+    bool needs_secret_in_form; /* It does not offer HTTP Basic authentication. */
+    bool is_entra;
+};
+
+/* `name` is that of the URL. */
 static struct oidc_result discover(const struct oidc_client *client,
                                    const char *name,
                                    struct arena *arena,
-                                   struct view *out)
+                                   struct provider *out)
 {
+    static const char methods[] = "token_endpoint_auth_methods_supported";
     static const char what[] = "could not read the identity provider's OpenID configuration";
     struct view issuer = client->profile->oauth->issuer, base = issuer, body;
     if (base.data[base.size - 1] == '/') base.size--;
@@ -75,12 +83,15 @@ static struct oidc_result discover(const struct oidc_client *client,
     const char *error = endpoint_read(&endpoint, arena, &body);
     if (error != NULL) return fail(arena, REFRESH_UNAVAILABLE, what, error);
     json_object *document = jwt_json(body);
-    *out = sasl_copy(arena, jwt_string(document, name));
+    out->url = sasl_copy(arena, jwt_string(document, name));
+    out->needs_secret_in_form = jwt_has(document, methods, VIEW("client_secret_post")) &&
+                                !jwt_has(document, methods, VIEW("client_secret_basic"));
+    out->is_entra = json_object_object_get_ex(document, "tenant_region_scope", NULL);
     bool secure =
-        starts_with(*out, "https://") || (!endpoint.https && starts_with(*out, "http://"));
+        starts_with(out->url, "https://") || (!endpoint.https && starts_with(out->url, "http://"));
     if (!view_equal(jwt_string(document, "issuer"), issuer))
         error = "its issuer is not sasl.oauthbearer.expected.issuer";
-    else if (!secure || !sasl_in_range(*out, '!', '~'))
+    else if (!secure || !sasl_in_range(out->url, '!', '~'))
         error = sasl_string(sasl_format(arena, "its %s is not an https URL", name));
     json_object_put(document);
     return error != NULL ? fail(arena, REFRESH_UNAVAILABLE, what, error) : succeed(arena);
@@ -91,21 +102,22 @@ static struct oidc_result request_tokens(const struct oidc_client *client,
                                          struct arena *arena,
                                          struct grant *out)
 {
-    struct view url = VIEW_NULL;
-    struct oidc_result result = discover(client, "token_endpoint", arena, &url);
+    struct provider provider = {0};
+    struct oidc_result result = discover(client, "token_endpoint", arena, &provider);
     if (result.error != NULL) return result;
-    struct endpoint endpoint = endpoint_at(client, url);
+    struct endpoint endpoint = endpoint_at(client, provider.url);
     endpoint.form = form;
-    if (client->secret.size > 0)
+    if (client->secret.size > 0 && !provider.needs_secret_in_form)
         endpoint.authorization = grant_authorization(arena, grant_encode(arena, client->id),
                                                      grant_encode(arena, client->secret));
     else
-        endpoint.form = sasl_format(arena, "%s%s", sasl_string(form),
-                                    grant_field(arena, "client_id", client->id));
+        endpoint.form = sasl_format(arena, "%s%s%s", sasl_string(form),
+                                    grant_field(arena, "client_id", client->id),
+                                    grant_field(arena, "client_secret", client->secret));
     *out = grant_request(&endpoint, client->secret, arena);
     if (out->error != NULL)
         return fail(arena, out->outcome, "the identity provider gave no token", out->error);
-    return MAX(out->access_token.size, out->refresh_token.size) > TOKEN_MAX_BYTES
+    return out->refresh_token.size > TOKEN_MAX_BYTES
                ? refuse("the identity provider's token exceeds 32 KiB")
                : succeed(arena);
 }
@@ -150,12 +162,13 @@ static const char *validate_recipient(const struct oidc_client *client,
     if ((shared || json_object_object_get(claims, "azp") != NULL) &&
         !view_equal(jwt_string(claims, "azp"), client->id))
         return "the azp claim is not dohle.console.oidc.client.id";
-    return sasl_secrets_equal(jwt_string(claims, "nonce"), nonce)
+    return nonce.null || sasl_secrets_equal(jwt_string(claims, "nonce"), nonce)
                ? NULL
                : "the nonce is not that of this login";
 }
 
-/* OpenID Connect Core 1.0, section 3.1.3.7. Returns NULL, or the error. */
+/* OpenID Connect Core 1.0, section 3.1.3.7. A renewal has a null nonce. Returns NULL, or the error.
+ */
 static const char *validate_id_token(const struct oidc_client *client,
                                      struct view token,
                                      struct view nonce,
@@ -178,6 +191,110 @@ static const char *validate_id_token(const struct oidc_client *client,
     return error;
 }
 
+/* It verifies nothing: the result only selects the token to validate. */
+static bool is_for_listener(const struct jwt_validator *listener,
+                            struct view token,
+                            struct arena *arena)
+{
+    struct jwt jwt;
+    if (token.size == 0) return false;
+    bool addressed = jwt_parse(arena, token, &jwt) && jwt_has_audience(listener, &jwt) &&
+                     view_equal(jwt_string(jwt.claims, "iss"), listener->issuer);
+    jwt_release(&jwt);
+    return addressed;
+}
+
+/* At Auth0 and Cognito, users can enter another person's address. Cognito may send a string. */
+static bool has_unverified_email(struct view token, struct arena *arena)
+{
+    struct jwt jwt;
+    bool parsed = jwt_parse(arena, token, &jwt);
+    const char *verified =
+        json_object_get_string(json_object_object_get(jwt.claims, "email_verified"));
+    bool unverified = !parsed || (verified != NULL && strcmp(verified, "true") != 0);
+    jwt_release(&jwt);
+    return unverified;
+}
+
+static const char *accept_id_token(const struct oidc_client *client,
+                                   struct view token,
+                                   struct arena *arena,
+                                   struct oidc_tokens *out)
+{
+    const char *error = validate_id_token(client, token, VIEW_NULL, arena);
+    if (error != NULL) return error;
+    if (view_is(client->profile->oauth->subject_claim, "email") &&
+        has_unverified_email(token, arena))
+        return "the identity provider has not verified the email address";
+    return validate(client->profile, token, arena, out);
+}
+
+/* Selects the token for the listener. An access token that is meant for the listener decides even
+ * if it is invalid, because the ID token may have another name or other groups. */
+static struct oidc_result accept_grant(const struct oidc_client *client,
+                                       const struct grant *grant,
+                                       struct arena *arena,
+                                       struct oidc_tokens *out)
+{
+    const struct jwt_validator *listener = client->profile->oauth;
+    bool addressed = is_for_listener(listener, grant->access_token, arena);
+    bool use_id = !addressed && config_list_has(listener->audiences, client->id);
+    struct view token = use_id ? grant->id_token : grant->access_token;
+    if (token.size > TOKEN_MAX_BYTES) return refuse("the identity provider's token exceeds 32 KiB");
+    if (grant->refresh_token.size > 0) out->refresh_token = grant->refresh_token;
+    const char *error = use_id ? accept_id_token(client, token, arena, out)
+                               : validate(client->profile, token, arena, out);
+    if (error == NULL) return succeed(arena);
+    if (use_id) return fail(arena, REFRESH_REFUSED, "the ID token is invalid", error);
+    if (!addressed)
+        error = sasl_string(sasl_format(
+            arena,
+            "%s; to use the ID token instead, add the console's client id to sasl.oauthbearer.expected.audience",
+            error));
+    return fail(arena, REFRESH_REFUSED, "the access token is invalid", error);
+}
+
+/* ---- the login page's parameters ------------------------------------------------------------- */
+
+bool oidc_has_scope(const struct oidc_client *client, const char *scope)
+{
+    for (struct view rest = client->scope; !rest.null;)
+        if (view_is(sasl_until(&rest, ' '), scope)) return true;
+    return false;
+}
+
+const char *oidc_check_parameters(struct view parameters)
+{
+    static const char own[] = "client_id,code_challenge,code_challenge_method,nonce,redirect_uri,"
+                              "response_mode,response_type,scope,state";
+    while (parameters.size > 0) {
+        struct view pair = sasl_until(&parameters, '&'), value = pair,
+                    name = sasl_until(&value, '=');
+        if (name.size == 0 || value.null || !sasl_in_range(pair, '$', '~'))
+            return "must have the form NAME=VALUE&NAME=VALUE, with percent-encoded values";
+        if (config_list_has(view_of_string(own), name))
+            return "must not have a parameter that the console sets itself, such as scope or state";
+    }
+    return NULL;
+}
+
+/* A provider may ignore offline_access without prompt=consent (OpenID Connect Core 1.0, section
+ * 11). Entra ID does not, and with that prompt it turns away users who may not consent, even after
+ * an administrator has consented for them. */
+static const char *further_parameters(const struct oidc_client *client,
+                                      const struct provider *provider,
+                                      struct arena *arena)
+{
+    const char *text = "";
+    bool consent = oidc_has_scope(client, "offline_access") && !provider->is_entra;
+    for (struct view rest = client->parameters; rest.size > 0;) {
+        struct view pair = sasl_until(&rest, '&'), value = pair;
+        if (view_is(sasl_until(&value, '='), "prompt")) consent = false;
+        if (value.size > 0) text = sasl_string(sasl_format(arena, "%s&%.*s", text, SASL_ARG(pair)));
+    }
+    return consent ? sasl_string(sasl_format(arena, "%s&prompt=consent", text)) : text;
+}
+
 /* ---- the flow -------------------------------------------------------------------------------- */
 
 static struct view derive(const struct oidc_client *client,
@@ -194,15 +311,16 @@ struct oidc_result oidc_begin(const struct oidc_client *client,
                               struct view *url,
                               struct view *ticket)
 {
-    struct view page = VIEW_NULL;
-    struct oidc_result result = discover(client, "authorization_endpoint", arena, &page);
+    struct provider provider = {0};
+    struct oidc_result result = discover(client, "authorization_endpoint", arena, &provider);
     if (result.error != NULL) return result;
     *ticket = sasl_format(arena, "%lld.%s", (long long)clock_wall_ms() + TICKET_MS,
                           sasl_string(sasl_base64url(arena, sasl_random(arena, OIDC_KEY_BYTES))));
     struct view challenge =
         sasl_hash(arena, SASL_SCRAM_SHA_256, derive(client, "verifier", *ticket, arena));
-    *url = sasl_format(arena, "%s%cresponse_type=code&code_challenge_method=S256%s%s%s%s%s%s",
-                       sasl_string(page), sasl_contains(page, "?") ? '&' : '?',
+    *url = sasl_format(arena, "%s%cresponse_type=code&code_challenge_method=S256%s%s%s%s%s%s%s",
+                       sasl_string(provider.url), sasl_contains(provider.url, "?") ? '&' : '?',
+                       further_parameters(client, &provider, arena),
                        grant_field(arena, "code_challenge", sasl_base64url(arena, challenge)),
                        grant_field(arena, "client_id", client->id),
                        grant_field(arena, "redirect_uri", client->redirect_url),
@@ -245,10 +363,8 @@ struct oidc_result oidc_finish(const struct oidc_client *client,
     error = validate_id_token(client, grant.id_token,
                               derive(client, "nonce", callback->ticket, arena), arena);
     if (error != NULL) return fail(arena, REFRESH_REFUSED, "the ID token is invalid", error);
-    error = validate(client->profile, grant.access_token, arena, out);
-    if (error != NULL) return fail(arena, REFRESH_REFUSED, "the access token is invalid", error);
-    out->refresh_token = grant.refresh_token;
-    return succeed(arena);
+    *out = (struct oidc_tokens){.refresh_token = VIEW_EMPTY};
+    return accept_grant(client, &grant, arena, out);
 }
 
 struct oidc_result oidc_renew(const struct oidc_client *client,
@@ -258,12 +374,15 @@ struct oidc_result oidc_renew(const struct oidc_client *client,
     struct grant grant = {0};
     struct view form = sasl_format(arena, "grant_type=refresh_token%s",
                                    grant_field(arena, "refresh_token", tokens->refresh_token));
-    struct oidc_result result = request_tokens(client, form, arena, &grant);
-    if (result.error != NULL) return result;
+    /* Entra ID needs the scope. A provider that has granted only a part of it refuses it. */
+    struct view with_scope =
+        sasl_format(arena, "%s%s", sasl_string(form), grant_field(arena, "scope", client->scope));
+    struct oidc_result result = request_tokens(client, with_scope, arena, &grant);
+    if (view_is(grant.error_code, "invalid_scope") || view_is(grant.error_code, "invalid_request"))
+        result = request_tokens(client, form, arena, &grant);
     struct oidc_tokens renewed = *tokens;
-    if (grant.refresh_token.size > 0) renewed.refresh_token = grant.refresh_token;
-    const char *error = validate(client->profile, grant.access_token, arena, &renewed);
-    if (error != NULL) return fail(arena, REFRESH_REFUSED, "the access token is invalid", error);
+    if (result.error == NULL) result = accept_grant(client, &grant, arena, &renewed);
+    if (result.error != NULL) return result;
     if (!view_equal(renewed.user, tokens->user)) return refuse("the new token is for another user");
     *tokens = renewed;
     return succeed(arena);

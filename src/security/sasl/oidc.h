@@ -12,7 +12,8 @@
 #define OIDC_KEY_BYTES 32u
 
 struct oidc_client {
-    const struct sasl_profile *profile;          /* Of the listener; may be NULL. */
+    struct view parameters;             /* For the login page; see oidc_check_parameters(). */
+    const struct sasl_profile *profile; /* Of the listener; may be NULL. */
     struct view id, secret, scope, redirect_url; /* A public client has an empty secret. */
 };
 
@@ -21,6 +22,8 @@ struct oidc_result {
     const char *error; /* Printable, and without a secret. NULL if it succeeded. */
 };
 
+/* `access_token` is what logs in to the listener. It is the ID token if the provider's access token
+ * is meant for another service, and the listener has the client id among its audiences. */
 struct oidc_tokens {
     struct view user;                        /* As the listener names the user. */
     struct view access_token, refresh_token; /* The second may be empty. */
@@ -36,6 +39,11 @@ struct oidc_callback {
 /* Why the listener does not allow single sign-on, or NULL. Constant text. Does not block. The other
  * functions require NULL. */
 const char *oidc_check_listener(const struct sasl_profile *profile);
+
+/* Why this URL query cannot be a client's `parameters`, or NULL. Constant text. */
+const char *oidc_check_parameters(struct view parameters);
+
+bool oidc_has_scope(const struct oidc_client *client, const char *scope);
 
 /* Sets the provider's page to send the browser to, and the ticket, which is valid for 10 minutes.
  */
