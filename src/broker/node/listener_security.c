@@ -52,7 +52,9 @@ static const char *stored_config_error(const struct node *node, const struct ima
 {
     if (listener_security_needs_plugin(node->options.listeners, node->options.listener_count,
                                        authorizer_class(node), config->name, config->value))
-        return "Java plugins are not supported";
+        return sasl_node_ignores(node, config->name)
+                   ? NULL
+                   : "Java plugins are not supported; to start without it, name it in dohle.ignored.listener.configs";
     /* The value that would apply instead could be a shorter retention. */
     const struct config_def *def = config_find(CONFIG_BROKER, config->name);
     bool invalid = def != NULL && def->honoured != CONFIG_IGNORED &&

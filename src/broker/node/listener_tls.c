@@ -274,8 +274,8 @@ static void log_dynamic_locations(const struct source *source, const struct entr
         const char *name = effective_name(source, entry, locations[i], full);
         if (dynamic_value(source, view_of_string(name)).null) continue;
         say(source->node->say, SAY_ERROR, SAY_IN_CONFIG,
-            "%s is a dynamic config, which overrides the configuration file; put a valid store at that path and start again; `dohle cluster set --broker %d --unset %s` then removes the config",
-            name, source->node->options.node_id, name);
+            "%s is a dynamic config, which overrides the configuration file; put a valid store at that path and start again, or start with `--set dohle.ignored.listener.configs=%s`; `dohle cluster set --broker %d --unset %s` then removes the config",
+            name, name, source->node->options.node_id, name);
     }
 }
 
@@ -287,6 +287,17 @@ static void replace_table(struct listener_tls *tls, const struct table *next)
     pthread_mutex_unlock(&tls->lock);
     for (uint32_t i = 0; i < old.count; i++)
         tls_context_release(old.entries[i].context);
+}
+
+/* For an entry that has never had a context. If the static settings have loaded, a dynamic config
+ * has added it, and that can be changed only while the node runs. True: logged. */
+static bool starts_without(const struct node *node, const struct entry *entry)
+{
+    if (node->process->state != PROCESS_ELECTING || entry->client) return false;
+    say(node->say, SAY_ERROR, SAY_IN_CONFIG,
+        "listener %s refuses connections until you correct its dynamic configs; `dohle cluster set --broker %d --unset listeners` returns to the listeners of the configuration file",
+        entry->name, node->options.node_id);
+    return true;
 }
 
 static bool load_all(struct node *first)
@@ -306,7 +317,7 @@ static bool load_all(struct node *first)
                     : "");
             if (first->process->state == PROCESS_ELECTING) log_dynamic_locations(&source, entry);
             entry->context = old;
-            ok = false;
+            if (old != NULL || !starts_without(first, entry)) ok = false;
             continue;
         }
         if (entry->context != old) log_loaded(&source, entry);

@@ -15,6 +15,7 @@
 #include "broker/security/sasl_node.h"
 #include "core/step.h"
 #include "net/listener_deferred.h"
+#include "security/sasl/sasl.h"
 
 /* ---- what the settings say ------------------------------------------------------------------- */
 
@@ -29,7 +30,7 @@ struct wish {
 struct view listening_dynamic_setting(const struct node *node, struct view name)
 {
     char id[12];
-    if (node->image == NULL) return VIEW_NULL;
+    if (node->image == NULL || sasl_node_ignores(node, name)) return VIEW_NULL;
     (void)snprintf(id, sizeof(id), "%d", node->options.node_id);
     return image_config(image_configs(node->image, IMAGE_RESOURCE_BROKER, view_of_string(id)),
                         name);
@@ -211,6 +212,15 @@ static uint32_t addresses_of(const struct node_listener *in,
     return count;
 }
 
+/* A listener that was added dynamically needs no socket while nobody can log in to it. */
+static bool is_useless(const struct node *node, const struct node_listener *in)
+{
+    const struct listeners_set *given = node->process->listeners_given;
+    bool sasl = in->protocol == LISTENER_SASL_PLAINTEXT || in->protocol == LISTENER_SASL_SSL;
+    return sasl && !in->inter_broker && given != NULL && find_in(given, in->name) == NULL &&
+           sasl_node_profile(node->process, view_of_string(in->name))->count == 0;
+}
+
 static int open_one(struct node *first, uint32_t place)
 {
     const struct node_listener *in = &first->options.listeners[place];
@@ -227,6 +237,7 @@ static int open_one(struct node *first, uint32_t place)
     };
     int result = sasl_node_listen(first, in);
     if (result != 0) return result;
+    if (is_useless(first, in)) return -EINVAL;
     /* Port 0 opens at once, as in Kafka: the registration needs its number. */
     if (first->process->state < PROCESS_SERVING && !in->controller && in->port != 0)
         result = listener_defer(first->shard, &options, &first->listeners[place]);
@@ -323,6 +334,7 @@ void listening_follow(struct node *node)
     bool changed = take(node, &set);
     if (node->index != 0) return; /* The first shard listens for all. */
     listener_tls_reload(node);
+    sasl_node_retry(node);
     for (uint32_t i = 0; i < node->options.listener_count; i++) {
         const struct node_listener *want = &node->options.listeners[i];
         if (want->name[0] == '\0' || node->listeners[i] != NULL || open_one(node, i) != 0) continue;

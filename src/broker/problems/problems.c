@@ -9,6 +9,7 @@
 #include "broker/disks.h"
 #include "broker/raft/raft.h"
 #include "broker/security/authorizer.h"
+#include "broker/security/sasl_node.h"
 #include "broker/tier/tier.h"
 #include "broker/tier_options.h"
 #include "core/metadata/copies.h"
@@ -124,6 +125,14 @@ static void check_group_readers(struct subject subject, const struct node *node)
     }
 }
 
+static void check_logins(struct subject subject, const struct node *node)
+{
+    for (uint32_t i = 0; i < node->options.listener_count; i++) {
+        const char *fault = sasl_node_fault(node->process, node->options.listeners[i].name);
+        if (fault != NULL) report(subject, PROBLEM_LOGINS_CLOSED, "%s", fault);
+    }
+}
+
 void problems_of_node(struct node *node, struct problem_sink *sink)
 {
     struct subject subject = {.sink = sink, .topic = VIEW_EMPTY, .partition = -1};
@@ -135,6 +144,7 @@ void problems_of_node(struct node *node, struct problem_sink *sink)
     check_quorum(subject, node);
     check_group_readers(subject, node);
     check_clock(subject, node);
+    check_logins(subject, node);
 }
 
 /* ---- replicas -------------------------------------------------------------------------------- */

@@ -245,7 +245,9 @@ void handle_sasl_handshake(struct shard *shard, struct request *request)
         return;
     }
     park(in, request, out);
-    report_failure(in, "the mechanism is not in sasl.enabled.mechanisms");
+    report_failure(in, in->listener->fault != NULL
+                           ? in->listener->fault
+                           : "the mechanism is not in sasl.enabled.mechanisms");
     out->error_code = KAFKA_UNSUPPORTED_SASL_MECHANISM;
     close_after_delay(in, out->error_code);
 }

@@ -13,9 +13,11 @@ struct sasl_listener {
     struct sasl_listener *next;
     char name[NODE_NAME_BYTES];
     struct arena arena;
-    bool dynamic;                              /* Built with dynamic SASL configs. */
-    struct sasl_profile *profile;              /* NULL: the node does not listen on it. */
-    struct sasl_login *login;                  /* NULL: the node does not connect to it. */
+    bool dynamic;                 /* Built with dynamic SASL configs. */
+    const char *fault;            /* Why some mechanisms are closed, and the repair; or NULL. */
+    struct view open_mechanisms;  /* With a fault: the others, as a list. */
+    struct sasl_profile *profile; /* NULL: the node does not listen on it. */
+    struct sasl_login *login;     /* NULL: the node does not connect to it. */
     _Atomic uint64_t successful[2], failed[2]; /* Index 1: reauthentications. */
 };
 

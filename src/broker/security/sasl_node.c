@@ -5,6 +5,7 @@
 #include "broker/security/config_variables.h"
 #include "broker/security/sasl_inside.h"
 #include "core/config.h"
+#include "core/problem.h"
 
 #define FIRST_TOKEN_WAIT_MS 2000 /* A node also starts without its token. */
 
@@ -22,6 +23,21 @@ const struct sasl_profile *sasl_node_profile(const struct process *process, stru
     return found == NULL ? NULL : found->profile;
 }
 
+const char *sasl_node_fault(const struct process *process, const char *listener)
+{
+    const struct sasl_listener *found = sasl_node_listener(process, view_of_string(listener));
+    return found == NULL ? NULL : found->fault;
+}
+
+bool sasl_node_ignores(const struct node *node, struct view name)
+{
+    const struct node_options *options = &node->options;
+    if (options->setting == NULL) return false;
+    struct view names =
+        options->setting(options->setting_context, VIEW("dohle.ignored.listener.configs"));
+    return names.size > 0 && config_list_has(names, name);
+}
+
 static const struct image_configs *dynamic_configs(const struct node *node)
 {
     char id[16];
@@ -33,23 +49,34 @@ struct source {
     const struct node *node;
     const struct cluster_override *overrides;
     uint32_t override_count;
-    bool prefetch; /* Download the JWKS now. */
+    bool prefetch;          /* Download the JWKS now. */
+    bool file_only;         /* Skip the dynamic configs. */
+    struct view mechanisms; /* Unless it is empty, it replaces sasl.enabled.mechanisms. */
+    char last_dynamic[256]; /* The last dynamic config that was read before an error. */
     struct sasl_settings settings;
 };
 
+static void note_dynamic(struct source *source, struct view name)
+{
+    if (source->settings.error[0] == '\0')
+        (void)snprintf(source->last_dynamic, sizeof(source->last_dynamic), "%.*s", SASL_ARG(name));
+}
+
 /* Kafka stores and applies any dynamic config that has a listener prefix. Without its JWKS URL and
  * callback handler a listener could accept unsigned tokens, so these also keep it from opening. */
-static void check_read_only(struct sasl_settings *settings,
+static void check_read_only(struct source *source,
                             struct view name,
                             struct view stored,
                             struct view given)
 {
+    struct sasl_settings *settings = &source->settings;
     bool verifies = sasl_contains(name, "sasl.server.callback.handler.class") ||
                     sasl_contains(name, "sasl.oauthbearer.jwks.endpoint.url");
     if (!(settings->as_kafka || verifies) || settings->error[0] != '\0' ||
         config_without_listener(name).size == name.size ||
         (!given.null && view_equal(stored, given)))
         return;
+    note_dynamic(source, name);
     (void)snprintf(
         settings->error, sizeof(settings->error),
         "Kafka applies the dynamic config %.*s, but Dohle reads it only from the configuration file; copy it there",
@@ -58,27 +85,37 @@ static void check_read_only(struct sasl_settings *settings,
 
 /* A prefix lets an administrator store any name. URLs and classes are read-only configs, and come
  * from the file alone. */
-static struct view lookup(void *context, struct view name)
+static struct view config_value(struct source *source, struct view name)
 {
-    struct source *source = context;
     const struct node_options *options = &source->node->options;
     const struct config_def *def = config_resolve(CONFIG_BROKER, name);
     struct view value = image_config(dynamic_configs(source->node), name);
+    if (!value.null && sasl_node_ignores(source->node, name)) value = VIEW_NULL;
     for (uint32_t i = 0; i < source->override_count; i++)
         if (view_equal(source->overrides[i].name, name)) value = source->overrides[i].value;
-    if (source->settings.static_only) value = VIEW_NULL;
+    if (source->settings.static_only || source->file_only) value = VIEW_NULL;
     if (value.null || def == NULL || def->dynamic == CONFIG_READ_ONLY) {
         struct view given =
             options->setting != NULL ? options->setting(options->setting_context, name) : VIEW_NULL;
         if (!value.null && def != NULL)
-            check_read_only(&source->settings, name, config_normalize(def, value), given);
+            check_read_only(source, name, config_normalize(def, value), given);
         return given;
     }
+    note_dynamic(source, name);
     const char *error = sasl_node_validate(source->node, source->settings.arena, name, &value);
     if (error != NULL)
         (void)snprintf(source->settings.error, sizeof(source->settings.error), "%.*s: %s",
                        SASL_ARG(name), error);
     return config_normalize(def, value);
+}
+
+static struct view lookup(void *context, struct view name)
+{
+    struct source *source = context;
+    struct view value = config_value(source, name);
+    bool replaced = source->mechanisms.size > 0 && !value.null &&
+                    view_is(config_without_listener(name), "sasl.enabled.mechanisms");
+    return replaced ? source->mechanisms : value;
 }
 
 const char *sasl_node_validate(const struct node *node,
@@ -119,33 +156,53 @@ static const char *login_setting(const struct node *node, const struct node_list
                                                            : NULL;
 }
 
-/* Returns an error, or NULL. */
-static const char *configure(struct source *source,
-                             struct sasl_listener *out,
-                             const struct node_listener *in,
-                             bool listens)
+static void discard_line(void *context, const char *line, size_t size)
 {
-    const struct node *node = source->node;
-    const char *setting = login_setting(node, in);
+}
+
+static const struct say silent = {.fd = -1, .sink = discard_line};
+
+static struct sasl_listener *listener_new(const struct node *node, const struct node_listener *in)
+{
+    struct sasl_listener *out = mem_get(node->mem, sizeof(*out));
+    if (out == NULL) return NULL;
     memcpy(out->name, in->name, sizeof(out->name));
     arena_init(&out->arena, node->mem, 0);
+    return out;
+}
+
+static void bind_source(struct source *source, struct sasl_listener *out)
+{
     source->settings.lookup = lookup;
     source->settings.context = source;
     source->settings.listener = out->name;
     source->settings.arena = &out->arena;
-    if (listens) {
-        out->profile = sasl_profile_open(&source->settings);
-        if (out->profile == NULL) return source->settings.error;
-        out->profile->find_credential = sasl_inbound_credential;
-        if (source->prefetch && !sasl_profile_prefetch(out->profile))
-            return "sasl.oauthbearer.jwks.endpoint.url must be readable at startup";
-    }
+}
+
+/* This function and the next two return an error, or NULL. */
+static const char *open_profile(struct source *source, struct sasl_listener *out)
+{
+    bind_source(source, out);
+    out->profile = sasl_profile_open(&source->settings);
+    if (out->profile == NULL) return source->settings.error;
+    out->profile->find_credential = sasl_inbound_credential;
+    if (source->prefetch && !sasl_profile_prefetch(out->profile))
+        return "sasl.oauthbearer.jwks.endpoint.url must be readable at startup";
+    return NULL;
+}
+
+static const char *open_login(struct source *source,
+                              struct sasl_listener *out,
+                              const struct node_listener *in)
+{
+    const char *setting = login_setting(source->node, in);
     if (setting == NULL) return NULL;
+    bind_source(source, out);
     struct view name = lookup(source, view_of_string(setting));
     if (name.null)
         name = view_of_string(config_find(CONFIG_BROKER, view_of_string(setting))->default_text);
     enum sasl_mechanism mechanism = sasl_mechanism_of(name);
-    if (listens && (mechanism == SASL_MECHANISMS || !out->profile->enabled[mechanism]))
+    if (out->profile != NULL && (mechanism == SASL_MECHANISMS || !out->profile->enabled[mechanism]))
         return sasl_string(
             sasl_format(&out->arena, "%s must be one of sasl.enabled.mechanisms", setting));
     out->login = sasl_login_open(&source->settings, name);
@@ -153,6 +210,114 @@ static const char *configure(struct source *source,
                ? NULL
                : sasl_string(sasl_format(&out->arena, "%s: %s", setting, source->settings.error));
 }
+
+static const char *configure(struct source *source,
+                             struct sasl_listener *out,
+                             const struct node_listener *in,
+                             bool listens)
+{
+    const char *error = listens ? open_profile(source, out) : NULL;
+    return error != NULL ? error : open_login(source, out, in);
+}
+
+/* ---- stored configs that cannot be applied --------------------------------------------------- */
+
+/* Whether the source's mechanisms could open. */
+static bool can_open(struct source *source, const struct node_listener *in)
+{
+    struct sasl_listener *trial = listener_new(source->node, in);
+    if (trial == NULL) return false;
+    source->settings = (struct sasl_settings){.say = &silent};
+    bool opened = open_profile(source, trial) == NULL;
+    listener_free(trial);
+    return opened;
+}
+
+static const char *describe_fault(struct sasl_listener *out,
+                                  const struct source *source,
+                                  struct view logins,
+                                  const char *error)
+{
+    char shown[32];
+    const char *name = source->last_dynamic[0] != '\0' ? source->last_dynamic : "listeners";
+    return sasl_string(sasl_format(
+        &out->arena,
+        "listener %s: %s logins are closed until you correct a dynamic config, or delete it with `dohle cluster set --broker %d --unset %s`: %s",
+        out->name, say_bytes(sasl_until(&logins, '='), shown, sizeof(shown)),
+        source->node->options.node_id, name, error));
+}
+
+/* Sets `open_mechanisms`, and the fault of the last other mechanism. */
+static void try_each_mechanism(const struct node *node,
+                               struct sasl_listener *out,
+                               const struct node_listener *in)
+{
+    struct source all = {.node = node};
+    bind_source(&all, out);
+    struct view rest = config_list(sasl_enabled_mechanisms(&all.settings)), name;
+    out->open_mechanisms = VIEW("");
+    while (config_list_next(&rest, &name)) {
+        struct source one = {.node = node, .mechanisms = name};
+        if (can_open(&one, in))
+            out->open_mechanisms =
+                sasl_format(&out->arena, "%.*s%s%.*s", SASL_ARG(out->open_mechanisms),
+                            out->open_mechanisms.size > 0 ? "," : "", SASL_ARG(name));
+        else
+            out->fault = describe_fault(out, &one, name, one.settings.error);
+    }
+}
+
+/* After configure() has failed with `error`. A stored config can be changed only while the node
+ * runs, so it must not stop the start. The file's value does not replace it for inbound logins,
+ * because that could admit a user whom the stored one rejects. Returns an error, or NULL. */
+static const char *configure_rest(struct source *source,
+                                  struct sasl_listener *out,
+                                  const struct node_listener *in,
+                                  const char *error)
+{
+    const struct source fresh = {.node = source->node, .settings.say = &silent};
+    out->fault = describe_fault(out, source, VIEW("some"), error);
+    sasl_profile_close(out->profile);
+    out->profile = NULL;
+    try_each_mechanism(source->node, out, in);
+    *source = fresh;
+    if (open_login(source, out, in) != NULL) {
+        *source = fresh;
+        source->file_only = true;
+        if ((error = open_login(source, out, in)) != NULL) return error;
+    }
+    *source = fresh;
+    source->settings.say = source->node->say;
+    source->mechanisms = out->open_mechanisms;
+    if (out->open_mechanisms.size > 0) return open_profile(source, out);
+    out->profile = sasl_profile_closed(&out->arena);
+    if (out->profile == NULL || out->arena.failed) return "out of memory";
+    out->profile->find_credential = sasl_inbound_credential;
+    return NULL;
+}
+
+static bool sets_config_of(const struct cluster_override *change, const char *listener)
+{
+    struct view rest = change->name;
+    if (change->value.null || !sasl_contains(rest, "sasl.")) return false;
+    return !sasl_skip(&rest, "listener.name.") ||
+           sasl_is_ignoring_case(sasl_until(&rest, '.'), listener);
+}
+
+/* One stored fault must not block the repair of another, or changes to other listeners. */
+static bool is_no_worse(struct source *source, const struct node_listener *in)
+{
+    const struct process *process = source->node->process;
+    const struct sasl_listener *known =
+        process == NULL ? NULL : sasl_node_listener(process, view_of_string(in->name));
+    if (known == NULL || known->fault == NULL) return false;
+    for (uint32_t i = 0; i < source->override_count; i++)
+        if (sets_config_of(&source->overrides[i], in->name)) return false;
+    source->mechanisms = known->open_mechanisms;
+    return source->mechanisms.size == 0 || can_open(source, in);
+}
+
+/* ---- opening --------------------------------------------------------------------------------- */
 
 static bool has_dynamic_sasl(const struct node *node)
 {
@@ -172,15 +337,29 @@ static void warn_if_unencrypted(const struct node *node,
             "listener %s receives passwords or bearer tokens unencrypted; use SASL_SSL", in->name);
 }
 
+static bool has_known_fault(const struct node *node, const struct sasl_listener *next)
+{
+    const struct sasl_listener *known =
+        sasl_node_listener(node->process, view_of_string(next->name));
+    return next->fault != NULL && known != NULL && known->fault != NULL &&
+           strcmp(known->fault, next->fault) == 0 &&
+           view_equal(known->open_mechanisms, next->open_mechanisms);
+}
+
 static int add_listener(struct node *first, const struct node_listener *in, bool listens)
 {
-    struct sasl_listener *out = mem_get(first->mem, sizeof(*out));
+    struct sasl_listener *out = listener_new(first, in);
     if (out == NULL) return -ENOMEM;
     out->dynamic = has_dynamic_sasl(first);
     /* Once the event loop runs, the keys are downloaded in the background instead. */
     struct source source = {
         .node = first, .prefetch = first->process->raft == NULL, .settings.say = first->say};
     const char *error = configure(&source, out, in, listens);
+    if (error != NULL && listens && out->dynamic) error = configure_rest(&source, out, in, error);
+    if (error == NULL && has_known_fault(first, out)) {
+        listener_free(out);
+        return 0;
+    }
     if (error == NULL && listens && !sasl_profile_start(out->profile))
         error = "could not start the thread that refreshes the JWKS";
     if (error == NULL && out->login != NULL &&
@@ -191,6 +370,9 @@ static int add_listener(struct node *first, const struct node_listener *in, bool
         listener_free(out);
         return -EINVAL;
     }
+    if (out->fault != NULL)
+        say(first->say, SAY_ERROR, SAY_IN_CONFIG, "%s%s", out->fault,
+            problem_defs[PROBLEM_LOGINS_CLOSED].see);
     if (listens) warn_if_unencrypted(first, in, out->profile);
     out->next = first->process->sasl;
     first->process->sasl = out;
@@ -202,10 +384,6 @@ static bool uses_sasl(const struct node_listener *listener)
     return listener->protocol == LISTENER_SASL_PLAINTEXT || listener->protocol == LISTENER_SASL_SSL;
 }
 
-static void discard_line(void *context, const char *line, size_t size)
-{
-}
-
 const char *sasl_node_check(const struct node *node,
                             const struct node_listener *listener,
                             const struct cluster_override *overrides,
@@ -213,16 +391,15 @@ const char *sasl_node_check(const struct node *node,
                             struct arena *arena)
 {
     if (!uses_sasl(listener)) return NULL;
-    struct sasl_listener *trial = mem_get(node->mem, sizeof(*trial));
+    struct sasl_listener *trial = listener_new(node, listener);
     if (trial == NULL) return "out of memory";
-    struct say silent = {.fd = -1, .sink = discard_line};
     struct source source = {
         .node = node, .overrides = overrides, .override_count = count, .settings.say = &silent};
     const char *error = configure(&source, trial, listener, true);
     if (error != NULL)
         error = sasl_string(sasl_format(arena, "listener %s: %s", listener->name, error));
     listener_free(trial);
-    return error;
+    return error != NULL && is_no_worse(&source, listener) ? NULL : error;
 }
 
 int sasl_node_listen(struct node *first, const struct node_listener *listener)
@@ -233,6 +410,16 @@ int sasl_node_listen(struct node *first, const struct node_listener *listener)
     if (known != NULL && known->profile != NULL && !known->dynamic && !has_dynamic_sasl(first))
         return 0;
     return add_listener(first, listener, true);
+}
+
+void sasl_node_retry(struct node *first)
+{
+    for (uint32_t i = 0; i < first->options.listener_count; i++) {
+        const struct node_listener *in = &first->options.listeners[i];
+        if (first->listeners[i] != NULL && uses_sasl(in) &&
+            sasl_node_fault(first->process, in->name) != NULL)
+            (void)add_listener(first, in, true);
+    }
 }
 
 /* A broker-only node connects to a listener that it does not have. False: that has no SASL. */
@@ -263,7 +450,7 @@ static void audit_listener(const struct node *node,
                            bool listens,
                            bool has_peers)
 {
-    struct sasl_listener *trial = mem_get(node->mem, sizeof(*trial));
+    struct sasl_listener *trial = listener_new(node, in);
     struct source source = {
         .node = node, .prefetch = true, .settings = {.say = node->say, .as_kafka = true}
     };

@@ -18,8 +18,18 @@ void sasl_node_audit(const struct node *node, bool has_peers);
 
 void sasl_node_close(struct process *process); /* After the shards have closed. */
 
-/* Before a listener opens. Applies the dynamic configuration. Returns as sasl_node_open(). */
+/* Before a listener opens. Applies the dynamic configuration, and closes each mechanism to which
+ * it cannot be applied. Returns as sasl_node_open(). */
 MUST_USE int sasl_node_listen(struct node *first, const struct node_listener *listener);
+
+/* Opens the closed mechanisms whose dynamic configs have been repaired. */
+void sasl_node_retry(struct node *first);
+
+/* Why a listener has closed mechanisms, until the node closes; or NULL. Any thread. */
+const char *sasl_node_fault(const struct process *process, const char *listener);
+
+/* Whether dohle.ignored.listener.configs names this dynamic config. Any shard. */
+bool sasl_node_ignores(const struct node *node, struct view name);
 
 /* Why the listener could not open with these config changes, or NULL. The text is in `arena`. Reads
  * local files and changes nothing. Any shard. */
