@@ -36,8 +36,7 @@
 #include "broker/shard/spread.h"
 #include "broker/tier/tier.h"
 
-#define DRAIN_MS           200 /* For requests in progress at shutdown; long polls are not waited for. */
-#define CONSOLE_RENEWAL_MS 5000 /* Longer, while the console waits for an identity provider. */
+#define DRAIN_MS 200 /* For requests in progress at shutdown; long polls are not waited for. */
 
 static void enter(struct process *process, enum process_state state)
 {
@@ -70,14 +69,14 @@ static uint32_t offline_directories(const struct process *process)
     return count;
 }
 
-/* While still serving, give up the leadership of partitions and then that of the quorum. True once
- * that has ended. */
+/* While still serving, let the console store renewed tokens, then give up the leadership of
+ * partitions and then that of the quorum. True once that has ended. */
 static bool hand_over(struct process *process)
 {
     struct node *first = process->peers[0];
     if (process->handed_over) return true;
     if (process->error == 0) {
-        if (!lifecycle_shut_down(first)) return false;
+        if (process->console_renewals > 0 || !lifecycle_shut_down(first)) return false;
         if (!private_of(first)->resigning) {
             private_of(first)->resigning = true;
             raft_hand_over(process->raft);
@@ -114,7 +113,6 @@ void node_shutdown(struct process *process)
     }
     shard_unlisten(first->shard);
     process->deadline_ms = io_now_us(first->io) / 1000 + DRAIN_MS;
-    if (process->console_renewals > 0) process->deadline_ms += CONSOLE_RENEWAL_MS;
     enter(process, PROCESS_DRAINING);
 }
 
@@ -126,8 +124,7 @@ static bool is_drained(const struct node *node)
 static void advance_draining(struct process *process)
 {
     struct node *first = process->peers[0];
-    bool drained = all_shards(process, is_drained) && process->console_renewals == 0;
-    if (!drained && io_now_ms(first->io) < process->deadline_ms) return;
+    if (!all_shards(process, is_drained) && io_now_ms(first->io) < process->deadline_ms) return;
     process->deadline_ms = INT64_MAX;
     raft_stop(process->raft);
     end_controller_calls(first);

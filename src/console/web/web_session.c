@@ -83,12 +83,13 @@ static enum web_store_result renew(struct web_call *call, struct web_session *se
     return web_store_replace(call, session);
 }
 
+/* Sets the process, unless its shutdown has begun. */
 static void delay_shutdown(struct shard *shard, void *argument)
 {
     struct process *process = node_of(shard)->process;
-    bool *delayed = argument;
-    *delayed = process->state == PROCESS_SERVING;
-    if (*delayed) process->console_renewals++;
+    if (process->stop_requested) return;
+    process->console_renewals++;
+    *(struct process **)argument = process;
 }
 
 static void allow_shutdown(struct shard *shard, void *argument)
@@ -100,15 +101,15 @@ static void allow_shutdown(struct shard *shard, void *argument)
 static enum web_store_result try_to_renew(struct web_call *call, struct web_session *session)
 {
     enum web_store_result result = WEB_STORE_CONFLICT;
-    bool delayed = false;
+    struct process *delayed = NULL;
     if (call->web->sso.id.size == 0 || oidc_check_listener(call->route.profile) != NULL)
         return WEB_STORE_ELSEWHERE;
     if (++call->web->renewal_count <= WEB_PROVIDER_CALLS_MAX &&
-        console_on_shard(call->http, 0, delay_shutdown, &delayed) && delayed) {
+        console_on_shard(call->http, 0, delay_shutdown, (void *)&delayed) && delayed != NULL) {
         result = renew(call, session);
-        if (!console_on_shard(call->http, 0, allow_shutdown, NULL))
-            say(call->web->settings->say, SAY_DEBUG, SAY_IN_CONSOLE,
-                "the node did not respond after a token renewal");
+        bool allowed = false;
+        while (!allowed && !delayed->handed_over)
+            allowed = console_on_shard(call->http, 0, allow_shutdown, NULL);
     }
     call->web->renewal_count--;
     return result;

@@ -1,4 +1,6 @@
 """A console login on every node of a cluster whose nodes share their settings."""
+import contextlib
+import http.client
 import json
 from concurrent.futures import ThreadPoolExecutor
 
@@ -68,6 +70,28 @@ def test_concurrent_calls_use_each_refresh_token_once(cluster, provider):
             assert set(pool.map(lambda node: status_at(node, token), cluster.nodes * 2)) == {200}
             return len(provider.granted) == granted + 3
         wait_for("three renewals", renewed)
+    assert statuses(cluster.nodes, token) == [200] * 3
+
+
+def test_a_shutdown_during_a_renewal_does_not_lose_the_refresh_token(cluster, provider):
+    def is_stopping():
+        """A stopping node lets the pages repeat a failed read. This one names a broker that does not exist."""
+        with contextlib.closing(http.client.HTTPConnection(node.http, timeout=60)) as connection:
+            connection.request("POST", METADATA[0], json.dumps(json.loads(METADATA[1]) | {"broker": 7}), at(node, other).headers)
+            return connection.getresponse().getheader("Retry-After") == "0"
+
+    node, provider.lifetimes = cluster[1], [1]
+    other, token = log_in(node), sign_on(provider, node, node)
+    provider.open.clear()
+    provider.requests.clear()
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(wait_for, "a renewal", lambda: provider.requests or not at(node, token).send(*METADATA))
+        wait_for("the request to the provider", lambda: provider.requests)
+        node.process.terminate()
+        wait_for("the shutdown", lambda: not node.running or is_stopping())
+        provider.open.set()
+    assert node.process.wait(60) == 0
+    node.start()
     assert statuses(cluster.nodes, token) == [200] * 3
 
 
