@@ -23,7 +23,7 @@ from kmsg import Connection  # noqa: E402
 
 PARTITIONS, PRODUCERS = 96, 3
 SMALL_SIZES, LARGE_SIZE = range(20, 600, 9), 40000  # A record's size identifies its value.
-BURST_SIZE, BURST_PAUSE_S = 16000, 0.08
+BURST_SIZE, BURST_PAUSE_S = 16000, 0.2
 RETRIABLE = (3, 5, 6)  # The topic or its leader is not known yet.
 
 
