@@ -210,7 +210,9 @@ static void version_4_lasts_only_while_a_replay_needs_it(void **state)
         rig_settle(server.rig);
         assert_int_equal(version_of(&server), 4);
         expect_durable_records(&server, SIM_CRASH_WORST);
-        run_for(&server, 12000);
+        const struct journal_progress *progress = &ring_of(&server)->progress;
+        while (progress->header.start < progress->head) /* Until the periodic checkpoint. */
+            rig_turn(server.rig);
     }
     expect_durable_records(&server, SIM_CRASH_WORST);
     server_free(&server);
