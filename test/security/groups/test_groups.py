@@ -10,7 +10,7 @@ import problems
 import pytest
 import sasl
 from cases import fetch, produce
-from dohle import KCAT, check_dohle, free_port, until
+from dohle import DOHLE, KCAT, check_dohle, free_port, until
 from grouped import CLAIM, CREATE, LOGIN_GROUPS_TAG, NO_GROUP, SPLIT, STAFF, UNKNOWN, Grouped, group_acl, rights, token
 from registry_client import Registry
 from secured import PASSWORD, acl, errors, values
@@ -199,7 +199,13 @@ def test_the_acls_match_nobody_until_a_broker_has_the_setting():
                 restart(second, claim)
                 assert rights(connection) == expected
         assert "broker 1 does not" in str(problems.await_present("groups-claim-missing", "-b", second.address))
-        assert problems.command("groups-claim-missing", FILE=first.config) == ["start", str(first.config)]
-        restart(first, "groups")
+        assert first.stop() == 0
+        first.settings[CLAIM] = "groups"
+        first.write_config()
+        with first.log.open("w") as log:
+            first.process = subprocess.Popen([DOHLE, *problems.command("groups-claim-missing", FILE=first.config)], stdout=log, stderr=log)
+        first.wait_ready()
+        cluster.until_accepted("Produce", 9, produce())
+        cluster.settle()
         problems.await_ended("groups-claim-missing", "-b", second.address)
         assert cluster.rights(groups=["staff"]) == STAFF
