@@ -328,6 +328,20 @@ static enum copy_result find_extra_acls(struct mirror *mirror, struct backup_sta
     return result;
 }
 
+/* A standby that would ignore the DENY entries of groups gets only the DENY entries of `missing`.
+ */
+static enum copy_result check_group_denials(struct mirror *mirror, struct backup_state missing)
+{
+    enum copy_result result = restore_check_group_denials(&mirror->to, &mirror->source);
+    if (result != COPY_FAILED || mirror->promoted_count > 0 || mirrors_another_cluster(mirror))
+        return result;
+    while (missing.acls.count > 0 &&
+           missing.acls.items[missing.acls.count - 1].permission == ACL_ALLOW)
+        missing.acls.count--;
+    result = restore_create_acls(&mirror->to, &missing);
+    return result == COPY_OK ? COPY_FAILED : result;
+}
+
 /* It adds DENY entries first and deletes them last, so that an exception is never missing. */
 static enum copy_result copy_acls(struct mirror *mirror)
 {
@@ -343,21 +357,17 @@ static enum copy_result copy_acls(struct mirror *mirror)
     protection_sort(source);
     protection_sort(local);
     struct backup_state missing = subtract_acls(mirror, source, local);
-    enum copy_result enforced = restore_check_group_denials(&mirror->to, source);
+    result = check_group_denials(mirror, missing);
+    if (result != COPY_OK) return result;
     const struct backup_state none = {0};
     if (mirror->promoted_count > 0) {
-        result = enforced == COPY_OK ? protect_uncovered(mirror, &none) : enforced;
+        result = protect_uncovered(mirror, &none);
         return result == COPY_OK ? copy_topic_acls(mirror, &missing) : result;
     }
-    /* While exceptions would be ignored, it only adds DENY entries. */
-    while (enforced != COPY_OK && missing.acls.count > 0 &&
-           missing.acls.items[missing.acls.count - 1].permission == ACL_ALLOW)
-        missing.acls.count--;
     struct backup_state extra;
     result = find_extra_acls(mirror, &extra);
     if (result != COPY_OK) return result;
-    bool deletes =
-        enforced == COPY_OK && selection_matches(&mirror->job->options.delete_extra, VIEW("acls"));
+    bool deletes = selection_matches(&mirror->job->options.delete_extra, VIEW("acls"));
     if ((missing.acls.count > 0 && mirrors_another_cluster(mirror)) ||
         (deletes && extra.acls.count > 0 && refuses_deletion(mirror)))
         return COPY_FAILED;
@@ -368,7 +378,6 @@ static enum copy_result copy_acls(struct mirror *mirror)
         extra.acls.count -= count;
         result = delete_acls(&mirror->to, &extra.acls.items[extra.acls.count], count);
     }
-    if (result == COPY_OK) result = enforced;
     if (result != COPY_OK) return result;
     if (extra.acls.count > mirror->extra_acls)
         copy_warn(
