@@ -394,8 +394,6 @@ const struct cli_command command_acl_add = {
     .run = run_add,
     .examples = "# Let alice consume a topic as a member of a group.\n"
                 "dohle acl add User:alice read topic:orders group:billing\n"
-                "# Let the members of an identity provider's group read a topic.\n"
-                "dohle acl add Group:analysts read topic:orders\n"
                 "# Let bob produce to every topic whose name begins with \"logs-\".\n"
                 "dohle acl add User:bob write topic:logs- --prefixed",
 };
