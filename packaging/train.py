@@ -10,6 +10,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -103,13 +104,27 @@ class Cluster:
         with self.command(*arguments):
             pass
 
+    def client_options(self, port: int) -> list[str]:
+        tls = ["-X", "security.protocol=SSL", "-X", f"ssl.ca.location={self.certificate}"]
+        return ["-b", f"127.0.0.1:{port}", "--timeout", "120", *(tls if self.layout.protocol == "SSL" else [])]
+
+    def await_topic(self, topic: str, port: int) -> None:
+        """A consumer fails if it asks a node that does not know its topic yet."""
+        describe, deadline = ("topic", "describe", topic, *self.client_options(port)), time.monotonic() + 120
+        while time.monotonic() < deadline:
+            with contextlib.suppress(subprocess.CalledProcessError):
+                self.run(*describe)
+                return
+            time.sleep(0.5)
+        self.run(*describe)
+
     def run_load(self, topic: str, load: Load) -> None:
         count, records = load.batches * load.batch_records, self.work / "records"
         records.write_text("".join(f"{number:08}:{number ** 7:x<{load.record_bytes}}\n" for number in range(count)))
-        common = [topic, "-b", f"127.0.0.1:{self.ports[0]}", "--timeout", "120"]
-        if self.layout.protocol == "SSL":
-            common += ["-X", "security.protocol=SSL", "-X", f"ssl.ca.location={self.certificate}"]
+        common = [topic, *self.client_options(self.ports[0])]
         self.run("topic", "create", *common, "--partitions", load.partitions, "--replication-factor", len(self.ports))
+        for port in self.ports:
+            self.await_topic(topic, port)
         with self.command("consume", *common, "--group", topic, "--follow", "--count", count, "--isolation-level", "read_uncommitted"):
             self.run("produce", *common, records, "--key-separator", ":", "-X", f"batch.num.messages={load.batch_records}", *load.producer_options.split())
         self.run("consume", *common, "--count", count)
