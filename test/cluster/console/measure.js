@@ -11,7 +11,7 @@ for (const path of ["", "brokers", "broker?id=1", "topics", "topic?id=topic-1", 
       const check = () => (globalThis.document.querySelector("main[aria-busy=false]") ? resolve(performance.now()) : globalThis.requestAnimationFrame(check));
       check();
     })));
-    assert.deepEqual(await page.locator(".notice").allTextContents(), []);
+    assert.deepEqual(await page.locator(".notice, .problem").allTextContents(), []);
   }
   times.sort((a, b) => a - b);
   console.log(`${(path || "overview").padEnd(18)} median ${times[2].toFixed(0)} ms, slowest ${times[4].toFixed(0)} ms`);

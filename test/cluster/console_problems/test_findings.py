@@ -7,7 +7,7 @@ import pytest
 from dohle import Node, check_dohle, until
 from incident import ALTER_CONFIGS, CREATE, NAMES, SECURED, TOPIC, WRITE, Client, SecuredCluster, accepted, acl, by_name, check, incident, options
 from openid import OpenIdProvider
-from services import Key
+from services import LOGIN_TIMEOUTS, Key
 from topic_client import create
 
 pytestmark = pytest.mark.logs_errors("records-lost")
@@ -40,7 +40,7 @@ def test_each_topic_of_an_unfinished_restore_is_marked():
 
 def test_permissions_follow_the_groups_of_a_token():
     with SecuredCluster(combined=["dohle"], settings=SECURED) as own, OpenIdProvider(Key(own.directory / "key"), f"http://{own[1].http}/") as provider:
-        own[1].settings = {**provider.settings(), "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER", "dohle.oauthbearer.groups.claim": "groups"}
+        own[1].settings = {**provider.settings(), **LOGIN_TIMEOUTS, "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER", "dohle.oauthbearer.groups.claim": "groups"}
         accepted(own.start()[1], "CreateAcls", 3, {"Creations": [acl("", CREATE, TOPIC, "t", Principal="Group:developers")]})
         own.settle()
         for group, expected in ("developers", 1 << CREATE), ("readers", 0):

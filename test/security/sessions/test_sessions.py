@@ -10,7 +10,7 @@ from fixture import PASSWORD, SECURED, SecuredCluster
 from logins import METADATA, REDIRECT_URL, at, log_in, sign_on, status_at, statuses, wait_for_consoles
 from nodes import wait_for
 from openid import OpenIdProvider
-from services import Key
+from services import LOGIN_TIMEOUTS, Key
 
 
 @pytest.fixture(scope="module")
@@ -22,7 +22,7 @@ def provider(tmp_path_factory):
 @pytest.fixture(scope="module")
 def cluster(provider):
     settings = {**SECURED, **provider.settings(), "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,OAUTHBEARER", "dohle.console.cluster.name": "staging",
-                "metadata.log.max.record.bytes.between.snapshots": 4096}
+                "metadata.log.max.record.bytes.between.snapshots": 4096, **LOGIN_TIMEOUTS}
     with SecuredCluster(controllers=["dohle"], brokers=["dohle"] * 2, settings=settings) as running:
         running[1].settings = {"dohle.console.trusted.proxies": "127.0.0.0/31, 2001:db8:1::/48"}
         running[2].settings = {"dohle.console.trusted.proxies": "127.0.0.2/31"}
@@ -52,11 +52,13 @@ def test_logins_and_logouts_outlive_restarts_and_no_file_has_a_secret(cluster, p
         stored = node.log.read_bytes() + b"".join(path.read_bytes() for path in node.directory.glob("__cluster_metadata-0/*"))
         assert not any(secret.encode() in stored for secret in (PASSWORD, "hunter2", *provider.granted, *(token.split()[1] for token in kept)))
         node.start()
+    cluster.settle()
     assert [statuses(cluster.nodes, token) for token in (*kept, ended)] == [[200] * 3, [200] * 3, [401] * 3]
 
 
 def test_a_deleted_credential_ends_its_logins(cluster):
     token = log_in(cluster[1], mechanism="SCRAM-SHA-256")
+    assert statuses(cluster.nodes, token) == [200] * 3
     cluster.request("AlterUserScramCredentials", 0, {"Deletions": [{"Name": "guest", "Mechanism": 1}]})
     cluster.settle()
     assert statuses(cluster.nodes, token) == [401] * 3

@@ -76,8 +76,9 @@ def test_a_node_can_ignore_the_config_until_it_is_deleted(name, value):
 
 
 def test_an_added_listener_with_unusable_tls_configs_does_not_stop_the_start():
-    configs = {"listeners": f"LISTENERS,ADDED://127.0.0.1:{free_port()}", "listener.name.added.ssl.keystore.location": "absent"}
+    address = f"127.0.0.1:{free_port()}"
+    configs = {"listeners": f"LISTENERS,ADDED://{address}", "listener.name.added.ssl.keystore.location": "absent"}
     with restarted_with(configs) as (node, ports, token):
         assert accepts(ports[0], token) and "`dohle cluster set --broker 1 --unset listeners`" in node.log.read_text()
         check_dohle("cluster", "set", "--broker", 1, "--unset", "listeners", "-b", node.address)
-        wait_for("the listener to close", lambda: "listener ADDED on" in node.log.read_text())
+        wait_for("the listener to close", lambda: f"listener ADDED on {address} is closed" in node.log.read_text())
