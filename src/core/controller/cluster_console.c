@@ -1,4 +1,12 @@
-/* cluster_console.c - see cluster_console.h. */
+/* cluster_console.c - see cluster_console.h.
+ *
+ * A snapshot by Kafka or an older release omits all entries, so this controller may lack a session
+ * that other nodes have. Its logout would write nothing, and it would return with the next leader.
+ *
+ * So one entry holds a start offset, and sessions from before that offset have ended. An image with
+ * this entry has all later ones. A controller without it writes it before it treats any session as
+ * missing. A session's revision begins at the offset of its creation, and never overtakes the log.
+ */
 #include "core/controller/cluster_console.h"
 
 #include "core/metadata/image_credentials.h"
@@ -8,15 +16,33 @@ static struct console_session missing(struct uuid id)
     return (struct console_session){.id = id, .ciphertext = VIEW_EMPTY};
 }
 
+/* The revision of this entry is the start offset. */
+static const struct uuid start_id = {{[15] = 1}};
+
+static bool read_entry(const struct image *image,
+                       struct uuid id,
+                       struct arena *arena,
+                       struct console_session *out)
+{
+    const struct no_op_record *record = image_credentials_session(image, id, arena);
+    return record != NULL && console_session_read(record->tags, out);
+}
+
+/* -1: the image has none. */
+static int64_t start_offset(const struct image *image, struct arena *arena)
+{
+    struct console_session start;
+    return read_entry(image, start_id, arena, &start) ? start.revision : -1;
+}
+
 struct console_session cluster_console_find(const struct image *image,
                                             struct uuid id,
                                             int64_t wall_ms,
                                             struct arena *arena)
 {
-    const struct no_op_record *record = image_credentials_session(image, id, arena);
     struct console_session session;
-    if (record == NULL || !console_session_read(record->tags, &session) ||
-        session.expiry_ms <= wall_ms)
+    if (!read_entry(image, id, arena, &session) || session.expiry_ms <= wall_ms ||
+        session.revision < start_offset(image, arena) || arena->failed)
         return missing(id);
     return session;
 }
@@ -41,7 +67,9 @@ static uint32_t list_others(const struct image *image,
         struct console_session session;
         if (!step_decode(((const struct image_raw *)object)->record, arena, &record)) return 0;
         const struct no_op_record *carrier = record.value.value;
-        if (!console_session_read(carrier->tags, &session) || uuid_equal(session.id, id)) continue;
+        if (!console_session_read(carrier->tags, &session) || uuid_equal(session.id, id) ||
+            uuid_equal(session.id, start_id))
+            continue;
         uint32_t at = count++;
         for (; at > 0 && out[at - 1].expiry_ms > session.expiry_ms; at--)
             out[at] = out[at - 1];
@@ -82,10 +110,17 @@ enum step_result cluster_console_step(const struct image *image,
                                       const struct console_session_request *in,
                                       struct console_session *out)
 {
+    *out = missing(in->id);
+    if (uuid_equal(in->id, start_id)) return STEP_DONE;
     *out = cluster_console_find(image, in->id, step->wall_ms, step->arena);
     bool exists = out->ciphertext.size > 0;
     bool fits = in->ciphertext.size > 0 && in->ciphertext.size <= CONSOLE_SESSION_BYTES;
+    if (!exists && start_offset(image, step->arena) < 0)
+        add_record(step, (struct console_session){.id = start_id,
+                                                  .revision = step->offset_next,
+                                                  .ciphertext = VIEW("start")});
     if (in->action == CONSOLE_SESSION_CREATE && !exists && fits) {
+        out->revision = step->offset_next;
         out->owner = in->owner;
         out->expiry_ms = step->wall_ms + CONSOLE_SESSION_MS;
         out->ciphertext = in->ciphertext;

@@ -32,3 +32,27 @@ def test_a_rollback_of_the_controller(older):
         controller.stop()
         controller.start("dohle")
         assert [statuses(cluster.nodes, token) for token in (ended, log_in(cluster[1]))] == [[401] * 3, [200] * 3]
+
+
+def test_a_logout_holds_although_the_controller_has_a_snapshot_without_sessions():
+    with SecuredCluster(controllers=["dohle"], brokers=["dohle"], settings=SECURED) as cluster:
+        controller = cluster.start()[101]
+        ended = log_in(cluster[1])
+        cluster.settle()
+        assert controller.stop() == 0
+        controller.settings = {"metadata.log.max.record.bytes.between.snapshots": 20000}  # A second snapshot would replace the broker's log.
+        with patch.object(nodes, "DOHLE", released_program("32b6168b")):
+            controller.start()
+        cluster.settle()
+        cluster.request("CreateAcls", 3, {"Creations": [{"ResourceType": 3, "ResourceName": "after-the-login".ljust(20000, "x"), "Principal": "User:guest",
+                                                         "Host": "*", "Operation": 8, "PermissionType": 3}]})
+        nodes.wait_for("a snapshot", lambda: any(b"after-the-login" in path.read_bytes() for path in controller.directory.glob("*/*.checkpoint")))
+        cluster.settle()
+        assert controller.stop() == 0
+        controller.start()
+        cluster.settle()
+        at(cluster[1], ended).call("logout")
+        kept = log_in(cluster[1])
+        cluster.settle()
+        assert controller.stop() == 0
+        assert [at(cluster[1], token).call("status")["user"] for token in (ended, kept)] == ["", "guest"]
