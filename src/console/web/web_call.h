@@ -24,6 +24,7 @@ struct web {
     struct oidc_client sso;  /* Without its profile. An empty id: single sign-on is off. */
     _Atomic int sso_login_count;    /* In progress. */
     _Atomic int renewal_count;      /* Of sessions' tokens, in progress. */
+    _Atomic int unknown_count;      /* Calls in progress whose session is not in the metadata. */
     _Atomic int64_t silence_end_ms; /* Until then, a session is read without the controller. */
     struct view trusted_proxies;
     bool profile_requested; /* On the first shard; see web_route.c. */

@@ -50,6 +50,11 @@ static bool refuse_elsewhere(struct web_call *call, const struct web_session *se
                         session->node_id);
 }
 
+static bool refuse_busy(struct web_call *call)
+{
+    return console_fail(call->http, 429, "too many unknown logins are being checked; try again");
+}
+
 /* ---- renewal --------------------------------------------------------------------------------- */
 
 /* A provider may accept each refresh token only once, so one call in the cluster claims the renewal
@@ -149,6 +154,7 @@ bool web_session_resume(struct web_call *call)
     struct web_session session;
     enum web_store_result result = load(call, &session);
     if (result == WEB_STORE_ELSEWHERE) return refuse_elsewhere(call, &session);
+    if (result == WEB_STORE_BUSY) return refuse_busy(call);
     if (result == WEB_STORE_MISSING) return console_fail(call->http, 401, "log in first");
     if (!is_found(result))
         return console_fail(
@@ -168,6 +174,7 @@ bool web_status(struct web_call *call)
     struct web_session session;
     enum web_store_result result = call->route.sasl ? load(call, &session) : WEB_STORE_MISSING;
     if (result == WEB_STORE_ELSEWHERE) return refuse_elsewhere(call, &session);
+    if (result == WEB_STORE_BUSY) return refuse_busy(call);
     struct view mechanisms = web_setting(settings, call->route.listener, "sasl.enabled.mechanisms");
     struct view user = is_found(result) ? session.credentials.user : VIEW_EMPTY;
     JSON_ELEMENT(&(struct json_writer){.out = call->out}, JSON_INT("node", call->route.node_id),
@@ -241,6 +248,7 @@ bool web_logout(struct web_call *call)
     struct web_session session;
     enum web_store_result result = web_store_delete(call, &session);
     if (result == WEB_STORE_ELSEWHERE) return refuse_elsewhere(call, &session);
+    if (result == WEB_STORE_BUSY) return refuse_busy(call);
     if (result != WEB_STORE_DONE)
         return console_fail(
             call->http, 503,

@@ -6,6 +6,7 @@
 #include "broker/broker.h"
 #include "console/web/web_controller.h"
 #include "core/config.h"
+#include "core/metadata/image_credentials.h"
 #include "security/sasl/crypto.h"
 #include "security/sasl/text.h"
 #include "sys/clock.h"
@@ -15,6 +16,7 @@
 #define READ_MS      2000
 #define WRITE_MS     10000
 #define DELIVERY_MS  60000
+#define UNKNOWN_MAX  3
 #define SILENCE_MS   5000 /* For this long after a timeout, reads do not wait for a controller. */
 
 /* The caller checks the arena. */
@@ -27,8 +29,6 @@ static struct console_session_request request_for(struct arena *arena,
     struct view id = sasl_hmac(arena, SASL_SCRAM_SHA_256, session->token, VIEW("id"));
     if (!arena->failed) memcpy(&request.id, id.data, sizeof(request.id));
     if (action == CONSOLE_SESSION_READ || action == CONSOLE_SESSION_DELETE) return request;
-    struct view owner = sasl_hash(arena, SASL_SCRAM_SHA_256, session->credentials.user);
-    if (!arena->failed) request.owner = load_be64(owner.data);
     request.ciphertext = web_cipher_encrypt(arena, session->token, &session->credentials);
     if (request.ciphertext.size == 0) arena->failed = true;
     return request;
@@ -63,6 +63,33 @@ static bool change(struct web_call *call,
            WEB_CONTROLLER_DONE;
 }
 
+struct token_lookup {
+    struct arena *arena;
+    struct view token_id, owner;
+};
+
+static void find_token_owner(struct shard *shard, void *argument)
+{
+    struct token_lookup *lookup = argument;
+    const struct delegation_token_record *token =
+        image_credentials_token(node_of(shard)->image, lookup->token_id, lookup->arena);
+    if (token != NULL) lookup->owner = token->owner;
+}
+
+/* A user can create any number of delegation tokens, so they share the limit of their owner. Those
+ * that this node does not know yet share one limit. The caller checks the arena. */
+static uint64_t owner_of(struct web_call *call, const struct web_credentials *credentials)
+{
+    struct view name = credentials->user;
+    if (credentials->delegation_token) {
+        struct token_lookup lookup = {&call->arena, name, VIEW("")};
+        name = console_on_shard(call->http, 0, find_token_owner, &lookup) ? lookup.owner : VIEW("");
+        (void)sasl_skip(&name, "User:");
+    }
+    struct view hash = sasl_hash(&call->arena, SASL_SCRAM_SHA_256, name);
+    return call->arena.failed ? 0 : load_be64(hash.data);
+}
+
 static bool create_on(struct web_call *call, struct web_session *session, int32_t node_id)
 {
     struct arena *arena = &call->arena;
@@ -73,6 +100,7 @@ static bool create_on(struct web_call *call, struct web_session *session, int32_
                          : sasl_format(arena, "Bearer %.*s.%d", SASL_ARG(random), node_id);
     struct console_session_request request = request_for(arena, session, CONSOLE_SESSION_CREATE);
     struct console_session stored;
+    request.owner = owner_of(call, &session->credentials);
     return change(call, session, &request, &stored) && stored.ciphertext.size > 0;
 }
 
@@ -127,6 +155,23 @@ static bool find_in_metadata(struct web_call *call, struct uuid id, struct conso
            out->ciphertext.size > 0;
 }
 
+/* For a session that is not in this node's metadata: it may be new, but anybody can invent a token.
+ * Few such calls wait at once, which leaves threads for the users who have logged in. Returns DONE
+ * with `out`, MISSING if the controller keeps no sessions, BUSY or UNAVAILABLE. */
+static enum web_store_result send_for_unknown(struct web_call *call,
+                                              const struct console_session_request *request,
+                                              struct web_deadlines deadlines,
+                                              struct console_session *out)
+{
+    bool admitted = ++call->web->unknown_count <= UNKNOWN_MAX;
+    enum web_controller_result result =
+        admitted ? web_controller_send(call, request, deadlines, out) : WEB_CONTROLLER_UNKNOWN;
+    call->web->unknown_count--;
+    if (result == WEB_CONTROLLER_DONE) return WEB_STORE_DONE;
+    if (result == WEB_CONTROLLER_REFUSED) return WEB_STORE_MISSING;
+    return admitted ? WEB_STORE_UNAVAILABLE : WEB_STORE_BUSY;
+}
+
 enum web_store_result web_store_read(struct web_call *call, struct web_session *out)
 {
     enum web_store_result parsed = parse_token(call, out);
@@ -136,10 +181,14 @@ enum web_store_result web_store_read(struct web_call *call, struct web_session *
     if (!apply_locally(call, &request, &stored)) return WEB_STORE_UNAVAILABLE;
     if (out->node_id != WEB_EVERY_NODE) return take(call, &stored, WEB_STORE_DONE, out);
     if (stored.ciphertext.size > 0) return WEB_STORE_MISSING; /* See delete_later(). */
-    if (clock_now_ms() < call->web->silence_end_ms && find_in_metadata(call, request.id, &stored))
+    struct web_deadlines deadlines = {READ_MS, READ_MS};
+    if (!find_in_metadata(call, request.id, &stored)) {
+        enum web_store_result result = send_for_unknown(call, &request, deadlines, &stored);
+        return result == WEB_STORE_DONE ? take(call, &stored, result, out) : result;
+    }
+    if (clock_now_ms() < call->web->silence_end_ms)
         return take(call, &stored, WEB_STORE_UNCONFIRMED, out);
-    enum web_controller_result result =
-        web_controller_send(call, &request, (struct web_deadlines){READ_MS, READ_MS}, &stored);
+    enum web_controller_result result = web_controller_send(call, &request, deadlines, &stored);
     if (result == WEB_CONTROLLER_DONE) return take(call, &stored, WEB_STORE_DONE, out);
     call->web->silence_end_ms = clock_now_ms() + SILENCE_MS;
     if (find_in_metadata(call, request.id, &stored))
@@ -178,7 +227,14 @@ enum web_store_result web_store_delete(struct web_call *call, struct web_session
     if (parsed != WEB_STORE_DONE) return parsed == WEB_STORE_MISSING ? WEB_STORE_DONE : parsed;
     struct console_session_request request = request_for(&call->arena, out, CONSOLE_SESSION_DELETE);
     struct console_session stored;
-    if (change(call, out, &request, &stored)) return WEB_STORE_DONE;
+    if (call->arena.failed) return WEB_STORE_UNAVAILABLE;
+    if (out->node_id == WEB_EVERY_NODE && !find_in_metadata(call, request.id, &stored)) {
+        enum web_store_result result = send_for_unknown(
+            call, &request, (struct web_deadlines){WRITE_MS, DELIVERY_MS}, &stored);
+        if (result == WEB_STORE_DONE || result == WEB_STORE_BUSY) return result;
+    } else if (change(call, out, &request, &stored)) {
+        return WEB_STORE_DONE;
+    }
     delete_later(call, &request);
     return WEB_STORE_UNAVAILABLE;
 }

@@ -23,6 +23,7 @@ enum web_store_result {
     WEB_STORE_CONFLICT,  /* Another call has replaced it. `session` now has that revision. */
     WEB_STORE_ELSEWHERE, /* Only the node `node_id` has it. */
     WEB_STORE_UNAVAILABLE,
+    WEB_STORE_BUSY, /* Too many calls ask for sessions that this node does not know. */
 };
 
 /* Stores `credentials`, and sets the rest. False: out of memory. */
@@ -35,6 +36,6 @@ MUST_USE enum web_store_result web_store_read(struct web_call *call, struct web_
 MUST_USE enum web_store_result web_store_replace(struct web_call *call,
                                                  struct web_session *session);
 
-/* Ends the session of the call's Authorization header, if there is one. DONE, ELSEWHERE or
+/* Ends the session of the call's Authorization header, if there is one. DONE, ELSEWHERE, BUSY or
  * UNAVAILABLE. After the last, this node refuses the session, and tells the next controller. */
 enum web_store_result web_store_delete(struct web_call *call, struct web_session *out);
