@@ -7,6 +7,7 @@
 #include "broker/metadata/metadata.h"
 #include "broker/security/auth.h"
 #include "core/join.h"
+#include "core/restore.h"
 #include "core/streams_group/streams_topology.h"
 #include "gen/create_topics_request.h"
 #include "gen/streams_group_describe_response.h"
@@ -119,6 +120,18 @@ static void create_topic(struct request *request, const struct streams_topic *to
     metadata_auto_create_reporting(node_of(request->shard), &wanted, request, creation_failed);
 }
 
+/* The broker authorizes an automatic creation, so it also makes the controller's check of a copy.
+ * NULL: the client may set these configs. */
+static const char *config_denial(const struct request *request, const struct streams_topic *topic)
+{
+    const struct streams_group_topology_value_topic_info *info = topic->internal;
+    for (int32_t i = 0; i < info->topic_configs.count; i++)
+        if (view_is(info->topic_configs.items[i].key, RESTORE_CONFIG) &&
+            !auth_allows(request, AUTH_ALTER, AUTH_CLUSTER, AUTH_CLUSTER_NAME))
+            return RESTORE_CONFIG " needs the permission Alter on the cluster";
+    return NULL;
+}
+
 /* Returns the text to append to the status. A failed creation is retried after `backoff_ms`. */
 static struct view create_missing(struct request *request,
                                   const struct streams_topology *topology,
@@ -140,6 +153,7 @@ static struct view create_missing(struct request *request,
         const struct streams_topic *topic = &topology->topics[i];
         if (topic->existing > 0) continue;
         const char *failure = recent_failure(node_of(request->shard), topic->name, backoff_ms);
+        if (failure == NULL) failure = config_denial(request, topic);
         if (failure != NULL)
             names[count++] =
                 JOIN(arena, topic->name, VIEW(" ("), view_of_string(failure), VIEW(")"));
