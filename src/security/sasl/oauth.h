@@ -49,6 +49,7 @@ struct jwt_validator {
     struct view audiences, issuer, required_scope; /* Empty: any. */
     int64_t skew_ms;
     struct strimzi_rules strimzi;
+    struct view console_id;   /* The audience of the console's ID tokens, or empty. */
     struct view groups_claim; /* Empty: groups are not read. */
     bool groups_optional;     /* A token without that claim is in no group. */
 };

@@ -204,18 +204,6 @@ static bool is_for_listener(const struct jwt_validator *listener,
     return addressed;
 }
 
-/* At Auth0 and Cognito, users can enter another person's address. Cognito may send a string. */
-static bool has_unverified_email(struct view token, struct arena *arena)
-{
-    struct jwt jwt;
-    bool parsed = jwt_parse(arena, token, &jwt);
-    const char *verified =
-        json_object_get_string(json_object_object_get(jwt.claims, "email_verified"));
-    bool unverified = !parsed || (verified != NULL && strcmp(verified, "true") != 0);
-    jwt_release(&jwt);
-    return unverified;
-}
-
 static const char *accept_id_token(const struct oidc_client *client,
                                    struct view token,
                                    struct arena *arena,
@@ -223,9 +211,6 @@ static const char *accept_id_token(const struct oidc_client *client,
 {
     const char *error = validate_id_token(client, token, VIEW_NULL, arena);
     if (error != NULL) return error;
-    if (view_is(client->profile->oauth->subject_claim, "email") &&
-        has_unverified_email(token, arena))
-        return "the identity provider has not verified the email address";
     return validate(client->profile, token, arena, out);
 }
 

@@ -1,13 +1,16 @@
 """Single sign-on with the manual's settings for each provider. Only the hosts of its URLs are replaced."""
 import contextlib
 import sys
+import time
 from pathlib import Path
 from urllib.parse import urlencode, urlsplit
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cluster/console"))
 import hosted
+import kmsg
 import manual
 import pytest
+import sasl
 from dohle import check_dohle
 from fixture import SECURED, Client, SecuredCluster
 from nodes import wait_for
@@ -67,6 +70,21 @@ def test_the_id_token_is_checked_at_the_login_and_at_each_renewal():
             sign_on(client, provider)
             provider.overrides = change
             wait_for("the session to end", lambda: client.send(*METADATA)[0] == 401)
+
+
+def test_a_kafka_client_cannot_use_an_id_token_with_an_unverified_email():
+    with console(hosted.Google, "Google", changes={AUDIENCE: f"kafka,{hosted.CLIENT_ID}"}) as (cluster, provider, _):
+        def accepted(**changes):
+            claims = {"iss": provider.issuer, "aud": hosted.CLIENT_ID, "sub": "1", "email": "bob@example.com", "iat": int(time.time()),
+                      "exp": int(time.time()) + 3600}
+            with kmsg.Connection(cluster[1].port) as connection:
+                response = sasl.bearer(connection, provider.keys[0].sign(claims | changes))
+                return response["ErrorCode"] == 0 and not response["AuthBytes"]
+
+        assert accepted() and accepted(email_verified=True)
+        assert not accepted(aud="other") and not accepted(iss=provider.issuer + "/other")
+        assert accepted(email_verified=False, aud="kafka") and accepted(email_verified=False, scope="email")
+        assert not accepted(email_verified=False) and not accepted(email_verified="false")
 
 
 def test_the_id_token_does_not_replace_an_invalid_token_for_the_listener():
