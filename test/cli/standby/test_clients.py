@@ -10,7 +10,7 @@ from dohle import Node, until
 from nodes import Cluster
 from support import SMALL, Producer, accepted, backup, batch, commit, committed, dohle, mirror, new_archive, offset, restore, write
 from topic_calls import delete_records, errors_of
-from topic_client import ask, create, produce_errors
+from topic_client import ask, create, fetch, produce_errors
 
 INVALID_PRODUCER_EPOCH, UNKNOWN_TOPIC_ID = 47, 100
 NOW_MS = int(time.time() * 1000)
@@ -79,6 +79,26 @@ def test_two_producers_with_one_id_lose_no_record(nodes, configs):
     for topic, at in (("copied", 1), ("own", 0)):
         assert produce_errors(standby, topic, batch(b"other", **fields)) == [OUT_OF_ORDER_SEQUENCE_NUMBER]
         assert write(standby, topic, b"local", **fields) == at
+
+
+def test_a_retry_is_recognized_after_its_batch_was_deleted_or_compacted():
+    fields = {"producer_epoch": 0, "sequence": 0, "first_ms": NOW_MS}
+    with Node(SMALL) as prod, Node({**SMALL, "log.cleaner.backoff.ms": 50}) as standby:
+        create(prod, "t")
+        fields["pid"] = producer_id(standby)
+        back_up_and_restore(prod, standby)
+        create(standby, "deleted")
+        create(standby, "compacted", 1, {"cleanup.policy": "compact", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0"})
+        for topic in ("deleted", "compacted"):
+            write(standby, topic, b"first", b"second", **fields)
+        accepted(standby, *delete_records("deleted", [0], 2))
+        write(standby, "compacted", b"next segment", key=b"other", first_ms=NOW_MS + 2000)
+        until(lambda: b"first" not in fetch(standby, "compacted")["Records"], "compaction")
+        assert standby.stop() == 0
+        standby.start()
+        for topic, end in (("deleted", 2), ("compacted", 3)):
+            assert (offset(standby, topic), write(standby, topic, b"first", b"second", **fields), offset(standby, topic)) == (end, 0, end)
+            assert produce_errors(standby, topic, batch(b"a", b"b", **fields | {"first_ms": NOW_MS + 1})) == [OUT_OF_ORDER_SEQUENCE_NUMBER]
 
 
 def test_a_retry_waits_for_a_stored_batch_that_is_not_cached():

@@ -38,23 +38,47 @@ static uint32_t crc_as(const struct batch_verdict *verdict,
                         batch.data + sizeof(head), batch.size - sizeof(head));
 }
 
-/* Whether the log has a client's batch as `stored`, which has the same sequences. LOG_DUPLICATE,
- * LOG_E_SEQUENCE if nothing proves that, or LOG_LATER, LOG_E_MEMORY or -errno. */
+/* `found` is the first batch that ends at or after `stored`. */
+static bool was_compacted(const struct batch_header *found, const struct producer_batch *stored)
+{
+    return batch_last_offset(found) != stored->offset_last ||
+           found->record_count <= stored->offset_delta ||
+           (found->attributes & BATCH_DELETE_HORIZON) != 0;
+}
+
+/* Compares a client's batch with `stored`, which has the same sequences. LOG_DUPLICATE: they are
+ * equal. LOG_E_SEQUENCE: they differ. LOG_NOT_FOUND: the local log no longer has the original.
+ * Or LOG_LATER, LOG_E_MEMORY or -errno. */
 static int confirm(struct log *log,
                    const struct batch_verdict *verdict,
                    struct view batch,
                    const struct producer *producer,
                    const struct producer_batch *stored)
 {
-    struct batch_header header = {.max_timestamp = stored->timestamp_ms};
+    uint32_t crc = 0; /* A producer snapshot has none. */
     for (uint8_t i = 0; i < producer->batch_count; i++)
-        if (producer->batches[i].offset_last == stored->offset_last) header.crc = producer->crcs[i];
-    /* A producer snapshot has no CRC. */
-    int result = header.crc != 0 ? LOG_OK : log_read_header(log, stored->offset_last, &header);
+        if (producer->batches[i].offset_last == stored->offset_last) crc = producer->crcs[i];
+    if (crc != 0 && crc == crc_as(verdict, batch, producer, stored->timestamp_ms))
+        return LOG_DUPLICATE;
+    struct batch_header found;
+    int result = log_read_header(log, stored->offset_last, &found);
     if (result == LOG_LATER || result == LOG_E_MEMORY || result < 0) return result;
-    return result == LOG_OK && header.crc == crc_as(verdict, batch, producer, header.max_timestamp)
-               ? LOG_DUPLICATE
-               : LOG_E_SEQUENCE;
+    if (result != LOG_OK) return crc != 0 ? LOG_E_SEQUENCE : LOG_NOT_FOUND;
+    /* A replica that has only seen the compacted batch has that one's CRC. */
+    if (was_compacted(&found, stored))
+        return crc != 0 && crc != found.crc ? LOG_E_SEQUENCE : LOG_NOT_FOUND;
+    return found.crc == crc_as(verdict, batch, producer, found.max_timestamp) ? LOG_DUPLICATE
+                                                                              : LOG_E_SEQUENCE;
+}
+
+/* For a batch that cannot be compared. The coordinator fences a transactional producer from the
+ * source, so such an id is not shared. */
+static bool state_shows_retry(const struct batch_verdict *verdict,
+                              const struct producer_batch *stored)
+{
+    return (verdict->header.attributes & BATCH_TRANSACTIONAL) != 0 ||
+           (!verdict->append_time && verdict->max_timestamp_ms >= 0 &&
+            verdict->max_timestamp_ms == stored->timestamp_ms);
 }
 
 int log_confirm_duplicate(struct log *log, const struct log_append *in)
@@ -69,7 +93,9 @@ int log_confirm_duplicate(struct log *log, const struct log_append *in)
     struct view batch = rebuilt != NULL
                             ? view_of(rebuilt->data, rebuilt->size_bytes)
                             : view_of(in->buf->data + in->at_bytes, verdict->size_bytes);
-    return confirm(log, verdict, batch, producers_find(&log->producers, id), &stored);
+    int result = confirm(log, verdict, batch, producers_find(&log->producers, id), &stored);
+    if (result != LOG_NOT_FOUND) return result;
+    return state_shows_retry(verdict, &stored) ? LOG_DUPLICATE : LOG_E_SEQUENCE;
 }
 
 static int64_t last_offset(const struct producer *producer)
@@ -124,7 +150,7 @@ int producers_check_promoted(struct log *log,
         if (as_copied == LOG_DUPLICATE && (is_newer || result == LOG_E_SEQUENCE)) {
             int confirmed = confirm(log, verdict, batch, copied, &stored);
             if (confirmed == LOG_DUPLICATE) *first_time = stored;
-            if (confirmed != LOG_E_SEQUENCE) return confirmed;
+            if (confirmed != LOG_E_SEQUENCE && confirmed != LOG_NOT_FOUND) return confirmed;
         }
         /* It has returned from the other cluster. */
         if (as_copied == LOG_OK && is_newer) result = LOG_OK;
