@@ -13,6 +13,7 @@ struct start_memory {
     _Atomic int64_t
         unchecked_bytes;  /* May be allocated before the next check of the resident size. */
     int64_t lowest_bytes; /* The lowest resident size since the last trim. */
+    _Atomic uint64_t withheld_bytes; /* The part of the limit that is resident but not in use. */
 };
 
 /* `max_bytes` 0: no limit. It configures malloc, so a process calls it once. */

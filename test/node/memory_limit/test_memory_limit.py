@@ -36,6 +36,6 @@ def test_free_blocks_of_other_threads_stay_within_the_limit(tmp_path):
     sources = [Path(__file__).with_name("heaps.c"), "src/cli/server/start_memory.c", "src/sys/memory.c",
                "src/sys/platform/linux_process.c", "src/sys/platform/system_linux.c"]
     subprocess.run(["gcc", "-D_GNU_SOURCE", "-Isrc", "-ffunction-sections", "-Wl,--gc-sections", *sources, "-o", tmp_path / "heaps"], cwd=ROOT, check=True)
-    for limit_mib in (96, 300):
-        peak_mib = int(subprocess.check_output([tmp_path / "heaps", str(limit_mib)]))
+    for limit_mib, *end_blocks in ((96,), (300,), (500, "12")):
+        peak_mib = int(subprocess.check_output([tmp_path / "heaps", str(limit_mib), *end_blocks]))
         assert limit_mib / 2 < peak_mib <= limit_mib
