@@ -33,6 +33,7 @@
 #include "console/console.h"
 #include "console/web/web.h"
 #include "io/posix/posix.h"
+#include "sys/platform/async_writes.h"
 #include "sys/platform/platform.h"
 #include "text/json_writer.h"
 
@@ -444,6 +445,7 @@ static int32_t socket_buffer(const struct start *start, const char *name, bool s
 
 static enum cli_exit run_node(struct start *start)
 {
+    platform_writes_check_sandbox();
     start->shard_count = (uint32_t)settings_number(&start->settings, "dohle.shards");
     start_memory_init(&start->memory, settings_number(&start->settings, "dohle.memory.max"),
                       start->shard_count);

@@ -16,6 +16,10 @@ struct platform_write {
     uint32_t id;
 };
 
+/* Finds out whether a sandbox would kill the process for using a queue, and then prevents all
+ * queues. It may fork, so call it before the process has other threads. */
+void platform_writes_check_sandbox(void);
+
 /* A queue for `count` writes at a time, none of which waits for another. It takes one descriptor.
  * When a write has ended, the poller reports an event without an owner. NULL with errno if the
  * system lacks the feature or denies it. */

@@ -6,7 +6,9 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "sys/platform/platform_inside.h"
@@ -23,6 +25,24 @@ struct platform_writes {
     struct io_uring_sqe *entry; /* One is enough, because the kernel copies it at once. */
     uint32_t in_flight;
 };
+
+static bool sandbox_may_kill;
+
+/* Only a child can try the calls safely. Their arguments are invalid, so they have no effect. */
+void platform_writes_check_sandbox(void)
+{
+    if (prctl(PR_GET_SECCOMP, 0L, 0L, 0L, 0L) == 0) return;
+    pid_t child = fork();
+    if (child == 0) {
+        (void)prctl(PR_SET_DUMPABLE, 0L, 0L, 0L, 0L);
+        (void)syscall(SYS_io_uring_setup, 0L, NULL);
+        (void)syscall(SYS_io_uring_register, -1L, REGISTER_MAX_WORKERS, NULL, 0L);
+        (void)syscall(SYS_io_uring_enter, -1L, 0L, 0L, 0L, NULL, 0L);
+        _exit(0);
+    }
+    int status = 0;
+    sandbox_may_kill = child < 0 || PLATFORM_RETRY(waitpid(child, &status, 0)) < 0 || status != 0;
+}
 
 static _Atomic uint32_t *counter(const struct platform_writes *writes, uint32_t offset)
 {
@@ -65,7 +85,8 @@ struct platform_writes *platform_writes_new(struct platform_poller *poller, uint
 {
     assert(count <= PLATFORM_WRITES_MAX);
     /* Older kernels start writes one after the other if their files have the same hash. */
-    if (syncs_are_intercepted() || (count > 1 && !platform_kernel_at_least("6.4"))) {
+    if (sandbox_may_kill || syncs_are_intercepted() ||
+        (count > 1 && !platform_kernel_at_least("6.4"))) {
         errno = ENOSYS;
         return NULL;
     }

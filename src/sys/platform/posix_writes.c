@@ -4,6 +4,10 @@
 
 #include <errno.h>
 
+void platform_writes_check_sandbox(void)
+{
+}
+
 struct platform_writes *platform_writes_new(struct platform_poller *poller, uint32_t count)
 {
     (void)poller;

@@ -27,6 +27,8 @@ from mounts import Mounts, run, shut_down, why_unavailable  # noqa: E402
 
 LIBC = ctypes.CDLL(None)
 CLONE_NEWNS = 0x20000
+KILL_THREAD, TRAP, FAIL_WITH, KILL_PROCESS = 0, 0x30000, 0x50000, 0x80000000
+UNUSED_CALL = 9999
 RECORDS = batch(first_ms=int(time.time() * 1000))
 BOTH_FILE_SYSTEMS = pytest.mark.parametrize("kind", ["ext4", "xfs"])
 
@@ -77,19 +79,21 @@ def test_they_survive_a_power_cut(mounts, kind):
         assert list_offsets(node, "t") == end
 
 
-def deny(call, error):
+def deny(call, action):
     """Puts this thread, and the processes that it starts, under a seccomp filter."""
-    load_number, jump_if_equal, give, fail_with, allow = 0x20, 0x15, 0x06, 0x50000, 0x7FFF0000
-    steps = [(load_number, 0, 0, 0), (jump_if_equal, 0, 1, call), (give, 0, 0, fail_with | error), (give, 0, 0, allow)]
+    load_number, jump_if_equal, give, allow = 0x20, 0x15, 0x06, 0x7FFF0000
+    steps = [(load_number, 0, 0, 0), (jump_if_equal, 0, 1, call), (give, 0, 0, action), (give, 0, 0, allow)]
     code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
     no_new_privileges, set_seccomp, mode_filter = 38, 22, 2
     assert LIBC.prctl(no_new_privileges, *map(ctypes.c_ulong, (1, 0, 0, 0))) == 0
     assert LIBC.prctl(set_seccomp, ctypes.c_ulong(mode_filter), struct.pack("HP", len(steps), ctypes.addressof(code))) == 0
 
 
-@pytest.mark.parametrize(("call", "error"), [(io_uring.SETUP, errno.ENOSYS), (io_uring.REGISTER, errno.EPERM), (io_uring.ENTER, errno.EPERM)])
-def test_the_thread_commits_where_a_sandbox_refuses(mounts, call, error):
-    with ThreadPoolExecutor(1, initializer=deny, initargs=(call, error)) as sandbox, contextlib.ExitStack() as stack:
+@pytest.mark.parametrize(("call", "action"), [
+    (io_uring.SETUP, FAIL_WITH | errno.ENOSYS), (io_uring.REGISTER, FAIL_WITH | errno.EPERM), (io_uring.ENTER, FAIL_WITH | errno.EPERM),
+    (io_uring.SETUP, KILL_PROCESS), (io_uring.REGISTER, KILL_THREAD), (io_uring.ENTER, TRAP)])
+def test_the_thread_commits_where_a_sandbox_refuses(mounts, call, action):
+    with ThreadPoolExecutor(1, initializer=deny, initargs=(call, action)) as sandbox, contextlib.ExitStack() as stack:
         node = sandbox.submit(stack.enter_context, node_on(mounts.new("ext4"))).result()
         create(node, "t")
         produce(node, 30)
@@ -97,6 +101,11 @@ def test_the_thread_commits_where_a_sandbox_refuses(mounts, call, error):
         until(lambda: journal.read_bytes().count(RECORDS[16:]) == 29, "all batches but the first, which is synced in its segment")
         assert io_uring.counts(node) == (0, 0)
         assert node.stop() == 0
+
+
+def test_a_sandbox_that_allows_io_uring_keeps_it(mounts):
+    with ThreadPoolExecutor(1, initializer=deny, initargs=(UNUSED_CALL, KILL_PROCESS)) as sandbox, contextlib.ExitStack() as stack:
+        produce_until_submitted(sandbox.submit(stack.enter_context, node_on(mounts.new("ext4"))).result())
 
 
 def test_a_preloaded_library_sees_every_sync(mounts):
