@@ -9,7 +9,7 @@
 /* Call it right after log_append() has returned LOG_DUPLICATE for `in`, which has `prepared`.
  *
  * - LOG_DUPLICATE: the log has this very batch. If the stored one has been deleted or compacted, it
- *   is enough that the producer's timestamps are equal, or that it is transactional.
+ *   is enough that the producer is transactional.
  * - LOG_E_SEQUENCE: it may be another producer's.
  * - LOG_LATER, LOG_E_MEMORY, -errno: as for log_read(). Repeat the append.
  *

@@ -81,7 +81,7 @@ def test_two_producers_with_one_id_lose_no_record(nodes, configs):
         assert write(standby, topic, b"local", **fields) == at
 
 
-def test_a_retry_is_recognized_after_its_batch_was_deleted_or_compacted():
+def test_no_batch_is_taken_for_a_retry_of_a_deleted_or_compacted_one():
     fields = {"producer_epoch": 0, "sequence": 0, "first_ms": NOW_MS}
     with Node(SMALL) as prod, Node({**SMALL, "log.cleaner.backoff.ms": 50}) as standby:
         create(prod, "t")
@@ -94,11 +94,14 @@ def test_a_retry_is_recognized_after_its_batch_was_deleted_or_compacted():
         accepted(standby, *delete_records("deleted", [0], 2))
         write(standby, "compacted", b"next segment", key=b"other", first_ms=NOW_MS + 2000)
         until(lambda: b"first" not in fetch(standby, "compacted")["Records"], "compaction")
+        for topic in ("deleted", "compacted"):
+            assert write(standby, topic, b"first", b"second", **fields) == 0
         assert standby.stop() == 0
         standby.start()
         for topic, end in (("deleted", 2), ("compacted", 3)):
-            assert (offset(standby, topic), write(standby, topic, b"first", b"second", **fields), offset(standby, topic)) == (end, 0, end)
-            assert produce_errors(standby, topic, batch(b"a", b"b", **fields | {"first_ms": NOW_MS + 1})) == [OUT_OF_ORDER_SEQUENCE_NUMBER]
+            assert offset(standby, topic) == end
+            assert produce_errors(standby, topic, batch(b"a", b"b", **fields)) == [OUT_OF_ORDER_SEQUENCE_NUMBER]
+            assert write(standby, topic, b"a", b"b", **fields | {"producer_epoch": 1}) == end
 
 
 def test_a_retry_waits_for_a_stored_batch_that_is_not_cached():

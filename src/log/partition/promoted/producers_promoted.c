@@ -71,16 +71,6 @@ static int confirm(struct log *log,
                                                                               : LOG_E_SEQUENCE;
 }
 
-/* For a batch that cannot be compared. The coordinator fences a transactional producer from the
- * source, so such an id is not shared. */
-static bool state_shows_retry(const struct batch_verdict *verdict,
-                              const struct producer_batch *stored)
-{
-    return (verdict->header.attributes & BATCH_TRANSACTIONAL) != 0 ||
-           (!verdict->append_time && verdict->max_timestamp_ms >= 0 &&
-            verdict->max_timestamp_ms == stored->timestamp_ms);
-}
-
 int log_confirm_duplicate(struct log *log, const struct log_append *in)
 {
     const struct batch_verdict *verdict = &in->prepared->verdict;
@@ -95,7 +85,9 @@ int log_confirm_duplicate(struct log *log, const struct log_append *in)
                             : view_of(in->buf->data + in->at_bytes, verdict->size_bytes);
     int result = confirm(log, verdict, batch, producers_find(&log->producers, id), &stored);
     if (result != LOG_NOT_FOUND) return result;
-    return state_shows_retry(verdict, &stored) ? LOG_DUPLICATE : LOG_E_SEQUENCE;
+    /* A refusal does less harm than a lost batch. But the coordinator fences a transactional
+     * producer from the source, so such an id is not shared. */
+    return (verdict->header.attributes & BATCH_TRANSACTIONAL) != 0 ? LOG_DUPLICATE : LOG_E_SEQUENCE;
 }
 
 static int64_t last_offset(const struct producer *producer)
