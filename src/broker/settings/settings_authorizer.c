@@ -43,6 +43,10 @@ void settings_check_authorizer(struct settings *settings)
             settings_fault(
                 settings, "super.users",
                 "must be principals separated by semicolons, such as User:admin;User:broker");
+        else if (view_is(type, "Group"))
+            settings_report(
+                settings, SAY_WARN, properties_find(&settings->given, VIEW("super.users")),
+                "an entry for a group matches no client; give the group its permissions with `dohle acl add`");
         else if (!view_is(type, "User") || memmem(name.data, name.size, "User:", 5) != NULL)
             settings_report(
                 settings, SAY_WARN, properties_find(&settings->given, VIEW("super.users")),

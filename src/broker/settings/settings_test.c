@@ -358,6 +358,8 @@ static void unsafe_settings(void **state)
            "matches no client");
     expect(true, "super.users=\"User:a\"\nauthorizer.class.name=" AUTHORIZER_CLASS,
            "matches no client");
+    expect(true, "super.users=User:a;Group:b\nauthorizer.class.name=" AUTHORIZER_CLASS,
+           "give the group its permissions");
     expect(true, "max.connections.per.ip.overrides=db:0", "host names are not resolved");
     expect(true, "log.flush.interval.messages=1", "warn config: s.properties:1:");
     expect(true, "queued.max.requests=1000", "limit is not enforced");

@@ -138,7 +138,9 @@ static void warn_if_ineffective(struct cli *cli, const struct access_control_ent
         cli_warn(cli, "Group:* is not a wildcard; for everyone, use User:*");
     if (!acl_groups_is_principal(acl->principal) &&
         (acl->principal.size < 5 || memcmp(acl->principal.data, "User:", 5) != 0))
-        cli_warn(cli, "clients authenticate as User:NAME, and the type is case-sensitive");
+        cli_warn(
+            cli,
+            "clients authenticate as User:NAME, and the type is case-sensitive; for a group, write Group:NAME");
 }
 
 /* Warns unless every broker applies the ACLs of groups. Silent if it cannot find out. */

@@ -148,6 +148,15 @@ const struct cli_command command_explain_broker = {
                 "dohle explain broker 1 --data /var/lib/dohle",
 };
 
+static void warn_about_group_name(struct cli *cli, const char *name)
+{
+    if (strncmp(name, "Group:", strlen("Group:")) == 0)
+        cli_warn(cli, "--member-of takes the name as it is in the token, without Group:");
+    /* An LDAP name, such as cn=staff,dc=example, has commas too. */
+    if (strchr(name, ',') != NULL && strchr(name, '=') == NULL)
+        cli_warn(cli, "a comma is part of the name; repeat --member-of for each group");
+}
+
 static int run_access(struct cli *cli)
 {
     /* More words than these would not fit in the path. */
@@ -160,7 +169,7 @@ static int run_access(struct cli *cli)
     if (cli_has(cli, "member-of")) words[count++] = "member-of";
     for (int at = 0;
          count < ARRAY_SIZE(words) && (words[count] = cli_next(cli, "member-of", &at)) != NULL;)
-        count++;
+        warn_about_group_name(cli, words[count++]);
     return ask_with(cli, "access", words, count);
 }
 

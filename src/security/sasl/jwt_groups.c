@@ -4,6 +4,16 @@
 #include "core/acl/acl_groups.h"
 #include "security/sasl/oauth.h"
 
+/* A settings file keeps quotes and a trailing comment in the value. No token would have that claim,
+ * so if it is optional, no group's DENY ACL would apply. */
+static bool is_mistyped(struct view claim)
+{
+    static const char *const marks[] = {"\"", "'", "\u201c", "\u2018", ",", " #", "\t#"};
+    for (size_t i = 0; claim.size > 0 && i < ARRAY_SIZE(marks); i++)
+        if (memmem(claim.data, claim.size, marks[i], strlen(marks[i])) != NULL) return true;
+    return false;
+}
+
 void jwt_groups_open(struct sasl_settings *settings, struct jwt_validator *out)
 {
     const char *optional = "dohle.oauthbearer.groups.claim.optional";
@@ -14,6 +24,9 @@ void jwt_groups_open(struct sasl_settings *settings, struct jwt_validator *out)
         (void)sasl_settings_fail(
             settings, "%s is a JSON path; name the claim, as in groups or realm_access.roles",
             ACL_GROUPS_CONFIG);
+    else if (is_mistyped(out->groups_claim))
+        (void)sasl_settings_fail(settings, "%s must name one claim, without quotes or a comment",
+                                 ACL_GROUPS_CONFIG);
 }
 
 bool sasl_profile_reads_groups(const struct sasl_profile *profile)

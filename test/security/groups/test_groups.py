@@ -146,6 +146,24 @@ def test_explain_access(cluster):
     assert "--member-of" in explain(cluster[1], "User:alice write topic:t")["note"]
 
 
+def test_a_mistyped_group_gets_a_warning(cluster):
+    def warnings(name):
+        return check_dohle("explain", "access", "User:alice", "write", "topic:t", "--member-of", name, "--data", cluster[1].directory).stderr
+    assert "without Group:" in warnings("Group:guests")
+    assert "repeat --member-of" in warnings("staff,guests")
+    assert warnings("guests") == warnings("cn=guests,dc=example") == ""
+    assert "write Group:NAME" in check_dohle("acl", "add", "group:staff", "read", "topic:other", "-b", cluster[1].address).stderr
+
+
+@pytest.mark.parametrize("claim", ['"groups"', "'groups'", "\u201cgroups\u201d", "groups # from the provider", "groups,roles", "$.groups"])
+def test_a_mistyped_claim_stops_the_start(claim, tmp_path):
+    config = tmp_path / "server.properties"
+    config.write_text("listeners=SASL_PLAINTEXT://127.0.0.1:0\ndohle.http.listener=127.0.0.1:0\n"
+                      "sasl.enabled.mechanisms=SCRAM-SHA-512,OAUTHBEARER\nsasl.mechanism.inter.broker.protocol=SCRAM-SHA-512\n"
+                      f"listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config=OAuthBearerLoginModule required;\n{CLAIM}={claim}\n", encoding="utf-8")
+    assert f"listener SASL_PLAINTEXT: {CLAIM} " in check_dohle("start", config, "--data", tmp_path / "data", status=1).stderr
+
+
 def test_the_way_back_to_kafka_names_the_acls():
     with Grouped() as cluster:
         assert cluster.start_with_policy()[1].stop() == 0
