@@ -52,6 +52,19 @@ struct view web_path_of(struct view url)
     return VIEW_EMPTY;
 }
 
+/* Only a warning, because a proxy can rewrite the path. `base_path` has no final slash. */
+static void warn_about_redirect_path(struct web *web, struct view base_path)
+{
+    struct view path = web_path_of(web->sso.redirect_url);
+    if (path.size == 0 || base_path.size == 0 ||
+        view_equal(view_of(path.data, path.size - 1), base_path))
+        return;
+    settings_report(
+        web->settings, SAY_WARN, properties_find(&web->settings->given, VIEW(BASE_PATH)),
+        "single sign-on returns to another path, %.*s; set dohle.console.oidc.redirect.url to the console's address",
+        SASL_ARG(path));
+}
+
 bool web_address_configure(struct web *web, struct console_app *app)
 {
     struct view path = settings_value(web->settings, BASE_PATH);
@@ -62,6 +75,7 @@ bool web_address_configure(struct web *web, struct console_app *app)
     }
     if (path.size > 0 && path.data[path.size - 1] == '/') path.size--;
     app->base_path = path;
+    warn_about_redirect_path(web, path);
     app->is_trusted_proxy = is_trusted;
     web->trusted_proxies = settings_value(web->settings, TRUSTED_PROXIES);
     if (are_blocks(web->trusted_proxies)) return true;

@@ -2,8 +2,10 @@
 import contextlib
 import http.client
 import json
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
+import manual
 import pytest
 from dohle import check_dohle
 from fixture import PASSWORD, SECURED, SecuredCluster
@@ -25,10 +27,14 @@ def cluster(provider):
                 "metadata.log.max.record.bytes.between.snapshots": 4096, **LOGIN_TIMEOUTS}
     with SecuredCluster(controllers=["dohle"], brokers=["dohle"] * 2, settings=settings) as running:
         running[1].settings = {"dohle.console.trusted.proxies": "127.0.0.0/31, 2001:db8:1::/48"}
-        running[2].settings = {"dohle.console.trusted.proxies": "127.0.0.2/31"}
-        running[101].settings = {"dohle.console.https.listener": "127.0.0.1:0"}
+        running[2].settings = {"dohle.console.trusted.proxies": "127.0.0.2/31", "dohle.console.base.path": "/kafka"}
+        running[101].settings = {"dohle.console.https.listener": "127.0.0.1:0", "dohle.console.base.path": "/other/"}
         wait_for_consoles(running.start("--add-scram", f"SCRAM-SHA-256=[name=guest,password={PASSWORD}]").nodes)
         yield running
+
+
+def test_a_redirect_url_with_another_path_gets_a_warning(cluster):
+    assert [node.id for node in cluster.nodes if "single sign-on returns to another path, /kafka/;" in node.output(100000)] == [101]
 
 
 def test_logins_and_logouts_apply_on_every_node(cluster, provider):
@@ -111,7 +117,9 @@ def test_the_audit_trail_has_the_address_behind_a_trusted_proxy(cluster, chain, 
     client = at(cluster[1], log_in(cluster[1]))
     client.headers |= {"X-Forwarded-For": chain, "X-Forwarded-Proto": "https", "X-Forwarded-Host": "tools.example", "Origin": "https://tools.example"}
     client.kafka("DeleteTopics", 5, {"topicNames": ["t"]})
-    wait_for("the audit line", lambda: f"User:guest host={user} console-request=DeleteTopics" in cluster[1].output(100000))
+    (command,) = manual.blocks("docs/audit.md", "sh", "Changes in the web console")
+    search = command.replace("sudo journalctl -u dohle", f"cat '{cluster[1].log}'")
+    wait_for("the audit line", lambda: f"User:guest host={user} console-request=DeleteTopics" in subprocess.getoutput(search))
     assert [client.send(path)[0] for path in ("/metrics", "/explain/quorum", "/healthz")] == [404, 404, 200]
     for change in {"Origin": "https://other.example"}, {"X-Forwarded-Proto": "http", "Origin": "http://tools.example"}:
         assert client.send(*METADATA, **change)[0] == 403
