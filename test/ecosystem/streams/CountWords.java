@@ -24,7 +24,7 @@ public class CountWords {
         settings.put(StreamsConfig.consumerPrefix("auto.offset.reset"), "earliest");
         settings.put(StreamsConfig.consumerPrefix("session.timeout.ms"), 6000);
         settings.put(StreamsConfig.consumerPrefix("heartbeat.interval.ms"), 500);
-        for (int i = 2; i < args.length; i++) settings.put(args[i].split("=")[0], args[i].split("=")[1]);
+        for (int i = 2; i < args.length; i++) settings.put(args[i].split("=")[0], args[i].split("=", 2)[1]);
 
         StreamsBuilder builder = new StreamsBuilder();
         builder.<String, String>stream("lines")
