@@ -14,7 +14,7 @@
 #define SIM_FLAWS_MAX 8U /* Of one file. */
 
 /* A larger read from the page cache counts as io_stream_send_file(), which it replaces for short
- * ranges of a response. */
+ * ranges of a response. So does the repetition of a failed one, which was like a cache miss. */
 #define SIM_FLAWS_COPY_BYTES 16384
 
 struct sim_flaw {

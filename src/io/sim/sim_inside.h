@@ -174,6 +174,7 @@ struct io_file {
     char *path;
     uint32_t in_flight;
     bool closing, writable, holds_lock;
+    uint64_t failed_end; /* Of a read from the page cache that failed and was not repeated; or 0. */
 };
 
 struct sim_arranged { /* A fault. */
