@@ -157,13 +157,6 @@ static void verify(struct script *s)
     struct script_task task = {.may_refuse = drill->features[DRILL_DAMAGED_OBJECTS]};
     if (task.may_refuse) damage_object(s);
     s->is_damaged = script_run(drill, &task, "backup verify " ARCHIVE) == NULL;
-    if (!task.may_refuse || s->is_damaged) return;
-    /* Nothing refers to the latest point, so an archive that has lost it looks intact. */
-    char latest[32];
-    (void)snprintf(latest, sizeof(latest), "{\"point\":%lld,",
-                   s->points[s->point_count - 1].number);
-    if (strstr(script_run(drill, NULL, "backup list " ARCHIVE " --json"), latest) == NULL)
-        s->point_count--;
 }
 
 /* ---- restores -------------------------------------------------------------------------------- */

@@ -185,6 +185,11 @@ static int list_partitions(struct cli *cli,
 static int check_age(struct cli *cli, struct archive *archive, long long max_seconds)
 {
     const struct archive_entry *point = archive_point_at(archive, INT64_MAX);
+    if (point->is_lost)
+        return cli_fail(
+            cli, CLI_FAILED,
+            "the archive is damaged: %.*s is missing; `dohle backup create` adds a restore point",
+            BACKUP_TEXT(point->name));
     long long age_ms = copy_wall_ms(archive->job) - point->time_ms;
     if (cli_has(cli, "json"))
         JSON_LINE(&cli->out, JSON_INT("point", point->sequence), JSON_INT("timeMs", point->time_ms),

@@ -79,7 +79,7 @@ static struct archive_range manifest_range(const struct archive_entry *entry)
 
 bool archive_prefetch_manifest(struct archive *archive, const struct archive_entry *entry)
 {
-    return entry->cached->size > 0 ||
+    return entry->is_lost || entry->cached->size > 0 ||
            archive_store_prefetch(&archive->store, manifest_range(entry));
 }
 
@@ -90,6 +90,9 @@ enum archive_result archive_read_manifest(struct archive *archive,
 {
     struct arena scratch;
     struct view bytes = *entry->cached;
+    if (entry->is_lost)
+        return archive_store_damaged(&archive->store, entry->name,
+                                     "is missing, although a backup has confirmed it");
     if (bytes.size == 0) {
         enum archive_result read =
             archive_store_read(&archive->store, manifest_range(entry), &bytes);

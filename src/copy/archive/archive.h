@@ -6,11 +6,17 @@
 #include "copy/archive/store.h"
 #include "copy/copier.h"
 
+#define ARCHIVE_ID_TIME_BITS 42 /* A writer's id begins with the time at which its backup began.   \
+                                 */
+
 /* A manifest that no simultaneous backup has superseded. */
 struct archive_entry {
     struct view name; /* With NUL after it. */
     int64_t sequence, time_ms;
     bool is_point; /* It is a restore point, and has not been pruned. */
+    /* Only its confirmation remains, so it reads as damaged. It counts as a restore point, its time
+     * is a lower bound, and its name ends in "*". */
+    bool is_lost;
 
     /* Private. */
     uint32_t size_bytes;
@@ -72,6 +78,9 @@ MUST_USE bool archive_entries_from(struct archive *archive,
 /* The name of the object that confirms the manifest with this valid name. The result is in `out`.
  */
 struct view archive_confirmation_name(struct view manifest, char out[ARCHIVE_NAME_BYTES]);
+
+/* Whether two names of objects have the same "SEQUENCE-ID". Accepts any text. */
+bool archive_is_same_write(struct view first, struct view second);
 
 /* Adds an object to "latest/" if the last one is far behind. A failure only slows readers down. */
 void archive_update_shortcut(struct archive *archive);

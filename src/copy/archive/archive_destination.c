@@ -106,6 +106,10 @@ static bool is_only_writer(struct archive_destination *to)
     if (!archive_refresh(archive)) return false;
     if (view_is(archive->latest == NULL ? VIEW_EMPTY : archive->latest->name, to->parent))
         return true;
+    if (archive->latest != NULL && archive->latest->is_lost) {
+        (void)archive_store_damaged(&archive->store, archive->latest->name, "is missing");
+        return false;
+    }
     to->superseded = true;
     (void)copy_fail(
         archive->job,
@@ -263,9 +267,8 @@ static bool replace_lost_state(struct archive_destination *to)
  * the time. */
 static uint64_t new_writer_id(const struct copy_job *job)
 {
-    enum { TIME_BITS = 42 };
-    return (uint64_t)copy_wall_ms(job) << (64 - TIME_BITS) |
-           io_random(job->io, IO_RANDOM_IDS) >> TIME_BITS;
+    return (uint64_t)copy_wall_ms(job) << (64 - ARCHIVE_ID_TIME_BITS) |
+           io_random(job->io, IO_RANDOM_IDS) >> ARCHIVE_ID_TIME_BITS;
 }
 
 bool archive_destination_open(struct archive *archive,

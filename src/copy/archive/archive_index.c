@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "copy/archive/archive.h"
+#include "security/sasl/text.h"
 
 #define SEQUENCE_DIGITS   12
 #define SEQUENCE_MAX      999999999999
@@ -35,6 +36,14 @@ struct view archive_confirmation_name(struct view manifest, char out[ARCHIVE_NAM
     (void)snprintf(out, ARCHIVE_NAME_BYTES, "confirmed/%.*s", SEQUENCE_DIGITS + 1 + ID_DIGITS,
                    (const char *)manifest.data + strlen("manifests/"));
     return view_of_string(out);
+}
+
+bool archive_is_same_write(struct view first, struct view second)
+{
+    const uint32_t size = SEQUENCE_DIGITS + 1 + ID_DIGITS;
+    (void)sasl_until(&first, '/');
+    (void)sasl_until(&second, '/');
+    return first.size >= size && second.size >= size && memcmp(first.data, second.data, size) == 0;
 }
 
 /* What follows "DIRECTORY/SEQUENCE-ID" in a valid name. */
@@ -220,6 +229,70 @@ static struct archive_span list_around(struct archive *archive, int64_t sequence
     return gap;
 }
 
+/* ---- lost manifests -------------------------------------------------------------------------- */
+
+static int64_t writer_began_ms(struct view name)
+{
+    return (int64_t)(strtoull(suffix_of(name) - ID_DIGITS, NULL, 16) >>
+                     (64 - ARCHIVE_ID_TIME_BITS));
+}
+
+/* Whether the listing has neither the confirmed manifest nor a newer one. Earlier confirmations
+ * prove nothing, because a prune of release 0.4.0 leaves them. That release also reuses the number
+ * of a lost manifest, and only the time tells such a manifest from the late write of an older one.
+ */
+static bool is_lost(const struct archive_listing *manifests, struct view confirmation)
+{
+    int64_t sequence = archive_sequence(confirmation);
+    if (sequence < 0 || suffix_of(confirmation)[0] != '\0') return false;
+    backup_foreach (object, manifests->objects) {
+        struct archive_entry entry = entry_of(object);
+        if (entry.sequence < sequence) continue;
+        if (entry.sequence > sequence || archive_is_same_write(entry.name, confirmation) ||
+            entry.time_ms >= writer_began_ms(confirmation))
+            return false;
+    }
+    return true;
+}
+
+/* Lists the confirmations from the last manifest on, unless the known latest one is still there. */
+static bool list_confirmations(struct archive *archive,
+                               struct archive_listing *manifests,
+                               struct archive_listing *out)
+{
+    *out = (struct archive_listing){manifests->arena, "confirmed/",
+                                    .from = MAX(highest_manifest(manifests), manifests->from)};
+    backup_foreach (object, manifests->objects)
+        if (archive->latest != NULL && view_equal(object->name, archive->latest->name)) return true;
+    if (!archive_store_list(&archive->store, out, 1)) return false;
+    backup_foreach (mark, out->objects) {
+        if (!is_lost(manifests, mark->name)) continue;
+        /* A running backup may have written both objects since the manifests were listed. */
+        *manifests = (struct archive_listing){out->arena, "manifests/", .from = manifests->from};
+        return archive_store_list(&archive->store, manifests, 1);
+    }
+    if (archive->latest == NULL || highest_manifest(manifests) >= 0) return true;
+    (void)archive_store_damaged(&archive->store, archive->latest->name, "is missing");
+    return false;
+}
+
+static void add_lost_entry(struct archive *archive, struct view confirmation)
+{
+    char name[ARCHIVE_NAME_BYTES];
+    archive_entries *entries = &archive->entries;
+    int64_t sequence = archive_sequence(confirmation);
+    struct archive_entry *lost = backup_get(&archive->index, sizeof(*lost));
+    (void)snprintf(name, sizeof(name), "manifests%s-*", strchr(sasl_string(confirmation), '/'));
+    *lost = (struct archive_entry){backup_copy(&archive->index, view_of_string(name)), sequence,
+                                   writer_began_ms(confirmation),
+                                   .is_point = sequence >= archive->pruned, .is_lost = true};
+    BACKUP_ARRAY(&archive->index, lost->cached, 1);
+    entries->count = place_of(archive, sequence); /* It supersedes a late write. */
+    if (entries->count > 0)
+        lost->time_ms = MAX(lost->time_ms, entries->items[entries->count - 1]->time_ms + 1);
+    *BACKUP_ADD(&archive->index, *entries) = lost;
+}
+
 /* ---- the latest manifest --------------------------------------------------------------------- */
 
 /* Replaces a page by a complete listing of the last manifests, with O(log n) requests. */
@@ -256,15 +329,13 @@ static bool list_first(struct archive *archive, struct archive_listing listings[
 static bool list_again(struct archive *archive, struct archive_listing listings[2])
 {
     listings[1].from = archive->latest->sequence;
-    if (!archive_store_list(&archive->store, listings, 2)) return false;
-    if (highest_manifest(&listings[1]) >= 0) return true;
-    (void)archive_store_damaged(&archive->store, archive->latest->name, "is missing");
-    return false;
+    return archive_store_list(&archive->store, listings, 2);
 }
 
 bool archive_refresh(struct archive *archive)
 {
     struct arena scratch;
+    struct archive_listing confirmations = {0};
     struct archive_listing listings[] = {
         {&scratch, "pruned/",    .from = archive->pruned},
         {&scratch, "manifests/", .from = 0              }
@@ -272,6 +343,7 @@ bool archive_refresh(struct archive *archive)
     arena_init(&scratch, archive->job->mem, 0);
     bool listed =
         archive->latest == NULL ? list_first(archive, listings) : list_again(archive, listings);
+    listed = listed && list_confirmations(archive, &listings[1], &confirmations);
     if (listed) {
         memset(&archive->entries, 0, sizeof(archive->entries));
         memset(&archive->listed, 0, sizeof(archive->listed));
@@ -280,6 +352,8 @@ bool archive_refresh(struct archive *archive)
         archive->base_name = VIEW_EMPTY;
         archive->pruned = highest_mark(&listings[0], archive->pruned);
         listed = add_entries(archive, &listings[1], INT64_MAX);
+        backup_foreach (mark, confirmations.objects)
+            if (is_lost(&listings[1], mark->name)) add_lost_entry(archive, mark->name);
         archive->lookup_failed = !listed;
         archive->is_contested = is_highest_contested(&listings[1]);
         uint32_t count = archive->entries.count;

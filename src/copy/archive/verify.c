@@ -123,6 +123,12 @@ static bool read_state(struct verify *verify, const struct backup_manifest *mani
     return intact;
 }
 
+/* A manifest has only part of the name of a parent that was lost, which may have been put back. */
+static bool is_parent(struct view name, const struct backup_manifest *child)
+{
+    return view_equal(child->parent, name) || archive_is_same_write(child->parent, name);
+}
+
 static bool check_manifest(struct archive_scan *scan,
                            const struct archive_entry *entry,
                            const struct backup_manifest *manifest)
@@ -130,7 +136,7 @@ static bool check_manifest(struct archive_scan *scan,
     struct verify *verify = container_of(scan, struct verify, scan);
     if (manifest == NULL)
         (void)succeeded(verify, ARCHIVE_DAMAGED);
-    else if (entry->sequence > verify->first && !view_equal(manifest->parent, verify->parent))
+    else if (entry->sequence > verify->first && !is_parent(verify->parent, manifest))
         (void)succeeded(
             verify, archive_store_damaged(&scan->archive->store, manifest->parent, "is missing"));
     verify->parent = entry->name;
@@ -179,6 +185,10 @@ static void report_damage(struct verify *verify)
     copy_hint(job,
               "`dohle backup create %s --full` adds a restore point that needs no earlier object",
               verify->scan.archive->location);
+    copy_hint(
+        job,
+        "when you need no point before that one, `dohle backup prune %s --before now` deletes them all, and the damage too",
+        verify->scan.archive->location);
 }
 
 static bool scan_archive(struct verify *verify)

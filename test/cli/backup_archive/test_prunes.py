@@ -50,6 +50,8 @@ def test_late_manifests_of_failed_backups_replace_no_point(archive, source, targ
     delayed = []
     for _ in range(10):
         delayed += [path.rename(archive.parent / path.name) for path in archive.glob("manifests/*")]
+        for path in archive.glob("confirmed/*"):  # A failed backup writes none.
+            path.unlink()
         write(source, "overtaken", b"v")
         backup(archive, source, "-t", "overtaken")
     prune_to_one_point(archive)
