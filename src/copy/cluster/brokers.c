@@ -179,6 +179,21 @@ enum copy_result brokers_later(struct brokers *brokers, const char *format, ...)
     return COPY_RETRY;
 }
 
+static void hint_at_acl(struct copy_job *job, int16_t error)
+{
+    const char *acl;
+    switch (error) {
+    case KAFKA_TOPIC_AUTHORIZATION_FAILED: acl = "all topic:TOPIC"; break;
+    case KAFKA_GROUP_AUTHORIZATION_FAILED: acl = "read group:GROUP"; break;
+    case KAFKA_CLUSTER_AUTHORIZATION_FAILED: acl = "alter,alter-configs cluster"; break;
+    default: return;
+    }
+    copy_hint(
+        job,
+        "copied ACLs also apply to this command; log in to the destination as a super user, or run `dohle acl add User:NAME %s` there",
+        acl);
+}
+
 enum copy_result brokers_check(struct brokers *brokers,
                                int16_t error,
                                struct view message,
@@ -200,6 +215,7 @@ enum copy_result brokers_check(struct brokers *brokers,
     if (row->retriable || error == KAFKA_OFFSET_OUT_OF_RANGE || error == KAFKA_TOPIC_ALREADY_EXISTS)
         return COPY_RETRY;
     (void)copy_fail(brokers->job, "%s", brokers->problem);
+    if (brokers->role == BROKERS_DESTINATION) hint_at_acl(brokers->job, error);
     return COPY_FAILED;
 }
 

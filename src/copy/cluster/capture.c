@@ -277,6 +277,18 @@ enum copy_result capture_acls(struct brokers *brokers,
                          "read the ACLs (--skip acls leaves them out)");
 }
 
+enum copy_result capture_readable_acls(struct brokers *brokers,
+                                       struct arena *arena,
+                                       struct backup_state *state)
+{
+    if (!talk_offers(&brokers->talk, &wire_describe_acls_request)) return COPY_OK;
+    const struct describe_acls_response *response = capture_describe_acls(brokers);
+    if (response == NULL) return COPY_RETRY;
+    return response->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED
+               ? COPY_OK
+               : capture_acls(brokers, arena, state);
+}
+
 enum copy_result capture_quotas(struct brokers *brokers,
                                 struct arena *arena,
                                 struct backup_state *state)

@@ -60,3 +60,8 @@ MUST_USE enum copy_result capture_quotas(struct brokers *brokers,
 /* All ACLs, as from brokers_ask(). */
 struct describe_acls_response;
 MUST_USE const struct describe_acls_response *capture_describe_acls(struct brokers *brokers);
+
+/* As capture_acls(), but leaves the state alone if the user may not describe the ACLs. */
+MUST_USE enum copy_result capture_readable_acls(struct brokers *brokers,
+                                                struct arena *arena,
+                                                struct backup_state *state);

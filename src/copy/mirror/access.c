@@ -3,6 +3,7 @@
  * An entry that only the local cluster has may be its own, or one that the source has deleted.
  * Nothing shows which, so the operator decides with --delete-extra and --exclude-user. */
 #include "copy/cluster/capture.h"
+#include "copy/cluster/denied_topics.h"
 #include "copy/cluster/protection.h"
 #include "copy/mirror/mirror.h"
 #include "copy/restore/restore.h"
@@ -376,6 +377,7 @@ static enum copy_result copy_acls(struct mirror *mirror)
     while (result == COPY_OK && deletes && extra.acls.count > 0) {
         uint32_t count = MIN(extra.acls.count, FILTERS_PER_REQUEST);
         extra.acls.count -= count;
+        mirror->has_deleted_acls = true;
         result = delete_acls(&mirror->to, &extra.acls.items[extra.acls.count], count);
     }
     if (result != COPY_OK) return result;
@@ -445,4 +447,28 @@ enum copy_result mirror_copy_access(struct mirror *mirror)
         return COPY_FAILED;
     enum copy_result result = copy_acls(mirror);
     return result == COPY_OK ? copy_quotas(mirror) : result;
+}
+
+enum copy_result mirror_find_denied(struct mirror *mirror)
+{
+    struct backup_state wanted = {0};
+    denied_topics denied;
+    if (mirror->has_deleted_acls) return COPY_OK;
+    backup_foreach (topic, mirror->topics)
+        if (topic->state == MIRROR_NEW && topic->local == NULL)
+            BACKUP_ADD(&mirror->arena, wanted.topics)->target = topic->name;
+    enum copy_result result = denied_topics_find(&mirror->to, &wanted, &denied);
+    if (denied.count > 0 && mirror_copies_access(mirror->job, "acls"))
+        result =
+            mirror_of_source(mirror, capture_readable_acls(&mirror->from, &mirror->arena, &wanted));
+    if (result == COPY_OK) result = denied_topics_explain(&mirror->to, &wanted, &denied);
+    if (result != COPY_OK) return result;
+    backup_foreach (topic, mirror->topics) {
+        const struct denied_topic *found = denied_topics_get(&denied, topic->name);
+        if (found == NULL || found->problem == NULL) continue;
+        topic->state = MIRROR_HIDDEN;
+        topic->source->problem =
+            (const char *)backup_copy(&mirror->arena, view_of_string(found->problem)).data;
+    }
+    return COPY_OK;
 }

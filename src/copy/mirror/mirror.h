@@ -18,7 +18,7 @@ enum mirror_state {
     MIRROR_FOLLOWING,
     MIRROR_NEW,       /* The local topic, or some of its partitions, must be created or adopted. */
     MIRROR_NO_SOURCE, /* The source does not list it, or the command has no source. */
-    MIRROR_HIDDEN,    /* The user may not describe the source's topic, or that has a `problem`. */
+    MIRROR_HIDDEN,    /* The user may not describe it, or the source's topic has a `problem`. */
     MIRROR_PROMOTING,
     MIRROR_DEMOTING,  /* It has diverged, and is to be set aside. */
     MIRROR_RECREATED, /* It mirrors a topic with another id, or of another cluster. */
@@ -92,6 +92,7 @@ struct mirror {
     struct streams streams;  /* Only with a source. */
     struct mirror_groups groups;
     uint32_t extra_acls, extra_quotas; /* The local cluster's own, as last printed. */
+    bool has_deleted_acls;       /* Since the last survey, so a broker may still apply them. */
     struct mirror_report report; /* Without the missing topics. Its id is 0 until it copies. */
     int64_t groups_read_ms; /* Its next `groups_ms`, or 0 if that read cannot be copied whole. */
     uint32_t names_bytes;   /* The room for the names of missing topics. */
@@ -122,6 +123,9 @@ bool mirror_is_of_source(const struct mirror *mirror, const struct mirror_topic 
 
 /* Both continue after a topic that fails. What is created gives COPY_RETRY, for a new survey. */
 MUST_USE enum copy_result mirror_create_topics(struct mirror *mirror);
+
+/* Makes a new topic MIRROR_HIDDEN if the destination's ACLs hide it from this user. */
+MUST_USE enum copy_result mirror_find_denied(struct mirror *mirror);
 MUST_USE enum copy_result mirror_update_configs(struct mirror *mirror);
 
 /* After that: copies that still lack partitions become MIRROR_FOLLOWING with those that they have.

@@ -53,6 +53,7 @@ static enum copy_result read_status(void *context)
     enum copy_result result = mirror_survey(mirror);
     if (result != COPY_OK || mirror->job->options.from == NULL) return result;
     result = mirror_find_empty(mirror);
+    if (result == COPY_OK) result = mirror_find_denied(mirror);
     if (result == COPY_OK) result = mirror_compare(mirror);
     if (result == COPY_OK) take_obstacles(mirror);
     return result == COPY_OK ? read_first_missing(mirror) : result;

@@ -188,6 +188,7 @@ static enum copy_result create_protected_topics(struct mirror *mirror)
     enum copy_result result = mirror_copy_access(mirror);
     backup_foreach (topic, mirror->topics)
         if (result == COPY_FAILED && !mirror_has_copy(topic)) topic->obstacle = CONDITION_NO_ACLS;
+    if (result == COPY_OK) result = mirror_find_denied(mirror);
     if (result != COPY_RETRY) result = combine(result, mirror_create_topics(mirror));
     mirror_follow_existing(mirror);
     return combine(listed, result);

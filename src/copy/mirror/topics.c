@@ -65,6 +65,7 @@ static void forget_survey(struct mirror *mirror)
     mirror->surveyed_ms = copy_wall_ms(mirror->job);
     mirror->synced_ms = 0;
     mirror->promoted_count = 0;
+    mirror->has_deleted_acls = false;
     memset(&mirror->topics, 0, sizeof(mirror->topics));
 }
 

@@ -35,10 +35,9 @@ int restore_execute(struct restore *restore)
 {
     /* Each broker applies the metadata in order, so it has the ACLs of a topic that it knows. */
     static enum copy_result (*const steps[])(void *) = {
-        restore_protect_topics, restore_acls,   restore_create_topics,
-        restore_check_room,     copy_records,   restore_check_followers,
-        restore_compare,        restore_groups, restore_quotas,
-        restore_open_topics};
+        restore_protect_topics, restore_acls,   restore_create_topics,   restore_await_topics,
+        restore_check_room,     copy_records,   restore_check_followers, restore_compare,
+        restore_groups,         restore_quotas, restore_open_topics};
     copy_begin_progress(restore->job, &restore->copier.progress);
     for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
         if (brokers_retry(&restore->brokers, steps[i], restore)) continue;

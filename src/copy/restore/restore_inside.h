@@ -71,3 +71,7 @@ MUST_USE enum copy_result restore_check_followers(void *context);
 
 /* restore_compare.c: adds to `losses` what the cluster has deleted, or is about to. */
 MUST_USE enum copy_result restore_compare(void *context);
+
+/* A step for brokers_retry(): waits until the created topics are visible. Fails if ACLs hide one.
+ */
+MUST_USE enum copy_result restore_await_topics(void *context);

@@ -1,4 +1,5 @@
 /* restore_topics.c - creates the topics of a restore, and at its end opens them to producers. */
+#include "copy/cluster/denied_topics.h"
 #include "copy/restore/restore_inside.h"
 #include "core/restore.h"
 #include "gen/create_topics_request.h"
@@ -113,9 +114,37 @@ static enum copy_result create(struct brokers *brokers,
     return result;
 }
 
+static enum copy_result refuse_denied(struct restore *restore)
+{
+    denied_topics denied;
+    enum copy_result result = denied_topics_find(&restore->brokers, &restore->state, &denied);
+    if (result == COPY_OK)
+        result = denied_topics_explain(&restore->brokers, &restore->state, &denied);
+    if (result != COPY_OK) return result;
+    backup_foreach (topic, denied) {
+        if (topic->problem == NULL) continue;
+        (void)copy_fail(restore->job, "could not restore topic \"%.*s\": %s",
+                        BACKUP_TEXT(topic->name), topic->problem);
+        result = COPY_FAILED;
+    }
+    return result;
+}
+
+enum copy_result restore_await_topics(void *context)
+{
+    struct restore *restore = context;
+    enum copy_result result = refuse_denied(restore);
+    backup_foreach (topic, restore->state.topics)
+        if (result == COPY_OK && talk_find_topic(&restore->brokers.talk, topic->target) == NULL)
+            result = brokers_later(&restore->brokers, "topic \"%.*s\" is not in the metadata yet",
+                                   BACKUP_TEXT(topic->target));
+    return result;
+}
+
 static enum copy_result create_all(struct restore *restore, enum creation creation)
 {
     enum copy_result result = find_existing(restore);
+    if (result == COPY_OK) result = refuse_denied(restore);
     backup_foreach (topic, restore->state.topics)
         if (result == COPY_OK && !topic->exists)
             result = create(&restore->brokers, &restore->arena, topic, creation);

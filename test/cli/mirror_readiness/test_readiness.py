@@ -447,6 +447,71 @@ def test_a_restore_opens_no_topic_that_the_source_denies(unequal, tmp_path):
     assert metadata.index(b"User:alice") < metadata.index(b"dohle.restore.id"), "no broker knows a topic without its ACLs"
 
 
+def add_named_acl(standby, output, topic):
+    command = f"acl add 'User:carol' all topic:{topic}"
+    assert f"`dohle {command}`" in output, output
+    dohle(*shlex.split(command), "-b", standby[1].address)
+    standby.settle()
+
+
+def test_a_restore_names_the_acl_for_a_topic_that_it_has_hidden_from_itself(unequal, tmp_path):
+    prod, standby = unequal
+    address, login = login_of(standby, "carol", tmp_path)
+    prod.grant(acl("alice", "Read Topic plain"))
+    backup(archive := new_archive(), prod[1])
+    assert "hide it from this user" in restore(archive, address, "-F", login, status=1)
+    add_named_acl(standby, restore(archive, address, "-F", login, "--dry-run", status=1), "plain")
+    restore(archive, address, "-F", login)
+    assert contents(standby[1], "plain") == contents(prod[1], "plain")
+
+
+@pytest.mark.parametrize("copy", ["new", "existing"])
+def test_a_mirror_names_the_acl_for_a_hidden_topic(unequal, tmp_path, copy):
+    prod, standby = unequal
+    address, login = login_of(standby, "carol", tmp_path)
+    clusters = (prod[1], address, "-F", login)
+    prod.grant(acl("alice", "Read Topic plain"))
+    if copy == "existing":
+        mirror("run", prod[1], standby[1], "--once")
+        standby.settle()
+    output = mirror("run", *clusters, "--once", status=1)
+    assert contents(standby[1], "orders") == contents(prod[1], "orders")
+    assert "all topic:plain" in mirror("status", *clusters, status=1)
+    assert '"plain" is not mirrored' in alone("status", address, "-F", login, status=1)
+    assert "all topic:plain" in mirror("promote", *clusters, "--yes", status=1)
+    add_named_acl(standby, output, "plain")
+    mirror("run", *clusters, "--once")
+    assert "ready for a failover" in mirror("status", *clusters)
+    assert contents(standby[1], "plain") == contents(prod[1], "plain")
+
+
+@pytest.mark.parametrize("command", ["restore", "mirror", "delete-extra"])
+def test_a_topic_that_the_copied_acls_reveal_is_not_refused(unequal, tmp_path, command):
+    prod, standby = unequal
+    address, login = login_of(standby, "carol", tmp_path)
+    standby.grant(acl("bob", "Read Topic orders"))
+    assert "pending" in mirror("status", prod[1], address, "-F", login)
+    if command == "restore":
+        backup(archive := new_archive(), prod[1])
+        restore(archive, address, "-F", login)
+    elif command == "mirror":
+        mirror("run", prod[1], address, "-F", login, "--once")
+    else:
+        standby.grant(acl("carol", "Describe Topic orders", deny=True))
+        mirror("run", prod[1], address, "-F", login, "--once", "--delete-extra", "acls")
+    assert contents(standby[1], "orders") == contents(prod[1], "orders")
+
+
+def test_a_visible_topic_without_all_permissions_names_the_acl(unequal, tmp_path):
+    prod, standby = unequal
+    address, login = login_of(standby, "carol", tmp_path)
+    prod.grant(acl("carol", "Read Topic plain"))
+    backup(archive := new_archive(), prod[1])
+    output = restore(archive, address, "-F", login, status=1)
+    add_named_acl(standby, output.replace("User:NAME", "'User:carol'").replace(":TOPIC", ":plain"), "plain")
+    restore(archive, address, "-F", login)
+
+
 def test_a_copy_with_extra_partitions_is_not_ready(prod, standby):
     def grow(node, count):
         dohle("topic", "alter", "orders", "--partitions", count, "-b", node.address)
