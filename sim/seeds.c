@@ -92,6 +92,21 @@ static void seed_compute(const struct run_options *options, bool twice, struct r
                        "the same seed gave another trace the second time");
 }
 
+static void count_second(int number)
+{
+    static volatile sig_atomic_t seconds;
+    if (++seconds == SEEDS_ALARM_S - 1) (void)signal(number, SIG_DFL);
+    alarm(1);
+}
+
+/* SIGALRM ends the process after SEEDS_ALARM_S. A suspension counts as one second at most. */
+static void start_time_limit(void)
+{
+    const struct sigaction action = {.sa_handler = count_second, .sa_flags = SA_RESTART};
+    if (sigaction(SIGALRM, &action, NULL) != 0) abort();
+    alarm(1);
+}
+
 /* Start the seed in a child; its result comes through a pipe. */
 static void seed_start(struct seed *seed, bool twice)
 {
@@ -102,7 +117,7 @@ static void seed_start(struct seed *seed, bool twice)
     if (seed->child < 0) abort();
     if (seed->child == 0) {
         close(ends[0]);
-        alarm(SEEDS_ALARM_S);
+        start_time_limit();
         seed_compute(&seed->options, twice, &seed->result);
         fflush(stdout);
         const ssize_t size = sizeof(seed->result);
