@@ -312,6 +312,22 @@ static bool may_lose_disks(struct phase *phase)
     return true;
 }
 
+/* A paused broker can be fenced before the formatted one, which may then be the last member of an
+ * ISR. Calls the operator for such partitions, and returns whether none is left. */
+static bool recover_offline_partitions(struct phase *phase)
+{
+    struct world *world = phase->world;
+    for (uint32_t i = 0; i < world->partition_count; i++) {
+        const struct world_partition *partition = &world->partitions[i];
+        if (partition->leader < 0 && partition->elr == 1U << phase->server->id &&
+            !partition->may_lose) {
+            actor_operator_call(world);
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Each new controller begins the sessions again, so the registration outlasts the elections. */
 static void format_voter_again(struct phase *phase)
 {
@@ -343,6 +359,7 @@ static void format_voter_again(struct phase *phase)
         (void)run_until(phase, has_other_controller, FENCING_US);
     }
     require_fenced(phase, server, phase->epoch);
+    if (phase->paused_id != 0) (void)run_until(phase, recover_offline_partitions, PROGRESS_US);
     require_progress(phase);
 }
 

@@ -430,6 +430,58 @@ static void a_truncation_of_acknowledged_records_is_no_loss(void **state)
     try_with_three_voters(crash_after_truncation);
 }
 
+/* Nodes 3 to 5 are the brokers, and the quorum can spare two of them. One producer writes. */
+static struct world *five_voters_with_three_brokers(void)
+{
+    for (uint64_t seed = 1;; seed++) {
+        assert_true(seed <= 40);
+        struct world *world =
+            world_new(&(struct run_options){.seed = seed,
+                                            .voters = 5,
+                                            .with = "dynamic-quorum",
+                                            .without = "voter-removal,log-dirs,reassignments",
+                                            .no_clients = true});
+        if (world->first_broker == 2 && world->replication_factor == 3) {
+            world->history.topic_count = 1;
+            world->history.topics[WORLD_DATA_TOPIC] =
+                (struct history_topic){.name = HISTORY_TOPIC_PREFIX, .partitions = 1};
+            actor_admin_add(world);
+            actor_producer_add(world, ACTOR_ACKS_ALL);
+            return world;
+        }
+        world_free(world);
+    }
+}
+
+/* The brokers fail in turn, and the last one loses its disk. Only node 4 then has every record. */
+static void an_operator_elects_a_leader_after_the_only_eligible_replica_was_formatted(void **state)
+{
+    struct world *world = five_voters_with_three_brokers();
+    run_for(world, 3000);
+    const struct world_partition *partition =
+        container_of(inspect_ledger(world, 0), struct world_partition, ledger);
+    world->closing = true;
+    for (uint32_t i = 2; i < 5; i++) {
+        servers_crash(world, &world->servers[i], SIM_CRASH_KILL);
+        run_for(world, 5000);
+        world->storm = false;
+        run_for(world, 2000);
+    }
+    servers_start(world, &world->servers[2]);
+    servers_start(world, &world->servers[3]);
+    run_for(world, 5000);
+    sim_node_wipe(world->servers[4].base.machine);
+    world->servers[4].wipes++;
+    world->closing = false;
+    run_for(world, 5000);
+    assert_int_equal(partition->leader, IMAGE_NO_LEADER);
+    assert_int_equal(partition->elr, 1U << 5);
+    assert_true(partition->replicas[2].end < partition->ledger.end);
+    converge(world);
+    assert_true(world->counts[COUNT_OPERATOR_ELECTIONS] > 0);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -444,6 +496,7 @@ int main(void)
         cmocka_unit_test(an_uncommitted_voter_change_is_not_published_after_a_restart),
         cmocka_unit_test(a_node_becomes_the_sole_voter_while_it_registers),
         cmocka_unit_test(a_client_repeats_create_topics_after_a_stale_response),
+        cmocka_unit_test(an_operator_elects_a_leader_after_the_only_eligible_replica_was_formatted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
