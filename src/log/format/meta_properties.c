@@ -23,6 +23,9 @@
 #define META_NAME      "meta.properties"
 #define META_BYTES_MAX (64u * 1024u)
 
+/* With its line break. */
+#define DIRECTORY_ID_LINE_BYTES (sizeof("directory.id=") + UUID_BASE64_BYTES)
+
 void log_uuid_print(struct uuid uuid, char out[23])
 {
     uuid_to_base64(uuid, out);
@@ -51,7 +54,8 @@ static bool meta_integer(struct view text, int32_t *out)
     return true;
 }
 
-static bool meta_set(struct log_meta *meta, struct view key, struct view value, bool *is_other)
+/* Sets `*may_hide_id` if a damaged key or line break may have put the directory id in this line. */
+static bool meta_set(struct log_meta *meta, struct view key, struct view value, bool *may_hide_id)
 {
     while (value.size > 0 && meta_is_space(value.data[value.size - 1]))
         value.size--;
@@ -64,7 +68,7 @@ static bool meta_set(struct log_meta *meta, struct view key, struct view value, 
         memcpy(meta->cluster_id, value.data, value.size);
         meta->cluster_id[value.size] = '\0';
     }
-    *is_other |= !view_is(key, "cluster.id");
+    *may_hide_id |= !view_is(key, "cluster.id") || value.size > DIRECTORY_ID_LINE_BYTES;
     return true; /* Ignore other keys. */
 }
 
@@ -78,16 +82,15 @@ static int meta_parse(struct mem *mem, struct view text, struct log_meta *out)
     arena_init(&arena, mem, 0);
     enum properties_result result = properties_parse(&properties, text, &arena, &line);
     bool good = result == PROPERTIES_OK;
-    bool has_other_key = false;
+    bool may_hide_id = false;
     for (uint32_t i = 0; i < properties.count; i++)
-        good &= meta_set(out, properties.items[i].name, properties.items[i].value, &has_other_key);
+        good &= meta_set(out, properties.items[i].name, properties.items[i].value, &may_hide_id);
     arena_free(&arena);
     if (result == PROPERTIES_E_NO_MEMORY) return -ENOMEM;
     bool version_0 = out->version == 0;
     bool version_1 = out->version == 1 && out->node_id >= 0 && out->cluster_id[0] != '\0';
-    /* A damaged key or line break must not make the node invent a new directory id. */
-    if (uuid_is_zero(out->directory_id))
-        version_1 &= !has_other_key && strstr(out->cluster_id, "directory.id=") == NULL;
+    /* Damage must not make the node invent a new directory id. */
+    if (may_hide_id && uuid_is_zero(out->directory_id)) return LOG_META_INVALID;
     return good && (version_0 || version_1) ? LOG_META_OK : LOG_META_INVALID;
 }
 
