@@ -244,6 +244,36 @@ static enum batch_walk_step search(struct batch_walk *walk)
     return BATCH_WALK_SEARCH;
 }
 
+/* Whether a gap precedes the batch just read, and no known offset limits that gap. */
+static inline bool follows_unbounded_gap(const struct batch_walk *walk)
+{
+    const struct batch_header *header = &walk->scan->header;
+    return header->base_offset != walk->next && header->magic >= 2 && !walk->headers_only &&
+           walk->end == INT64_MAX && batch_last_offset(header) >= walk->flushed_end;
+}
+
+/* Such a gap is damage if the next intact batch, however far away, leaves no room for it. The scan
+ * returns to the batch just read. */
+static enum verdict confirm_unbounded_gap(const struct batch_walk *walk)
+{
+    struct scan *scan = walk->scan;
+    struct batch_header batch = scan->header;
+    uint32_t batch_end = (uint32_t)scan->at;
+    struct batch_walk ahead = {.scan = scan,
+                               .base = walk->base,
+                               .end = walk->end,
+                               .sparse = true,
+                               .size_bytes = walk->size_bytes,
+                               .at_bytes = batch_end,
+                               .next = walk->next + batch.last_offset_delta + 1,
+                               .state = BATCH_WALK_SEARCHING};
+    while (ahead.state == BATCH_WALK_SEARCHING)
+        if (search(&ahead) == BATCH_WALK_FAILED) return UNDECIDED;
+    scan->header = batch;
+    scan->at = batch_end;
+    return ahead.next > batch_last_offset(&batch) ? INTACT : INVALID;
+}
+
 enum batch_walk_step batch_walk_next(struct batch_walk *walk)
 {
     assert(walk->at_bytes <= walk->size_bytes);
@@ -251,6 +281,7 @@ enum batch_walk_step batch_walk_next(struct batch_walk *walk)
     if (walk->at_bytes == walk->size_bytes) return BATCH_WALK_END;
     walk->damage.unreadable = false;
     enum verdict verdict = examine(walk, walk->at_bytes);
+    if (verdict == INTACT && follows_unbounded_gap(walk)) verdict = confirm_unbounded_gap(walk);
     if (verdict == UNDECIDED) return BATCH_WALK_FAILED;
     if (verdict == INVALID) return begin_search(walk);
     walk->at_bytes = (uint32_t)walk->scan->at;

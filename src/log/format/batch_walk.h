@@ -4,7 +4,8 @@
  *
  * A batch is intact if its CRC matches and its offsets fit between those of its neighbours. After
  * invalid or unreadable bytes, the walk searches for the next intact batch. Each step reads about
- * one batch or one page, so a caller can work in slices. For jobs: the calls block. */
+ * one batch or one page, so a caller can work in slices. Only if `end` is not known, a step over a
+ * gap reads on to the next intact batch. For jobs: the calls block. */
 #pragma once
 
 #include "log/format/scan.h"

@@ -17,13 +17,14 @@ struct sample {
     struct io_file *file;
     bool sparse;
     bool active; /* No segment follows. */
+    int64_t flushed_end;
     uint8_t bytes[BYTES_MAX];
     uint32_t at_bytes[BATCHES + 1];
 };
 
 static void sample_make(struct sample *sample, struct rig *rig, uint32_t value_bytes)
 {
-    *sample = (struct sample){.rig = rig, .io = rig->io};
+    *sample = (struct sample){.rig = rig, .io = rig->io, .flushed_end = BASE + BATCHES * RECORDS};
     for (uint32_t i = 0; i < BATCHES; i++) {
         struct buf *buf =
             rig_batch(rig, &(struct rig_batch){.count = RECORDS, .value_bytes = value_bytes + i});
@@ -52,7 +53,7 @@ static uint32_t walk_file(const struct sample *sample)
                               .base = BASE,
                               .next = BASE,
                               .end = sample->active ? INT64_MAX : BASE + BATCHES * RECORDS,
-                              .flushed_end = BASE + BATCHES * RECORDS,
+                              .flushed_end = sample->flushed_end,
                               .sparse = sample->sparse,
                               .size_bytes = size_bytes};
     uint32_t intact = 0;
@@ -253,6 +254,54 @@ static void a_corrupt_batch_does_not_confirm_a_gap_around_the_recovery_point(voi
     io_disk_close(sample.io, sample.file);
 }
 
+static void a_batch_after_the_damage_refutes_a_gap_above_the_recovery_point(void **state)
+{
+    static struct sample sample;
+    sample_make(&sample, *state, 5);
+    sample.active = true;
+    sample.flushed_end = 0;
+    flip_base_offset(&sample, 2, 15);
+    for (uint32_t wrong_bits = 1; wrong_bits <= 2; wrong_bits++) {
+        flip_base_offset(&sample, 1, 12 + wrong_bits);
+        for (uint32_t bit = BATCH_AT_LENGTH * 8; bit < BATCH_HEADER_BYTES * 8; bit++) {
+            if (bit / 8 >= BATCH_AT_LEADER_EPOCH && bit / 8 < BATCH_AT_MAGIC) continue;
+            uint8_t *byte = sample.bytes + sample.at_bytes[2] + bit / 8;
+            *byte ^= (uint8_t)(1U << bit % 8);
+            sample.sparse = false;
+            assert_int_equal(intact_batches(&sample, sample.bytes), ALL_BUT(6U));
+            sample.sparse = true;
+            assert_int_equal(intact_batches(&sample, sample.bytes), ALL_BUT(6U));
+            *byte ^= (uint8_t)(1U << bit % 8);
+        }
+    }
+    io_disk_close(sample.io, sample.file);
+}
+
+static void real_gaps_before_a_torn_write_are_no_damage(void **state)
+{
+    static struct sample sample;
+    sample_make(&sample, *state, 5);
+    for (uint32_t i = 0; i < BATCHES; i++)
+        flip_base_offset(&sample, i, 10 + i);
+    uint32_t whole_bytes = sample.at_bytes[BATCHES];
+    assert_int_equal(io_disk_write(sample.io, sample.file, sample.bytes, whole_bytes, 0),
+                     whole_bytes);
+    struct scan scan;
+    scan_begin(&scan, sample.io, &sample.rig->mem, BYTES_MAX);
+    scan.file = sample.file;
+    for (uint32_t size_bytes = 0; size_bytes <= whole_bytes; size_bytes++) {
+        struct batch_walk walk = {
+            .scan = &scan, .base = BASE, .next = BASE, .end = INT64_MAX, .size_bytes = size_bytes};
+        for (uint32_t i = 0; i < BATCHES && sample.at_bytes[i + 1] <= size_bytes; i++) {
+            assert_int_equal(batch_walk_next(&walk), BATCH_WALK_BATCH);
+            assert_int_equal(scan.header.base_offset, load_be64(sample.bytes + sample.at_bytes[i]));
+            assert_int_equal(scan.at, sample.at_bytes[i + 1]);
+        }
+    }
+    scan_end(&scan);
+    io_disk_close(sample.io, sample.file);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -273,6 +322,10 @@ int main(void)
                                         rig_close),
         cmocka_unit_test_setup_teardown(
             a_corrupt_batch_does_not_confirm_a_gap_around_the_recovery_point, rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(
+            a_batch_after_the_damage_refutes_a_gap_above_the_recovery_point, rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(real_gaps_before_a_torn_write_are_no_damage, rig_open,
+                                        rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
