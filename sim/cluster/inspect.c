@@ -62,6 +62,19 @@ static bool replaces_deleted_damage(const struct world *world,
            batch_crc_valid(header, batch);
 }
 
+/* For the same reason it copies a deleted batch's flipped leader epoch, which is then no flaw that
+ * the simulator could hide or undo. */
+static int32_t epoch_to_compare(const struct world *world,
+                                const struct server *server,
+                                const struct world_partition *partition,
+                                const struct batch_header *header)
+{
+    bool may_be_flipped = world->features[FEATURE_ROT_HEADERS] && bit_rot_affects(world, server) &&
+                          is_deleted_damage(world, partition, batch_last_offset(header) + 1);
+    return may_be_flipped ? replica_files_unflipped_epoch(&partition->ledger, header)
+                          : header->leader_epoch;
+}
+
 /* The position of the first intact batch that reaches `offset`, or else 0. */
 static uint32_t search_batch(struct view segment, int64_t offset)
 {
@@ -100,6 +113,7 @@ static void verify_segment(struct world *world,
         if (header.base_offset > replica->verified && !ledger->compacted &&
             !is_deleted_damage(world, partition, header.base_offset))
             return;
+        header.leader_epoch = epoch_to_compare(world, server, partition, &header);
         if ((world->bit_rot == NULL || !replica_files_is_placeholder(&header, batch)) &&
             !replaces_deleted_damage(world, partition, &header, batch))
             ledger_batch(ledger, server->name, &header, batch);

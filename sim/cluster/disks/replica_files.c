@@ -54,6 +54,18 @@ bool replica_files_is_placeholder(const struct batch_header *header, struct view
     return log_heal_is_filler(header) && !batch_crc_valid(header, batch);
 }
 
+int32_t replica_files_unflipped_epoch(const struct ledger *ledger,
+                                      const struct batch_header *header)
+{
+    for (uint32_t i = 0; i < ledger->count; i++) {
+        const struct ledger_entry *entry = &ledger->entries[i];
+        if (entry->base_offset == header->base_offset && entry->crc == header->crc &&
+            __builtin_popcount((uint32_t)(entry->leader_epoch ^ header->leader_epoch)) == 1)
+            return entry->leader_epoch;
+    }
+    return header->leader_epoch;
+}
+
 static bool is_future(const char *path)
 {
     return strstr(path, "-future/") != NULL;

@@ -45,6 +45,10 @@ bool replica_files_have_flaw(const struct replica_files *files, struct offset_ra
 /* Whether a batch marks offsets that a partial healing has left damaged. It has a wrong CRC. */
 bool replica_files_is_placeholder(const struct batch_header *header, struct view batch);
 
+/* The committed leader epoch of a batch that differs from it by one bit; otherwise its own. */
+int32_t replica_files_unflipped_epoch(const struct ledger *ledger,
+                                      const struct batch_header *header);
+
 /* The partition that a file belongs to, or NULL. A directory that is set aside or being deleted
  * belongs to none. */
 const struct world_partition *replica_files_owner(const struct world *world,

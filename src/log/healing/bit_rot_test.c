@@ -582,6 +582,35 @@ static void damage_does_not_hide_a_transaction_whose_marker_is_not_committed(voi
     assert_int_equal(log_last_stable(log), 3);
 }
 
+static void a_wrong_epoch_of_a_deleted_batch_is_healed_if_the_batch_reappears(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    append(rig, log);
+    uint32_t second_bytes = log_active(log)->size_bytes;
+    for (int i = 0; i < 3; i++)
+        append(rig, log);
+    int32_t epoch = log_epoch_latest(log);
+    assert_int_equal(log_delete_records(log, 3), LOG_OK);
+    roll(rig, log);
+    flip(rig, 0, second_bytes + BATCH_AT_LEADER_EPOCH + 1, 0x02);
+    log_suspect(log, 3);
+    await_checks(rig, log);
+    assert_null(log_damaged_range(log, 0));
+    rig_crash(rig);
+    forget_recovery_point(rig);
+    assert_int_equal(disk_unlink_if_there(rig->io, disk_join(rig->dir, CHECKPOINT_START).text), 0);
+
+    rig_start(rig);
+    log = rig_log(rig);
+    assert_int_equal(log_start(log), 0);
+    assert_int_equal(log_epoch_latest(log), epoch);
+    assert_false(epochs_fit(rig, log));
+    await_checks(rig, log);
+    heal(rig, log, log_damaged_range(log, 0));
+    assert_true(epochs_fit(rig, log));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -635,6 +664,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             a_transaction_index_with_two_flipped_bits_and_no_snapshot_is_rebuilt, rig_open,
             rig_close),
+        cmocka_unit_test_setup_teardown(
+            a_wrong_epoch_of_a_deleted_batch_is_healed_if_the_batch_reappears, rig_open, rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
