@@ -9,6 +9,7 @@
 #include "broker/broker.h"
 #include "broker/raft/raft.h"
 #include "broker/replica/replica.h"
+#include "broker/tier/tier_identity.h"
 #include "gen/remove_raft_voter_request.h"
 #include "io/sim/sim_files.h"
 #include "sim/clients/actor.h"
@@ -482,6 +483,55 @@ static void an_operator_elects_a_leader_after_the_only_eligible_replica_was_form
     world_free(world);
 }
 
+/* A tiered topic exists before the last broker registers. Another broker's request to create
+ * __remote_log_metadata, sent while there were too few brokers, arrives after that registration. */
+static void register_last_broker_during_creation(struct world *world)
+{
+    struct server *controller = &world->servers[0];
+    struct server *last = &world->servers[world->server_count - 1];
+    world->tiered.options.metadata_replication = (int32_t)world->server_count - 1;
+    world->replication_factor = 1;
+    world->history.topic_count = 1;
+    world->history.topics[WORLD_DATA_TOPIC] =
+        (struct history_topic){.name = HISTORY_TOPIC_PREFIX, .partitions = 1};
+    last->absent_us = last->start_us = INT64_MAX;
+    actor_admin_add(world);
+    run_for(world, 3000);
+    world->storm = false;
+    assert_null(last->base.node);
+    const struct node *stale = world->servers[2].base.node->peers[0];
+    assert_true(stale->tier->topic_wanted);
+    sim_link(controller->base.machine, world->servers[2].base.machine, false);
+    sim_link(controller->base.machine, world->servers[1].base.machine, false);
+    servers_start(world, last);
+    run_for(world, 1200);
+    assert_non_null(image_broker(controller->base.node->peers[0]->image, last->id));
+    assert_null(image_topic(controller->base.node->peers[0]->image, VIEW(REMOTE_METADATA_TOPIC)));
+    sim_link(controller->base.machine, world->servers[2].base.machine, true);
+    sim_link(controller->base.machine, world->servers[1].base.machine, true);
+    run_for(world, 5000);
+    assert_true(tier_identity_accepted_proposal(stale->tier) != 0);
+}
+
+static void a_late_registration_does_not_skip_the_choice_of_the_store(void **state)
+{
+    uint32_t reached = 0;
+    for (uint64_t seed = 1; reached < 3; seed++) {
+        assert_true(seed <= 40);
+        struct world *world =
+            world_new(&(struct run_options){.seed = seed,
+                                            .voters = 1,
+                                            .with = "tiered-storage",
+                                            .without = "store-faults,reassignments",
+                                            .no_clients = true});
+        if (world->first_broker == 1 && !world->network_stalls) {
+            register_last_broker_during_creation(world);
+            reached++;
+        }
+        world_free(world);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -497,6 +547,7 @@ int main(void)
         cmocka_unit_test(a_node_becomes_the_sole_voter_while_it_registers),
         cmocka_unit_test(a_client_repeats_create_topics_after_a_stale_response),
         cmocka_unit_test(an_operator_elects_a_leader_after_the_only_eligible_replica_was_formatted),
+        cmocka_unit_test(a_late_registration_does_not_skip_the_choice_of_the_store),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -167,6 +167,17 @@ static void creation_of_registry_topic(struct creation *creation)
     creation_set_config(creation, VIEW("unclean.leader.election.enable"), VIEW("false"));
 }
 
+/* Tiered storage proposes a store only once it sees enough brokers. Until then, the request only
+ * gets the error to log: the controller may already know more brokers, and must not create the
+ * topic without the proposal. */
+static void creation_of_remote_metadata_topic(struct creation *creation)
+{
+    const struct node *node = creation->node;
+    int32_t brokers = (int32_t)image_count(node->image, IMAGE_BROKER);
+    creation->in.validate_only = node->tier != NULL && brokers < creation->topic.replication_factor;
+    creation->call.use_reserve = true; /* Tiering is a way to empty a full disk. */
+}
+
 static void creation_start(void *shard, struct letter *letter)
 {
     struct creation *creation = container_of(letter, struct creation, letter);
@@ -178,8 +189,7 @@ static void creation_start(void *shard, struct letter *letter)
     if (node->process->registry != NULL &&
         view_equal(name, broker_setting(node, VIEW("dohle.registry.topic"))))
         creation_of_registry_topic(creation);
-    /* Tiering is a way to empty a full disk. */
-    if (view_is(name, "__remote_log_metadata")) creation->call.use_reserve = true;
+    if (view_is(name, "__remote_log_metadata")) creation_of_remote_metadata_topic(creation);
     if (creation->arena.failed || image_topic(node->image, name) != NULL ||
         creation_under_way(node, name, &count) || count >= CREATING_MAX) {
         creation_free(creation);
