@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "core/replication/repair_plan.h"
+#include "core/tier/remote_record.h"
 #include "io/sim/sim_files.h"
 #include "io/sim/sim_object.h"
 #include "record/batch_build.h"
@@ -150,6 +151,51 @@ static void a_mount_point_counts_only_in_place_of_an_unused_store(void **state)
     expect(rig, "is not served");
 }
 
+static void put_remote_record(struct rig *rig,
+                              struct server *server,
+                              const struct remote_record *record)
+{
+    struct arena arena;
+    struct sink sink;
+    struct batch_build build;
+    struct sim_entry file = {.path = "/data/" REMOTE_METADATA_TOPIC "-0/00000000000000000000.log"};
+    arena_init(&arena, io_mem(rig->io), 0);
+    sink_init(&sink, io_mem(rig->io), 4096);
+    batch_build_begin(&build, NULL, &sink, &batch_build_plain);
+    batch_build_add(&build, &(struct record_input){.key = VIEW_NULL,
+                                                   .value = remote_record_encode(record, &arena)});
+    assert_int_equal(batch_build_finish(&build, -1, &file.content), RECORD_OK);
+    put_directory(server, "/data");
+    put_directory(server, "/data/" REMOTE_METADATA_TOPIC "-0");
+    sim_files_put(server->base.machine, &file);
+    sink_free(&sink);
+    arena_free(&arena);
+}
+
+static void a_store_with_only_an_unfinished_copy_is_unused(void **state)
+{
+    struct rig *rig = *state;
+    struct tier_format *format = &rig->world->tiered.options.format;
+    *format = (struct tier_format){.layout = TIER_LAYOUT_AIVEN, .prefix = ""};
+    struct remote_epoch epoch = {0};
+    struct remote_record record = {.partition.topic = VIEW("topic")};
+    record.segment = (struct remote_segment){.id = {{1}},
+                                             .state = REMOTE_COPY_STARTED,
+                                             .custom_metadata = VIEW_NULL,
+                                             .epochs = &epoch,
+                                             .epoch_count = 1,
+                                             .offset_end = 1};
+    char key[IO_OBJECT_KEY_BYTES];
+    tier_format_key(format, &record.partition, &record.segment, TIER_OBJECT_LOG, key);
+    sim_object_write(rig->world->sim, key, rig->batch);
+    assert_false(tiered_store_is_unused(rig->world));
+    put_remote_record(rig, rig->first, &record);
+    assert_true(tiered_store_is_unused(rig->world));
+    record.segment.state = REMOTE_COPY_FINISHED;
+    put_remote_record(rig, rig->second, &record);
+    assert_false(tiered_store_is_unused(rig->world));
+}
+
 static void a_stray_copy_is_kept_but_not_served(void **state)
 {
     struct rig *rig = *state;
@@ -205,6 +251,7 @@ int main(void)
         TEST(each_destructive_call_is_found),
         TEST(a_copy_elsewhere_counts_until_it_is_the_last),
         TEST(a_mount_point_counts_only_in_place_of_an_unused_store),
+        TEST(a_store_with_only_an_unfinished_copy_is_unused),
         TEST(a_stray_copy_is_kept_but_not_served),
         TEST(deleted_records_may_be_unlinked_but_not_overwritten),
         TEST(an_operator_excuses_only_the_last_copy),

@@ -5,9 +5,12 @@
 #include <stdio.h>
 
 #include "broker/tier/tier_inside.h"
+#include "core/tier/remote_record.h"
+#include "io/sim/sim_files.h"
 #include "io/sim/sim_object.h"
 #include "log/log_remote.h"
 #include "sim/cluster/world.h"
+#include "sys/memory.h"
 #include "tier/marker.h"
 
 #define CHANCE_STREAM 33
@@ -132,10 +135,58 @@ void tiered_tick(struct world *world)
 
 /* ---- the store's contents -------------------------------------------------------------------- */
 
+struct state_search {
+    struct uuid segment_id;
+    struct arena arena;
+    bool recorded[REMOTE_DELETE_FINISHED + 1]; /* By state. */
+};
+
+static void find_recorded_states(void *context, const struct sim_entry *entry)
+{
+    struct state_search *search = context;
+    if (strstr(entry->path, REMOTE_METADATA_TOPIC) == NULL || strstr(entry->path, ".log") == NULL)
+        return;
+    struct batch_scan scan = batch_scan_of(entry->content);
+    struct batch_header header;
+    struct view batch;
+    while (batch_next(&scan, &header, &batch) && batch_crc_valid(&header, batch)) {
+        struct record_iter iter;
+        struct record record;
+        struct remote_record remote;
+        record_iter_begin(&iter, NULL, &header, batch);
+        while (record_next(&iter, &record))
+            if (remote_record_decode(record.value, &search->arena, &remote) &&
+                uuid_equal(remote.segment.id, search->segment_id))
+                search->recorded[remote.segment.state] = true;
+    }
+}
+
+/* Whether the brokers' disks record the start of this object's copy, but not its end. A broker that
+ * misses such an object cannot tell that it was ever written, so it identifies no store. */
+static bool is_unfinished_copy(struct world *world, const char *key)
+{
+    const struct tier_format *format = &world->tiered.options.format;
+    struct tier_parsed_key parsed;
+    if (format->prefix == NULL || !tier_format_parse_key(format, key, &parsed)) return false;
+    struct mem mem;
+    struct state_search search = {.segment_id = parsed.segment_id};
+    memory_init(&mem, 0);
+    arena_init(&search.arena, &mem, 0);
+    for (uint32_t i = world->first_broker; i < world->server_count; i++)
+        for (uint32_t k = 0; k < world->servers[i].base.shape.log_dir_count; k++)
+            sim_files_walk(world->servers[i].base.machine, cluster_log_dirs[k],
+                           find_recorded_states, &search);
+    arena_free(&search.arena);
+    return search.recorded[REMOTE_COPY_STARTED] && !search.recorded[REMOTE_COPY_FINISHED];
+}
+
 bool tiered_store_is_unused(struct world *world)
 {
-    for (uint32_t i = 0; i < sim_object_count(world->sim); i++)
-        if (strstr(sim_object_key(world->sim, i), TIER_PROPOSAL_NAME) == NULL) return false;
+    for (uint32_t i = 0; i < sim_object_count(world->sim); i++) {
+        const char *key = sim_object_key(world->sim, i);
+        if (strstr(key, TIER_PROPOSAL_NAME) == NULL && !is_unfinished_copy(world, key))
+            return false;
+    }
     return true;
 }
 

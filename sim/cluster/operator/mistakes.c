@@ -456,7 +456,7 @@ static void copy_object(void *context, const char *key, struct view bytes)
     sim_object_write(world->sim, key, bytes);
 }
 
-/* If the cluster has never written to the real store, the mount point may have become its store.
+/* While the real store is unused, the mount point may have become the cluster's store.
  * The operator then copies all objects, as the manual says. */
 static void leave_store_unmounted(struct world *world)
 {
