@@ -68,8 +68,7 @@ struct process {
     _Atomic bool handed_over;    /* It has ended: the shards' threads return. */
     _Atomic int error;           /* Negative errno once the node has failed. */
 
-    /* On the first shard: token renewals that the console has yet to store. They extend DRAINING.
-     */
+    /* First shard: token renewals that the console has yet to store. A shutdown waits for them. */
     uint32_t console_renewals;
 };
 
