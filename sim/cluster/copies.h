@@ -8,9 +8,9 @@
  * | served     | A segment of its partition's directory, a journal's entries, or the store     |
  * | kept       | One of those, or any other file of a log directory, such as a `-stray` one    |
  *
- * The first store that a cluster writes to becomes its own. So while the real store is empty,
- * without even the cluster's marker, a mount point that a broker uses in its place counts as the
- * store. A remote segment with a damaged object is not served.
+ * The first store that gets the marker or a finished copy becomes the cluster's own. So while the
+ * real store has neither, a mount point that a broker uses in its place counts as the store.
+ * A remote segment with a damaged object is not served.
  *
  * - After each unlink, truncation, overwrite, rename over a file and object deletion, every batch
  *   that the call has destroyed is still kept, unless somebody has asked to delete it or it has

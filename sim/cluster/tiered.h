@@ -49,5 +49,5 @@ void tiered_verify(struct world *world,
 /* For world_await(): whether the leaders have nothing left to copy or delete. */
 bool tiered_settled(struct world *world, bool required);
 
-/* Whether the store has no objects except proposals (tier/marker.h). */
+/* Whether the store has no objects except proposals (tier/marker.h) and unfinished copies. */
 bool tiered_store_is_unused(struct world *world);
