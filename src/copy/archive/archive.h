@@ -6,8 +6,8 @@
 #include "copy/archive/store.h"
 #include "copy/copier.h"
 
-#define ARCHIVE_ID_TIME_BITS 42 /* A writer's id begins with the time at which its backup began.   \
-                                 */
+/* A writer's id begins with the time at which its backup began. */
+#define ARCHIVE_ID_TIME_BITS 42
 
 /* A manifest that no simultaneous backup has superseded. */
 struct archive_entry {
