@@ -252,8 +252,17 @@ static inline bool follows_unbounded_gap(const struct batch_walk *walk)
            walk->end == INT64_MAX && batch_last_offset(header) >= walk->flushed_end;
 }
 
-/* Such a gap is damage if the next intact batch, however far away, leaves no room for it. The scan
- * returns to the batch just read. */
+/* No intact batch follows the one just read. Whether its gap hides that a batch ends at `end`. */
+static bool hides_batch_end(const struct batch_walk *walk, int64_t end)
+{
+    const struct batch_header *header = &walk->scan->header;
+    if (end <= walk->next || end > batch_last_offset(header)) return false;
+    return walk->scan->at < walk->size_bytes ||
+           (may_be_displaced(walk) && end - walk->next - 1 == header->last_offset_delta);
+}
+
+/* An unbounded gap is damage if the next intact batch, however far away, leaves no room for it.
+ * Without such a batch, the checkpoints decide. The scan returns to the batch just read. */
 static enum verdict confirm_unbounded_gap(const struct batch_walk *walk)
 {
     struct scan *scan = walk->scan;
@@ -271,6 +280,9 @@ static enum verdict confirm_unbounded_gap(const struct batch_walk *walk)
         if (search(&ahead) == BATCH_WALK_FAILED) return UNDECIDED;
     scan->header = batch;
     scan->at = batch_end;
+    if (ahead.next == INT64_MAX &&
+        (hides_batch_end(walk, walk->flushed_end) || hides_batch_end(walk, walk->committed_end)))
+        return INVALID;
     return ahead.next > batch_last_offset(&batch) ? INTACT : INVALID;
 }
 

@@ -8,6 +8,7 @@
 
 #include "log/format/batch_walk.h"
 #include "log/format/bit_flip.h"
+#include "log/format/invalid_tail.h"
 #include "log/partition/replay.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"
@@ -53,6 +54,7 @@ static struct batch_walk walk_of(struct load *load,
         .dense = load->policy.kind == LOG_KIND_METADATA && depth == CHECKSUMS,
         .headers_only = depth == HEADERS,
         .flushed_end = log_plan_flushed_end(&load->seen),
+        .committed_end = log_plan_committed_end(&load->seen),
         .size_bytes = segment->size_bytes,
         .next = segment->base,
     };
@@ -197,6 +199,17 @@ static int recover_batch(struct load *load, struct segment *segment, const struc
     return load_feed_producers(load, &segment->txns);
 }
 
+static int stop_at(struct load *load, struct log_obstacle damage)
+{
+    load->seen.stop = damage;
+    if (damage.kind == LOG_OBSTACLE_UNREADABLE) return 0;
+    scan_seek(&load->scan, load->scan.file, damage.at_bytes,
+              (uint64_t)damage.at_bytes + damage.rest_bytes);
+    int found = invalid_tail_has_records(&load->scan);
+    load->seen.stop.may_have_records = found != 0;
+    return disk_is_unreadable(found) ? 0 : MIN(found, 0);
+}
+
 static int recover_batches(struct load *load, struct segment *segment, struct batch_walk *walk)
 {
     struct log_obstacle damage = {0};
@@ -212,8 +225,7 @@ static int recover_batches(struct load *load, struct segment *segment, struct ba
         load->seen.end = result == LOG_E_DAMAGED ? damage.start : walk->next;
         if (result == LOG_OK) result = recover_batch(load, segment, walk);
     }
-    if (result == LOG_E_DAMAGED) load->seen.stop = damage;
-    return MIN(result, 0);
+    return result == LOG_E_DAMAGED ? stop_at(load, damage) : MIN(result, 0);
 }
 
 static void recover_reset(struct load *load, struct segment *segment)

@@ -247,6 +247,86 @@ static void a_flipped_base_offset_before_an_impossible_one_is_found(void **state
     assert_int_equal(log_end_assigned(recover(rig)), 1);
 }
 
+/* Two bits of the second batch's base offset are wrong, and the third batch is beyond repair. */
+static void crash_with_damaged_last_headers(struct rig *rig, int recovery_point)
+{
+    uint32_t third_bytes = crash_with_offset_jump(rig, recovery_point);
+    flip(rig, 0, third_bytes / 2 + BATCH_AT_LENGTH - 1, 0x20);
+    flip(rig, 0, third_bytes + BATCH_AT_LENGTH - 2, 1);
+    flip(rig, 0, third_bytes + BATCH_HEADER_BYTES, 1);
+    write_checkpoint(rig, HIGH_WATERMARKS, 3);
+}
+
+static void a_wrong_base_offset_does_not_hide_damage_below_the_recovery_point(void **state)
+{
+    crash_with_damaged_last_headers(*state, 3);
+    assert_int_equal(log_open(recover(*state)), LOG_E_DAMAGED);
+}
+
+static void expect_reported_loss_from(struct rig *rig, int64_t offset)
+{
+    struct log *log = recover(rig);
+    assert_int_equal(log_end_assigned(log), offset);
+    assert_true(log_recovered(log)->set_aside);
+    assert_int_equal(log_require_complete(log), LOG_E_DAMAGED);
+}
+
+static void a_wrong_base_offset_does_not_hide_damage_below_the_high_watermark(void **state)
+{
+    crash_with_damaged_last_headers(*state, 0);
+    expect_reported_loss_from(*state, 1);
+}
+
+static void the_high_watermark_refutes_the_base_offset_of_the_last_batch(void **state)
+{
+    struct rig *rig = *state;
+    truncate_first_segment(rig, crash_with_offset_jump(rig, 0));
+    write_checkpoint(rig, HIGH_WATERMARKS, 2);
+    expect_reported_loss_from(rig, 1);
+}
+
+static void a_gap_below_the_high_watermark_may_precede_a_torn_batch(void **state)
+{
+    struct rig *rig = *state;
+    uint32_t third_bytes = crash_with_offset_jump(rig, 1);
+    flip(rig, 0, third_bytes + BATCH_AT_LENGTH - 1, 0x40);
+    tear_batch(rig, third_bytes);
+    write_checkpoint(rig, HIGH_WATERMARKS, 66);
+    struct log *log = recover(rig);
+    assert_int_equal(log_end_assigned(log), 66);
+    assert_false(log_recovered(log)->set_aside);
+}
+
+/* ---- last batches that no checkpoint covers -------------------------------------------------- */
+
+/* Append two batches to a log that has one, and flip a bit at each position within them. Returns
+ * whether recovery sets them aside. */
+static bool keeps_damaged_pair(struct rig *rig, uint32_t first_bytes, uint32_t second_bytes)
+{
+    uint32_t batch_bytes = (uint32_t)log_size_bytes(rig_log(rig));
+    (void)fill(rig, 2);
+    rig_crash(rig);
+    flip(rig, 0, batch_bytes + first_bytes, 0x10);
+    flip(rig, 0, 2 * batch_bytes + second_bytes, 0x10);
+    write_checkpoint(rig, RECOVERY_POINTS, 1);
+    write_checkpoint(rig, HIGH_WATERMARKS, 1);
+    struct log *log = recover(rig);
+    assert_int_equal(log_end_assigned(log), 1);
+    return log_recovered(log)->set_aside;
+}
+
+static void records_that_match_their_crc_are_no_torn_write(void **state)
+{
+    static const uint32_t places[] = {BATCH_AT_BASE_OFFSET, BATCH_AT_LENGTH, BATCH_AT_LENGTH + 3,
+                                      BATCH_AT_MAGIC};
+    (void)fill(*state, 1);
+    for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
+        assert_true(keeps_damaged_pair(*state, places[i], BATCH_HEADER_BYTES));
+        assert_true(keeps_damaged_pair(*state, BATCH_HEADER_BYTES, places[i]));
+    }
+    assert_false(keeps_damaged_pair(*state, BATCH_HEADER_BYTES, BATCH_HEADER_BYTES));
+}
+
 /* ---- damage that a check has found ----------------------------------------------------------- */
 
 static const struct log_loss *check_first_segment(struct rig *rig, struct log *log)
@@ -524,6 +604,11 @@ int main(void)
         TEST(a_crash_does_not_truncate_a_partly_healed_segment),
         TEST(a_wrong_leader_epoch_is_still_healed_after_a_truncation),
         TEST(a_torn_batch_can_refute_the_gap_before_it),
+        TEST(a_wrong_base_offset_does_not_hide_damage_below_the_recovery_point),
+        TEST(a_wrong_base_offset_does_not_hide_damage_below_the_high_watermark),
+        TEST(the_high_watermark_refutes_the_base_offset_of_the_last_batch),
+        TEST(a_gap_below_the_high_watermark_may_precede_a_torn_batch),
+        TEST(records_that_match_their_crc_are_no_torn_write),
         TEST(a_flipped_base_offset_before_an_impossible_one_is_found),
         TEST(healing_does_not_copy_a_leader_epoch_that_has_flipped_since_the_check),
         TEST(a_wrong_leader_epoch_is_still_found_after_a_truncation),

@@ -184,7 +184,8 @@ struct log_plan log_plan_of(const struct log_evidence *seen, struct log_policy p
         .start = start_of(seen, policy),
         .end = seen->end,
         .first_base = seen->first_base,
-        .keeps_invalid_tail = seen->end < seen->watermark || policy.accepts_loss,
+        .keeps_invalid_tail =
+            seen->end < seen->watermark || seen->stop.may_have_records || policy.accepts_loss,
     };
     if (plan.action == LOG_ACTION_RESTART)
         plan.first_base = plan.end = MAX(seen->checkpoint_start, 0);

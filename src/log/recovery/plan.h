@@ -43,7 +43,8 @@ struct log_obstacle {
     int64_t recorded_end;  /* Of the corrupt range that the state file has at `start`, or 0. */
     int64_t producers_end; /* The producer state covers the offsets below. */
     enum { LOG_TRANSACTIONS_NONE, LOG_TRANSACTIONS_ENDED, LOG_TRANSACTIONS_OPEN } transactions;
-    bool blocks_replay; /* Truncating here would not give a right producer state or epochs. */
+    bool blocks_replay;    /* Truncating here would not give a right producer state or epochs. */
+    bool may_have_records; /* See format/invalid_tail.h. */
 };
 
 struct log_evidence {
@@ -109,6 +110,14 @@ static inline bool log_plan_recovers(const struct log_evidence *seen)
 static inline int64_t log_plan_flushed_end(const struct log_evidence *seen)
 {
     return MAX(seen->recovery_point, seen->reload_end);
+}
+
+/* A durable batch ends at this offset, or it is 0. DeleteRecords can raise the high watermark to
+ * any offset. */
+static inline int64_t log_plan_committed_end(const struct log_evidence *seen)
+{
+    bool is_durable = seen->history == LOG_AFTER_SYNCED_CRASH;
+    return is_durable && seen->watermark > seen->checkpoint_start ? seen->watermark : 0;
 }
 
 /* Whether going offline, to be fetched again, is better than a doubtful producer state. */
