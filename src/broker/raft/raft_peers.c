@@ -5,6 +5,8 @@
 #include "broker/outbound.h"
 #include "broker/raft/raft_inside.h"
 #include "core/controller/suspicion.h"
+#include "gen/fetch_request.h"
+#include "gen/fetch_response.h"
 #include "gen/problems.h"
 #include "gen/tags/formation_member.h"
 #include "net/client/client.h"
@@ -106,6 +108,24 @@ static void note_outcome(struct raft_peer *peer, const struct net_response *resp
         peer->error);
 }
 
+/* A batch that this node has committed is fetched only to compare the two histories. A corrupt copy
+ * shows nothing about the leader's, and the quorum checks no CRC. */
+static void drop_corrupt_comparison(const struct raft_peer *peer, struct fetch_response *response)
+{
+    const struct fetch_request *request = peer->call.request;
+    if (request->topics.items[0].partitions.items[0].fetch_offset >=
+            peer->raft->history.committed.end ||
+        response->responses.count == 0 || response->responses.items[0].partitions.count == 0)
+        return;
+    struct view *records = &response->responses.items[0].partitions.items[0].records;
+    struct batch_scan scan = batch_scan_of(*records);
+    struct batch_header header;
+    struct view batch;
+    if (batch_next(&scan, &header, &batch) ? !batch_crc_valid(&header, batch)
+                                           : scan.fault != RECORD_OK)
+        *records = VIEW_EMPTY;
+}
+
 static void peer_done(struct net_call *call, struct net_response *response)
 {
     struct raft_peer *peer = container_of(call, struct raft_peer, call);
@@ -113,6 +133,8 @@ static void peer_done(struct net_call *call, struct net_response *response)
     struct raft_event storage;
     if (raft->failed != NULL) return;
     raft->metrics.traffic.responses += response->status == NET_CALL_OK;
+    if (call->api_key == API_FETCH && response->body != NULL)
+        drop_corrupt_comparison(peer, response->body);
     struct quorum_update update =
         quorum_response(raft->quorum, raft_event(raft, &storage), peer->channel, response->body,
                         response->status == NET_CALL_UNSUPPORTED_VERSION);

@@ -28,11 +28,11 @@ static bool leader_lacks(const struct quorum_batch *own,
     if (in->high_watermark >= 0 && in->high_watermark < own->end) return true;
     if (in->records.size < BATCH_TIMESTAMP_AT + sizeof(int64_t)) return false;
     const uint8_t *batch = in->records.data;
-    int64_t offset = (int64_t)load_be64(batch);
     int64_t timestamp_ms = (int64_t)load_be64(batch + BATCH_TIMESTAMP_AT);
-    if ((int32_t)load_be32(batch + BATCH_EPOCH_AT) != own->epoch) return true;
-    if (own->from_snapshot) return timestamp_ms > own->timestamp_ms;
-    return offset != own->offset || timestamp_ms != own->timestamp_ms;
+    /* No CRC covers the batch's offset and epoch, and the leader has checked the requested ones. */
+    if (!own->from_snapshot) return timestamp_ms != own->timestamp_ms;
+    return timestamp_ms > own->timestamp_ms ||
+           (int32_t)load_be32(batch + BATCH_EPOCH_AT) != own->epoch;
 }
 
 void quorum_verify(struct quorum *q,
