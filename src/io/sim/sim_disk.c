@@ -246,10 +246,8 @@ int64_t sim_read_cached(struct io *io,
     if (sim_draw_below(node, SIM_SITE_CACHE, 100) < node->world->options.cache_miss_percent)
         return -EAGAIN;
     int64_t got = sim_read(io, file, out, size, offset);
-    if (got < 0) file->failed_end = offset + size;
-    bool repeated = got > 0 && file->failed_end == offset + size;
-    if (repeated) file->failed_end = 0;
-    if (got <= SIM_FLAWS_COPY_BYTES && !repeated) return got;
+    struct sim_send_buffers buffers = node->send_buffers;
+    if (got <= 0 || buffers.contains == NULL || !buffers.contains(buffers.context, out)) return got;
     struct sim_flaws spared = {0};
     const struct sim_flaws *flaws = &file->inode->flaws;
     for (uint32_t i = 0; i < flaws->count; i++)

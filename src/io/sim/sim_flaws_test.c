@@ -1,13 +1,17 @@
 /* sim_flaws_test.c - which reads see a flaw that spares io_stream_send_file(). */
 #include "io/sim/sim_flaws.h"
 
-#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 
 #include <cmocka.h>
 
-static void only_the_repetition_of_a_failed_read_is_spared(void **state)
+static bool is_same(const void *context, const void *address)
+{
+    return context == address;
+}
+
+static void only_a_read_into_a_send_buffer_is_spared(void **state)
 {
     struct sim_world *world = sim_world_new(1, &(struct sim_options){.cache_miss_percent = 101});
     struct sim_node *node = sim_node_new(world, "node");
@@ -21,10 +25,10 @@ static void only_the_repetition_of_a_failed_read_is_spared(void **state)
     assert_int_equal(io_disk_sync(io, file), 0);
     assert_true(sim_flaws_add(node, "/segment", flaw));
 
-    sim_node_fault(node, &(struct sim_fault){.kind = SIM_FAULT_ERROR, .calls = SIM_CALL_READ});
-    assert_int_equal(io_disk_read_cached(io, file, &byte, 1, 0), -EIO);
-    assert_int_equal(io_disk_read_cached(io, file, &byte, 1, 0), 1);
-    assert_int_equal(byte, 0);
+    uint8_t sent = 1;
+    sim_flaws_set_send_buffers(node, (struct sim_send_buffers){is_same, &sent});
+    assert_int_equal(io_disk_read_cached(io, file, &sent, 1, 0), 1);
+    assert_int_equal(sent, 0);
     assert_int_equal(io_disk_read_cached(io, file, &byte, 1, 0), 1);
     assert_int_equal(byte, 1);
     sim_world_free(world);
@@ -33,7 +37,7 @@ static void only_the_repetition_of_a_failed_read_is_spared(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_the_repetition_of_a_failed_read_is_spared),
+        cmocka_unit_test(only_a_read_into_a_send_buffer_is_spared),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -174,7 +174,6 @@ struct io_file {
     char *path;
     uint32_t in_flight;
     bool closing, writable, holds_lock;
-    uint64_t failed_end; /* Of a read from the page cache that failed and was not repeated; or 0. */
 };
 
 struct sim_arranged { /* A fault. */
@@ -204,6 +203,7 @@ struct sim_node {
     struct sim_memory memory;
     struct list shards;
     struct list faults;
+    struct sim_send_buffers send_buffers;
     bool writeback_failed;                 /* See sim_node_fail_writeback(). */
     uint32_t disk_delays_ms[IO_DISKS_MAX]; /* See sim_node_slow_disk(). */
     struct io_device device;               /* Of all its directories. */
