@@ -8,10 +8,10 @@
 
 #include "log/format/batch_walk.h"
 #include "log/format/bit_flip.h"
-#include "log/format/invalid_tail.h"
 #include "log/partition/replay.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"
+#include "log/recovery/invalid_tail.h"
 #include "log/recovery/load.h"
 
 int load_open_file(struct load *load, int64_t base, int flags, struct io_file **file)

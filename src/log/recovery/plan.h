@@ -44,7 +44,7 @@ struct log_obstacle {
     int64_t producers_end; /* The producer state covers the offsets below. */
     enum { LOG_TRANSACTIONS_NONE, LOG_TRANSACTIONS_ENDED, LOG_TRANSACTIONS_OPEN } transactions;
     bool blocks_replay;    /* Truncating here would not give a right producer state or epochs. */
-    bool may_have_records; /* See format/invalid_tail.h. */
+    bool may_have_records; /* See invalid_tail.h. */
 };
 
 struct log_evidence {

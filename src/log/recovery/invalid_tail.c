@@ -1,5 +1,5 @@
 /* invalid_tail.c - see invalid_tail.h. */
-#include "log/format/invalid_tail.h"
+#include "log/recovery/invalid_tail.h"
 
 #include "base/bytes.h"
 #include "record/crc.h"
