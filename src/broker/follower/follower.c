@@ -136,24 +136,6 @@ static void adopt_offsets(const struct follower *follower)
     if (start > log_known_start(log)) (void)!log_delete_records(log, start);
 }
 
-/* A candidate needs no verification: the high watermark has waited for it, so nothing that it lacks
- * has been compacted or deleted. */
-static void update_verified_end(struct follower *follower)
-{
-    struct replica *replica = follower->wait.replica;
-    int64_t end = log_end_assigned(replica->log);
-    if (!follower->opened) {
-        bool trusted = replica_is_candidate(replica) ||
-                       log_epoch_at(replica->log, end - 1) == follower->leader_epoch;
-        follower->verified_end = trusted ? end : log_high_watermark(replica->log);
-        follower->opened = true;
-        follower->checks_start = log_may_lack_head(replica->log) && !replica_is_candidate(replica);
-        replica->catch_up.continuous = false;
-        replica->catch_up.empty &= log_size_bytes(replica->log) == 0; /* It may have led since. */
-    }
-    if (follower->verified_end >= end) follower->verified_end = FOLLOWER_VERIFIED;
-}
-
 void follower_resume(struct follower *follower)
 {
     struct replica *replica = follower->wait.replica;
@@ -166,7 +148,7 @@ void follower_resume(struct follower *follower)
         follower_fail(follower, incoming_problem(replica));
         return;
     }
-    update_verified_end(follower);
+    tail_update(follower);
     if (follower->checks_start) {
         enter(follower, FOLLOWER_FIND_START);
         return;
@@ -778,8 +760,13 @@ void follower_fetched(struct follower *follower,
                                     : kafka_error_name(data->error_code));
         return;
     }
+    bool must_verify = tail_check_assumption(follower, data);
     if (data->diverging_epoch.epoch >= 0) {
         diverged(follower, &data->diverging_epoch);
+        return;
+    }
+    if (must_verify) {
+        follower_resume(follower);
         return;
     }
     if (follower->verified_end != FOLLOWER_VERIFIED) {

@@ -40,6 +40,13 @@ enum follower_state {
     FOLLOWER_REBUILDING,  /* Waits for that segment's producer state, until `retry_ms`. */
 };
 
+/* What `verified_end` says about the records above the high watermark. */
+enum follower_tail {
+    TAIL_UNKNOWN, /* It is not set yet. */
+    TAIL_ASSUMED, /* It includes them only because the replica was in the ISR or ELR. */
+    TAIL_KNOWN,
+};
+
 struct follower {
     struct replica_wait wait;
     struct fetcher *fetcher;
@@ -49,10 +56,10 @@ struct follower {
     struct truncation *truncation; /* In progress, or NULL. */
     enum follower_state state;
     int32_t leader_epoch;
+    enum follower_tail tail : 8;
     bool in_session;
     bool listing;         /* It is in fetcher.listing. */
     bool warned;          /* About the current run of failures. */
-    bool opened;          /* `verified_end` is set. */
     bool checks_start;    /* It starts with FIND_START, because of log_may_lack_head(). */
     bool copied;          /* Its copy from the start has reached the high watermark and kept up. */
     int64_t verified_end; /* The log matches the leader's below this; FOLLOWER_VERIFIED: all. */
@@ -171,6 +178,16 @@ bool follower_note_contact(struct follower *follower);
 
 /* Apply the offset that a FIND state asked for, with its leader epoch. */
 void follower_listed(struct follower *follower, int64_t offset, int32_t epoch);
+
+/* ---- tail.c ---------------------------------------------------------------------------------- */
+
+/* Set `verified_end` at first, and later note when it has reached the end. The log is ready. */
+void tail_update(struct follower *follower);
+
+/* `data` has no error. True: it cannot confirm an assumed tail, so `verified_end` is now the high
+ * watermark, and its records and offsets must not be used. */
+MUST_USE bool tail_check_assumption(struct follower *follower,
+                                    const struct fetch_response_partition_data *data);
 
 /* ---- fetcher.c ------------------------------------------------------------------------------- */
 

@@ -11,7 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 from batches import batch, record
 from dohle import run_dohle
 from nodes import wait_for
-from replicas import BROKER, TOPIC, Partition, batches_of, configure, produced
+from replicas import BROKER, EARLIEST, TOPIC, Partition, batches_of, configure, produced
 
 COMPACTED = {"cleanup.policy": "compact", "segment.ms": 1, "min.cleanable.dirty.ratio": 0}
 EXPIRING = {**COMPACTED, "delete.retention.ms": 0}
@@ -244,6 +244,32 @@ def former_leader_drops_a_transaction_below_the_log_start(cluster, former, secon
     cluster[former].start()
     partition.wait_state(former, second, {former, second})
     assert keys(partition, former) == {"kept"}
+
+
+def former_leader_leaves_the_isr_before_its_first_fetch(cluster, former, second, files, log_start):
+    """It becomes a follower in the ISR, with its log ending at 4. A held sync delays its first fetch."""
+    partition = Partition(cluster, f"late-{log_start}", [former, second])
+    partition.produce(former, keyed(b"first"))
+    filler = keyed(b"filler", b"x" * (FETCH_MAX_BYTES - 100))  # See write_unacknowledged().
+    with contextlib.ExitStack() as held:
+        cluster[second].pause()
+        try:
+            partition.produce(former, filler, acks=1)
+            begin_transaction(partition, former, b"ghost", acks=1)
+            hold = held.enter_context(files.syncs(f"*/{partition.name}-0/*.log"))
+            held.enter_context(cluster[former].connect()).send("Produce", 11, partition.produce_request(keyed(b"unsynced")))
+            hold.wait()
+            partition.lead(former, second)
+        finally:
+            cluster[second].resume()
+        while partition.produce(second, keyed(b"deleted")) < log_start - 1:
+            pass
+        held.enter_context(cluster[second].connect()).send("DeleteRecords", 2, partition.delete_request(log_start))  # It waits for `former`.
+        wait_for("the deletion", lambda: partition.offset(second, EARLIEST) == (0, log_start))
+        partition.produce(second, keyed(b"kept"))
+    partition.wait_state(second, second, {former, second})
+    wait_for("the high watermark", lambda: partition.fetch(former, log_start)["HighWatermark"] == log_start + 1)
+    assert partition.fetch(former, log_start)["LastStableOffset"] == log_start + 1
 
 
 def throttle(partition, leader, rate):
