@@ -113,11 +113,56 @@ static void the_leader_hands_over_when_the_pause_ends(void **state)
     world_free(script.world);
 }
 
+/* Crash the follower at this position of the assignment, and wait until it has left the ISR. */
+static struct server *remove_follower(const struct script *script, uint32_t position)
+{
+    int32_t id = image_list(replica_metadata(script->replica), IMAGE_REPLICAS).items[position];
+    struct server *server = &script->world->servers[id - 1];
+    assert_ptr_not_equal(server, script->leader);
+    servers_crash(script->world, server, SIM_CRASH_KILL);
+    server->start_us = INT64_MAX;
+    run_until(script->world, (script->partition->isr & 1U << id) == 0);
+    return server;
+}
+
+/* Each hand-over shrinks the ISR for a moment, so the follower's turn might never come. */
+static void a_follower_that_cannot_continue_its_log_does_not_wait_for_its_turn(void **state)
+{
+    struct script script;
+    for (uint64_t seed = 1; !try_seed(&script, seed) || replica_min_insync(script.replica) != 2;
+         seed++) {
+        assert_true(seed < 200);
+        world_free(script.world);
+    }
+    struct server *follower = remove_follower(&script, 2);
+    (void)remove_follower(&script, 1);
+    sim_link(follower->base.machine, script.leader->base.machine, false);
+    servers_start(script.world, follower);
+    run_until(script.world, follower->base.node->state == PROCESS_SERVING);
+    struct replica *copy =
+        replica_find(follower->base.node->peers[0], script.partition->topic_id, 0);
+    run_until(script.world, log_open(copy->log) == LOG_OK);
+    assert_true(sim_flaws_add(follower->base.machine,
+                              log_path(copy->log, "00000000000000000000.log").text,
+                              sim_flaw_of_bit(BATCH_AT_CRC, 0)));
+    log_suspect(copy->log, 0);
+    io_wake(copy->node->io);
+    run_until(script.world, log_damaged_range(copy->log, 0) != NULL);
+
+    replacement_request(copy, CAUSE_HEALING);
+    run_until(script.world, copy->replacement.wait == AWAITS_ISR);
+    replacement_request(copy, CAUSE_OUTDATED);
+    run_until(script.world, copy->replacement.wait != AWAITS_ISR);
+    assert_true(replacement_has_begun(copy));
+    world_free(script.world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_follower_that_needs_the_range_does_not_wait_for_the_pause),
         cmocka_unit_test(the_leader_hands_over_when_the_pause_ends),
+        cmocka_unit_test(a_follower_that_cannot_continue_its_log_does_not_wait_for_its_turn),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

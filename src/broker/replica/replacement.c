@@ -32,6 +32,7 @@ struct replacement_progress {
     int64_t wait_since_ms;
     int64_t review_ms;  /* When it looks at its facts again. */
     int64_t backoff_ms; /* It does not resign before then. */
+    enum { BACKOFF_FOR_TURN, BACKOFF_AFTER_REFUSAL } backoff;
 };
 
 static void progress_attach(struct replica *replica, struct replacement_progress *progress)
@@ -446,6 +447,16 @@ static enum replacement_peers ask_peers(struct replica *replica,
     return peers;
 }
 
+/* Turns protect the ISR, which a follower that cannot continue its log reaches only by a new copy.
+ */
+static bool backs_off(const struct replica *replica)
+{
+    const struct replacement_progress *progress = replica->replacement.progress;
+    if (progress->backoff == BACKOFF_FOR_TURN && (replica->replacement.causes & CAUSES_OF_FOLLOWER))
+        return false;
+    return io_now_ms(replica->node->io) < progress->backoff_ms;
+}
+
 static struct replacement_facts facts_of(struct replica *replica,
                                          const struct image_partition *state)
 {
@@ -463,7 +474,7 @@ static struct replacement_facts facts_of(struct replica *replica,
         .isr_needs_it =
             is_usable && replacement->can_be_in_sync &&
             !replacement_plan_can_spare(node->image, state, id, replica_min_insync(replica)),
-        .backs_off = io_now_ms(node->io) < replacement->progress->backoff_ms,
+        .backs_off = backs_off(replica),
         .log_busy = (is_usable && !log_is_ready(replica->log)) || is_disk_hung(replica),
         .is_partial = is_partial_copy(replica),
     };
@@ -487,14 +498,18 @@ static void back_off(struct replica *replica, const struct image_partition *stat
     int64_t position = 0;
     while (position < replicas.count && replicas.items[position] != replica->node->options.node_id)
         position++;
+    replica->replacement.progress->backoff = BACKOFF_FOR_TURN;
     replica->replacement.progress->backoff_ms =
         io_now_ms(replica->node->io) + position * BACKOFF_MS;
 }
 
 void replacement_refused(struct replica *replica)
 {
-    if (replica->replacement.progress != NULL)
-        replica->replacement.progress->backoff_ms = io_now_ms(replica->node->io) + BACKOFF_MS;
+    struct replacement_progress *progress = replica->replacement.progress;
+    if (progress != NULL) {
+        progress->backoff = BACKOFF_AFTER_REFUSAL;
+        progress->backoff_ms = io_now_ms(replica->node->io) + BACKOFF_MS;
+    }
     replica_review_soon(replica);
 }
 
