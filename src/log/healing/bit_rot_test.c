@@ -611,6 +611,25 @@ static void a_wrong_epoch_of_a_deleted_batch_is_healed_if_the_batch_reappears(vo
     assert_true(epochs_fit(rig, log));
 }
 
+static void a_rebuilt_index_does_not_confirm_a_flipped_base_offset(void **state)
+{
+    struct rig *rig = *state;
+    rig->config.index_interval_bytes = 1;
+    struct log *log = rig_log(rig);
+    for (int i = 0; i < 16; i++)
+        (void)rig_append(rig, log,
+                         &(struct rig_batch){.count = 1, .timestamp_ms = i == 2 ? 2000 : 1000});
+    rig_settle(rig);
+    uint32_t batch_bytes = (uint32_t)log_size_bytes(log) / 16;
+    roll(rig, log);
+    rig_stop(rig);
+    rig_start(rig);
+    log = rig_log(rig);
+    flip(rig, 0, 2 * batch_bytes + BATCH_AT_LENGTH - 1, 8);
+    struct log_query query;
+    assert_int_equal(rig_ask(rig, log, LOG_MAX_TIMESTAMP, &query), LOG_E_DAMAGED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -666,6 +685,8 @@ int main(void)
             rig_close),
         cmocka_unit_test_setup_teardown(
             a_wrong_epoch_of_a_deleted_batch_is_healed_if_the_batch_reappears, rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(a_rebuilt_index_does_not_confirm_a_flipped_base_offset,
+                                        rig_open, rig_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

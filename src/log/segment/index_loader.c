@@ -44,6 +44,21 @@ static int confirm_max_time(struct index_loader *loader,
     return 0;
 }
 
+/* Whether the neighbours of the batch just scanned confirm its base offset. Only then may it get an
+ * index entry, which readers take for proof. The scan's position and header are kept. */
+static bool has_confirmed_offset(struct scan *scan, int64_t expected)
+{
+    struct batch_header batch = scan->header;
+    uint64_t batch_end = scan->at;
+    if (batch.base_offset == expected || batch.magic < 2) return true;
+    struct scan_offsets offsets = {expected, INT64_MAX, -1, INT64_MAX};
+    scan->at -= batch_size(&batch);
+    bool confirmed = scan_next_verified(scan, &offsets) == SCAN_BATCH;
+    scan->header = batch;
+    scan->at = batch_end;
+    return confirmed;
+}
+
 static int rebuild(struct index_loader *loader, struct scan *scan)
 {
     struct segment_times stored = loader->max_time;
@@ -73,8 +88,8 @@ static int rebuild(struct index_loader *loader, struct scan *scan)
         int64_t last = batch_last_offset(&scan->header);
         bool in_order = scan->header.magic < 2 || scan->header.base_offset > previous;
         if (!in_order || last <= previous || last - loader->base > INT32_MAX) break;
+        bool due = since > loader->interval_bytes && has_confirmed_offset(scan, previous + 1);
         previous = last;
-        bool due = since > loader->interval_bytes;
         segment_index_batch(&out, &scan->header, (uint32_t)(scan->at - size), due);
         since = due ? size : since + size;
     }
