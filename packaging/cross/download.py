@@ -2,7 +2,7 @@
 """Download what the static and macOS programs are built from.
 
     download.py DIRECTORY   install zig.txt in DIRECTORY/zig, and unpack sources.txt in DIRECTORY/sources
-    download.py pin         write the versions that Debian 12 has today to sources.txt
+    download.py pin         write the versions that Debian 12 has today, with its security updates, to sources.txt
 
 apt runs on a private state directory, so this needs no root and changes nothing on the machine.
 """
@@ -33,14 +33,26 @@ def pinned_sources() -> list[Source]:
     return [Source(*line.split()) for line in PINS.read_text().splitlines() if not line.startswith("#")]
 
 
+def configured_mirror(suite: str) -> str:
+    """The URL that apt uses for this suite, or an empty string."""
+    urls = subprocess.check_output(["apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian", f"Codename: {suite}"], text=True)
+    return urls.partition("\n")[0]
+
+
 def debian_mirror() -> str:
     """DOHLE_DEBIAN_MIRROR, or the mirror that apt uses for Debian 12, or debootstrap's default."""
-    configured = subprocess.check_output(["apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian", f"Codename: {SUITE}"], text=True)
-    if mirror := os.environ.get("DOHLE_DEBIAN_MIRROR") or configured.partition("\n")[0]:
+    if mirror := os.environ.get("DOHLE_DEBIAN_MIRROR") or configured_mirror(SUITE):
         return mirror
     with contextlib.suppress(OSError, IndexError):
         return str(re.findall(r'^DEF_MIRROR="(.*)"', Path("/usr/sbin/debootstrap").read_text(), re.MULTILINE)[0])
     sys.exit("package: set DOHLE_DEBIAN_MIRROR to the URL of a Debian mirror")
+
+
+def sources_list() -> str:
+    mirror = debian_mirror()
+    security = os.environ.get("DOHLE_DEBIAN_SECURITY_MIRROR") or configured_mirror(f"{SUITE}-security") or f"{mirror.rstrip('/')}-security"
+    return "".join(f"deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] {url} {suite} main\n"
+                   for url, suite in ((mirror, SUITE), (security, f"{SUITE}-security")))
 
 
 @contextlib.contextmanager
@@ -52,7 +64,7 @@ def apt_source() -> Iterator[list[str]]:
         for name in ("lists/partial", "archives/partial", "parts"):
             (state / name).mkdir(parents=True)
         (state / "status").touch()
-        (state / "sources.list").write_text(f"deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] {debian_mirror()} {SUITE} main\n")
+        (state / "sources.list").write_text(sources_list())
         # The machine's hooks would update its own caches.
         (state / "apt.conf").write_text("#clear APT::Update::Post-Invoke;\n#clear APT::Update::Post-Invoke-Success;\n")
         options = {"Dir::State": state, "Dir::State::status": state / "status", "Dir::Cache": state, "Debug::NoLocking": "true",
@@ -60,7 +72,7 @@ def apt_source() -> Iterator[list[str]]:
                    "Acquire::Languages": "none", "Acquire::Retries": "3"}
         apt = ["apt-get", "-qq", "-c", str(state / "apt.conf"), *(f"-o{name}={value}" for name, value in options.items())]
         if subprocess.run([*apt, "--error-on=any", "update"], stdout=sys.stderr, check=False).returncode != 0:
-            sys.exit("package: could not read Debian's list of sources; DOHLE_DEBIAN_MIRROR=URL chooses another mirror")
+            sys.exit("package: could not read Debian's list of sources; DOHLE_DEBIAN_MIRROR=URL and DOHLE_DEBIAN_SECURITY_MIRROR=URL choose other mirrors")
         yield [*apt, "source", "--only-source", "--download-only"]
 
 
