@@ -273,6 +273,30 @@ static bool has_marker(const struct contents *contents, const struct contents_re
     return contents->records[contents_find(contents, offset)].pass == contents->pass;
 }
 
+/* The offset of the key's last committed record in the current pass, or -1. */
+static int64_t last_witnessed(const struct contents *contents, uint32_t key)
+{
+    for (uint32_t i = contents->record_count; i-- > 0;) {
+        const struct contents_record *record = &contents->records[i];
+        if (record->pass == contents->pass && !record->marker && record->key == key &&
+            outcome_of(contents, record) == CONTENTS_COMMITTED)
+            return record->offset;
+    }
+    return -1;
+}
+
+void contents_excuse_deleted_keys(struct contents *contents, int64_t start, int64_t end)
+{
+    for (uint32_t k = 0; k < contents->key_count; k++) {
+        struct contents_key *key = &contents->keys[k];
+        if (key->latest < start ||
+            !contents->records[contents_find(contents, key->latest)].tombstone)
+            continue;
+        int64_t served = last_witnessed(contents, k);
+        if (key->latest < end || (start <= served && served < end)) key->pass = contents->pass;
+    }
+}
+
 void contents_check_replica(struct contents *contents, const char *witness, int64_t start)
 {
     (void)contents_check_range(contents, witness, start, INT64_MAX);

@@ -92,3 +92,7 @@ int64_t contents_last_stable(const struct contents *contents, int64_t high_water
 
 /* The hash of a value, as in `value_hash`. */
 uint64_t contents_hash(struct view bytes);
+
+/* Before contents_check_replica(): allow a deleted key in this pass if its tombstone, or the value
+ * that the replica serves, lies from offset `start` to below `end`. */
+void contents_excuse_deleted_keys(struct contents *contents, int64_t start, int64_t end);

@@ -183,6 +183,20 @@ static void a_deleted_key_that_returns_is_detected(void **state)
                         "I4: t-0: node serves a deleted key at offset 1");
 }
 
+static void only_the_range_of_its_value_or_tombstone_excuses_a_deleted_key(void **state)
+{
+    struct fixture *f = *state;
+    for (int64_t offset = 0; offset < (int64_t)ARRAY_SIZE(entries); offset++) {
+        f->history.violation[0] = '\0';
+        contents_pass(&f->contents);
+        for (const char *kept = "12368"; *kept != '\0'; kept++)
+            witness(f, *kept - '0', &entries[*kept - '0']);
+        contents_excuse_deleted_keys(&f->contents, offset, offset + 1);
+        contents_check_replica(&f->contents, "node", 0);
+        assert_int_equal(history_violated(&f->history), offset != 1 && offset != 7);
+    }
+}
+
 static void a_record_without_its_marker_is_detected(void **state)
 {
     assert_string_equal(check(*state, 0, "23468"),
@@ -220,6 +234,7 @@ int main(void)
         TEST(a_replica_may_act_on_a_marker_before_it_commits),
         TEST(a_wrong_outcome_is_detected),
         TEST(a_deleted_key_that_returns_is_detected),
+        TEST(only_the_range_of_its_value_or_tombstone_excuses_a_deleted_key),
         TEST(a_record_without_its_marker_is_detected),
         TEST(a_changed_record_is_detected),
         TEST(the_last_stable_offset_waits_for_markers),

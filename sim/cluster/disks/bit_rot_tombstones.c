@@ -25,11 +25,6 @@ void bit_rot_excuse_deleted_keys(const struct world *world, struct world_partiti
         const struct bit_rot_range *range = &rot->accepted[i];
         if (range->index != partition->index || !uuid_equal(range->topic_id, partition->topic_id))
             continue;
-        for (uint32_t k = 0; k < contents->key_count; k++) {
-            struct contents_key *key = &contents->keys[k];
-            if (range->start <= key->latest && key->latest < range->end &&
-                contents->records[contents_find(contents, key->latest)].tombstone)
-                key->pass = contents->pass;
-        }
+        contents_excuse_deleted_keys(contents, range->start, range->end);
     }
 }
