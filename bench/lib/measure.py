@@ -4,7 +4,8 @@ import os
 import tempfile
 import time
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -49,6 +50,29 @@ def by_figure(rounds: list[warmup.Figures]) -> dict[str, list[float]]:
     return {key: [float(f"{figures[key]:.4g}") for figures in rounds] for key in (rounds[0] if rounds else ())}
 
 
+def warm_rounds(run_round: warmup.Round, compilers: cpu.Compilers, plan: warmup.Plan, alternate: bool) -> Generator[None, None, Json]:
+    """Returns the result of a measurement, and pauses before each measured round.
+
+    Rounds in which the server turns out not to be warm count as warm-up, which then continues for as long as the plan allows.
+    """
+    started, discarded = time.monotonic(), 0
+    history = warmup.warm_up(run_round, compilers, plan)
+    while True:
+        warmup_s, rounds = round(time.monotonic() - started), []
+        for _ in range(plan.rounds):
+            yield
+            if plan.sync and alternate:
+                os.sync()
+            figures, repeats = warmup.quiet_round(run_round, plan)
+            rounds.append(figures)
+            discarded += repeats
+        warm, left_s = warmup.stayed_warm(history, rounds), started + plan.max_warmup_s - time.monotonic()
+        if warm or left_s < plan.round_s:
+            return {"rounds": by_figure(rounds), "warm": warm, "warmup_s": warmup_s, "discarded": discarded,
+                    "warmup": {key: values for key, values in by_figure(history).items() if key == "cpu_us" or "jit" in key}}
+        history = warmup.warm_up(run_round, compilers, replace(plan, min_warmup_s=0, max_warmup_s=left_s), history + rounds)
+
+
 def steps(workload: Workload, server: Server, plan: warmup.Plan, result: Json) -> Iterator[None]:
     """Fills `result`, and pauses before each measured round and after the last. A failure becomes its "error"."""
     try:
@@ -60,19 +84,9 @@ def steps(workload: Workload, server: Server, plan: warmup.Plan, result: Json) -
             meter = cpu.Meter(server.pids, CLIENT.pids if workload.java else [])
             if server.name == "kafka" and server.nodes and not meter.server_compilers.threads:
                 raise RuntimeError("the JVM's compiler threads were not found; use a HotSpot JVM")
-            run_round, started = partial(warmup.metered, load, meter), time.monotonic()
-            history, rounds = warmup.warm_up(run_round, meter.compilers, plan), []
-            warmup_s, discarded = round(time.monotonic() - started), 0
-            for _ in range(plan.rounds):
-                yield
-                if plan.sync and workload.alternate:
-                    os.sync()
-                figures, repeats = warmup.quiet_round(run_round, plan)
-                rounds.append(figures)
-                discarded += repeats
+            measured = yield from warm_rounds(partial(warmup.metered, load, meter), meter.compilers, plan, workload.alternate)
             yield
-        result.update(rounds=by_figure(rounds), warm=warmup.stayed_warm(history, rounds), warmup_s=warmup_s, discarded=discarded,
-                      warmup={key: values for key, values in by_figure(history).items() if key == "cpu_us" or "jit" in key})
+        result.update(measured)
     except Exception as error:  # Whatever failed, the other measurements are still worth making.
         traceback.print_exc()
         result["error"] = f"{type(error).__name__}: {error}".splitlines()[0].replace(tempfile.gettempdir(), "TMPDIR")[:200]

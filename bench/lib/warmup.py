@@ -2,7 +2,7 @@
 import os
 import statistics
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 import cpu
@@ -91,9 +91,9 @@ def stayed_warm(history: list[Figures], rounds: list[Figures]) -> bool:
     return is_warm(history) or during >= (1 - 2 * MAX_DECLINE) * before
 
 
-def warm_up(run_round: Round, compilers: cpu.Compilers, plan: Plan) -> list[Figures]:
-    """Returns the figures of the warm-up rounds."""
-    history: list[Figures] = []
+def warm_up(run_round: Round, compilers: cpu.Compilers, plan: Plan, earlier: Sequence[Figures] = ()) -> list[Figures]:
+    """Returns the figures of the warm-up rounds, after those of the `earlier` rounds that it continues."""
+    history = list(earlier)
     started = time.monotonic()
     with compilers.prioritized():
         while (elapsed_s := time.monotonic() - started) < plan.max_warmup_s:
