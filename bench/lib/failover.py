@@ -19,10 +19,12 @@ from pathlib import Path
 from typing import NamedTuple
 
 import batches
+import builds
 import guard
 import kafka
 import manual
 import sasl
+import sections
 import topic_client
 from certificates import Authority
 from dohle import ROOT, until
@@ -216,18 +218,19 @@ def measure(cluster: Cluster, targets: Targets, row: Row, limit_s: float) -> Gap
     return gaps
 
 
-def table_line(name: str, server: str, rounds: list[Gaps], options: argparse.Namespace) -> str:
+def add_row(section: sections.Section, name: str, server: str, rounds: list[Gaps], options: argparse.Namespace) -> None:
     def median(client: str, kind: str) -> str:
         seconds = statistics.median(gaps[client, kind] for gaps in rounds)
         return f"{seconds:.1f}" if math.isfinite(seconds) else f"over {options.limit:g}"
 
     title = ROWS[name].title + (f", with TLS, SCRAM and {options.partitions:,} partitions" if ROWS[name].setup is Setup.LARGE else "")
-    return f"| {title} | {server.title()} | " + " | ".join(" / ".join(median(client, kind) for kind in KINDS) for client in COLUMNS) + " |"
+    section.add([title, server.title()], [" / ".join(median(client, kind) for kind in KINDS) for client in COLUMNS])
 
 
-def run(options: argparse.Namespace, results: dict[tuple[str, str], list[Gaps]]) -> list[str]:
-    """Fills `results` by row and server, and returns the problems. The rows of one setup share a cluster."""
-    problems, began = [], time.monotonic()
+def run(options: argparse.Namespace, section: sections.Section) -> list[str]:
+    """Returns the problems. The rows of one setup share a cluster."""
+    results: dict[tuple[str, str], list[Gaps]] = {}
+    problems = []
     for setup, server in ((setup, server) for setup in Setup for server in options.server or SERVERS):
         names = [name for name in options.rows or ROWS if ROWS[name].setup is setup]
         if not names or (setup, server) == (Setup.QUICK, "kafka"):
@@ -237,7 +240,8 @@ def run(options: argparse.Namespace, results: dict[tuple[str, str], list[Gaps]])
                 for name in names * options.rounds:
                     gaps = measure(cluster, targets, ROWS[name], options.limit)
                     results.setdefault((name, server), []).append(gaps)
-                    print(f"[{time.monotonic() - began:3.0f} s] {table_line(name, server, [gaps], options)} nothing lost", flush=True)
+                    if len(results[name, server]) == options.rounds:
+                        add_row(section, name, server, results[name, server], options)
                     seconds, target_s = max(gaps[MINIMAL, kind] for kind in KINDS), ROWS[name].target_s or options.limit
                     if server == "dohle" and seconds > target_s:
                         problems.append(f"{name}: {seconds:.2f} s misses the target of {target_s:g} s")
@@ -256,8 +260,7 @@ def prepare() -> None:
     source, compiled = HERE / "FailoverClient.java", CLASSES / "FailoverClient.class"
     if not compiled.exists() or compiled.stat().st_mtime < source.stat().st_mtime:
         subprocess.run(["javac", "-proc:none", "-cp", f"{kafka.LIBS}/*", "-d", CLASSES, source], check=True)
-    if "DOHLE" not in os.environ:
-        subprocess.run(["make", "-s", f"-j{os.cpu_count()}", "build/dohle"], cwd=ROOT, check=True)
+    builds.make()
 
 
 def main(words: list[str]) -> int:
@@ -267,6 +270,7 @@ def main(words: list[str]) -> int:
     parser.add_argument("--rounds", type=int, default=1, help="of each row; the table has their medians (default: 1)")
     parser.add_argument("--partitions", type=int, default=10000, help="of the large rows; a multiple of 100 (default: 10000)")
     parser.add_argument("--limit", type=float, default=70, metavar="SECONDS", help="to wait for the clients to resume (default: 70)")
+    sections.add_option(parser)
     options = parser.parse_intermixed_args(words)
     if unknown := set(options.rows) - set(ROWS):
         parser.error(f"unknown row {min(unknown)}; choose from {', '.join(ROWS)}")
@@ -277,11 +281,9 @@ def main(words: list[str]) -> int:
     if reason := kafka.available():
         parser.error(f"Apache Kafka is not available ({reason})")
     prepare()
-    results: dict[tuple[str, str], list[Gaps]] = {}
-    header = f"| Event | Server | {' | '.join(COLUMNS)} |"
-    print("Seconds without a write / without a commit", header, sep="\n", flush=True)
+    print("Seconds without a write / without a commit")
+    section = sections.Section("failover", ["Event", "Server", *COLUMNS], options.publish)
     with guard.Guard():
-        problems = run(options, results)
-    lines = [table_line(name, server, results[name, server], options) for name in ROWS for server in SERVERS if (name, server) in results]
-    print("", header, "| --- | --- |" + " ---: |" * len(COLUMNS), *lines, "", *problems, sep="\n")
+        problems = run(options, section)
+    print("", *problems, sep="\n")
     return int(bool(problems))
