@@ -5,15 +5,14 @@ import os
 import shutil
 import socket
 import struct
-import subprocess
 from pathlib import Path
 
+import builds
 import cpu
 import guard
 import servers
 import tables
 from cloud import each_server
-from dohle import ROOT
 from nodes import Member, wait_for
 from workloads import PROGRAMS, TIMEOUT_S, replay
 
@@ -77,7 +76,7 @@ def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="./dev bench full", description=__doc__)
     parser.add_argument("--servers", nargs="+", default=["default", "kafka"], help="default, replicated, kafka, or the path of another release's program")
     options = parser.parse_args(words)
-    subprocess.run(["make", "-s", "build/dohle", PROGRAMS[0]], cwd=ROOT, check=True)
+    builds.make(PROGRAMS[0])
     print(tables.table(HEADER, []), flush=True)
     with guard.Guard():
         for title, mode in each_server(options.servers):

@@ -5,7 +5,8 @@ import argparse
 import statistics
 import subprocess
 
-from dohle import DOHLE, ROOT
+import builds
+from dohle import DOHLE
 from servers import Server, Setup
 from workloads import PROGRAMS, disk_read_bytes, filled_topic, produce
 
@@ -19,7 +20,7 @@ def main(words: list[str]) -> int:
     parser.add_argument("--rounds", type=int, default=15)
     parser.add_argument("--seconds", type=float, default=3, help="of each half of a round")
     options = parser.parse_args(words)
-    subprocess.run(["make", "-s", "-C", ROOT, "build/dohle", PROGRAMS[0]], check=True)
+    builds.make(PROGRAMS[0])
     server, rounds = Server("default"), []
     with server.cleanup:
         server.start(Setup())
