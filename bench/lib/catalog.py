@@ -70,6 +70,7 @@ def replication(name: str, title: str, tls: bool) -> dict[str, Workload]:
         "peak_rss_mib": Row("peak RSS of a node", "MiB"),
     }, setup=Setup(3, tls), java=True, warmup_s=90)
     light = replace(fixed, load=partial(load, amount=500), warmup_s=12, round_s=4, rows={
+        "cpu_us": Row("CPU per record at 500/s", "µs"), "total_cpu_us": with_kernel("record at 500/s"),
         "p99_ms": Row("end-to-end p99 at 500/s", "ms", both(1, "kafka"))})
     return {name: fixed, **({f"{name}-light": light} if tls else {}), f"{name}-max": replace(fixed, load=partial(load, amount=0), warmup_s=12, rows={
         "mb_per_s": Row("highest throughput", "MB/s", both(1.5, "kafka"), higher_is_better=True)})}
@@ -97,7 +98,8 @@ WORKLOADS = {
         "total_cpu_us": with_kernel("record at 50,000/s")}, setup=Setup(tls=True), java=True, warmup_s=40),
     "single": Workload("Produce, single records", single_records, {
         "per_s": throughput(unit="records/s"), "cpu_us": Row("CPU per record", "µs", (Target("default", 1.2, "replicated"),)),
-        "total_cpu_us": with_kernel(), "p99_ms": Row("p99", "ms")}, WITH_FLOOR, alternate=True, round_s=1, warmup_s=25),
+        "total_cpu_us": with_kernel(), "p99_ms": Row("p99", "ms"), "peak_rss_mib": Row("peak RSS", "MiB"),
+    }, WITH_FLOOR, alternate=True, round_s=1, warmup_s=25),
     "batches": Workload("Produce, 16 KiB batches", partial(produce, records=150, size=100, partitions=2, connections=4, depth=5, prefill=True), {
         "mb_per_s": throughput(Target("default", 1, "kafka")), "cpu_s_per_gb": Row("CPU per GB", "s"),
         "total_cpu_s_per_gb": with_kernel("GB", "s")}, round_s=1),

@@ -7,7 +7,7 @@ import re
 import statistics
 import subprocess
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from catalog import DOHLE, PUBLISHED, WORKLOADS, Target
@@ -24,8 +24,13 @@ SERVER_TITLES = {"default": "Dohle default", "replicated": "Dohle `replicated`",
 SHORT_TITLES = {"default": "default", "replicated": "`replicated`", "kafka": "Kafka", "floor": "floor"}
 NO_RESULTS = "No figures are recorded. `./dev bench` measures them."
 ORIGIN = "Measured on {date} with the {build} build of revision {revision}; {kafka}; {machine}."
-HEADLINES = [("replication-tls", "cpu_us"), ("replication-tls", "total_cpu_us"), ("replication-tls-light", "p99_ms"), ("replication-tls", "peak_rss_mib"),
-             ("single", "cpu_us"), ("tls", "cpu_us"), ("produce-1m", "mb_per_s"), ("fetch-1m", "mb_per_s"), ("start", "start_ms")]
+HEADLINES = [("start", "start_ms"), ("single", "peak_rss_mib"), ("single", "total_cpu_us"), ("replication-tls-light", "total_cpu_us"),
+             ("produce-1m", "mb_per_s"), ("latency", "p50_ms")]
+# For each row of the README that comes from a section: its title, and the section's name, row and columns.
+SECTION_HEADLINES = [("Simulated cloud disk, 16 KiB batches: throughput, MB/s", "cloud", "16 KiB batches", ["MB/s"]),
+                     ("Failover after `kill -9` of a broker: pause of a Java / librdkafka producer, s", "failover", "`kill -9` of a broker",
+                      ["Java", "librdkafka"])]
+MIN_TIE = 0.7  # Below this ratio, Kafka's lead is more than noise.
 MIN_SERVED_SHARE = 0.95  # Of a fixed rate.
 MAX_BUSY_SHARE = 0.9  # Of the machine's cores, at a fixed rate.
 
@@ -168,17 +173,34 @@ def targets(results: Json) -> str:
                                         for name, key in rows(results) for target in WORKLOADS[name].rows[key].targets))
 
 
+def headline_rows(results: Json) -> list[tuple[str, str]]:
+    """HEADLINES, and the worst row of each workload that Kafka clearly wins, unless one of HEADLINES already shows that.
+
+    A row that needs a remark is left out, unless Kafka wins it.
+    """
+    ratios = {row: ratio for row in rows(results) if (ratio := advantage(results, *row, "default"))}
+    chosen = [row for row in HEADLINES if row in ratios and (ratios[row] < 1 or not any(map(problems, measurements(results, row[0]).values())))]
+    for row in sorted(ratios, key=ratios.__getitem__):
+        if ratios[row] < MIN_TIE and not any(other[0] == row[0] and ratios[other] < MIN_TIE for other in chosen):
+            chosen.append(row)
+    return chosen
+
+
+def section_headlines(sections: Json) -> Iterator[list[str]]:
+    """A cell of the failover table has the time for writes first, and then that for commits."""
+    for text, name, label, columns in SECTION_HEADLINES:
+        section = sections.get(name, {"rows": []})
+        cells = {row[1].removesuffix(" default"): " / ".join(row[section["header"].index(column)].partition(" / ")[0] for column in columns)
+                 for row in section["rows"] if row[0] == label}
+        if {"Dohle", "Kafka"} <= set(cells):
+            yield [text, cells["Dohle"], cells["Kafka"]]
+
+
 def headlines(results: Json) -> str:
-    """Leaves out every row that needs a remark."""
-    servers = (*DOHLE, "kafka")
-    sound = [(name, key) for name, key in HEADLINES
-             if (name, key) in rows(results) and not any(map(problems, measurements(results, name).values()))]
-    text = table(["Figure", *(SERVER_TITLES[server] for server in servers)],
-                 ([title(*row), *(cell(results, *row, server) for server in servers)] for row in sound))
-    return (f"{text}\n\nOnly Dohle's default mode syncs to disk before it acknowledges; `dohle.ack.durability=replicated` is the like-for-like column.\n"
-            "The CPU of three nodes is their sum, with replication factor 3. RSS excludes the page cache, and Kafka's mostly reflects its heap.\n"
-            f"Dohle's {results['build']} build; {results['kafka']}, untuned, with a 1 GiB heap; nodes and clients share {results['machine']}.\n"
-            "Medians, with the range where rounds differ by over 25%. [Method and all figures](docs/performance.md).")
+    lines = [[title(*row), cell(results, *row, "default"), cell(results, *row, "kafka")] for row in headline_rows(results)]
+    text = table(["Figure", "Dohle", "Kafka"], [*lines, *section_headlines(load_sections())])
+    return (f"{text}\n\nDohle's {results['build']} build; {results['kafka']}, untuned, with a 1 GiB heap; nodes and clients share {results['machine']}."
+            + "\nA figure with † has a [caveat](docs/performance.md#results)." * ("†" in text))
 
 
 def plot_input(results: Json) -> tuple[str, str]:
