@@ -88,9 +88,9 @@ def steps(workload: Workload, server: Server, plan: warmup.Plan, result: Json) -
             yield
         result.update(measured)
     except Exception as error:  # Whatever failed, the other measurements are still worth making.
-        traceback.print_exc()
         result["error"] = f"{type(error).__name__}: {error}".splitlines()[0].replace(tempfile.gettempdir(), "TMPDIR")[:200]
-        server.cleanup.__exit__(type(error), error, None)  # Prints the logs of the nodes.
+        server.cleanup.__exit__(type(error), error, None)  # Adds the logs of the nodes to the error.
+        traceback.print_exc()
         server.close()
 
 
