@@ -106,7 +106,7 @@ WORKLOADS = {
     "produce-1m": Workload("Produce, 1 MB batches", large_batches, {
         "mb_per_s": throughput(Target("default", 0.85, "floor"), Target("default", 0.95, "kafka")),
         "cpu_s_per_gb": Row("CPU per GB", "s", (Target("default", 1 / 0.85, "floor"), Target("default", 0.4, "kafka"))),
-        "total_cpu_s_per_gb": with_kernel("GB", "s")}, WITH_FLOOR, floor_syncs=True),
+        "total_cpu_s_per_gb": with_kernel("GB", "s")}, WITH_FLOOR, Setup(outruns_disk=True), floor_syncs=True),
     "produce-1m-paced": Workload("1 MB batches at 80% of the floor", partial(below_floor, load=large_batches, share=0.8), {
         "p99_ms": Row("p99", "ms", (Target("default", 2, "floor"), Target("replicated", 1, "kafka")))}, WITH_FLOOR, floor_syncs=True),
     "fetch-64k": Workload("Fetch by 64 KiB", partial(fetch, max_bytes=64 << 10), near_floor("default", 0.85), WITH_FLOOR, alternate=True, round_s=1),
@@ -142,4 +142,4 @@ WORKLOADS = {
                                 ("floor",), floor_syncs=True),
 }
 PUBLISHED = [name for name, workload in WORKLOADS.items() if workload.rows]
-SHORT = [name for name in PUBLISHED if WORKLOADS[name].setup == ONE_NODE or name == "start"]
+SHORT = [name for name in PUBLISHED if WORKLOADS[name].setup == ONE_NODE or name in ("start", "produce-1m")]

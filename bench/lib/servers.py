@@ -28,6 +28,8 @@ OWN_SETTINGS: dict[str, Settings] = {
     # By default Kafka applies no retention in its first 30 s, and a burst of over 50 connections has to repeat SYNs.
     "kafka": {"log.initial.task.delay.ms": 0, "socket.listen.backlog.size": 1024},
 }
+# Kafka halts if one background thread deletes a segment while another flushes it.
+KAFKA_AHEAD_OF_DISK: Settings = {"background.threads": 1}
 KEEP_COMPILER_THREADS = "-XX:-UseDynamicNumberOfCompilerThreads"  # The CPU time of a thread is only readable while it lives.
 # The heap, collector and inlining options of kafka-server-start.sh.
 JVM_OPTIONS = ("-Xms1G", "-Xmx1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
@@ -77,6 +79,7 @@ class Floor(Node):
 class Setup:
     nodes: int = 1  # 0: the workload starts its own.
     tls: bool = False
+    outruns_disk: bool = False  # Retention may reach a segment before Kafka has flushed it.
 
 
 class Server:
@@ -96,7 +99,8 @@ class Server:
         if self.name == "floor":
             self.nodes = [self.cleanup.enter_context(Floor(options=["sync"] * floor_syncs))]
         elif setup.nodes:
-            self.cluster = self.cleanup.enter_context(new_cluster(self.name, setup.nodes, self.settings))
+            needed = KAFKA_AHEAD_OF_DISK if setup.outruns_disk and self.name == "kafka" else {}
+            self.cluster = self.cleanup.enter_context(new_cluster(self.name, setup.nodes, needed | self.settings))
             self.client_settings, self.librdkafka_settings = {}, {}
             if setup.tls:
                 ca = Authority(self.cluster.directory)
