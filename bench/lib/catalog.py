@@ -107,7 +107,7 @@ WORKLOADS = {
         "mb_per_s": throughput(Target("default", 0.85, "floor"), Target("default", 0.95, "kafka")),
         "cpu_s_per_gb": Row("CPU per GB", "s", (Target("default", 1 / 0.85, "floor"), Target("default", 0.4, "kafka"))),
         "total_cpu_s_per_gb": with_kernel("GB", "s")}, WITH_FLOOR, Setup(outruns_disk=True), floor_syncs=True),
-    "produce-1m-paced": Workload("1 MB batches at 80% of the floor", partial(below_floor, load=large_batches, share=0.8), {
+    "produce-1m-paced": Workload("1 MB batches at 80% of the rate of synced writes", partial(below_floor, load=large_batches, share=0.8), {
         "p99_ms": Row("p99", "ms", (Target("default", 2, "floor"), Target("replicated", 1, "kafka")))}, WITH_FLOOR, floor_syncs=True),
     "fetch-64k": Workload("Fetch by 64 KiB", partial(fetch, max_bytes=64 << 10), near_floor("default", 0.85), WITH_FLOOR, alternate=True, round_s=1),
     "fetch-1m": Workload("Fetch by 1 MiB", partial(fetch, max_bytes=1 << 20), near_floor("default", 0.85), WITH_FLOOR, alternate=True, round_s=1),
