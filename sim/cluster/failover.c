@@ -161,13 +161,48 @@ static bool stall_left_only_blocked_broker(const struct phase *phase)
     return false;
 }
 
+/* How many of the partition's replicas on the other brokers may leave its ISR together, because the
+ * operator wants them fetched again and min.insync.replicas is 1. */
+static int32_t count_spared_replicas(const struct phase *phase,
+                                     const struct world_partition *partition)
+{
+    const struct world *world = phase->world;
+    int32_t count = 0;
+    for (uint32_t i = world->first_broker; i < world->server_count; i++) {
+        const struct process *process = world->servers[i].base.node;
+        if (&world->servers[i] == phase->server || process == NULL ||
+            process->state != PROCESS_SERVING)
+            continue;
+        for (uint32_t shard = 0; shard < process->shard_count; shard++) {
+            struct replica *replica =
+                replica_find(process->peers[shard], partition->topic_id, partition->index);
+            count += replica != NULL && (replica->replacement.causes & CAUSE_OPERATOR) != 0 &&
+                     replica_min_insync(replica) == 1;
+        }
+    }
+    return count;
+}
+
+static bool refetches_left_only_blocked_broker(const struct phase *phase)
+{
+    const struct world *world = phase->world;
+    for (uint32_t i = 0; phase->blocked != NULL && i < world->partition_count; i++) {
+        const struct world_partition *partition = &world->partitions[i];
+        if (partition->leader < 0 && partition->elr == 1U << phase->server->id &&
+            count_spared_replicas(phase, partition) == world->replication_factor - 1)
+            return true;
+    }
+    return false;
+}
+
 static void require_progress(struct phase *phase)
 {
     struct world *world = phase->world;
     for (uint32_t i = 0; i < world_data_partitions(world); i++)
         phase->ends[i] = inspect_ledger(world, i)->end;
     if (!run_until(phase, all_commit, PROGRESS_US) &&
-        (writers_need_blocked_broker(phase) || stall_left_only_blocked_broker(phase))) {
+        (writers_need_blocked_broker(phase) || stall_left_only_blocked_broker(phase) ||
+         refetches_left_only_blocked_broker(phase))) {
         world_trace(world, "a partition has no other eligible leader, so the shard runs again");
         phase->name = "after a blocked shard runs again";
         phase->blocked = NULL;
