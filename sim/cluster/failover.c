@@ -161,13 +161,12 @@ static bool stall_left_only_blocked_broker(const struct phase *phase)
     return false;
 }
 
-/* How many of the partition's replicas on the other brokers may leave its ISR together, because the
- * operator wants them fetched again and min.insync.replicas is 1. */
-static int32_t count_spared_replicas(const struct phase *phase,
-                                     const struct world_partition *partition)
+/* Whether the partition's only other replica may leave its ISR, because the operator wants it
+ * fetched again and min.insync.replicas is 1. */
+static bool spares_only_other_replica(const struct phase *phase,
+                                      const struct world_partition *partition)
 {
     const struct world *world = phase->world;
-    int32_t count = 0;
     for (uint32_t i = world->first_broker; i < world->server_count; i++) {
         const struct process *process = world->servers[i].base.node;
         if (&world->servers[i] == phase->server || process == NULL ||
@@ -176,11 +175,13 @@ static int32_t count_spared_replicas(const struct phase *phase,
         for (uint32_t shard = 0; shard < process->shard_count; shard++) {
             struct replica *replica =
                 replica_find(process->peers[shard], partition->topic_id, partition->index);
-            count += replica != NULL && (replica->replacement.causes & CAUSE_OPERATOR) != 0 &&
-                     replica_min_insync(replica) == 1;
+            if (replica == NULL || (replica->replacement.causes & CAUSE_OPERATOR) == 0) continue;
+            const struct image_partition *state = replica_metadata(replica);
+            return state != NULL && replica_min_insync(replica) == 1 &&
+                   state->counts[IMAGE_REPLICAS] - state->counts[IMAGE_ADDING] == 2;
         }
     }
-    return count;
+    return false;
 }
 
 static bool refetches_left_only_blocked_broker(const struct phase *phase)
@@ -189,7 +190,7 @@ static bool refetches_left_only_blocked_broker(const struct phase *phase)
     for (uint32_t i = 0; phase->blocked != NULL && i < world->partition_count; i++) {
         const struct world_partition *partition = &world->partitions[i];
         if (partition->leader < 0 && partition->elr == 1U << phase->server->id &&
-            count_spared_replicas(phase, partition) == world->replication_factor - 1)
+            spares_only_other_replica(phase, partition))
             return true;
     }
     return false;

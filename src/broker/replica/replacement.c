@@ -227,11 +227,9 @@ static void describe_isr(struct replica *replica, const char *topic, struct repl
     int others = replica_metadata(replica)->counts[IMAGE_REPLICAS] - 1;
     int needed = replica_min_insync(replica);
     if (others >= needed)
-        (void)snprintf(
-            out->text, sizeof(out->text),
-            WAITS "too few other replicas are in sync for min.insync.replicas=%d; start or repair "
-                  "them, and run `dohle cluster health --wait 300`",
-            needed);
+        (void)snprintf(out->text, sizeof(out->text),
+                       WAITS "too few other replicas are in sync; start or repair them, and run "
+                             "`dohle cluster health --wait 300`");
     else
         (void)snprintf(
             out->text, sizeof(out->text),

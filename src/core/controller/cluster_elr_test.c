@@ -128,6 +128,17 @@ static void test_replicas_resign_only_while_the_isr_can_spare_them(void **state)
     assert_int_equal(partition_of(rig, "t")->leader, 2);
 }
 
+static void test_two_replicas_stay_even_if_min_insync_replicas_is_one(void **state)
+{
+    struct cluster_rig *rig = *state;
+    set(rig, CLUSTER, "1");
+    test_replicas_resign_only_while_the_isr_can_spare_them(state);
+    TOPIC(rig, "pair", 1, 2);
+    assert_int_equal(assign(rig, "pair", 1, directory_choice_resigned, true), KAFKA_NONE);
+    assert_int_equal(assign(rig, "pair", 2, directory_choice_resigned, true),
+                     KAFKA_NOT_ENOUGH_REPLICAS);
+}
+
 static void test_same_or_higher_value_keeps_all(void **state)
 {
     struct cluster_rig *rig = *state;
@@ -268,6 +279,7 @@ int main(void)
                                         rig_setup_22, rig_teardown),
         TEST(test_lost_replica_leaves_the_elr),
         TEST(test_replicas_resign_only_while_the_isr_can_spare_them),
+        TEST(test_two_replicas_stay_even_if_min_insync_replicas_is_one),
         TEST(test_same_or_higher_value_keeps_all),
         TEST(test_lower_value_clears_only_under_a_leader),
         TEST(test_topic_override_decides),

@@ -1,6 +1,14 @@
 /* replacement_plan.c - see replacement_plan.h. */
 #include "core/replication/replacement_plan.h"
 
+/* A single in-sync replica would acknowledge records alone for as long as the copy takes, and its
+ * failure would lose them. Only a partition with two replicas cannot avoid that. */
+static int32_t replicas_to_keep(const struct image_partition *state, int32_t min_insync)
+{
+    int32_t replication_factor = state->counts[IMAGE_REPLICAS] - state->counts[IMAGE_ADDING];
+    return MAX(min_insync, replication_factor > 2 ? 2 : 1);
+}
+
 bool replacement_plan_can_spare(const struct image *image,
                                 const struct image_partition *state,
                                 int32_t broker,
@@ -11,7 +19,7 @@ bool replacement_plan_can_spare(const struct image *image,
     for (uint32_t i = 0; i < isr.count; i++)
         others += isr.items[i] != broker && image_broker_active(image, isr.items[i]) &&
                   image_replica_online(image, state, isr.items[i]);
-    return state->leader != IMAGE_NO_LEADER && others >= MAX(min_insync, 1);
+    return state->leader != IMAGE_NO_LEADER && others >= replicas_to_keep(state, min_insync);
 }
 
 static bool has_begun(const struct replacement_facts *facts)

@@ -99,8 +99,8 @@ struct replacement_plan {
 /* The next state. Call it again with new facts for as long as the state changes. */
 struct replacement_plan replacement_plan_of(const struct replacement_facts *facts);
 
-/* Whether the ISR has min.insync.replicas members besides `broker` that could lead. The controller
- * applies the same rule, and so admits replicas that resign together one at a time. */
+/* Whether enough ISR members besides `broker` could lead: min.insync.replicas, and at least two if
+ * there are three or more replicas. The controller applies it too, so replicas take turns. */
 bool replacement_plan_can_spare(const struct image *image,
                                 const struct image_partition *state,
                                 int32_t broker,

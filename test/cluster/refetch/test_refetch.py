@@ -65,10 +65,10 @@ def leave_free(disk, megabytes):
     disk.take(shutil.disk_usage(disk.path).free - megabytes * MIB)
 
 
-@pytest.mark.parametrize("replicas", [[1, 2], [1, 2, 3]], ids=["two", "three"])
-def test_all_replicas_at_once_take_turns(cluster, replicas):
+@pytest.mark.parametrize(("replicas", "min_insync"), [([1, 2], 1), ([1, 2, 3], 2), ([1, 2, 3], 1)], ids=["two", "three", "three-min-1"])
+def test_all_replicas_at_once_take_turns(cluster, replicas, min_insync):
     least = len(replicas) - 1
-    partition = Partition(cluster, f"all-{least}", replicas, {"min.insync.replicas": least})
+    partition = Partition(cluster, f"all-{least}-{min_insync}", replicas, {"min.insync.replicas": min_insync})
     partition.produce(1, records(b"before"))
     cluster[101].pause()
     try:
