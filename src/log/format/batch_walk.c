@@ -69,12 +69,19 @@ static bool fits(const struct batch_walk *walk, const struct batch_header *heade
            last - walk->base <= INT32_MAX;
 }
 
-/* Nothing confirms the base offset of a log's last batch. Whether the gap before that batch is a
- * flipped bit. `next` is what follows the batch. */
+/* This confirms the base offset of the batch just read, even against `flushed_end`: after
+ * DeleteRecords, Kafka's recovery point can lie inside a gap or a batch. */
+static bool ends_at_high_watermark(const struct batch_walk *walk)
+{
+    return batch_last_offset(&walk->scan->header) == walk->high_watermark - 1;
+}
+
+/* No successor confirms the base offset of a log's last batch. Whether the gap before that batch is
+ * a flipped bit. `next` is what follows the batch. */
 static bool is_displaced(const struct batch_walk *walk, enum scan_result next)
 {
     const struct batch_header *header = &walk->scan->header;
-    if (!may_be_displaced(walk)) return false;
+    if (!may_be_displaced(walk) || ends_at_high_watermark(walk)) return false;
     if (next == SCAN_END) return walk->flushed_end - walk->next - 1 == header->last_offset_delta;
     if (walk->headers_only || batch_last_offset(header) < walk->flushed_end) return false;
     /* A torn write may follow a real gap, but the flushed offset does not lie inside one. */
@@ -261,9 +268,26 @@ static bool hides_batch_end(const struct batch_walk *walk, int64_t end)
            (may_be_displaced(walk) && end - walk->next - 1 == header->last_offset_delta);
 }
 
+/* Whether the batch just read, or the one after it, ends at the high watermark. A search does not
+ * find that one if zeros follow it. The scan returns to the batch just read. */
+static enum verdict confirm_by_high_watermark(struct batch_walk *walk)
+{
+    if (ends_at_high_watermark(walk)) return INTACT;
+    struct scan *scan = walk->scan;
+    struct batch_header batch = scan->header;
+    uint64_t batch_end = scan->at;
+    enum scan_result result = read_at(walk, batch_end, true);
+    if (!is_about_bytes(scan, result)) return UNDECIDED;
+    bool confirmed = result == SCAN_BATCH && ends_at_high_watermark(walk) &&
+                     scan->header.base_offset > batch_last_offset(&batch);
+    scan->header = batch;
+    scan->at = batch_end;
+    return confirmed ? INTACT : INVALID;
+}
+
 /* An unbounded gap is damage if the next intact batch, however far away, leaves no room for it.
  * Without such a batch, the checkpoints decide. The scan returns to the batch just read. */
-static enum verdict confirm_unbounded_gap(const struct batch_walk *walk)
+static enum verdict confirm_unbounded_gap(struct batch_walk *walk)
 {
     struct scan *scan = walk->scan;
     struct batch_header batch = scan->header;
@@ -282,7 +306,7 @@ static enum verdict confirm_unbounded_gap(const struct batch_walk *walk)
     scan->at = batch_end;
     if (ahead.next == INT64_MAX &&
         (hides_batch_end(walk, walk->flushed_end) || hides_batch_end(walk, walk->committed_end)))
-        return INVALID;
+        return confirm_by_high_watermark(walk);
     return ahead.next > batch_last_offset(&batch) ? INTACT : INVALID;
 }
 

@@ -21,14 +21,15 @@ enum batch_walk_step {
 
 struct batch_walk {
     /* Set by the caller; the rest starts zeroed. */
-    struct scan *scan;     /* Its file is the segment's. */
-    int64_t base;          /* Of the segment. */
-    int64_t end;           /* All batches end below this offset; INT64_MAX: it is not known. */
-    bool sparse;           /* Compaction may have left gaps between the offsets. */
-    bool dense;            /* Every gap is damage, as in the metadata log. */
-    bool headers_only;     /* Check CRCs only during a search. */
-    int64_t flushed_end;   /* If `end` is not known: a batch is known to end here; or 0. */
-    int64_t committed_end; /* Another such offset, from the high watermark; or 0. */
+    struct scan *scan;      /* Its file is the segment's. */
+    int64_t base;           /* Of the segment. */
+    int64_t end;            /* All batches end below this offset; INT64_MAX: it is not known. */
+    bool sparse;            /* Compaction may have left gaps between the offsets. */
+    bool dense;             /* Every gap is damage, as in the metadata log. */
+    bool headers_only;      /* Check CRCs only during a search. */
+    int64_t flushed_end;    /* If `end` is not known: a batch is known to end here; or 0. */
+    int64_t committed_end;  /* Another such offset, from the high watermark; or 0. */
+    int64_t high_watermark; /* As checkpointed, even if its records were not synced; or 0. */
     uint32_t size_bytes;
     uint32_t at_bytes; /* Of the next batch. It grows with each step of a search too. */
     int64_t next;      /* No later batch begins below this offset. */

@@ -55,6 +55,7 @@ static struct batch_walk walk_of(struct load *load,
         .headers_only = depth == HEADERS,
         .flushed_end = log_plan_flushed_end(&load->seen),
         .committed_end = log_plan_committed_end(&load->seen),
+        .high_watermark = load->seen.watermark,
         .size_bytes = segment->size_bytes,
         .next = segment->base,
     };

@@ -1,4 +1,5 @@
 /* loss_test.c - what a log knows about its lost records after a restart or a truncation. */
+#include "log/format/sync_marker.h"
 #include "log/log_repair.h"
 #include "test/storage/rig/damage.h"
 
@@ -295,6 +296,60 @@ static void a_gap_below_the_high_watermark_may_precede_a_torn_batch(void **state
     struct log *log = recover(rig);
     assert_int_equal(log_end_assigned(log), 66);
     assert_false(log_recovered(log)->set_aside);
+}
+
+/* ---- a real gap before the last batches ------------------------------------------------------ */
+
+/* A follower has copied offset 0, and `count` committed batches from offset 3 on. Preallocation or
+ * a power failure has left `zero_bytes` after them. */
+static void crash_after_gap(struct rig *rig, uint32_t count, uint32_t zero_bytes)
+{
+    uint32_t batch_bytes = fill(rig, 1 + count);
+    rig_crash(rig);
+    for (uint32_t i = 1; i <= count; i++)
+        flip(rig, 0, i * batch_bytes + BATCH_AT_LENGTH - 1, (uint8_t)(i ^ (i + 2)));
+    truncate_first_segment(rig, (1 + count) * batch_bytes + zero_bytes);
+    write_checkpoint(rig, RECOVERY_POINTS, 0);
+    write_checkpoint(rig, HIGH_WATERMARKS, 3 + (int)count);
+}
+
+/* Kafka raises the recovery point to the log start offset, even if no batch ends there. */
+static void delete_records_as_kafka(struct rig *rig, int offset)
+{
+    assert_int_equal(sync_marker_remove(rig->io, rig->dir), 0);
+    write_checkpoint(rig, START_OFFSETS, offset);
+    write_checkpoint(rig, RECOVERY_POINTS, offset);
+}
+
+static void expect_intact_up_to(struct rig *rig, int64_t end)
+{
+    rig->config.cleanup_compact = true;
+    struct log *log = recover(rig);
+    assert_int_equal(log_end_assigned(log), end);
+    assert_false(log_recovered(log)->set_aside);
+    assert_int_equal(log_require_complete(rig_log(rig)), LOG_OK);
+    await_checks(rig, log);
+    assert_null(log_damaged_range(log, 0));
+}
+
+static void zeros_may_follow_a_committed_batch_after_a_gap(void **state)
+{
+    crash_after_gap(*state, 1, 500);
+    expect_intact_up_to(*state, 4);
+}
+
+static void the_recovery_point_may_lie_in_the_gap_before_the_last_batch(void **state)
+{
+    crash_after_gap(*state, 1, 0);
+    delete_records_as_kafka(*state, 2);
+    expect_intact_up_to(*state, 4);
+}
+
+static void the_recovery_point_may_lie_in_a_gap_of_a_preallocated_segment(void **state)
+{
+    crash_after_gap(*state, 2, 500);
+    delete_records_as_kafka(*state, 3);
+    expect_intact_up_to(*state, 5);
 }
 
 /* ---- last batches that no checkpoint covers -------------------------------------------------- */
@@ -608,6 +663,9 @@ int main(void)
         TEST(a_wrong_base_offset_does_not_hide_damage_below_the_high_watermark),
         TEST(the_high_watermark_refutes_the_base_offset_of_the_last_batch),
         TEST(a_gap_below_the_high_watermark_may_precede_a_torn_batch),
+        TEST(zeros_may_follow_a_committed_batch_after_a_gap),
+        TEST(the_recovery_point_may_lie_in_the_gap_before_the_last_batch),
+        TEST(the_recovery_point_may_lie_in_a_gap_of_a_preallocated_segment),
         TEST(records_that_match_their_crc_are_no_torn_write),
         TEST(a_flipped_base_offset_before_an_impossible_one_is_found),
         TEST(healing_does_not_copy_a_leader_epoch_that_has_flipped_since_the_check),
