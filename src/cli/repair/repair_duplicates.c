@@ -18,11 +18,13 @@ struct search {
     uint32_t at; /* The log directory that is being listed. */
 };
 
+/* A file such as `.dohle-ballast-1` also has a partition's name. */
 static bool has_copy(const struct search *search, uint32_t index, const char *name)
 {
     struct io_stat stat;
     return io_disk_stat(search->node->io, disk_join(search->node->paths[index], name).text,
-                        &stat) == 0;
+                        &stat) == 0 &&
+           stat.is_directory;
 }
 
 /* Zero: unknown. */
@@ -147,7 +149,7 @@ static void keep_copy(const struct search *search, const char *name, struct dir_
 /* A node sets a copy of another topic with the same name aside by itself. */
 static bool is_duplicate(const struct search *search, uint32_t index, const char *name)
 {
-    return has_copy(search, index, name) &&
+    return has_copy(search, search->at, name) && has_copy(search, index, name) &&
            !partition_metadata_ids_differ(topic_id_of(search, search->at, name),
                                           topic_id_of(search, index, name));
 }
