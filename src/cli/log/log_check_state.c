@@ -24,7 +24,7 @@ struct check_replay {
     uint32_t next_snapshot; /* Index of the next one to compare. */
     struct dump_file txns;  /* The segment's .txnindex; empty if there is none. */
     uint32_t txn_at;
-    int64_t removed_end; /* Below it, retention or compaction has removed batches; 0: none. */
+    int64_t removed_end; /* Below it, batches were deleted, compacted or lost; 0: none. */
     int64_t end;         /* After the last batch that was replayed. */
     enum { REPLAY_NOT_BEGUN, REPLAY_RUNNING, REPLAY_STOPPED } state;
 };
@@ -250,6 +250,9 @@ static void replay_batches(struct check_replay *replay, struct view batches)
         replay_epoch(replay, &header);
         replay_producer(replay, &header, batch);
         replay->end = batch_last_offset(&header) + 1;
+        /* Such a batch stands for offsets whose loss was accepted. */
+        if (header.magic == 2 && header.record_count == 0 && header.producer_id < 0)
+            replay->removed_end = replay->end;
     }
 }
 

@@ -106,6 +106,22 @@ def test_a_compacted_topic_reports_a_segment_that_is_missing_after_a_crash():
         assert_reported(node, "segments were lost")
 
 
+@pytest.mark.logs_errors("t-0")
+def test_log_check_passes_after_the_loss_of_an_idempotent_batch_is_accepted():
+    with Node(dirs=1) as node:
+        create(node, "t", 1, CONFIGS)
+        for sequence in range(3):
+            assert produce_errors(node, "t", batch(values=[b"x" * 600000], pid=7, producer_epoch=0, sequence=sequence)) == [0]
+        assert node.stop() == 0
+        (directory_of(node) / f"{1:020}.log").unlink()
+        check_dohle("log", "check", *node.dirs, status=1)
+        node.start()
+        problems.await_present("records-lost", "-b", node.address)
+        problems.end("records-lost", "-b", node.address, TOPIC="t", PARTITION=0)
+        assert node.stop() == 0
+        check_dohle("log", "check", *node.dirs)
+
+
 def test_the_report_moves_to_another_log_directory():
     with Node({"log.initial.task.delay.ms": 0, "log.retention.check.interval.ms": 100}, dirs=2, http=True) as node:
         lose(node, f"{2:020}.*")
