@@ -65,7 +65,7 @@ static void report_loss(struct check_partition *part, const struct log_loss *los
                       "records are lost; if this is a copy, include the hidden journal files",
                       (long long)preview->plan.end, (long long)preview->seen.watermark);
     else if (loss->start == loss->end && loss->place == LOG_LOSS_TAIL &&
-             preview->seen.lacks_segments)
+             (preview->seen.lacks_segments || preview->seen.lacks_held_segments))
         check_problem(part, "records are lost: only their index entries are left");
     else if (loss->start == loss->end && loss->place == LOG_LOSS_TAIL)
         check_problem(part, "acknowledged records from offset %lld on may be lost",

@@ -92,6 +92,46 @@ static void of_a_gap_only_the_held_offsets_are_lost(void **state)
     start_and_expect(rig, 3, 4);
 }
 
+/* After a crash, only the indexes of segment 1 remain. The log is loaded before its config. */
+static void recover_without_segment(struct rig *rig)
+{
+    (void)log_of(rig, "0123");
+    rig_stop(rig);
+    rig_start(rig);
+    copy(rig, rig_log(rig), 4);
+    rig_crash(rig);
+    assert_int_equal(io_disk_unlink(rig->io, path_of(rig, 1).text), 0);
+    rig_start(rig);
+    struct log *log = logs_find(rig->logs, VIEW("t"), 0);
+    while (log_open(log) == LOG_LATER)
+        rig_turn(rig);
+}
+
+static void a_held_segment_that_is_missing_after_a_crash_is_only_a_hole(void **state)
+{
+    struct rig *rig = *state;
+    recover_without_segment(rig);
+    struct log *log = rig_log(rig);
+    assert_int_equal(log_require_complete(log), LOG_OK);
+    await_checks(rig, log);
+    const struct log_loss *range = log_damaged_range(log, 0);
+    assert_true(range != NULL && range->start == 1 && range->end == 2);
+}
+
+static void enabling_compaction_does_not_hide_a_missing_segment(void **state)
+{
+    struct rig *rig = *state;
+    recover_without_segment(rig);
+    rig->config.cleanup_compact = true;
+    struct log *log = rig_log(rig);
+    log_unaccepted_record(log);
+    await_checks(rig, log);
+    assert_true(log_unaccepted_exists(log) || log_damaged_range(log, 0) != NULL);
+    rig->config.cleanup_compact = false;
+    log_configure(log, &rig->config);
+    assert_int_equal(log_require_complete(log), LOG_E_DAMAGED);
+}
+
 static void a_hole_that_an_older_release_has_listed_is_no_evidence(void **state)
 {
     struct rig *rig = *state;
@@ -207,6 +247,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(held_spans_merge_and_split),
         RIG_TEST(of_a_gap_only_the_held_offsets_are_lost),
+        RIG_TEST(a_held_segment_that_is_missing_after_a_crash_is_only_a_hole),
+        RIG_TEST(enabling_compaction_does_not_hide_a_missing_segment),
         RIG_TEST(a_hole_that_an_older_release_has_listed_is_no_evidence),
         RIG_TEST(a_gap_in_the_active_segment_of_another_server_is_no_loss),
         RIG_TEST(a_flipped_state_file_is_no_evidence),

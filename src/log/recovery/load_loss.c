@@ -113,7 +113,15 @@ static int note_orphan(struct load *load, struct load_base *at, int64_t next_bas
     if (orphan == LOG_ORPHAN_HARMLESS) return 0;
     if (load->orphans.count++ == 0) load->orphans.first = at->base;
     load->orphans.last = at->base;
+    /* The hole may be checked before the config is known, so the state file must prove it. */
+    struct gap_evidence evidence = {.held = load->stored.held, .cleaned_end = load->seen.cleaner};
+    struct offset_span held =
+        gap_lost_offsets(&evidence, (struct offset_span){at->base, next_base});
+    if (orphan == LOG_ORPHAN_HOLE_UNLESS_COMPACTED &&
+        (held.start != at->base || held.end != next_base))
+        orphan = LOG_ORPHAN_LOST;
     load->seen.lacks_segments |= orphan == LOG_ORPHAN_LOST;
+    load->seen.lacks_held_segments |= orphan == LOG_ORPHAN_HOLE_UNLESS_COMPACTED;
     if (orphan == LOG_ORPHAN_LOST) return 0;
     return load_suspect(
         load, (struct log_loss){.start = at->base, .end = next_base, .place = LOG_LOSS_HOLE});
@@ -213,6 +221,7 @@ bool load_adopt_losses(const struct load *load)
     log_loss_drop(log, LOG_LOSS_EPOCHS);
     log_loss_drop(log, LOG_LOSS_SNAPSHOT);
     if (load->policy.accepts_loss) log_loss_drop(log, LOG_LOSS_TAIL);
+    log->losses->tail_only_if_compacted = load->plan.tail_only_if_compacted && !log_lacks_tail(log);
     drop_outdated_ranges(load);
     log->losses->intact_start =
         MIN(MAX(log->segments[0]->base, log->checkpoint.start), load->plan.end);

@@ -65,9 +65,9 @@ enum log_orphan log_plan_orphan(const struct log_evidence *seen,
         base < seen->recovery_point ||
         (is_inner && seen->history == LOG_AFTER_SYNCED_CRASH && base < seen->watermark);
     if (log_plan_recovers(seen) && !was_durable) return LOG_ORPHAN_HARMLESS;
-    bool is_hole = is_inner && log_plan_seeks_holes(seen, policy) &&
-                   policy.compacted == LOG_FACT_NO && base >= seen->cleaner;
-    return is_hole ? LOG_ORPHAN_HOLE : LOG_ORPHAN_LOST;
+    if (!is_inner || !log_plan_seeks_holes(seen, policy) || base < seen->cleaner)
+        return LOG_ORPHAN_LOST;
+    return policy.compacted == LOG_FACT_NO ? LOG_ORPHAN_HOLE : LOG_ORPHAN_HOLE_UNLESS_COMPACTED;
 }
 
 /* ---- the extent of the log ------------------------------------------------------------------- */
@@ -164,7 +164,11 @@ static void add_tail(const struct log_evidence *seen,
                      struct log_plan *plan)
 {
     bool certain = plan->end < seen->recovery_point || (seen->lacks_segments && plan->end > 0);
-    if (!certain && !seen->has_loss_marker && !plan->marks_loss) return;
+    if (!certain && !seen->has_loss_marker && !plan->marks_loss) {
+        if (!seen->lacks_held_segments || plan->end == 0) return;
+        plan->tail_only_if_compacted = true;
+    }
+    certain |= seen->lacks_held_segments && plan->end > 0;
     enum log_loss_state state = certain ? LOG_LOSS_CERTAIN : LOG_LOSS_SUSPECTED;
     /* The log keeps its checkpointed high watermark, but no other evidence of its former end. */
     int64_t known_end =

@@ -72,6 +72,7 @@ struct log_evidence {
     int64_t deleted_max;             /* The highest base offset of a .deleted file, or -1. */
     bool lacks_snapshot;             /* See log_lost_snapshot(). */
     bool lacks_segments;             /* Only indexes remain of a segment or of its end. */
+    bool lacks_held_segments; /* The same, but they are holes unless the topic is compacted. */
 };
 
 /* ---- the plan -------------------------------------------------------------------------------- */
@@ -91,8 +92,9 @@ struct log_plan {
     int64_t first_base;              /* Of the first segment. */
     int64_t former_end; /* The log ends below this offset, though above its recovery point; or 0. */
     bool marks_loss;    /* Those records were durable, so the log gets a loss marker. */
-    bool keeps_invalid_tail; /* Set truncated bytes aside even if they have no valid batch. */
-    bool missing_is_current; /* log_evidence.missing describes the head of the log exactly. */
+    bool keeps_invalid_tail;     /* Set truncated bytes aside even if they have no valid batch. */
+    bool missing_is_current;     /* log_evidence.missing describes the head of the log exactly. */
+    bool tail_only_if_compacted; /* See log_losses.tail_only_if_compacted. */
     struct log_loss losses[LOG_PLAN_LOSSES]; /* At the places that are no ranges. */
     uint32_t loss_count;
 };
@@ -142,7 +144,12 @@ int64_t log_plan_skip(const struct log_evidence *seen,
 
 /* What index files at `base` mean that have no segment. `is_inner`: there are segments on both
  * sides. */
-enum log_orphan { LOG_ORPHAN_HARMLESS, LOG_ORPHAN_HOLE, LOG_ORPHAN_LOST };
+enum log_orphan {
+    LOG_ORPHAN_HARMLESS,
+    LOG_ORPHAN_HOLE,
+    LOG_ORPHAN_HOLE_UNLESS_COMPACTED, /* The topic's config is not known yet. */
+    LOG_ORPHAN_LOST,
+};
 enum log_orphan log_plan_orphan(const struct log_evidence *seen,
                                 struct log_policy policy,
                                 int64_t base,

@@ -23,6 +23,9 @@ struct log_losses {
     struct round_member round; /* Joined until its ranges are located and stored. */
     /* With LOG_LOSS_CORRUPT_TAIL, the log is not loaded. Its readable records begin here. */
     int64_t intact_start;
+    /* LOG_LOSS_TAIL stands only for missing segments that are also listed as holes. It stays if the
+     * topic turns out to be compacted, because a check then drops those holes. */
+    bool tail_only_if_compacted;
     struct unaccepted_losses unaccepted;
     /* Covers the batches that producer snapshots may lack because they were damaged at the time.
      * Every load applies them again, until they have expired. */

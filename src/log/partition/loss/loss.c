@@ -25,6 +25,10 @@ int64_t log_lost_snapshot_at(const struct log *log)
 /* Without the epochs, remote retention would take the remote segments for an abandoned branch. */
 void log_confirm_losses(struct log *log)
 {
+    if (log->losses != NULL && log->losses->tail_only_if_compacted) {
+        log->losses->tail_only_if_compacted = false;
+        if (!log->config.cleanup_compact) log_loss_drop(log, LOG_LOSS_TAIL);
+    }
     struct log_loss *snapshot = log_loss_at(log, LOG_LOSS_SNAPSHOT);
     if (log_lost_snapshot_at(log) > 0 && snapshot->state == LOG_LOSS_SUSPECTED) {
         snapshot->state = LOG_LOSS_CERTAIN;

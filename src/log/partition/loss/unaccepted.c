@@ -137,12 +137,14 @@ static struct unaccepted_losses find_losses(const struct log *log)
     int64_t known_end = tail == NULL ? 0 : MAX(tail->end, log->checkpoint.watermark);
     bool is_short = tail != NULL && known_end > tail->start;
     bool has_orphans = tail != NULL && !is_short && tail->state == LOG_LOSS_CERTAIN;
+    /* A check drops the holes of a compacted log. */
+    bool reports_holes = !log->config.cleanup_compact && log_damaged_range(log, 0) != NULL;
     if (is_short)
         found.of[UNACCEPTED_TAIL] = (struct unaccepted_loss){true, tail->start, known_end};
     if (log_lacks_head(log) || (has_orphans && log_may_lack_head(log)))
         found.of[UNACCEPTED_HEAD] =
             (struct unaccepted_loss){true, log_known_start(log), log->start};
-    else if (has_orphans && !log->config.remote_storage && log_damaged_range(log, 0) == NULL)
+    else if (has_orphans && !log->config.remote_storage && !reports_holes)
         found.of[UNACCEPTED_SEGMENTS].present = true;
     return found;
 }
