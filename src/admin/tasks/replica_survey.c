@@ -322,7 +322,9 @@ static const char *advice_for(int16_t error)
         return "this needs the Alter permission on the cluster";
     case KAFKA_INVALID_REQUEST: return "its release cannot do that";
     case KAFKA_ELECTION_NOT_NEEDED: return "another broker leads it now, so nothing was changed";
-    case KAFKA_NOT_ENOUGH_REPLICAS: return "no other replica is in sync to fetch it from";
+    case KAFKA_NOT_ENOUGH_REPLICAS:
+        return "no other replica is in sync to fetch it from; start or repair one, or add one with "
+               "`dohle cluster rebalance --topic TOPIC --replication-factor N`";
     case KAFKA_UNSUPPORTED_VERSION: return "this needs metadata.version 3.7-IV2 or later";
     case KAFKA_REPLICA_NOT_AVAILABLE: return "its log is still being opened; try again";
     case KAFKA_KAFKA_STORAGE_ERROR:

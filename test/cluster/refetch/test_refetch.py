@@ -65,6 +65,18 @@ def leave_free(disk, megabytes):
     disk.take(shutil.disk_usage(disk.path).free - megabytes * MIB)
 
 
+def test_the_only_replica_is_refused_until_it_has_a_copy(cluster):
+    partition, at = Partition(cluster, "sole", [1]), ("-b", cluster.bootstrap)
+    partition.produce(1, records(b"kept"))
+    refusal = check_dohle("repair", "sole", "--refetch", "--broker", 1, *at, status=1).stderr
+    [command] = re.findall(r"`dohle (.+?)`", refusal)
+    check_dohle(*({"TOPIC": "sole", "N": 3}.get(word, word) for word in command.split()), *at)
+    cluster.settle()
+    refetch(partition, 1)
+    await_replaced(partition, 1)
+    assert b"kept" in partition.wait_identical(1, 2, 3)
+
+
 @pytest.mark.parametrize(("replicas", "min_insync"), [([1, 2], 1), ([1, 2, 3], 2), ([1, 2, 3], 1)], ids=["two", "three", "three-min-1"])
 def test_all_replicas_at_once_take_turns(cluster, replicas, min_insync):
     least = len(replicas) - 1
