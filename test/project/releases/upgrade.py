@@ -90,14 +90,19 @@ def has_topic(address: str, topic: str) -> bool:
     return bool(response["Topics"][0]["Partitions"])
 
 
+def start_load(released: str, bootstrap: str, stack: contextlib.ExitStack) -> Load:
+    run(released, "topic", "create", "load", "-p", str(PARTITIONS), "-c", TOPIC_CONFIG, "-b", bootstrap)
+    # kcat's consumer exits if the broker that it asks does not know the topic.
+    wait_for("the topic on all brokers", lambda: all(has_topic(address, "load") for address in bootstrap.split(",")))
+    load = Load(bootstrap, stack)
+    load.wait_for_progress()
+    return load
+
+
 def there_and_back(released: str, bootstrap: str, replace: Callable[[Load], None]) -> None:
     """`replace` restarts every node. At each stage, the release's own commands must work."""
     with contextlib.ExitStack() as stack:
-        run(released, "topic", "create", "load", "-p", str(PARTITIONS), "-c", TOPIC_CONFIG, "-b", bootstrap)
-        # kcat's consumer exits if the broker that it asks does not know the topic.
-        wait_for("the topic on all brokers", lambda: all(has_topic(address, "load") for address in bootstrap.split(",")))
-        load = Load(bootstrap, stack)
-        load.wait_for_progress()
+        load = start_load(released, bootstrap, stack)
         for stage, program in (("upgraded", DOHLE), ("rolled-back", released)):
             with starting(program):
                 replace(load)
