@@ -12,6 +12,7 @@
 #include "log/compaction/deletions.h"
 #include "log/log_missing_head.h"
 #include "log/log_remote.h"
+#include "log/log_topic_id.h"
 
 /* Most errors only mean that one of the two brokers has not seen a leader change yet. */
 #define BACKOFF_MIN_MS 5
@@ -136,11 +137,27 @@ static void adopt_offsets(const struct follower *follower)
     if (start > log_known_start(log)) (void)!log_delete_records(log, start);
 }
 
+static void recopy(struct follower *follower, enum replacement_cause cause, const char *why)
+{
+    struct replica *replica = follower->wait.replica;
+    struct view topic = log_topic(replica->log);
+    say(replica->node->say, SAY_WARN, SAY_IN_BROKER,
+        "partition %.*s-%d: fetching the whole log again from broker %d: %s", (int)topic.size,
+        (const char *)topic.data, replica->partition, follower->fetcher->leader, why);
+    enter(follower, FOLLOWER_LOADING);
+    replacement_request(replica, cause);
+}
+
 void follower_resume(struct follower *follower)
 {
     struct replica *replica = follower->wait.replica;
     if (!log_is_ready(replica->log) || replacement_pauses_fetching(replica)) {
         enter(follower, FOLLOWER_LOADING);
+        return;
+    }
+    if (log_topic_id_is_assumed(replica->log) && !replica_is_candidate(replica)) {
+        recopy(follower, CAUSE_DIVERGED,
+               "its records may belong to a deleted topic of the same name");
         return;
     }
     enum incoming_step room = incoming_before_fetch(replica);
@@ -340,17 +357,6 @@ static void change_log(struct follower *follower,
     truncation->task.maybe_committed = may_lose || hole;
     truncation_begin(follower, truncation);
     change(replica->log, offset, &truncation->task);
-}
-
-static void recopy(struct follower *follower, enum replacement_cause cause, const char *why)
-{
-    struct replica *replica = follower->wait.replica;
-    struct view topic = log_topic(replica->log);
-    say(replica->node->say, SAY_WARN, SAY_IN_BROKER,
-        "partition %.*s-%d: fetching the whole log again from broker %d: %s", (int)topic.size,
-        (const char *)topic.data, replica->partition, follower->fetcher->leader, why);
-    enter(follower, FOLLOWER_LOADING);
-    replacement_request(replica, cause);
 }
 
 static void truncate_to(struct follower *follower, int64_t offset, bool hole)

@@ -125,7 +125,8 @@ int64_t followers_turn(struct node *node)
             next_ms = io_now_ms(node->io) + NO_MEMORY_RETRY_MS;
             break;
         }
-        list_remove(link);
+        /* A new follower may have requested another review, which moves the link. */
+        if (replicas->reviewed.next == link) list_remove(link);
     }
     if (replicas->followers == NULL) return next_ms;
     configure(node, replicas->followers);

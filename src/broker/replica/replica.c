@@ -6,6 +6,7 @@
 #include "broker/replica/recopy.h"
 #include "broker/replica/replica_inside.h"
 #include "log/log_missing_head.h"
+#include "log/log_topic_id.h"
 #include "log/log_unaccepted.h"
 
 void replica_set_status(struct replica *replica, enum replica_status status)
@@ -144,6 +145,10 @@ static bool replica_take_role(struct replica *replica, int *error)
     const struct image_partition *state = replica_metadata(replica);
     if (state == NULL || (replica->replicated && !replicas_registered(node))) return false;
     if (isr_await_epoch(replica) || repair_needs_new_epoch(replica)) return false;
+    /* A candidate may have the last copy. Any other replica with an assumed ID is fetched again. */
+    if (isr_history_is_candidate(state, node->options.node_id) &&
+        !log_accept_topic_id(replica->log))
+        return false;
     struct partition_ends ends;
     replica_ends(replica, &ends);
     enum partition_change change = partition_follow(

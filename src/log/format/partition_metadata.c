@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "io/file_checksum.h"
 #include "log/format/bit_flip.h"
 #include "log/format/meta_properties.h"
 
@@ -72,4 +73,15 @@ int partition_metadata_excludes(struct io *io, const char *path, struct uuid top
     uint32_t difference = 0;
     int error = bit_flip_detect(io, path, view_of(text, size), &difference);
     return io_is_shortage(error) ? error : difference != 0;
+}
+
+int partition_metadata_has_checksum(struct io *io, const char *path)
+{
+    struct io_file *file = NULL;
+    uint32_t crc = 0;
+    int error = io_disk_open(io, path, IO_OPEN_READ, &file);
+    if (error < 0) return io_is_shortage(error) ? error : 0;
+    bool found = io_disk_checksum(io, file, &crc);
+    io_disk_close(io, file);
+    return found;
 }

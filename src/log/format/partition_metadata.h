@@ -31,3 +31,6 @@ MUST_USE bool partition_metadata_ids_differ(struct uuid a, struct uuid b);
 /* For an illegible file: whether its checksum attribute shows that it had another ID. It blocks.
  * 1; 0, also without the attribute; or -errno of a shortage. */
 MUST_USE int partition_metadata_excludes(struct io *io, const char *path, struct uuid topic_id);
+
+/* Whether the file has that attribute. It blocks. 1, 0, or -errno of a shortage. */
+MUST_USE int partition_metadata_has_checksum(struct io *io, const char *path);

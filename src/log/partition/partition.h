@@ -62,6 +62,9 @@ enum log_next_load {
     LOG_LOAD_ACCEPTING, /* Go on without what is missing. */
 };
 
+/* See log_topic_id.h. */
+enum log_identity { LOG_IDENTITY_KNOWN, LOG_IDENTITY_ASSUMED };
+
 /* Values of log_task.kind. */
 enum log_truncation_kind { LOG_TRUNCATE_TO, LOG_TRUNCATE_FULLY, LOG_RESTORE_SNAPSHOT };
 
@@ -75,6 +78,7 @@ struct log {
     int32_t partition;
     struct uuid topic_id;
     struct uuid suffix_id; /* The UUID in its -future, -delete or -stray name. */
+    enum log_identity identity;
     enum log_kind kind;
     enum log_state state;
     int error;       /* If offline: an enum log_result or -errno. */

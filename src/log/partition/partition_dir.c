@@ -8,6 +8,7 @@
 #include "io/file_checksum.h"
 #include "log/format/creation_marker.h"
 #include "log/format/partition_metadata.h"
+#include "log/log_topic_id.h"
 #include "log/partition/failure.h"
 #include "log/partition/file_slots.h"
 #include "log/partition/jobs.h"
@@ -242,19 +243,38 @@ static void topic_id_finish(struct log_work *work, int64_t result)
     mem_put(logs->mem, job, sizeof(*job));
 }
 
+/* False: no memory. */
+static bool topic_id_store(struct log *log, struct uuid topic_id)
+{
+    struct topic_id_job *job = mem_get(log->logs->mem, sizeof(*job));
+    if (job == NULL) return false;
+    job->folder = log_dir_path(log);
+    job->topic_id = topic_id;
+    job->work.kind = LOG_JOB_CREATE_DIR;
+    job->work.retry_shortage = true;
+    job->work.run = topic_id_run;
+    job->work.finish = topic_id_finish;
+    log_work_add(log, &job->work);
+    return true;
+}
+
 bool log_set_topic_id(struct log *log, struct uuid topic_id)
 {
-    if (uuid_is_zero(log->topic_id) && log->has_dir && log->state == LOG_READY) {
-        struct topic_id_job *job = mem_get(log->logs->mem, sizeof(*job));
-        if (job == NULL) return false;
-        job->folder = log_dir_path(log);
-        job->topic_id = topic_id;
-        job->work.kind = LOG_JOB_CREATE_DIR;
-        job->work.retry_shortage = true;
-        job->work.run = topic_id_run;
-        job->work.finish = topic_id_finish;
-        log_work_add(log, &job->work);
-    }
+    bool lacks_id = uuid_is_zero(log->topic_id) && log->has_dir && log->state == LOG_READY;
+    if (lacks_id && !log_topic_id_is_assumed(log) && !topic_id_store(log, topic_id)) return false;
     log->topic_id = topic_id;
+    return true;
+}
+
+bool log_topic_id_is_assumed(const struct log *log)
+{
+    return log->identity == LOG_IDENTITY_ASSUMED;
+}
+
+bool log_accept_topic_id(struct log *log)
+{
+    if (!log_topic_id_is_assumed(log)) return true;
+    if (log->state == LOG_READY && !topic_id_store(log, log->topic_id)) return false;
+    log->identity = LOG_IDENTITY_KNOWN;
     return true;
 }

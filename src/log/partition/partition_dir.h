@@ -25,8 +25,8 @@ bool log_name_taken(const struct log *log);
 void log_dir_create(struct log *log);
 
 /* Also writes partition.metadata if the log was loaded without an ID, as after a crash that left
- * the file empty. A later topic of this name would otherwise adopt the records. False: no memory.
- */
+ * the file empty. A later topic of this name would otherwise adopt the records. An assumed ID
+ * is not written (log_topic_id.h). False: no memory. */
 MUST_USE bool log_set_topic_id(struct log *log, struct uuid topic_id);
 
 /* Close `metadata_file` if it is open. */

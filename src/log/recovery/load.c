@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "log/format/names.h"
+#include "log/format/partition_metadata.h"
 #include "log/partition/failure.h"
 #include "log/partition/loss/damage.h"
 #include "log/partition/partition_dir.h"
@@ -185,6 +186,17 @@ static void load_report_removals(const struct load *load)
         log_report_removal(log, LOG_REMOVAL_TORN_WRITE, load->plan.end, -1, NULL);
 }
 
+static void load_adopt_identity(const struct load *load)
+{
+    struct log *log = load->log;
+    if (load->identity == LOG_IDENTITY_ASSUMED && log->identity == LOG_IDENTITY_KNOWN)
+        log_report(
+            log,
+            "has an assumed topic id: \"%s\" is corrupt or unreadable, so its records may belong to a deleted topic of the same name",
+            log_path(log, PARTITION_METADATA_NAME).text);
+    log->identity = load->identity;
+}
+
 static void load_destroy(struct load *load)
 {
     struct mem *mem = load->log->logs->mem;
@@ -238,6 +250,7 @@ static void load_finish(struct log_work *work, int64_t result)
         log_set_aside_changed(log->directory);
     }
     if (uuid_is_zero(log->topic_id)) log->topic_id = load->topic_id;
+    if (result == 0) load_adopt_identity(load);
     if (result == 0 && !load_adopt_losses(load)) result = -ENOMEM;
     if (result == 0) log->reload_end = 0;
     if (result == 0 && !offline) {

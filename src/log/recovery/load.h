@@ -127,6 +127,7 @@ struct load {
     /* What the inspection has found. */
     struct log_evidence seen;
     enum load_directory directory;
+    enum log_identity identity;
     struct uuid topic_id;    /* Zero: none. */
     struct load_base *bases; /* By base, rising. */
     uint32_t base_count, base_capacity;
@@ -198,8 +199,12 @@ static inline void load_discard(struct load_base *at, int kinds)
     at->kinds &= ~kinds;
 }
 
-/* Set `directory` and `topic_id`. */
+/* Set `directory`, `identity` and `topic_id`. */
 MUST_USE int load_identify(struct load *load);
+
+/* Once `plan` is final: confirm an assumed topic ID if possible, or else keep it from being
+ * written. */
+MUST_USE int load_review_identity(struct load *load);
 
 /* Set `bases` to the files as they will be once an interrupted compaction is completed. */
 MUST_USE int load_list(struct load *load);

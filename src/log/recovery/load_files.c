@@ -273,6 +273,21 @@ bool load_is_leftover(struct load *load, const char *name)
 
 /* ---- partition.metadata ---------------------------------------------------------------------- */
 
+/* Consult the state file, which sets `found`, or else the checksum attribute. */
+static int identify_illegible(struct load *load, struct uuid *found)
+{
+    int error = partition_state_read_topic_id(load->io, load->mem, load_path(load, NULL), found);
+    if (error < 0 || !uuid_is_zero(*found)) return error;
+    if (!uuid_is_zero(load->asked)) {
+        int excluded = partition_metadata_excludes(
+            load->io, load_path(load, PARTITION_METADATA_NAME), load->asked);
+        if (excluded > 0) load->directory = LOAD_DIR_FOREIGN;
+        if (excluded != 0) return MIN(excluded, 0);
+    }
+    if (load->policy.kind != LOG_KIND_FUTURE) load->identity = LOG_IDENTITY_ASSUMED;
+    return 0;
+}
+
 int load_identify(struct load *load)
 {
     struct disk_bytes bytes;
@@ -293,14 +308,8 @@ int load_identify(struct load *load)
     bool is_illegible =
         uuid_is_zero(found) && error != -ENOENT && load->policy.kind != LOG_KIND_METADATA;
     if (is_illegible) {
-        error = partition_state_read_topic_id(load->io, load->mem, load_path(load, NULL), &found);
-        if (error < 0) return error;
-    }
-    if (is_illegible && uuid_is_zero(found) && !uuid_is_zero(load->asked)) {
-        int excluded = partition_metadata_excludes(
-            load->io, load_path(load, PARTITION_METADATA_NAME), load->asked);
-        if (excluded > 0) load->directory = LOAD_DIR_FOREIGN;
-        if (excluded != 0) return MIN(excluded, 0);
+        error = identify_illegible(load, &found);
+        if (error < 0 || load->directory == LOAD_DIR_FOREIGN) return error;
     }
     if (uuid_is_zero(load->asked) || (valid && uuid_equal(load->asked, found))) {
         load->topic_id = found;
@@ -310,6 +319,25 @@ int load_identify(struct load *load)
         if (load->policy.kind != LOG_KIND_METADATA) load->fixes |= LOAD_FIX_TOPIC_ID;
     } else {
         load->directory = LOAD_DIR_FOREIGN;
+    }
+    return 0;
+}
+
+/* A log that has never had a record fits any topic. A checksum is compared as soon as the expected
+ * ID is known, by load_identify() or logs_replica(). */
+int load_review_identity(struct load *load)
+{
+    if (load->identity == LOG_IDENTITY_KNOWN) return 0;
+    int confirmed = 1;
+    if (load->seen.end > 0 || load->plan.action != LOG_ACTION_KEEP)
+        confirmed =
+            partition_metadata_has_checksum(load->io, load_path(load, PARTITION_METADATA_NAME));
+    if (confirmed < 0) return confirmed;
+    if (confirmed > 0) {
+        load->identity = LOG_IDENTITY_KNOWN;
+    } else {
+        load->topic_id = (struct uuid){{0}};
+        load->fixes &= ~LOAD_FIX_TOPIC_ID;
     }
     return 0;
 }

@@ -244,5 +244,6 @@ int load_inspect(struct load *load, load_boundary *at_boundary)
     load->plan = log_plan_of(seen, load->policy);
     assert(load->plan.action == LOG_ACTION_OFFLINE ||
            (load->plan.action == restored.action && load->plan.end == restored.end));
-    return load_collect_losses(load);
+    error = load_review_identity(load);
+    return error < 0 ? error : load_collect_losses(load);
 }

@@ -43,7 +43,7 @@ static void restore_topic_id(struct io *io, const struct rename_job *job)
     const char *folder = job->paths.from.text;
     char text[PARTITION_METADATA_BYTES];
     struct io_file *file;
-    if (uuid_is_zero(job->work.log->topic_id) ||
+    if (uuid_is_zero(job->work.log->topic_id) || job->work.log->identity == LOG_IDENTITY_ASSUMED ||
         io_disk_open(io, disk_join(folder, PARTITION_METADATA_NAME).text, IO_OPEN_READ, &file) < 0)
         return;
     int error = disk_read_exactly(io, file, text, 1, 0);

@@ -342,7 +342,8 @@ static void move_open(struct log_move *move)
         move_pause(move, MOVE_RETRY_MS);
         return;
     }
-    if (log_lost_snapshot_at(log) > 0) { /* The copy would not know of the loss. */
+    /* The copy would not know of the loss, or that the topic ID is assumed. */
+    if (log_lost_snapshot_at(log) > 0 || log->identity == LOG_IDENTITY_ASSUMED) {
         move_pause(move, MOVE_RETRY_MS);
         return;
     }
