@@ -37,8 +37,9 @@ static bool clean_overdue(const struct log *log, int64_t dirty_from, int64_t wal
 static struct clean_range clean_range_of(const struct log *log, int64_t wall_ms)
 {
     struct clean_range range = {.dirty_from = log->checkpoint.cleaner};
-    if (range.dirty_from < log->local_start || range.dirty_from > log->end)
-        range.dirty_from = log->local_start;
+    /* A pass also removes tombstones below the log start offset, so it must map their keys. */
+    if (range.dirty_from < log->segments[0]->base || range.dirty_from > log->end)
+        range.dirty_from = log->segments[0]->base;
     range.dirty_end = range.dirty_from;
     for (uint32_t i = 0; i < log->segment_count; i++) {
         const struct segment *segment = log->segments[i];

@@ -152,6 +152,31 @@ static void tombstones_go(void **state)
     assert_int_equal(log_segments(log), 2); /* Both closed ones are one now. */
 }
 
+static void a_lost_log_start_offset_restores_no_deleted_key(void **state)
+{
+    struct rig *rig = *state;
+    rig->config.delete_retention_ms = 0;
+    struct log *log = rig_log(rig);
+    put(rig, log, 1, false);
+    put(rig, log, 1, true);
+    put(rig, log, 2, false);
+    rig_settle(rig);
+    log_set_high_watermark(log, 3);
+    assert_int_equal(log_delete_records(log, 2), LOG_OK);
+    for (int32_t key = 3; strstr(contents(rig, log, FIRST), "[1-1") != NULL; key++) {
+        assert_in_range(key, 3, 100);
+        put(rig, log, key, false);
+        roll(rig, log);
+        clean(rig);
+    }
+    rig_stop(rig);
+    assert_int_equal(unlink(disk_join(rig->dir, "log-start-offset-checkpoint").text), 0);
+    rig_start(rig);
+    log = rig_log(rig);
+    assert_int_equal(log->start, 0);
+    assert_null(strstr(contents(rig, log, FIRST), "[0-0"));
+}
+
 /* Case 90: the last batch of an active producer stays as a header. */
 static void active_producers_keep_their_last(void **state)
 {
@@ -611,6 +636,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CLEAN_TEST(newest_of_each_key),
         CLEAN_TEST(tombstones_go),
+        CLEAN_TEST(a_lost_log_start_offset_restores_no_deleted_key),
         CLEAN_TEST(leader_epochs_survive_a_crash),
         CLEAN_TEST(active_producers_keep_their_last),
         CLEAN_TEST(an_uncommitted_batch_is_not_a_producers_last),

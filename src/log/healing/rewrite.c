@@ -449,12 +449,11 @@ bool log_heal_covers(const struct logs *logs, const struct log_loss *range, int6
 static void mark_dirty(const struct rewrite *job)
 {
     struct log *log = job->log;
-    int64_t from = MAX(job->base, log->start);
-    if (!log->config.cleanup_compact || log->checkpoint.cleaner <= MAX(from, job->cleaned_end))
+    if (!log->config.cleanup_compact || log->checkpoint.cleaner <= MAX(job->base, job->cleaned_end))
         return;
     log->scrub.sparse_end = log_sparse_end(log);
     log_state_changed(log);
-    log->checkpoint.cleaner = from;
+    log->checkpoint.cleaner = job->base;
 }
 
 /* After a crash, the new segment must not meet an older cleaner checkpoint, or a log start offset
