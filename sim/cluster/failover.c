@@ -29,7 +29,7 @@ struct phase {
     struct server *server;                /* Whom a condition is about. */
     int64_t epoch;                        /* Of its registration when the fault began. */
     int64_t ends[HISTORY_PARTITIONS_MAX]; /* Of the data partitions. */
-    bool exposed[WORLD_PARTITIONS_MAX];   /* The faults hit every member of its ISR. */
+    bool exposed[WORLD_PARTITIONS_MAX];   /* See is_exposed(). */
     int32_t paused_id;                    /* The former active controller. */
     struct controller_call call;
     bool calling;
@@ -133,16 +133,18 @@ static bool only_transactions_write(const struct world *world)
     return writers == transactors;
 }
 
-/* Whether all writers need a coordinator that only the broker with the blocked shard may become. */
+/* Whether all writers need a partition that only the broker with the blocked shard may lead. */
 static bool writers_need_blocked_broker(const struct phase *phase)
 {
     const struct world *world = phase->world;
-    if (phase->blocked == NULL || !only_transactions_write(world)) return false;
+    if (phase->blocked == NULL) return false;
     for (uint32_t i = 0; i < world->partition_count; i++) {
         const struct world_partition *partition = &world->partitions[i];
         const char *name = partition->ledger.name;
         struct view topic = {.data = (const uint8_t *)name, .size = strcspn(name, "-")};
-        if (phase->exposed[i] && topic_is_internal(topic) && partition->leader < 0 &&
+        bool is_needed = partition->ledger.log >= 0 ||
+                         (topic_is_internal(topic) && only_transactions_write(world));
+        if (phase->exposed[i] && is_needed && partition->leader < 0 &&
             partition->elr == 1U << phase->server->id)
             return true;
     }
@@ -161,49 +163,13 @@ static bool stall_left_only_blocked_broker(const struct phase *phase)
     return false;
 }
 
-/* Whether the partition's only other replica may leave its ISR, because the operator wants it
- * fetched again and min.insync.replicas is 1. */
-static bool spares_only_other_replica(const struct phase *phase,
-                                      const struct world_partition *partition)
-{
-    const struct world *world = phase->world;
-    for (uint32_t i = world->first_broker; i < world->server_count; i++) {
-        const struct process *process = world->servers[i].base.node;
-        if (&world->servers[i] == phase->server || process == NULL ||
-            process->state != PROCESS_SERVING)
-            continue;
-        for (uint32_t shard = 0; shard < process->shard_count; shard++) {
-            struct replica *replica =
-                replica_find(process->peers[shard], partition->topic_id, partition->index);
-            if (replica == NULL || (replica->replacement.causes & CAUSE_OPERATOR) == 0) continue;
-            const struct image_partition *state = replica_metadata(replica);
-            return state != NULL && replica_min_insync(replica) == 1 &&
-                   state->counts[IMAGE_REPLICAS] - state->counts[IMAGE_ADDING] == 2;
-        }
-    }
-    return false;
-}
-
-static bool refetches_left_only_blocked_broker(const struct phase *phase)
-{
-    const struct world *world = phase->world;
-    for (uint32_t i = 0; phase->blocked != NULL && i < world->partition_count; i++) {
-        const struct world_partition *partition = &world->partitions[i];
-        if (partition->leader < 0 && partition->elr == 1U << phase->server->id &&
-            spares_only_other_replica(phase, partition))
-            return true;
-    }
-    return false;
-}
-
 static void require_progress(struct phase *phase)
 {
     struct world *world = phase->world;
     for (uint32_t i = 0; i < world_data_partitions(world); i++)
         phase->ends[i] = inspect_ledger(world, i)->end;
     if (!run_until(phase, all_commit, PROGRESS_US) &&
-        (writers_need_blocked_broker(phase) || stall_left_only_blocked_broker(phase) ||
-         refetches_left_only_blocked_broker(phase))) {
+        (writers_need_blocked_broker(phase) || stall_left_only_blocked_broker(phase))) {
         world_trace(world, "a partition has no other eligible leader, so the shard runs again");
         phase->name = "after a blocked shard runs again";
         phase->blocked = NULL;
@@ -233,6 +199,25 @@ static void let_start(struct server *server)
     server->absent_us = server->start_us = 0;
 }
 
+/* Whether faults that begin now can take every member out of the ISR. `faulty` has a bit for each
+ * broker that they hit. A replica that is to be fetched again may have just heard from the other
+ * two, and then resigns although both have failed. */
+static bool is_exposed(const struct world *world,
+                       const struct world_partition *partition,
+                       uint32_t faulty)
+{
+    uint32_t healthy = partition->isr & ~faulty;
+    if (healthy == 0) return true;
+    if (__builtin_popcount(healthy) > 1 || __builtin_popcount(partition->isr) < 3) return false;
+    const struct process *process = world->servers[__builtin_ctz(healthy) - 1].base.node;
+    for (uint32_t shard = 0; shard < process->shard_count; shard++) {
+        const struct replica *replica =
+            replica_find(process->peers[shard], partition->topic_id, partition->index);
+        if (replica != NULL && (replica->replacement.causes & CAUSE_OPERATOR) != 0) return true;
+    }
+    return false;
+}
+
 static void block_shard(struct phase *phase)
 {
     struct world *world = phase->world;
@@ -250,7 +235,7 @@ static void block_shard(struct phase *phase)
     bool kills = victim != server && quorum_survives && victim->id != world->metadata.leader;
     uint32_t faulty = 1U << server->id | (kills ? 1U << victim->id : 0);
     for (uint32_t i = 0; i < world->partition_count; i++)
-        phase->exposed[i] = (world->partitions[i].isr & ~faulty) == 0;
+        phase->exposed[i] = is_exposed(world, &world->partitions[i], faulty);
     if (kills) {
         int64_t victim_epoch = broker_epoch(victim);
         stop_for_long(phase, victim, false);
