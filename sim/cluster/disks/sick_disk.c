@@ -5,6 +5,7 @@
 
 #include "broker/broker.h"
 #include "broker/disks.h"
+#include "broker/raft/raft.h"
 #include "broker/shard/shards.h"
 #include "sim/cluster/inspect.h"
 
@@ -15,6 +16,7 @@ struct sickness {
     struct server *server;
     uint32_t disk;
     enum disk_condition condition;
+    bool began_in_startup;
     int64_t ends[HISTORY_PARTITIONS_MAX]; /* Of the data partitions, when the replicas had left. */
 };
 
@@ -141,6 +143,14 @@ static void probe_idle_directory(struct world *world, const struct server *serve
     io_wake(node->io);
 }
 
+/* Such a node serves nothing, and waits for its disk instead of applying metadata from memory. */
+static bool has_never_caught_up(const struct server *server)
+{
+    const struct process *process = server->base.node;
+    return process != NULL && process->state < PROCESS_SERVING &&
+           (process->raft == NULL || !raft_caught_up(process->raft));
+}
+
 /* The first directory has the metadata log. Its node must give up the quorum's leadership, and must
  * still apply what is committed. */
 static void await_metadata(struct world *world, const struct sickness *sickness)
@@ -157,7 +167,9 @@ static void await_metadata(struct world *world, const struct sickness *sickness)
             probe_idle_directory(world, server);
             probe_us = INT64_MAX;
         }
-        if (sim_now_us(world->sim) >= deadline_us)
+        bool is_late = sim_now_us(world->sim) >= deadline_us;
+        if (is_late && !leads && sickness->began_in_startup && has_never_caught_up(server)) return;
+        if (is_late)
             history_violation(&world->history, "I23: %s %s while its metadata directory is %s",
                               server->name, leads ? "leads the quorum" : "has stale metadata",
                               disk_condition_name(sickness->condition));
@@ -183,6 +195,7 @@ void sick_disk_phase(struct world *world, bool (*started)(struct world *world, b
     world_await(world, "startup", started);
     world_pass(world, 300000 + chance_below(&world->faults, 500000));
     if (history_violated(&world->history)) return;
+    sickness.began_in_startup = has_never_caught_up(sickness.server);
     sick_disk_begin(world, sickness.server, sickness.disk, sickness.condition, SLOW_MS);
     world->features[FEATURE_REFETCHES] = refetches;
     await_none(world, &sickness, find_lingering, "keeps the replica in its ISR");
