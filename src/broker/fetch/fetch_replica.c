@@ -79,9 +79,14 @@ bool fetch_follower_behind(const struct fetch_partition *cached, const struct re
             cached->sent_high_watermark != log_high_watermark(replica->log));
 }
 
-static bool is_in_sync(const struct partition_member *member)
+/* The high watermark waits for such a follower, so it is not throttled. That includes one that has
+ * all committed records while the ISR is too small: acks=1 writes could outrun it for ever. */
+static bool is_in_sync(struct replica *replica, const struct partition_member *member)
 {
-    return member->in_isr || member->proposed || member->joining;
+    if (member->in_isr || member->proposed || member->joining) return true;
+    return replica->log != NULL && member->end >= partition_high_watermark(replica->state) &&
+           member->end >= partition_leader_epoch_start(replica->state) &&
+           !partition_enough_in_sync(replica->state, replica_min_insync(replica));
 }
 
 /* A read skips a hole that no copy has. The follower must be able to tell it from another gap, so a
@@ -130,7 +135,8 @@ int16_t fetch_follower_read(struct fetch_item *item, struct log_read *read)
         item->peer =
             (struct heal_peer){.damage_end = -1, .is_known = true, .has_unaccepted_loss = true};
     if (fetch_follower_behind(item->cached, replica)) part->findings.urgent = true;
-    if (is_in_sync(partition_replica(replica->state, part->reader.replica_id))) return KAFKA_NONE;
+    if (is_in_sync(replica, partition_replica(replica->state, part->reader.replica_id)))
+        return KAFKA_NONE;
     read->max_bytes =
         (uint32_t)MIN(throttle_rate(replica, THROTTLE_LEADER), (int64_t)read->max_bytes);
     if (throttle_wait_ms(replica, THROTTLE_LEADER) > 0) read->offset_end = read->offset;
@@ -143,7 +149,7 @@ void fetch_follower_sent(const struct fetch_item *item)
     const struct partition_member *member =
         partition_replica(replica->state, item->part->reader.replica_id);
     if (member != NULL)
-        throttle_record(replica, THROTTLE_LEADER, item->size_bytes, is_in_sync(member));
+        throttle_record(replica, THROTTLE_LEADER, item->size_bytes, is_in_sync(replica, member));
     if (member != NULL && replica->log != NULL)
         replica_damage_note_sent(replica, member->id, item->wanted.fetch_offset);
 }
