@@ -81,7 +81,9 @@ static bool ends_at_high_watermark(const struct batch_walk *walk)
 static bool is_displaced(const struct batch_walk *walk, enum scan_result next)
 {
     const struct batch_header *header = &walk->scan->header;
-    if (!may_be_displaced(walk) || ends_at_high_watermark(walk)) return false;
+    /* The flip may have moved it to the offsets of a committed batch that is now invalid bytes. */
+    bool may_hide_loss = next == SCAN_BAD && walk->no_gap_recorded;
+    if (!may_be_displaced(walk) || (ends_at_high_watermark(walk) && !may_hide_loss)) return false;
     if (next == SCAN_END) return walk->flushed_end - walk->next - 1 == header->last_offset_delta;
     if (walk->headers_only || batch_last_offset(header) < walk->flushed_end) return false;
     /* A torn write may follow a real gap, but the flushed offset does not lie inside one. */

@@ -25,6 +25,7 @@ struct batch_walk {
     int64_t base;           /* Of the segment. */
     int64_t end;            /* All batches end below this offset; INT64_MAX: it is not known. */
     bool sparse;            /* Compaction may have left gaps between the offsets. */
+    bool no_gap_recorded;   /* Its last writer records the gaps that it copies, and has none. */
     bool dense;             /* Every gap is damage, as in the metadata log. */
     bool headers_only;      /* Check CRCs only during a search. */
     int64_t flushed_end;    /* If `end` is not known: a batch is known to end here; or 0. */

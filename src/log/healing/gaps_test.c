@@ -27,26 +27,13 @@ static void held_spans_merge_and_split(void **state)
     assert_int_equal(gap_lost_offsets(&evidence, gap).end, 0);
 }
 
-/* As a follower. */
-static void copy(struct rig *rig, struct log *log, int64_t offset)
-{
-    struct buf *buf = rig_batch(rig, &(struct rig_batch){.count = 1, .value_bytes = BATCH_BYTES});
-    batch_stamp(buf->data, offset, 0);
-    struct log_append in = {.buf = buf, .size_bytes = buf->size_bytes, .origin = LOG_FOLLOWER};
-    struct log_appended appended;
-    assert_int_equal(log_append(log, &in, &appended), LOG_OK);
-    buf_release(buf);
-    rig_settle(rig);
-    log_set_high_watermark(log, offset + 1);
-}
-
 /* Copy a batch for each digit, into a segment of its own. */
 static struct log *log_of(struct rig *rig, const char *offsets)
 {
     rig->config.segment_bytes = 2 * BATCH_BYTES;
     struct log *log = rig_log(rig);
     for (; *offsets != '\0'; offsets++)
-        copy(rig, log, *offsets - '0');
+        append_as_follower(rig, log, *offsets - '0');
     return log;
 }
 
@@ -98,7 +85,7 @@ static void recover_without_segment(struct rig *rig)
     (void)log_of(rig, "0123");
     rig_stop(rig);
     rig_start(rig);
-    copy(rig, rig_log(rig), 4);
+    append_as_follower(rig, rig_log(rig), 4);
     rig_crash(rig);
     assert_int_equal(io_disk_unlink(rig->io, path_of(rig, 1).text), 0);
     rig_start(rig);
@@ -150,8 +137,8 @@ static void a_hole_that_an_older_release_has_listed_is_no_evidence(void **state)
 static void a_gap_in_the_active_segment_of_another_server_is_no_loss(void **state)
 {
     struct rig *rig = *state;
-    copy(rig, rig_log(rig), 0);
-    copy(rig, rig_log(rig), 2);
+    append_as_follower(rig, rig_log(rig), 0);
+    append_as_follower(rig, rig_log(rig), 2);
     rig_stop(rig);
     assert_int_equal(io_disk_unlink(rig->io, file_of(rig, PARTITION_STATE_NAME).text), 0);
     rig_start(rig);
@@ -194,8 +181,8 @@ static void truncated_offsets_may_return_as_a_gap(void **state)
     log_truncate(log, 1, &task);
     while (task.result == LOG_LATER)
         rig_turn(rig);
-    copy(rig, log, 1);
-    copy(rig, log, 5);
+    append_as_follower(rig, log, 1);
+    append_as_follower(rig, log, 5);
     rig_crash(rig);
     start_and_expect(rig, 0, 0);
 }

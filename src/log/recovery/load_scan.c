@@ -44,13 +44,14 @@ static struct batch_walk walk_of(struct load *load,
                                  enum depth depth)
 {
     const struct segment *next = segment_after(load->log, segment->base);
+    bool has_gaps = segment->base < MAX(load->seen.cleaner, load->stored.sparse_end);
     scan_seek(&load->scan, file, 0, 0);
     return (struct batch_walk){
         .scan = &load->scan,
         .base = segment->base,
         .end = next != NULL ? next->base : INT64_MAX,
-        .sparse = load->policy.compacted != LOG_FACT_NO ||
-                  segment->base < MAX(load->seen.cleaner, load->stored.sparse_end),
+        .sparse = load->policy.compacted != LOG_FACT_NO || has_gaps,
+        .no_gap_recorded = load->seen.history == LOG_AFTER_SYNCED_CRASH && !has_gaps,
         .dense = load->policy.kind == LOG_KIND_METADATA && depth == CHECKSUMS,
         .headers_only = depth == HEADERS,
         .flushed_end = log_plan_flushed_end(&load->seen),

@@ -321,6 +321,7 @@ static void delete_records_as_kafka(struct rig *rig, int offset)
     write_checkpoint(rig, RECOVERY_POINTS, offset);
 }
 
+/* The log also stays intact if the server that has recovered it crashes. */
 static void expect_intact_up_to(struct rig *rig, int64_t end)
 {
     rig->config.cleanup_compact = true;
@@ -330,12 +331,48 @@ static void expect_intact_up_to(struct rig *rig, int64_t end)
     assert_int_equal(log_require_complete(rig_log(rig)), LOG_OK);
     await_checks(rig, log);
     assert_null(log_damaged_range(log, 0));
+    log = crash_and_recover(rig);
+    assert_int_equal(log_end_assigned(log), end);
+    assert_int_equal(log_require_complete(log), LOG_OK);
 }
 
 static void zeros_may_follow_a_committed_batch_after_a_gap(void **state)
 {
-    crash_after_gap(*state, 1, 500);
-    expect_intact_up_to(*state, 4);
+    struct rig *rig = *state;
+    crash_after_gap(rig, 1, 500);
+    assert_int_equal(sync_marker_remove(rig->io, rig->dir), 0);
+    expect_intact_up_to(rig, 4);
+}
+
+static void zeros_may_follow_a_gap_that_this_server_has_copied(void **state)
+{
+    struct rig *rig = *state;
+    rig->config.cleanup_compact = true;
+    struct log *log = rig_log(rig);
+    append_as_follower(rig, log, 0);
+    append_as_follower(rig, log, 3);
+    uint32_t size_bytes = (uint32_t)log_size_bytes(log);
+    rig_crash(rig);
+    truncate_first_segment(rig, size_bytes + 500);
+    write_checkpoint(rig, RECOVERY_POINTS, 0);
+    write_checkpoint(rig, HIGH_WATERMARKS, 4);
+    expect_intact_up_to(rig, 4);
+}
+
+static void a_flipped_base_offset_does_not_hide_a_zeroed_last_batch(void **state)
+{
+    struct rig *rig = *state;
+    uint32_t batch_bytes = fill(rig, 4);
+    rig_crash(rig);
+    flip(rig, 0, 2 * batch_bytes + BATCH_AT_LENGTH - 1, 1);
+    truncate_first_segment(rig, 3 * batch_bytes);
+    truncate_first_segment(rig, 4 * batch_bytes);
+    write_checkpoint(rig, RECOVERY_POINTS, 0);
+    write_checkpoint(rig, HIGH_WATERMARKS, 4);
+    struct log *log = recover(rig);
+    assert_int_equal(log_end_assigned(log), 2);
+    assert_true(log_recovered(log)->set_aside);
+    assert_int_equal(log_require_complete(rig_log(rig)), LOG_E_DAMAGED);
 }
 
 static void the_recovery_point_may_lie_in_the_gap_before_the_last_batch(void **state)
@@ -664,6 +701,8 @@ int main(void)
         TEST(the_high_watermark_refutes_the_base_offset_of_the_last_batch),
         TEST(a_gap_below_the_high_watermark_may_precede_a_torn_batch),
         TEST(zeros_may_follow_a_committed_batch_after_a_gap),
+        TEST(zeros_may_follow_a_gap_that_this_server_has_copied),
+        TEST(a_flipped_base_offset_does_not_hide_a_zeroed_last_batch),
         TEST(the_recovery_point_may_lie_in_the_gap_before_the_last_batch),
         TEST(the_recovery_point_may_lie_in_a_gap_of_a_preallocated_segment),
         TEST(records_that_match_their_crc_are_no_torn_write),

@@ -43,6 +43,18 @@ static inline void append(struct rig *rig, struct log *log)
     log_set_high_watermark(log, log_end_assigned(log));
 }
 
+static inline void append_as_follower(struct rig *rig, struct log *log, int64_t offset)
+{
+    struct buf *buf = rig_batch(rig, &(struct rig_batch){.count = 1, .value_bytes = BATCH_BYTES});
+    batch_stamp(buf->data, offset, 0);
+    struct log_append in = {.buf = buf, .size_bytes = buf->size_bytes, .origin = LOG_FOLLOWER};
+    struct log_appended appended;
+    assert_int_equal(log_append(log, &in, &appended), LOG_OK);
+    buf_release(buf);
+    rig_settle(rig);
+    log_set_high_watermark(log, offset + 1);
+}
+
 static inline void roll(struct rig *rig, struct log *log)
 {
     assert_int_equal(log_roll(log), LOG_OK);
