@@ -50,7 +50,7 @@ struct healer {
     int64_t patched_end;   /* Of the last patch, or the start of the range. */
     bool is_whole;         /* No offset of it was passed over. */
     bool is_streak;        /* The source has sent the offsets before `offset`. */
-    bool has_intact_peer;  /* A replica in the ISR has sent batches of it, and has no damage. */
+    bool has_intact_peer;  /* A replica in the ISR has sent or compacted it, and has no damage. */
     bool peer_compacted;   /* Such a replica lacks offsets of it because of compaction. */
     enum {
         WANTS_ORIGINAL, /* Only its one corrupt batch, from a replica. */
@@ -269,9 +269,10 @@ static bool was_compacted_away(const struct healer *healer)
            heal_outcome_of(&healer->search) == HEAL_NO_COPY;
 }
 
-static bool replace_whole_log(const struct healer *healer, struct replica *replica)
+static bool replace_whole_log(struct healer *healer, struct replica *replica)
 {
     if (!(healer->is_whole && healer->has_intact_peer) && !was_compacted_away(healer)) return false;
+    healer->has_intact_peer = true; /* It must lead if the ISR cannot spare this replica yet. */
     if (awaits_replacement(replica)) return true;
     if (repair_refetch(replica, CAUSE_HEALING) != KAFKA_NONE) return false;
     if (!awaits_replacement(replica)) return true; /* It must finish an earlier fetch first. */

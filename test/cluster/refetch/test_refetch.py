@@ -3,6 +3,7 @@ import os
 import re
 import shlex
 import shutil
+import time
 
 import holds
 import pytest
@@ -10,7 +11,7 @@ from batches import batch, record
 from disks import Disks
 from dohle import check_dohle, run_dohle
 from nodes import TIMEOUTS_ONLY, Cluster, wait_for
-from replicas import BROKER, STEADY, TOPIC, Partition, configure, records
+from replicas import BROKER, STEADY, TOPIC, Partition, batches_of, configure, records
 
 MIB = 1 << 20
 FIRST_SEGMENT = f"{0:020}.log"
@@ -135,6 +136,29 @@ def test_a_leader_does_not_resign_for_a_follower_that_is_dead_but_not_fenced():
         refetch(partition, 1)
         await_wait(partition, 1, "another in-sync replica has not responded")
         assert partition.state(1)["LeaderId"] == 1 and b"served" in partition.fetch(1)["Records"]
+
+
+@pytest.mark.parametrize("min_insync", [1, 2])
+def test_a_leader_hands_over_if_its_damage_stops_the_follower_that_it_waits_for(min_insync):
+    """Broker 2 has compacted the damaged offset, so the leader needs a refetch. The ISR cannot spare it without broker 3."""
+    with Cluster(controllers=["dohle"], brokers=["dohle"] * 3, settings=STEADY) as cluster:
+        cluster[1].settings["log.cleaner.backoff.ms"] = 3600000
+        configs = {"cleanup.policy": "compact", "segment.ms": 1000, "min.cleanable.dirty.ratio": 0, "min.insync.replicas": min_insync}
+        partition = Partition(cluster.start(), "once-compacted", [1, 2, 3], configs)
+        cluster[3].stop()
+        partition.wait_state(1, 1, {1, 2})
+        first_ms = int(time.time() * 1000) - 60000
+        for number, key in enumerate(b"abbbbcd"):
+            partition.produce(1, batch([record(b"value%d" % number, bytes([key]))], first_ms=first_ms + 2000 * number))
+        wait_for("the compaction", lambda: list(batches_of(partition.stored(2))) == [0, 4, 5, 6])
+        configure(cluster[1], TOPIC, partition.name, {"cleanup.policy": "delete"})
+        cluster.settle()
+        segment = partition.directory(1) / f"{2:020}.log"
+        segment.write_bytes(segment.read_bytes().replace(b"value2", b"XXXXXX"))
+        cluster[3].start()
+        await_replaced(partition, 1)
+        assert all(batches_of(partition.stored(node)).keys() >= {0, 4, 5, 6} for node in (1, 2, 3))
+        assert b"XXXXXX" not in partition.stored(1)
 
 
 def test_a_log_that_cannot_be_truncated_leaves_the_elr_before_it_is_emptied(cluster):
