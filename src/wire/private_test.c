@@ -165,10 +165,11 @@ static void replication_values_have_the_released_bytes(void **state)
                                    .scrub_left_bytes = 11,
                                    .heals = true,
                                    .healed_ranges = 12,
-                                   .has_unaccepted_loss = true},
-          "a44e52 01 00000002 0000000000000003 0000000000000004 0000000000000005 "
+                                   .has_unaccepted_loss = true,
+                                   .is_unidentified = true},
+          "a44e53 01 00000002 0000000000000003 0000000000000004 0000000000000005 "
           "0000000000000006 0000000000000007 0000000000000008 0000000000000009 "
-          "000000000000000a 000000000000000b 0000000c 01",
+          "000000000000000a 000000000000000b 0000000c 01 01",
           "69 81+");
     check(
         &wire_private_heal_peer,

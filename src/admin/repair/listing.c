@@ -50,7 +50,10 @@ static struct repair_text kept_by(const struct replica_copy *copy)
     if (start > copy->start)
         add(&text, "%swhat remote storage has of offsets %lld to %lld",
             text.bytes[0] == '\0' ? "" : " and ", (long long)copy->start, (long long)start - 1);
-    if (text.bytes[0] == '\0') add(&text, "no records");
+    if (text.bytes[0] == '\0')
+        add(&text, "no records");
+    else if (copy->is_unidentified)
+        add(&text, ", which may belong to a deleted topic of the same name");
     return text;
 }
 

@@ -88,10 +88,12 @@ bool survey_take(struct talk *talk, struct survey *out)
 
 /* ---- partitions ------------------------------------------------------------------------------ */
 
-static bool ask_position(struct talk *talk,
-                         struct talk_destination to,
-                         const struct survey_target *replica,
-                         struct log_position *out)
+enum position_result { POSITION_KNOWN, POSITION_UNKNOWN, POSITION_UNUSABLE };
+
+static enum position_result ask_position(struct talk *talk,
+                                         struct talk_destination to,
+                                         const struct survey_target *replica,
+                                         struct log_position *out)
 {
     struct offset_for_leader_epoch_request_offset_for_leader_partition part = {
         .partition = replica->partition,
@@ -107,9 +109,14 @@ static bool ask_position(struct talk *talk,
     const struct offset_for_leader_epoch_response *response = talk_ask(
         talk, to,
         &(struct talk_question){&wire_offset_for_leader_epoch_request, &in, INT16_MAX, NULL});
-    return response != NULL && response->topics.count == 1 &&
-           response->topics.items->partitions.count == 1 &&
-           log_position_read(response->topics.items->partitions.items->tags, out);
+    if (response == NULL || response->topics.count != 1 ||
+        response->topics.items->partitions.count != 1)
+        return POSITION_UNKNOWN;
+    if (response->topics.items->partitions.items->error_code == KAFKA_KAFKA_STORAGE_ERROR)
+        return POSITION_UNUSABLE;
+    return log_position_read(response->topics.items->partitions.items->tags, out)
+               ? POSITION_KNOWN
+               : POSITION_UNKNOWN;
 }
 
 /* An Apache Kafka replica that does not lead tells only its end offset. */
@@ -142,8 +149,10 @@ bool survey_position(struct talk *talk,
                      const struct survey_target *replica,
                      struct log_position *out)
 {
-    return talk_reach(talk, to) != NULL &&
-           (ask_position(talk, to, replica, out) || ask_end(talk, to, replica, out));
+    if (talk_reach(talk, to) == NULL) return false;
+    enum position_result result = ask_position(talk, to, replica, out);
+    return result == POSITION_KNOWN ||
+           (result == POSITION_UNKNOWN && ask_end(talk, to, replica, out));
 }
 
 static const struct survey_broker *find_broker(const struct survey *survey, int32_t id)

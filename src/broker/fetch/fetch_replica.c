@@ -19,7 +19,7 @@ bool fetch_may_read(const struct fetch_reader *reader, const struct replica *rep
 {
     if (reader->replica_id < 0 && isolation_refuses(replica)) return false;
     if (replica_leads(replica)) return true;
-    if (reader->heals) return log_is_ready(replica->log);
+    if (reader->heals) return log_is_ready(replica->log) && !replica_is_unidentified(replica);
     return reader->replica_id < 0 && reader->version >= FOLLOWER_READS_SINCE &&
            replica->follower != NULL && partition_role(replica->state) == PARTITION_FOLLOWER &&
            log_is_ready(replica->log) &&

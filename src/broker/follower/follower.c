@@ -12,7 +12,6 @@
 #include "log/compaction/deletions.h"
 #include "log/log_missing_head.h"
 #include "log/log_remote.h"
-#include "log/log_topic_id.h"
 
 /* Most errors only mean that one of the two brokers has not seen a leader change yet. */
 #define BACKOFF_MIN_MS 5
@@ -155,7 +154,7 @@ void follower_resume(struct follower *follower)
         enter(follower, FOLLOWER_LOADING);
         return;
     }
-    if (log_topic_id_is_assumed(replica->log) && !replica_is_candidate(replica)) {
+    if (replica_is_unidentified(replica)) {
         recopy(follower, CAUSE_DIVERGED,
                "its records may belong to a deleted topic of the same name");
         return;

@@ -53,6 +53,7 @@ struct replica_copy repair_copy_of(struct replica *replica)
         logs_dir_info(node->logs, log_directory(replica->log), &directory);
         copy.condition = directory.error == 0 ? COPY_OPENING : COPY_FAILED;
     }
+    copy.is_unidentified = replica_is_unidentified(replica);
     copy.last_epoch = survey.last_epoch;
     copy.start = survey.start;
     copy.local_start = survey.local_start;

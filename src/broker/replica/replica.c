@@ -110,6 +110,13 @@ bool replica_is_candidate(const struct replica *replica)
     return state != NULL && isr_history_is_candidate(state, replica->node->options.node_id);
 }
 
+bool replica_is_unidentified(const struct replica *replica)
+{
+    if (replica->log == NULL || !log_topic_id_is_assumed(replica->log)) return false;
+    const struct image_partition *state = replica_metadata(replica);
+    return state == NULL || !repair_plan_is_eligible(state, replica->node->options.node_id);
+}
+
 bool replica_sync_pending(struct replica *replica, int64_t offset)
 {
     const struct log *log = replica->log;

@@ -237,6 +237,10 @@ struct log_position replica_position(const struct replica *replica);
 /* Whether the metadata has this replica in the ISR or ELR, so that it may be elected. */
 bool replica_is_candidate(const struct replica *replica);
 
+/* Whether its log may belong to a deleted topic of the same name: its topic ID is only assumed, and
+ * the metadata does not credit it with the committed records. No other replica may rely on it. */
+bool replica_is_unidentified(const struct replica *replica);
+
 #define REPLICA_NO_TIER                                                                            \
     "this broker has no tiered storage, so it neither copies nor deletes segments of the topic, and will not start again; set dohle.tier.url, or move the replica"
 

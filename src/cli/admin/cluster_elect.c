@@ -80,7 +80,7 @@ static void add_doubtful(struct election *election)
     for (int32_t i = 0; i < election->candidate_count; i++) {
         struct candidate *candidate = &election->candidates[i];
         const struct replica_copy *copy = &surveyed->copies[i];
-        if (copy->condition != COPY_INTACT && repair_plan_can_lead(copy))
+        if ((copy->condition != COPY_INTACT || copy->is_unidentified) && repair_plan_can_lead(copy))
             *candidate = (struct candidate){
                 .id = copy->broker,
                 .known = true,

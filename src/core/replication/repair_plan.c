@@ -24,6 +24,10 @@ static int64_t missing_count(const struct replica_copy *copy)
 /* A later leader epoch has overruled the end of a log with an earlier one, however long that is. */
 static bool is_better(const struct replica_copy *a, const struct replica_copy *b)
 {
+    if (a->is_unidentified != b->is_unidentified) {
+        const struct replica_copy *identified = a->is_unidentified ? b : a;
+        if (identified->end > 0) return identified == a;
+    }
     if (missing_count(a) == missing_count(b) && a->last_epoch >= 0 && b->last_epoch >= 0 &&
         a->last_epoch != b->last_epoch)
         return a->last_epoch > b->last_epoch;
@@ -90,7 +94,7 @@ struct repair_plan repair_plan_of(int32_t leader, const struct replica_copy *cop
         const struct replica_copy *copy = &copies[i];
         if (copy->broker == leader) leading = copy;
         in_doubt |= copy->condition >= COPY_PARTIAL && copy->condition <= COPY_SET_ASIDE;
-        plan.known_end = MAX(plan.known_end, copy->known_end);
+        if (!copy->is_unidentified) plan.known_end = MAX(plan.known_end, copy->known_end);
         if (repair_plan_can_lead(copy) && (plan.best == NULL || is_better(copy, plan.best)))
             plan.best = copy;
     }

@@ -33,6 +33,7 @@ struct replica_copy {
     uint64_t scrub_left_bytes; /* At least 1 while it checks or heals segments. */
     uint32_t healed_ranges;    /* Since an operator last started a scrub of it. */
     bool has_unaccepted_loss;  /* See log/log_unaccepted.h. */
+    bool is_unidentified;      /* Its records may belong to a deleted topic of the same name. */
     bool heals;                /* Its release heals damaged ranges. Set by repair_copy_read(). */
 };
 

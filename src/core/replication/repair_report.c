@@ -20,6 +20,7 @@ struct view repair_copy_write(struct arena *arena,
         .scrub_left_bytes = copy->scrub_left_bytes,
         .healed_ranges = copy->healed_ranges,
         .has_unaccepted_loss = copy->has_unaccepted_loss,
+        .is_unidentified = copy->is_unidentified,
     };
     /* A negative end confirms no record, but readers take it for the largest offset. So it is sent
      * as an empty log that has lost its oldest records, which followers of all releases distrust.
@@ -55,6 +56,7 @@ bool repair_copy_read(struct view tags, struct replica_copy *copy, uint64_t *eli
     copy->scrub_left_bytes = report.scrub_left_bytes;
     copy->healed_ranges = report.healed_ranges;
     copy->has_unaccepted_loss = report.has_unaccepted_loss;
+    copy->is_unidentified = report.is_unidentified;
     copy->heals = report.heals;
     *eligible = report.eligible;
     return true;

@@ -1,10 +1,13 @@
 """A replica whose files do not identify its topic joins the ISR only with a new copy of the log."""
+import os
+
 import pytest
-from dohle import check_dohle
+from dohle import check_dohle, run_dohle
 from nodes import Cluster, wait_for
 from replicas import STEADY, Partition, records
 
 ILLEGIBLE = bytes(43)
+FIRST_SEGMENT = f"{0:020}.log"
 
 
 def erase_topic_id(partition, node):
@@ -47,7 +50,71 @@ def test_assumed_topic_id(shutdown):
         recreated.wait_state(2, 1, {1, 2})
         assert recreated.stored(2) == recreated.stored(1)
         (old_copy,) = cluster[2].directory.glob("*-stray")
-        assert (old_copy / f"{0:020}.log").read_bytes().startswith(old_records)
+        assert (old_copy / FIRST_SEGMENT).read_bytes().startswith(old_records)
         assert (old_copy / "partition.metadata").read_bytes() == ILLEGIBLE, "healing must not use these records"
         check_dohle("repair", "recreated", "--delete-set-aside", "-b", cluster.bootstrap)
         wait_for("the deletion of the old copy", lambda: not old_copy.exists())
+
+
+@pytest.fixture(name="partition")
+def recreated_partition():
+    """Broker 1 leads with three records. Broker 2 is down, and has six records of a deleted topic, without its id."""
+    with Cluster(controllers=["dohle"], brokers=["dohle"] * 2, settings={**STEADY, "broker.session.timeout.ms": 4000}) as cluster:
+        deleted = Partition(cluster.start(), "recreated", [2])
+        for number in range(6):
+            deleted.produce(2, records(b"old%d" % number))
+        cluster[2].stop()
+        cluster.wait_fenced(2)
+        cluster[1].request("DeleteTopics", 5, {"TopicNames": ["recreated"], "TimeoutMs": 30000})
+        cluster.settle()
+        partition = Partition(cluster, "recreated", [1, 2])
+        for number in range(3):
+            partition.produce(1, records(b"new%d" % number))
+        erase_topic_id(partition, 2)
+        yield partition
+
+
+def start_follower_first(cluster):
+    cluster[2].start()
+    cluster.wait_fenced(1)
+    wait_for("the open log", lambda: "has an assumed topic id" in cluster[2].log.read_text())
+    cluster[1].start()
+
+
+def test_its_longer_log_is_not_elected(partition):
+    committed = partition.stored(1)
+    partition.cluster[1].kill()
+    start_follower_first(partition.cluster)
+    wait_for("the ISR", lambda: len(partition.state(1)["IsrNodes"]) == 2)
+    assert partition.stored(1) == partition.stored(2) == committed
+
+
+@pytest.mark.logs_errors("has no intact copy")
+def test_its_records_heal_no_other_replica(partition):
+    cluster = partition.cluster
+    with open(partition.directory(1) / FIRST_SEGMENT, "r+b") as segment:
+        os.pwrite(segment.fileno(), b"XXX", segment.read().index(b"new1"))
+    run_dohle("repair", "recreated", "--scrub", "-b", cluster.bootstrap)
+    cluster[1].stop()
+    start_follower_first(cluster)
+    wait_for("the end of the search", lambda: b"old" in partition.stored(1) or "has no intact copy" in cluster[1].log.read_text())
+    assert b"old" not in partition.stored(1)
+
+
+@pytest.mark.parametrize("chosen", [1, 2])
+def test_it_leads_only_if_the_operator_names_it(partition, chosen):
+    cluster, at = partition.cluster, ("-b", partition.cluster.bootstrap)
+    cluster[1].stop()
+    os.truncate(partition.directory(1) / FIRST_SEGMENT, len(partition.stored(1)) // 3 * 2)
+    start_follower_first(cluster)
+
+    def advice():
+        text = " ".join(run_dohle("repair", *at).stdout.split())
+        return "Let broker" in text and "offsets 0 to 5" in text and "offsets 0 to 1" in text and text
+    text = wait_for("the advice", advice)
+    assert "offsets 0 to 5, which may belong to a deleted topic" in text
+    assert "Let broker 1 lead. That keeps offsets 0 to 1, and loses offsets 2 to 2," in text
+    wait_for("the resignation", lambda: all(partition.state(node)["LeaderId"] < 0 for node in (1, 2)))
+    check_dohle("cluster", "elect", "recreated", 0, "--unclean", *(["--broker", 2] if chosen == 2 else []), *at)
+    partition.wait_state(chosen, chosen, {1, 2})
+    assert (b"old" in partition.wait_identical(1, 2)) == (chosen == 2)
