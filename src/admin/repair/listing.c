@@ -190,6 +190,10 @@ void repair_list_offline(struct repair_run *run, const struct survey_partition *
                         "Let broker %d lead. That %s:", partition->plan.best->broker,
                         repair_outcome_of(partition).bytes);
     }
+    for (uint32_t i = 0; i < partition->count && partition->plan.best != NULL; i++)
+        if (partition->copies[i].is_unidentified && partition->copies[i].end > 0 &&
+            &partition->copies[i] != partition->plan.best)
+            list_election(run, partition, &partition->copies[i]);
 }
 
 /* The copies of a partition whose leader serves. */

@@ -97,8 +97,8 @@ static enum replica_step epoch_step(struct replica_item *base)
     const struct replica *replica = base->wait.replica;
     uint8_t scrub;
     if (log_position_request_present(item->in->tags)) {
-        if (replica_is_unidentified(replica))
-            return replica_item_fail(base, KAFKA_KAFKA_STORAGE_ERROR);
+        /* With the error, earlier releases ignore the position. */
+        if (replica_is_unidentified(replica)) item->out->error_code = KAFKA_KAFKA_STORAGE_ERROR;
         struct log_position position = replica_position(replica);
         uint8_t *tags = broker_array(base->request, LOG_POSITION_TAGS_BYTES, 1);
         if (tags != NULL) item->out->tags = log_position_write(&position, tags);

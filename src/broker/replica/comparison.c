@@ -177,10 +177,11 @@ static void peer_answered(struct log_peer *peer,
 {
     peer->epoch = result->leader_epoch;
     peer->epoch_end = result->end_offset;
-    if (result->error_code == KAFKA_NONE && log_position_read(result->tags, &peer->position))
+    bool has_position = log_position_read(result->tags, &peer->position);
+    if (result->error_code == KAFKA_NONE && has_position)
         peer->state = LOG_PEER_ANSWERED;
     else if (result->error_code == KAFKA_KAFKA_STORAGE_ERROR)
-        peer->state = LOG_PEER_DAMAGED;
+        peer->state = has_position ? LOG_PEER_UNIDENTIFIED : LOG_PEER_DAMAGED;
     else
         peer->state = LOG_PEER_STARTING;
 }

@@ -20,9 +20,10 @@ static const char broker_is_down[] = "its broker is down";
 
 struct candidate {
     int32_t id;
-    const char *problem; /* Why it cannot be elected; NULL: it can. */
-    bool known;          /* `position` is set. */
-    bool in_doubt;       /* Its broker must accept the loss first. */
+    const char *problem;  /* Why it cannot be elected; NULL: it can. */
+    bool known;           /* `position` is set. */
+    bool in_doubt;        /* Its broker must accept the loss first. */
+    bool is_unidentified; /* Its records may belong to a deleted topic of the same name. */
     struct log_position position;
 };
 
@@ -84,7 +85,8 @@ static void add_doubtful(struct election *election)
             *candidate = (struct candidate){
                 .id = copy->broker,
                 .known = true,
-                .in_doubt = true,
+                .in_doubt = copy->condition != COPY_INTACT,
+                .is_unidentified = copy->is_unidentified,
                 .position = {copy->last_epoch, copy->end, -1}
             };
         bool chosen =
@@ -154,9 +156,10 @@ static void print_table(const struct election *election)
         TABLE_ROW(out, columns, TABLE_CELL("%d", one->id),
                   has_epoch ? TABLE_CELL("%d", one->position.last_epoch) : VIEW("-"),
                   one->known ? TABLE_CELL("%lld", (long long)one->position.end) : VIEW("-"),
-                  view_of_string(one == election->best ? chosen
-                                 : one->in_doubt       ? "its log is damaged or incomplete"
-                                                       : one->problem));
+                  view_of_string(one->is_unidentified    ? "its log may belong to a deleted topic"
+                                 : one == election->best ? chosen
+                                 : one->in_doubt         ? "its log is damaged or incomplete"
+                                                         : one->problem));
     }
 }
 
@@ -169,6 +172,7 @@ static void print_json(const struct election *election)
     for (int32_t i = 0; i < election->candidate_count; i++) {
         const struct candidate *one = &election->candidates[i];
         JSON_ELEMENT(&w, JSON_INT("broker", one->id), JSON_BOOL("available", one->problem == NULL),
+                     JSON_IF(one->is_unidentified, JSON_BOOL("topicIdAssumed", true)),
                      JSON_IF(one->known, JSON_INT("lastEpoch", one->position.last_epoch)),
                      JSON_IF(one->known, JSON_INT("endOffset", one->position.end)));
     }

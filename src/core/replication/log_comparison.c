@@ -92,7 +92,7 @@ static bool vouches_for_end(const struct log_comparison *c, const struct log_pee
 static bool is_awaited(const struct log_comparison *c, const struct log_peer *peer, bool vouched)
 {
     if (peer->state == LOG_PEER_ANSWERED) return !peer->electable && has_more_committed(c, peer);
-    if (peer->state == LOG_PEER_UNUSABLE || peer->state == LOG_PEER_DAMAGED) return false;
+    if (peer->state != LOG_PEER_STARTING && peer->state != LOG_PEER_SILENT) return false;
     /* What looked like a torn write may be a corrupt batch that a witness has. */
     if (c->trusted && !was_emptied(c) && !(c->was_truncated && peer->witness)) return false;
     if (!vouched && !c->trusted) return true;
@@ -152,12 +152,22 @@ static bool wins_by_unknown_epoch(const struct log_comparison *c,
            loser->last_epoch < c->offline_epoch && loser->end > winner->end;
 }
 
+/* Only an operator can tell whether such a log has committed records or those of a deleted topic.
+ */
+static bool is_unidentified_rival(const struct log_peer *peer, const struct log_position *winner)
+{
+    return peer->state == LOG_PEER_UNIDENTIFIED && log_position_is_later(&peer->position, winner);
+}
+
 /* `best` is NULL if the last leader has won. */
 static struct log_choice elect(const struct log_comparison *c, const struct log_peer *best)
 {
     const struct log_position *winner = best != NULL ? &best->position : &c->own;
     if (best != NULL && wins_by_unknown_epoch(c, winner, &c->own))
         return (struct log_choice){LOG_CHOICE_DIVERGED, best->id};
+    for (uint32_t i = 0; i < c->peer_count; i++)
+        if (is_unidentified_rival(&c->peers[i], winner))
+            return (struct log_choice){LOG_CHOICE_DIVERGED, c->peers[i].id};
     for (uint32_t i = 0; i < c->peer_count && (best != NULL || !c->trusted); i++) {
         const struct log_peer *peer = &c->peers[i];
         if (peer->state == LOG_PEER_ANSWERED && wins_by_unknown_epoch(c, winner, &peer->position))

@@ -26,17 +26,19 @@ bool log_position_is_later(const struct log_position *a, const struct log_positi
 
 enum log_peer_state {
     LOG_PEER_ANSWERED,
-    LOG_PEER_UNUSABLE, /* Its broker cannot report positions. */
-    LOG_PEER_DAMAGED,  /* Its log is damaged or offline. */
-    LOG_PEER_STARTING, /* Its broker has registered again, or is still recovering the log. */
-    LOG_PEER_SILENT,   /* Its broker is fenced or unreachable. */
+    LOG_PEER_UNIDENTIFIED, /* It has answered, but its log may be that of a deleted topic. */
+    LOG_PEER_UNUSABLE,     /* Its broker cannot report positions. */
+    LOG_PEER_DAMAGED,      /* Its log is damaged or offline. */
+    LOG_PEER_STARTING,     /* Its broker has registered again, or is still recovering the log. */
+    LOG_PEER_SILENT,       /* Its broker is fenced or unreachable. */
 };
 
 struct log_peer {
     int32_t id;
     enum log_peer_state state;
     bool electable; /* Its broker is active and the metadata has its replica online. */
-    /* If ANSWERED: its position, and its OffsetForLeaderEpoch result for `own.last_epoch`. */
+    /* If it has answered: its position, and its OffsetForLeaderEpoch result for `own.last_epoch`.
+     */
     struct log_position position;
     int32_t epoch;
     int64_t epoch_end;

@@ -57,6 +57,21 @@ static void test_one_peer(void **state)
     }
 }
 
+static void test_an_unidentified_log_neither_wins_nor_is_given_up(void **state)
+{
+    struct log_peer peers[] = {answered(2, (struct log_position){2, 25, 25}, 25),
+                               answered(3, (struct log_position){2, 25, 25}, 25)};
+    peers[0].state = LOG_PEER_UNIDENTIFIED;
+    assert_int_equal(choose(with_peers(peers, 1)), UNDECIDED);
+    assert_int_equal(choose(with_peers(peers, 2)), 3);
+    peers[0].position = (struct log_position){2, 10, 10};
+    assert_int_equal(choose(with_peers(peers, 1)), LAST_LEADER);
+    peers[1].state = LOG_PEER_SILENT;
+    struct log_comparison comparison = with_peers(peers, 2);
+    comparison.waited_ms = GRACE_MS;
+    assert_int_equal(choose(comparison), WAITS);
+}
+
 static void test_an_equal_log_wins_if_the_oldest_segments_may_be_missing(void **state)
 {
     struct log_peer peer = answered(2, (struct log_position){2, 10, 0}, 10);
@@ -356,6 +371,7 @@ int main(void)
         cmocka_unit_test(a_shorter_witness_does_not_vouch_for_a_log_that_met_corruption),
         cmocka_unit_test(test_a_corrupt_only_batch_does_not_win_as_a_torn_write),
         cmocka_unit_test(test_one_peer),
+        cmocka_unit_test(test_an_unidentified_log_neither_wins_nor_is_given_up),
         cmocka_unit_test(test_a_longer_log_wins_if_recovery_has_emptied_the_last_leaders),
         cmocka_unit_test(test_an_older_epoch_does_not_continue_an_emptied_log),
         cmocka_unit_test(test_an_equal_log_wins_if_the_oldest_segments_may_be_missing),

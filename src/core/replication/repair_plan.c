@@ -26,7 +26,7 @@ static bool is_better(const struct replica_copy *a, const struct replica_copy *b
 {
     if (a->is_unidentified != b->is_unidentified) {
         const struct replica_copy *identified = a->is_unidentified ? b : a;
-        if (identified->end > 0) return identified == a;
+        if (identified->end > missing_count(identified)) return identified == a;
     }
     if (missing_count(a) == missing_count(b) && a->last_epoch >= 0 && b->last_epoch >= 0 &&
         a->last_epoch != b->last_epoch)

@@ -1,5 +1,7 @@
 """A replica whose files do not identify its topic joins the ISR only with a new copy of the log."""
 import os
+import re
+import shutil
 
 import pytest
 from dohle import check_dohle, run_dohle
@@ -81,24 +83,70 @@ def start_follower_first(cluster):
     cluster[1].start()
 
 
+def run_printed_command(cluster, words):
+    """Waits until the comparison of the logs has left the choice to the operator."""
+    wait_for("the comparison", lambda: "either may have the committed records" in cluster[1].log.read_text())
+    command = wait_for("the command", lambda: re.search(f"dohle (.*{words}.*)", run_dohle("repair", "-b", cluster.bootstrap).stdout))[1]
+    return check_dohle(*command.split()).stdout
+
+
 def test_its_longer_log_is_not_elected(partition):
     committed = partition.stored(1)
     partition.cluster[1].kill()
     start_follower_first(partition.cluster)
-    wait_for("the ISR", lambda: len(partition.state(1)["IsrNodes"]) == 2)
+    run_printed_command(partition.cluster, "--accept-loss")
+    partition.wait_state(1, 1, {1, 2})
     assert partition.stored(1) == partition.stored(2) == committed
+
+
+@pytest.fixture(name="present")
+def partition_of_the_present_topic():
+    """Both brokers have six committed records. Broker 2 has crashed, and has lost the topic id."""
+    settings = {**STEADY, "broker.session.timeout.ms": 4000, "dohle.ack.durability": "replicated", "replica.high.watermark.checkpoint.interval.ms": 3600000}
+    with Cluster(controllers=["dohle"], brokers=["dohle"] * 2, settings=settings) as cluster:
+        partition = Partition(cluster.start(), "present", [1, 2], {"min.insync.replicas": 2})
+        for number in range(6):
+            partition.produce(1, records(b"new%d" % number))
+        cluster[2].kill()
+        cluster.wait_fenced(2)
+        erase_topic_id(partition, 2)
+        yield partition
+
+
+def test_its_longer_log_is_not_given_up(present):
+    committed = present.stored(2)
+    present.cluster[1].kill()
+    os.truncate(present.directory(1) / FIRST_SEGMENT, len(committed) // 2)
+    start_follower_first(present.cluster)
+    assert "may belong to a deleted topic" in run_printed_command(present.cluster, "--broker 2")
+    present.wait_state(2, 2, {1, 2})
+    assert present.wait_identical(1, 2) == committed
+
+
+def seek_corrupt_record(partition):
+    cluster = partition.cluster
+    with open(partition.directory(1) / FIRST_SEGMENT, "r+b") as segment:
+        os.pwrite(segment.fileno(), b"XXX", segment.read().index(b"new1"))
+    run_dohle("repair", partition.name, "--scrub", "-b", cluster.bootstrap)
+    cluster[1].stop()
+    start_follower_first(cluster)
+    wait_for("the end of the search", lambda: b"XXX" not in partition.stored(1) or "has no intact copy" in cluster[1].log.read_text())
 
 
 @pytest.mark.logs_errors("has no intact copy")
 def test_its_records_heal_no_other_replica(partition):
-    cluster = partition.cluster
-    with open(partition.directory(1) / FIRST_SEGMENT, "r+b") as segment:
-        os.pwrite(segment.fileno(), b"XXX", segment.read().index(b"new1"))
-    run_dohle("repair", "recreated", "--scrub", "-b", cluster.bootstrap)
-    cluster[1].stop()
-    start_follower_first(cluster)
-    wait_for("the end of the search", lambda: b"old" in partition.stored(1) or "has no intact copy" in cluster[1].log.read_text())
+    seek_corrupt_record(partition)
     assert b"old" not in partition.stored(1)
+
+
+@pytest.mark.logs_errors("has no intact copy")
+def test_its_records_heal_once_the_operator_has_identified_them(present):
+    committed = present.stored(2)
+    seek_corrupt_record(present)
+    (old_copy,) = wait_for("the old copy", lambda: list(present.cluster[2].directory.glob("*-stray")))
+    shutil.copyfile(present.directory(1) / "partition.metadata", old_copy / "partition.metadata")
+    present.wait_state(1, 1, {1, 2})
+    assert present.wait_identical(1, 2) == committed
 
 
 @pytest.mark.parametrize("chosen", [1, 2])
