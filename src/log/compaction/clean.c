@@ -392,6 +392,9 @@ static void clean_continue(struct clean *clean)
         clean_submit_throttled(clean);
         return;
     }
+    const struct segment *next =
+        log->segments[clean_index_of(log, clean->sources[clean->group_to - 1].base) + 1];
+    clean->create_base = next->has_file ? -1 : next->base;
     int result = clean_hold_sources(clean);
     if (result == LOG_OK)
         clean_submit(clean, clean_run);

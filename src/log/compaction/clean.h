@@ -84,13 +84,14 @@ struct clean {
     uint32_t group_to;
     struct clean_output out;
     struct io *io;
-    bool begun;         /* The phase's first slice is over. */
-    bool committed;     /* SWAP: the output is named .swap, durably. */
-    bool replaced;      /* SWAP: it is in place. */
-    uint32_t renamed;   /* SWAP: renames that are done. */
-    uint32_t mapped_to; /* Sources wholly or partly in the map. */
-    int64_t failure;    /* Why it is being aborted. */
-    uint32_t group_max; /* Sources in one group: all are held open during its swap. */
+    bool begun;          /* The phase's first slice is over. */
+    bool committed;      /* SWAP: the output is named .swap, durably. */
+    bool replaced;       /* SWAP: it is in place. */
+    int64_t create_base; /* SWAP: of the segment after the group if that has no file; or -1. */
+    uint32_t renamed;    /* SWAP: renames that are done. */
+    uint32_t mapped_to;  /* Sources wholly or partly in the map. */
+    int64_t failure;     /* Why it is being aborted. */
+    uint32_t group_max;  /* Sources in one group: all are held open during its swap. */
 };
 
 void clean_free(struct clean *clean);

@@ -14,6 +14,7 @@
 
 #include "log/format/names.h"
 #include "log/partition/partition_dir.h"
+#include "log/partition/segment_list.h"
 
 static struct disk_path clean_path(const struct clean *clean, int64_t base, const char *suffix)
 {
@@ -299,6 +300,8 @@ static int clean_finish_output(struct clean *clean, struct io *io)
         error = index_store(io, clean_file_path(clean, base, 2, ".cleaned").text, &out->times);
     if (error == 0 && out->txns.count > 0)
         error = index_store(io, clean_file_path(clean, base, 3, ".cleaned").text, &out->txns);
+    if (error == 0 && clean->create_base >= 0)
+        error = segment_create_successor(io, log_dir_path(clean->log).text, clean->create_base);
     if (error == 0) error = io_disk_sync_dir(io, log_dir_path(clean->log).text);
     return error;
 }

@@ -226,6 +226,29 @@ static void leader_epochs_survive_a_crash(void **state)
     assert_int_equal(log_epoch_at(log, 1), 2);
 }
 
+/* The checkpoint lies in the new gap, where it would refute the base offset of a last batch. */
+static void a_crash_keeps_a_compacted_segment_that_no_append_has_followed(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    put(rig, log, 1, false);
+    put(rig, log, 1, false);
+    roll(rig, log);
+    for (int i = 0; i < 10000 && rig->logs->cleaner->passes == 0; i++)
+        rig_turn(rig);
+    assert_int_equal(rig->logs->cleaner->passes, 1);
+    rig_crash(rig);
+    assert_int_equal(
+        disk_replace(rig->io, rig->dir, "recovery-point-offset-checkpoint", VIEW("0\n1\nt 0 0\n")),
+        0);
+    assert_int_equal(
+        disk_replace(rig->io, rig->dir, "replication-offset-checkpoint", VIEW("0\n1\nt 0 1\n")), 0);
+    rig_start(rig);
+    log = rig_log(rig);
+    assert_int_equal(log_end_assigned(log), 2);
+    assert_non_null(strstr(contents(rig, log, FIRST), "[1-1"));
+}
+
 /* A crash or a truncation can remove it, and the producer then sends it again. */
 static void an_uncommitted_batch_is_not_a_producers_last(void **state)
 {
@@ -638,6 +661,7 @@ int main(void)
         CLEAN_TEST(tombstones_go),
         CLEAN_TEST(a_lost_log_start_offset_restores_no_deleted_key),
         CLEAN_TEST(leader_epochs_survive_a_crash),
+        CLEAN_TEST(a_crash_keeps_a_compacted_segment_that_no_append_has_followed),
         CLEAN_TEST(active_producers_keep_their_last),
         CLEAN_TEST(an_uncommitted_batch_is_not_a_producers_last),
         CLEAN_TEST(producers_are_copied_in_slices),

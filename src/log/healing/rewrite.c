@@ -367,7 +367,7 @@ static void swap(struct rewrite *job)
     }
     segment->swapping = !job->inserts;
     const struct segment *next = job->log->segments[log_segment_floor(job->log, job->end)];
-    job->creates_next = job->batches_end < job->end && !next->has_file;
+    job->creates_next = !next->has_file;
     submit(job, REWRITE_SWAPPING);
 }
 

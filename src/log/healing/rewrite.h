@@ -72,8 +72,7 @@ struct rewrite {
     uint32_t verified_bytes; /* Read back. */
     uint32_t unverified_crc; /* Of what was written after them. */
     uint32_t since_index_bytes;
-    int64_t batches_end; /* The offset after its last batch, or 0. */
-    bool creates_next;   /* Only the name of an empty segment can say where the log ends. */
+    bool creates_next; /* See segment_create_successor(). */
     struct index offsets, times, txns;
     struct segment_times max_time;
     int64_t first_timestamp_ms;

@@ -15,6 +15,7 @@
 #include "log/format/verified_offset.h"
 #include "log/healing/rewrite.h"
 #include "log/partition/replay.h"
+#include "log/partition/segment_list.h"
 #include "record/crc.h"
 
 #define SLICE_BYTES  (4U * 1024U * 1024U)
@@ -116,7 +117,7 @@ static int index_last(struct rewrite *job, const struct batch_header *header)
         job->out_bytes, due);
     job->since_index_bytes = (due ? 0 : job->since_index_bytes) + size;
     job->out_bytes += size;
-    job->next = job->batches_end = batch_last_offset(header) + 1;
+    job->next = batch_last_offset(header) + 1;
     return job->buffer.size_bytes >= BUFFER_BYTES ? flush(job) : 0;
 }
 
@@ -467,15 +468,6 @@ static int store_indexes(struct rewrite *job, struct io *io)
     return error;
 }
 
-/* An append may create the file at the same time, so it is not truncated. */
-static int create_next_segment(const struct rewrite *job, struct io *io)
-{
-    struct io_file *file = NULL;
-    int error = disk_create(io, path_of(job, job->end, ".log").text, 0, &file);
-    if (error == 0) io_disk_close(io, file);
-    return error;
-}
-
 int64_t rewrite_swap(struct io *io, void *argument)
 {
     struct rewrite *job = argument;
@@ -486,7 +478,8 @@ int64_t rewrite_swap(struct io *io, void *argument)
     int error = io_disk_sync(io, job->out);
     if (error == 0) error = verify(job);
     if (error == 0) error = store_indexes(job, io);
-    if (error == 0 && job->creates_next) error = create_next_segment(job, io);
+    if (error == 0 && job->creates_next)
+        error = segment_create_successor(io, job->folder.text, job->end);
     for (size_t i = job->txns.count == 0; i < ARRAY_SIZE(suffixes) && error == 0; i++) {
         bool last = i + 1 == ARRAY_SIZE(suffixes);
         if (last) error = io_disk_sync_dir(io, job->folder.text);

@@ -127,6 +127,15 @@ int segment_create_empty(struct io *io, const struct log *log, int64_t base)
     return error < 0 ? error : io_disk_sync_dir(io, log_dir_path(log).text);
 }
 
+int segment_create_successor(struct io *io, const char *folder, int64_t base)
+{
+    struct io_file *file = NULL;
+    int error =
+        disk_create(io, disk_join(folder, names_segment_file(base, ".log").text).text, 0, &file);
+    if (error == 0) io_disk_close(io, file);
+    return error;
+}
+
 void segment_loader_init(struct index_loader *loader, struct segment *segment)
 {
     const struct log *log = segment->log;

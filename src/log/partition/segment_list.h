@@ -68,6 +68,11 @@ MUST_USE int segment_file_now(struct segment *segment, bool create);
 /* Create an empty .log file and sync its directory. 0 or -errno. Blocks. */
 MUST_USE int segment_create_empty(struct io *io, const struct log *log, int64_t base);
 
+/* Before a rewritten segment is swapped in, create the file of the one after it, unless an append
+ * has done so meanwhile. Only that name tells recovery where the rewritten segment ends, and that
+ * its gaps are no damage. The caller syncs `folder`. 0 or -errno. Blocks. */
+MUST_USE int segment_create_successor(struct io *io, const char *folder, int64_t base);
+
 /* Prepare to load the indexes of a segment whose file is open. The caller holds that file. */
 void segment_loader_init(struct index_loader *loader, struct segment *segment);
 

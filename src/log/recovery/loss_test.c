@@ -359,6 +359,29 @@ static void zeros_may_follow_a_gap_that_this_server_has_copied(void **state)
     expect_intact_up_to(rig, 4);
 }
 
+/* The copy that heals it has compacted offset 0 away. */
+static void a_checkpoint_may_lie_in_a_gap_that_healing_has_left(void **state)
+{
+    struct rig *rig = *state;
+    rig->config.cleanup_compact = true;
+    struct log *log = rig_log(rig);
+    append_as_follower(rig, log, 0);
+    append_as_follower(rig, log, 1);
+    flip(rig, 0, BATCH_HEADER_BYTES, 1);
+    log_suspect(log, 0);
+    await_checks(rig, log);
+    begin_healing(rig, log, log_damaged_range(log, 0));
+    log_heal_put(rig->logs, &(struct log_patch){.start = 0, .end = 1, .batches = VIEW_EMPTY});
+    await_healing(rig);
+    log_heal_commit(rig->logs);
+    await_healing(rig);
+    log_heal_end(rig->logs);
+    rig_crash(rig);
+    write_checkpoint(rig, RECOVERY_POINTS, 0);
+    write_checkpoint(rig, HIGH_WATERMARKS, 1);
+    expect_intact_up_to(rig, 2);
+}
+
 static void a_flipped_base_offset_does_not_hide_a_zeroed_last_batch(void **state)
 {
     struct rig *rig = *state;
@@ -702,6 +725,7 @@ int main(void)
         TEST(a_gap_below_the_high_watermark_may_precede_a_torn_batch),
         TEST(zeros_may_follow_a_committed_batch_after_a_gap),
         TEST(zeros_may_follow_a_gap_that_this_server_has_copied),
+        TEST(a_checkpoint_may_lie_in_a_gap_that_healing_has_left),
         TEST(a_flipped_base_offset_does_not_hide_a_zeroed_last_batch),
         TEST(the_recovery_point_may_lie_in_the_gap_before_the_last_batch),
         TEST(the_recovery_point_may_lie_in_a_gap_of_a_preallocated_segment),
