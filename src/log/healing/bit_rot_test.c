@@ -429,6 +429,24 @@ static void records_that_recovery_has_set_aside_can_heal_their_topic(void **stat
     assert_false(has_set_aside(rig, io_random_uuid(rig->io), epoch, 1));
 }
 
+static void set_aside_records_are_found_from_the_gap_before_them(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = rig_log(rig);
+    struct uuid topic_id = log->topic_id;
+    append_as_follower(rig, log, 3);
+    rig_stop(rig);
+    assert_int_equal(
+        disk_rename(rig->io, disk_join(rig->dir, "t-0").text,
+                    disk_join(rig->dir, "t-0.0123456789abcdef0123456789abcdef-stray").text),
+        0);
+    rig_start(rig);
+    assert_true(has_set_aside(rig, topic_id, 0, 3));
+    assert_true(has_set_aside(rig, topic_id, -1, 0));
+    assert_false(has_set_aside(rig, topic_id, -1, 3));
+    assert_false(has_set_aside(rig, topic_id, 1, 0));
+}
+
 static void an_accepted_loss_keeps_the_start_of_an_epoch(void **state)
 {
     struct rig *rig = *state;
@@ -662,6 +680,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_flipped_transaction_index_of_a_compacted_log_is_rebuilt,
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(records_that_recovery_has_set_aside_can_heal_their_topic,
+                                        rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(set_aside_records_are_found_from_the_gap_before_them,
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(an_accepted_loss_keeps_the_start_of_an_epoch, rig_open,
                                         rig_close),

@@ -76,6 +76,13 @@ static void skip_by_index(struct search *search, const char *folder, struct batc
     index_unload(search->mem, &index);
 }
 
+/* A later leader epoch can begin in a gap, and a copied log has no epoch before its first batch. */
+static bool has_wanted_epoch(const struct set_aside_read *read, const struct batch_header *first)
+{
+    return first->leader_epoch == read->epoch ||
+           (first->base_offset > read->offset && first->leader_epoch > read->epoch);
+}
+
 static void collect(struct search *search, struct batch_walk *walk)
 {
     struct set_aside_read *read = search->read;
@@ -89,7 +96,7 @@ static void collect(struct search *search, struct batch_walk *walk)
             read->next = MIN(read->next, walk->damage.end);
             return;
         }
-        if (search->read->batches.size_bytes == 0 && header->leader_epoch != read->epoch) return;
+        if (search->read->batches.size_bytes == 0 && !has_wanted_epoch(read, header)) return;
         struct view batch = scan_batch(walk->scan);
         if (batch.null) return;
         sink_put(&search->read->batches, batch.data, batch.size);
