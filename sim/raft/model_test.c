@@ -298,6 +298,31 @@ static void a_hung_leader_resigns_although_a_voter_needs_its_snapshot(void **sta
     }
 }
 
+static void a_damaged_leader_leaves_the_election_to_a_sick_voter(void **state)
+{
+    for (enum disk_condition condition = DISK_HEALTHY; condition <= DISK_FULL; condition++) {
+        struct model *model = settled((struct model_options){.voters = 2});
+        struct model_node *damaged = model_leader(model);
+        struct model_node *other = follower(model);
+        other->condition = condition;
+        quorum_resign_damaged(damaged->quorum, model_event(damaged));
+        model_run(model, LONG_MS);
+        assert_ptr_equal(model_leader(model), other);
+        finish(model);
+    }
+}
+
+static void a_damaged_leader_with_the_longest_log_is_elected_again(void **state)
+{
+    struct model *model = settled((struct model_options){.voters = 2});
+    struct model_node *damaged = model_leader(model);
+    model_write(damaged);
+    quorum_resign_damaged(damaged->quorum, model_event(damaged));
+    model_run(model, LONG_MS);
+    assert_ptr_equal(model_leader(model), damaged);
+    finish(model);
+}
+
 static void a_hung_node_follows_a_new_leader_and_its_snapshot(void **state)
 {
     struct model *model = settled((struct model_options){.voters = 3});
@@ -378,6 +403,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_sick_leader_stays_unless_a_majority_is_better_off),
         cmocka_unit_test(sick_voters_elect_one_leader_until_others_recover),
         cmocka_unit_test(a_hung_leader_resigns_although_a_voter_needs_its_snapshot),
+        cmocka_unit_test(a_damaged_leader_leaves_the_election_to_a_sick_voter),
+        cmocka_unit_test(a_damaged_leader_with_the_longest_log_is_elected_again),
         cmocka_unit_test(a_hung_node_follows_a_new_leader_and_its_snapshot),
         cmocka_unit_test(random_faults_break_no_rule),
     };

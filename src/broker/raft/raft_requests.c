@@ -87,7 +87,7 @@ static void resign_if_damaged(struct raft *raft,
     say(raft->node->say, SAY_WARN, SAY_IN_CONTROLLER,
         "resigning as the active controller: the metadata log in \"%s\" is damaged at offset %lld" SEE_METADATA_LOG_DAMAGED,
         raft->log_dir, (long long)offset);
-    quorum_resign(raft->quorum, event);
+    quorum_resign_damaged(raft->quorum, event);
     io_wake(raft->node->io);
 }
 
@@ -230,6 +230,25 @@ static int64_t raft_snapshot_read(struct io *io, void *argument)
     return metadata_checkpoint_slice(io, read->raft->dir, read->id, &read->slice);
 }
 
+/* Only a snapshot that fits into one response is verified: other pieces split its batches. */
+static void resign_if_snapshot_damaged(const struct snapshot_read *read)
+{
+    struct raft *raft = read->raft;
+    struct raft_event storage;
+    struct view bytes = view_of(read->slice.bytes, read->slice.count);
+    if (raft->failed != NULL || quorum_role(raft->quorum) != QUORUM_LEADER ||
+        quorum_sole_voter(raft->quorum))
+        return;
+    bool corrupt =
+        read->op.result == 0 && bytes.size == read->slice.size && !raft_snapshot_is_intact(bytes);
+    if (!corrupt && !disk_is_unreadable(read->op.result)) return;
+    say(raft->node->say, SAY_WARN, SAY_IN_CONTROLLER,
+        "resigning as the active controller: the metadata snapshot at offset %lld in \"%s\" is damaged" SEE_METADATA_LOG_DAMAGED,
+        (long long)read->id.end, raft->log_dir);
+    quorum_resign_damaged(raft->quorum, raft_event(raft, &storage));
+    process_wake_metadata(raft->node->process);
+}
+
 static void raft_snapshot_done(struct io_op *op)
 {
     struct snapshot_read *read = container_of(op, struct snapshot_read, op);
@@ -237,6 +256,7 @@ static void raft_snapshot_done(struct io_op *op)
     struct fetch_snapshot_response_partition_snapshot *out =
         &read->response->topics.items[0].partitions.items[0];
     read->raft->reads--;
+    resign_if_snapshot_damaged(read);
     if (op->result == -ENOENT)
         out->error_code = KAFKA_SNAPSHOT_NOT_FOUND;
     else if (op->result == -ERANGE)

@@ -67,6 +67,10 @@ MUST_USE enum quorum_answer quorum_fetch_snapshot(struct quorum *quorum,
                                                   struct fetch_snapshot_response *out,
                                                   struct quorum_read *read);
 
+/* The leader's files are too damaged for a QUORUM_READ. It resigns, and does not stand again until
+ * the other voters have had time to. Not for a sole voter. */
+void quorum_resign_damaged(struct quorum *quorum, const struct quorum_event *event);
+
 /* Vote 0-2, BeginQuorumEpoch 0-1, EndQuorumEpoch 0-1. QUORUM_ANSWERED or QUORUM_E_MEMORY. Send the
  * response only when quorum_is_persisted(). */
 MUST_USE enum quorum_answer quorum_vote(struct quorum *quorum,
