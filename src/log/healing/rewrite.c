@@ -12,6 +12,7 @@
 #include "log/partition/jobs.h"
 #include "log/partition/loss/missing_head.h"
 #include "log/partition/partition_dir.h"
+#include "log/partition/read.h"
 #include "log/partition/segment_list.h"
 #include "log/partition/update.h"
 #include "log/retention/epochs_flush.h"
@@ -334,6 +335,9 @@ static void adopt(struct rewrite *job)
     segment->offsets = (struct index){.width = INDEX_OFFSET_BYTES};
     segment->times = (struct index){.width = INDEX_TIME_BYTES};
     segment->index_bad = false;
+    /* Recovery may have built the transaction index without the restored batches. */
+    if (job->has_abort_marker && !job->inserts && job->left.count == 0)
+        log_txn_index_distrust(segment);
     log_set_size(log, log->size_bytes - segment->size_bytes + job->out_bytes);
     segment->size_bytes = job->out_bytes;
     segment_set_flushed(segment, job->end);

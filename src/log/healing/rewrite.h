@@ -72,6 +72,7 @@ struct rewrite {
     uint32_t verified_bytes; /* Read back. */
     uint32_t unverified_crc; /* Of what was written after them. */
     uint32_t since_index_bytes;
+    bool has_abort_marker;
     bool creates_next; /* See segment_create_successor(). */
     struct index offsets, times, txns;
     struct segment_times max_time;

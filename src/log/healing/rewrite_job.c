@@ -82,11 +82,15 @@ static int verify(struct rewrite *job)
     return 0;
 }
 
-/* Only a new segment needs a new transaction index. False: no memory. */
-static bool replay_last(struct rewrite *job, const struct batch_header *header)
+static bool is_abort_marker(const struct batch_header *header, struct view batch)
 {
-    uint32_t size = batch_size(header);
-    struct view batch = view_of(job->buffer.data + job->buffer.size_bytes - size, size);
+    struct producer_marker marker;
+    return producers_marker(header, batch, &marker) && marker.is_marker && !marker.commit;
+}
+
+/* Only a new segment gets its transaction index here. False: no memory. */
+static bool replay_last(struct rewrite *job, const struct batch_header *header, struct view batch)
+{
     struct index_txn entry;
     if (!producers_reserve(&job->producers, header->producer_id)) return false;
     bool aborts = producers_apply_batch(&job->producers, header, batch, &entry);
@@ -109,7 +113,9 @@ static int index_last(struct rewrite *job, const struct batch_header *header)
     if (size > INT32_MAX - job->out_bytes || batch_last_offset(header) - job->base > INT32_MAX)
         return -EFBIG;
     assert(batch_last_offset(header) >= job->next);
-    if (job->replays && !replay_last(job, header)) return -ENOMEM;
+    struct view batch = view_of(job->buffer.data + job->buffer.size_bytes - size, size);
+    if (job->replays && !replay_last(job, header, batch)) return -ENOMEM;
+    job->has_abort_marker |= is_abort_marker(header, batch);
     bool due = job->since_index_bytes > job->interval_bytes;
     if (job->out_bytes == 0) job->first_timestamp_ms = header->max_timestamp;
     segment_index_batch(

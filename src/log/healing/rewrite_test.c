@@ -1,4 +1,5 @@
 /* rewrite_test.c - what a healed segment means for transactions, compaction and the log end. */
+#include "log/log_repair.h"
 #include "log/partition/loss/damage.h"
 #include "log/partition/segment_list.h"
 #include "test/storage/rig/damage.h"
@@ -82,6 +83,51 @@ static void a_transaction_stays_open_across_a_deleted_batch(void **state)
     (void)append_transactional(rig, 7, 2);
     heal_deleted(rig, at_bytes, 2);
     assert_int_equal(first_unstable_at(rig, 3), 0);
+}
+
+/* Recovery skips the first of an aborted transaction's batches, and healing restores it. */
+static void check_restored_abort(struct rig *rig, int32_t batch_count)
+{
+    struct log *log = rig_log(rig);
+    for (int32_t sequence = 0; sequence < batch_count; sequence++)
+        (void)append_transactional(rig, 7, sequence);
+    rig_marker(rig, log, 7, 0, false);
+    append(rig, log);
+    rig_crash(rig);
+    flip(rig, 0, BATCH_AT_LENGTH - 1, 0x20);
+    assert_int_equal(
+        disk_replace(rig->io, rig->dir, "recovery-point-offset-checkpoint", VIEW("0\n1\nt 0 3\n")),
+        0);
+
+    rig_start(rig);
+    log = logs_find(rig->logs, VIEW("t"), 0);
+    while (log_open(log) == LOG_LATER)
+        rig_turn(rig);
+    assert_int_equal(log_open(log), LOG_E_DAMAGED);
+    while (log_accept_damage(log) == LOG_E_BUSY)
+        rig_turn(rig);
+    await_checks(rig, rig_log(rig));
+    begin_healing(rig, log, log_damaged_range(log, 0));
+    log_heal_commit(rig->logs);
+    await_healing(rig);
+    log_heal_end(rig->logs);
+
+    struct log_aborted found[16];
+    uint32_t count = 0;
+    assert_int_equal(rig_aborted(rig, log, &(struct log_read){.offset_end = 1}, found, &count),
+                     LOG_OK);
+    assert_int_equal(count, 1);
+    assert_int_equal(found[0].producer_id, 7);
+}
+
+static void the_restored_start_of_a_transaction_is_aborted_too(void **state)
+{
+    check_restored_abort(*state, 2);
+}
+
+static void the_restored_only_batch_of_a_transaction_is_aborted(void **state)
+{
+    check_restored_abort(*state, 1);
 }
 
 static uint32_t append_idempotent(struct rig *rig, int32_t sequence)
@@ -251,6 +297,8 @@ int main(void)
         TEST(a_deleted_abort_marker_still_ends_its_transaction),
         TEST(a_deleted_transaction_does_not_merge_with_the_next_one),
         TEST(a_transaction_stays_open_across_a_deleted_batch),
+        TEST(the_restored_start_of_a_transaction_is_aborted_too),
+        TEST(the_restored_only_batch_of_a_transaction_is_aborted),
         TEST(a_deleted_batch_keeps_its_producers_last_sequence),
         TEST(a_truncated_batch_can_follow_a_deleted_one_again),
         TEST(fewer_bytes_from_a_less_compacted_copy_are_dirty),
