@@ -495,15 +495,19 @@ static bool refetch_follower(struct world *world, const struct server *server, c
 }
 
 /* Do what a broker logs about a damaged remote segment that it does not need. Until then, a leader
- * cannot compare later segments with its log, and lets no follower start after them. */
+ * cannot compare later segments with its log, and lets no follower start after them.
+ * The key pairs are always correct here, so the manual says to delete an undecodable manifest. */
 static bool delete_damaged_copy(struct world *world, const char *line)
 {
     static const char label[] = "object \"";
     const char *name = strstr(line, label);
-    if (name == NULL || strstr(name, "restore it, or delete") == NULL) return false;
+    if (name == NULL) return false;
+    bool is_manifest = strstr(name, "lacks the key pair") != NULL;
+    if (!is_manifest && strstr(name, "restore it, or delete") == NULL) return false;
     name += strlen(label);
     char key[IO_OBJECT_KEY_BYTES];
-    (void)snprintf(key, sizeof(key), "%.*s.log", (int)strcspn(name, "."), name);
+    (void)snprintf(key, sizeof(key), "%.*s.%s", (int)strcspn(name, "."), name,
+                   is_manifest ? "rsm-manifest" : "log");
     if (!remote_risks_damaged(world, key) || !sim_object_remove(world->sim, key)) return false;
     world_trace(world, "operator: deletes the object %s", key);
     return true;
