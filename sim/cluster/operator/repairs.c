@@ -377,6 +377,25 @@ static bool accept_corrupt_range_of_leader(struct world *world,
     return false;
 }
 
+static void lower_min_insync(struct world *world,
+                             const struct server *server,
+                             struct view topic,
+                             struct view value)
+{
+    world_trace(world, "operator: lowers min.insync.replicas for %.*s", (int)topic.size,
+                (const char *)topic.data);
+    struct incremental_alter_configs_request_alterable_config config = {
+        .name = VIEW("min.insync.replicas"), .value = value};
+    struct incremental_alter_configs_request_alter_configs_resource resource = {
+        .resource_type = IMAGE_RESOURCE_TOPIC,
+        .resource_name = topic,
+        .configs.items = &config,
+        .configs.count = 1};
+    struct incremental_alter_configs_request request = {.resources.items = &resource,
+                                                        .resources.count = 1};
+    operator_request(world, server, API_INCREMENTAL_ALTER_CONFIGS, 1, &request);
+}
+
 /* Run the `dohle topic alter` that a waiting replacement names. */
 static bool lower_min_insync_if_advised(struct world *world,
                                         const struct image_topic *topic,
@@ -389,18 +408,8 @@ static bool lower_min_insync_if_advised(struct world *world,
         struct replacement_text advice = replacement_describe(replica);
         const char *found = strstr(advice.text, option);
         if (found == NULL) continue;
-        world_trace(world, "operator: lowers min.insync.replicas for %s",
-                    directory_name(topic, index).text);
-        struct incremental_alter_configs_request_alterable_config config = {
-            .name = VIEW("min.insync.replicas"), .value = view_of(found + strlen(option), 1)};
-        struct incremental_alter_configs_request_alter_configs_resource resource = {
-            .resource_type = IMAGE_RESOURCE_TOPIC,
-            .resource_name = topic->name,
-            .configs.items = &config,
-            .configs.count = 1};
-        struct incremental_alter_configs_request request = {.resources.items = &resource,
-                                                            .resources.count = 1};
-        operator_request(world, &world->servers[i], API_INCREMENTAL_ALTER_CONFIGS, 1, &request);
+        lower_min_insync(world, &world->servers[i], topic->name,
+                         view_of(found + strlen(option), 1));
         return true;
     }
     return false;
@@ -427,7 +436,7 @@ bool repairs_damaged_range(struct world *world)
 }
 
 /* Do what a leader logs if a copy from before a restore has other records than its log. Until then,
- * a new replica waits, which can hold the high watermark back. */
+ * a follower outside the ISR may wait, which can hold the high watermark back. */
 static bool give_up_differing_offsets(struct world *world, const struct server *server)
 {
     for (uint32_t i = 0; world->features[FEATURE_STALE_COPIES] && i < MISTAKES_TOPICS; i++) {
@@ -441,8 +450,10 @@ static bool give_up_differing_offsets(struct world *world, const struct server *
             if (segment.base != p->match_logged_base) continue;
             if (segment.end <= log_high_watermark(replica->log))
                 delete_records(world, server, i, segment.end);
-            else
+            else if (replica_metadata(replica)->counts[IMAGE_ADDING] > 0)
                 cancel_reassignment(world, server, i);
+            else
+                lower_min_insync(world, server, view_of_string(p->topic), VIEW("1"));
             return true;
         }
     }

@@ -264,12 +264,20 @@ static void report_kept(struct tier_partition *p, struct log *log, int64_t offse
                        "if the topic used to be compacted, run `dohle repair %s %d --refetch "
                        "--broker %d`; if a controller was restored from a backup,",
                        p->topic, p->name.partition, node->options.node_id);
+    /* DeleteRecords stops at the high watermark, and followers may be waiting for this copy. */
+    char first_step[TIER_FAILURE_BYTES] = "";
+    if (p->leader_epoch >= 0 && segment.end > log_high_watermark(log))
+        (void)snprintf(
+            first_step, sizeof(first_step),
+            "; if the ISR stays below min.insync.replicas, begin with `dohle topic alter "
+            "%s --config min.insync.replicas=1`, and restore that config at the end",
+            p->topic);
     say(node->say, SAY_WARN, SAY_IN_LOG,
         "%s-%d: keeping the local segments from offset %lld on, because %s copy the records that "
         "you need to another topic, and then run `dohle topic delete-records %s --partition %d "
-        "--before-offset %lld`" SEE_TIER_COPY_FAILING,
+        "--before-offset %lld`%s" SEE_TIER_COPY_FAILING,
         p->topic, p->name.partition, (long long)segment.base, reason, p->topic, p->name.partition,
-        (long long)segment.end);
+        (long long)segment.end, first_step);
 }
 
 const char *tier_match_problem(const struct tier_partition *p)

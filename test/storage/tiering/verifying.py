@@ -513,6 +513,48 @@ def a_follower_compares_a_stale_copy_of_a_leader_whose_clock_was_ahead() -> None
     a_follower_compares_a_stale_copy_whose_records_are_written_again(HOUR_MS)
 
 
+def the_advice_for_a_stale_copy_works_below_the_minimum_isr() -> None:
+    """The leader's first segment ends at offset 4, and its high watermark stays at 2."""
+    extra, timestamp = {"rlmm.config.remote.log.metadata.topic.replication.factor": 1}, now_ms()
+    with (new_store() as store, Cluster(combined=["dohle"], brokers=["dohle"], settings=settings(store) | extra) as cluster,
+          tempfile.TemporaryDirectory() as backup):
+        cluster.start()
+        leader = Partition(Broker(cluster[1].port, cluster[1].http), "t")
+        cluster.create_topic(METADATA, assignment=[[1]], configs={"retention.ms": -1})
+        cluster.create_topic("t", assignment=[[1, 2]], configs=TIERED | {"min.insync.replicas": 2})
+        assert cluster[2].stop() == 0 and cluster[1].stop() == 0
+        for node in cluster.nodes:
+            node.copy_directory(Path(backup, str(node.id)))
+        cluster.start()
+        cluster.wait_in_sync()
+        send_letters(leader, b"ooooo", timestamp)
+        leader.await_offset(HIGHEST_REMOTE, 3)
+        records = [value for _, value in Partition(leader.broker, METADATA).read(0)]
+        assert cluster[2].stop() == 0 and cluster[1].stop() == 0
+        for node in cluster.nodes:
+            node.wipe()
+            shutil.copytree(Path(backup, str(node.id)), node.directory)
+        cluster.start()
+        cluster.wait_in_sync()
+        send_letters(leader, b"nn", timestamp)
+        assert cluster[2].stop() == 0
+        data = [{"Index": 0, "Records": batches.batch(values=[b"n" * 180], first_ms=timestamp)}]
+        for _ in range(3):
+            leader.broker.ask("Produce", 9, {"TransactionalId": None, "Acks": 1, "TimeoutMs": 30000, "TopicData": [{"Name": "t", "PartitionData": data}]})
+        Partition(leader.broker, METADATA).send(batches.batch(values=records, first_ms=now_ms()))
+        lower = "dohle topic alter t --config min.insync.replicas=1"
+        delete = "dohle topic delete-records t --partition 0 --before-offset 4"
+        wait_for("the warning", lambda: f"`{delete}`" in cluster[1].output(10**7))
+        assert len(leader.read(0)) == 2
+        assert f"`{lower}`" in cluster[1].output(10**7)
+        check_dohle(*lower.split()[1:], "-b", cluster[1].address)
+        wait_for("the high watermark", lambda: len(leader.read(0)) == 5)
+        check_dohle(*delete.split()[1:], "--yes", "-b", cluster[1].address)
+        cluster[2].start()
+        cluster.wait_in_sync()
+        assert leader.offset(EARLIEST) == 4
+
+
 @contextlib.contextmanager
 def follower_with_other_segments(store: Store) -> Iterator[tuple[Cluster, Partition, Partition]]:
     """Both brokers have the offsets 0 to 59, and nothing is copied yet. Broker 1 leads. Only its first segment ends at offset 50."""
@@ -814,6 +856,7 @@ CASES = (
     a_segment_from_before_a_restore_is_no_copy_of_new_records, a_single_differing_batch_keeps_its_segment, an_invalid_verified_offset_is_replaced,
     a_verified_offset_of_replaced_records_is_ignored, a_follower_compares_a_stale_copy_whose_records_are_written_again,
     a_follower_compares_a_stale_copy_of_a_leader_whose_clock_was_ahead, a_follower_verifies_a_new_copy_without_a_download,
+    the_advice_for_a_stale_copy_works_below_the_minimum_isr,
     a_new_leader_deletes_an_unfinished_copy_of_its_own_records, a_damaged_copy_whose_records_are_written_again_keeps_its_segment,
     a_stale_copy_does_not_make_new_records_expire, records_that_differ_from_their_copy_expire_by_their_own_time,
     reads_fail_over_only_to_a_copy_with_the_same_records,
