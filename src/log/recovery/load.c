@@ -20,6 +20,7 @@
 static void load_end_job(struct load *load)
 {
     scan_end(&load->scan);
+    index_unload(load->mem, &load->deferred.offsets);
     load->bases = mem_put(load->mem, load->bases, load->base_capacity * sizeof(load->bases[0]));
     load->base_count = load->base_capacity = 0;
 }

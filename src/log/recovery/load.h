@@ -151,6 +151,10 @@ struct load {
     struct load_unsynced unsynced;
     uint64_t dropped_bytes; /* Of the segments that the plan sets aside. */
     struct log_salvage salvage;
+    struct { /* An offset index that is stored only if the log opens. Owned; width 0: none. */
+        int64_t base;
+        struct index offsets;
+    } deferred;
 };
 
 /* Whether a file that reading has failed on with `error` counts as missing, if it can be derived.

@@ -197,6 +197,11 @@ static int flush_segment(struct load *load, struct sync_group *syncs)
     return error;
 }
 
+static bool has_deferred_index(const struct load *load)
+{
+    return load->deferred.offsets.width != 0;
+}
+
 /* The active segment's indexes are in memory. Files that it did not have before the crash are not
  * created now, which saves two syncs per partition and needs no free space. */
 static int store_indexes(struct load *load, struct segment *segment)
@@ -207,6 +212,9 @@ static int store_indexes(struct load *load, struct segment *segment)
     static const char *const suffixes[] = {".txnindex", ".timeindex", ".index"};
     segment_finish_times(segment);
     for (size_t i = 0; i < ARRAY_SIZE(indexes); i++) {
+        if (indexes[i] == &segment->offsets && has_deferred_index(load) &&
+            segment->base == load->deferred.base)
+            continue;
         struct disk_path path = log_path(log, names_segment_file(segment->base, suffixes[i]).text);
         load->path = path;
         struct io_stat stat;
@@ -237,6 +245,26 @@ static bool skipped_unreadable_batches(const struct load *load)
     return false;
 }
 
+/* Indexes that were built without unreadable batches can lack aborted transactions. A log that
+ * opens checks those batches again. Otherwise the missing offset index makes the next load recover
+ * this segment and all later ones. */
+static int defer_offset_index(struct load *load, const struct segment *segment)
+{
+    if (has_deferred_index(load) || !skipped_unreadable_batches(load)) return 0;
+    load->deferred.base = segment->base;
+    load->deferred.offsets = index_new(INDEX_OFFSET_BYTES);
+    if (!index_copy(load->mem, &load->deferred.offsets, &segment->offsets)) return -ENOMEM;
+    int error = remove_files(load, segment->base, LOAD_OFFSETS);
+    return error < 0 ? error : sync_folder(load);
+}
+
+static int store_deferred_index(struct load *load)
+{
+    if (!has_deferred_index(load)) return 0;
+    return index_store(load->io, load_file_path(load, load->deferred.base, LOAD_OFFSETS),
+                       &load->deferred.offsets);
+}
+
 /* Retention relies on a snapshot at every base offset. A crash may have left none, or a torn one.
  */
 static int store_snapshot(struct load *load, int64_t base)
@@ -264,6 +292,7 @@ int load_apply_boundary(struct load *load, struct segment *previous, int64_t bas
     assert(load->seen.stop.kind == LOG_OBSTACLE_NONE);
     int error = apply_fixes(load);
     if (error == 0 && previous != NULL) error = flush_segment(load, NULL);
+    if (error == 0 && previous != NULL) error = defer_offset_index(load, previous);
     if (error == 0 && previous != NULL) error = store_indexes(load, previous);
     return error < 0 ? error : store_snapshot(load, base);
 }
@@ -400,7 +429,8 @@ int load_apply(struct load *load)
     load->salvage.topic_id = load->topic_id;
     int error = apply_fixes(load);
     if (error < 0 || action == LOG_ACTION_OFFLINE) return error;
-    error = record_losses(load);
+    error = store_deferred_index(load);
+    if (error == 0) error = record_losses(load);
     if (error == 0 && load->seen.stop.kind != LOG_OBSTACLE_NONE) error = set_tail_aside(load);
     /* A truncation must be durable before other files change. */
     if (error == 0 && recovered)

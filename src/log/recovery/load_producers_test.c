@@ -175,9 +175,56 @@ static void healed_batches_outlast_a_crash(void **state)
     expect_the_producer_after_crashes();
 }
 
+static void read_errors_in_a_failed_load_lose_no_aborted_transaction(void **state)
+{
+    rig_start(rig);
+    struct log *log = rig_log(rig);
+    assert_int_equal(log_roll(log), LOG_OK);
+    rig_append(rig, log, &(struct rig_batch){.count = 1, .producer_id = 9, .transactional = true});
+    rig_marker(rig, log, 9, 0, false);
+    assert_int_equal(log_roll(log), LOG_OK);
+    rig_fill(rig, log, 1, 100);
+    rig_settle(rig);
+    rig_stop(rig);
+
+    struct disk_path paths[] = {path_of(2, ".txnindex"), path_of(2, ".log"), path_of(4, ".log")};
+    for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
+        sim_node_fault(node, &(struct sim_fault){
+                                 .calls = SIM_CALL_READ, .under = paths[i].text, .for_good = true});
+    rig_start(rig);
+    log = logs_find(rig->logs, VIEW("t"), 0);
+    while (log_open(log) == LOG_LATER)
+        rig_turn(rig);
+    assert_int_equal(log_open(log), LOG_E_DAMAGED);
+    rig_stop(rig);
+
+    sim_node_heal(node);
+    rig_start(rig);
+    struct log_aborted found[16];
+    uint32_t count = 0;
+    assert_int_equal(
+        rig_aborted(rig, rig_log(rig), &(struct log_read){.offset_end = 4}, found, &count), LOG_OK);
+    assert_int_equal(count, 1);
+    assert_int_equal(found[0].producer_id, 9);
+}
+
+static void a_log_that_opens_gets_the_index_of_an_unreadable_segment(void **state)
+{
+    struct disk_path index = path_of(0, ".index");
+    struct disk_path path = path_of(0, ".log");
+    struct io_stat stat;
+    assert_int_equal(io_disk_unlink(rig->io, index.text), 0);
+    (void)start_without_reading(path.text);
+    assert_int_equal(io_disk_stat(rig->io, index.text, &stat), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(read_errors_in_a_failed_load_lose_no_aborted_transaction,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_log_that_opens_gets_the_index_of_an_unreadable_segment,
+                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(batches_that_became_readable_outlast_a_crash, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(healed_batches_outlast_a_crash, set_up, tear_down),
