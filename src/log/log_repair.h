@@ -35,6 +35,10 @@ MUST_USE int log_accept_damage(struct log *log);
  * for one stat() if so. */
 bool logs_can_put_back(struct logs *logs, const struct logs_replica *replica);
 
+/* The open log has caught up with its leader. If it is empty, it starts to create a directory, so
+ * that a restart does not take one that was set aside earlier for this replica's. */
+void log_supersede_unassigned(struct log *log);
+
 /* Use that directory for the next logs_replica(); opening the log gives it its name back. LOG_OK,
  * LOG_NOT_FOUND, LOG_E_BUSY, LOG_E_MEMORY or -errno. */
 MUST_USE int logs_put_back(struct logs *logs, const struct logs_replica *replica);

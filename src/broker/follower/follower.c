@@ -12,6 +12,7 @@
 #include "log/compaction/deletions.h"
 #include "log/log_missing_head.h"
 #include "log/log_remote.h"
+#include "log/log_repair.h"
 
 /* Most errors only mean that one of the two brokers has not seen a leader change yet. */
 #define BACKOFF_MIN_MS 5
@@ -176,6 +177,7 @@ void follower_resume(struct follower *follower)
     }
     if (follower->lag == 0 && !replica->caught_up) {
         replica->caught_up = true;
+        log_supersede_unassigned(replica->log);
         assignments_update(replica);
     }
     int64_t wait_ms = is_in_sync(follower) ? 0 : throttle_wait_ms(replica, THROTTLE_FOLLOWER);

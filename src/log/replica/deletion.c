@@ -88,7 +88,7 @@ static void deletion_renamed(struct log *log, const struct log_dir_rename *paths
     const struct log_replica *replica = log_replica_of(log);
     enum log_removal_reason reason = replica->deletion.reason;
     bool replaced = reason == LOG_REMOVAL_DAMAGED || reason == LOG_REMOVAL_DIVERGED;
-    if ((reason == LOG_REMOVAL_OUTDATED || replaced) && stray)
+    if ((reason == LOG_REMOVAL_OUTDATED || reason == LOG_REMOVAL_UNASSIGNED || replaced) && stray)
         (void)!log_strays_add(log->directory, strrchr(paths->to.text, '/') + 1, log->topic_id);
     else if (reason == LOG_REMOVAL_UNVERIFIED && !stray)
         reason = LOG_REMOVAL_MOVE_ENDED;

@@ -132,6 +132,14 @@ bool logs_can_put_back(struct logs *logs, const struct logs_replica *replica)
     return unassigned_find(logs, replica, &directory) != NULL;
 }
 
+void log_supersede_unassigned(struct log *log)
+{
+    struct logs_replica replica = {.partition = log->partition, .topic_id = log->topic_id};
+    if (!log->has_dir && log->state == LOG_READY && !log->directory->full &&
+        logs_can_put_back(log->logs, &replica))
+        log_dir_create(log);
+}
+
 int logs_put_back(struct logs *logs, const struct logs_replica *replica)
 {
     struct log_directory *directory = NULL;

@@ -1,4 +1,5 @@
 """A replica is fetched again only with room, an ISR that can spare it, and the controller's agreement."""
+import base64
 import os
 import re
 import shlex
@@ -159,6 +160,26 @@ def test_a_leader_hands_over_if_its_damage_stops_the_follower_that_it_waits_for(
         await_replaced(partition, 1)
         assert all(batches_of(partition.stored(node)).keys() >= {0, 4, 5, 6} for node in (1, 2, 3))
         assert b"XXXXXX" not in partition.stored(1)
+
+
+def test_an_empty_replica_stays_online_beside_the_directory_of_an_earlier_assignment():
+    with Cluster(controllers=["dohle"], brokers=["dohle"] * 2, settings=STEADY) as cluster:
+        partition = Partition(cluster.start(), "returned", [1])
+        [topic] = cluster[1].request("Metadata", 12, {"Topics": [{"Name": partition.name}]})["Topics"]
+        topic_id = base64.urlsafe_b64encode(topic["TopicId"]).decode().rstrip("=")
+        cluster[2].stop()
+        earlier = cluster[2].directory / f"returned-0.{b'unassg'.hex():1<32}-stray"
+        earlier.mkdir()
+        (earlier / "partition.metadata").write_text(f"version: 0\ntopic_id: {topic_id}")
+        cluster[2].start()
+        partition.reassign(1, [1, 2])
+        wait_for("the new directory", partition.directory(2).exists)
+        partition.reassign(1, [2])
+        partition.wait_state(2, 2, {2})
+        cluster[2].stop()
+        cluster[2].start()
+        wait_for("the partition", lambda: partition.fetch(2)["ErrorCode"] == 0)
+        assert earlier.exists()
 
 
 def test_a_log_that_cannot_be_truncated_leaves_the_elr_before_it_is_emptied(cluster):
