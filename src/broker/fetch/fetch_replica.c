@@ -7,6 +7,7 @@
 #include "log/log_heal.h"
 #include "log/log_missing_head.h"
 #include "log/log_unaccepted.h"
+#include "log/replica/strays.h"
 
 #define FOLLOWER_READS_SINCE 11
 #define LEADER_HINTS_SINCE   16
@@ -19,7 +20,9 @@ bool fetch_may_read(const struct fetch_reader *reader, const struct replica *rep
 {
     if (reader->replica_id < 0 && isolation_refuses(replica)) return false;
     if (replica_leads(replica)) return true;
-    if (reader->heals) return log_is_ready(replica->log) && !replica_is_unidentified(replica);
+    if (reader->heals)
+        return log_is_ready(replica->log) && !replica_is_unidentified(replica) &&
+               !log_awaits_previous_rename(replica->log);
     return reader->replica_id < 0 && reader->version >= FOLLOWER_READS_SINCE &&
            replica->follower != NULL && partition_role(replica->state) == PARTITION_FOLLOWER &&
            log_is_ready(replica->log) &&

@@ -288,6 +288,11 @@ bool log_has_replaced_copy(const struct log *log)
     return false;
 }
 
+bool log_awaits_previous_rename(const struct log *log)
+{
+    return !log->has_dir && log_name_taken(log);
+}
+
 uint64_t log_replaced_copy_bytes(const struct log *log)
 {
     uint64_t largest = 0;

@@ -41,6 +41,10 @@ uint64_t log_measure_bytes(const struct log *log);
  * Blocks. */
 bool log_has_replaced_copy(const struct log *log);
 
+/* Whether the partition's previous directory may not have been renamed yet. Neither the log nor a
+ * search of the -stray directories finds its records until then. */
+bool log_awaits_previous_rename(const struct log *log);
+
 /* The size of the segments in the largest of those directories, or 0. Blocks if there is one. */
 uint64_t log_replaced_copy_bytes(const struct log *log);
 

@@ -296,6 +296,24 @@ def test_a_damaged_copy_is_deleted_only_for_a_verified_one(damaged):
         assert bool(old_copies(partition, 2)) == (3 in damaged)
 
 
+def test_healing_waits_for_a_copy_that_is_being_set_aside():
+    with Cluster(combined=["dohle"], brokers=["dohle"], settings={**SETTINGS, "dohle.disk.hung.ms": 600000}) as cluster:
+        files = holds.Files.of(cluster[2])
+        partition = Partition(cluster.start(), "t", [1, 2])
+        for value in (b"precious", b"last"):
+            partition.produce(1, records(value))
+        with files.syncs(str(cluster[2].directory)):
+            refetch(partition, 2)
+            wait_for("the new log", lambda: "t-0 is fetched again" in cluster[2].output(10**6))
+            corrupt(partition, 1, b"precious")
+            run_dohle("repair", "t", 0, "--scrub", "--broker", 1, "-b", cluster.bootstrap)
+            wait_for("the search", lambda: "a replica that may have them" in listing(partition) or "no intact copy" in cluster[1].output(10**6))
+            assert not old_copies(partition, 2)
+            assert "no intact copy" not in cluster[1].output(10**6)
+        wait_for("the leader's healing", lambda: "t-0 has healed" in cluster[1].output(10**6))
+        assert cluster.kcat("-Ceq", "-t", "t").split() == [b"precious", b"last"]
+
+
 def test_an_outdated_copy_is_not_deleted_for_a_leader_with_undetected_damage():
     settings = {**SETTINGS, "dohle.disk.max.bytes": 512 * MIB, "broker.session.timeout.ms": 3000}
     with Cluster(combined=["dohle"], brokers=["dohle"], settings=settings) as cluster:
