@@ -63,7 +63,10 @@ struct process {
     pthread_mutex_t quota_lock; /* Guards the first shard's quotas, which all shards charge. */
     struct sasl_listener *_Atomic sasl; /* NULL without SASL. */
     struct budget tier_copies, tier_cache;
-    struct rate_limit tier_copy_rate, tier_fetch_rate, leader_rate, follower_rate;
+    struct rate_limit tier_copy_rate, tier_fetch_rate;
+    struct replication_rates {
+        struct rate_limit all, out_of_sync; /* What each counts; see replica/throttle.h. */
+    } leader_rates, follower_rates;
     _Atomic bool stop_requested; /* The controlled shutdown is to begin, in SERVING. */
     _Atomic bool handed_over;    /* It has ended: the shards' threads return. */
     _Atomic int error;           /* Negative errno once the node has failed. */

@@ -40,9 +40,9 @@ int64_t throttle_rate(struct replica *replica, enum throttle_side side)
     return replica->throttled[side] ? MAX(rate, 1) : INT64_MAX;
 }
 
-static struct rate_limit *limit_of(const struct node *node, enum throttle_side side)
+static struct replication_rates *rates_of(const struct node *node, enum throttle_side side)
 {
-    return side == THROTTLE_LEADER ? &node->process->leader_rate : &node->process->follower_rate;
+    return side == THROTTLE_LEADER ? &node->process->leader_rates : &node->process->follower_rates;
 }
 
 int64_t throttle_wait_ms(struct replica *replica, enum throttle_side side)
@@ -50,7 +50,11 @@ int64_t throttle_wait_ms(struct replica *replica, enum throttle_side side)
     int64_t rate = throttle_rate(replica, side);
     if (rate == INT64_MAX) return 0;
     struct rate_terms terms = {.bytes_per_second = rate, .now_ms = io_now_ms(replica->node->io)};
-    return budget_rate_wait_ms(limit_of(replica->node, side), terms);
+    struct replication_rates *rates = rates_of(replica->node, side);
+    int64_t wait_ms = budget_rate_wait_ms(&rates->all, terms);
+    if (partition_enough_in_sync(replica->state, replica_min_insync(replica))) return wait_ms;
+    int64_t out_of_sync_ms = budget_rate_wait_ms(&rates->out_of_sync, terms);
+    return MIN(wait_ms, out_of_sync_ms);
 }
 
 /* Unused time is kept for one window. In-sync traffic can exceed the rate for ever, so its debt is
@@ -67,5 +71,6 @@ void throttle_record(struct replica *replica, enum throttle_side side, uint32_t 
                                .now_ms = io_now_ms(node->io),
                                .credit_ms = window_ms,
                                .debt_max_ms = in_sync ? windows * window_ms : 0};
-    budget_rate_charge(limit_of(node, side), terms, bytes);
+    budget_rate_charge(&rates_of(node, side)->all, terms, bytes);
+    if (!in_sync) budget_rate_charge(&rates_of(node, side)->out_of_sync, terms, bytes);
 }

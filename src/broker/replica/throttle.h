@@ -1,6 +1,9 @@
 /* throttle.h - replication throttles (KIP-73): one byte rate per node for each direction.
  *
  * All traffic of the replicas that a topic lists counts, but only replicas outside the ISR wait.
+ * While a partition's ISR is too small, its replicas wait only for out-of-sync traffic: the other
+ * traffic can use up the rate for ever.
+ *
  * Thread: the shard's. */
 #pragma once
 
