@@ -89,6 +89,7 @@ struct set_aside_read {
     int64_t next;        /* Without any: the next offset that a copy has, or INT64_MAX. */
     struct logs *logs;   /* This and the rest are private. */
     uint32_t directory;
+    enum { SET_ASIDE_SAME_EPOCH, SET_ASIDE_LATER_EPOCH } pass;
     struct memory_share memory;
     struct io_op op;
 };

@@ -447,6 +447,40 @@ static void set_aside_records_are_found_from_the_gap_before_them(void **state)
     assert_false(has_set_aside(rig, topic_id, 1, 0));
 }
 
+/* A set-aside directory whose segment begins at offset 0 and has one batch. */
+static void write_set_aside(struct rig *rig, const char *name, struct epoch_entry batch)
+{
+    char text[PARTITION_METADATA_BYTES];
+    struct view metadata = view_of(text, partition_metadata_print(rig_log(rig)->topic_id, text));
+    struct disk_path folder = disk_join(rig->dir, name);
+    struct buf *buf = rig_batch(rig, &(struct rig_batch){.count = 1});
+    batch_stamp(buf->data, batch.start, batch.epoch);
+    (void)!io_disk_mkdir(rig->io, folder.text);
+    assert_int_equal(disk_replace(rig->io, folder.text, PARTITION_METADATA_NAME, metadata), 0);
+    assert_int_equal(disk_replace(rig->io, folder.text, "00000000000000000000.log",
+                                  view_of(buf->data, buf->size_bytes)),
+                     0);
+    buf_release(buf);
+}
+
+static void a_gap_before_a_later_epoch_does_not_hide_another_copy(void **state)
+{
+    struct rig *rig = *state;
+    const char *names[] = {"t-0.0123456789abcdef0123456789abcdef-stray",
+                           "t-0.1123456789abcdef0123456789abcdef-stray"};
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        write_set_aside(rig, names[i], (struct epoch_entry){.epoch = 1, .start = 3});
+        write_set_aside(rig, names[1 - i], (struct epoch_entry){.epoch = 0, .start = 0});
+        struct set_aside_read read = {.topic_id = rig_log(rig)->topic_id, .done = ignore_read};
+        log_set_aside_read(rig->logs, &read);
+        while (rig->logs->in_flight > 0)
+            rig_turn(rig);
+        assert_true(read.batches.size_bytes > 0);
+        assert_int_equal(load_be64(read.batches.data + BATCH_AT_BASE_OFFSET), 0);
+        sink_free(&read.batches);
+    }
+}
+
 static void an_accepted_loss_keeps_the_start_of_an_epoch(void **state)
 {
     struct rig *rig = *state;
@@ -682,6 +716,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(records_that_recovery_has_set_aside_can_heal_their_topic,
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(set_aside_records_are_found_from_the_gap_before_them,
+                                        rig_open, rig_close),
+        cmocka_unit_test_setup_teardown(a_gap_before_a_later_epoch_does_not_hide_another_copy,
                                         rig_open, rig_close),
         cmocka_unit_test_setup_teardown(an_accepted_loss_keeps_the_start_of_an_epoch, rig_open,
                                         rig_close),

@@ -76,11 +76,12 @@ static void skip_by_index(struct search *search, const char *folder, struct batc
     index_unload(search->mem, &index);
 }
 
-/* A later leader epoch can begin in a gap, and a copied log has no epoch before its first batch. */
+/* A later leader epoch can begin in a gap, and a copied log has no epoch before its first batch.
+ * Such a copy counts only in the second pass, because another may have the records of that gap. */
 static bool has_wanted_epoch(const struct set_aside_read *read, const struct batch_header *first)
 {
-    return first->leader_epoch == read->epoch ||
-           (first->base_offset > read->offset && first->leader_epoch > read->epoch);
+    if (read->pass == SET_ASIDE_SAME_EPOCH) return first->leader_epoch == read->epoch;
+    return first->base_offset > read->offset && first->leader_epoch > read->epoch;
 }
 
 static void collect(struct search *search, struct batch_walk *walk)
@@ -172,8 +173,12 @@ static void search_done(struct io_op *op)
     struct logs *logs = read->logs;
     logs->in_flight--;
     read->result = (int)op->result;
+    if (++read->directory == logs->directory_count && read->pass == SET_ASIDE_SAME_EPOCH) {
+        read->directory = 0;
+        read->pass = SET_ASIDE_LATER_EPOCH;
+    }
     if (read->result == LOG_OK && read->batches.size_bytes == 0 && !logs->stopping &&
-        ++read->directory < logs->directory_count) {
+        read->directory < logs->directory_count) {
         search_start(read);
         return;
     }
@@ -184,6 +189,7 @@ void log_set_aside_read(struct logs *logs, struct set_aside_read *read)
 {
     read->logs = logs;
     read->directory = 0;
+    read->pass = SET_ASIDE_SAME_EPOCH;
     read->next = INT64_MAX;
     memory_share(&read->memory, logs->mem, 0);
     sink_init(&read->batches, &read->memory.mem, UINT32_MAX);
