@@ -154,8 +154,7 @@ def test_a_leader_hands_over_if_its_damage_stops_the_follower_that_it_waits_for(
         wait_for("the compaction", lambda: list(batches_of(partition.stored(2))) == [0, 4, 5, 6])
         configure(cluster[1], TOPIC, partition.name, {"cleanup.policy": "delete"})
         cluster.settle()
-        segment = partition.directory(1) / f"{2:020}.log"
-        segment.write_bytes(segment.read_bytes().replace(b"value2", b"XXXXXX"))
+        corrupt(partition, 1, b"value2")
         cluster[3].start()
         await_replaced(partition, 1)
         assert all(batches_of(partition.stored(node)).keys() >= {0, 4, 5, 6} for node in (1, 2, 3))
