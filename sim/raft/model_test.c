@@ -323,6 +323,20 @@ static void a_damaged_leader_with_the_longest_log_is_elected_again(void **state)
     finish(model);
 }
 
+static void voters_that_are_all_damaged_mostly_have_a_leader(void **state)
+{
+    struct model *model = settled((struct model_options){.voters = 3});
+    int led_ms = 0;
+    for (int ms = 0; ms < LONG_MS; ms++) {
+        struct model_node *leader = model_leader(model);
+        if (leader != NULL) quorum_resign_damaged(leader->quorum, model_event(leader));
+        led_ms += model_leader(model) != NULL;
+        model_run(model, 1);
+    }
+    assert_in_range(led_ms, LONG_MS / 2, LONG_MS - 1);
+    finish(model);
+}
+
 static void a_hung_node_follows_a_new_leader_and_its_snapshot(void **state)
 {
     struct model *model = settled((struct model_options){.voters = 3});
@@ -405,6 +419,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_hung_leader_resigns_although_a_voter_needs_its_snapshot),
         cmocka_unit_test(a_damaged_leader_leaves_the_election_to_a_sick_voter),
         cmocka_unit_test(a_damaged_leader_with_the_longest_log_is_elected_again),
+        cmocka_unit_test(voters_that_are_all_damaged_mostly_have_a_leader),
         cmocka_unit_test(a_hung_node_follows_a_new_leader_and_its_snapshot),
         cmocka_unit_test(random_faults_break_no_rule),
     };

@@ -84,10 +84,10 @@ static void resign_if_damaged(struct raft *raft,
     if ((read_result != LOG_E_DAMAGED && !disk_is_unreadable(read_result)) ||
         offset >= quorum_high_watermark(raft->quorum) || quorum_sole_voter(raft->quorum))
         return;
+    if (!quorum_resign_damaged(raft->quorum, event)) return;
     say(raft->node->say, SAY_WARN, SAY_IN_CONTROLLER,
         "resigning as the active controller: the metadata log in \"%s\" is damaged at offset %lld" SEE_METADATA_LOG_DAMAGED,
         raft->log_dir, (long long)offset);
-    quorum_resign_damaged(raft->quorum, event);
     io_wake(raft->node->io);
 }
 
@@ -242,10 +242,10 @@ static void resign_if_snapshot_damaged(const struct snapshot_read *read)
     bool corrupt =
         read->op.result == 0 && bytes.size == read->slice.size && !raft_snapshot_is_intact(bytes);
     if (!corrupt && !disk_is_unreadable(read->op.result)) return;
+    if (!quorum_resign_damaged(raft->quorum, raft_event(raft, &storage))) return;
     say(raft->node->say, SAY_WARN, SAY_IN_CONTROLLER,
         "resigning as the active controller: the metadata snapshot at offset %lld in \"%s\" is damaged" SEE_METADATA_LOG_DAMAGED,
         (long long)read->id.end, raft->log_dir);
-    quorum_resign_damaged(raft->quorum, raft_event(raft, &storage));
     process_wake_metadata(raft->node->process);
 }
 

@@ -68,8 +68,9 @@ MUST_USE enum quorum_answer quorum_fetch_snapshot(struct quorum *quorum,
                                                   struct quorum_read *read);
 
 /* The leader's files are too damaged for a QUORUM_READ. It resigns, and does not stand again until
- * the other voters have had time to. Not for a sole voter. */
-void quorum_resign_damaged(struct quorum *quorum, const struct quorum_event *event);
+ * the other voters have had time to. False: it does not lead, or it was elected again within that
+ * time, so the others may be damaged too. Not for a sole voter. */
+bool quorum_resign_damaged(struct quorum *quorum, const struct quorum_event *event);
 
 /* Vote 0-2, BeginQuorumEpoch 0-1, EndQuorumEpoch 0-1. QUORUM_ANSWERED or QUORUM_E_MEMORY. Send the
  * response only when quorum_is_persisted(). */

@@ -110,12 +110,14 @@ void quorum_resign(struct quorum *quorum, const struct quorum_event *event)
 }
 
 /* It outwaits a voter in quorum_disk_defers_election(), which may have the only other full log. */
-void quorum_resign_damaged(struct quorum *quorum, const struct quorum_event *event)
+bool quorum_resign_damaged(struct quorum *quorum, const struct quorum_event *event)
 {
     assert(!quorum_sole_voter(quorum));
-    if (quorum->role != QUORUM_LEADER) return;
+    if (quorum->role != QUORUM_LEADER || event->now_ms < quorum->resign_damaged_ms) return false;
     int64_t deferred_ms = 2 * quorum->config.election_timeout_ms * (DISK_HUNG + 1);
     enter_role(quorum, QUORUM_RESIGNED, election_deadline(quorum, event) + deferred_ms);
+    quorum->resign_damaged_ms = event->now_ms + deferred_ms;
+    return true;
 }
 
 void quorum_forget_epoch(struct quorum *q, const struct quorum_event *event)

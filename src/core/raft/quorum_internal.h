@@ -129,7 +129,8 @@ struct quorum {
     /* Of the leader. */
     int64_t epoch_start;
     int64_t elected_ms;
-    uint32_t granted; /* By index in the voter set. */
+    int64_t resign_damaged_ms; /* From when it may resign over damage again. */
+    uint32_t granted;          /* By index in the voter set. */
     struct list replicas;
     uint32_t replica_count;
     struct quorum_change change;
