@@ -23,6 +23,12 @@ static bool may_have_deleted_key(const struct heal_splice *splice)
     return splice->compacted && splice->source_behind && !is_recent(splice);
 }
 
+/* Healing does not add a transaction to the producer state, so it would pass for committed. */
+static bool may_have_unknown_transaction(const struct heal_splice *splice)
+{
+    return splice->unreplayed && splice->transactional;
+}
+
 /* Replicas compact at different times. The source may still have a value whose tombstone this log
  * has removed, or lack a tombstone whose older value this log still has. The same goes for a marker
  * whose records this log still has, even if its cleaner has passed them. Half of the retention
@@ -32,7 +38,7 @@ static bool may_have_deleted_key(const struct heal_splice *splice)
  * and on the delete horizon that each replica chooses. */
 bool heal_splice_is_safe(const struct heal_splice *splice)
 {
-    if (splice->unreplayed && splice->transactional) return false;
+    if (may_have_unknown_transaction(splice)) return false;
     if (splice->may_be_uncommitted || may_have_deleted_key(splice)) return false;
     if (splice->fetched_bytes == splice->had_bytes) return true;
     if (!splice->compacted)
@@ -44,7 +50,7 @@ bool heal_splice_is_safe(const struct heal_splice *splice)
 
 bool heal_partial_splice_is_safe(const struct heal_splice *splice)
 {
-    if (splice->may_be_uncommitted) return false;
+    if (splice->may_be_uncommitted || may_have_unknown_transaction(splice)) return false;
     return heal_splice_is_safe(splice) ||
            (splice->fetched_bytes <= splice->had_bytes && !may_have_deleted_key(splice));
 }

@@ -109,6 +109,10 @@ static void a_transaction_that_loading_has_skipped_does_not_fit(void **state)
     assert_true(heal_splice_is_safe(&splice));
     splice.transactional = true;
     assert_false(heal_splice_is_safe(&splice));
+    splice.fetched_bytes = 50;
+    assert_false(heal_partial_splice_is_safe(&splice));
+    splice.unreplayed = false;
+    assert_true(heal_partial_splice_is_safe(&splice));
 }
 
 static void a_cleaned_log_does_not_give_up_a_marker(void **state)

@@ -31,6 +31,7 @@ static const char *const words[] = {
     [PARTITION_STATE_SCRUB_END] = "scrub-end ",
     [PARTITION_STATE_TOPIC_ID] = "topic-id ",
     [PARTITION_STATE_RESTORED] = "restored ",
+    [PARTITION_STATE_UNREPLAYED] = "unreplayed ",
 };
 
 void partition_state_print(struct sink *text, struct partition_state_line line)
@@ -153,15 +154,35 @@ static int copy_line(void *context, struct partition_state_line line)
     return 0;
 }
 
-int partition_state_retract(struct io *io, struct mem *mem, const char *folder, int64_t end)
+/* Write the file again, without the held offsets from `held_end` on. `added` may be NULL. */
+static int rewrite_file(struct io *io,
+                        struct mem *mem,
+                        const char *folder,
+                        int64_t held_end,
+                        const struct partition_state_line *added)
 {
-    struct retraction retraction = {.end = end};
+    struct retraction retraction = {.end = held_end};
     struct sink *text = &retraction.text;
     sink_init(text, mem, UINT32_MAX);
     int error = partition_state_read(io, mem, folder, copy_line, &retraction);
+    if (added != NULL) partition_state_print(text, *added);
     partition_state_finish(text);
     if (error == 0 && text->fault != SINK_OK) error = -ENOMEM;
     if (error == 0) error = disk_replace(io, folder, PARTITION_STATE_NAME, sink_view(text));
     sink_free(text);
+    return error;
+}
+
+int partition_state_add(struct io *io,
+                        struct mem *mem,
+                        const char *folder,
+                        struct partition_state_line line)
+{
+    return rewrite_file(io, mem, folder, INT64_MAX, &line);
+}
+
+int partition_state_retract(struct io *io, struct mem *mem, const char *folder, int64_t end)
+{
+    int error = rewrite_file(io, mem, folder, end, NULL);
     return disk_is_full(error) ? partition_state_remove(io, folder) : error;
 }

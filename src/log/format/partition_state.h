@@ -23,6 +23,7 @@
  * | lost-on-leader 0 0   |                                                                   |
  * | reuse-epoch 0 EPOCH  | New records in the lost tail have at least this leader epoch      |
  * | restored START END   | Producer snapshots may lack these batches, which were damaged     |
+ * | unreplayed 0 END     | The producer state was built without damaged batches below END    |
  * | topic-id HIGH LOW    | The halves of the topic ID, in case partition.metadata is damaged |
  *
  * The last line is "crc32c" and eight hexadecimal digits: the CRC-32C of all bytes before it.
@@ -56,6 +57,7 @@ enum partition_state_kind {
     PARTITION_STATE_REUSE_EPOCH,
     PARTITION_STATE_TOPIC_ID,
     PARTITION_STATE_RESTORED,
+    PARTITION_STATE_UNREPLAYED,
     PARTITION_STATE_UNPROVEN_HOLE, /* A `hole` line that is no evidence. It is never written. */
 };
 
@@ -90,6 +92,12 @@ MUST_USE int partition_state_retract(struct io *io,
                                      struct mem *mem,
                                      const char *folder,
                                      int64_t end);
+
+/* Durably add a line to the file, which need not exist. 0 or -errno. */
+MUST_USE int partition_state_add(struct io *io,
+                                 struct mem *mem,
+                                 const char *folder,
+                                 struct partition_state_line line);
 
 /* Durably remove the file. 0 or -errno. */
 MUST_USE int partition_state_remove(struct io *io, const char *folder);

@@ -117,6 +117,7 @@ static void describe(struct rewrite *job, const struct log_loss *range, uint32_t
     job->base = job->next = job->inserts ? -1 : segment->base;
     job->end = log_segment_end(log, at);
     job->log_start = log->local_start;
+    job->unreplayed_end = log_unreplayed_end(log);
     job->cleaned_end = INT64_MAX;
     job->modified_wall_ms = segment->modified_wall_ms;
     job->interval_bytes = log->config.index_interval_bytes;

@@ -38,6 +38,7 @@ struct rewrite {
     int64_t base;        /* Of the result; -1 until the first patch of a new segment. */
     int64_t end;         /* Its batches end below this offset. */
     int64_t log_start;
+    int64_t unreplayed_end; /* See log_unreplayed_end(). */
     int64_t modified_wall_ms;
     uint32_t interval_bytes; /* index.interval.bytes */
     uint32_t segment_bytes;  /* A new segment is committed once it has this size. */

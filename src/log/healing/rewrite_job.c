@@ -295,8 +295,33 @@ static int copy_batch(struct rewrite *job, const struct log_loss *range)
 
 /* ---- damaged ranges -------------------------------------------------------------------------- */
 
+/* Whether the producer state may lack the batch's transaction, which would pass for committed. */
+static bool needs_acceptance(const struct rewrite *job,
+                             const struct log_loss *range,
+                             const struct batch_header *header)
+{
+    return (header->attributes & BATCH_TRANSACTIONAL) != 0 && range->start < job->unreplayed_end &&
+           range->end > job->log_start && range->state != LOG_LOSS_ACCEPTED;
+}
+
+/* The range stays damaged with its own bytes, which are in the buffer's room, so that a later
+ * rewrite can restore them. Bytes that were only unreadable would be valid in the new file. */
+static int keep_damaged(struct rewrite *job, const struct log_loss *range)
+{
+    uint32_t size = range->end_bytes - range->at_bytes;
+    struct log_loss left = {.start = range->start, .end = range->end, .place = range->place};
+    if (range->unreadable) return LOG_HEAL_E_UNREADABLE;
+    if (size > INT32_MAX - job->out_bytes) return -EFBIG;
+    if (!loss_list_add(job->scan.mem, &job->left, &left)) return -ENOMEM;
+    sink_used(&job->buffer, size);
+    job->out_bytes += size;
+    job->next = range->end;
+    job->range_is_short = true;
+    return flush(job);
+}
+
 /* If the range is one batch whose CRC matches, only its header was damaged, and its neighbours show
- * what that was. LOG_OK: it is written. LOG_NOT_FOUND or -errno. */
+ * what that was. LOG_OK: it is written, or kept as it is. LOG_NOT_FOUND or -errno. */
 static int write_restamped(struct rewrite *job, const struct log_loss *range)
 {
     uint32_t size = range->end_bytes - range->at_bytes;
@@ -308,12 +333,18 @@ static int write_restamped(struct rewrite *job, const struct log_loss *range)
     int error = disk_read_exactly(job->scan.io, job->file, batch, size, range->at_bytes);
     if (error < 0) return disk_is_unreadable(error) ? LOG_NOT_FOUND : error;
     bool has_its_offset = load_be64(batch + BATCH_AT_BASE_OFFSET) == (uint64_t)range->start;
+    uint8_t damaged[BATCH_MAGIC_BYTES];
+    memcpy(damaged, batch, sizeof(damaged));
     stamp(batch, size, range->start, range->epoch);
     if (batch_header_load(view_of(batch, size), &header) != RECORD_OK ||
         !batch_crc_valid(&header, view_of(batch, size)))
         return LOG_NOT_FOUND;
     int64_t end = batch_last_offset(&header) + 1;
     if (end > range->end || (end < range->end && !has_its_offset)) return LOG_NOT_FOUND;
+    if (needs_acceptance(job, range, &header)) {
+        memcpy(batch, damaged, sizeof(damaged));
+        return keep_damaged(job, range);
+    }
     sink_used(&job->buffer, size);
     job->healed_count += end - range->start;
     return index_last(job, &header);

@@ -107,6 +107,7 @@ static void check_restored_abort(struct rig *rig, int32_t batch_count)
     while (log_accept_damage(log) == LOG_E_BUSY)
         rig_turn(rig);
     await_checks(rig, rig_log(rig));
+    log_accept_ranges(log);
     begin_healing(rig, log, log_damaged_range(log, 0));
     log_heal_commit(rig->logs);
     await_healing(rig);
@@ -128,6 +129,101 @@ static void the_restored_start_of_a_transaction_is_aborted_too(void **state)
 static void the_restored_only_batch_of_a_transaction_is_aborted(void **state)
 {
     check_restored_abort(*state, 1);
+}
+
+/* Recovery skips offset 1, the only batch of an open transaction, without an operator. */
+static struct log *skip_transactional_batch(struct rig *rig)
+{
+    append(rig, rig_log(rig));
+    uint32_t at_bytes = log_active(rig_log(rig))->size_bytes;
+    (void)append_transactional(rig, 7, 0);
+    for (int i = 0; i < 4; i++)
+        append(rig, rig_log(rig));
+    rig_crash(rig);
+    flip(rig, 0, at_bytes + BATCH_AT_MAGIC, 0x20);
+    assert_int_equal(
+        disk_replace(rig->io, rig->dir, "recovery-point-offset-checkpoint", VIEW("0\n1\nt 0 6\n")),
+        0);
+    rig_start(rig);
+    struct log *log = rig_log(rig);
+    assert_int_equal(log_unreplayed_end(log), 2);
+    assert_int_equal(producers_first_unstable(&log->producers), -1);
+    return log;
+}
+
+static void a_restart_remembers_what_recovery_has_skipped(void **state)
+{
+    struct rig *rig = *state;
+    roll(rig, skip_transactional_batch(rig));
+    for (int i = 0; i < 2; i++) {
+        await_checks(rig, rig_log(rig));
+        rig_stop(rig);
+        rig_start(rig);
+        assert_int_equal(log_unreplayed_end(rig_log(rig)), 2);
+    }
+}
+
+/* The next start must replay the first segment, whose first batch is transactional and damaged. */
+static void damage_before_lost_snapshots(struct rig *rig)
+{
+    (void)append_transactional(rig, 7, 0);
+    append(rig, rig_log(rig));
+    append(rig, rig_log(rig));
+    roll(rig, rig_log(rig));
+    append(rig, rig_log(rig));
+    rig_stop(rig);
+    flip(rig, 0, BATCH_AT_MAGIC, 0x20);
+    struct disk_path dir = disk_join(rig->dir, "t-0");
+    for (int64_t offset = 3; offset <= 4; offset++) {
+        struct disk_path path = disk_join(dir.text, names_segment_file(offset, ".snapshot").text);
+        assert_int_equal(io_disk_unlink(rig->io, path.text), 0);
+    }
+}
+
+/* Recovery writes the snapshot at offset 3, so the load after the crash skips nothing. */
+static void a_crash_after_recovery_remembers_what_it_has_skipped(void **state)
+{
+    struct rig *rig = *state;
+    damage_before_lost_snapshots(rig);
+    struct disk_path index = disk_join(rig->dir, "t-0/00000000000000000000.index");
+    assert_int_equal(io_disk_unlink(rig->io, index.text), 0);
+    rig_start(rig);
+    assert_int_equal(log_unreplayed_end(rig_log(rig)), 1);
+    rig_crash(rig);
+    rig_start(rig);
+    assert_int_equal(log_unreplayed_end(rig_log(rig)), 1);
+}
+
+/* The only replica replays just the batches' headers. */
+static void a_replay_of_headers_remembers_what_it_has_skipped(void **state)
+{
+    struct rig *rig = *state;
+    damage_before_lost_snapshots(rig);
+    rig_start(rig);
+    struct log *log = rig_log(rig);
+    assert_int_equal(producers_first_unstable(&log->producers), -1);
+    assert_int_equal(log_unreplayed_end(log), 1);
+}
+
+static void a_skipped_transactional_batch_gets_its_header_back_only_if_accepted(void **state)
+{
+    struct rig *rig = *state;
+    struct log *log = skip_transactional_batch(rig);
+    await_checks(rig, log);
+    uint32_t size_bytes = log_active(log)->size_bytes;
+    uint32_t plain_bytes = log_damaged_range(log, 0)->at_bytes;
+    flip(rig, 0, size_bytes - 2 * plain_bytes + BATCH_AT_MAGIC, 0x20);
+    log_suspect(log, 0);
+    await_checks(rig, log);
+
+    heal(rig, log, log_damaged_range(log, 1));
+    assert_true(log_has_damage(log, 1, 2));
+    assert_null(log_damaged_range(log, 1));
+
+    log_accept_ranges(log);
+    heal(rig, log, log_damaged_range(log, 0));
+    assert_null(log_damaged_range(log, 0));
+    assert_int_equal(log->segments[0]->size_bytes, size_bytes);
 }
 
 static uint32_t append_idempotent(struct rig *rig, int32_t sequence)
@@ -299,6 +395,10 @@ int main(void)
         TEST(a_transaction_stays_open_across_a_deleted_batch),
         TEST(the_restored_start_of_a_transaction_is_aborted_too),
         TEST(the_restored_only_batch_of_a_transaction_is_aborted),
+        TEST(a_restart_remembers_what_recovery_has_skipped),
+        TEST(a_crash_after_recovery_remembers_what_it_has_skipped),
+        TEST(a_replay_of_headers_remembers_what_it_has_skipped),
+        TEST(a_skipped_transactional_batch_gets_its_header_back_only_if_accepted),
         TEST(a_deleted_batch_keeps_its_producers_last_sequence),
         TEST(a_truncated_batch_can_follow_a_deleted_one_again),
         TEST(fewer_bytes_from_a_less_compacted_copy_are_dirty),

@@ -74,6 +74,7 @@ struct load_stored {
     struct offset_span unproven_holes;               /* Covers them all. */
     int64_t scrubbed_wall_ms, scrub_end, sparse_end; /* 0 without their lines. */
     int64_t scrub_offset, emptied_end;               /* -1 without their lines. */
+    int64_t unreplayed_end;                          /* See log_unreplayed_end(). */
     int32_t emptied_epoch;
 };
 

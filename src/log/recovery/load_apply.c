@@ -287,10 +287,25 @@ static int store_snapshot(struct load *load, int64_t base)
     return error;
 }
 
+/* This precedes the indexes and snapshots that lack the skipped batches, because a load that trusts
+ * those skips nothing. A full disk must not keep the log closed, so then a later store adds it. */
+static int store_unreplayed_end(struct load *load)
+{
+    int64_t end = load->replay.skipped_end;
+    if (load->policy.kind != LOG_KIND_REPLICA ||
+        end <= MAX(load->stored.unreplayed_end, load->seen.checkpoint_start))
+        return 0;
+    struct partition_state_line line = {PARTITION_STATE_UNREPLAYED, 0, end};
+    int error = partition_state_add(load->io, load->mem, load_path(load, NULL), line);
+    if (error == 0) load->stored.unreplayed_end = end;
+    return disk_is_full(error) ? 0 : error;
+}
+
 int load_apply_boundary(struct load *load, struct segment *previous, int64_t base)
 {
     assert(load->seen.stop.kind == LOG_OBSTACLE_NONE);
     int error = apply_fixes(load);
+    if (error == 0) error = store_unreplayed_end(load);
     if (error == 0 && previous != NULL) error = flush_segment(load, NULL);
     if (error == 0 && previous != NULL) error = defer_offset_index(load, previous);
     if (error == 0 && previous != NULL) error = store_indexes(load, previous);
@@ -429,7 +444,8 @@ int load_apply(struct load *load)
     load->salvage.topic_id = load->topic_id;
     int error = apply_fixes(load);
     if (error < 0 || action == LOG_ACTION_OFFLINE) return error;
-    error = store_deferred_index(load);
+    error = store_unreplayed_end(load);
+    if (error == 0) error = store_deferred_index(load);
     if (error == 0) error = record_losses(load);
     if (error == 0 && load->seen.stop.kind != LOG_OBSTACLE_NONE) error = set_tail_aside(load);
     /* A truncation must be durable before other files change. */

@@ -80,6 +80,9 @@ static int take_state_line(void *context, struct partition_state_line line)
         if (stored->restored.end == 0)
             stored->restored = (struct offset_span){line.first, line.second};
         return 0;
+    case PARTITION_STATE_UNREPLAYED:
+        stored->unreplayed_end = MAX(stored->unreplayed_end, line.second);
+        return 0;
     case PARTITION_STATE_SCRUB_END: stored->scrub_end = MAX(line.second, 0); return 0;
     case PARTITION_STATE_EMPTIED:
         stored->emptied_epoch = (int32_t)MIN(line.first, INT32_MAX);
@@ -169,6 +172,13 @@ static void adopt_scrub(const struct load *load)
     log->scrub.end = stored->scrub_end;
 }
 
+static void adopt_unreplayed_end(const struct load *load)
+{
+    int64_t *end = &load->log->scrub.unreplayed_end;
+    *end = MAX(*end, MAX(load->stored.unreplayed_end, load->replay.skipped_end));
+    if (load->plan.action != LOG_ACTION_OFFLINE) *end = MIN(*end, load->plan.end);
+}
+
 static void adopt_head(const struct load *load)
 {
     struct log *log = load->log;
@@ -215,7 +225,7 @@ bool load_adopt_losses(const struct load *load)
     }
     log->scrub.sparse_end = MIN(log->scrub.sparse_end, load->plan.end);
     log->scrub.held = load->stored.held;
-    log->scrub.unreplayed_end = MAX(log->scrub.unreplayed_end, load->replay.skipped_end);
+    adopt_unreplayed_end(load);
     if (log->losses == NULL) return true;
     log_loss_drop(log, LOG_LOSS_CORRUPT_TAIL);
     log_loss_drop(log, LOG_LOSS_EPOCHS);

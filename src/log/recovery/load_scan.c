@@ -429,6 +429,18 @@ static int next_header(struct load *load,
     return next_batch(load, walk, damage);
 }
 
+static int replay_feed(struct load *load)
+{
+    return load_feed_producers(load, NULL);
+}
+
+/* A replay of headers has passed over the offsets from the start of `damage` to below `end`. */
+static void note_skipped_headers(struct load *load, const struct log_obstacle *damage, int64_t end)
+{
+    if (damage->kind != LOG_OBSTACLE_NONE && end > MAX(damage->start, damage->producers_end))
+        load->replay.skipped_end = MAX(load->replay.skipped_end, end);
+}
+
 static int each_batch(struct load *load,
                       struct offset_span span,
                       enum depth depth,
@@ -458,6 +470,9 @@ static int each_batch(struct load *load,
         if (result == LOG_E_DAMAGED && damage.start < span.end &&
             (depth == CHECKSUMS || damage.kind == LOG_OBSTACLE_UNREADABLE))
             return block_replay(load, damage);
+        int64_t skipped_end = result == LOG_E_DAMAGED ? walk.end : damage.end;
+        if (depth == HEADERS && feed == replay_feed)
+            note_skipped_headers(load, &damage, MIN(skipped_end, span.end));
     }
     return error;
 }
@@ -494,11 +509,6 @@ int load_epochs_extend(struct load *load)
     if (error == 0 || error == LOG_NOT_FOUND) return log_attach_epochs(log, load->mem, &later);
     epochs_free(load->mem, &later);
     return error;
-}
-
-static int replay_feed(struct load *load)
-{
-    return load_feed_producers(load, NULL);
 }
 
 int load_producers_replay(struct load *load, int64_t from, int64_t to)

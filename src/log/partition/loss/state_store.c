@@ -111,6 +111,8 @@ static void print_state(const struct log *log, struct sink *text)
     if (log->losses != NULL && log->losses->restored.end > 0)
         print_line(text, PARTITION_STATE_RESTORED, log->losses->restored.start,
                    log->losses->restored.end);
+    if (log->scrub.unreplayed_end > MAX(log->start, 0))
+        print_line(text, PARTITION_STATE_UNREPLAYED, 0, log->scrub.unreplayed_end);
     if (!uuid_is_zero(log->topic_id) && log->identity == LOG_IDENTITY_KNOWN)
         print_line(text, PARTITION_STATE_TOPIC_ID, (int64_t)load_be64(log->topic_id.bytes),
                    (int64_t)load_be64(log->topic_id.bytes + 8));
