@@ -119,6 +119,8 @@ void actor_admin_add(struct world *world);
 /* Does nothing unless a broker reports a partition that only an operator can recover. */
 void actor_operator_call(struct world *world);
 void actor_storage_add(struct world *world);
+/* A request that timed out can set a throttle after a later request has removed it. */
+void actor_storage_remove_late_throttles(struct world *world);
 void actor_writer_add(struct world *world, uint32_t index); /* Of a topic of mistakes.h. */
 void actor_validated_add(struct world *world);              /* By registry_clients_begin(). */
 void actor_voters_add(struct world *world);

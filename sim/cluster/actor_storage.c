@@ -1,6 +1,7 @@
 /* actor_storage.c - an administrator of the logs. It creates the keyed topic, changes its configs
  * and deletes its records at any offset. It moves replicas of all topics between log directories,
  * throttles the moves, and removes the throttles when the faults end. */
+#include "broker/broker.h"
 #include "core/metadata/image.h"
 #include "gen/alter_replica_log_dirs_request.h"
 #include "gen/alter_replica_log_dirs_response.h"
@@ -14,13 +15,16 @@
 #include "gen/incremental_alter_configs_response.h"
 #include "sim/clients/actor.h"
 
+#define THROTTLE_CONFIG "replica.alter.log.dirs.io.max.bytes.per.second"
+
 enum { CONFIG_SET, CONFIG_DELETE };
 
 struct storage_admin {
     struct actor actor;
-    uint32_t throttled; /* Bit i: node id i may have a throttle. */
-    uint32_t pause_ms;  /* The longest, between operations. */
-    bool removing;      /* The request in flight removes a throttle for good. */
+    uint32_t throttled;         /* Bit i: node id i may have a throttle. */
+    uint32_t unconfirmed_count; /* Throttle changes without a successful response. */
+    uint32_t pause_ms;          /* The longest, between operations. */
+    bool removing;              /* The request in flight removes a throttle for good. */
 };
 
 static void create_topic(struct actor *actor)
@@ -145,7 +149,8 @@ static void send_throttle(struct actor *actor, int32_t node_id, const char *rate
 {
     char name = (char)('0' + node_id);
     send_config(actor, node_id, IMAGE_RESOURCE_BROKER, view_of(&name, 1),
-                (struct keyed_config){"replica.alter.log.dirs.io.max.bytes.per.second", rate});
+                (struct keyed_config){THROTTLE_CONFIG, rate});
+    container_of(actor, struct storage_admin, actor)->unconfirmed_count++;
 }
 
 static void throttle_moves(struct actor *actor)
@@ -250,6 +255,7 @@ static void on_config(struct storage_admin *self,
     if (!actor_succeeded(actor, in->responses.items[0].error_code)) return;
     bool of_topic = in->responses.items[0].resource_type == IMAGE_RESOURCE_TOPIC;
     actor->world->counts[of_topic ? COUNT_CONFIG_CHANGES : COUNT_MOVE_THROTTLES]++;
+    if (!of_topic) self->unconfirmed_count--;
     if (self->removing) self->throttled &= ~(1U << actor->node_id);
 }
 
@@ -269,6 +275,31 @@ static void on_response(struct actor *actor, int16_t api, const void *response)
     case API_ALTER_REPLICA_LOG_DIRS: on_move(actor, response); break;
     case API_DESCRIBE_LOG_DIRS: on_describe(actor, response); break;
     default: on_config(container_of(actor, struct storage_admin, actor), response); break;
+    }
+}
+
+static bool has_throttle(const struct server *server)
+{
+    const struct process *process = server->base.node;
+    if (process == NULL || process->state != PROCESS_SERVING) return false;
+    char name = (char)('0' + server->id);
+    const struct image_configs *configs =
+        image_configs(process->peers[0]->image, IMAGE_RESOURCE_BROKER, view_of(&name, 1));
+    return !image_config(configs, VIEW(THROTTLE_CONFIG)).null;
+}
+
+void actor_storage_remove_late_throttles(struct world *world)
+{
+    for (uint32_t i = 0; i < world->actor_count; i++) {
+        struct actor *actor = world->actors[i];
+        if (actor->kind->step != step || !actor->finished) continue;
+        struct storage_admin *self = container_of(actor, struct storage_admin, actor);
+        if (self->unconfirmed_count == 0) continue;
+        for (uint32_t k = world->first_broker; k < world->server_count; k++)
+            if (has_throttle(&world->servers[k])) self->throttled |= 1U << world->servers[k].id;
+        if (self->throttled == 0) continue;
+        actor->finished = false;
+        io_wake(world->client_io);
     }
 }
 

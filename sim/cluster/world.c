@@ -89,6 +89,7 @@ void world_await(struct world *world,
            !condition(world, sim_now_us(world->sim) >= deadline_us)) {
         if (sim_now_us(world->sim) >= deadline_us - OPERATOR_US) {
             actor_operator_call(world);
+            actor_storage_remove_late_throttles(world);
             bit_rot_operate(world);
         }
         world_tick(world);
