@@ -23,6 +23,8 @@
 #include "gen/add_raft_voter_response.h"
 #include "gen/broker_heartbeat_request.h"
 #include "gen/broker_registration_request.h"
+#include "gen/create_topics_request.h"
+#include "gen/create_topics_response.h"
 #include "gen/no_op_record.h"
 #include "gen/remove_raft_voter_response.h"
 
@@ -85,6 +87,17 @@ static bool call_refused(struct controller *c, struct controller_call *call, int
     return true;
 }
 
+/* A broker validates the creation of a topic to learn that it does not exist. A deposed controller
+ * cannot tell that, so the response must wait for a record that only the leader can commit. */
+static bool needs_confirmed_leader(struct controller *c, const struct controller_call *call)
+{
+    if (call->api_key != API_CREATE_TOPICS || call->forwarded) return false;
+    const struct create_topics_request *in = call->in;
+    const struct create_topics_response *out = call->out;
+    return in->validate_only && out->topics.count == 1 &&
+           out->topics.items->error_code == KAFKA_NONE && !raft_sole_voter(controller_raft(c));
+}
+
 static enum step_result call_step(struct controller *c,
                                   struct step *step,
                                   struct controller_call *call)
@@ -99,7 +112,9 @@ static enum step_result call_step(struct controller *c,
     step->caller.judge = call->client != NULL ? c->validators.one : NULL;
     step->caller.judge_all = call->client != NULL ? c->validators.all : NULL;
     step->caller.judge_context = call;
-    return controller_step(c, step, call);
+    enum step_result result = controller_step(c, step, call);
+    if (result != STEP_DONE || !needs_confirmed_leader(c, call)) return result;
+    return step_add(step, &wire_no_op_record, 0) != NULL ? STEP_DONE : STEP_E_MEMORY;
 }
 
 static int call_append(struct controller *c,
